@@ -33,6 +33,21 @@ describe("the cluster", () => {
     expect(fake.client.clock.monotonicMs() - before).toBeLessThan(1_500);
   });
 
+  it("goes on after a broker that is down while an earlier one has not responded", async () => {
+    const { fake, cluster, world } = setUp({ brokers: 3 });
+    const { network, clock } = fake.client;
+    const { connect } = network;
+    let attempts = 0;
+    (network as { connect: typeof connect }).connect = (options) => {
+      attempts++;
+      if (attempts === 1) return new Promise(() => {});
+      return attempts === 2 ? Promise.reject(new Error("refused")) : connect.call(network, options);
+    };
+    const before = clock.monotonicMs();
+    await world.run(cluster.topic("t", wait));
+    expect(clock.monotonicMs() - before).toBeLessThan(600);
+  });
+
   it("names every broker that did not respond", async () => {
     const { fake, cluster, world } = setUp({ brokers: 2 });
     fake.crash(1);

@@ -344,7 +344,7 @@ function firstSuccess<T>(clock: Clock, attempts: readonly (() => Promise<T>)[], 
     const startNext = (): void => {
       const attempt = attempts[started];
       if (isSettled || attempt === undefined) return;
-      started++;
+      const number = ++started;
       const timer = clock.after(stepMs, startNext);
       attempt().then(
         (value) => {
@@ -359,7 +359,7 @@ function firstSuccess<T>(clock: Clock, attempts: readonly (() => Promise<T>)[], 
             isSettled = true;
             reject(new AggregateError(failures, failures.map((failure) => failure.message).join("; ")));
           }
-          if (started === failures.length) startNext();
+          if (number === started) startNext();
         },
       );
     };
