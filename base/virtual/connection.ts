@@ -217,6 +217,7 @@ export class Connection implements DirectionOwner, ConnectionHandle {
     const run = (): void => {
       if (code !== null) this.fail(code);
       else if (!this.client.isClosed) this.onOpen(null);
+      else this.onOpen(networkError("ECONNRESET", `connect from ${from} to ${to} ${this.options.key}`));
     };
     const delayMs = this.fabric.drawDelayMs(to, from);
     this.fabric.scheduler.after(delayMs, { label: "net.answer", life, run });

@@ -54,6 +54,22 @@ async function makePair(seed: number): Promise<Pair> {
   return { world, a, b, near, far: far! };
 }
 
+describe("a connect", () => {
+  it("fails if the connection has ended before the client learns that it was open", async () => {
+    const { world, a, b } = await makePair(1);
+    world.fabric.setDelay("b", "a", [300_000, 300_000]);
+    let outcome = "none";
+    a.env.network.connect({ host: "b", port: 9, timeoutMs: 600_000 }).then(
+      (socket) => void new Peer(socket),
+      (error) => void (outcome = error.code),
+    );
+    await world.runFor(100);
+    b.crash({ kind: "power" });
+    await world.runFor(700_000);
+    expect(outcome).toBe("ECONNRESET");
+  });
+});
+
 describe("black holes", () => {
   it("hold bytes back, one way or both, and give them back in order when healed", async () => {
     const { world, near, far } = await makePair(1);
