@@ -7,6 +7,8 @@ interface Attempt {
   readonly begunAt: number;
   /** Infinity without an acknowledgement: it may be committed, or may be later. */
   acknowledgedAt: number;
+  /** When a commit was acknowledged that began after the acknowledgement of this one; else infinity. */
+  overwrittenAt: number;
 }
 
 export class GroupModel {
@@ -15,7 +17,7 @@ export class GroupModel {
   readonly #processed = new Map<string, Set<number>>();
   /** All offsets below this one are known to be processed, by group and partition. */
   readonly #processedTo = new Map<string, number>();
-  /** The commits that may be the current one, by group and partition. */
+  /** All commits, by group and partition. */
   readonly #attempts = new Map<string, Attempt[]>();
   #clock = 0;
   acknowledgedCommits = 0;
@@ -60,7 +62,8 @@ export class GroupModel {
   // ---- Commits ----
 
   begin(groupId: string, partition: number, offset: number): Attempt {
-    const attempt = { offset, begunAt: ++this.#clock, acknowledgedAt: Number.POSITIVE_INFINITY };
+    const never = Number.POSITIVE_INFINITY;
+    const attempt = { offset, begunAt: ++this.#clock, acknowledgedAt: never, overwrittenAt: never };
     const key = keyOf(groupId, partition);
     const attempts = this.#attempts.get(key) ?? [];
     attempts.push(attempt);
@@ -71,10 +74,8 @@ export class GroupModel {
   acknowledge(groupId: string, partition: number, attempt: Attempt): void {
     this.acknowledgedCommits++;
     attempt.acknowledgedAt = ++this.#clock;
-    const key = keyOf(groupId, partition);
-    // This commit has overwritten those that were acknowledged before it began.
-    const left = this.#attempts.get(key)!.filter((one) => one.acknowledgedAt > attempt.begunAt);
-    this.#attempts.set(key, left);
+    for (const one of this.#attempts.get(keyOf(groupId, partition))!)
+      if (one.acknowledgedAt < attempt.begunAt) one.overwrittenAt = Math.min(one.overwrittenAt, this.#clock);
   }
 
   /** Call it before a member fetches committed offsets. Returns the value for `begunAt` in `fetched`. */
@@ -86,7 +87,9 @@ export class GroupModel {
   fetched(fetch: { groupId: string; partition: number; begunAt: number }, offset: number): void {
     const { groupId, partition, begunAt } = fetch;
     this.fetchedCommits++;
-    const attempts = this.#attempts.get(keyOf(groupId, partition)) ?? [];
+    const all = this.#attempts.get(keyOf(groupId, partition)) ?? [];
+    // The coordinator may have answered at any time since the fetch began.
+    const attempts = all.filter(({ overwrittenAt }) => overwrittenAt > begunAt);
     const mustExist = attempts.some(({ acknowledgedAt }) => acknowledgedAt < begunAt);
     const isKnown = attempts.some((one) => one.offset === offset);
     this.#checks.hold("groups: an acknowledged commit is not lost", offset < 0 ? !mustExist : isKnown, () => {

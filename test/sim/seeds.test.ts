@@ -46,6 +46,9 @@ const seeds: Readonly<Record<string, string>> = {
   "lanes-a-10": "a broker that had been cut off told a reader of all accounts an old log end",
   "streams-b05b0f34e934-14":
     "a broker that had been cut off told Streams an old end of a changelog, before it heard the controller",
+  "transactions-142a888c3177-10": "the simulated network never answered a connect that was reset at once",
+  "transactions-142a888c3177-13": "a check expected a follower to know a transaction that was compacted away",
+  "more-142a888c3177-12": "a check refused a committed offset that was overwritten while it was fetched",
 };
 
 describe("seeds that once found a bug", () => {

@@ -25,6 +25,8 @@ export class UnstableLog {
   readonly open = new Map<number, OpenTransaction>();
   /** The first offset of the oldest open transaction from high watermark `end` on; -1: none was open. */
   readonly #stops: { readonly end: number; readonly firstOffset: number }[] = [{ end: 0, firstOffset: -1 }];
+  /** Transactions with a committed marker. */
+  readonly #ended: (OpenTransaction & { readonly markerOffset: number })[] = [];
 
   constructor(topic: string, partition: number) {
     this.topic = topic;
@@ -37,7 +39,7 @@ export class UnstableLog {
     const producerId = batch.producerId(bytes, 0);
     const producerEpoch = batch.producerEpoch(bytes, 0);
     const marker = batch.isControl(bytes, 0) ? readTransactionMarker(bytes, 0) : null;
-    if (marker !== null) this.open.delete(producerId);
+    if (marker !== null) this.#end(producerId, batch.baseOffset(bytes, 0));
     else if (batch.isTransactional(bytes, 0) && !this.open.has(producerId)) {
       const firstOffset = batch.baseOffset(bytes, 0);
       this.open.set(producerId, { producerId, producerEpoch, firstOffset });
@@ -47,6 +49,29 @@ export class UnstableLog {
     const firstOffset = first?.firstOffset ?? -1;
     if (this.#stops.at(-1)!.firstOffset !== firstOffset) this.#stops.push({ end: this.end, firstOffset });
     return marker && { producerId, producerEpoch, isCommit: marker.isCommit };
+  }
+
+  #end(producerId: number, markerOffset: number): void {
+    const open = this.open.get(producerId);
+    if (open !== undefined) this.#ended.push({ ...open, markerOffset });
+    this.open.delete(producerId);
+  }
+
+  /**
+   * The last stable offset of a replica that has only these batches from `lastStableOffset` on. Compaction
+   * removes batches of ended transactions, so a follower that is behind may never get them.
+   */
+  lastStableOffsetWith(batches: readonly Uint8Array[], highWatermark: number): number {
+    const unstable = this.#ended.filter(({ markerOffset }) => markerOffset >= highWatermark);
+    const [oldestOpen] = this.open.values();
+    let lastStable = Math.min(highWatermark, oldestOpen?.firstOffset ?? highWatermark);
+    for (const bytes of batches) {
+      const offset = batch.baseOffset(bytes, 0);
+      const producerId = batch.producerId(bytes, 0);
+      if (unstable.some((one) => one.producerId === producerId && one.firstOffset <= offset))
+        lastStable = Math.min(lastStable, offset);
+    }
+    return lastStable;
   }
 
   lastStableOffset(highWatermark: number): number {

@@ -75,7 +75,7 @@ export class TransactionCheck {
     const expected = log.lastStableOffset(highWatermark);
     checks.hold(
       "transactions: the last stable offset is where the first open transaction begins",
-      lastStable === expected,
+      lastStable === expected || lastStable === this.#lastStableOnDisk(node, log, highWatermark),
       () => `${where}: it is ${lastStable}, and should be ${expected}`,
     );
     checks.hold(
@@ -84,6 +84,12 @@ export class TransactionCheck {
       () => `${where}: from ${before?.lastStable} to ${lastStable}`,
     );
     this.#remembered.set(partition, { highWatermark, logEnd, leaderEpoch, lastStable });
+  }
+
+  #lastStableOnDisk(node: SimNode, log: UnstableLog, highWatermark: number): number {
+    const disk = this.#view.logOf(node, log.name);
+    const batches = Array.from(disk.batches(log.lastStableOffset(highWatermark)), (one) => disk.bytesOf(one));
+    return log.lastStableOffsetWith(batches, highWatermark);
   }
 
   #logOf({ id: { topicId, topicName, partition } }: Partition): UnstableLog {
