@@ -89,7 +89,7 @@ export class LogDirectories {
 
 function recordIntake(directories: readonly LogDirectory[]): RecordIntake {
   const listeners: (() => void)[] = [];
-  const isClosed = (): boolean => directories.some(({ backlog }) => backlog.isFull);
+  const isClosed = (): boolean => directories.some(({ backlog }) => backlog.isClosed);
   for (const { backlog } of directories) {
     backlog.setListener(() => {
       if (!isClosed()) for (const run of listeners) run();

@@ -11,7 +11,13 @@ class Logs {
   readonly backlog = new DiskBacklog<Syncable>({
     requestSync: (log) => this.asked.push(log),
     nowMs: () => this.nowMs,
+    after: (delayMs, run) => {
+      const timer = { dueMs: this.nowMs + delayMs, run };
+      this.timers.add(timer);
+      return { cancel: () => void this.timers.delete(timer) };
+    },
   });
+  readonly timers = new Set<{ dueMs: number; run: () => void }>();
   readonly #unsynced = new Map<Syncable, number>();
 
   /** Unless `isNew`, a first round has shown that the disk is fast. */
@@ -30,6 +36,15 @@ class Logs {
     this.backlog.appended(log, bytes);
   }
 
+  pass(ms: number): void {
+    this.nowMs += ms;
+    for (const timer of this.timers) {
+      if (timer.dueMs > this.nowMs) continue;
+      this.timers.delete(timer);
+      timer.run();
+    }
+  }
+
   /** A round that syncs everything. */
   round(ms: number): void {
     const sizes = [...this.#unsynced.values()];
@@ -39,6 +54,46 @@ class Logs {
     this.asked.length = 0;
     this.backlog.roundEnded({ ms, logs: sizes.length, bytes });
   }
+}
+
+/** Producers offer 250 MiB/s to a disk that syncs one log after the other. */
+function overload(count: number, mibPerSecond: number, seconds: number) {
+  const logs = new Logs({ isNew: true });
+  const { backlog } = logs;
+  const all = Array.from({ length: count }, () => logs.make());
+  const unsynced = new Map(all.map((log) => [log, 0]));
+  const result = { longestPauseMs: 0, syncedBytes: 0, backlogBytes: 0 };
+  function* syncRounds(): Generator<void> {
+    for (let untilMs = 0; ; untilMs = logs.nowMs) {
+      const asked = new Set(logs.asked.splice(0));
+      const round = { ms: 0, logs: asked.size, bytes: 0 };
+      for (const log of asked) {
+        const bytes = unsynced.get(log)!;
+        round.bytes += bytes;
+        round.ms += (1_000 * bytes) / MiB / mibPerSecond;
+        while (logs.nowMs < untilMs + round.ms) yield;
+        unsynced.set(log, unsynced.get(log)! - bytes);
+        result.syncedBytes += bytes;
+        backlog.settled(log, bytes, unsynced.get(log) === 0);
+      }
+      if (asked.size > 0) backlog.roundEnded(round);
+      yield;
+    }
+  }
+  const disk = syncRounds();
+  let appends = 0;
+  for (let lastMs = 0; logs.nowMs < seconds * 1_000; logs.pass(1)) {
+    disk.next();
+    // The first rounds show how fast the disk is.
+    if (logs.nowMs > 20_000) result.longestPauseMs = Math.max(result.longestPauseMs, logs.nowMs - lastMs);
+    if (backlog.isClosed) continue;
+    lastMs = logs.nowMs;
+    const log = all[appends++ % count]!;
+    unsynced.set(log, unsynced.get(log)! + MiB / 4);
+    backlog.appended(log, MiB / 4);
+  }
+  result.backlogBytes = (appends * MiB) / 4 - result.syncedBytes;
+  return result;
 }
 
 describe("the backlog of a disk", () => {
@@ -61,8 +116,8 @@ describe("the backlog of a disk", () => {
     const log = logs.make();
     logs.append(log, 15 * MiB);
     expect(logs.asked).toEqual([log]);
-    logs.append(log, 30 * MiB);
-    expect(logs.backlog.isFull).toBe(true);
+    logs.append(log, 46 * MiB);
+    expect(logs.backlog.isClosed).toBe(true);
   });
 
   it("asks for small syncs as long as the syncs themselves take little of the time", () => {
@@ -112,16 +167,16 @@ describe("the backlog of a disk", () => {
   it("is full while the disk falls behind, and says so once, and when it has caught up", () => {
     const logs = new Logs();
     const said: boolean[] = [];
-    logs.backlog.setListener(() => said.push(logs.backlog.isFull));
+    logs.backlog.setListener(() => said.push(logs.backlog.isClosed));
     const log = logs.make();
     for (let at = 0; at < 95; at++) logs.append(log, MiB);
-    expect(logs.backlog.isFull).toBe(false);
+    expect(logs.backlog.isClosed).toBe(false);
     for (let at = 0; at < 40; at++) logs.append(log, MiB);
-    expect(logs.backlog.isFull).toBe(true);
-    logs.backlog.settled(log, 40 * MiB, false);
-    expect(logs.backlog.isFull).toBe(true);
+    expect(logs.backlog.isClosed).toBe(true);
+    logs.backlog.settled(log, 5 * MiB, false);
+    expect(logs.backlog.isClosed).toBe(true);
     logs.backlog.settled(log, 15 * MiB, false);
-    expect(logs.backlog.isFull).toBe(false);
+    expect(logs.backlog.isClosed).toBe(false);
     expect(said).toEqual([true, false]);
   });
 
@@ -133,7 +188,7 @@ describe("the backlog of a disk", () => {
     let gathered = 64 * MiB;
     for (let round = 0; round < 30; round++) {
       for (const log of many) logs.append(log, gathered / many.length);
-      expect(logs.backlog.isFull).toBe(false);
+      expect(logs.backlog.isClosed).toBe(false);
       const ms = roundMs(gathered);
       logs.round(ms);
       gathered = (ms / 1_000) * 150 * MiB;
@@ -141,17 +196,40 @@ describe("the backlog of a disk", () => {
     expect(gathered).toBeGreaterThan(300 * MiB);
   });
 
-  it("is full no longer than it takes to sync a tenth, also of many logs", () => {
-    const logs = new Logs();
-    const many = Array.from({ length: 600 }, () => logs.make());
-    let each = 0;
-    while (!logs.backlog.isFull) {
-      for (const log of many) logs.append(log, MiB / 16);
-      each += MiB / 16;
+  it.for([
+    { count: 6, mibPerSecond: 50 },
+    { count: 6, mibPerSecond: 10 },
+    { count: 1_000, mibPerSecond: 100 },
+    { count: 1_000, mibPerSecond: 10 },
+  ])("holds $count logs to a disk of $mibPerSecond MiB/s with short pauses", ({ count, mibPerSecond }) => {
+    const { longestPauseMs, syncedBytes, backlogBytes } = overload(count, mibPerSecond, 60);
+    expect(longestPauseMs).toBeLessThan(300);
+    expect(syncedBytes / MiB / 60).toBeGreaterThan(0.95 * mibPerSecond);
+    expect(backlogBytes / MiB).toBeLessThan(6 * mibPerSecond);
+  });
+
+  it("pauses only after the turn, and ends the pause when the disk has caught up or failed", () => {
+    for (const end of [(logs: Logs) => logs.round(10), (logs: Logs) => logs.backlog.giveUp()]) {
+      const logs = new Logs();
+      logs.append(logs.make(), 100 * MiB);
+      expect(logs.backlog.isClosed).toBe(false);
+      logs.pass(0);
+      expect(logs.backlog.isClosed).toBe(true);
+      end(logs);
+      expect([logs.backlog.isClosed, logs.timers.size]).toEqual([false, 0]);
     }
-    let synced = 0;
-    while (logs.backlog.isFull) logs.backlog.settled(many[synced++]!, each, true);
-    expect(synced / many.length).toBeCloseTo(1 / 10, 1);
+  });
+
+  it("stays closed while the disk does not answer", () => {
+    const logs = new Logs();
+    const log = logs.make();
+    let taken = 0;
+    for (; logs.nowMs < 60_000; logs.pass(10)) {
+      if (logs.backlog.isClosed) continue;
+      logs.append(log, MiB);
+      taken++;
+    }
+    expect(taken).toBe(128);
   });
 
   it("is slow for a second after a write that had to wait", () => {
@@ -167,15 +245,15 @@ describe("the backlog of a disk", () => {
   it("requests a sync of what came during the last round while it is full", () => {
     const logs = new Logs();
     const log = logs.make();
-    for (let at = 0; at < 130; at++) logs.append(log, MiB);
+    for (let at = 0; at < 140; at++) logs.append(log, MiB);
     logs.backlog.settled(log, 10 * MiB, false);
-    expect(logs.backlog.isFull).toBe(true);
+    expect(logs.backlog.isClosed).toBe(true);
     logs.asked.length = 0;
     logs.backlog.roundEnded({ ms: 100, logs: 1, bytes: 0 });
     expect(logs.asked).toEqual([log]);
-    logs.backlog.settled(log, 120 * MiB, true);
+    logs.backlog.settled(log, 130 * MiB, true);
     logs.asked.length = 0;
     logs.backlog.roundEnded({ ms: 100, logs: 1, bytes: 0 });
-    expect([logs.backlog.isFull, logs.asked]).toEqual([false, []]);
+    expect([logs.backlog.isClosed, logs.asked]).toEqual([false, []]);
   });
 });

@@ -2,8 +2,14 @@
 // storage.
 //
 // A kernel that is not asked to sync gathers gigabytes of them, and then makes every write wait for the disk.
-// So the logs are synced once enough has gathered, even if no producer waits for it, and the broker takes no
-// more records while three times that is waiting.
+// So the logs are synced once enough has gathered, even if no producer waits for it, and a disk that still
+// falls behind slows the producers down:
+//
+//     backlog, in rounds of syncs   0 ----------- 2 ----------------------------- 4 -------
+//     the broker takes records        at any rate   at about the rate of the disk   not at all
+//
+// Without the range in the middle, producers would stand still until a round ends, which can take seconds.
+import type { Timer } from "../../base/ports/clock.ts";
 
 const MiB = 1024 * 1024;
 /** For each log, so that its sync costs little beside its bytes. */
@@ -38,6 +44,15 @@ const assumedBytesPerMs = 30_000;
  * its data written, by the kernel or with the journal.
  */
 const measuredMs = 5_000;
+/** The throttled range begins at so many rounds, and is as wide. */
+const throttledRounds = 2;
+/** It must be wider than the requests that arrive together after a pause. */
+const throttledBytesMin = 32 * MiB;
+/** What producers get of the disk's rate at the two ends of the throttled range. */
+const firstShare = 1.5;
+const lastShare = 0.3;
+/** A shorter pause is not worth a timer. */
+const pauseMsMin = 10;
 
 /** Syncs of several logs, side by side. */
 export interface SyncRound {
@@ -46,9 +61,13 @@ export interface SyncRound {
   readonly bytes: number;
 }
 
-interface DiskBacklogOptions<Log> {
-  readonly requestSync: (log: Log) => void;
+interface BacklogTime {
   readonly nowMs: () => number;
+  readonly after: (delayMs: number, run: () => void) => Timer;
+}
+
+interface DiskBacklogOptions<Log> extends BacklogTime {
+  readonly requestSync: (log: Log) => void;
 }
 
 export class DiskBacklog<Log> {
@@ -62,23 +81,25 @@ export class DiskBacklog<Log> {
   #measured = { bytes: 0, ms: 0, plainMs: 0 };
   /** When all logs were asked to sync. */
   #askedMs = 0;
-  #isFull = false;
-  /** When full: it is not once fewer bytes are waiting. */
-  #reopenBytes = 0;
+  readonly #throttle: AppendThrottle;
+  #isClosed = false;
+  /** Falls only as the backlog does: a disk that turns out to be slower must not stop the producers. */
+  #fullBytes = throttledBytesMin;
   /** 0: writes are not slow. */
   #slowUntilMs = 0;
   #listener: () => void = () => {};
 
   constructor(options: DiskBacklogOptions<Log>) {
     this.#options = options;
+    this.#throttle = new AppendThrottle(options, () => this.#update());
   }
 
   /** The broker should take no more records until the listener is called. */
-  get isFull(): boolean {
-    return this.#isFull;
+  get isClosed(): boolean {
+    return this.#isClosed;
   }
 
-  /** Called whenever `isFull` has changed. */
+  /** Called whenever `isClosed` has changed. */
   setListener(listener: () => void): void {
     this.#listener = listener;
   }
@@ -87,12 +108,13 @@ export class DiskBacklog<Log> {
     this.#logs.add(log);
     this.#bytes += bytes;
     this.#gatheredBytes += bytes;
-    if (this.#gatheredBytes < this.#gatheredBytesMax && !this.#isSmallRoundDue()) return;
-    this.#requestSyncOfAll();
-    if (!this.#isFull && this.#bytes >= this.#fullBytes) {
-      this.#reopenBytes = 0.9 * this.#fullBytes;
-      this.#setFull(true);
-    }
+    if (this.#gatheredBytes >= this.#roundBytes || this.#isSmallRoundDue()) this.#requestSyncOfAll();
+    const { from, width } = this.#throttledRange;
+    this.#fullBytes = Math.max(this.#fullBytes, from + width);
+    if (this.#bytes < from) return;
+    const share = firstShare + (lastShare - firstShare) * Math.min(1, (this.#bytes - from) / width);
+    this.#throttle.add(bytes / (share * this.#bytesPerMs));
+    this.#update();
   }
 
   /**
@@ -102,14 +124,16 @@ export class DiskBacklog<Log> {
   settled(log: Log, bytes: number, isAll: boolean): void {
     if (isAll) this.#logs.delete(log);
     this.#bytes = Math.max(0, this.#bytes - bytes);
-    if (this.#isFull && this.#bytes < this.#reopenBytes) this.#setFull(false);
+    const { from, width } = this.#throttledRange;
+    this.#fullBytes = Math.min(this.#fullBytes, this.#bytes + width);
+    if (this.#bytes < from) this.#throttle.clear();
+    this.#update();
   }
 
   roundEnded(round: SyncRound): void {
     this.#measure(round);
-    // While the backlog is full there are no appends that would ask for the sync of what came during the
-    // round.
-    if (this.#isFull) this.#requestSyncOfAll();
+    // While producers wait, no append asks for the sync of what came during the round.
+    if (this.#isClosed) this.#requestSyncOfAll();
   }
 
   /** The directory has failed: nothing will be synced, and no producer should wait for it. */
@@ -117,7 +141,8 @@ export class DiskBacklog<Log> {
     this.#logs.clear();
     this.#bytes = 0;
     this.#gatheredBytes = 0;
-    if (this.#isFull) this.#setFull(false);
+    this.#throttle.clear();
+    this.#update();
   }
 
   // ---- The pace of writes, for the files of segments ----
@@ -188,18 +213,64 @@ export class DiskBacklog<Log> {
   }
 
   /** So much is worth a round of syncs. */
-  get #gatheredBytesMax(): number {
+  get #roundBytes(): number {
     const wanted = Math.max(gatheredBytesMin, gatheredBytesPerLog * this.#logs.size);
     const ms = gatherMs + gatherMsPerLog * this.#logs.size;
     return Math.max(gatheredBytesMinOfSlowDisk, Math.min(wanted, this.#bytesPerMs * ms));
   }
 
-  get #fullBytes(): number {
-    return 3 * this.#gatheredBytesMax;
+  get #throttledRange(): { from: number; width: number } {
+    const from = throttledRounds * this.#roundBytes;
+    return { from, width: Math.max(from, throttledBytesMin) };
   }
 
-  #setFull(isFull: boolean): void {
-    this.#isFull = isFull;
+  get #isFull(): boolean {
+    return this.#bytes >= this.#fullBytes;
+  }
+
+  #update(): void {
+    const isClosed = this.#isFull || this.#throttle.isPaused;
+    if (isClosed === this.#isClosed) return;
+    this.#isClosed = isClosed;
     this.#listener();
+  }
+}
+
+/** Pauses appends until the time that the earlier ones should have taken has passed. */
+class AppendThrottle {
+  isPaused = false;
+  readonly #time: BacklogTime;
+  readonly #onChange: () => void;
+  #untilMs = 0;
+  #timer: Timer | null = null;
+
+  constructor(time: BacklogTime, onChange: () => void) {
+    this.#time = time;
+    this.#onChange = onChange;
+  }
+
+  /** An append should have taken this long. */
+  add(ms: number): void {
+    const nowMs = this.#time.nowMs();
+    this.#untilMs = Math.max(this.#untilMs, nowMs) + ms;
+    // The pause begins in a later turn, so that every producer that waited in the last one is served first.
+    if (this.#untilMs - nowMs >= pauseMsMin) this.#timer ??= this.#time.after(0, () => this.#pause());
+  }
+
+  clear(): void {
+    this.#timer?.cancel();
+    this.#timer = null;
+    this.#untilMs = 0;
+    this.isPaused = false;
+  }
+
+  #pause(): void {
+    this.isPaused = true;
+    this.#timer = this.#time.after(Math.max(0, this.#untilMs - this.#time.nowMs()), () => {
+      this.#timer = null;
+      this.isPaused = false;
+      this.#onChange();
+    });
+    this.#onChange();
   }
 }

@@ -111,6 +111,7 @@ export class LogDirectory implements ParentDirectory {
     this.backlog = new DiskBacklog<Syncable>({
       requestSync: (one) => this.rounds.requestInBackground(one),
       nowMs,
+      after: (delayMs, run) => clock.after(delayMs, run),
     });
     const roundMs = metrics.histogram(
       "kafka_log_logflushstats_logflushrateandtimems",

@@ -30,6 +30,8 @@ export interface PullClientHost {
   readonly log: Log;
   readonly metrics: ReplicationMetrics;
   readonly intake: RecordIntake | null;
+  /** A closed intake delays positions this long at most, so that the follower stays in sync. */
+  readonly heldMsMax: number;
   connect(nodeId: number): PeerCaller;
   /** This broker, with its present epoch. */
   identity(): { nodeId: number; brokerEpoch: number };
@@ -46,6 +48,9 @@ export class PullClient {
   readonly #toReport = new Set<FollowerRole>();
   /** Partitions with records that are not on disk yet. They report after the sync, or at the next tick. */
   readonly #unsynced = new Set<FollowerRole>();
+  /** Partitions that report when the intake opens, or at `#heldUntilMs`. */
+  readonly #held = new Set<FollowerRole>();
+  #heldUntilMs = 0;
   /** Roles that ended since the last message. */
   readonly #stopped = new Set<FollowerRole>();
   /** Partitions that start a new round when the retry timer fires. */
@@ -102,6 +107,7 @@ export class PullClient {
   #forget(role: FollowerRole): void {
     this.#toReport.delete(role);
     this.#unsynced.delete(role);
+    this.#held.delete(role);
     this.#retrying.delete(role);
   }
 
@@ -109,9 +115,7 @@ export class PullClient {
   durableMoved(role: FollowerRole): void {
     const { topicId, partition } = role.id;
     if (this.#stream === null || this.#roles.get(topicId, partition) !== role) return;
-    if (this.#retrying.has(role)) return;
-    this.#toReport.add(role);
-    this.#schedule();
+    if (!this.#retrying.has(role)) this.#report(role);
   }
 
   #startRound(role: FollowerRole): void {
@@ -189,6 +193,7 @@ export class PullClient {
     this.#stream = null;
     this.#toReport.clear();
     this.#unsynced.clear();
+    this.#held.clear();
     this.#stopped.clear();
     this.#retrying.clear();
   }
@@ -235,12 +240,28 @@ export class PullClient {
     else if (action === "report") {
       const { end, writtenEnd, durableEnd } = role.log;
       const isSynced = (role.flushPolicy === "os" ? writtenEnd : durableEnd) === end;
-      if (!isSynced) this.#unsynced.add(role);
-      else {
-        this.#toReport.add(role);
-        this.#schedule();
-      }
+      if (isSynced) this.#report(role);
+      else this.#unsynced.add(role);
     }
+  }
+
+  /**
+   * While the producers of this broker wait for its disk, those of the leader wait too. Otherwise they would
+   * take all of the disk's time. With `durable` they have waited for it already.
+   */
+  #report(role: FollowerRole): void {
+    if (this.#canAcknowledge || role.flushPolicy === "durable") {
+      this.#toReport.add(role);
+      this.#schedule();
+      return;
+    }
+    if (this.#held.size === 0) this.#heldUntilMs = this.#host.clock.monotonicMs() + this.#host.heldMsMax;
+    this.#held.add(role);
+  }
+
+  #reportHeld(): void {
+    for (const role of this.#held) this.#toReport.add(role);
+    this.#held.clear();
   }
 
   #schedule(): void {
@@ -283,7 +304,8 @@ export class PullClient {
 
   /** Producers may close the intake again in the same turn, and the leader should not starve. */
   intakeOpened(): void {
-    if (this.#receivedBytes === this.#acknowledgedBytes) return;
+    if (this.#receivedBytes === this.#acknowledgedBytes && this.#held.size === 0) return;
+    this.#reportHeld();
     this.#acknowledgedBytes = this.#receivedBytes;
     this.#schedule();
   }
@@ -302,8 +324,9 @@ export class PullClient {
       this.#openLater();
       return;
     }
-    for (const role of this.#unsynced) this.#toReport.add(role);
+    for (const role of this.#unsynced) this.#report(role);
     this.#unsynced.clear();
+    if (nowMs >= this.#heldUntilMs) this.#reportHeld();
     if (this.#toReport.size > 0 || nowMs - this.#lastSentMs >= pullHeartbeatMs) this.#schedule();
   }
 

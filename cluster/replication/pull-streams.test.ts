@@ -66,20 +66,52 @@ async function withManualFollower(partitions: number) {
 const bytesOf = (parts: PullPart[][]): number =>
   parts.flat().reduce((sum, part) => sum + part.records.length, 0);
 
+async function withFollower(flushPolicy: "os" | "durable") {
+  const cluster = new VirtualCluster({
+    seed: 5,
+    partitions: 1,
+    flushPolicy,
+    minInsyncReplicas: 2,
+    nodes: 2,
+  });
+  await cluster.time.run(1000);
+  const leaderNode = cluster.nodes.find((node) => node.partition(0)?.isLeader === true)!;
+  const followerNode = cluster.nodes.find((node) => node !== leaderNode)!;
+  const leader = leaderNode.partition(0)!;
+  const follower = followerNode.partition(0)!;
+  return { cluster, leader, follower, followerNode };
+}
+
 describe("a follower", () => {
+  it("reports new records when its intake opens, or in time to stay in sync", async () => {
+    const { cluster, leader, follower, followerNode } = await withFollower("os");
+    followerNode.intake.isClosed = true;
+    leader.append({ batch: namedBatch(1, 1), acks: -1, origin: "internal" });
+    await cluster.time.run(50);
+    expect([follower.logEndOffset, leader.highWatermark]).toEqual([1, 0]);
+    followerNode.intake.open();
+    await cluster.time.run(20);
+    expect(leader.highWatermark).toBe(1);
+    followerNode.intake.isClosed = true;
+    for (let id = 2; id <= 100; id++) {
+      leader.append({ batch: namedBatch(id, 1), acks: 1, origin: "internal" });
+      await cluster.time.run(20);
+      expect(leader.inSyncFollowers()).toHaveLength(1);
+    }
+    await cluster.time.run(300);
+    expect(leader.highWatermark).toBe(100);
+  });
+
+  it("reports durable records at once while its intake is closed", async () => {
+    const { cluster, leader, followerNode } = await withFollower("durable");
+    followerNode.intake.isClosed = true;
+    leader.append({ batch: namedBatch(1, 1), acks: -1, origin: "internal" });
+    await cluster.time.run(80);
+    expect(leader.highWatermark).toBe(1);
+  });
+
   it("acknowledges nothing while its intake is closed, so that producers wait", async () => {
-    const cluster = new VirtualCluster({
-      seed: 5,
-      partitions: 1,
-      flushPolicy: "os",
-      minInsyncReplicas: 2,
-      nodes: 2,
-    });
-    await cluster.time.run(1000);
-    const leaderNode = cluster.nodes.find((node) => node.partition(0)?.isLeader === true)!;
-    const followerNode = cluster.nodes.find((node) => node !== leaderNode)!;
-    const leader = leaderNode.partition(0)!;
-    const follower = followerNode.partition(0)!;
+    const { cluster, leader, follower, followerNode } = await withFollower("os");
     followerNode.intake.isClosed = true;
     const records = namedBatch(1, 1, limits.pullCreditBytes / 8);
     for (let count = 0; count < 12; count++)

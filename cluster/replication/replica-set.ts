@@ -94,6 +94,7 @@ export class ReplicaSet implements PartitionOwner {
       metrics,
       throttle,
       intake: options.intake ?? null,
+      heldMsMax: options.lagTimeMaxMs / 5,
       connect: options.connect.bind(options),
       identity,
       brokerStatus,
