@@ -3,9 +3,9 @@
 import { execFile } from "node:child_process";
 import { promisify } from "node:util";
 import {
+  type BenchRow,
   type Measurement,
   makeRow,
-  type Row,
   type RowHead,
   type SideName,
   turnOrder,
@@ -41,7 +41,7 @@ export async function compareSides<Key extends string>(
   bench: Bench,
   heads: Readonly<Record<Key, RowHead>>,
   sides: readonly BenchSide<Key>[],
-): Promise<Row[]> {
+): Promise<BenchRow[]> {
   const keys = Object.keys(heads) as Key[];
   const turns = new Map(keys.map((key) => [key, new Map(sides.map(({ name }) => [name, emptyTurns()]))]));
   for (const { name, measure } of turnOrder(sides, bench.pairs)) {
@@ -66,7 +66,7 @@ export function compare(
   clusters: readonly BenchCluster[],
   head: RowHead,
   measure: (cluster: BenchCluster) => Promise<Measurement>,
-): Promise<Row[]> {
+): Promise<BenchRow[]> {
   const sides = clusters.map((cluster) => ({
     name: cluster.system,
     measure: async () => ({ row: await measure(cluster) }),

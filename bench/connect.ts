@@ -19,7 +19,7 @@ import { createServer } from "node:net";
 import { join } from "node:path";
 import { Admin, Consumer } from "../client/index.ts";
 import { type Bench, compareSides } from "./compare.ts";
-import type { Measurement, Row } from "./measure/row.ts";
+import type { BenchRow, Measurement } from "./measure/row.ts";
 import type { BenchCluster } from "./systems/bench-cluster.ts";
 
 export interface ConnectShape {
@@ -297,7 +297,7 @@ export async function measureConnect(
   bench: Bench,
   clusters: readonly BenchCluster[],
   shape: ConnectShape,
-): Promise<Row[]> {
+): Promise<BenchRow[]> {
   const folder = mkdtempSync(join(clusters[0]!.dataFolder ?? "/tmp", "connect-"));
   const input = join(folder, "lines.txt");
   const open: Worker[] = [];

@@ -5,7 +5,7 @@ import { type Bench, compare } from "./compare.ts";
 import { makeBatch } from "./load/frames.ts";
 import type { LoadResult } from "./load/load-spec.ts";
 import { runLoad } from "./load/run-load.ts";
-import type { Row } from "./measure/row.ts";
+import type { BenchRow } from "./measure/row.ts";
 import { batches, costs, type LoadTimes, produceTo } from "./produce.ts";
 import type { BenchCluster } from "./systems/bench-cluster.ts";
 import { type BenchTopic, withTopic } from "./topics.ts";
@@ -26,7 +26,7 @@ export function measureFetch(
   bench: Bench,
   clusters: readonly BenchCluster[],
   { bytesMax, mebibytes, flush }: FetchShape,
-): Promise<Row[]> {
+): Promise<BenchRow[]> {
   const name = `cached fetch, ${bytesMax / 1_024} KiB requests, one consumer`;
   const head = { name, unit: "MB/s", flush, isLowerBetter: false };
   return compare(bench, clusters, head, async (cluster) => {
@@ -66,7 +66,7 @@ export function measureEndToEnd(
   clusters: readonly BenchCluster[],
   shape: BenchTopic,
   recordsPerSecond: number,
-): Promise<Row[]> {
+): Promise<BenchRow[]> {
   const { replicas, partitions, flush } = shape;
   const acks = replicas === 1 ? 1 : -1;
   const shown = acks === 1 ? "1 replica acks=1" : `${replicas} replicas acks=all`;

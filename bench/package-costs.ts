@@ -5,7 +5,7 @@ import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
 import { type Bench, compareSides } from "./compare.ts";
 import { interruption } from "./interruption.ts";
-import type { Measurement, Row, RowHead } from "./measure/row.ts";
+import type { BenchRow, Measurement, RowHead } from "./measure/row.ts";
 
 const runProcess = promisify(execFile);
 
@@ -14,7 +14,7 @@ type PackageEntry = "ottla" | "ottla/testing";
 export type PackageEntries = Readonly<Record<PackageEntry, URL>>;
 
 /** `what` names the package in the report. */
-export function measureImport(bench: Bench, entries: PackageEntries, what: string): Promise<Row[]> {
+export function measureImport(bench: Bench, entries: PackageEntries, what: string): Promise<BenchRow[]> {
   const head = { unit: "ms of CPU", flush: "", isLowerBetter: true };
   const heads = {
     ottla: { ...head, name: `import "ottla", ${what}` },
@@ -52,7 +52,7 @@ const names: Record<keyof TestClusterTimes, string> = {
   consumerShare: "consumer group: one more member has its share",
 };
 
-export function measureTestCluster(bench: Bench): Promise<Row[]> {
+export function measureTestCluster(bench: Bench): Promise<BenchRow[]> {
   const keys = Object.keys(names) as (keyof TestClusterTimes)[];
   const headOf = (key: keyof TestClusterTimes): RowHead => {
     return { name: `in a test's process: ${names[key]}`, unit: "ms", flush: "", isLowerBetter: true };

@@ -9,7 +9,7 @@ import { type Bench, compareSides } from "./compare.ts";
 import { interruption, until } from "./interruption.ts";
 import { BrokerWire } from "./load/wire.ts";
 import { cpuSecondsOfAll } from "./measure/machine.ts";
-import { type Measurement, type Row, type RowHead, withShares } from "./measure/row.ts";
+import { type BenchRow, type Measurement, type RowHead, withShares } from "./measure/row.ts";
 import { costs, nameOf, produceOnce, produceTo, throughput } from "./produce.ts";
 import type { BenchCluster } from "./systems/bench-cluster.ts";
 import { type BenchTopic, benchTopicSettings, withDeleted, withTopic } from "./topics.ts";
@@ -25,7 +25,7 @@ export function measurePartitions(
   bench: Bench,
   clusters: readonly BenchCluster[],
   { partitions: counts, flush }: { partitions: readonly number[]; flush: string },
-): Promise<Row[]> {
+): Promise<BenchRow[]> {
   const heads: Record<string, RowHead> = {};
   for (const partitions of counts) {
     const name = nameOf({ batch, replicas, partitions, flush });
@@ -55,7 +55,7 @@ export function measureMany(
   bench: Bench,
   clusters: readonly BenchCluster[],
   shape: BenchTopic,
-): Promise<Row[]> {
+): Promise<BenchRow[]> {
   const { partitions, replicas, flush } = shape;
   const what = `${partitions} partitions at ${replicas} replicas`;
   const head = { unit: "ms", flush, isLowerBetter: true };
@@ -121,7 +121,7 @@ export function measureIdle(
   bench: Bench,
   clusters: readonly BenchCluster[],
   options: { partitions: readonly number[]; settleMs: number; flush: string },
-): Promise<Row[]> {
+): Promise<BenchRow[]> {
   const { partitions, settleMs, flush } = options;
   const headOf = (count: number) => ({
     name: `CPU of ${replicas} idle brokers, ${count} partitions at ${replicas} replicas`,

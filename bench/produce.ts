@@ -3,7 +3,7 @@
 import { type Bench, compare } from "./compare.ts";
 import type { LoadResult, ProduceLoad } from "./load/load-spec.ts";
 import { runLoad } from "./load/run-load.ts";
-import type { Measurement, Row } from "./measure/row.ts";
+import type { BenchRow, Measurement } from "./measure/row.ts";
 import { rateShortfall } from "./measure/waits.ts";
 import type { BenchCluster } from "./systems/bench-cluster.ts";
 import { withTopic } from "./topics.ts";
@@ -100,7 +100,7 @@ export function measureThroughput(
   bench: Bench,
   clusters: readonly BenchCluster[],
   shape: ProduceShape,
-): Promise<Row[]> {
+): Promise<BenchRow[]> {
   const head = { name: nameOf(shape), unit: unitOf(shape.batch), flush: shape.flush, isLowerBetter: false };
   return compare(bench, clusters, head, async (cluster) =>
     throughput(await produceOnce(bench, cluster, shape), shape.batch),
@@ -113,7 +113,7 @@ export async function measureLatency(
   clusters: readonly BenchCluster[],
   shape: ProduceShape,
   fixedRate: number | null,
-): Promise<Row[]> {
+): Promise<BenchRow[]> {
   let requestsPerSecond = fixedRate ?? Number.POSITIVE_INFINITY;
   for (const cluster of fixedRate === null ? clusters : []) {
     const { requests, seconds } = await produceOnce(bench, cluster, shape);

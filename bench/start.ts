@@ -11,7 +11,7 @@ import { makeBatch, makeProduceFrame, produceVersions, readProduceAnswer } from 
 import { PartitionWatch } from "./load/leaders.ts";
 import { BrokerWire } from "./load/wire.ts";
 import { cpuSecondsOfAll, residentMiBOf } from "./measure/machine.ts";
-import type { Measurement, Row } from "./measure/row.ts";
+import type { BenchRow, Measurement } from "./measure/row.ts";
 import { costs, produceOnce } from "./produce.ts";
 import type { BenchCluster, StartBenchCluster } from "./systems/bench-cluster.ts";
 
@@ -26,7 +26,7 @@ export function measureStart(
   bench: Bench,
   systems: Systems,
   options: { brokers: number; isBuilt: boolean; flush: string },
-): Promise<Row[]> {
+): Promise<BenchRow[]> {
   const { brokers, isBuilt, flush } = options;
   const what = `${brokers} broker(s), Ottla from ${isBuilt ? "the built package" : "the sources"}`;
   const head = { unit: "ms", flush, isLowerBetter: true };
@@ -144,7 +144,7 @@ export function measureMemory(
   bench: Bench,
   systems: Systems,
   { idleMs, flush }: { idleMs: number; flush: string },
-): Promise<Row[]> {
+): Promise<BenchRow[]> {
   const head = { unit: "MiB", flush, isLowerBetter: true };
   const heads = {
     idle: {

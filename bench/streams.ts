@@ -8,7 +8,7 @@ import { createInterface } from "node:readline";
 import { fileURLToPath } from "node:url";
 import { Admin, Consumer, Producer } from "../client/index.ts";
 import { type Bench, compareSides } from "./compare.ts";
-import type { Measurement, Row } from "./measure/row.ts";
+import type { BenchRow, Measurement } from "./measure/row.ts";
 import type { BenchCluster } from "./systems/bench-cluster.ts";
 
 export interface StreamsShape {
@@ -62,7 +62,7 @@ export async function measureStreams(
   bench: Bench,
   clusters: readonly BenchCluster[],
   shape: StreamsShape,
-): Promise<Row[]> {
+): Promise<BenchRow[]> {
   const folder = mkdtempSync(join(clusters[0]!.dataFolder ?? "/tmp", "streams-"));
   const open: Passes[] = [];
   try {

@@ -13,7 +13,7 @@ import type {
   WholeReadLoad,
 } from "./load/load-spec.ts";
 import { runLoad, runLoads } from "./load/run-load.ts";
-import type { Measurement, Row, RowHead } from "./measure/row.ts";
+import type { BenchRow, Measurement, RowHead } from "./measure/row.ts";
 import { cpuCosts, type LoadTimes } from "./produce.ts";
 import type { BenchCluster } from "./systems/bench-cluster.ts";
 import { type BenchTopic, withTopic } from "./topics.ts";
@@ -40,7 +40,7 @@ export function measureTransactions(
   clusters: readonly BenchCluster[],
   name: TransactionCase,
   shape: TransactionShape,
-): Promise<Row[]> {
+): Promise<BenchRow[]> {
   if (name === "interval") return measureInterval(bench, clusters, shape);
   if (name === "read") return measureReading(bench, clusters, shape);
   return measureSmall(bench, clusters, name, shape);
@@ -70,7 +70,7 @@ function measureInterval(
   bench: Bench,
   clusters: readonly BenchCluster[],
   shape: TransactionShape,
-): Promise<Row[]> {
+): Promise<BenchRow[]> {
   const { partitions, flush, commitEveryMs } = shape;
   const producer = `one producer, ${partitions} partitions`;
   const commits = `a commit every ${commitEveryMs} ms`;
@@ -114,7 +114,7 @@ function measureSmall(
   clusters: readonly BenchCluster[],
   protocol: TransactionProtocol,
   shape: TransactionShape,
-): Promise<Row[]> {
+): Promise<BenchRow[]> {
   const { partitions, flush } = shape;
   const name = `${smallName(protocol, shape)}, ${partitions} partitions`;
   const heads = {
@@ -175,7 +175,7 @@ function measureReading(
   bench: Bench,
   clusters: readonly BenchCluster[],
   shape: TransactionShape,
-): Promise<Row[]> {
+): Promise<BenchRow[]> {
   const { partitions, flush } = shape;
   const consumer = `one consumer, ${partitions} partitions, every ${abortedEvery}th transaction aborted`;
   const head = { unit: "MB/s", flush, isLowerBetter: false };
@@ -252,7 +252,7 @@ function onEach<Key extends string>(
   clusters: readonly BenchCluster[],
   heads: Readonly<Record<Key, RowHead>>,
   measure: (cluster: BenchCluster) => Promise<Record<Key, Measurement>>,
-): Promise<Row[]> {
+): Promise<BenchRow[]> {
   const sides = clusters.map((cluster) => ({ name: cluster.system, measure: () => measure(cluster) }));
   return compareSides(bench, heads, sides);
 }

@@ -13,7 +13,7 @@ import {
   networkError,
 } from "./network-parts.ts";
 
-export interface ConnectionOptions {
+export interface VirtualConnectionOptions {
   life: Life;
   from: string;
   to: string;
@@ -25,20 +25,20 @@ export interface ConnectionOptions {
 /** A first packet (SYN) without an answer is sent again after this long. */
 const synRetryMs = [200, 1000] as const;
 
-export class Connection implements DirectionOwner, ConnectionHandle {
+export class VirtualConnection implements DirectionOwner, ConnectionHandle {
   readonly client: End;
   readonly server: End;
   /** Called once: the connection is open (null), or could not be opened. */
   onOpen: (error: Error | null) => void = () => {};
   private readonly fabric: NetworkView;
-  private readonly options: ConnectionOptions;
+  private readonly options: VirtualConnectionOptions;
   /** From client to server. */
   private readonly up: Direction;
   /** From server to client. */
   private readonly down: Direction;
   private state: "connecting" | "open" | "failed" = "connecting";
 
-  constructor(fabric: NetworkView, options: ConnectionOptions) {
+  constructor(fabric: NetworkView, options: VirtualConnectionOptions) {
     this.fabric = fabric;
     this.options = options;
     const isMessages = options.framing === "messages";

@@ -4,7 +4,7 @@ import { DiskError } from "../disk-error.ts";
 import type { Disk, DiskFile, DiskLock } from "../ports/disk.ts";
 import { FileContent } from "./file-content.ts";
 import { type Life, never } from "./life.ts";
-import { Folder, type NameTree, normalPath, refuse } from "./name-tree.ts";
+import { type NameTree, normalPath, refuse, VirtualFolder } from "./name-tree.ts";
 import type { VirtualScheduler } from "./scheduler.ts";
 import type { SeededRandom } from "./seeded-random.ts";
 import type { WorldStats } from "./stats.ts";
@@ -62,7 +62,7 @@ export class MountedDisk implements Disk {
   open(path: string, options: { create: boolean }): DiskFile {
     this.enter(path, "open");
     const place = this.disk.names.place(path, "open");
-    if (place.entry instanceof Folder) throw refuse("EOTHER", path, "open");
+    if (place.entry instanceof VirtualFolder) throw refuse("EOTHER", path, "open");
     let file = place.entry;
     if (file === null) {
       if (!options.create) throw refuse("ENOENT", path, "open");
@@ -85,7 +85,7 @@ export class MountedDisk implements Disk {
 
   isDirectory(path: string): boolean {
     this.life.check();
-    return this.disk.names.find(path) instanceof Folder;
+    return this.disk.names.find(path) instanceof VirtualFolder;
   }
 
   makeDirectory(path: string): void {
@@ -100,11 +100,11 @@ export class MountedDisk implements Disk {
     const target = this.disk.names.place(to, "rename to");
     if (source.entry === null) throw refuse("ENOENT", from, "rename");
     if (source.entry === target.entry) return;
-    if (source.entry instanceof Folder) {
-      const isEmpty = target.entry instanceof Folder && target.entry.entries.size === 0;
+    if (source.entry instanceof VirtualFolder) {
+      const isEmpty = target.entry instanceof VirtualFolder && target.entry.entries.size === 0;
       if (target.entry instanceof FileContent) throw refuse("ENOTDIR", to, "rename to");
       if (target.entry !== null && !isEmpty) throw refuse("ENOTEMPTY", to, "rename to");
-    } else if (target.entry instanceof Folder) {
+    } else if (target.entry instanceof VirtualFolder) {
       throw refuse("EOTHER", to, "rename to");
     }
     if (target.entry instanceof FileContent) this.disk.usedBytes -= target.entry.current.length;
@@ -134,7 +134,7 @@ export class MountedDisk implements Disk {
     this.enter(path, "remove");
     const { folder, name, entry } = this.disk.names.place(path, "remove");
     if (entry === null) throw refuse("ENOENT", path, "remove");
-    if (entry instanceof Folder) throw refuse("EOTHER", path, "remove");
+    if (entry instanceof VirtualFolder) throw refuse("EOTHER", path, "remove");
     this.disk.usedBytes -= entry.current.length;
     this.disk.names.change([{ folder, name, entry: null }]);
   }
@@ -168,7 +168,8 @@ export class MountedDisk implements Disk {
     this.enter(path, "remove tree");
     if (this.disk.names.find(path) === null) return;
     const { folder, name, entry } = this.disk.names.place(path, "remove tree");
-    if (entry instanceof Folder) for (const child of this.list(path)) this.removeTree(`${path}/${child}`);
+    if (entry instanceof VirtualFolder)
+      for (const child of this.list(path)) this.removeTree(`${path}/${child}`);
     else if (entry !== null) this.disk.usedBytes -= entry.current.length;
     this.disk.names.change([{ folder, name, entry: null }]);
   }

@@ -4,7 +4,7 @@ import type { Disk } from "../ports/disk.ts";
 import { type DiskFaults, MountedDisk } from "./disk-mount.ts";
 import { type CutMode, cutModes, type FileContent } from "./file-content.ts";
 import type { Life } from "./life.ts";
-import { type FileHere, Folder, NameTree, normalPath } from "./name-tree.ts";
+import { type FileHere, NameTree, normalPath, VirtualFolder } from "./name-tree.ts";
 import type { VirtualScheduler } from "./scheduler.ts";
 import type { SeededRandom } from "./seeded-random.ts";
 import type { WorldStats } from "./stats.ts";
@@ -122,7 +122,7 @@ export class VirtualDisk {
    */
   filesIn(path: string): readonly FileHere[] {
     const entry = this.names.find(path);
-    return entry instanceof Folder ? entry.files : nothing;
+    return entry instanceof VirtualFolder ? entry.files : nothing;
   }
 
   /** For checkers: the bytes that the path would have after a power cut now; null: it would not be there. */

@@ -2,7 +2,7 @@
 // and every connection that lives. Faults are its methods. Nothing is lost, repeated or reordered within a
 // connection; a connection ends early, and then a suffix of what was sent is gone.
 import { assert } from "../assert.ts";
-import { Connection } from "./connection.ts";
+import { VirtualConnection } from "./connection.ts";
 import type { Life } from "./life.ts";
 import type { NetworkHost, NetworkSettings, NetworkView, Range } from "./network-parts.ts";
 import type { VirtualScheduler } from "./scheduler.ts";
@@ -18,7 +18,7 @@ export class Fabric implements NetworkView {
     silenceTimeoutMs: [5_000, 15_000],
   };
   readonly hosts = new Map<string, NetworkHost>();
-  readonly connections = new Set<Connection>();
+  readonly connections = new Set<VirtualConnection>();
   readonly scheduler: VirtualScheduler;
   readonly random: SeededRandom;
   readonly stats: WorldStats;
@@ -52,8 +52,8 @@ export class Fabric implements NetworkView {
     key: string;
     timeoutMs: number;
     framing: "bytes" | "messages";
-  }): Connection {
-    const connection = new Connection(this, options);
+  }): VirtualConnection {
+    const connection = new VirtualConnection(this, options);
     this.connections.add(connection);
     connection.open();
     return connection;
@@ -133,7 +133,7 @@ export class Fabric implements NetworkView {
     return this.hosts.get(name)?.hasPower ?? false;
   }
 
-  forget(connection: Connection): void {
+  forget(connection: VirtualConnection): void {
     this.connections.delete(connection);
   }
 

@@ -4,7 +4,7 @@ import type { Log, LogFields, LogLevel } from "../ports/log.ts";
 import type { Life } from "./life.ts";
 import type { VirtualScheduler } from "./scheduler.ts";
 
-export interface LogLine {
+export interface VirtualLogLine {
   timeMs: number;
   node: string;
   level: LogLevel;
@@ -15,7 +15,7 @@ export interface LogLine {
 const levels: readonly LogLevel[] = ["trace", "debug", "info", "warn", "error"];
 
 export class LogRing {
-  readonly lines: LogLine[] = [];
+  readonly lines: VirtualLogLine[] = [];
   private readonly linesMax: number;
   private readonly scheduler: VirtualScheduler;
   private readonly lowest: number;
@@ -26,7 +26,7 @@ export class LogRing {
     this.lowest = levels.indexOf(options.level);
   }
 
-  add(line: Omit<LogLine, "timeMs">): void {
+  add(line: Omit<VirtualLogLine, "timeMs">): void {
     if (levels.indexOf(line.level) < this.lowest) return;
     // Cut in blocks: taking one line off the front of a long array each time would cost more than the line.
     if (this.lines.length >= this.linesMax * 2) this.lines.splice(0, this.linesMax);
@@ -59,7 +59,7 @@ export function virtualLog(ring: LogRing, life: Life, fields: LogFields = {}): L
   };
 }
 
-export function lineText(line: LogLine): string {
+export function lineText(line: VirtualLogLine): string {
   const head = `${line.timeMs.toFixed(3).padStart(12)} ${line.node} ${line.level}`;
   return `${head} ${line.message} ${fieldsText(line.fields)}`;
 }

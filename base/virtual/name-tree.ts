@@ -6,9 +6,9 @@ import type { DiskErrorCode } from "../ports/disk.ts";
 import type { CutMode, FileContent } from "./file-content.ts";
 import type { SeededRandom } from "./seeded-random.ts";
 
-export type Entry = Folder | FileContent;
+export type Entry = VirtualFolder | FileContent;
 
-export class Folder {
+export class VirtualFolder {
   private readonly seen = new Map<string, Entry>();
   /** As readers see them. */
   readonly entries: ReadonlyMap<string, Entry> = this.seen;
@@ -24,7 +24,7 @@ export class Folder {
   get files(): readonly FileHere[] {
     if (this.listed !== null) return this.listed;
     const found: FileHere[] = [];
-    for (const [name, file] of this.entries) if (!(file instanceof Folder)) found.push({ name, file });
+    for (const [name, file] of this.entries) if (!(file instanceof VirtualFolder)) found.push({ name, file });
     this.listed = found.sort((a, b) => (a.name < b.name ? -1 : 1));
     return this.listed;
   }
@@ -41,7 +41,7 @@ export class Folder {
     this.seen.clear();
     for (const [name, entry] of this.durable) {
       this.seen.set(name, entry);
-      if (entry instanceof Folder) entry.forgetCache();
+      if (entry instanceof VirtualFolder) entry.forgetCache();
     }
   }
 }
@@ -52,7 +52,7 @@ export interface FileHere {
 }
 
 interface NameChange {
-  folder: Folder;
+  folder: VirtualFolder;
   name: string;
   entry: Entry | null;
 }
@@ -60,22 +60,22 @@ interface NameChange {
 interface NameOperation {
   sequence: number;
   changes: NameChange[];
-  unsynced: Set<Folder>;
+  unsynced: Set<VirtualFolder>;
 }
 
-export interface Place {
-  folder: Folder;
+export interface FolderEntry {
+  folder: VirtualFolder;
   name: string;
   entry: Entry | null;
 }
 
 export class NameTree {
-  root = new Folder();
+  root = new VirtualFolder();
   private pending: NameOperation[] = [];
   private sequence = 0;
 
   clear(): void {
-    this.root = new Folder();
+    this.root = new VirtualFolder();
     this.pending = [];
   }
 
@@ -83,7 +83,7 @@ export class NameTree {
   find(path: string): Entry | null {
     let entry: Entry = this.root;
     for (const name of parts(path)) {
-      if (!(entry instanceof Folder)) return null;
+      if (!(entry instanceof VirtualFolder)) return null;
       const next = entry.entries.get(name);
       if (next === undefined) return null;
       entry = next;
@@ -95,22 +95,22 @@ export class NameTree {
   findDurable(path: string): FileContent | null {
     let entry: Entry = this.root;
     for (const name of parts(path)) {
-      if (!(entry instanceof Folder)) return null;
+      if (!(entry instanceof VirtualFolder)) return null;
       const next = entry.durable.get(name);
       if (next === undefined) return null;
       entry = next;
     }
-    return entry instanceof Folder ? null : entry;
+    return entry instanceof VirtualFolder ? null : entry;
   }
 
-  folder(path: string, doing: string): Folder {
+  folder(path: string, doing: string): VirtualFolder {
     const entry = this.find(path);
-    if (entry instanceof Folder) return entry;
+    if (entry instanceof VirtualFolder) return entry;
     throw refuse(entry === null ? "ENOENT" : "ENOTDIR", path, doing);
   }
 
   /** The parent folder of a path, which must exist, and its entry of that name. */
-  place(path: string, doing: string): Place {
+  place(path: string, doing: string): FolderEntry {
     const names = parts(path);
     const name = names.pop();
     if (name === undefined) throw refuse("EOTHER", path, doing);
@@ -132,16 +132,16 @@ export class NameTree {
     this.pending.push({ sequence: ++this.sequence, changes, unsynced });
   }
 
-  makeFolder(path: string, doing: string): Folder {
+  makeFolder(path: string, doing: string): VirtualFolder {
     let folder = this.root;
     for (const name of parts(path)) {
       let next = folder.entries.get(name);
       if (next === undefined) {
         if (name.length > nameBytesMax) throw refuse("ENAMETOOLONG", path, doing);
-        next = new Folder();
+        next = new VirtualFolder();
         this.change([{ folder, name, entry: next }]);
       }
-      if (!(next instanceof Folder)) throw refuse("EEXIST", path, doing);
+      if (!(next instanceof VirtualFolder)) throw refuse("EEXIST", path, doing);
       folder = next;
     }
     return folder;
@@ -152,7 +152,7 @@ export class NameTree {
     let folder = this.root;
     for (const name of parts(path)) {
       const next = folder.entries.get(name);
-      if (!(next instanceof Folder)) return;
+      if (!(next instanceof VirtualFolder)) return;
       folder.durable.set(name, next);
       folder.applied.set(name, ++this.sequence);
       folder = next;
@@ -164,7 +164,7 @@ export class NameTree {
   }
 
   /** The operations in `folder` up to the mark are synced there. */
-  settle(folder: Folder, mark: number): void {
+  settle(folder: VirtualFolder, mark: number): void {
     this.pending = this.pending.filter((operation) => {
       if (operation.sequence <= mark) operation.unsynced.delete(folder);
       if (operation.unsynced.size > 0) return true;
@@ -194,9 +194,9 @@ export class NameTree {
   /** All files and their paths, in order of path. */
   files(): { path: string; file: FileContent }[] {
     const found: { path: string; file: FileContent }[] = [];
-    const visit = (folder: Folder, path: string): void => {
+    const visit = (folder: VirtualFolder, path: string): void => {
       for (const [name, entry] of [...folder.entries].sort(([a], [b]) => (a < b ? -1 : 1))) {
-        if (entry instanceof Folder) visit(entry, `${path}/${name}`);
+        if (entry instanceof VirtualFolder) visit(entry, `${path}/${name}`);
         else found.push({ path: `${path}/${name}`, file: entry });
       }
     };

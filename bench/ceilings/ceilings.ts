@@ -5,7 +5,7 @@ import { mkdirSync, mkdtempSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { type Bench, type BenchSide, compareSides } from "../compare.ts";
-import type { Row } from "../measure/row.ts";
+import type { BenchRow } from "../measure/row.ts";
 import { nameOf, type ProduceShape, produceOnce, produceTo, throughput, unitOf } from "../produce.ts";
 import type { BenchCluster } from "../systems/bench-cluster.ts";
 import type { BareMember, BareNews, BareOrder, BareTransport } from "./bare-frames.ts";
@@ -17,7 +17,7 @@ export function measureCeilings(
   ottla: BenchCluster,
   shape: ProduceShape,
   data: string,
-): Promise<Row[]> {
+): Promise<BenchRow[]> {
   const { batch, flush, replicas: processes, partitions } = shape;
   const head = { name: `ceilings: ${nameOf(shape)}`, unit: unitOf(batch), flush, isLowerBetter: false };
   const bare = (name: "bare TCP" | "bare gRPC", transport: BareTransport): BenchSide<"row"> => ({

@@ -7,7 +7,7 @@ import { join } from "node:path";
 import { Admin } from "../../client/index.ts";
 import type { Systems } from "../both-systems.ts";
 import { type Bench, compare, leaveOut, settleDisk } from "../compare.ts";
-import { type Measurement, makeRow, type Row, type RowHead, type SideName } from "../measure/row.ts";
+import { type BenchRow, type Measurement, makeRow, type RowHead, type SideName } from "../measure/row.ts";
 import type { BenchCluster, StartBenchCluster } from "../systems/bench-cluster.ts";
 import { inSync, withDeleted, withTopic } from "../topics.ts";
 import { caseDescriptions, type FailoverCase, placeFor } from "./cases.ts";
@@ -40,13 +40,13 @@ export async function measureFailover(
   bench: Bench,
   systems: Systems,
   options: FailoverBenchOptions,
-): Promise<Row[]> {
+): Promise<BenchRow[]> {
   const { flush, rounds, kafkaRounds, kafkaSessionsMs } = options;
   const settings = { "ottla.flush.policy": flush };
   const ottla = await gapsOf(bench, { name: "ottla", start: systems.startOttla, settings, rounds }, options);
   const { startKafka: start } = systems;
   if (start === null) return rowsOf(bench, options, "", new Map([["ottla", ottla]]));
-  const rows: Row[] = [];
+  const rows: BenchRow[] = [];
   for (const sessionMs of kafkaSessionsMs) {
     const settings = sessionMs === null ? {} : { "broker.session.timeout.ms": String(sessionMs) };
     const kafka = await gapsOf(bench, { name: "kafka", start, settings, rounds: kafkaRounds }, options);
@@ -72,7 +72,7 @@ function rowsOf(
   { cases, flush, isLoaded }: FailoverBenchOptions,
   session: string,
   sides: ReadonlyMap<SideName, Gaps>,
-): Row[] {
+): BenchRow[] {
   return cases.flatMap((kind) => {
     const load = isLoaded ? ", under a heavy load" : "";
     const name = `longest gap, ${caseDescriptions[kind].name}${load}${session}`;
@@ -173,7 +173,7 @@ export function measureStuck(
   clusters: readonly BenchCluster[],
   stuck: StuckFollower,
   flush: string,
-): Promise<Row[]> {
+): Promise<BenchRow[]> {
   const name = `longest gap, a follower in the in-sync set ${stuck.name}`;
   const head = { name, unit: "ms", flush, isLowerBetter: true };
   return compare(bench, clusters, head, async (cluster) => {

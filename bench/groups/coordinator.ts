@@ -16,7 +16,7 @@ import type { CommitLoad, LoadResult } from "../load/load-spec.ts";
 import { runLoad } from "../load/run-load.ts";
 import { ask } from "../load/wire.ts";
 import { systemMonotonicMs } from "../measure/machine.ts";
-import type { Measurement, Row } from "../measure/row.ts";
+import type { BenchRow, Measurement } from "../measure/row.ts";
 import { Gaps } from "../measure/waits.ts";
 import type { BenchCluster, SystemName } from "../systems/bench-cluster.ts";
 import { createTopic, withTopic } from "../topics.ts";
@@ -36,7 +36,7 @@ export async function measureCommits(
   bench: Bench,
   clusters: readonly BenchCluster[],
   { groups, depth, perSecond, flush }: CommitShape,
-): Promise<Row[]> {
+): Promise<BenchRow[]> {
   const what = `commits of ${groups} groups, ${bench.connections} connections`;
   const most = {
     name: `${what}, ${depth} under way on each`,
@@ -108,7 +108,7 @@ export function measureCoordinator(
   bench: Bench,
   clusters: readonly BenchCluster[],
   flush: string,
-): Promise<Row[]> {
+): Promise<BenchRow[]> {
   const name = "longest gap between commits, kill -9 of the coordinator of a group";
   const head = { name, unit: "ms", flush, isLowerBetter: true };
   return compare(bench, clusters, head, (cluster) =>
@@ -182,7 +182,7 @@ export async function measureIdleGroups(
   bench: Bench,
   clusters: readonly BenchCluster[],
   { protocol, groups, flush }: { protocol: "classic" | "consumer"; groups: number; flush: string },
-): Promise<Row[]> {
+): Promise<BenchRow[]> {
   const name = `CPU of 3 brokers with ${groups} idle ${protocol} groups of one member`;
   const head = { name, unit: "% of a core", flush, isLowerBetter: true };
   return await compare(bench, clusters, head, (cluster) =>
@@ -230,7 +230,7 @@ export async function measureLoading(
   bench: Bench,
   clusters: readonly BenchCluster[],
   shape: LoadingShape,
-): Promise<Row[]> {
+): Promise<BenchRow[]> {
   const { groups, partitions, flush } = shape;
   const what = `${groups * partitions} commits of ${groups} groups in one partition`;
   const head = { unit: "ms", flush, isLowerBetter: true };

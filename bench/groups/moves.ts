@@ -4,7 +4,7 @@
 import { type Bench, compareSides } from "../compare.ts";
 import { writeEach } from "../load/write-each.ts";
 import { systemMonotonicMs } from "../measure/machine.ts";
-import type { Measurement, Row, RowHead } from "../measure/row.ts";
+import type { BenchRow, Measurement, RowHead } from "../measure/row.ts";
 import type { BenchCluster } from "../systems/bench-cluster.ts";
 import { withTopic } from "../topics.ts";
 import type { GroupProtocol } from "./members.ts";
@@ -21,8 +21,8 @@ export async function measureMoves(
   clusters: readonly BenchCluster[],
   group: GroupBench,
   wanted: readonly Move[],
-): Promise<Row[]> {
-  const rows: Row[] = [];
+): Promise<BenchRow[]> {
+  const rows: BenchRow[] = [];
   for (const protocol of group.protocols) {
     for (const moves of together) {
       const chosen = moves.filter((move) => wanted.includes(move));

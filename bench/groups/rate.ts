@@ -5,7 +5,7 @@ import { type Bench, compareSides } from "../compare.ts";
 import type { GroupReadLoad, LoadResult } from "../load/load-spec.ts";
 import { runLoad } from "../load/run-load.ts";
 import { cpuSecondsOfAll } from "../measure/machine.ts";
-import type { Measurement, Row, RowHead } from "../measure/row.ts";
+import type { BenchRow, Measurement, RowHead } from "../measure/row.ts";
 import { batches, cpuCosts, produceTo } from "../produce.ts";
 import type { BenchCluster, SystemName } from "../systems/bench-cluster.ts";
 import { withTopic } from "../topics.ts";
@@ -29,7 +29,7 @@ export function measureGroupRate(
   bench: Bench,
   clusters: readonly BenchCluster[],
   shape: RateShape,
-): Promise<Row[]> {
+): Promise<BenchRow[]> {
   const { flush } = shape;
   const heads: Record<string, RowHead> = {};
   for (const partitions of shape.partitions) {
@@ -122,7 +122,7 @@ export async function measureClients(
   bench: Bench,
   cluster: BenchCluster,
   { partitions, mebibytes, flush }: { partitions: number; mebibytes: number; flush: string },
-): Promise<Row[]> {
+): Promise<BenchRow[]> {
   return await withTopic(cluster, { partitions, replicas: 1, flush }, async (topic) => {
     const records = await fillTopic(bench, cluster, topic, mebibytes);
     const headOf = (handler: Handler) => ({
@@ -171,7 +171,7 @@ export function rateName(consumers: number, partitions: number): string {
 
 /** Null if it was not measured. */
 export function rateIn(
-  rows: readonly Row[],
+  rows: readonly BenchRow[],
   system: SystemName,
   { consumers, partitions }: { consumers: number; partitions: number },
 ): number | null {

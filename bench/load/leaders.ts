@@ -7,7 +7,7 @@ import { apis } from "../../proto/kafka/apis.ts";
 import { BrokerWire, leadersOf } from "./wire.ts";
 
 /** Errors that end by themselves, or with another leader. */
-const passing: ReadonlySet<number> = new Set([
+const transient: ReadonlySet<number> = new Set([
   ErrorCode.NOT_LEADER_OR_FOLLOWER,
   ErrorCode.UNKNOWN_TOPIC_OR_PARTITION,
   ErrorCode.LEADER_NOT_AVAILABLE,
@@ -16,8 +16,8 @@ const passing: ReadonlySet<number> = new Set([
   ErrorCode.REQUEST_TIMED_OUT,
 ]);
 
-export function isPassing(errorCode: number): boolean {
-  return passing.has(errorCode);
+export function isTransient(errorCode: number): boolean {
+  return transient.has(errorCode);
 }
 
 /** With these errors the leader has the record in its log, and it may stay there. */

@@ -24,7 +24,7 @@ const silentMs = 100;
 const valueBytes = 100;
 
 /** The records to write. */
-export interface Writes {
+export interface WriterInput {
   /** The request to send. It has to stay the same until it is acknowledged. */
   frame(): Uint8Array;
   acknowledged(): void;
@@ -40,7 +40,7 @@ export interface Writes {
 export class OneWriter {
   readonly gaps = new Gaps(performance.now());
   readonly #watch: PartitionWatch;
-  readonly #writes: Writes;
+  readonly #writes: WriterInput;
   readonly #running: Promise<void>;
   #wire: BrokerWire | null = null;
   /** The last known leader, and until when only a newer one is accepted. */
@@ -49,7 +49,7 @@ export class OneWriter {
   #isStopped = false;
 
   /** Writes the same record every time, unless `writes` is given. */
-  constructor(bootstrap: string, topic: string, writes: Writes = sameRecord(topic)) {
+  constructor(bootstrap: string, topic: string, writes: WriterInput = sameRecord(topic)) {
     this.#writes = writes;
     this.#watch = new PartitionWatch(bootstrap, topic);
     this.#running = this.#run();
@@ -120,7 +120,7 @@ export class OneWriter {
   }
 }
 
-function sameRecord(topic: string): Writes {
+function sameRecord(topic: string): WriterInput {
   const batch = makeBatch({ records: 1, valueBytes }, realCodecs, Date.now());
   const version = produceVersions.min;
   const frame = makeProduceFrame({ topic, partition: 0, acks: -1, version, batch });
@@ -135,7 +135,7 @@ export function numberedValue(number: number): string {
   return `${number} ${padding}`;
 }
 
-export class NumberedWrites implements Writes {
+export class NumberedWrites implements WriterInput {
   readonly #topic: string;
   readonly #producer: { producerId: number; producerEpoch: number };
   #frame: Uint8Array | null = null;

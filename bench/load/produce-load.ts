@@ -6,7 +6,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { errorName } from "../../proto/errors.ts";
 import { apis } from "../../proto/kafka/apis.ts";
 import { produceAnswerHeadBytes, produceVersions, readProduceAnswer } from "./frames.ts";
-import { isMaybeWritten, isPassing, LeaderRoutes } from "./leaders.ts";
+import { isMaybeWritten, isTransient, LeaderRoutes } from "./leaders.ts";
 import type { LoadLink, LoadResult, ProduceLoad } from "./load-spec.ts";
 import { atRate, Meter, sendSamples } from "./meter.ts";
 import { FrameSource, RawConnection } from "./raw-connection.ts";
@@ -224,7 +224,7 @@ class ProduceRun {
     // expected for a new topic, and counted only if the record may be in it.
     const isCounted = this.#unwritten.size === 0 || isMaybeWritten(errorCode);
     if (this.#spec.isRetrying && isCounted) this.#meter.retried(errorName(errorCode));
-    else if (isClockRunning || !isPassing(errorCode)) {
+    else if (isClockRunning || !isTransient(errorCode)) {
       this.#done++;
       if (isClockRunning) this.#meter.refused(errorCode);
       else this.#fail(errorName(errorCode));

@@ -10,7 +10,7 @@ import { apis } from "../../proto/kafka/apis.ts";
 import { systemMonotonicMs } from "../measure/machine.ts";
 import { eachBatchHead } from "./batches.ts";
 import { fetchVersions } from "./frames.ts";
-import { isPassing, LeaderRoutes } from "./leaders.ts";
+import { isTransient, LeaderRoutes } from "./leaders.ts";
 import type { GroupReadLoad, LoadLink, LoadResult, ReadLoad, WholeReadLoad } from "./load-spec.ts";
 import { Meter, sendSamples } from "./meter.ts";
 import { BrokerWire } from "./wire.ts";
@@ -175,7 +175,7 @@ async function readLeader(options: {
       for (const { partitionIndex, errorCode, records } of answer.responses.flatMap(
         (one) => one.partitions,
       )) {
-        if (isPassing(errorCode)) return;
+        if (isTransient(errorCode)) return;
         if (errorCode !== 0) throw new Error(`partition ${partitionIndex}: ${errorName(errorCode)}`);
         if (records === null) continue;
         positions[partitionIndex] = eachBatchHead(records, positions[partitionIndex]!, onBatch);

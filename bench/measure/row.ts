@@ -18,7 +18,7 @@ export interface Side {
   also: Record<string, number>;
 }
 
-export interface Row {
+export interface BenchRow {
   name: string;
   unit: string;
   /** Empty if nothing is written to a disk. */
@@ -29,9 +29,9 @@ export interface Row {
   ratios: Partial<Record<SideName, Spread>>;
 }
 
-export type RowHead = Pick<Row, "name" | "unit" | "flush" | "isLowerBetter">;
+export type RowHead = Pick<BenchRow, "name" | "unit" | "flush" | "isLowerBetter">;
 
-export function makeRow(head: RowHead, turns: ReadonlyMap<SideName, readonly Measurement[]>): Row {
+export function makeRow(head: RowHead, turns: ReadonlyMap<SideName, readonly Measurement[]>): BenchRow {
   const sides: Partial<Record<SideName, Side>> = {};
   for (const [name, measured] of turns) sides[name] = sideOf(measured);
   const ratios: Partial<Record<SideName, Spread>> = {};

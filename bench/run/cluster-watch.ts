@@ -211,7 +211,7 @@ export class BrokerWatch {
       return { id, read, readings: [] };
     });
     const remote = [...metrics].map(([id, address]): Watched => {
-      return { id, read: () => readMetrics(address), readings: [] };
+      return { id, read: () => scrapeMetrics(address), readings: [] };
     });
     this.#brokers = local.length > 0 ? local : remote;
   }
@@ -245,7 +245,7 @@ export class BrokerWatch {
 }
 
 /** Null if there is no answer, or no metrics of a process in it. */
-export async function readMetrics(address: string): Promise<Omit<Reading, "atMs"> | null> {
+export async function scrapeMetrics(address: string): Promise<Omit<Reading, "atMs"> | null> {
   try {
     const answer = await fetch(`http://${address}/metrics`, { signal: AbortSignal.timeout(loadAnswerMs) });
     return answer.ok ? readProcessMetrics(await answer.text()) : null;

@@ -9,7 +9,7 @@ import { promisify } from "node:util";
 import { Admin } from "../../client/index.ts";
 import { until } from "../interruption.ts";
 import { listeningProcess } from "../measure/machine.ts";
-import { readMetrics } from "../run/cluster-watch.ts";
+import { scrapeMetrics } from "../run/cluster-watch.ts";
 import type { BenchCluster, StartBenchCluster } from "./bench-cluster.ts";
 
 export interface ExistingCluster {
@@ -95,7 +95,7 @@ async function metricsOf(
     brokers.map(async ({ id, host, port }, index) => {
       const knownAddress = metrics[index] ?? known.find((broker) => broker.id === id)?.http;
       const address = knownAddress ?? `${host}:${port + httpAbove}`;
-      if ((await readMetrics(address)) !== null) found.set(id, address);
+      if ((await scrapeMetrics(address)) !== null) found.set(id, address);
     }),
   );
   return found.size === brokers.length ? found : new Map();

@@ -14,7 +14,7 @@ export function planBalance(input: {
   readonly partitions: readonly PlanPartition[];
   /** Only drains brokers and leaves the other replicas where they are. */
   readonly onlyEmpty?: boolean;
-}): Plan {
+}): BalancePlan {
   const state = new PlanState(input.brokers, input.partitions);
   const before = state.shares();
   const stuck = emptyBrokers(state);
@@ -23,7 +23,7 @@ export function planBalance(input: {
   return { moves: state.moves(), before, after: state.shares(), stuck };
 }
 
-function emptyBrokers(state: PlanState): Plan["stuck"] {
+function emptyBrokers(state: PlanState): BalancePlan["stuck"] {
   const stuck: StuckReplica[] = [];
   for (const at of state.indexes()) {
     for (const broker of state.replicasOf(at)) {
@@ -344,7 +344,7 @@ interface BrokerShare {
   readonly bytes: number;
 }
 
-export interface Plan {
+export interface BalancePlan {
   readonly moves: readonly PlannedMove[];
   readonly before: readonly BrokerShare[];
   readonly after: readonly BrokerShare[];

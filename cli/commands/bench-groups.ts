@@ -13,7 +13,7 @@ import {
 } from "../../bench/groups/coordinator.ts";
 import { type GroupBench, type Move, measureMoves } from "../../bench/groups/moves.ts";
 import { measureClients, measureGroupRate, type RateShape, rateIn } from "../../bench/groups/rate.ts";
-import type { Row } from "../../bench/measure/row.ts";
+import type { BenchRow } from "../../bench/measure/row.ts";
 import type { BenchCluster } from "../../bench/systems/bench-cluster.ts";
 import { linePlot } from "../output/line-plot.ts";
 import { checkFiles, writeFiles } from "../output/print.ts";
@@ -79,7 +79,7 @@ async function benchGroups(options: GroupsOptions, command: Command): Promise<vo
   const { flush, plot } = options;
   const wanted = chosen<Case>(options.cases, cases, "--cases");
   const group = groupOf(options);
-  const rows: Row[] = [];
+  const rows: BenchRow[] = [];
   checkFiles({ plot });
   await runBench(options, command, async (bench, systems) => {
     if (wanted.some((name) => name !== "loading")) {
@@ -118,9 +118,9 @@ async function measureSteady(
   clusters: readonly BenchCluster[],
   options: GroupsOptions,
   name: (typeof steady)[number],
-): Promise<Row[]> {
+): Promise<BenchRow[]> {
   const { quick = false, flush, pipeline: depth } = options;
-  const rows: Row[] = [];
+  const rows: BenchRow[] = [];
   switch (name) {
     case "coordinator":
       return await measureCoordinator(bench, clusters, flush);
@@ -150,12 +150,12 @@ async function measureSteady(
 }
 
 /** Uses clusters of its own, with a single partition of __consumer_offsets. */
-async function loading(bench: Bench, systems: Systems, options: GroupsOptions): Promise<Row[]> {
+async function loading(bench: Bench, systems: Systems, options: GroupsOptions): Promise<BenchRow[]> {
   const { quick = false, flush } = options;
   const { loadGroups: groups = quick ? 100 : 10_000, loadPartitions: partitions = quick ? 10 : 100 } =
     options;
   const own = withSettings(systems, loadingSettings, {}, loadingEnvironment);
-  const rows: Row[] = [];
+  const rows: BenchRow[] = [];
   await withSystems(bench, own, { brokers: [1], flush: [flush] }, async ({ clusters }) => {
     rows.push(...(await measureLoading(bench, clusters, { groups, partitions, flush })));
   });
@@ -188,7 +188,7 @@ function withSettings(
 const systems = ["ottla", "kafka"] as const;
 
 export function ratePlot(
-  rows: readonly Row[],
+  rows: readonly BenchRow[],
   { consumers: counts, partitions: at }: { consumers: readonly number[]; partitions: readonly number[] },
 ): string {
   const lines = systems.flatMap((system) =>

@@ -14,7 +14,7 @@ import {
   withoutDisk,
 } from "../../bench/failover/failover.ts";
 import { endOnSignals } from "../../bench/interruption.ts";
-import type { Row } from "../../bench/measure/row.ts";
+import type { BenchRow } from "../../bench/measure/row.ts";
 import { measureImport, measureTestCluster, type PackageEntries } from "../../bench/package-costs.ts";
 import { measureMemory, measureStart } from "../../bench/start.ts";
 import { warmUpText } from "../../bench/warm-up.ts";
@@ -83,7 +83,7 @@ function withOwnFlush(command: Command): Command {
 function benchStart(options: FreshOptions & { brokers: string }, command: Command): Promise<void> {
   const brokers = chosen(options.brokers, ["1", "3"], "--brokers").map(Number);
   return runBench(options, command, async (bench, systems) => {
-    const rows: Row[] = [];
+    const rows: BenchRow[] = [];
     const { flush, built: isBuilt = false } = options;
     for (const count of brokers) {
       rows.push(...(await measureStart(bench, systems, { brokers: count, isBuilt, flush })));
@@ -104,7 +104,7 @@ function benchFailover(options: FailoverOptions, command: Command): Promise<void
 function benchStuck(options: FreshOptions, command: Command): Promise<void> {
   const wanted = { brokers: [3], flush: [options.flush] };
   return runBench(options, command, async (bench, systems) => {
-    const rows: Row[] = [];
+    const rows: BenchRow[] = [];
     await withSystems(bench, systems, wanted, async ({ clusters, flush }) => {
       rows.push(...(await measureStuck(bench, clusters, stopped, flush)));
     });

@@ -9,7 +9,7 @@ import { type SystemRound, type Systems, type WantedRounds, withSystems } from "
 import type { Bench } from "../../bench/compare.ts";
 import { endOnSignals } from "../../bench/interruption.ts";
 import { readAheadKiBOf, touchMemory } from "../../bench/measure/machine.ts";
-import type { Row } from "../../bench/measure/row.ts";
+import type { BenchRow } from "../../bench/measure/row.ts";
 import type { BenchCluster, StartBenchCluster } from "../../bench/systems/bench-cluster.ts";
 import { kafkaAt, kafkaFrom } from "../../bench/systems/clusters.ts";
 import { type WarmUp, warmUpOf } from "../../bench/warm-up.ts";
@@ -29,7 +29,7 @@ import { wholeNumber } from "./options.ts";
 export async function runBench(
   options: BenchCommandOptions,
   command: Command,
-  work: (bench: Bench, systems: Systems) => Promise<Row[]>,
+  work: (bench: Bench, systems: Systems) => Promise<BenchRow[]>,
   hasBrokers = true,
 ): Promise<void> {
   checkFiles(filesOf(options));
@@ -58,10 +58,10 @@ export function runRounds(
   options: BenchCommandOptions,
   command: Command,
   wanted: WantedRounds,
-  work: (bench: Bench, round: SystemRound) => Promise<Row[]>,
+  work: (bench: Bench, round: SystemRound) => Promise<BenchRow[]>,
 ): Promise<void> {
   return runBench(options, command, async (bench, systems) => {
-    const rows: Row[] = [];
+    const rows: BenchRow[] = [];
     await withSystems(bench, systems, wanted, async (round) => {
       rows.push(...(await work(bench, round)));
     });

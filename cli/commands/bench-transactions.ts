@@ -1,6 +1,6 @@
 // adapter: `ottla bench transactions`: what transactions cost writers and readers.
 import type { Command } from "commander";
-import type { Row } from "../../bench/measure/row.ts";
+import type { BenchRow } from "../../bench/measure/row.ts";
 import {
   measureTransactions,
   type TransactionCase,
@@ -45,7 +45,7 @@ function benchTransactions(options: TransactionsOptions, command: Command): Prom
   const warmLoads = cases.map((name) => warmingFor(name, shapeOf("os")));
   const wanted = { brokers: [3], flush: chosen(options.flush, policies, "--flush"), warmLoads };
   return runRounds(options, command, wanted, async (bench, { flush, clusters }) => {
-    const rows: Row[] = [];
+    const rows: BenchRow[] = [];
     for (const name of cases) {
       rows.push(...(await measureTransactions(bench, clusters, name, shapeOf(flush))));
     }

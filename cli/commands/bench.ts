@@ -3,7 +3,7 @@
 import type { Command } from "commander";
 import { measureCeilings } from "../../bench/ceilings/ceilings.ts";
 import { fetching, measureEndToEnd, measureFetch } from "../../bench/fetch.ts";
-import type { Row } from "../../bench/measure/row.ts";
+import type { BenchRow } from "../../bench/measure/row.ts";
 import { measureIdle, measureMany } from "../../bench/partitions.ts";
 import { type BatchName, measureLatency, measureThroughput } from "../../bench/produce.ts";
 import { addAllCommand } from "./bench-all.ts";
@@ -102,7 +102,7 @@ async function runShapes(
     command,
     { brokers, flush: chosen(options.flush, policies, "--flush") },
     async (bench, round) => {
-      const rows: Row[] = [];
+      const rows: BenchRow[] = [];
       for (const one of batch) {
         const { flush, clusters, brokers: replicas } = round;
         const shape = { batch: one, replicas, partitions: options.partitions, flush };
@@ -184,7 +184,7 @@ function benchFetch(options: FetchOptions, command: Command): Promise<void> {
   const warmLoads = sizes.map((bytesMax) => fetching(shapeOf(bytesMax, "os")));
   const wanted = { brokers: [1], flush: chosen(options.flush, policies, "--flush"), warmLoads };
   return runRounds(options, command, wanted, async (bench, { flush, clusters }) => {
-    const rows: Row[] = [];
+    const rows: BenchRow[] = [];
     for (const bytesMax of sizes)
       rows.push(...(await measureFetch(bench, clusters, shapeOf(bytesMax, flush))));
     return rows;

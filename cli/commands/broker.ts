@@ -3,13 +3,13 @@
 import { setTimeout } from "node:timers/promises";
 import type { Command } from "commander";
 import type { Admin } from "../../client/index.ts";
-import { type Plan, planBalance } from "../balance/plan.ts";
+import { type BalancePlan, planBalance } from "../balance/plan.ts";
 import { type ClusterPicture, pictureOf } from "../balance/reassignment.ts";
 import { portsOf } from "../launch/ports.ts";
 import { ottlaCommand } from "../output/ottla-command.ts";
 import { print, printJson } from "../output/print.ts";
 import { ClusterFailure } from "../usage-error.ts";
-import { type ConnectionOptions, configSetting, wholeNumber, withAdmin, withCluster } from "./options.ts";
+import { type ConnectionFlags, configSetting, wholeNumber, withAdmin, withCluster } from "./options.ts";
 import { type MoveOptions, runPlan, showPlan, withMoves } from "./rebalance.ts";
 
 /**
@@ -50,7 +50,7 @@ async function drain(id: number, options: DrainOptions): Promise<void> {
   });
 }
 
-function emptied({ brokers, partitions, away }: ClusterPicture, id: number): Plan {
+function emptied({ brokers, partitions, away }: ClusterPicture, id: number): BalancePlan {
   if (!brokers.some((one) => one.id === id) && !away.includes(id)) {
     const known = brokers.map((one) => one.id).join(", ");
     throw new ClusterFailure(`there is no broker ${id}, and nothing is on it; brokers are ${known}`);
@@ -68,7 +68,7 @@ function emptied({ brokers, partitions, away }: ClusterPicture, id: number): Pla
 }
 
 /** Fails if the broker still holds replicas: stuck ones, or those of topics that were created meanwhile. */
-async function drained(admin: Admin, id: number, { stuck }: Plan): Promise<void> {
+async function drained(admin: Admin, id: number, { stuck }: BalancePlan): Promise<void> {
   const [first] = stuck;
   if (first !== undefined) {
     const command = ottlaCommand(`topic describe ${first.topic}`);
@@ -93,7 +93,7 @@ async function drained(admin: Admin, id: number, { stuck }: Plan): Promise<void>
   );
 }
 
-async function remove(id: number, options: ConnectionOptions): Promise<void> {
+async function remove(id: number, options: ConnectionFlags): Promise<void> {
   await withAdmin(options, async (admin) => {
     const voters = await admin.describeQuorum().then(({ voters }) => voters.filter((one) => one.id === id));
     await admin.unregisterBroker(id);
@@ -103,7 +103,7 @@ async function remove(id: number, options: ConnectionOptions): Promise<void> {
   });
 }
 
-interface JoinOptions extends Pick<ConnectionOptions, "bootstrap"> {
+interface JoinOptions extends Pick<ConnectionFlags, "bootstrap"> {
   data: string;
   host: string;
   port: number;

@@ -7,7 +7,7 @@ import { askCluster } from "../contact/ask-cluster.ts";
 import { type BrokerAnswer, type ClusterAnswers, problemsOf } from "../contact/cluster-problems.ts";
 import { print, printJson, table } from "../output/print.ts";
 import { ClusterFailure, UsageError } from "../usage-error.ts";
-import { type ConnectionOptions, wholeNumber, withAdmin, withCluster, withReader } from "./options.ts";
+import { type ConnectionFlags, wholeNumber, withAdmin, withCluster, withReader } from "./options.ts";
 import { addRebalanceCommand } from "./rebalance.ts";
 
 export function addClusterCommands(program: Command): void {
@@ -41,7 +41,7 @@ export function addClusterCommands(program: Command): void {
   withCluster(cluster.command("log-dirs")).description("the log directories of the brokers").action(logDirs);
 }
 
-interface ElectOptions extends ConnectionOptions {
+interface ElectOptions extends ConnectionFlags {
   topic?: string;
   unclean?: boolean;
 }
@@ -70,7 +70,7 @@ async function electLeaders(options: ElectOptions): Promise<void> {
   });
 }
 
-async function addVoter(id: number, options: ConnectionOptions): Promise<void> {
+async function addVoter(id: number, options: ConnectionFlags): Promise<void> {
   await withAdmin(options, async (admin) => {
     const { voters, observers } = await admin.describeQuorum();
     const found = observers.find((one) => one.id === id);
@@ -87,7 +87,7 @@ async function addVoter(id: number, options: ConnectionOptions): Promise<void> {
   });
 }
 
-async function removeVoter(id: number, options: ConnectionOptions): Promise<void> {
+async function removeVoter(id: number, options: ConnectionFlags): Promise<void> {
   await withAdmin(options, async (admin) => {
     const { voters } = await admin.describeQuorum();
     const found = voters.find((one) => one.id === id);
@@ -101,7 +101,7 @@ async function removeVoter(id: number, options: ConnectionOptions): Promise<void
   });
 }
 
-async function logDirs(options: ConnectionOptions): Promise<void> {
+async function logDirs(options: ConnectionFlags): Promise<void> {
   await withAdmin(options, async (admin) => {
     const found = await admin.describeLogDirs();
     if (options.json) return printJson(found.map((one) => ({ ...one, error: one.error?.errorName ?? null })));
@@ -117,7 +117,7 @@ async function logDirs(options: ConnectionOptions): Promise<void> {
   });
 }
 
-async function quorum(options: ConnectionOptions): Promise<void> {
+async function quorum(options: ConnectionFlags): Promise<void> {
   await withAdmin(options, async (admin) => {
     const state = await admin.describeQuorum();
     if (options.json) return printJson(state);
@@ -153,7 +153,7 @@ interface Topics {
   readonly offline: number;
 }
 
-interface StatusOptions extends ConnectionOptions {
+interface StatusOptions extends ConnectionFlags {
   reachable?: boolean;
 }
 
@@ -241,7 +241,7 @@ function show(
   );
 }
 
-interface LevelOptions extends ConnectionOptions {
+interface LevelOptions extends ConnectionFlags {
   to?: number;
   dryRun?: boolean;
 }
@@ -287,7 +287,7 @@ async function levelsOf(admin: Admin): Promise<BrokerLevels[]> {
   );
 }
 
-async function features(options: ConnectionOptions): Promise<void> {
+async function features(options: ConnectionFlags): Promise<void> {
   await withAdmin(options, async (admin) => {
     const levels = await levelsOf(admin);
     if (options.json) return printJson(levels);

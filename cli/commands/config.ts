@@ -5,9 +5,9 @@ import { askCluster } from "../contact/ask-cluster.ts";
 import { silentText } from "../contact/cluster-problems.ts";
 import { print, printJson, table } from "../output/print.ts";
 import { ClusterFailure, UsageError } from "../usage-error.ts";
-import { type ConnectionOptions, wholeNumber, withAdmin, withCluster, withReader } from "./options.ts";
+import { type ConnectionFlags, wholeNumber, withAdmin, withCluster, withReader } from "./options.ts";
 
-interface SubjectOptions extends ConnectionOptions {
+interface SubjectOptions extends ConnectionFlags {
   topic?: string;
   broker?: number;
   allBrokers?: boolean;

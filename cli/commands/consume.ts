@@ -8,7 +8,7 @@ import { type Output, printed, printNext } from "../output/print.ts";
 import { jsonText } from "../output/visible.ts";
 import { UsageError } from "../usage-error.ts";
 import {
-  type ConnectionOptions,
+  type ConnectionFlags,
   reachCluster,
   wholeNumber,
   withCluster,
@@ -193,7 +193,7 @@ export const groupProtocols = ["auto", "classic", "consumer"] as const;
 /** As kafka-console-consumer.sh calls them. */
 const isolationLevels = ["read_uncommitted", "read_committed"] as const;
 
-interface GroupConsumeOptions extends ConnectionOptions {
+interface GroupConsumeOptions extends ConnectionFlags {
   isolationLevel: (typeof isolationLevels)[number];
   group?: string;
   protocol?: (typeof groupProtocols)[number];

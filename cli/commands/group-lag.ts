@@ -4,9 +4,9 @@ import type { Admin, GroupDescription, GroupLag, PartitionLag } from "../../clie
 import { groupNames, partitionNames } from "../groups/group-arguments.ts";
 import { print, printJson, progress, table } from "../output/print.ts";
 import { jsonText, visible } from "../output/visible.ts";
-import { type ConnectionOptions, wholeNumber, withAdmin, withCluster } from "./options.ts";
+import { type ConnectionFlags, wholeNumber, withAdmin, withCluster } from "./options.ts";
 
-interface LagOptions extends ConnectionOptions {
+interface LagOptions extends ConnectionFlags {
   watch?: number;
 }
 
@@ -96,7 +96,7 @@ function pause(delayMs: number, signal: AbortSignal): Promise<void> {
   });
 }
 
-interface DescribeOptions extends ConnectionOptions {
+interface DescribeOptions extends ConnectionFlags {
   members?: boolean;
   offsets?: boolean;
   state?: boolean;

@@ -13,14 +13,14 @@ import { print, printJson, progress, table } from "../output/print.ts";
 import { UsageError } from "../usage-error.ts";
 import { addGroupDescribeCommand, addGroupLagCommand } from "./group-lag.ts";
 import { addGroupResetCommands } from "./group-reset.ts";
-import { type ConnectionOptions, oneOf, withAdmin, withCluster } from "./options.ts";
+import { type ConnectionFlags, oneOf, withAdmin, withCluster } from "./options.ts";
 
-interface ListOptions extends ConnectionOptions {
+interface ListOptions extends ConnectionFlags {
   state?: GroupState[];
   type?: GroupType[];
 }
 
-interface DeleteOffsetsOptions extends ConnectionOptions {
+interface DeleteOffsetsOptions extends ConnectionFlags {
   topic?: TopicPartitions[];
 }
 
@@ -78,7 +78,7 @@ async function list(options: ListOptions): Promise<void> {
   });
 }
 
-async function deleteGroups(groups: string[], options: ConnectionOptions): Promise<void> {
+async function deleteGroups(groups: string[], options: ConnectionFlags): Promise<void> {
   await withAdmin(options, async (admin) => {
     await admin.deleteGroups(groups);
     if (options.json) printJson(groups);
@@ -114,7 +114,7 @@ async function deleteOffsets(group: string, options: DeleteOffsetsOptions): Prom
   });
 }
 
-interface RemoveOptions extends ConnectionOptions {
+interface RemoveOptions extends ConnectionFlags {
   instance?: string[];
   member?: string[];
   all?: boolean;

@@ -7,7 +7,7 @@ import { parseBytes } from "../output/amounts.ts";
 import { ottlaCommand } from "../output/ottla-command.ts";
 import { ClusterFailure, UsageError } from "../usage-error.ts";
 
-export interface ConnectionOptions {
+export interface ConnectionFlags {
   bootstrap: string;
   /** Seconds. */
   wait?: number;
@@ -30,7 +30,7 @@ export function withCluster(command: Command): Command {
     .option("--json", "print JSON instead of a table");
 }
 
-export interface ExecuteOptions extends ConnectionOptions {
+export interface ExecuteOptions extends ConnectionFlags {
   execute?: boolean;
   dryRun?: boolean;
 }
@@ -118,14 +118,14 @@ export function configSetting(
 }
 
 /** Waits until a bootstrap server answers. Rejects after some seconds with an error that says what to do. */
-export async function reachCluster({ bootstrap, wait }: ConnectionOptions): Promise<void> {
+export async function reachCluster({ bootstrap, wait }: ConnectionFlags): Promise<void> {
   const { realClientEnv } = await import("../../base/real/client-env.ts");
   const { waitForBootstrap } = await import("../contact/wait-for-cluster.ts");
   await waitForBootstrap(realClientEnv(), bootstrap, wait === undefined ? undefined : wait * 1_000);
 }
 
 /** Also waits for an active controller. */
-export async function reachController(options: ConnectionOptions): Promise<void> {
+export async function reachController(options: ConnectionFlags): Promise<void> {
   await reachCluster(options);
   const { realClientEnv } = await import("../../base/real/client-env.ts");
   const { waitForController } = await import("../contact/wait-for-cluster.ts");
@@ -136,10 +136,7 @@ export async function reachController(options: ConnectionOptions): Promise<void>
  * Runs `work` with an admin client and closes it afterwards. Rejects within seconds if no controller is
  * active.
  */
-export async function withAdmin<T>(
-  options: ConnectionOptions,
-  work: (admin: Admin) => Promise<T>,
-): Promise<T> {
+export async function withAdmin<T>(options: ConnectionFlags, work: (admin: Admin) => Promise<T>): Promise<T> {
   await reachController(options);
   return await connected({ bootstrap: options.bootstrap }, work);
 }
@@ -149,7 +146,7 @@ const readerMs = 10_000;
 
 /** For requests that any broker answers itself: works without an active controller. */
 export async function withReader<T>(
-  options: ConnectionOptions,
+  options: ConnectionFlags,
   work: (admin: Admin) => Promise<T>,
 ): Promise<T> {
   await reachCluster(options);
@@ -176,7 +173,7 @@ async function connected<T>(options: AdminOptions, work: (admin: Admin) => Promi
 }
 
 /** Does `work`. If a topic is unknown, the error names similar topics and the command that creates it. */
-export async function withTopicHelp<T>({ bootstrap }: ConnectionOptions, work: () => Promise<T>): Promise<T> {
+export async function withTopicHelp<T>({ bootstrap }: ConnectionFlags, work: () => Promise<T>): Promise<T> {
   try {
     return await work();
   } catch (error) {

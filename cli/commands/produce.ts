@@ -7,7 +7,7 @@ import { print, printJson, progress } from "../output/print.ts";
 import { ClusterFailure, UsageError } from "../usage-error.ts";
 import {
   byteCount,
-  type ConnectionOptions,
+  type ConnectionFlags,
   duration,
   reachCluster,
   reachController,
@@ -16,7 +16,7 @@ import {
   withTopicHelp,
 } from "./options.ts";
 
-interface ProduceOptions extends ConnectionOptions {
+interface ProduceOptions extends ConnectionFlags {
   input?: string;
   format?: FormatName;
   encoding?: string;

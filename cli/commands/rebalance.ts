@@ -3,7 +3,7 @@
 import { writeFileSync } from "node:fs";
 import type { Command } from "commander";
 import type { Admin } from "../../client/index.ts";
-import { type Plan, planBalance } from "../balance/plan.ts";
+import { type BalancePlan, planBalance } from "../balance/plan.ts";
 import { parsePlanFile, planFileText } from "../balance/plan-file.ts";
 import {
   type ClusterPicture,
@@ -19,9 +19,9 @@ import { bytesText } from "../output/amounts.ts";
 import { ottlaCommand } from "../output/ottla-command.ts";
 import { checkFiles, print, printJson, progress, table } from "../output/print.ts";
 import { ClusterFailure } from "../usage-error.ts";
-import { byteCount, type ConnectionOptions, wholeNumber, withAdmin, withCluster } from "./options.ts";
+import { byteCount, type ConnectionFlags, wholeNumber, withAdmin, withCluster } from "./options.ts";
 
-export interface MoveOptions extends ConnectionOptions {
+export interface MoveOptions extends ConnectionFlags {
   throttle?: number;
   atOnce: number;
 }
@@ -75,7 +75,7 @@ async function rebalance(options: RebalanceOptions): Promise<void> {
   });
 }
 
-function evened({ brokers, partitions, away }: ClusterPicture): Plan {
+function evened({ brokers, partitions, away }: ClusterPicture): BalancePlan {
   if (away.length > 0) {
     throw new ClusterFailure(
       `broker ${away.join(", ")} is not up and holds replicas; bring it back first, or take what it holds ` +
@@ -85,7 +85,7 @@ function evened({ brokers, partitions, away }: ClusterPicture): Plan {
   return planBalance({ brokers: brokers.map((one) => ({ ...one, standing: "takes" })), partitions });
 }
 
-async function planFrom(file: string, { brokers, partitions }: ClusterPicture): Promise<Plan> {
+async function planFrom(file: string, { brokers, partitions }: ClusterPicture): Promise<BalancePlan> {
   const { replicas: wanted, namesFolders } = parsePlanFile(await readTextFile(file, "--plan"), file);
   if (namesFolders) {
     const remedy = "a broker chooses the folder of a new replica, and one that it has stays where it is";
@@ -114,7 +114,7 @@ async function planFrom(file: string, { brokers, partitions }: ClusterPicture): 
   return { moves, before: none.before, after: after.before, stuck: [] };
 }
 
-async function cancel(admin: Admin, { json }: ConnectionOptions): Promise<void> {
+async function cancel(admin: Admin, { json }: ConnectionFlags): Promise<void> {
   const moving = await admin.listPartitionReassignments();
   const asked = moving.map(({ topic, partition }) => ({ topic, partition, replicas: null }));
   const outcomes = asked.length === 0 ? [] : await admin.alterPartitionReassignments(asked);
@@ -147,7 +147,7 @@ const shownStuckMax = 3;
 /** Without a terminal a progress line is printed this often. */
 const lineEveryMs = 5_000;
 
-export function showPlan({ moves, before, after, stuck }: Plan): void {
+export function showPlan({ moves, before, after, stuck }: BalancePlan): void {
   const rows = after.map((now) => {
     const was = before.find(({ id }) => id === now.id) ?? { replicas: 0, leads: 0, bytes: 0 };
     const change = (one: number | string, other: number | string): string =>
@@ -176,7 +176,7 @@ export function showPlan({ moves, before, after, stuck }: Plan): void {
 /** Carries the plan out and shows progress. Throws ClusterFailure if the cluster refused a move. */
 export async function runPlan(
   admin: Admin,
-  plan: Plan,
+  plan: BalancePlan,
   picture: ClusterPicture,
   options: RunPlanOptions,
 ): Promise<void> {

@@ -5,13 +5,13 @@ import type { Command } from "commander";
 import {
   type ApplicationSummary,
   describeApplication,
-  planReset,
+  planApplicationReset,
   resetApplication,
 } from "../../streams/inspect/application.ts";
 import { print, printJson, progress, table } from "../output/print.ts";
 import { jsonText, visible } from "../output/visible.ts";
 import {
-  type ConnectionOptions,
+  type ConnectionFlags,
   type ExecuteOptions,
   isExecuted,
   notExecuted,
@@ -50,7 +50,7 @@ function instanceTable({ instances }: ApplicationSummary): string {
   return table(["instance", "host", "tasks", "on disk", "answers queries at"], rows);
 }
 
-async function describe(application: string, options: ConnectionOptions): Promise<void> {
+async function describe(application: string, options: ConnectionFlags): Promise<void> {
   await withAdmin(options, async (admin) => {
     const found = await describeApplication(admin, application);
     if (options.json) return printJson(found);
@@ -71,7 +71,7 @@ async function describe(application: string, options: ConnectionOptions): Promis
   });
 }
 
-interface TopOptions extends ConnectionOptions {
+interface TopOptions extends ConnectionFlags {
   every: number;
 }
 
@@ -150,7 +150,7 @@ interface ResetOptions extends ExecuteOptions {
 async function reset(application: string, options: ResetOptions): Promise<void> {
   const execute = isExecuted(options);
   await withAdmin(options, async (admin) => {
-    const plan = await planReset(admin, application);
+    const plan = await planApplicationReset(admin, application);
     const folder = options.state === undefined ? null : join(options.state, application);
     if (execute) {
       await resetApplication(admin, plan);

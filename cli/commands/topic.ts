@@ -5,7 +5,7 @@ import { listPartitions } from "../groups/reset-look-up.ts";
 import { print, printJson, table } from "../output/print.ts";
 import { UsageError } from "../usage-error.ts";
 import {
-  type ConnectionOptions,
+  type ConnectionFlags,
   configSetting,
   wholeNumber,
   withAdmin,
@@ -13,14 +13,14 @@ import {
   withReader,
 } from "./options.ts";
 
-interface CreateOptions extends ConnectionOptions {
+interface CreateOptions extends ConnectionFlags {
   partitions?: number;
   replication?: number;
   config?: Record<string, string>;
   ifNotExists?: boolean;
 }
 
-interface ListOptions extends ConnectionOptions {
+interface ListOptions extends ConnectionFlags {
   names?: boolean;
 }
 
@@ -76,7 +76,7 @@ async function list(options: ListOptions): Promise<void> {
   });
 }
 
-async function describe(names: string[], options: ConnectionOptions): Promise<void> {
+async function describe(names: string[], options: ConnectionFlags): Promise<void> {
   await withReader(options, async (admin) => {
     const topics = await admin.describeTopics(names);
     if (options.json) return printJson(topics);
@@ -95,7 +95,7 @@ async function describe(names: string[], options: ConnectionOptions): Promise<vo
   });
 }
 
-async function remove(names: string[], options: ConnectionOptions): Promise<void> {
+async function remove(names: string[], options: ConnectionFlags): Promise<void> {
   await withAdmin(options, async (admin) => {
     await admin.deleteTopics(names);
     if (options.json) printJson(names);
@@ -103,12 +103,12 @@ async function remove(names: string[], options: ConnectionOptions): Promise<void
   });
 }
 
-interface AlterOptions extends ConnectionOptions {
+interface AlterOptions extends ConnectionFlags {
   partitions?: number;
   validateOnly?: boolean;
 }
 
-interface DeleteRecordsOptions extends ConnectionOptions {
+interface DeleteRecordsOptions extends ConnectionFlags {
   before?: number | "all";
   partition?: number;
 }

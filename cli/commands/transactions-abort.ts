@@ -8,7 +8,7 @@ import { ottlaCommand } from "../output/ottla-command.ts";
 import { print, printJson, progress } from "../output/print.ts";
 import { ClusterFailure, UsageError } from "../usage-error.ts";
 import {
-  type ConnectionOptions,
+  type ConnectionFlags,
   duration,
   type ExecuteOptions,
   isExecuted,
@@ -24,7 +24,7 @@ interface Search {
   idleFor?: number;
 }
 
-interface HangingOptions extends ConnectionOptions, Search {}
+interface HangingOptions extends ConnectionFlags, Search {}
 
 interface AbortOptions extends ExecuteOptions, Search {
   hanging?: boolean;

@@ -5,7 +5,7 @@ import type { TransactionDescription, TransactionState } from "../../client/inde
 import { parseTopicPartitions, type TopicPartitions } from "../groups/group-arguments.ts";
 import { listPartitions } from "../groups/reset-look-up.ts";
 import { print, printJson, progress } from "../output/print.ts";
-import { type ConnectionOptions, duration, oneOf, withAdmin, withCluster } from "./options.ts";
+import { type ConnectionFlags, duration, oneOf, withAdmin, withCluster } from "./options.ts";
 import {
   openMsOf,
   openStates,
@@ -44,7 +44,7 @@ export function addTransactionCommands(program: Command): void {
   addAbortCommands(transactions);
 }
 
-interface ListOptions extends ConnectionOptions {
+interface ListOptions extends ConnectionFlags {
   state?: TransactionState[];
   openFor?: number;
 }
@@ -66,7 +66,7 @@ async function list(options: ListOptions): Promise<void> {
   });
 }
 
-async function describe(ids: string[], options: ConnectionOptions): Promise<void> {
+async function describe(ids: string[], options: ConnectionFlags): Promise<void> {
   await withAdmin(options, async (admin) => {
     const described = await describeAll(admin, ids);
     if (options.json) return printJson(described);
@@ -74,7 +74,7 @@ async function describe(ids: string[], options: ConnectionOptions): Promise<void
   });
 }
 
-async function producers(topics: TopicPartitions[], options: ConnectionOptions): Promise<void> {
+async function producers(topics: TopicPartitions[], options: ConnectionFlags): Promise<void> {
   await withAdmin(options, async (admin) => {
     const described = await admin.describeProducers(await listPartitions(admin, topics));
     if (options.json) return printJson(described);

@@ -4,7 +4,7 @@ import { ClusterFailure } from "../usage-error.ts";
 
 const answerMs = 95_000;
 
-export interface WorkStatus {
+export interface ReportedStatus {
   readonly state: string;
   readonly worker_id: string;
   readonly trace?: string;
@@ -13,8 +13,8 @@ export interface WorkStatus {
 export interface ConnectorStatus {
   readonly name: string;
   readonly type: string;
-  readonly connector: WorkStatus;
-  readonly tasks: readonly (WorkStatus & { readonly id: number })[];
+  readonly connector: ReportedStatus;
+  readonly tasks: readonly (ReportedStatus & { readonly id: number })[];
 }
 
 /** Undefined: the answer has no body. Throws ClusterFailure with what the worker says. */

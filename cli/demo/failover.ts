@@ -12,7 +12,7 @@ import { TimelineWatch } from "../timeline/timeline-watch.ts";
 import { ClusterFailure } from "../usage-error.ts";
 import { compareLogs } from "./compare-logs.ts";
 import { Deliveries, type Feed, startFeed } from "./feed.ts";
-import type { SourceRecord } from "./source.ts";
+import type { DemoRecord } from "./source.ts";
 
 const demoTopic = "flights";
 const partitions = 6;
@@ -53,7 +53,7 @@ export interface FailoverResult {
 interface Stage {
   cluster: DevCluster;
   admin: Admin;
-  source: readonly SourceRecord[];
+  source: readonly DemoRecord[];
   screen: Screen;
 }
 
@@ -167,7 +167,7 @@ async function killTheBusiestLeader(stage: Stage, feed: Feed, deliveries: Delive
 
 /** Resolves while requests are in flight, with at least 5,000 records acknowledged and 5,000 not yet sent. */
 async function middleOf(
-  source: readonly SourceRecord[],
+  source: readonly DemoRecord[],
   feed: Feed,
   deliveries: Deliveries,
 ): Promise<Kill["moment"]> {
@@ -279,7 +279,7 @@ async function consumeLive(cluster: DevCluster): Promise<LiveConsumer> {
 }
 
 /** Records per second; fewer if they are large. */
-function paceOf(source: readonly SourceRecord[]): number {
+function paceOf(source: readonly DemoRecord[]): number {
   const bytes = source.reduce((sum, { value }) => sum + value.length, 0);
   return Math.min(recordsPerSecond, (bytesPerSecond * source.length) / bytes);
 }

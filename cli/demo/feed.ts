@@ -1,7 +1,7 @@
 // adapter: writes the demo's input at a steady rate and records which records were acknowledged.
 import type { Producer } from "../../client/index.ts";
 import { ClusterFailure } from "../usage-error.ts";
-import type { SourceRecord } from "./source.ts";
+import type { DemoRecord } from "./source.ts";
 
 export interface Feed {
   /** Sends the records that were held back. */
@@ -18,7 +18,7 @@ export interface Feed {
 
 interface FeedOptions {
   producer: Producer;
-  source: readonly SourceRecord[];
+  source: readonly DemoRecord[];
   topic: string;
   deliveries: Deliveries;
   perSecond: number;
@@ -42,7 +42,7 @@ export function startFeed(options: FeedOptions): Feed {
     }
   };
 
-  const sendOne = async (record: SourceRecord): Promise<void> => {
+  const sendOne = async (record: DemoRecord): Promise<void> => {
     deliveries.noteSent(performance.now());
     const { number, key, value, timestamp } = record;
     const headers = [{ key: "number", value: Buffer.from(String(number)) }];
@@ -86,7 +86,7 @@ export function startFeed(options: FeedOptions): Feed {
 
 async function feedAll(
   { source, perSecond, heldBack }: FeedOptions,
-  sendOne: (record: SourceRecord) => Promise<void>,
+  sendOne: (record: DemoRecord) => Promise<void>,
   released: Promise<void>,
 ): Promise<void> {
   const began = performance.now();

@@ -8,7 +8,7 @@ import { freeFirstPort } from "../launch/ports.ts";
 import { print, printJson, table } from "../output/print.ts";
 import { UsageError } from "../usage-error.ts";
 import { runFailover, Screen } from "./failover.ts";
-import { readSource, type SourceRecord } from "./source.ts";
+import { type DemoRecord, readSource } from "./source.ts";
 import { runStreamsDemo } from "./streams-demo.ts";
 
 export interface DemoOptions {
@@ -70,7 +70,7 @@ export async function runDemo(what: "failover" | "streams", options: DemoOptions
 interface Stage {
   readonly cluster: DevCluster;
   readonly admin: Admin;
-  readonly source: readonly SourceRecord[];
+  readonly source: readonly DemoRecord[];
   readonly screen: Screen;
 }
 

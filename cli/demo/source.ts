@@ -8,7 +8,7 @@ import type { InputRecord } from "../input/lines.ts";
 import { defaultInput, openInput } from "../input/read-input.ts";
 import { UsageError } from "../usage-error.ts";
 
-export interface SourceRecord {
+export interface DemoRecord {
   /** Index in the input. The demo identifies records by it. */
   number: number;
   key: string;
@@ -17,8 +17,8 @@ export interface SourceRecord {
   timestamp: number;
 }
 
-export interface Source {
-  readonly records: readonly SourceRecord[];
+export interface DemoSource {
+  readonly records: readonly DemoRecord[];
   /** The file has more records than the demo uses. */
   readonly isPart: boolean;
 }
@@ -35,9 +35,9 @@ const keyNames = ["origin", "key", "id"];
 const timeNames = ["date", "time", "timestamp", "ts"];
 
 /** Rejects with UsageError if the file cannot be read or has too few records. */
-export async function readSource(path: string, nowMs: number): Promise<Source> {
+export async function readSource(path: string, nowMs: number): Promise<DemoSource> {
   const input = await openInput({ ...defaultInput, path });
-  const records: SourceRecord[] = [];
+  const records: DemoRecord[] = [];
   let bytes = 0;
   for await (const found of input.records) {
     for (const record of found) {
@@ -56,7 +56,7 @@ export async function readSource(path: string, nowMs: number): Promise<Source> {
   return checked(path, records, false);
 }
 
-function checked(path: string, records: readonly SourceRecord[], isPart: boolean): Source {
+function checked(path: string, records: readonly DemoRecord[], isPart: boolean): DemoSource {
   if (records.length >= recordsLeast) return { records, isPart };
   const where = isPart ? ` in its first ${bytesMost} bytes` : "";
   throw new UsageError(
@@ -66,7 +66,7 @@ function checked(path: string, records: readonly SourceRecord[], isPart: boolean
   );
 }
 
-function toRecord(record: InputRecord, fallbackMs: number): Omit<SourceRecord, "number"> {
+function toRecord(record: InputRecord, fallbackMs: number): Omit<DemoRecord, "number"> {
   const { value: content } = record;
   const value = typeof content === "string" ? content : Buffer.from(content).toString("utf8");
   const names = attempt(() => record.names()) ?? [];

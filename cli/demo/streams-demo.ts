@@ -19,7 +19,7 @@ import {
   flights,
 } from "./delays-application.ts";
 import { anyEventTime, type Screen } from "./failover.ts";
-import type { SourceRecord } from "./source.ts";
+import type { DemoRecord } from "./source.ts";
 
 const partitions = 4;
 const recordsPerSecond = 2_500;
@@ -30,7 +30,7 @@ const instanceProgram = fileURLToPath(new URL(`streams-instance.${extension}`, i
 interface Stage {
   readonly cluster: DevCluster;
   readonly admin: Admin;
-  readonly source: readonly SourceRecord[];
+  readonly source: readonly DemoRecord[];
   /** A CSV file with the columns iata and city. */
   readonly airportsFile: string;
   readonly screen: Screen;

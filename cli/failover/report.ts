@@ -12,7 +12,7 @@ export const phaseTitles: Readonly<Record<PhaseName | "gap", string>> = {
 
 export function distributionsOf(
   rounds: readonly FailoverRound[],
-): Readonly<Record<PhaseName | "gap", Distribution | null>> {
+): Readonly<Record<PhaseName | "gap", TimeSummary | null>> {
   const of = (name: PhaseName) => distributionOf(rounds.map(({ phases }) => phases[name]));
   return {
     notice: of("notice"),
@@ -70,7 +70,7 @@ export function verdictLine({ verdicts, held }: FailoverReport): string {
   return held ? counted : `NOT HELD: ${counted}`;
 }
 
-export interface Distribution {
+export interface TimeSummary {
   readonly count: number;
   readonly min: number;
   readonly median: number;
@@ -79,7 +79,7 @@ export interface Distribution {
 }
 
 /** Quantiles by nearest rank, because there are few values. Null if there is no value. */
-export function distributionOf(values: readonly (number | null)[]): Distribution | null {
+export function distributionOf(values: readonly (number | null)[]): TimeSummary | null {
   const known = values.filter((value) => value !== null).sort((a, b) => a - b);
   if (known.length === 0) return null;
   const at = (share: number): number => known[Math.max(0, Math.ceil(share * known.length) - 1)]!;
@@ -124,7 +124,7 @@ export interface FailoverReport {
   readonly backgroundRate: number;
   readonly rounds: readonly FailoverRound[];
   /** In ms; null if no round knows the phase. */
-  readonly distributions: Readonly<Record<PhaseName | "gap", Distribution | null>>;
+  readonly distributions: Readonly<Record<PhaseName | "gap", TimeSummary | null>>;
   readonly verdicts: readonly TopicVerdict[];
   /** Every acknowledged record is there once and in order, and there are no other records. */
   readonly held: boolean;

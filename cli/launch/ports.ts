@@ -1,7 +1,7 @@
 // adapter: the ports of a development cluster, and checks whether they are free.
 import { createServer } from "node:net";
 
-export interface BrokerPorts {
+export interface ListenerPorts {
   kafka: number;
   peer: number;
   http: number;
@@ -23,7 +23,7 @@ export function httpBeside({ host, port }: { host: string; port: number }): stri
  * Broker `id` (from 1) uses firstPort + 10 * (id - 1) for clients and the next two ports for brokers and
  * HTTP.
  */
-export function portsOf(firstPort: number, id: number): BrokerPorts {
+export function portsOf(firstPort: number, id: number): ListenerPorts {
   const kafka = firstPort + 10 * (id - 1);
   return { kafka, peer: kafka + 1, http: kafka + httpAboveKafka };
 }

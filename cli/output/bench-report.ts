@@ -2,7 +2,7 @@
 // markdown.
 
 import { figure } from "../../base/svg.ts";
-import type { Row, Side, SideName, Spread } from "../../bench/measure/row.ts";
+import type { BenchRow, Side, SideName, Spread } from "../../bench/measure/row.ts";
 import { retriesOf, unsteadyText } from "../../bench/run/points.ts";
 import type {
   PointRatio,
@@ -228,7 +228,7 @@ export interface BenchReport {
   command: string;
   /** Warm-up of each system before its first turn. */
   warmUps: readonly WarmUp[];
-  rows: readonly Row[];
+  rows: readonly BenchRow[];
   missing: readonly { row: string; reason: string }[];
 }
 
@@ -252,7 +252,7 @@ function reportMarkdown(report: BenchReport): string {
   return lines.join("\n");
 }
 
-function tableOf(rows: readonly Row[]): string[] {
+function tableOf(rows: readonly BenchRow[]): string[] {
   const sides = [...new Set(rows.flatMap(sideNames))];
   const others = sides.filter((name) => rows.some(({ ratios }) => ratios[name] !== undefined));
   const shownFigures = figures.filter((figure) =>
@@ -271,15 +271,15 @@ function tableOf(rows: readonly Row[]): string[] {
   return [head, head.map(() => "---"), ...cells].map((line) => `| ${line.join(" | ")} |`);
 }
 
-function sideNames({ sides }: Row): SideName[] {
+function sideNames({ sides }: BenchRow): SideName[] {
   return Object.keys(sides) as SideName[];
 }
 
-function sidesOf({ sides }: Row): Side[] {
+function sidesOf({ sides }: BenchRow): Side[] {
   return Object.values(sides);
 }
 
-function each(row: Row, figure: (side: Side) => number | undefined): string {
+function each(row: BenchRow, figure: (side: Side) => number | undefined): string {
   const values = sidesOf(row).map((side) => figure(side) ?? "-");
   return values.every((value) => value === "-") ? "" : values.join(" / ");
 }

@@ -4,7 +4,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { realCodecs } from "../../base/real/codecs.ts";
 import { makeBatch, makeProduceFrame, produceVersions } from "../../bench/load/frames.ts";
-import { OneWriter, type Writes } from "../../bench/load/one-writer.ts";
+import { OneWriter, type WriterInput } from "../../bench/load/one-writer.ts";
 import type { Admin } from "../../client/index.ts";
 import { BrokerError, ErrorCode, errorName } from "../../proto/errors.ts";
 import { CanaryStrip } from "./observations.ts";
@@ -78,7 +78,7 @@ export class Canary {
     }
   }
 
-  #writes(): Writes {
+  #writes(): WriterInput {
     const strip = this.#strip;
     return {
       pauseMs,

@@ -35,8 +35,8 @@ interface SyncRoundsOptions {
 }
 
 export class SyncRounds {
-  readonly #awaited: Lane;
-  readonly #background: Lane;
+  readonly #awaited: RoundQueue;
+  readonly #background: RoundQueue;
   /** They asked for an awaited sync while a round of the other kind had them. */
   readonly #again = new Set<Syncable>();
 
@@ -49,8 +49,8 @@ export class SyncRounds {
     const onSynced = (log: Syncable): void => {
       if (this.#again.delete(log)) this.#awaited.add(log);
     };
-    this.#awaited = new Lane({ ...options, onFailed, onSynced: () => {} });
-    this.#background = new Lane({ ...options, onFailed, onSynced });
+    this.#awaited = new RoundQueue({ ...options, onFailed, onSynced: () => {} });
+    this.#background = new RoundQueue({ ...options, onFailed, onSynced });
   }
 
   /** For what waits until the log is on stable storage. */
@@ -88,13 +88,13 @@ export class SyncRounds {
   }
 }
 
-interface LaneOptions extends SyncRoundsOptions {
+interface RoundQueueOptions extends SyncRoundsOptions {
   readonly onSynced: (log: Syncable) => void;
 }
 
 /** Rounds of one kind, one after the other. */
-class Lane {
-  readonly #options: LaneOptions;
+class RoundQueue {
+  readonly #options: RoundQueueOptions;
   readonly #slowSyncs: SlowSyncLog;
   readonly #waiting = new Set<Syncable>();
   /** Of the running round, those that are not synced yet. */
@@ -103,7 +103,7 @@ class Lane {
   #isScheduled = false;
   #hasFailed = false;
 
-  constructor(options: LaneOptions) {
+  constructor(options: RoundQueueOptions) {
     this.#options = options;
     this.#slowSyncs = new SlowSyncLog(options);
   }

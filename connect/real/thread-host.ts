@@ -4,13 +4,23 @@ import { Worker } from "node:worker_threads";
 import type { ClientEnv } from "../../base/ports/env.ts";
 import type { LogFields } from "../../base/ports/log.ts";
 import type { Config } from "../options.ts";
-import type { HostedTask, TaskEvents, TaskFailure, TaskHost, TaskSpec } from "../runtime/task-host.ts";
-import type { StoredOffset } from "../state/offset-table.ts";
+import type {
+  ConnectorTaskFailure,
+  HostedTask,
+  TaskEvents,
+  TaskHost,
+  TaskSpec,
+} from "../runtime/task-host.ts";
+import type { StoredSourceOffset } from "../state/offset-table.ts";
 import { newMetrics, type TaskMetrics } from "../task/task-metrics.ts";
 
 export type ToThread =
   | { readonly kind: "pause" | "resume" | "stop" }
-  | { readonly kind: "offsets"; readonly call: number; readonly offsets: readonly StoredOffset[] | null };
+  | {
+      readonly kind: "offsets";
+      readonly call: number;
+      readonly offsets: readonly StoredSourceOffset[] | null;
+    };
 
 export type FromThread =
   | { readonly kind: "running" }
@@ -23,7 +33,7 @@ export type FromThread =
       readonly fields: LogFields;
       readonly message: string;
     }
-  | { readonly kind: "end"; readonly failure: TaskFailure | null };
+  | { readonly kind: "end"; readonly failure: ConnectorTaskFailure | null };
 
 export interface ThreadData {
   readonly spec: TaskSpec;
@@ -60,7 +70,7 @@ export class ThreadHost implements TaskHost {
     const send = (message: ToThread): void => thread.postMessage(message);
     const { promise: exited, resolve: exit } = Promise.withResolvers<void>();
     let hasEnded = false;
-    const end = (failure: TaskFailure | null): void => {
+    const end = (failure: ConnectorTaskFailure | null): void => {
       if (hasEnded) return;
       hasEnded = true;
       events.onEnd(failure);

@@ -3,7 +3,7 @@ import { parentPort, workerData } from "node:worker_threads";
 import type { Log, LogFields } from "../../base/ports/log.ts";
 import { realClientEnv } from "../../base/real/client-env.ts";
 import { failureOf, startTask } from "../runtime/start-task.ts";
-import type { StoredOffset } from "../state/offset-table.ts";
+import type { StoredSourceOffset } from "../state/offset-table.ts";
 import type { RunningTask } from "../task/task.ts";
 import { newMetrics } from "../task/task-metrics.ts";
 import type { FromThread, ThreadData, ToThread } from "./thread-host.ts";
@@ -14,7 +14,7 @@ const metricsMs = 1_000;
 const port = parentPort!;
 const { spec, worker, isPaused } = workerData as ThreadData;
 const send = (message: FromThread): void => port.postMessage(message);
-const calls = new Map<number, PromiseWithResolvers<readonly StoredOffset[]>>();
+const calls = new Map<number, PromiseWithResolvers<readonly StoredSourceOffset[]>>();
 const metrics = newMetrics();
 let running: RunningTask | null = null;
 let isStopped = false;
@@ -33,9 +33,9 @@ function logWith(own: LogFields): Log {
   };
 }
 
-function loadOffsets(): Promise<readonly StoredOffset[]> {
+function loadOffsets(): Promise<readonly StoredSourceOffset[]> {
   const call = calls.size;
-  const waiting = Promise.withResolvers<readonly StoredOffset[]>();
+  const waiting = Promise.withResolvers<readonly StoredSourceOffset[]>();
   calls.set(call, waiting);
   send({ kind: "offsets", call });
   return waiting.promise;

@@ -4,8 +4,8 @@ import type { ClientEnv } from "../../base/ports/env.ts";
 import { AdminClient } from "../../client/admin/admin.ts";
 import { ProducerClient } from "../../client/producer/producer.ts";
 import type { WorkerSettings } from "../config/worker-settings.ts";
-import { type ConfigCommand, ConfigState, type TopicRecord } from "../state/config-state.ts";
-import { OffsetTable, type StoredOffset } from "../state/offset-table.ts";
+import { type ConfigCommand, ConfigState, type ConfigTopicRecord } from "../state/config-state.ts";
+import { OffsetTable, type StoredSourceOffset } from "../state/offset-table.ts";
 import { StatusTable } from "../state/status-table.ts";
 import { type TableRecord, TableTopic } from "./table-topic.ts";
 
@@ -63,7 +63,7 @@ export class ConnectState {
       : table("statuses", partitions.statuses, (record) => this.statuses.apply(parsed(record)));
   }
 
-  #applyConfig(offset: number, record: TopicRecord): void {
+  #applyConfig(offset: number, record: ConfigTopicRecord): void {
     const command = this.configs.apply(offset, record);
     // Commands of the past have been carried out.
     if (this.#isOpen) this.#parts.onConfigChange(command);
@@ -75,12 +75,12 @@ export class ConnectState {
   }
 
   /** Resolves when this worker has read the records again. */
-  async writeConfigs(records: readonly TopicRecord[]): Promise<void> {
+  async writeConfigs(records: readonly ConfigTopicRecord[]): Promise<void> {
     if (this.#configTopic !== null) return await this.#configTopic.append(records.map(written));
     for (const record of records) this.#applyConfig(this.configs.version, record);
   }
 
-  async writeStatuses(records: readonly TopicRecord[]): Promise<void> {
+  async writeStatuses(records: readonly ConfigTopicRecord[]): Promise<void> {
     if (this.#statusTopic !== null) return await this.#statusTopic.append(records.map(written));
     for (const record of records) this.statuses.apply(record);
   }
@@ -94,7 +94,7 @@ export class ConnectState {
   }
 
   /** As of the moment of the call. */
-  async offsetsOf(connector: string): Promise<readonly StoredOffset[]> {
+  async offsetsOf(connector: string): Promise<readonly StoredSourceOffset[]> {
     await this.#offsetTopic.readToEnd();
     return this.offsets.of(connector);
   }
@@ -105,7 +105,7 @@ export class ConnectState {
   }
 }
 
-function parsed({ key, value }: TableRecord): TopicRecord {
+function parsed({ key, value }: TableRecord): ConfigTopicRecord {
   if (value === null) return { key, value };
   try {
     return { key, value: JSON.parse(value) };
@@ -114,6 +114,6 @@ function parsed({ key, value }: TableRecord): TopicRecord {
   }
 }
 
-function written({ key, value }: TopicRecord): TableRecord {
+function written({ key, value }: ConfigTopicRecord): TableRecord {
   return { key, value: value === null ? null : JSON.stringify(value) };
 }

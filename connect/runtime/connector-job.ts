@@ -14,7 +14,7 @@ import { type ConnectorEntry, configRecords } from "../state/config-state.ts";
 import type { ConnectState } from "./connect-state.ts";
 import { RestartRules } from "./restart-rules.ts";
 import { failureOf, filledConfig, type WorkerFacts } from "./start-task.ts";
-import type { TaskFailure } from "./task-host.ts";
+import type { ConnectorTaskFailure } from "./task-host.ts";
 import { isSameTasks, SinkScaler, sinkTasks, sourceTasks } from "./task-plan.ts";
 
 const lookMs = 60_000;
@@ -24,7 +24,10 @@ export interface JobParts {
   readonly env: ClientEnv;
   readonly facts: WorkerFacts;
   readonly state: ConnectState;
-  readonly onState: (state: "RUNNING" | "FAILED" | "PAUSED" | "STOPPED", failure: TaskFailure | null) => void;
+  readonly onState: (
+    state: "RUNNING" | "FAILED" | "PAUSED" | "STOPPED",
+    failure: ConnectorTaskFailure | null,
+  ) => void;
 }
 
 export class ConnectorJob {

@@ -13,7 +13,7 @@ import { WorkAssignor } from "../state/work-assignor.ts";
 import { ConnectState } from "./connect-state.ts";
 import { ConnectorJob } from "./connector-job.ts";
 import type { WorkerFacts } from "./start-task.ts";
-import type { TaskFailure, TaskHost } from "./task-host.ts";
+import type { ConnectorTaskFailure, TaskHost } from "./task-host.ts";
 import { TaskJob } from "./task-job.ts";
 import { partitionsOf } from "./task-plan.ts";
 import { type GroupMemberData, WorkerGroup } from "./worker-group.ts";
@@ -432,11 +432,11 @@ export class Herder {
       env,
       facts,
       state: this.state,
-      onState: (state: WorkState, failure: TaskFailure | null) => this.#report(work, state, failure),
+      onState: (state: WorkState, failure: ConnectorTaskFailure | null) => this.#report(work, state, failure),
     };
   }
 
-  #report(work: WorkName, state: WorkState, failure: TaskFailure | null): void {
+  #report(work: WorkName, state: WorkState, failure: ConnectorTaskFailure | null): void {
     const { workerId, env } = this.#parts;
     const version = this.#versionOf(work.connector);
     const trace = failure === null ? null : `${failure.message}\n${failure.stack}`;

@@ -4,7 +4,7 @@ import type { Log, LogFields } from "../../base/ports/log.ts";
 
 const linesMax = 2_000;
 
-export interface LogLine {
+export interface WorkerLogLine {
   /** Counts up; `since` takes it. */
   readonly id: number;
   readonly time: string;
@@ -15,7 +15,7 @@ export interface LogLine {
 }
 
 export class LogLines {
-  readonly #lines: LogLine[] = [];
+  readonly #lines: WorkerLogLine[] = [];
   #id = 0;
 
   /** A log that also keeps its lines here. */
@@ -49,7 +49,7 @@ export class LogLines {
   }
 
   /** `connector` null: of all. */
-  since(id: number, connector: string | null): LogLine[] {
+  since(id: number, connector: string | null): WorkerLogLine[] {
     return this.#lines.filter((line) => line.id > id && (connector === null || line.connector === connector));
   }
 }

@@ -1,5 +1,5 @@
 // core: when a failed task starts again: after growing pauses, and not if the same would happen again.
-import type { TaskFailure } from "./task-host.ts";
+import type { ConnectorTaskFailure } from "./task-host.ts";
 
 const firstMs = 1_000;
 const longestMs = 300_000;
@@ -19,7 +19,7 @@ export class RestartRules {
   }
 
   /** The pause before the next attempt; null: none, until the configuration changes or a user restarts it. */
-  failed({ isConfig, place }: TaskFailure, nowMs: number): number | null {
+  failed({ isConfig, place }: ConnectorTaskFailure, nowMs: number): number | null {
     if (nowMs - this.#startedMs > soundMs) this.#failures = 0;
     this.#samePlace = place !== null && place === this.#place ? this.#samePlace + 1 : 1;
     this.#place = place;

@@ -11,7 +11,7 @@ import { SourceTask } from "../task/source-task.ts";
 import { StageError } from "../task/stage-error.ts";
 import type { RunningTask } from "../task/task.ts";
 import type { TaskMetrics } from "../task/task-metrics.ts";
-import type { TaskEvents, TaskFailure, TaskSpec } from "./task-host.ts";
+import type { ConnectorTaskFailure, TaskEvents, TaskSpec } from "./task-host.ts";
 
 /** The worker, as its tasks see it. */
 export interface WorkerFacts extends WorkerContext {
@@ -59,7 +59,7 @@ export function startTask(
   return settings.type.connector.kind === "source" ? new SourceTask(parts) : new SinkTask(parts);
 }
 
-export function failureOf(error: unknown): TaskFailure {
+export function failureOf(error: unknown): ConnectorTaskFailure {
   const place = error instanceof StageError ? error.details.place : null;
   return {
     message: fullMessage(error),

@@ -1,7 +1,7 @@
 // port: where tasks run: each in a thread of its own, or all in the thread of the caller.
 import type { SourcePartition } from "../connector.ts";
 import type { Config } from "../options.ts";
-import type { StoredOffset } from "../state/offset-table.ts";
+import type { StoredSourceOffset } from "../state/offset-table.ts";
 import type { TaskMetrics } from "../task/task-metrics.ts";
 
 /** Plain data, which can be sent to a thread. */
@@ -13,7 +13,7 @@ export interface TaskSpec {
   readonly partitions: readonly SourcePartition[];
 }
 
-export interface TaskFailure {
+export interface ConnectorTaskFailure {
   readonly message: string;
   readonly stack: string;
   /** The configuration is at fault: the same would happen again. */
@@ -23,11 +23,11 @@ export interface TaskFailure {
 }
 
 export interface TaskEvents {
-  readonly loadOffsets: (connector: string) => Promise<readonly StoredOffset[]>;
+  readonly loadOffsets: (connector: string) => Promise<readonly StoredSourceOffset[]>;
   readonly onRunning: () => void;
   readonly onTopic: (topic: string) => void;
   /** Called once. Null: the task was stopped. */
-  readonly onEnd: (failure: TaskFailure | null) => void;
+  readonly onEnd: (failure: ConnectorTaskFailure | null) => void;
 }
 
 export interface HostedTask {

@@ -1,16 +1,16 @@
 // shell: one task on this worker: starts it, reports its state, and starts it again after a failure.
 import type { Timer } from "../../base/ports/clock.ts";
-import type { StoredOffset } from "../state/offset-table.ts";
+import type { StoredSourceOffset } from "../state/offset-table.ts";
 import type { TaskMetrics } from "../task/task-metrics.ts";
 import type { JobParts } from "./connector-job.ts";
 import { RestartRules } from "./restart-rules.ts";
-import type { HostedTask, TaskFailure, TaskHost, TaskSpec } from "./task-host.ts";
+import type { ConnectorTaskFailure, HostedTask, TaskHost, TaskSpec } from "./task-host.ts";
 
 export interface TaskJobParts extends JobParts {
   readonly host: TaskHost;
   readonly onTopic: (topic: string) => void;
   /** Rejects if the task belongs to an earlier configuration. */
-  readonly loadOffsets: () => Promise<readonly StoredOffset[]>;
+  readonly loadOffsets: () => Promise<readonly StoredSourceOffset[]>;
   readonly restartsFailed: boolean;
 }
 
@@ -21,7 +21,7 @@ export class TaskJob {
   #hosted: HostedTask | null = null;
   #timer: Timer | null = null;
   #nextAttemptMs: number | null = null;
-  #failure: TaskFailure | null = null;
+  #failure: ConnectorTaskFailure | null = null;
   #isPaused: boolean;
   #isStopped = false;
   #restarting: Promise<void> | null = null;
@@ -37,7 +37,7 @@ export class TaskJob {
     return this.#hosted?.metrics ?? null;
   }
 
-  get failure(): TaskFailure | null {
+  get failure(): ConnectorTaskFailure | null {
     return this.#failure;
   }
 
@@ -69,7 +69,7 @@ export class TaskJob {
     this.#hosted = hosted;
   }
 
-  #failed(failure: TaskFailure): void {
+  #failed(failure: ConnectorTaskFailure): void {
     const { env, onState, restartsFailed } = this.#parts;
     const { connector, task } = this.#spec;
     this.#failure = failure;

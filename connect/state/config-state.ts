@@ -31,7 +31,7 @@ export type ConfigCommand =
     }
   | { readonly kind: "logger"; readonly name: string; readonly level: string };
 
-export interface TopicRecord {
+export interface ConfigTopicRecord {
   readonly key: string;
   /** Null: a tombstone. */
   readonly value: unknown;
@@ -103,7 +103,7 @@ export class ConfigState {
   }
 
   /** Records of unknown kinds have no effect, as in Kafka. */
-  apply(offset: number, { key, value }: TopicRecord): ConfigCommand | null {
+  apply(offset: number, { key, value }: ConfigTopicRecord): ConfigCommand | null {
     this.#version = offset + 1;
     const fields = isObject(value) ? value : null;
     const after = (prefix: string): string | null =>
@@ -163,29 +163,32 @@ function targetOf(fields: Readonly<Record<string, unknown>> | null): TargetState
 }
 
 export const configRecords = {
-  connector: (name: string, config: Config): TopicRecord => ({
+  connector: (name: string, config: Config): ConfigTopicRecord => ({
     key: `connector-${name}`,
     value: { properties: config },
   }),
   /** With the last record the tasks count. */
-  tasks: (name: string, tasks: readonly Config[]): TopicRecord[] => [
+  tasks: (name: string, tasks: readonly Config[]): ConfigTopicRecord[] => [
     ...tasks.map((properties, index) => ({ key: `task-${name}-${index}`, value: { properties } })),
     { key: `commit-${name}`, value: { tasks: tasks.length } },
   ],
-  target: (name: string, target: TargetState): TopicRecord => ({
+  target: (name: string, target: TargetState): ConfigTopicRecord => ({
     key: `target-state-${name}`,
     value: target === "STOPPED" ? { state: "PAUSED", "state.v2": "STOPPED" } : { state: target },
   }),
-  fencing: (name: string, count: number): TopicRecord => ({
+  fencing: (name: string, count: number): ConfigTopicRecord => ({
     key: `tasks-fencing-${name}`,
     value: { "task-count": count },
   }),
-  restart: (name: string, withTasks: boolean, onlyFailed: boolean): TopicRecord => ({
+  restart: (name: string, withTasks: boolean, onlyFailed: boolean): ConfigTopicRecord => ({
     key: `restart-connector-${name}`,
     value: { "include-tasks": withTasks, "only-failed": onlyFailed },
   }),
-  logger: (name: string, level: string): TopicRecord => ({ key: `logger-cluster-${name}`, value: { level } }),
-  deletion: (name: string): TopicRecord[] => [
+  logger: (name: string, level: string): ConfigTopicRecord => ({
+    key: `logger-cluster-${name}`,
+    value: { level },
+  }),
+  deletion: (name: string): ConfigTopicRecord[] => [
     { key: `connector-${name}`, value: null },
     { key: `target-state-${name}`, value: null },
   ],

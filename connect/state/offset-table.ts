@@ -4,7 +4,7 @@ import type { SourceOffset, SourcePartition } from "../connector.ts";
 import { jsonText, parseJson } from "../data/json-text.ts";
 import { isObject } from "../data/schema.ts";
 
-export interface StoredOffset {
+export interface StoredSourceOffset {
   readonly partition: SourcePartition;
   readonly offset: SourceOffset;
 }
@@ -18,7 +18,7 @@ export function canonicalText(value: unknown): string {
 }
 
 /** A record for the topic. */
-export interface OffsetRecord {
+export interface SourceOffsetRecord {
   readonly key: string;
   readonly value: string | null;
 }
@@ -27,7 +27,7 @@ export class OffsetTable {
   /**
    * By connector, then by canonical partition. Keys are kept as they were: the topic is compacted by them.
    */
-  readonly #offsets = new Map<string, Map<string, StoredOffset & { readonly key: string }>>();
+  readonly #offsets = new Map<string, Map<string, StoredSourceOffset & { readonly key: string }>>();
 
   apply(key: string, value: string | null): void {
     let parts: unknown;
@@ -47,13 +47,13 @@ export class OffsetTable {
     if (ofConnector.size === 0) this.#offsets.delete(connector);
   }
 
-  of(connector: string): StoredOffset[] {
+  of(connector: string): StoredSourceOffset[] {
     const stored = [...(this.#offsets.get(connector)?.values() ?? [])];
     return stored.map(({ partition, offset }) => ({ partition, offset }));
   }
 
   /** `offset` null deletes it. */
-  record(connector: string, partition: SourcePartition, offset: SourceOffset | null): OffsetRecord {
+  record(connector: string, partition: SourcePartition, offset: SourceOffset | null): SourceOffsetRecord {
     const known = this.#offsets.get(connector)?.get(canonicalText(partition));
     return offsetRecord(connector, partition, offset, known?.key);
   }
@@ -65,6 +65,6 @@ export function offsetRecord(
   partition: SourcePartition,
   offset: SourceOffset | null,
   key = `[${JSON.stringify(connector)},${jsonText(partition)}]`,
-): OffsetRecord {
+): SourceOffsetRecord {
   return { key, value: offset === null ? null : jsonText(offset) };
 }

@@ -1,6 +1,6 @@
 // core: what runs where, replayed from the topic of statuses in Kafka Connect's format.
 import { isObject } from "../data/schema.ts";
-import type { TopicRecord } from "./config-state.ts";
+import type { ConfigTopicRecord } from "./config-state.ts";
 
 export type WorkState = "UNASSIGNED" | "RUNNING" | "PAUSED" | "FAILED" | "RESTARTING" | "STOPPED";
 
@@ -28,7 +28,7 @@ export class StatusTable {
   readonly #statuses = new Map<string, WorkStatus>();
   readonly #topics = new Map<string, Set<string>>();
 
-  apply({ key, value }: TopicRecord): void {
+  apply({ key, value }: ConfigTopicRecord): void {
     const topic = /^status-topic-(.+):connector-(.+)$/.exec(key);
     if (topic !== null) {
       const [, name = "", connector = ""] = topic;
@@ -60,7 +60,7 @@ export class StatusTable {
   }
 
   /** Statuses of what is no longer configured. `isKnown` decides. */
-  orphans(isKnown: (work: WorkName) => boolean): TopicRecord[] {
+  orphans(isKnown: (work: WorkName) => boolean): ConfigTopicRecord[] {
     return [...this.#statuses.keys()].flatMap((key) => {
       const task = /^status-task-(.+)-(\d+)$/.exec(key);
       const connector = /^status-connector-(.+)$/.exec(key);
@@ -73,7 +73,7 @@ export class StatusTable {
   }
 }
 
-export function statusRecord(work: WorkName, status: WorkStatus): TopicRecord {
+export function statusRecord(work: WorkName, status: WorkStatus): ConfigTopicRecord {
   const { state, trace, workerId, generation, version } = status;
   return {
     key: workKey(work),
@@ -81,7 +81,12 @@ export function statusRecord(work: WorkName, status: WorkStatus): TopicRecord {
   };
 }
 
-export function topicRecord(connector: string, topic: string, task: number, timeMs: number): TopicRecord {
+export function topicRecord(
+  connector: string,
+  topic: string,
+  task: number,
+  timeMs: number,
+): ConfigTopicRecord {
   const value = { topic: { name: topic, connector, task, discoverTimestamp: timeMs } };
   return { key: `status-topic-${topic}:connector-${connector}`, value };
 }

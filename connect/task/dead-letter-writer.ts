@@ -3,7 +3,7 @@ import { AdminClient } from "../../client/admin/admin.ts";
 import { ConsumerClient } from "../../client/consumer/consumer.ts";
 import { ProducerClient } from "../../client/producer/producer.ts";
 import type { ReadBytes } from "./record-path.ts";
-import { deadLetterHeaders, type Place, type StageDetails } from "./stage-error.ts";
+import { deadLetterHeaders, type RecordPosition, type StageDetails } from "./stage-error.ts";
 import type { TaskParts } from "./task.ts";
 import { TopicCreator } from "./topic-creator.ts";
 
@@ -52,7 +52,7 @@ export class DeadLetterWriter {
   }
 
   /** The record as it is in its topic; the task may have only what transforms made of it. */
-  async #original(place: Place): Promise<ReadBytes> {
+  async #original(place: RecordPosition): Promise<ReadBytes> {
     if ("headers" in place) return place as ReadBytes;
     const { env, bootstrap } = this.#parts;
     const { topic, partition, offset } = place;

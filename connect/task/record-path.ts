@@ -6,10 +6,10 @@ import type { Converter } from "../data/converters.ts";
 import type { Data } from "../data/schema.ts";
 import { ConfigError } from "../errors.ts";
 import type { ConnectRecord, Header, SinkRecord } from "../record.ts";
-import { type Place, type Stage, StageError } from "./stage-error.ts";
+import { type RecordPosition, type Stage, StageError } from "./stage-error.ts";
 
 /** A record as it is written. */
-export interface WrittenRecord {
+export interface ConvertedRecord {
   readonly topic: string;
   readonly partition: number | undefined;
   readonly timestamp: number | undefined;
@@ -41,7 +41,7 @@ export class RecordPath {
     this.#topic = topic;
   }
 
-  #run<T>(stage: Stage, className: string, content: unknown, place: Place | null, run: () => T): T {
+  #run<T>(stage: Stage, className: string, content: unknown, place: RecordPosition | null, run: () => T): T {
     try {
       return run();
     } catch (cause) {
@@ -52,7 +52,7 @@ export class RecordPath {
   /** Calls `onStep` with the record after each transform. Null: a transform has dropped it. */
   transform<R extends ConnectRecord>(
     record: R,
-    place: Place | null,
+    place: RecordPosition | null,
     onStep?: (name: string, record: R | null) => void,
   ): R | null {
     let at: R = record;
@@ -66,7 +66,7 @@ export class RecordPath {
   }
 
   /** Null: a transform has dropped it. Throws StageError, and ConfigError if it has no topic. */
-  toTopic(given: SourceRecord<unknown>): WrittenRecord | null {
+  toTopic(given: SourceRecord<unknown>): ConvertedRecord | null {
     const topic = given.topic ?? this.#topic;
     if (topic === null) {
       throw new ConfigError("the records have no topic; set topic to the one they should go to", "topic");

@@ -12,7 +12,7 @@ import { fullMessage, isPassing } from "../errors.ts";
 import { canonicalText } from "../state/offset-table.ts";
 import { clientOptions } from "./client-options.ts";
 import { PauseGate } from "./pause-gate.ts";
-import { RecordPath, type WrittenRecord } from "./record-path.ts";
+import { type ConvertedRecord, RecordPath } from "./record-path.ts";
 import {
   PlainSourceWriter,
   type SourceWriter,
@@ -164,7 +164,7 @@ class SourcePart {
   readonly #backoff: Backoff;
   readonly #wake = new WakeSignal();
   #offset: SourceOffset | null;
-  #records: WrittenRecord[] = [];
+  #records: ConvertedRecord[] = [];
   /** Of the records that wait here; null: they have none. */
   #newOffset: SourceOffset | null = null;
   #blocked: Promise<void> | null = null;
@@ -256,7 +256,7 @@ class SourcePart {
     });
   }
 
-  #written(record: SourceRecord<SourceOffset>): WrittenRecord | null {
+  #written(record: SourceRecord<SourceOffset>): ConvertedRecord | null {
     const { metrics, settings, env } = this.#parts.task;
     try {
       return this.#path.toTopic(record);

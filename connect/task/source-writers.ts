@@ -5,7 +5,7 @@ import { asError } from "../../client/errors.ts";
 import type { ProducerClient } from "../../client/producer/producer.ts";
 import type { SourceOffset, SourcePartition } from "../connector.ts";
 import { offsetRecord } from "../state/offset-table.ts";
-import type { WrittenRecord } from "./record-path.ts";
+import type { ConvertedRecord } from "./record-path.ts";
 import { SourceOffsets, type Submission } from "./source-offsets.ts";
 import type { TaskParts } from "./task.ts";
 import { TopicCreator } from "./topic-creator.ts";
@@ -16,7 +16,7 @@ const waitingMax = 20_000;
 /** Records of one part of a source, and the offset after them. */
 export interface Chunk {
   readonly part: string;
-  readonly records: readonly WrittenRecord[];
+  readonly records: readonly ConvertedRecord[];
   /** Null: the records have none. */
   readonly offset: SourceOffset | null;
 }
@@ -52,7 +52,7 @@ function notifySource({ listeners }: WriterParts, offsets: ReadonlyMap<string, S
   for (const [part, offset] of offsets) listeners.get(part)?.(offset);
 }
 
-function byTopic(records: readonly WrittenRecord[]): ReadonlyMap<string, readonly WrittenRecord[]> {
+function byTopic(records: readonly ConvertedRecord[]): ReadonlyMap<string, readonly ConvertedRecord[]> {
   const first = records[0]!.topic;
   if (records.every(({ topic }) => topic === first)) return new Map([[first, records]]);
   return Map.groupBy(records, ({ topic }) => topic);
@@ -90,7 +90,7 @@ export class PlainSourceWriter implements SourceWriter {
   }
 
   #enqueue(
-    groups: ReadonlyMap<string, readonly WrittenRecord[]>,
+    groups: ReadonlyMap<string, readonly ConvertedRecord[]>,
     submission: Submission<SourceOffset>,
   ): Promise<void> | null {
     const { task, producer } = this.#parts;
@@ -202,7 +202,7 @@ export class TransactionalSourceWriter implements SourceWriter {
     const { task, producer } = this.#parts;
     const records = chunks.flatMap((chunk) => chunk.records);
     const offsets = new Map(chunks.flatMap(({ part, offset }) => (offset === null ? [] : [[part, offset]])));
-    const groups = records.length === 0 ? new Map<string, readonly WrittenRecord[]>() : byTopic(records);
+    const groups = records.length === 0 ? new Map<string, readonly ConvertedRecord[]>() : byTopic(records);
     for (const topic of groups.keys()) await this.#creator.ready(topic);
     await producer.transaction(async (transaction) => {
       for (const [topic, ofTopic] of groups) await transaction.enqueueAll(topic, ofTopic);

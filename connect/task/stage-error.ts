@@ -12,7 +12,7 @@ export type Stage =
   | "TASK_PUT"
   | "KAFKA_PRODUCE";
 
-export interface Place {
+export interface RecordPosition {
   readonly topic: string;
   readonly partition: number;
   readonly offset: number;
@@ -35,7 +35,7 @@ export interface StageDetails {
   readonly className: string;
   readonly cause: unknown;
   /** Null: a record of a source. */
-  readonly place: Place | null;
+  readonly place: RecordPosition | null;
   /** The bytes, or a value, at which it failed. */
   readonly content: unknown;
 }

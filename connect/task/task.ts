@@ -4,7 +4,7 @@ import type { ConnectorSettings } from "../config/connector-settings.ts";
 import type { RecordSteps } from "../config/record-steps.ts";
 import type { SourcePartition } from "../connector.ts";
 import type { Config } from "../options.ts";
-import type { StoredOffset } from "../state/offset-table.ts";
+import type { StoredSourceOffset } from "../state/offset-table.ts";
 import type { TaskMetrics } from "./task-metrics.ts";
 
 export interface TaskParts {
@@ -23,7 +23,7 @@ export interface TaskParts {
   /** `connect-cluster`, for example: begins the names of transactional ids. */
   readonly groupId: string;
   /** Of the connector, as of the moment of the call. */
-  readonly loadOffsets: () => Promise<readonly StoredOffset[]>;
+  readonly loadOffsets: () => Promise<readonly StoredSourceOffset[]>;
   /** The task has begun to work. */
   readonly onRunning: () => void;
   /** A topic that it reads or writes, once. */

@@ -63,12 +63,12 @@ export function expectedError(error: unknown): BrokerError {
   throw error;
 }
 
-export interface LeaderHint {
+export interface CurrentLeader {
   leaderId: number;
   leaderEpoch: number;
 }
 
-export const noLeaderHint: LeaderHint = { leaderId: -1, leaderEpoch: -1 };
+export const noLeaderHint: CurrentLeader = { leaderId: -1, leaderEpoch: -1 };
 
 /**
  * Collects the current leaders that responses name besides their errors (KIP-951), with their addresses on
@@ -84,7 +84,7 @@ export class LeaderHints {
     this.#listenerName = listenerName;
   }
 
-  hint(errorCode: number, partition: PartitionImage | undefined): LeaderHint {
+  hint(errorCode: number, partition: PartitionImage | undefined): CurrentLeader {
     const helps =
       errorCode === ErrorCode.NOT_LEADER_OR_FOLLOWER || errorCode === ErrorCode.FENCED_LEADER_EPOCH;
     if (!helps || partition === undefined || partition.leader < 0) return noLeaderHint;

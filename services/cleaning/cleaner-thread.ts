@@ -20,14 +20,14 @@ const threadMain = new URL(
 );
 
 /** `pass` is the number of a pass. `call` is the number by which a call is answered. */
-export type ToThread =
+export type ToCleanerThread =
   | { readonly kind: "begin"; readonly pass: number; readonly job: CleaningJob }
   | { readonly kind: "gather"; readonly pass: number; readonly call: number }
   | { readonly kind: "rewrite"; readonly pass: number; readonly call: number; readonly job: RewriteJob }
   | { readonly kind: "end"; readonly pass: number }
   | { readonly kind: "rate"; readonly bytesPerSecond: number };
 
-export type FromThread =
+export type FromCleanerThread =
   | { readonly call: number; readonly value: GatheredKeys | Rewritten }
   | { readonly call: number; readonly error: CleaningErrorFields }
   /** An error that should not happen. The thread is given up. */
@@ -56,14 +56,14 @@ export class CleanerThread implements CleaningExecutor {
   setRate(bytesPerSecond: number): void {
     if (this.#rate === bytesPerSecond) return;
     this.#rate = bytesPerSecond;
-    this.#thread?.postMessage({ kind: "rate", bytesPerSecond } satisfies ToThread);
+    this.#thread?.postMessage({ kind: "rate", bytesPerSecond } satisfies ToCleanerThread);
   }
 
   begin(job: CleaningJob): CleaningPass {
     const pass = ++this.#lastNumber;
     const thread = this.#startThread();
     this.#passes.add(pass);
-    thread.postMessage({ kind: "begin", pass, job } satisfies ToThread);
+    thread.postMessage({ kind: "begin", pass, job } satisfies ToCleanerThread);
     return {
       gather: async () =>
         (await this.#call(thread, (call) => ({ kind: "gather", pass, call }))) as GatheredKeys,
@@ -71,7 +71,7 @@ export class CleanerThread implements CleaningExecutor {
         (await this.#call(thread, (call) => ({ kind: "rewrite", pass, call, job: rewriteJob }))) as Rewritten,
       end: () => {
         if (!this.#passes.delete(pass)) return;
-        if (this.#thread === thread) thread.postMessage({ kind: "end", pass } satisfies ToThread);
+        if (this.#thread === thread) thread.postMessage({ kind: "end", pass } satisfies ToCleanerThread);
         this.#stopWhenIdle();
       },
     };
@@ -89,14 +89,14 @@ export class CleanerThread implements CleaningExecutor {
     this.#thread = thread;
     // The process can end while the thread still runs.
     thread.unref();
-    thread.on("message", (message: FromThread) => this.#answered(message));
+    thread.on("message", (message: FromCleanerThread) => this.#answered(message));
     thread.on("error", (error) => this.#failed(thread, error.stack ?? error.message));
     thread.on("exit", (code) => this.#failed(thread, `it ended with ${code}`));
-    thread.postMessage({ kind: "rate", bytesPerSecond: this.#rate } satisfies ToThread);
+    thread.postMessage({ kind: "rate", bytesPerSecond: this.#rate } satisfies ToCleanerThread);
     return thread;
   }
 
-  #call(thread: Worker, message: (call: number) => ToThread): Promise<GatheredKeys | Rewritten> {
+  #call(thread: Worker, message: (call: number) => ToCleanerThread): Promise<GatheredKeys | Rewritten> {
     if (this.#thread !== thread) return Promise.reject(endedError("its thread has ended"));
     const call = ++this.#lastNumber;
     return new Promise((resolve, reject) => {
@@ -105,7 +105,7 @@ export class CleanerThread implements CleaningExecutor {
     });
   }
 
-  #answered(message: FromThread): void {
+  #answered(message: FromCleanerThread): void {
     const pending = this.#calls.get(message.call);
     this.#calls.delete(message.call);
     if (pending === undefined) return;

@@ -6,7 +6,7 @@ import { RateLimit } from "../../cluster/log/cleaning/cleanable.ts";
 import type { GatheredKeys, Rewritten } from "../../cluster/log/cleaning/cleaning-executor.ts";
 import { LocalCleaningPass } from "../../cluster/log/cleaning/cleaning-pass.ts";
 import { CleaningError } from "../../cluster/log/cleaning/segment-copy.ts";
-import type { FromThread, ToThread } from "./cleaner-thread.ts";
+import type { FromCleanerThread, ToCleanerThread } from "./cleaner-thread.ts";
 
 /** After so many bytes the thread reads its messages, and so learns that a pass was ended. */
 const stepBytes = 256 * 1024;
@@ -25,7 +25,7 @@ function pause(bytes: number): Promise<void> {
 }
 
 async function answer(call: number, run: () => Promise<GatheredKeys | Rewritten>): Promise<void> {
-  let message: FromThread;
+  let message: FromCleanerThread;
   try {
     message = { call, value: await run() };
   } catch (error) {
@@ -35,7 +35,7 @@ async function answer(call: number, run: () => Promise<GatheredKeys | Rewritten>
   port.postMessage(message);
 }
 
-port.on("message", (message: ToThread) => {
+port.on("message", (message: ToCleanerThread) => {
   if (message.kind === "rate") {
     limit.bytesPerSecond = message.bytesPerSecond;
     return;

@@ -12,7 +12,7 @@ import {
 } from "../steps/foreign-key-join.ts";
 import { repartitionSource } from "../steps/repartition.ts";
 import { mergeStep } from "../steps/stateless.ts";
-import { type StreamJoinOptions, streamJoinSteps, waitingCodec } from "../steps/stream-join.ts";
+import { type StreamJoinSpec, streamJoinSteps, waitingCodec } from "../steps/stream-join.ts";
 import { type JoinKind, tableJoinSteps } from "../steps/table-join.ts";
 import { type LookupOptions, tableLookupStep } from "../steps/table-lookup.ts";
 import { storeView } from "../steps/table-steps.ts";
@@ -79,7 +79,7 @@ export function joinStreams(
     isResident: true,
     changelog: "own",
   });
-  const options: StreamJoinOptions = {
+  const options: StreamJoinSpec = {
     label: name,
     kind,
     beforeMs,

@@ -105,7 +105,7 @@ export interface ResetPlan {
 }
 
 /** Throws StreamsError STATE_UNUSABLE while instances run. */
-export async function planReset(admin: AdminClient, application: string): Promise<ResetPlan> {
+export async function planApplicationReset(admin: AdminClient, application: string): Promise<ResetPlan> {
   const members = await membersOf(admin, application);
   if (members > 0) {
     const text = `${application}: ${members} instances are running`;

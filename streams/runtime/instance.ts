@@ -25,7 +25,7 @@ import { GlobalTables } from "./global-tables.ts";
 import { createMember, type GroupChange } from "./group-member.ts";
 import type { MemberOrders } from "./member-data.ts";
 import { OutputBuffer } from "./output-buffer.ts";
-import { RecordIntake } from "./record-intake.ts";
+import { TaskIntake } from "./record-intake.ts";
 import { RowCopies } from "./row-copies.ts";
 import { commitIntervalOf, type StreamsSettings } from "./run-options.ts";
 import { StateFolder } from "./state-folder.ts";
@@ -80,7 +80,7 @@ export class StreamsInstance {
   #plan!: Plan;
   #folder!: StateFolder;
   #consumer!: ConsumerClient;
-  #intake!: RecordIntake;
+  #intake!: TaskIntake;
   #writes!: Writes;
   #outputs!: OutputBuffer;
   #globals!: GlobalTables;
@@ -196,7 +196,7 @@ export class StreamsInstance {
         this.#wake.wake();
       },
     });
-    this.#intake = new RecordIntake(this.#consumer);
+    this.#intake = new TaskIntake(this.#consumer);
     this.#writes = this.#createWrites();
     this.#copies = new RowCopies(
       this.#reader,

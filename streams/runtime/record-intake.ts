@@ -7,7 +7,7 @@ import type { InputQueue } from "../task/input-queue.ts";
 /** With more records in memory, reading waits. */
 const bufferedBytesMax = 16 * 1024 * 1024;
 
-export class RecordIntake {
+export class TaskIntake {
   readonly #consumer: ConsumerClient;
   readonly #queues = new Map<string, InputQueue>();
   /** Their partitions are paused. */

@@ -2,7 +2,7 @@
 import type { AnyCodec } from "../topology/step.ts";
 
 /** A row of the left table that wants to know about a row of the right one. */
-export interface Subscription {
+export interface ForeignKeySubscription {
   /** The key of the left row, in bytes. */
   readonly leftKey: Uint8Array;
   readonly leftPartition: number;
@@ -39,7 +39,7 @@ function asBuffer(bytes: Uint8Array | null, least: number): Buffer {
 export const subscriptionCodec: AnyCodec = {
   name: "a subscription",
   encode: (given) => {
-    const { leftKey, leftPartition, version } = given as Subscription;
+    const { leftKey, leftPartition, version } = given as ForeignKeySubscription;
     const bytes = Buffer.alloc(13 + leftKey.length);
     bytes.writeInt32BE(leftPartition);
     bytes[4] = version === null ? 0 : 1;

@@ -11,8 +11,8 @@ import type { StepDefinition } from "../topology/topology.ts";
 import {
   type Answer,
   answerCodec,
+  type ForeignKeySubscription,
   type SubscriberKey,
-  type Subscription,
   subscriptionCodec,
   versionOf,
 } from "./foreign-key-codecs.ts";
@@ -95,7 +95,7 @@ export function subscribeStep(join: ForeignKeyJoin): StepDefinition {
         const now = foreignKeyOf(value, key);
         const subscriber = { leftKey: left.key.encode(key)!, leftPartition: task.partition };
         const send = (foreignKey: unknown, version: bigint | null): void => {
-          const subscription: Subscription = { ...subscriber, version };
+          const subscription: ForeignKeySubscription = { ...subscriber, version };
           write(encode(foreignKey, subscription, timestamp, task.record));
         };
         if (before !== null && (now === null || !isSame(before, now))) send(before, null);
@@ -147,7 +147,7 @@ class Subscribers {
     return this.#byKey.get(idOf(foreignKey))?.values() ?? [];
   }
 
-  set(key: SubscriberKey, subscription: Subscription, timestamp: number): void {
+  set(key: SubscriberKey, subscription: ForeignKeySubscription, timestamp: number): void {
     const known = this.#byKey.get(idOf(key.foreignKey))?.get(idOf(key.leftKey));
     const row = known ?? this.#store.create(key, 0, 0);
     if (subscription.version === null) {
@@ -185,7 +185,11 @@ function idOf(bytes: Uint8Array): string {
 function answerWriter(task: TaskContext, join: ForeignKeyJoin) {
   const write = task.writer(outputOf(join.answers));
   const codec = answerCodec(join.right.value);
-  return ({ leftKey, leftPartition, version }: Subscription, right: unknown, timestamp: number): void => {
+  return (
+    { leftKey, leftPartition, version }: ForeignKeySubscription,
+    right: unknown,
+    timestamp: number,
+  ): void => {
     const value = codec.encode({ version: version!, right } satisfies Answer);
     write({ key: leftKey, value, timestamp, partition: leftPartition });
   };
@@ -209,7 +213,7 @@ export function subscribedStep(input: Step, join: ForeignKeyJoin): StepDefinitio
       const answer = answerWriter(task, join);
       const read = right.view(task, "told");
       return (key, given, timestamp) => {
-        const subscription = given as Subscription;
+        const subscription = given as ForeignKeySubscription;
         const foreignKey = right.key.encode(key)!;
         subscribers.set({ foreignKey, leftKey: subscription.leftKey }, subscription, timestamp);
         if (subscription.version === null) return;
@@ -234,7 +238,7 @@ export function answerStep(join: ForeignKeyJoin): StepDefinition {
       const answer = answerWriter(task, join);
       return (key, value, timestamp) => {
         for (const row of subscribers.of(right.key.encode(key)!))
-          answer(row.value as Subscription, value, timestamp);
+          answer(row.value as ForeignKeySubscription, value, timestamp);
       };
     },
   };

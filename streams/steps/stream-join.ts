@@ -12,7 +12,7 @@ import { RowsByKey, RowsByTime } from "./rows-by-key.ts";
 import type { JoinKind } from "./table-join.ts";
 import { userFunction } from "./user-function.ts";
 
-export interface StreamJoinOptions {
+export interface StreamJoinSpec {
   readonly label: string;
   readonly kind: JoinKind;
   /** The right record may be so much older than the left one, or younger. */
@@ -43,7 +43,7 @@ export function waitingCodec(values: AnyCodec): AnyCodec {
 }
 
 /** The steps of both sides. Their results are one stream. */
-export function streamJoinSteps(left: Step, right: Step, options: StreamJoinOptions): StepDefinition[] {
+export function streamJoinSteps(left: Step, right: Step, options: StreamJoinSpec): StepDefinition[] {
   const sideOf = (input: Step, isLeft: boolean): StepDefinition => {
     const definition: StepDefinition = {
       kind: `${options.kind} join`,
@@ -63,7 +63,7 @@ export function streamJoinSteps(left: Step, right: Step, options: StreamJoinOpti
 
 class StreamJoin {
   readonly #task: TaskContext;
-  readonly #options: StreamJoinOptions;
+  readonly #options: StreamJoinSpec;
   readonly #next: Receive;
   readonly #combine: (left: unknown, right: unknown, key: unknown) => unknown;
   readonly #left: RowsByKey;
@@ -73,7 +73,7 @@ class StreamJoin {
   readonly #time: { value: number; reach(timestamp: number): void };
   #number = 0;
 
-  constructor(task: TaskContext, options: StreamJoinOptions, next: Receive) {
+  constructor(task: TaskContext, options: StreamJoinSpec, next: Receive) {
     const { left, right, label, combine } = options;
     this.#task = task;
     this.#options = options;

@@ -6,7 +6,7 @@ import type { AnyCodec, Step } from "../topology/step.ts";
 import type { StepDefinition } from "../topology/topology.ts";
 import { type Change, changeCodec } from "./change-codec.ts";
 
-export interface SuppressOptions {
+export interface SuppressSpec {
   /** From the first change of a row on, in stream time. */
   readonly waitMs: number;
   /** With more rows than that, the oldest leaves early. */
@@ -42,7 +42,7 @@ export function suppressCodec(values: AnyCodec): AnyCodec {
 export function suppressStep(
   input: Step,
   store: StoreSpec,
-  { waitMs, rowsMax }: SuppressOptions,
+  { waitMs, rowsMax }: SuppressSpec,
 ): StepDefinition {
   return {
     kind: "suppress",

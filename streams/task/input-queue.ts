@@ -22,7 +22,7 @@ export interface HeadRecord {
   readonly error: unknown;
 }
 
-export interface QueueSettings {
+export interface InputQueueSettings {
   readonly source: SourceSpec;
   readonly topic: string;
   readonly partition: number;
@@ -54,11 +54,11 @@ export class InputQueue {
   #end: number;
   #head: HeadRecord | null = null;
   readonly #view = new RecordView();
-  readonly #settings: QueueSettings;
+  readonly #settings: InputQueueSettings;
   /** Of a timestamp, when the clock was last read. */
   #timeMax = -1;
 
-  constructor(settings: QueueSettings) {
+  constructor(settings: InputQueueSettings) {
     this.topic = settings.topic;
     this.partition = settings.partition;
     this.source = settings.source;

@@ -3,9 +3,9 @@
 // The same seed gives the same run.
 import {
   ClassicGroup,
+  type DecisionTime,
   type Effect,
   type JoinReply,
-  type StepTime,
   type SyncReply,
 } from "../../cluster/coordinator/classic/classic-group.ts";
 import { type JoinRequest, joinGroup } from "../../cluster/coordinator/classic/join.ts";
@@ -53,7 +53,7 @@ export class ClassicModel {
     this.group = new ClassicGroup("g", 0, stageSettings);
   }
 
-  get time(): StepTime {
+  get time(): DecisionTime {
     return { nowMs: this.nowMs, wallMs: this.nowMs };
   }
 

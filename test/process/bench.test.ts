@@ -6,7 +6,7 @@ import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
 import { describe, expect, it } from "vitest";
-import type { Row } from "../../bench/measure/row.ts";
+import type { BenchRow } from "../../bench/measure/row.ts";
 import type { PointResult } from "../../bench/run/run-types.ts";
 import type { WarmUp } from "../../bench/warm-up.ts";
 import { runCluster, temporaryFolder } from "./running-cluster.ts";
@@ -14,7 +14,7 @@ import { runCluster, temporaryFolder } from "./running-cluster.ts";
 const launcher = fileURLToPath(new URL("../../bin/ottla.mjs", import.meta.url));
 
 interface BenchReport {
-  rows: Row[];
+  rows: BenchRow[];
   missing: unknown[];
   warmUps: WarmUp[];
 }

@@ -17,7 +17,7 @@ import type { CoordinatorSettings } from "../coordinator-settings.ts";
 import type { ClassicGroupImage, ClassicMemberImage } from "../state/group-image.ts";
 
 /** The time of one step: a request, a deadline, or the result of a write. */
-export interface StepTime {
+export interface DecisionTime {
   /** Of the paced clock, for deadlines. */
   readonly nowMs: number;
   /** Unix ms, for records. */

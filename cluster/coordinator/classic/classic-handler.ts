@@ -11,9 +11,9 @@ import { DeadlineQueue } from "../shard/deadline-queue.ts";
 import type { ClassicGroupImage, MemberProtocols } from "../state/group-image.ts";
 import {
   ClassicGroup,
+  type DecisionTime,
   type Effect,
   type JoinReply,
-  type StepTime,
   type SyncReply,
   type Token,
 } from "./classic-group.ts";
@@ -239,7 +239,7 @@ export class ClassicHandler {
 
   // ---- Steps and their effects ----
 
-  #time(): StepTime {
+  #time(): DecisionTime {
     const { pacedClock, clock } = this.#context;
     return { nowMs: pacedClock.nowMs, wallMs: clock.wallMs() };
   }

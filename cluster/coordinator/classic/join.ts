@@ -7,9 +7,9 @@ import { consumerProtocolType, decodeSubscription } from "../../../proto/kafka/c
 import {
   type ClassicGroup,
   ClassicMember,
+  type DecisionTime,
   equalBytes,
   type Protocol,
-  type StepTime,
   type Token,
 } from "./classic-group.ts";
 import {
@@ -50,7 +50,7 @@ export interface JoinRequest {
   readonly newMemberId: string;
 }
 
-export function joinGroup(group: ClassicGroup, request: JoinRequest, time: StepTime): void {
+export function joinGroup(group: ClassicGroup, request: JoinRequest, time: DecisionTime): void {
   const { memberId, groupInstanceId, protocolType, protocols } = request;
   if (group.state === "Dead") {
     const text = `group "${group.groupId}" was just deleted; find its coordinator again`;
@@ -89,7 +89,7 @@ function checkGroupSize(group: ClassicGroup, { memberId, groupInstanceId }: Join
 }
 
 /** The client has to join again with the id that it gets. */
-function sendMemberId(group: ClassicGroup, request: JoinRequest, { nowMs }: StepTime): void {
+function sendMemberId(group: ClassicGroup, request: JoinRequest, { nowMs }: DecisionTime): void {
   const { newMemberId, sessionTimeoutMs, token, apiVersion } = request;
   const deadlineMs = nowMs + sessionTimeoutMs;
   group.pendingMembers.set(newMemberId, deadlineMs);
@@ -98,7 +98,7 @@ function sendMemberId(group: ClassicGroup, request: JoinRequest, { nowMs }: Step
   group.addEffect({ kind: "joined", token, reply });
 }
 
-function addMember(group: ClassicGroup, request: JoinRequest, memberId: string, time: StepTime): void {
+function addMember(group: ClassicGroup, request: JoinRequest, memberId: string, time: DecisionTime): void {
   const member = new ClassicMember({ ...request, memberId });
   member.joining = { token: request.token, apiVersion: request.apiVersion };
   member.isNew = true;
@@ -111,7 +111,7 @@ function addMember(group: ClassicGroup, request: JoinRequest, memberId: string, 
   afterJoin(group, time);
 }
 
-function rejoin(group: ClassicGroup, request: JoinRequest, time: StepTime): void {
+function rejoin(group: ClassicGroup, request: JoinRequest, time: DecisionTime): void {
   const { memberId, groupInstanceId } = request;
   if (group.pendingMembers.has(memberId) && groupInstanceId === null) {
     addMember(group, request, memberId, time);
@@ -154,7 +154,7 @@ function joinStatic(
   group: ClassicGroup,
   request: JoinRequest,
   groupInstanceId: string,
-  time: StepTime,
+  time: DecisionTime,
 ): void {
   const { newMemberId } = request;
   const oldMemberId = group.staticMembers.get(groupInstanceId);

@@ -3,7 +3,7 @@
 //
 // Source: Kafka, GroupMetadataManager and ClassicGroup
 import { ErrorCode } from "../../../proto/errors.ts";
-import type { ClassicGroup, ClassicMember, JoinReply, StepTime, SyncReply } from "./classic-group.ts";
+import type { ClassicGroup, ClassicMember, DecisionTime, JoinReply, SyncReply } from "./classic-group.ts";
 
 const noBytes = new Uint8Array(0);
 
@@ -77,7 +77,7 @@ export function answerSync(group: ClassicGroup, member: ClassicMember, errorCode
 // ---- The states ----
 
 /** To PreparingRebalance, from any other state. */
-export function startRebalance(group: ClassicGroup, time: StepTime): void {
+export function startRebalance(group: ClassicGroup, time: DecisionTime): void {
   if (group.state === "CompletingRebalance") cancelSyncs(group, time);
   const wasEmpty = group.state === "Empty";
   group.syncDeadlineMs = Number.POSITIVE_INFINITY;
@@ -94,7 +94,7 @@ export function startRebalance(group: ClassicGroup, time: StepTime): void {
   completeJoinIfAll(group, time);
 }
 
-function cancelSyncs(group: ClassicGroup, { nowMs }: StepTime): void {
+function cancelSyncs(group: ClassicGroup, { nowMs }: DecisionTime): void {
   for (const member of group.members.values()) {
     member.assignment = noBytes;
     if (member.syncing === null) continue;
@@ -104,18 +104,18 @@ function cancelSyncs(group: ClassicGroup, { nowMs }: StepTime): void {
 }
 
 /** Call it after a member was added, or has changed its protocols. */
-export function afterJoin(group: ClassicGroup, time: StepTime): void {
+export function afterJoin(group: ClassicGroup, time: DecisionTime): void {
   if (group.state === "PreparingRebalance") completeJoinIfAll(group, time);
   else startRebalance(group, time);
 }
 
 /** Call it after members were removed. */
-export function afterLeave(group: ClassicGroup, time: StepTime): void {
+export function afterLeave(group: ClassicGroup, time: DecisionTime): void {
   if (group.state === "Stable" || group.state === "CompletingRebalance") startRebalance(group, time);
   else completeJoinIfAll(group, time);
 }
 
-export function completeJoinIfAll(group: ClassicGroup, time: StepTime): void {
+export function completeJoinIfAll(group: ClassicGroup, time: DecisionTime): void {
   if (group.state === "PreparingRebalance" && group.initialWait === null && group.haveAllJoined)
     completeJoin(group, time);
 }
@@ -128,7 +128,7 @@ export function removeMember(group: ClassicGroup, member: ClassicMember): void {
 }
 
 /** Starts the next generation with the members that have joined. */
-function completeJoin(group: ClassicGroup, time: StepTime): void {
+function completeJoin(group: ClassicGroup, time: DecisionTime): void {
   for (const member of [...group.members.values()])
     if (member.joining === null && !member.isStatic) removeMember(group, member);
   const joined = [...group.members.values()].filter(({ joining }) => joining !== null);
@@ -172,7 +172,7 @@ export function writeGroup(group: ClassicGroup): void {
 // ---- Deadlines ----
 
 /** Does what is due by now. */
-export function passTime(group: ClassicGroup, time: StepTime): void {
+export function passTime(group: ClassicGroup, time: DecisionTime): void {
   const { nowMs } = time;
   const hasLostPending = removeExpiredPending(group, nowMs);
   let hasLostMember = false;
@@ -201,7 +201,7 @@ function removeExpiredPending({ pendingMembers }: ClassicGroup, nowMs: number): 
 }
 
 /** The first generation of an empty group waits on while members join, up to their rebalance timeout. */
-function endJoining(group: ClassicGroup, time: StepTime): void {
+function endJoining(group: ClassicGroup, time: DecisionTime): void {
   const wait = group.initialWait;
   if (wait?.hasGrown && wait.leftMs > 0) {
     const delayMs = Math.min(group.settings.initialRebalanceDelayMs, wait.leftMs);
@@ -213,7 +213,7 @@ function endJoining(group: ClassicGroup, time: StepTime): void {
 }
 
 /** Removes the members that have not sent SyncGroup in time. */
-function endSyncing(group: ClassicGroup, time: StepTime): void {
+function endSyncing(group: ClassicGroup, time: DecisionTime): void {
   group.syncDeadlineMs = Number.POSITIVE_INFINITY;
   const late = [...group.unsynced].map((memberId) => group.members.get(memberId));
   for (const member of late) if (member !== undefined) removeMember(group, member);

@@ -4,7 +4,7 @@
 //
 // Source: kafka-protocol SyncGroup, Heartbeat, LeaveGroup; KIP-345.
 import { BrokerError, ErrorCode } from "../../../proto/errors.ts";
-import type { ClassicGroup, ClassicMember, StepTime, Token } from "./classic-group.ts";
+import type { ClassicGroup, ClassicMember, DecisionTime, Token } from "./classic-group.ts";
 import {
   afterLeave,
   answerSync,
@@ -30,7 +30,7 @@ export interface SyncRequest extends ClassicSender {
   readonly assignments: readonly { readonly memberId: string; readonly assignment: Uint8Array }[];
 }
 
-export function syncGroup(group: ClassicGroup, request: SyncRequest, time: StepTime): void {
+export function syncGroup(group: ClassicGroup, request: SyncRequest, time: DecisionTime): void {
   const { memberId, groupInstanceId, generation, token } = request;
   const member = group.requireMember(memberId, groupInstanceId, generation);
   checkGeneration(group, generation);
@@ -67,7 +67,7 @@ function setAssignments(group: ClassicGroup, { assignments }: SyncRequest): void
 
 // ---- Writes ----
 
-export function writeCommitted(group: ClassicGroup, number: number, time: StepTime): void {
+export function writeCommitted(group: ClassicGroup, number: number, time: DecisionTime): void {
   group.lastSettledWrite = Math.max(group.lastSettledWrite, number);
   const effect = group.afterWrite.get(number);
   if (effect !== undefined) {
@@ -92,7 +92,7 @@ const rewriteAfterMs = 1_000;
 export function writeFailed(
   group: ClassicGroup,
   { number, errorCode }: { readonly number: number; readonly errorCode: number },
-  time: StepTime,
+  time: DecisionTime,
 ): void {
   group.lastSettledWrite = Math.max(group.lastSettledWrite, number);
   const effect = group.afterWrite.get(number);
@@ -111,7 +111,7 @@ export function writeFailed(
   startRebalance(group, time);
 }
 
-function answerSyncs(group: ClassicGroup, errorCode: number, { nowMs }: StepTime): void {
+function answerSyncs(group: ClassicGroup, errorCode: number, { nowMs }: DecisionTime): void {
   for (const member of group.members.values()) {
     if (member.syncing === null) continue;
     answerSync(group, member, errorCode);
@@ -122,7 +122,7 @@ function answerSyncs(group: ClassicGroup, errorCode: number, { nowMs }: StepTime
 // ---- Heartbeats ----
 
 /** Returns an error code: NONE, or REBALANCE_IN_PROGRESS if the member has to join again. */
-export function acceptHeartbeat(group: ClassicGroup, sender: ClassicSender, { nowMs }: StepTime): number {
+export function acceptHeartbeat(group: ClassicGroup, sender: ClassicSender, { nowMs }: DecisionTime): number {
   const { memberId, groupInstanceId, generation } = sender;
   const member = group.requireMember(memberId, groupInstanceId, generation);
   checkGeneration(group, generation);
@@ -164,7 +164,11 @@ export interface LeavingMember {
 }
 
 /** Returns an error code for each, in the same order. */
-export function leaveGroup(group: ClassicGroup, leaving: readonly LeavingMember[], time: StepTime): number[] {
+export function leaveGroup(
+  group: ClassicGroup,
+  leaving: readonly LeavingMember[],
+  time: DecisionTime,
+): number[] {
   let hasLostMember = false;
   const codes = leaving.map((one) => {
     // A client that never joined with its id is no member; its leaving needs no rebalance.
@@ -213,7 +217,7 @@ export function checkCommit(
   group: ClassicGroup,
   sender: ClassicSender,
   isTransactional: boolean,
-  { nowMs }: StepTime,
+  { nowMs }: DecisionTime,
 ): void {
   const { generation, memberId, groupInstanceId } = sender;
   if (isOutsideGroup(sender) && group.state === "Empty") return;

@@ -2,7 +2,7 @@
 import type { Schema } from "../../data/schema.ts";
 import type { Dialect } from "./jdbc-url.ts";
 
-export type Row = Readonly<Record<string, unknown>>;
+export type DatabaseRow = Readonly<Record<string, unknown>>;
 
 export interface TableName {
   readonly catalog: string | null;
@@ -25,9 +25,9 @@ export type Micros = bigint;
 export interface Database extends AsyncDisposable {
   readonly dialect: Dialect;
   /** Placeholders are $1, $2, ... in all dialects. */
-  query(sql: string, values?: readonly unknown[]): Promise<Row[]>;
+  query(sql: string, values?: readonly unknown[]): Promise<DatabaseRow[]>;
   /** Some rows at a time, so that memory does not grow with the result. */
-  stream(sql: string, values?: readonly unknown[]): AsyncIterable<readonly Row[]>;
+  stream(sql: string, values?: readonly unknown[]): AsyncIterable<readonly DatabaseRow[]>;
   /** Rolls back if `work` throws. */
   transaction<T>(work: () => Promise<T>): Promise<T>;
   tables(): Promise<readonly TableName[]>;

@@ -5,7 +5,7 @@ import { source } from "../../connector.ts";
 import { Decimal, decimalName, exactNumber, isObject, type Schema } from "../../data/schema.ts";
 import { ConfigError } from "../../errors.ts";
 import { duration, flag, integer, list, type OptionsOf, oneOf, secret, text } from "../../options.ts";
-import type { Column, Database, Micros, Row, TableName } from "./database.ts";
+import type { Column, Database, DatabaseRow, Micros, TableName } from "./database.ts";
 import { databaseError, openDatabase } from "./open-database.ts";
 import { parseTable, quoteName, quoteTable, tableText } from "./sql.ts";
 
@@ -203,7 +203,7 @@ class TableReader {
           };
   }
 
-  #record(row: Row, offset: TableOffset | null): SourceRecord<TableOffset> {
+  #record(row: DatabaseRow, offset: TableOffset | null): SourceRecord<TableOffset> {
     const { [idName]: _id, [timeName]: _time, ...plain } = row;
     const fields = this.#schema?.fields;
     const value =
@@ -299,7 +299,12 @@ class TableReader {
     };
   }
 
-  async #page(position: Position, top: bigint | null, end: Micros | null, size: number): Promise<Row[]> {
+  async #page(
+    position: Position,
+    top: bigint | null,
+    end: Micros | null,
+    size: number,
+  ): Promise<DatabaseRow[]> {
     const { id, times } = this.#order;
     const values: unknown[] = [];
     const value = (item: unknown): string => {
@@ -334,7 +339,7 @@ class TableReader {
     return await this.#database.query(`${sql} ${this.#options["query.suffix"]}`, values);
   }
 
-  #positionAt(row: Row, before: Position): Position {
+  #positionAt(row: DatabaseRow, before: Position): Position {
     return {
       id: this.#order.id === null ? before.id : BigInt(String(row[idName])),
       time: this.#order.times.length === 0 ? null : BigInt(String(row[timeName])),
@@ -342,7 +347,7 @@ class TableReader {
   }
 
   /** Rows of one time have an offset together, at the last of them, unless a number tells them apart. */
-  #withOffsets(rows: readonly Row[], start: Position): SourceRecord<TableOffset>[] {
+  #withOffsets(rows: readonly DatabaseRow[], start: Position): SourceRecord<TableOffset>[] {
     return rows.map((row, index) => {
       const next = rows[index + 1];
       const isWithinGroup =
@@ -353,7 +358,7 @@ class TableReader {
 }
 
 /** A page can end among rows of the same time. */
-function withoutLastGroup(rows: readonly Row[]): readonly Row[] {
+function withoutLastGroup(rows: readonly DatabaseRow[]): readonly DatabaseRow[] {
   const last = String(rows.at(-1)![timeName]);
   const end = rows.findIndex((row) => String(row[timeName]) === last);
   return rows.slice(0, end);

@@ -11,7 +11,7 @@ import {
   timestampSchema,
 } from "../../data/schema.ts";
 import { optionalPackage } from "../optional-package.ts";
-import type { Column, Credentials, Database, Micros, Row, TableName } from "./database.ts";
+import type { Column, Credentials, Database, DatabaseRow, Micros, TableName } from "./database.ts";
 import type { DatabaseAddress } from "./jdbc-url.ts";
 import { quoteName, withQuestionMarks } from "./sql.ts";
 
@@ -103,22 +103,24 @@ export class MysqlDatabase implements Database {
     return new MysqlDatabase(connection, database);
   }
 
-  async query(sql: string, values: readonly unknown[] = []): Promise<Row[]> {
+  async query(sql: string, values: readonly unknown[] = []): Promise<DatabaseRow[]> {
     const statement = withQuestionMarks(sql, values);
     const [rows] = await this.#connection.query(statement.sql, statement.values as unknown[]);
-    return Array.isArray(rows) ? (rows as Row[]) : [];
+    return Array.isArray(rows) ? (rows as DatabaseRow[]) : [];
   }
 
-  async *stream(sql: string, values: readonly unknown[] = []): AsyncGenerator<readonly Row[]> {
+  async *stream(sql: string, values: readonly unknown[] = []): AsyncGenerator<readonly DatabaseRow[]> {
     const statement = withQuestionMarks(sql, values);
     // The promise interface has no streams; the connection below it does.
     const { connection } = this.#connection as unknown as {
-      connection: { query(sql: string, values: unknown[]): { stream(options: object): AsyncIterable<Row> } };
+      connection: {
+        query(sql: string, values: unknown[]): { stream(options: object): AsyncIterable<DatabaseRow> };
+      };
     };
     const rows = connection
       .query(statement.sql, statement.values as unknown[])
       .stream({ highWaterMark: rowsAtOnce });
-    let some: Row[] = [];
+    let some: DatabaseRow[] = [];
     for await (const row of rows) {
       some.push(row);
       if (some.length < rowsAtOnce) continue;

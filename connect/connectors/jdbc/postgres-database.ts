@@ -3,7 +3,7 @@ import { setTimeout as wait } from "node:timers/promises";
 import type { Client } from "pg";
 import { optionalPackage } from "../optional-package.ts";
 import { parsePostgres, postgresSchemaOf } from "../postgres-types.ts";
-import type { Column, Credentials, Database, Micros, Row, TableName } from "./database.ts";
+import type { Column, Credentials, Database, DatabaseRow, Micros, TableName } from "./database.ts";
 import type { DatabaseAddress } from "./jdbc-url.ts";
 import { quoteName, quoteTable } from "./sql.ts";
 
@@ -46,12 +46,12 @@ export class PostgresDatabase implements Database {
     return new PostgresDatabase(client);
   }
 
-  async query(sql: string, values: readonly unknown[] = []): Promise<Row[]> {
+  async query(sql: string, values: readonly unknown[] = []): Promise<DatabaseRow[]> {
     const result = await this.#client.query(sql, values as unknown[]);
-    return result.rows as Row[];
+    return result.rows as DatabaseRow[];
   }
 
-  async *stream(sql: string, values: readonly unknown[] = []): AsyncGenerator<readonly Row[]> {
+  async *stream(sql: string, values: readonly unknown[] = []): AsyncGenerator<readonly DatabaseRow[]> {
     await this.query("BEGIN READ ONLY");
     try {
       await this.query(`DECLARE ottla_rows NO SCROLL CURSOR FOR ${sql}`, values);

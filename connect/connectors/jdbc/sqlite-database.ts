@@ -1,7 +1,7 @@
 // adapter: SQLite, which Node has.
 import type { DatabaseSync, SQLInputValue } from "node:sqlite";
 import { exactNumber, type Schema } from "../../data/schema.ts";
-import type { Column, Database, Micros, Row, TableName } from "./database.ts";
+import type { Column, Database, DatabaseRow, Micros, TableName } from "./database.ts";
 import type { DatabaseAddress } from "./jdbc-url.ts";
 import { quoteName, withQuestionMarks } from "./sql.ts";
 
@@ -26,7 +26,7 @@ function sqliteValue(value: unknown): SQLInputValue {
   return isPlain ? (value as SQLInputValue) : String(value);
 }
 
-const readRow = (row: object): Row =>
+const readRow = (row: object): DatabaseRow =>
   Object.fromEntries(
     Object.entries(row).map(([name, value]) => [
       name,
@@ -55,14 +55,14 @@ export class SqliteDatabase implements Database {
     return { prepared, given: statement.values.map(sqliteValue) };
   }
 
-  async query(sql: string, values: readonly unknown[] = []): Promise<Row[]> {
+  async query(sql: string, values: readonly unknown[] = []): Promise<DatabaseRow[]> {
     const { prepared, given } = this.#prepare(sql, values);
     return prepared.all(...given).map((row) => readRow(row));
   }
 
-  async *stream(sql: string, values: readonly unknown[] = []): AsyncGenerator<readonly Row[]> {
+  async *stream(sql: string, values: readonly unknown[] = []): AsyncGenerator<readonly DatabaseRow[]> {
     const { prepared, given } = this.#prepare(sql, values);
-    let some: Row[] = [];
+    let some: DatabaseRow[] = [];
     for (const row of prepared.iterate(...given)) {
       some.push(readRow(row));
       if (some.length < rowsAtOnce) continue;
