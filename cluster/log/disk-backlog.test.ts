@@ -220,6 +220,15 @@ describe("the backlog of a disk", () => {
     }
   });
 
+  it("does not open during an append that raises its limit", () => {
+    const logs = new Logs();
+    logs.append(logs.make(), 128 * MiB);
+    for (let count = 0; count < 100; count++) logs.append(logs.make(), 1);
+    expect(logs.backlog.isClosed).toBe(true);
+    logs.round(10);
+    expect(logs.backlog.isClosed).toBe(false);
+  });
+
   it("stays closed while the disk does not answer", () => {
     const logs = new Logs();
     const log = logs.make();

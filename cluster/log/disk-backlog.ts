@@ -114,7 +114,8 @@ export class DiskBacklog<Log> {
     if (this.#bytes < from) return;
     const share = firstShare + (lastShare - firstShare) * Math.min(1, (this.#bytes - from) / width);
     this.#throttle.add(bytes / (share * this.#bytesPerMs));
-    this.#update();
+    // It must not open here: the listener would start other appends in the middle of this one.
+    if (this.#isFull) this.#update();
   }
 
   /**

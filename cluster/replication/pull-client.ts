@@ -30,7 +30,7 @@ export interface PullClientHost {
   readonly log: Log;
   readonly metrics: ReplicationMetrics;
   readonly intake: RecordIntake | null;
-  /** A closed intake delays positions this long at most, so that the follower stays in sync. */
+  /** A closed intake delays positions until the first tick after this time, so the follower stays in sync. */
   readonly heldMsMax: number;
   connect(nodeId: number): PeerCaller;
   /** This broker, with its present epoch. */
