@@ -245,7 +245,10 @@ export class FollowerRole {
     if (!belowHighWatermark) return;
     // After an unclean election this is expected. Otherwise a committed record is lost.
     const fields = { ...id, from, to, highWatermark: this.#highWatermark, leaderEpoch };
-    context.log.error(fields, "truncated below the high watermark: the leader lacks committed records");
+    context.log.error(
+      fields,
+      "truncated below the high watermark: the leader lacks committed records, or has compacted them away",
+    );
   }
 
   #warn(fields: Readonly<Record<string, unknown>>, text: string): void {
