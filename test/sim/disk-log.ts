@@ -109,6 +109,12 @@ export class DiskLog {
     return null;
   }
 
+  /** The offset itself, or the start of the next batch if the offset lies in a gap. */
+  afterGap(offset: number): number {
+    for (const { base } of this.batches(offset)) return Math.max(base, offset);
+    return offset;
+  }
+
   /** The bytes of a batch in the page cache. */
   bytesOf(one: DiskBatch): Uint8Array {
     return one.file.content.current.view().subarray(one.position, one.endPosition);

@@ -49,6 +49,8 @@ const seeds: Readonly<Record<string, string>> = {
   "transactions-142a888c3177-10": "the simulated network never answered a connect that was reset at once",
   "transactions-142a888c3177-13": "a check expected a follower to know a transaction that was compacted away",
   "more-142a888c3177-12": "a check refused a committed offset that was overwritten while it was fetched",
+  "moves-ba66dbd55d3c-13": "a check refused a recovery point in a gap of a compacted log",
+  "moves-ba66dbd55d3c-9": "a check refused that a follower far behind copies a compacted log again",
 };
 
 describe("seeds that once found a bug", () => {

@@ -79,8 +79,10 @@ export class MessageCheck {
       if (topic === undefined || stop || durableOffset <= 0) continue;
       const log = this.#view.logOf(node, `${topic.name}-${partition}`);
       if (durableOffset <= log.start) continue;
-      const found = log.find(durableOffset - 1);
-      const isCompactedAway = isCompacted(topic.name) && log.wouldSurviveCompacted(durableOffset - 1);
+      // After a restart it is the recovery point, which can lie in a gap that compaction has left since.
+      const last = isCompacted(topic.name) ? log.afterGap(durableOffset - 1) : durableOffset - 1;
+      const found = log.find(last);
+      const isCompactedAway = isCompacted(topic.name) && log.wouldSurviveCompacted(last);
       checks.hold(
         "partition: records that a follower reports as durable are on its disk",
         found !== null && (isCompactedAway || log.wouldSurvive(found)),

@@ -76,7 +76,7 @@ export class PartitionCheck {
     if (remembered.leaderEpoch === leaderEpoch) {
       checks.hold(
         "partition: the high watermark never goes back",
-        highWatermark > remembered.highWatermark,
+        highWatermark > remembered.highWatermark || this.#mayCopyAgain(node, remembered, folder),
         () => `${folder} on ${node.name}: from ${remembered.highWatermark} to ${highWatermark}`,
       );
     }
@@ -84,6 +84,19 @@ export class PartitionCheck {
     this.#checkHighWatermark({ node, partition, committed, log, from: remembered.highWatermark });
     remembered.highWatermark = highWatermark;
     remembered.leaderEpoch = leaderEpoch;
+  }
+
+  /**
+   * A leader that has copied a compacted log does not know the epochs in its gaps. A follower whose log ends
+   * in such a gap truncates it and copies again. That is safe only for one that is out of sync.
+   */
+  #mayCopyAgain(node: SimNode, { partition, highWatermark }: Remembered, folder: string): boolean {
+    const { topicId, topicName, partition: index } = partition.id;
+    const { latest, cluster } = this.#view;
+    if (!isCompacted(topicName) || partition.isLeader) return false;
+    if (latest.topics.get(topicId)?.partitions[index]?.isr.includes(node.id)) return false;
+    const last = highWatermark - 1;
+    return cluster.nodes.some((other) => this.#view.logOf(other, folder).afterGap(last) > last);
   }
 
   /** A new process, or another log directory, gets a new entry. */

@@ -78,9 +78,12 @@ export class TransactionCheck {
       lastStable === expected || lastStable === this.#lastStableOnDisk(node, log, highWatermark),
       () => `${where}: it is ${lastStable}, and should be ${expected}`,
     );
+    // PartitionCheck judges a high watermark that goes back.
     checks.hold(
       "transactions: the last stable offset never goes back",
-      before?.leaderEpoch !== leaderEpoch || lastStable >= before.lastStable,
+      before?.leaderEpoch !== leaderEpoch ||
+        highWatermark < before.highWatermark ||
+        lastStable >= before.lastStable,
       () => `${where}: from ${before?.lastStable} to ${lastStable}`,
     );
     this.#remembered.set(partition, { highWatermark, logEnd, leaderEpoch, lastStable });
