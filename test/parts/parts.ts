@@ -1,5 +1,9 @@
 // test: the parts of the test suite besides the everyday tests: what each runs, needs and covers, and how
-// long it takes. Test files that are in no part belong to `npm test`.
+// long it takes. Test files that are in no part belong to `npm test`, except those in test/process.
+import { globSync } from "node:fs";
+import { fileURLToPath } from "node:url";
+
+const root = fileURLToPath(new URL("../..", import.meta.url));
 
 /** Software that a part needs. deploy/ci/prepare.sh installs it. */
 export type Need = "kcat" | "clients" | "disk-faults" | "systemd" | "helm" | "containers" | "databases";
@@ -30,7 +34,7 @@ export const everyday: Part = {
   seconds: 230,
 };
 
-export const parts: readonly Part[] = [
+const named: readonly Part[] = [
   {
     name: "build",
     about: "the package is complete, and its types resolve",
@@ -211,3 +215,26 @@ export const parts: readonly Part[] = [
     seconds: 1_200,
   },
 ];
+
+/** The test files in test/process that none of `others` names; no part if there are none. */
+export function remainingProcessTests(others: readonly Part[]): Part[] {
+  const taken = new Set(filesOf(others));
+  const files = globSync("test/process/**/*.test.ts", { cwd: root }).filter((file) => !taken.has(file));
+  if (files.length === 0) return [];
+  return [
+    {
+      name: "processes",
+      about: "the remaining tests with real processes",
+      files: files.sort(),
+      needs: [],
+      covers: ["cluster/", "services/", "client/", "cli/", "test/process/"],
+      seconds: 25 * files.length,
+    },
+  ];
+}
+
+export function filesOf(some: readonly Part[]): string[] {
+  return some.flatMap(({ files }) => files ?? []).flatMap((glob) => globSync(glob, { cwd: root }));
+}
+
+export const parts: readonly Part[] = [...named, ...remainingProcessTests(named)];

@@ -3,7 +3,7 @@
 import { globSync } from "node:fs";
 import { describe, expect, it } from "vitest";
 import { root } from "../tidy/source-tree.ts";
-import { type Part, parts } from "./parts.ts";
+import { filesOf, type Part, parts, remainingProcessTests } from "./parts.ts";
 import { fits, inOrder } from "./plan.ts";
 
 const part = (name: string, covers: string[], seconds = 60): Part => ({
@@ -46,10 +46,16 @@ describe("the parts", () => {
   });
 
   it("include all tests with processes, containers and foreign clients", () => {
-    const named = parts.flatMap(({ files }) => files ?? []).flatMap((glob) => globSync(glob, { cwd: root }));
+    const named = filesOf(parts);
     const heavy = "test/{process,conformance,containers,deploy,package}/**/*.test.ts";
     const left = globSync(heavy, { cwd: root }).filter((file) => !named.includes(file));
     expect(left).toEqual(["test/conformance/everyday.test.ts"]);
+  });
+
+  it("include a test in test/process that no part names", () => {
+    const others = parts.filter(({ name }) => name !== "load");
+    expect(filesOf(remainingProcessTests(others))).toEqual(["test/process/heavy-load.test.ts"]);
+    expect(remainingProcessTests(parts)).toEqual([]);
   });
 
   it("cover paths that exist", () => {
