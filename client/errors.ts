@@ -94,7 +94,8 @@ const codes = {
     help:
       "Close this producer: a newer one has the same `transactionalId` and has taken over. If both are " +
       "needed, give each an id of its own. Older Kafka brokers also fence a producer whose transaction " +
-      "takes longer than `transactionTimeoutMs`; then create a new one.",
+      "takes longer than `transactionTimeoutMs`; then create a new one. Do the same if the id has expired, " +
+      "and keep `transactionalIdRenewalMs` below the brokers' `transactional.id.expiration.ms`.",
   },
   TRANSACTION_ABORTED: {
     retriable: true,

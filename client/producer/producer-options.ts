@@ -105,6 +105,12 @@ export interface ProducerSettings extends ConnectionOptions {
    * @default 60_000
    */
   readonly transactionTimeoutMs: number;
+  /**
+   * How often an idle producer renews its `transactionalId`, in ms. Keep it well below the brokers'
+   * `transactional.id.expiration.ms` (7 days by default): a producer whose id has expired is fenced.
+   * @default 3_600_000 (1 hour)
+   */
+  readonly transactionalIdRenewalMs: number;
 }
 
 /** Options of `new Producer(...)`. Only `bootstrap` is required. */
@@ -142,6 +148,7 @@ const rules: OptionRules<ProducerSettings> = {
         : "a text that is not empty, or null",
   },
   transactionTimeoutMs: whole(1, int32Max, 60_000),
+  transactionalIdRenewalMs: whole(1, int32Max, 3_600_000),
 };
 
 /** Checks the options and fills in the defaults. Throws ClientError INVALID_OPTION. */

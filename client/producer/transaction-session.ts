@@ -6,12 +6,16 @@
 //             +--- refused, or aborted (older protocol) <-- unsettled <--- EndTxn without an answer
 //
 // An unsettled transaction may be open in the cluster. It is aborted before the next one starts.
+//
+// Coordinators forget a transactional id that is not used, and with it which producers were fenced. So a
+// producer whose id has expired counts as fenced (KAFKA-18019), and an idle one renews its id in time.
 import type { ClientEnv } from "../../base/ports/env.ts";
 import { BrokerError } from "../../proto/errors.ts";
 import type { VersionRange } from "../../proto/kafka/schema.ts";
 import type { Cluster } from "../cluster/cluster.ts";
 import { asError, ClientError, hasBrokerCode, hasClientCode } from "../errors.ts";
 import type { TransactionOffsets } from "../group/offset-commit.ts";
+import type { Sleeper } from "../timers.ts";
 import { type TopicPartition, topicPartitionKey } from "../topic-partition.ts";
 import type { ProducerIdentity } from "./batch.ts";
 import type { ProducerSettings } from "./producer-options.ts";
@@ -19,6 +23,8 @@ import type { SenderTransaction } from "./sender.ts";
 import { type RequestScope, type Started, TransactionRequests } from "./transaction-requests.ts";
 
 const firstNewProduceVersion = 12;
+/** From here on, an abort and InitProducerId may use up the epochs, and lead to another producer id. */
+const firstEpochNearEnd = 32_764;
 
 interface OpenTransaction {
   /** Called when it cannot be committed. */
@@ -55,8 +61,11 @@ export class TransactionSession implements SenderTransaction {
   #open: OpenTransaction | null = null;
   /** The last transaction, if it is not known whether it was committed. */
   #uncertain: OpenTransaction | null = null;
-  /** Not null: a newer producer has taken over. */
+  /** Not null: a newer producer has taken over, or may have. */
   #fenced: ClientError | null = null;
+  /** Monotonic: when the coordinator last noted that the id is in use. */
+  #usedAtMs = 0;
+  readonly #sleeper: Sleeper;
 
   /** `onReady`: batches that had to wait can be sent. */
   constructor(env: ClientEnv, cluster: Cluster, settings: ProducerSettings, onReady: () => void) {
@@ -64,6 +73,7 @@ export class TransactionSession implements SenderTransaction {
     this.#settings = settings;
     this.transactionalId = settings.transactionalId!;
     this.#requests = new TransactionRequests(env, cluster, settings);
+    this.#sleeper = cluster.sleeper;
     this.#onReady = onReady;
   }
 
@@ -162,7 +172,7 @@ export class TransactionSession implements SenderTransaction {
     } catch (error) {
       // An earlier request may have committed it before a newer producer took over. If there is none, the
       // transaction was aborted after its timeout.
-      if (open.isInDoubt && isFencing(error)) await this.#init();
+      if (open.isInDoubt && isFencing(error)) await this.#init({ mayHaveExpired: false });
       throw error;
     }
   }
@@ -178,6 +188,7 @@ export class TransactionSession implements SenderTransaction {
     open.isOver = true;
     try {
       if (open.startedMs === null) return;
+      if (this.#fenced !== null) throw this.#fenced;
       // With the older protocol, a late request would get into the next transaction.
       if (!this.isNewProtocol) await Promise.all([open.adding, open.lastOffsets]);
       this.#state = "unsettled";
@@ -201,8 +212,12 @@ export class TransactionSession implements SenderTransaction {
 
   async #end(isCommit: boolean, onDoubt?: () => void): Promise<void> {
     const { isNewProtocol } = this.#started!;
-    const next = await this.#requests.end(this.#started!, isCommit, onDoubt);
-    if (next !== null) this.#started = { identity: next, isNewProtocol };
+    const next = await this.#requests.end(this.#started!, isCommit, onDoubt).catch((error: unknown) => {
+      throw hasBrokerCode(error, "INVALID_PRODUCER_ID_MAPPING") ? this.#fenceAsExpired(error) : error;
+    });
+    this.#usedAtMs = this.#env.clock.monotonicMs();
+    // Without an identity, the next InitProducerId would pass for that of a new producer.
+    if (next !== null && next.producerId >= 0) this.#started = { identity: next, isNewProtocol };
     // With the older protocol, another epoch shuts out late batches of an aborted transaction.
     const isReady = next === null ? isCommit : next.producerId >= 0;
     this.#state = isReady ? "ready" : "needs an identity";
@@ -232,7 +247,7 @@ export class TransactionSession implements SenderTransaction {
 
   async #startOnce(): Promise<void> {
     if (this.#state === "unsettled") await this.#settle();
-    if (this.#state === "needs an identity") await this.#init();
+    if (this.#state === "needs an identity") await this.#init({ mayHaveExpired: true });
   }
 
   /** Aborts the last transaction, if it is open. */
@@ -244,23 +259,64 @@ export class TransactionSession implements SenderTransaction {
       if (!(error instanceof BrokerError)) throw error;
       // It is over, or another producer has taken over. Which of them, only this request tells.
       this.#state = "needs an identity";
-      await this.#init();
+      await this.#init({ mayHaveExpired: false });
     }
   }
 
-  async #init(): Promise<void> {
-    try {
-      this.#started = await this.#requests.init(this.#started?.identity ?? null);
-      this.#state = "ready";
-    } catch (error) {
+  /** `mayHaveExpired`: false if the coordinator has just shown that it knows the id. */
+  async #init({ mayHaveExpired }: { readonly mayHaveExpired: boolean }): Promise<void> {
+    const present = this.#started?.identity ?? null;
+    const started = await this.#requests.init(present).catch((error: unknown) => {
       if (!isFencing(error)) throw error;
       const { overdueMs } = this;
       const how = overdueMs === null ? "" : `the transaction took ${overdueMs} ms and was aborted, or `;
       const text = `${how}a newer producer with the transactional id ${this.transactionalId} has taken over`;
-      const mayHaveBeenWritten = this.#open?.isInDoubt === true;
-      this.#fenced = new ClientError("PRODUCER_FENCED", text, { cause: error, mayHaveBeenWritten });
-      throw this.#fenced;
+      throw this.#fence(mayHaveExpired ? `${text}, or the id has expired` : text, error);
+    });
+    // Apache Kafka answers for an expired id as it does for a new one: with another producer id.
+    const keepsProducerId = present !== null && present.epoch < firstEpochNearEnd;
+    if (keepsProducerId && started.identity.producerId !== present.producerId) throw this.#fenceAsExpired();
+    this.#started = started;
+    this.#state = "ready";
+    this.#usedAtMs = this.#env.clock.monotonicMs();
+    // It rejects only when the client is closed.
+    if (present === null) this.#keepRenewing().catch(() => {});
+  }
+
+  #fenceAsExpired(cause?: unknown): ClientError {
+    const text =
+      `the transactional id ${this.transactionalId} has expired (transactional.id.expiration.ms), and a ` +
+      "newer producer may have taken over; create a new producer to continue";
+    return this.#fence(text, cause);
+  }
+
+  #fence(text: string, cause: unknown): ClientError {
+    const mayHaveBeenWritten = this.#open?.isInDoubt === true;
+    this.#fenced = new ClientError("PRODUCER_FENCED", text, { cause, mayHaveBeenWritten });
+    return this.#fenced;
+  }
+
+  /** Asks for the next epoch whenever the id was not used for `transactionalIdRenewalMs`. */
+  async #keepRenewing(): Promise<void> {
+    const { clock, log } = this.#env;
+    const { transactionalIdRenewalMs: renewalMs } = this.#settings;
+    const leftMs = (): number => this.#usedAtMs + renewalMs - clock.monotonicMs();
+    while (this.#fenced === null) {
+      await this.#sleeper.sleep(leftMs() > 0 ? Math.ceil(leftMs()) : renewalMs);
+      if (leftMs() > 0 || !this.#isIdle) continue;
+      if (this.#state === "ready") this.#state = "needs an identity";
+      await this.start().catch((error: unknown) => {
+        if (this.#sleeper.isClosed) return;
+        const facts = { transactionalId: this.transactionalId, reason: asError(error).message };
+        log.warn(facts, "the transactional id of an idle producer was not renewed");
+      });
     }
+  }
+
+  /** No transaction needs the present epoch: none has sent anything, and no commit can be repeated. */
+  get #isIdle(): boolean {
+    const open = this.#open;
+    return open === null ? this.#uncertain === null : open.startedMs === null && open.adding === null;
   }
 
   // ---- Partitions, in the older protocol ----

@@ -173,8 +173,8 @@ export class Transaction {
    * Makes all records and offsets visible at once. If anything has failed, it aborts the transaction, and
    * rejects with a `ClientError`:
    *
-   * - PRODUCER_FENCED: a newer producer has taken over. If `mayHaveBeenWritten` is true, the transaction may
-   *   be committed.
+   * - PRODUCER_FENCED: a newer producer has taken over, or the transactional id has expired. If
+   *   `mayHaveBeenWritten` is true, the transaction may be committed.
    * - COMMIT_FENCED: the group has given the partitions to another member.
    * - TRANSACTION_ABORTED: anything else, with the cause. If `retriable` is true, run it again.
    * - COMMIT_UNCERTAIN: no broker could be reached, and it may be committed. To find out, call `commit` again

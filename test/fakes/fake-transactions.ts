@@ -36,6 +36,8 @@ export class FakeTransactions {
   markerDelayMs = 0;
   /** A producer whose transaction takes too long cannot go on, as with Apache Kafka. */
   fencesLate = false;
+  /** InitProducerId for an id that has expired returns a new producer id, as with Apache Kafka. */
+  revivesExpired = false;
   readonly #groups: FakeGroups;
   #cluster: FakeCluster | null = null;
 
@@ -136,7 +138,8 @@ export class FakeTransactions {
     const { transactionalId, transactionTimeoutMs: timeoutMs, producerId, producerEpoch } = body;
     if (transactionalId === null)
       return { errorCode: 0, producerId: this.#cluster!.nextProducerId++, producerEpoch: 0 };
-    const present = producerId < 0 ? null : { producerId, producerEpoch };
+    const isNew = producerId < 0 || (this.revivesExpired && !this.ids.has(transactionalId));
+    const present = isNew ? null : { producerId, producerEpoch };
     return identityAnswer(
       this.#decideAt(request, transactionalId, (current, options) =>
         decideInit(current, { transactionalId, timeoutMs, present }, options),

@@ -173,11 +173,18 @@ describe("InitProducerId", () => {
     expect(id.init(p(1, epochMax))).toEqual(p(2, 0));
   });
 
-  it("a producer whose transactional id has expired goes on with a new producer id", () => {
+  it("no producer resumes after its transactional id has expired, but a new one can start", () => {
     const id = new Id();
-    expect(id.init(p(9, 3))).toEqual(p(1, 0));
-    expect(id.init(p(9, 3))).toEqual(p(1, 0));
-    expect(errorOf(() => id.init(p(9, 2)))).toBe("PRODUCER_FENCED");
+    for (const old of [p(9, 3), p(9, 0), p(0, 1)])
+      expect(errorOf(() => id.init(old))).toBe("PRODUCER_FENCED");
+    expect(id.state).toBe("none");
+    expect(id.init()).toEqual(p(1, 0));
+    expect(errorOf(() => id.init(p(9, 3)))).toBe("PRODUCER_FENCED");
+  });
+
+  it("takes producer id 0 with epoch 0 for a new producer, also when the request is repeated", () => {
+    const id = new Id();
+    expect([id.init(p(0, 0)), id.init(p(0, 0))]).toEqual([p(1, 0), p(1, 0)]);
   });
 });
 

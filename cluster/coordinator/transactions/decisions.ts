@@ -2,7 +2,7 @@
 // returns the transaction as it will be, and the reply.
 //
 // Sources: KIP-98; KIP-360 (a producer goes on after an error); KIP-890 (the epoch rises with each
-// transaction); Kafka, TransactionCoordinator and TransactionMetadata
+// transaction); KAFKA-18019 (expired ids); Kafka, TransactionCoordinator and TransactionMetadata
 import { BrokerError } from "../../../proto/errors.ts";
 import type { TxnPartition } from "../../../proto/peer/peer-api.ts";
 import type { ProducerIdentity } from "../shard/coordinator-topic.ts";
@@ -44,6 +44,12 @@ export interface InitRequest {
   readonly present: ProducerIdentity | null;
 }
 
+/**
+ * Some clients (@platformatic/kafka) send this producer id with epoch 0, instead of -1, when they are new. So
+ * no transactional id gets it.
+ */
+export const reservedProducerId = 0;
+
 /** Fences older instances, and first aborts what they have left open. Throws PRODUCER_FENCED. */
 export function decideInit(
   current: Transaction | null,
@@ -51,6 +57,8 @@ export function decideInit(
   { nowMs, newProducerId }: Options,
 ): Decided<ProducerIdentity> {
   const { transactionalId, timeoutMs, present } = request;
+  if (current === null && present !== null && !isPlaceholder(present))
+    throw expired(transactionalId, present);
   const isRepeated = current !== null && present !== null && repeatsLast(current, present);
   if (current !== null && present !== null && !isRepeated && !isPresent(current, present))
     throw fenced(current, present);
@@ -78,10 +86,24 @@ export function decideInit(
     return { next, reply: done(next) };
   }
   if (newProducerId === null) return needsProducerId;
-  // An id that has expired is unknown here, and its producer goes on with a new one.
   const previousProducerId = current?.producerId ?? present?.producerId ?? -1;
   const next = { ...empty, producerId: newProducerId, producerEpoch: 0, previousProducerId };
   return { next, reply: done(next) };
+}
+
+function isPlaceholder({ producerId, producerEpoch }: ProducerIdentity): boolean {
+  return producerId === reservedProducerId && producerEpoch === 0;
+}
+
+/**
+ * Once an id has expired, its last producer cannot be told from one that was fenced, so neither may resume.
+ * Apache Kafka lets both resume. PRODUCER_FENCED is the error that clients treat as fatal here.
+ */
+function expired(transactionalId: string, { producerId }: ProducerIdentity): BrokerError {
+  const text =
+    `producer ${producerId} cannot resume: the transactional id "${transactionalId}" has expired ` +
+    "(transactional.id.expiration.ms), and a newer instance may have taken over; create a new producer";
+  return new BrokerError("PRODUCER_FENCED", text);
 }
 
 function done({ producerId, producerEpoch }: ProducerIdentity): Reply<ProducerIdentity> {

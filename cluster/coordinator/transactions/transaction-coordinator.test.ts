@@ -353,6 +353,7 @@ describe("transactional ids that are not used", () => {
     expect(stage.state).toBe("none");
     expect(await outcome(() => stage.add(producer))).toBe("INVALID_PRODUCER_ID_MAPPING");
     await stage.failOver();
+    expect(await outcome(() => stage.init(producer))).toBe("PRODUCER_FENCED");
     expect(stage.state).toBe("none");
   });
 

@@ -24,6 +24,7 @@ import {
   hasExpired,
   type InitRequest,
   type Reply,
+  reservedProducerId,
 } from "./decisions.ts";
 import type { EndingTransaction, MarkerSender } from "./marker-sender.ts";
 import { isEnding, type Transaction, type TransactionRecord } from "./transaction.ts";
@@ -156,7 +157,7 @@ export class TransactionShard implements Shard {
     ) => { next: Transaction | null; reply: Reply<Done> },
     { writesAlways = true } = {},
   ): Promise<Done> {
-    const { clock, newProducerId: takeProducerId } = this.#context;
+    const { clock } = this.#context;
     const untilMs = clock.monotonicMs() + endingTimeoutMs;
     let newProducerId: number | null = null;
     for (;;) {
@@ -172,9 +173,14 @@ export class TransactionShard implements Shard {
       });
       if (reply.kind === "done") return reply;
       if (reply.kind === "refused") throw reply.error;
-      if (reply.kind === "needsProducerId") newProducerId = await takeProducerId();
+      if (reply.kind === "needsProducerId") newProducerId = await this.#takeProducerId();
       else await this.#untilOver(transactionalId, untilMs - clock.monotonicMs());
     }
+  }
+
+  async #takeProducerId(): Promise<number> {
+    const producerId = await this.#context.newProducerId();
+    return producerId === reservedProducerId ? await this.#context.newProducerId() : producerId;
   }
 
   async #change<R>(
