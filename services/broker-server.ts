@@ -29,6 +29,7 @@ import {
   createTransactionCoordinator,
 } from "./coordinators.ts";
 import { DirectoryAssignments } from "./directory-assignments.ts";
+import { LeadershipCheck } from "./leadership-check.ts";
 import { type LogDirectories, logDirStates } from "./log-directories.ts";
 import { MarkerWriter } from "./marker-writer.ts";
 import type { PeerConnections } from "./peer-connections.ts";
@@ -66,6 +67,7 @@ export class BrokerServer implements MetadataFollower {
   readonly transactions: TransactionCoordinator;
   readonly transactionPartitions: TransactionPartitions;
   readonly markerWriter: MarkerWriter;
+  readonly leadership: LeadershipCheck;
   readonly handlers: BrokerApi;
   readonly #options: BrokerServerOptions;
   readonly #topicConfigs: TopicConfigs;
@@ -137,6 +139,7 @@ export class BrokerServer implements MetadataFollower {
         replicas.partition(topicId, partition) ? logs.directoryOf(topicId, partition) : null,
     });
     this.#lifecycle = this.#createLifecycle();
+    this.leadership = new LeadershipCheck({ clock: env.clock, metadata, controller, connect });
     this.handlers = createBroker({
       nodeId: broker.nodeId,
       clusterId: directories.clusterId,
@@ -145,7 +148,7 @@ export class BrokerServer implements MetadataFollower {
       metadata,
       replicas,
       controller,
-      controllerContact: () => this.#lifecycle.contact,
+      leadership: this.leadership,
       config,
       topicConfigs,
       intake: directories.intake,

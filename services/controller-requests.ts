@@ -14,6 +14,7 @@ import { BrokerError, ErrorCode } from "../proto/errors.ts";
 import { apis, type RequestOf, type ResponseOf } from "../proto/kafka/apis.ts";
 import { decodeMessage, encodeMessage } from "../proto/kafka/codec.ts";
 import type { ForwardRequest, ForwardResponse, PeerApi, PeerStream } from "../proto/peer/peer-api.ts";
+import type { LeadershipCheck } from "./leadership-check.ts";
 import type { MarkerWriter } from "./marker-writer.ts";
 import { metadataTopic } from "./replica-logs.ts";
 import type { TransactionPartitions } from "./transaction-partitions.ts";
@@ -31,6 +32,7 @@ interface PeersBroker {
   readonly replicas: Pick<ReplicaSet, "pull">;
   readonly transactionPartitions: Pick<TransactionPartitions, "answer">;
   readonly markerWriter: Pick<MarkerWriter, "write">;
+  readonly leadership: Pick<LeadershipCheck, "answer">;
 }
 
 export function peerApi(node: {
@@ -56,6 +58,7 @@ export function peerApi(node: {
     allocateProducerIds: async (request) => requireController().allocateProducerIds(request),
     addTxnPartitions: async (request) => requireBroker().transactionPartitions.answer(request),
     writeTxnMarkers: async (request) => requireBroker().markerWriter.write(request),
+    leaderEpochs: async (request) => requireBroker().leadership.answer(request),
     session: (stream) => (controller === null ? refuse(stream) : controller.session(stream)),
     raft: (stream) => raft.acceptStream(stream),
     pull: (stream) => (broker === null ? refuse(stream) : broker.replicas.pull(stream)),

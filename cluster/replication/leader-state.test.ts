@@ -282,3 +282,20 @@ describe("the in-sync set", () => {
     expect(state.isQuiet).toBe(false);
   });
 });
+
+describe("the possible successors", () => {
+  it("are the in-sync followers, the eligible leader replicas, and followers that a proposal may add", () => {
+    const { state, report, commit } = setup({ isr: [1] });
+    expect(state.possibleSuccessors).toEqual([]);
+    report(2, 100, 100, 1);
+    const proposal = state.propose(1)!;
+    expect(state.possibleSuccessors).toEqual([2]);
+    state.answered(proposal, "unknown", 2);
+    state.answered(proposal, "refused", 3);
+    expect(state.possibleSuccessors).toEqual([2]);
+    commit({ isr: [1], elr: [3] });
+    expect(state.possibleSuccessors).toEqual([3]);
+    commit({ isr: [1, 2] });
+    expect(state.possibleSuccessors).toEqual([2]);
+  });
+});

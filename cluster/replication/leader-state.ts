@@ -24,6 +24,8 @@ export interface CommittedPartition {
   /** Replicas that a reassignment adds. min.insync.replicas does not count them. */
   readonly adding: readonly number[];
   readonly isr: readonly number[];
+  /** Eligible leader replicas (KIP-966); none by default. */
+  readonly elr?: readonly number[];
   /** Log directory of each replica, in the order of `replicas`; the zero uuid while it is unknown. */
   readonly directories: readonly Uuid[];
 }
@@ -219,9 +221,12 @@ export class LeaderState {
     return lowest;
   }
 
-  /** All in-sync followers read from this leader, so none of them leads in its place. */
-  get isFollowed(): boolean {
-    return this.isr.every((id) => id === this.nodeId || this.#followers.get(id)?.isConnected === true);
+  /** The followers that a clean election could choose, counting those that a proposal may have added. */
+  get possibleSuccessors(): number[] {
+    const { isr, elr = [] } = this.#committed;
+    const proposed = this.#pending?.proposal.isr.map(({ nodeId }) => nodeId) ?? [];
+    const electable = [...isr, ...elr, ...proposed, ...this.#lateMembers.keys()];
+    return [...this.#followers.keys()].filter((id) => electable.includes(id));
   }
 
   inSyncFollowers(): { nodeId: number; logStartOffset: number; logEndOffset: number }[] {

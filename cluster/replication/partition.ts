@@ -274,9 +274,9 @@ export class Partition implements RoleHost {
     return this.#leader?.state.inSyncFollowers() ?? [];
   }
 
-  /** This broker leads it, and all in-sync followers read from here. */
-  get isFollowed(): boolean {
-    return this.#leader?.state.isFollowed ?? false;
+  /** The other replicas that could be elected; null if this broker does not lead. */
+  get possibleSuccessors(): number[] | null {
+    return this.#leader?.state.possibleSuccessors ?? null;
   }
 
   #readable(options: reads.PartitionReadOptions): LeaderRole | FollowerRole {

@@ -318,6 +318,16 @@ export interface PullData {
   parts: PullPart[];
 }
 
+/** From a leader to the replicas that could succeed it. */
+export interface LeaderEpochsRequest {
+  partitions: { topicId: Uuid; partition: number }[];
+}
+
+export interface LeaderEpochsResponse {
+  /** The latest that the broker knows, in the order of the request; -1: it cannot tell. */
+  leaderEpochs: number[];
+}
+
 // ---- Client and server ----
 
 export interface PeerCaller {
@@ -339,6 +349,7 @@ export interface PeerCaller {
     options: { timeoutMs: number },
   ): Promise<TxnPartitionsResponse>;
   writeTxnMarkers(request: TxnMarkersRequest, options: { timeoutMs: number }): Promise<TxnMarkersResponse>;
+  leaderEpochs(request: LeaderEpochsRequest, options: { timeoutMs: number }): Promise<LeaderEpochsResponse>;
   openSession(): PeerStream<SessionBeat, SessionAnswer>;
   openRaft(): PeerStream<RaftMessage, RaftMessage>;
   openPull(): PeerStream<PullPositions, PullData>;
@@ -359,6 +370,7 @@ export interface PeerApi {
   allocateProducerIds(request: AllocateProducerIdsRequest): Promise<AllocateProducerIdsResponse>;
   addTxnPartitions(request: TxnPartitionsRequest): Promise<TxnPartitionsResponse>;
   writeTxnMarkers(request: TxnMarkersRequest): Promise<TxnMarkersResponse>;
+  leaderEpochs(request: LeaderEpochsRequest): Promise<LeaderEpochsResponse>;
   session(stream: PeerStream<SessionAnswer, SessionBeat>): void;
   raft(stream: PeerStream<RaftMessage, RaftMessage>): void;
   pull(stream: PeerStream<PullData, PullPositions>): void;

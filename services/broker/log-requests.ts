@@ -16,6 +16,14 @@ type RequestedOffset = RequestOf<"ListOffsets">["topics"][number]["partitions"][
 type ListedOffset = ResponseOf<"ListOffsets">["topics"][number]["partitions"][number];
 type Isolation = "readCommitted" | "readUncommitted";
 
+/** A result that depends on the end of the log. It is valid only if this broker still leads. */
+interface UnconfirmedEnd {
+  readonly replica: ClientPartition;
+  readonly requested: RequestedOffset;
+}
+
+type Lookup = ListedOffset | UnconfirmedEnd;
+
 /** Timestamps that stand for an offset instead of a time. */
 const latest = -1;
 const earliest = -2;
@@ -39,9 +47,9 @@ export async function handleListOffsets(
 ): Promise<ResponseOf<"ListOffsets">> {
   const isolation = request.isolationLevel === 1 ? "readCommitted" : "readUncommitted";
   const counts = countPartitions(request);
-  const topics = request.topics.map(({ name, partitions }) => ({
+  const lookups = request.topics.map(({ name, partitions }) => ({
     name,
-    partitions: partitions.flatMap((requested): ListedOffset[] => {
+    partitions: partitions.flatMap((requested): Lookup[] => {
       const key = `${name} ${requested.partitionIndex}`;
       if (counts.get(key) === 1) return [listOffset(ports, { name, isolation, requested, apiVersion })];
       // As in Kafka, a partition that is named twice gets one error: the client could not tell two results
@@ -50,6 +58,14 @@ export async function handleListOffsets(
       return isFirst ? [refusedOffset(requested.partitionIndex, ErrorCode.INVALID_REQUEST)] : [];
     }),
   }));
+  const ends = lookups.flatMap(({ partitions }) => partitions.filter((lookup) => "replica" in lookup));
+  const confirmed = await ports.leadership.confirm(ends.map(({ replica }) => replica));
+  const finish = (lookup: Lookup): ListedOffset => {
+    if (!("replica" in lookup)) return lookup;
+    if (confirmed.has(lookup.replica)) return confirmedOffset(lookup, isolation);
+    return refusedOffset(lookup.requested.partitionIndex, ErrorCode.NOT_LEADER_OR_FOLLOWER);
+  };
+  const topics = lookups.map(({ name, partitions }) => ({ name, partitions: partitions.map(finish) }));
   return { throttleTimeMs: 0, topics };
 }
 
@@ -76,7 +92,7 @@ function listOffset(
     requested,
     apiVersion,
   }: { name: string; isolation: Isolation; requested: RequestedOffset; apiVersion: number },
-): ListedOffset {
+): Lookup {
   const { partitionIndex, timestamp } = requested;
   try {
     if (timestamp < 0 && apiVersion < (sinceVersion[timestamp] ?? Number.POSITIVE_INFINITY)) {
@@ -86,23 +102,24 @@ function listOffset(
     needStarted(ports);
     const partition = needPartition(needTopicByName(ports.metadata.image, name), partitionIndex);
     const replica = needReplica(ports, partition);
-    if (timestamp === latest) needEnd(ports, replica);
     const found = lookUpOffset(replica, requested, isolation);
+    // A record that was found by its timestamp stays the first one, whatever a successor appends.
+    const isAfterEnd = timestamp >= 0 && found.offset < 0;
+    if (timestamp === latest || timestamp === maxTimestamp || isAfterEnd) return { replica, requested };
     return { partitionIndex, errorCode: ErrorCode.NONE, oldStyleOffsets: [], ...found };
   } catch (error) {
     return refusedOffset(partitionIndex, expectedError(error).code);
   }
 }
 
-/**
- * Throws NOT_LEADER_OR_FOLLOWER while another broker may lead the partition and have more records. While only
- * the controllers are down, the followers still read from here.
- */
-function needEnd({ controllerContact, nodeId }: BrokerPorts, replica: ClientPartition): void {
-  const contact = controllerContact();
-  if (contact === "recent" || (contact === "none" && replica.isFollowed)) return;
-  const text = `broker ${nodeId} has not heard from the controller, and another broker may lead by now`;
-  throw new BrokerError("NOT_LEADER_OR_FOLLOWER", text);
+function confirmedOffset({ replica, requested }: UnconfirmedEnd, isolation: Isolation): ListedOffset {
+  const { partitionIndex } = requested;
+  try {
+    const found = lookUpOffset(replica, requested, isolation);
+    return { partitionIndex, errorCode: ErrorCode.NONE, oldStyleOffsets: [], ...found };
+  } catch (error) {
+    return refusedOffset(partitionIndex, expectedError(error).code);
+  }
 }
 
 function lookUpOffset(

@@ -11,7 +11,6 @@ import type { MetadataImage } from "../../cluster/metadata/image.ts";
 import type { Partition } from "../../cluster/replication/partition.ts";
 import type { RecordIntake } from "../../proto/broker-api.ts";
 import type { AllocateProducerIdsResponse } from "../../proto/peer/peer-api.ts";
-import type { ControllerContact } from "../broker-lifecycle.ts";
 import type { TopicConfigs } from "../config/dynamic-settings.ts";
 import type { NodeConfig } from "../config/node-config.ts";
 import type { MarkerWriter } from "../marker-writer.ts";
@@ -44,7 +43,8 @@ export type ClientPartition = Pick<
   | "leaderEpoch"
   | "lastStableOffset"
   | "inSyncFollowers"
-  | "isFollowed"
+  | "id"
+  | "possibleSuccessors"
   | "watch"
   | "latestOffset"
   | "earliestOffset"
@@ -80,6 +80,17 @@ export interface ControllerPort {
   allocateProducerIds(options: { timeoutMs: number }): Promise<AllocateProducerIdsResponse>;
 }
 
+/** A replica whose leadership is to be confirmed. */
+export type LedPartition = Pick<Partition, "id" | "leaderEpoch" | "possibleSuccessors">;
+
+interface LeadershipPort {
+  /**
+   * Resolves with the partitions for which no successor, unknown to this broker, can have acknowledged a
+   * write before this call. Read them afterwards: that fails if the leadership has ended meanwhile.
+   */
+  confirm(partitions: readonly LedPartition[]): Promise<ReadonlySet<LedPartition>>;
+}
+
 /** One log directory of this broker. */
 export interface LogDirState {
   readonly path: string;
@@ -104,7 +115,7 @@ export interface BrokerPorts {
   readonly metadata: MetadataPort;
   readonly replicas: ReplicasPort;
   readonly controller: ControllerPort;
-  readonly controllerContact: () => ControllerContact;
+  readonly leadership: LeadershipPort;
   readonly config: Pick<
     NodeConfig,
     "fetchBytesMax" | "deleteTopicEnabled" | "values" | "voters" | "isController"

@@ -316,17 +316,14 @@ describe("offsets", () => {
   it("of the end are refused while another broker may lead", async () => {
     const made = await stage();
     await made.run(made.leader.produce(produceRequest(-1, "a"), made.context()));
-    made.contact = "late";
-    expect(await offsetsOf(made, -1)).toEqual(["NOT_LEADER_OR_FOLLOWER", -1]);
-    // Only the controllers are down: the followers still read from the leader.
-    made.contact = "none";
-    expect(await offsetsOf(made, -1)).toEqual(["NONE", 1]);
-    for (const node of made.cluster.nodes)
-      if (node.nodeId !== made.leaderId) node.crash({ keepsCache: true });
-    await made.run(
-      new Promise<void>((resolve) => void made.cluster.time.clock(() => true).after(5_000, resolve)),
-    );
-    expect(await offsetsOf(made, -1)).toEqual(["NOT_LEADER_OR_FOLLOWER", -1]);
+    const latest = -1;
+    const maxTimestamp = -3;
+    const afterLastRecord = 1_800_000_000_000;
+    expect(await offsetsOf(made, latest)).toEqual(["NONE", 1]);
+    made.confirmsLeaders = false;
+    for (const timestamp of [latest, maxTimestamp, afterLastRecord])
+      expect(await offsetsOf(made, timestamp)).toEqual(["NOT_LEADER_OR_FOLLOWER", -1]);
+    expect(await offsetsOf(made, 0)).toEqual(["NONE", 0]);
     expect(await offsetsOf(made, -2)).toEqual(["NONE", 0]);
   });
 

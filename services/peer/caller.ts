@@ -90,6 +90,9 @@ class GrpcCaller implements PeerCaller {
   writeTxnMarkers: PeerCaller["writeTxnMarkers"] = (request, options) =>
     this.unary("WriteTxnMarkers", request, options, this.definitions.transactions);
 
+  leaderEpochs: PeerCaller["leaderEpochs"] = (request, options) =>
+    this.unary("LeaderEpochs", request, options, this.definitions.replication);
+
   openSession: PeerCaller["openSession"] = () => {
     const method = methodOf(this.definitions.control, "Session");
     return this.stream("control", method, { out: peerCodecs.SessionBeat, in: peerCodecs.SessionAnswer });

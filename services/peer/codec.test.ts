@@ -26,12 +26,34 @@ const sameTypes: [
   Same<tables.TxnPartitionsResponse, api.TxnPartitionsResponse>,
   Same<tables.TxnMarkersRequest, api.TxnMarkersRequest>,
   Same<tables.TxnMarkersResponse, api.TxnMarkersResponse>,
+  Same<tables.LeaderEpochsRequest, api.LeaderEpochsRequest>,
+  Same<tables.LeaderEpochsResponse, api.LeaderEpochsResponse>,
   Same<tables.SessionBeat, api.SessionBeat>,
   Same<tables.SessionAnswer, api.SessionAnswer>,
   Same<tables.RaftMessage, api.RaftMessage>,
   Same<tables.PullPositions, api.PullPositions>,
   Same<tables.PullData, api.PullData>,
-] = [true, true, true, true, true, true, true, true, true, true, true, true, true, true, true, true, true];
+] = [
+  true,
+  true,
+  true,
+  true,
+  true,
+  true,
+  true,
+  true,
+  true,
+  true,
+  true,
+  true,
+  true,
+  true,
+  true,
+  true,
+  true,
+  true,
+  true,
+];
 
 const protoText = readFileSync(new URL("../../proto/peer/peer.proto", import.meta.url), "utf8");
 const root = protobuf.parse(protoText, { keepCase: false }).root;

@@ -30,6 +30,7 @@ const calls = {
   },
   addTxnPartitions: { request: peerCodecs.TxnPartitionsRequest, response: peerCodecs.TxnPartitionsResponse },
   writeTxnMarkers: { request: peerCodecs.TxnMarkersRequest, response: peerCodecs.TxnMarkersResponse },
+  leaderEpochs: { request: peerCodecs.LeaderEpochsRequest, response: peerCodecs.LeaderEpochsResponse },
 } as const;
 
 type CallName = keyof typeof calls;
@@ -73,6 +74,9 @@ class LinkCaller implements PeerCaller {
 
   writeTxnMarkers: PeerCaller["writeTxnMarkers"] = (request, options) =>
     this.#call("writeTxnMarkers", request, options);
+
+  leaderEpochs: PeerCaller["leaderEpochs"] = (request, options) =>
+    this.#call("leaderEpochs", request, options);
 
   openSession: PeerCaller["openSession"] = () =>
     this.#open("session", streams.session.up, streams.session.down);

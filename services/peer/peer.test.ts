@@ -48,6 +48,7 @@ async function serve(
     allocateProducerIds: refuse,
     addTxnPartitions: refuse,
     writeTxnMarkers: refuse,
+    leaderEpochs: refuse,
     session: refuse,
     raft: refuse,
     pull: refuse,

@@ -86,6 +86,7 @@ export async function startPeerServer(options: PeerServerOptions): Promise<PeerS
     ),
   });
   server.addService(replication, {
+    ...unary.replication,
     pull: streams((call) => api.pull(serverStream(call, { out: codecs.PullData, in: codecs.PullPositions }))),
   });
   server.addService(healthDefinition, health.implementation);
@@ -112,6 +113,7 @@ function bind(server: Server, { host, port }: { host: string; port: number }): P
 function unaryMethods({ api, nodeId, log, process }: PeerServerOptions): {
   control: UntypedServiceImplementation;
   transactions: UntypedServiceImplementation;
+  replication: UntypedServiceImplementation;
 } {
   const unary =
     <Req, Res>(name: string, run: (request: Req) => Promise<Res>) =>
@@ -152,6 +154,11 @@ function unaryMethods({ api, nodeId, log, process }: PeerServerOptions): {
       ),
       writeTxnMarkers: unary("writeTxnMarkers", (request: Parameters<PeerApi["writeTxnMarkers"]>[0]) =>
         api.writeTxnMarkers(request),
+      ),
+    },
+    replication: {
+      leaderEpochs: unary("leaderEpochs", (request: Parameters<PeerApi["leaderEpochs"]>[0]) =>
+        api.leaderEpochs(request),
       ),
     },
   };

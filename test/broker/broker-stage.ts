@@ -12,7 +12,6 @@ import { defaultMessage } from "../../proto/kafka/codec.ts";
 import { createBroker } from "../../services/broker/broker.ts";
 import type { BrokerPorts, ControllerPort } from "../../services/broker/ports.ts";
 import { ProducerIds } from "../../services/broker/producer-ids.ts";
-import type { ControllerContact } from "../../services/broker-lifecycle.ts";
 import { hasOwnRegistration } from "../../services/cluster-metadata.ts";
 import { TopicConfigs } from "../../services/config/dynamic-settings.ts";
 import { resolveConfig } from "../../services/config/node-config.ts";
@@ -28,8 +27,8 @@ export class Stage {
   answer: (request: Parameters<ControllerPort["forward"]>[0]) => Promise<Uint8Array> = () =>
     Promise.reject(new Error("no controller in this test"));
   allocations = 0;
-  /** Of all brokers. */
-  contact: ControllerContact = "recent";
+  /** Whether the brokers can confirm that they lead. */
+  confirmsLeaders = true;
   /** Answers as the coordinator of transactions. */
   confirm: BrokerPorts["transactionPartitions"]["ask"] = async ({ partitions }) =>
     partitions.map((at) => ({ ...at, errorCode: ErrorCode.NONE, errorMessage: "" }));
@@ -116,7 +115,7 @@ export class Stage {
         partition: (id, index) => this.cluster.nodes[nodeId - 1]!.replicas?.partition(id, index),
       },
       controller,
-      controllerContact: () => this.contact,
+      leadership: { confirm: async (partitions) => new Set(this.confirmsLeaders ? partitions : []) },
       config,
       topicConfigs: new TopicConfigs(config, image),
       intake: { isClosed: false, onOpen: () => {} },

@@ -385,6 +385,41 @@ export const raftMessageTable: MessageTable<RaftMessage> = {
   ],
 };
 
+export interface PartitionId {
+  topicId: string;
+  partition: number;
+}
+
+export const partitionIdTable: MessageTable<PartitionId> = {
+  name: "PartitionId",
+  fields: [
+    { id: 1, name: "topicId", type: "string" },
+    { id: 2, name: "partition", type: "uint32" },
+  ],
+};
+
+export interface LeaderEpochsRequest {
+  partitions: PartitionId[];
+}
+
+export const leaderEpochsRequestTable: MessageTable<LeaderEpochsRequest> = {
+  name: "LeaderEpochsRequest",
+  fields: [
+    { id: 1, name: "partitions", type: partitionIdTable, repeated: true },
+  ],
+};
+
+export interface LeaderEpochsResponse {
+  leaderEpochs: number[];
+}
+
+export const leaderEpochsResponseTable: MessageTable<LeaderEpochsResponse> = {
+  name: "LeaderEpochsResponse",
+  fields: [
+    { id: 1, name: "leaderEpochs", type: "sint32", repeated: true },
+  ],
+};
+
 export interface PullPosition {
   topicId: string;
   partition: number;

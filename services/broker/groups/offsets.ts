@@ -3,13 +3,14 @@
 // Sources: kafka-protocol OffsetCommit, OffsetFetch, OffsetDelete; KIP-447 (stable offsets), KIP-709 (many
 // groups in one request), KIP-496.
 import type { OffsetResults } from "../../../cluster/coordinator/offsets/offsets.ts";
+import { coordinatorPartition } from "../../../cluster/coordinator/shard/coordinator-topic.ts";
 import { offsetsTopic } from "../../../cluster/metadata/internal-topics.ts";
 import type { RequestContext } from "../../../proto/broker-api.ts";
 import { BrokerError, ErrorCode, type ErrorName, errorName } from "../../../proto/errors.ts";
 import type { RequestOf, ResponseOf } from "../../../proto/kafka/apis.ts";
 import { offsetsPartitionOf, validateGroupId, validateTransactionalId } from "../find-coordinator.ts";
 import { expectedError, topicByName } from "../lookups.ts";
-import type { BrokerPorts } from "../ports.ts";
+import type { BrokerPorts, ClientPartition } from "../ports.ts";
 
 export async function handleOffsetCommit(
   ports: BrokerPorts,
@@ -146,20 +147,47 @@ export async function handleOffsetFetch(
   { apiVersion }: RequestContext,
 ): Promise<ResponseOf<"OffsetFetch">> {
   if (apiVersion >= firstVersionWithManyGroups) {
-    const groups = request.groups.map((group) => fetchGroup(ports, group, request.requireStable));
+    const groups = await fetchGroups(ports, request.groups, request.requireStable);
     return { throttleTimeMs: 0, topics: [], errorCode: ErrorCode.NONE, groups };
   }
   const { groupId, topics } = request;
   const requested = { groupId, topics, memberId: null, memberEpoch: -1 };
-  const fetched = fetchGroup(ports, requested, request.requireStable);
+  const fetched = (await fetchGroups(ports, [requested], request.requireStable))[0]!;
   return { throttleTimeMs: 0, topics: fetched.topics, errorCode: fetched.errorCode, groups: [] };
 }
 
-function fetchGroup(ports: BrokerPorts, requested: RequestedGroup, requireStable: boolean): FetchedGroup {
+/** A coordinator that was cut off or paused lacks the offsets that its successor has accepted since. */
+async function fetchGroups(
+  ports: BrokerPorts,
+  groups: readonly RequestedGroup[],
+  requireStable: boolean,
+): Promise<FetchedGroup[]> {
+  const replicas = groups.map(({ groupId }) => offsetsReplicaOf(ports, groupId));
+  const confirmed = await ports.leadership.confirm([...new Set(replicas)].filter((one) => one !== undefined));
+  return groups.map((group, index) => {
+    const replica = replicas[index];
+    const isConfirmed = replica !== undefined && confirmed.has(replica);
+    return fetchGroup(ports, group, { requireStable, isConfirmed });
+  });
+}
+
+/** This broker's replica of the group's partition of __consumer_offsets. */
+function offsetsReplicaOf({ metadata, replicas }: BrokerPorts, groupId: string): ClientPartition | undefined {
+  const topic = topicByName(metadata.image, offsetsTopic);
+  return topic && replicas.partition(topic.topicId, coordinatorPartition(groupId, topic.partitions.length));
+}
+
+function fetchGroup(
+  ports: BrokerPorts,
+  requested: RequestedGroup,
+  { requireStable, isConfirmed }: { readonly requireStable: boolean; readonly isConfirmed: boolean },
+): FetchedGroup {
   const { groupId, topics } = requested;
   try {
     validateGroupId(groupId);
     const shard = ports.groups.shardFor(groupId);
+    if (!isConfirmed)
+      throw new BrokerError("NOT_COORDINATOR", "another broker may coordinate the group by now");
     const sender = { ...requested, requireStable };
     return { groupId, topics: shard.offsets.fetch(groupId, topics, sender), errorCode: ErrorCode.NONE };
   } catch (error) {
