@@ -13,7 +13,6 @@ import { commit, outcomeOfError, producerOptionsOf, type WriterOptions } from ".
 
 export const accountsTopic = "accounts";
 const startBalance = 100;
-const barrierPrefix = "barrier-";
 
 export interface TransferOptions extends WriterOptions {
   /** Of this producer; others may use the same transactional id. */
@@ -60,37 +59,12 @@ async function takeOver(
   const isAlone = turns.begin(name);
   await producer.initTransactions();
   turns.end(name);
-  const barriers = await writeBarriers(producer, options);
   const found: ReadRecord[] = [];
-  const onRecord = (record: ReadRecord): void => {
-    found.push(record);
-    barriers.delete(idOf(record));
-  };
-  const reader = new CommittedReader({ ...options, env, topic: accountsTopic, onRecord });
-  for (; barriers.size > 0; await sleep(env.clock, 50)) await reader.readToEnd();
+  const onRecord = (record: ReadRecord): void => void found.push(record);
+  await new CommittedReader({ ...options, env, topic: accountsTopic, onRecord }).readToEnd();
   const balances = balancesIn(found);
   if (isAlone()) checkSum(balances, { checks, accounts, who: name });
   return balances;
-}
-
-/**
- * Commits a record to each partition, and returns their ids. Who has read them has everything that was
- * committed before. The end of a partition does not show that: a leader that was cut off or paused, and does
- * not know its successor yet, returns an old one, as in Kafka.
- */
-async function writeBarriers(producer: ProducerClient, options: TransferOptions): Promise<Set<string>> {
-  const { model, newId, partitions } = options;
-  const written = model.begin();
-  const transaction = producer.beginTransaction();
-  const ids = new Set<string>();
-  for (let partition = 0; partition < partitions; partition++) {
-    const record = { id: newId(), topic: accountsTopic, key: `${barrierPrefix}${partition}` };
-    ids.add(record.id);
-    model.write(written, record);
-    void transaction.send({ topic: accountsTopic, partition, key: record.key, value: `${record.id} ` });
-  }
-  await commit(transaction, written, options);
-  return ids;
 }
 
 function firstBalances(accounts: number): Balances {
@@ -134,15 +108,7 @@ async function write(
 
 /** `found`: sorted by partition and offset, or as it was read. */
 export function balancesIn(found: readonly ReadRecord[]): Balances {
-  return new Map(
-    found
-      .filter(({ key }) => !key.startsWith(barrierPrefix))
-      .map(({ key, value }) => [key, Number(value.slice(value.indexOf(" ") + 1))]),
-  );
-}
-
-function idOf({ value }: ReadRecord): string {
-  return value.slice(0, value.indexOf(" "));
+  return new Map(found.map(({ key, value }) => [key, Number(value.slice(value.indexOf(" ") + 1))]));
 }
 
 /** There are no balances before the first transaction. */
