@@ -26,6 +26,11 @@ export class LeaderEpochCache {
     return this.#entries[0]?.start ?? null;
   }
 
+  /** The offsets at which one epoch ends and the next one starts. */
+  get boundaries(): number[] {
+    return this.#entries.slice(1).map(({ start }) => start);
+  }
+
   /** -1 without any. */
   get last(): number {
     return this.#entries.at(-1)?.epoch ?? -1;

@@ -20,6 +20,7 @@ import type { OffsetCheckpoints } from "./offset-checkpoints.ts";
 import type { PageCache } from "./page-cache.ts";
 import { ProducerSnapshots } from "./producer-snapshots.ts";
 import { ProducerState } from "./producer-state.ts";
+import { Purges } from "./purges.ts";
 import { asLogDamage, recoverSegments, runAllSteps, type Steps, type TornTail } from "./recovery.ts";
 import { Segment, type SegmentOptions, type WrittenSegment } from "./segment.ts";
 import type { IdleFiles } from "./segment-file.ts";
@@ -90,6 +91,14 @@ export class LogFolder {
   deletedFiles: readonly string[] = [];
   epochs = new LeaderEpochCache();
   producers = new ProducerState();
+  readonly purges = new Purges({
+    get: () => this.directory.offsets.get("purged", this.name),
+    stored: () => this.directory.offsets.stored("purged", this.name),
+    set: (end) => {
+      this.directory.offsets.set("purged", this.name, end);
+      this.directory.checkpointSoon();
+    },
+  });
   /** Paths of the files to sync after the log was closed. */
   filesToSync: readonly string[] = [];
   readonly #delayedDeletion: DelayedDeletion;
@@ -207,6 +216,14 @@ export class LogFolder {
     return isLowered;
   }
 
+  /** Lowers the checkpoints to the log start offset. Returns whether that is on stable storage. */
+  resetCheckpoints(): boolean {
+    if (this.lowerCheckpoints(this.startOffset)) return false;
+    const { offsets } = this.directory;
+    const stored = Math.max(offsets.stored("recovery", this.name), offsets.stored("cleaner", this.name));
+    return stored <= this.startOffset;
+  }
+
   /**
    * A segment that was valid has a broken batch. A disk that returns other bytes than it was given has
    * failed. The log is marked, and set aside at the next start. Returns the error to throw.
@@ -258,7 +275,10 @@ export class LogFolder {
 
   /** All cleaned segments below `end` are on stable storage, with their names. */
   setCleanedEnd(end: number): void {
-    this.directory.offsets.set("cleaner", this.name, end);
+    const { offsets } = this.directory;
+    // Without an entry, the next start would assume that everything cleaned was purged.
+    offsets.set("purged", this.name, this.purges.end);
+    offsets.set("cleaner", this.name, end);
   }
 
   /** Writes the index files of a segment. The caller of `takeUnsyncedFiles` syncs them. */

@@ -13,16 +13,20 @@ import { readWholeFile, replaceFile } from "./atomic-file.ts";
 import { baseOffsetsOf, folderName } from "./file-names.ts";
 import type { FoundLog } from "./partition-folders.ts";
 
-/** `cleaner`: end of the part of a log that compaction has cleaned. */
-type CheckpointKind = "recovery" | "start" | "highWatermark" | "cleaner";
+/**
+ * `cleaner`: end of the part of a log that compaction has cleaned. `purged`: tombstones and transaction
+ * markers below it may be missing (purges.ts).
+ */
+type CheckpointKind = "recovery" | "start" | "highWatermark" | "purged" | "cleaner";
 
 const fileNames: Readonly<Record<CheckpointKind, string>> = {
   recovery: "recovery-point-offset-checkpoint",
   start: "log-start-offset-checkpoint",
   highWatermark: "replication-offset-checkpoint",
+  purged: "purged-offset-checkpoint",
   cleaner: "cleaner-offset-checkpoint",
 };
-const kinds: readonly CheckpointKind[] = ["recovery", "start", "highWatermark", "cleaner"];
+const kinds: readonly CheckpointKind[] = ["recovery", "start", "highWatermark", "purged", "cleaner"];
 
 type CheckpointEnv = Pick<Env, "disk" | "codecs" | "log">;
 
@@ -46,15 +50,23 @@ export class OffsetCheckpoints {
       recovery: this.#read("recovery"),
       start: this.#read("start"),
       highWatermark: this.#read("highWatermark"),
+      purged: this.#read("purged"),
       cleaner: this.#read("cleaner"),
     };
-    const { recovery, start, highWatermark, cleaner } = this.#entries;
+    const { recovery, start, highWatermark, purged, cleaner } = this.#entries;
     this.#stored = {
       recovery: new Map(recovery),
       start: new Map(start),
       highWatermark: new Map(highWatermark),
+      purged: new Map(purged),
       cleaner: new Map(cleaner),
     };
+    // The file is damaged, or the log was cleaned by a release that lacks it: anything cleaned may be purged.
+    for (const [name, entry] of cleaner) {
+      if (purged.has(name)) continue;
+      purged.set(name, entry);
+      this.#dirty.add("purged");
+    }
   }
 
   /**
@@ -98,7 +110,8 @@ export class OffsetCheckpoints {
 
   /** There was a log of this name, with records. */
   has(name: string): boolean {
-    return kinds.some((kind) => this.get(kind, name) > 0);
+    // A follower stores its leader's purged end before it has any records.
+    return kinds.some((kind) => kind !== "purged" && this.get(kind, name) > 0);
   }
 
   set(kind: CheckpointKind, name: string, offset: number): void {

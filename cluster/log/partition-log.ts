@@ -13,6 +13,7 @@ import type { TransactionEnd } from "../../proto/peer/peer-api.ts";
 import { BrokenBatchError, findFollowerAppendProblem, stampBatches } from "./batch-check.ts";
 import { DiskFullError } from "./directory-health.ts";
 import type { LogFolder, ParentDirectory } from "./log-folder.ts";
+import type { Purges } from "./purges.ts";
 import type {
   AppendedRange,
   EpochEnd,
@@ -125,6 +126,10 @@ export class PartitionLog implements ReplicaLog {
 
   get sizeBytes(): number {
     return this.#segments.reduce((sum, segment) => sum + segment.size, 0);
+  }
+
+  get purges(): Purges {
+    return this.folder.purges;
   }
 
   get #active(): Segment {
@@ -323,6 +328,11 @@ export class PartitionLog implements ReplicaLog {
     return offset < this.#start || offset >= this.end ? -1 : this.folder.epochs.epochAt(offset);
   }
 
+  afterGap(offset: number): number {
+    if (offset < this.#start || offset >= this.end) return offset;
+    return this.#guard(() => segmentHolding(this.#segments, offset).afterGap(offset));
+  }
+
   // ---- Truncation and retention ----
 
   truncateTo(offset: number): void {
@@ -350,6 +360,13 @@ export class PartitionLog implements ReplicaLog {
     if (this.folder.lowerCheckpoints(this.end)) this.#unsynced.hasNewStart = true;
     this.#durableEnd = Math.min(this.#durableEnd, this.end);
     this.requestSync();
+  }
+
+  prepareToDiscard(): boolean {
+    // Also ends a pass of the cleaner, which would raise its checkpoint again.
+    this.truncations++;
+    this.#committedEnd = 0;
+    return this.folder.resetCheckpoints();
   }
 
   truncateFullyAndStartAt(offset: number): void {

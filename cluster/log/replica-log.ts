@@ -6,6 +6,7 @@
 // DiskFullError, has written nothing, and can be retried.
 
 import type { TransactionEnd } from "../../proto/peer/peer-api.ts";
+import type { Purges } from "./purges.ts";
 
 export interface LogConfig {
   segmentBytes: number;
@@ -121,6 +122,7 @@ export interface ReplicaLog {
   /** Leader epoch of the last record; -1 when the log is empty and no epoch was assigned. */
   readonly lastEpoch: number;
   readonly sizeBytes: number;
+  readonly purges: Purges;
 
   /**
    * Appends whole, validated batches. Base offsets and leader epoch are set in place in `batches`, which the
@@ -173,9 +175,16 @@ export interface ReplicaLog {
   endOfEpoch(epoch: number): EpochEnd;
   /** The leader epoch of the record at `offset`; -1 when it is not in the log. */
   epochAt(offset: number): number;
+  /** The offset itself, or the base offset of the next batch if compaction has left a gap there. */
+  afterGap(offset: number): number;
 
   /** Truncates to `offset`, or to the start of the batch that holds it. Durable with the next sync. */
   truncateTo(offset: number): void;
+  /**
+   * To be called before committed records are discarded, until it returns true. The log stops vouching for
+   * its records on stable storage, so that a crash in the middle is not mistaken for damage.
+   */
+  prepareToDiscard(): boolean;
   /** Deletes all records, and begins again at `offset`. */
   truncateFullyAndStartAt(offset: number): void;
   /**

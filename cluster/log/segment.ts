@@ -314,6 +314,11 @@ export class Segment implements Closable {
     return end;
   }
 
+  /** The offset itself, or the base offset of the next batch if the offset lies in a gap. */
+  afterGap(offset: number): number {
+    return Math.max(offset, this.#baseOffsetAt(this.positionOf(offset)));
+  }
+
   #baseOffsetAt(position: number): number {
     for (const { bytes, at } of this.headers(position)) return batch.baseOffset(bytes, at);
     return this.end;

@@ -45,6 +45,7 @@ function setup(epochs: number[]) {
     divergingEnd: -1,
     readOffset: log.end,
     records: new Uint8Array(0),
+    purgedEnd: 0,
     ...change,
   });
   const records = (at: number): Uint8Array => {
@@ -57,6 +58,30 @@ function setup(epochs: number[]) {
 }
 
 describe("a follower", () => {
+  it("discards its log when the leader has purged what it lacks, once the checkpoints allow it", () => {
+    const { log, start, part, errors } = setup([1, 2]);
+    const role = start(2);
+    const refusal = part({ errorCode: ErrorCode.OFFSET_OUT_OF_RANGE, divergingEnd: 90, purgedEnd: 50 });
+    log.prepareToDiscard = () => false;
+    expect(role.receive(refusal)).toBe("retryLater");
+    expect([log.end, role.highWatermark]).toEqual([20, 0]);
+    log.prepareToDiscard = () => true;
+    expect(role.receive(refusal)).toBe("newRound");
+    expect([log.end, errors]).toEqual([0, []]);
+  });
+
+  it("stores the leader's purged end before it appends records from below it", () => {
+    const { log, start, part, records } = setup([]);
+    const role = start(0);
+    const { raiseEnd } = log.purges;
+    log.purges.raiseEnd = () => false;
+    expect(role.receive(part({ records: records(0), purgedEnd: 50 }))).toBe("retryLater");
+    expect(log.end).toBe(0);
+    log.purges.raiseEnd = raiseEnd;
+    expect(role.receive(part({ records: records(0), purgedEnd: 50 }))).toBe("report");
+    expect([log.end, log.purges.end]).toEqual([5, 50]);
+  });
+
   it("whose log starts inside a batch appends the whole batch, and keeps its log start", () => {
     const { log, start, part, records, errors } = setup([]);
     log.truncateFullyAndStartAt(102);

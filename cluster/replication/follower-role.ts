@@ -2,8 +2,9 @@
 // truncates its log where the leader's epochs diverge, and reports its positions.
 //
 // A part of the stream counts only in the round that asked for it, and only at the log end. The log is
-// truncated by leader epoch, or because the leader's log is shorter, never by a high watermark. The high
-// watermark goes back only with the log.
+// truncated by leader epoch, or because the leader's log is shorter, never by a high watermark. It is
+// discarded if the leader has purged tombstones or markers that it lacks. The high watermark goes back only
+// with the log.
 import { batch } from "../../proto/batch/header.ts";
 import { BrokerError, ErrorCode, errorName } from "../../proto/errors.ts";
 import type { PullPart, PullPosition } from "../../proto/peer/peer-api.ts";
@@ -14,7 +15,8 @@ import type { RoleHost } from "./replica-context.ts";
 
 /**
  * report: the positions moved. newRound: the log was truncated, or the leader expected another position.
- * retryLater: the leader could not serve the partition, or the disk is full. none: nothing to do.
+ * retryLater: the leader could not serve the partition, the disk is full, or a checkpoint must be written
+ * first. none: nothing to do.
  */
 export type FollowerAction = "report" | "newRound" | "retryLater" | "none";
 
@@ -138,7 +140,8 @@ export class FollowerRole {
   }
 
   #receive(part: PullPart): FollowerAction {
-    if (part.errorCode === ErrorCode.OFFSET_OUT_OF_RANGE) return this.#repair(part);
+    if (part.errorCode === ErrorCode.OFFSET_OUT_OF_RANGE)
+      return part.purgedEnd > 0 ? this.#copyAgain(part) : this.#repair(part);
     if (part.errorCode !== ErrorCode.NONE) {
       const error = errorName(part.errorCode);
       this.#host.context.log.debug({ ...this.#host.id, error }, "the leader could not serve this partition");
@@ -161,6 +164,8 @@ export class FollowerRole {
     }
     const hasRecords = part.records.length > 0;
     if (hasRecords) {
+      // What the leader has purged will be missing here too, for the followers of this replica.
+      if (part.purgedEnd > 0 && !log.purges.raiseEnd(part.purgedEnd)) return "retryLater";
       this.#append(part.records);
       if (this.flushPolicy === "durable") log.requestSync();
     }
@@ -209,6 +214,19 @@ export class FollowerRole {
     const repair = repairOutOfRange(this.log, part.logStartOffset, part.divergingEnd);
     if (repair.kind === "truncateTo") this.#truncateTo(repair.offset);
     else this.#startAnewAt(repair.offset);
+    return "newRound";
+  }
+
+  #copyAgain({ logStartOffset, purgedEnd }: PullPart): FollowerAction {
+    const { log } = this;
+    this.#highWatermark = log.startOffset;
+    this.#host.changed();
+    if (!log.prepareToDiscard()) return "retryLater";
+    this.#warn(
+      { end: log.end, purgedEnd },
+      "copying the log from scratch: the leader has removed tombstones or markers that this replica missed",
+    );
+    this.#startAnewAt(logStartOffset);
     return "newRound";
   }
 

@@ -9,7 +9,8 @@ import { buildEndTransactionMarker } from "../../proto/batch/control.ts";
 import { batch as header } from "../../proto/batch/header.ts";
 import { validateProduced } from "../../proto/batch/validate.ts";
 import { BrokerError, ErrorCode, errorName } from "../../proto/errors.ts";
-import type { TransactionEnd } from "../../proto/peer/peer-api.ts";
+import type { PullPosition, TransactionEnd } from "../../proto/peer/peer-api.ts";
+import type { FollowerProcess } from "../log/purges.ts";
 import type { ReplicaLog, RetentionLimits } from "../log/replica-log.ts";
 import { DelayedProduces } from "./delayed-produces.ts";
 import {
@@ -51,6 +52,7 @@ export interface AppendAnswer {
 
 /** Sends this partition to one follower. */
 export interface RecordSender {
+  readonly nextOffset: number;
   /** There may be something to send. `appendedBytes` were appended just now. */
   wake(appendedBytes: number): void;
   leadershipEnded(): void;
@@ -289,10 +291,23 @@ export class LeaderRole {
 
   attach(sender: RecordSender): void {
     this.#senders.add(sender);
+    this.log.purges.hold(sender);
   }
 
   detach(sender: RecordSender): void {
     this.#senders.delete(sender);
+    this.log.purges.release(sender);
+  }
+
+  /**
+   * For a follower that starts a round with a log that agrees with this one. False: it has missed tombstones
+   * or markers that were purged here, and must start again with an empty log.
+   */
+  admit(follower: FollowerProcess, { readOffset, lastEpoch }: PullPosition): boolean {
+    const { purges } = this.log;
+    if (lastEpoch < 0) purges.startCopy(follower);
+    // An unclean election can leave the purged end above the committed records.
+    return !purges.wouldMiss(follower, readOffset) || this.state.isElectable(follower);
   }
 
   #wakeSenders(appendedBytes = 0): void {
@@ -388,6 +403,7 @@ export class LeaderRole {
     this.#produces.failAll(errorCode);
     for (const sender of [...this.#senders]) sender.leadershipEnded();
     this.#senders.clear();
+    this.log.purges.leadershipEnded();
   }
 
   #emit(

@@ -150,6 +150,12 @@ export class LeaderState {
     return this.#followers.has(nodeId);
   }
 
+  /** This process has all committed records. One that has registered since may have lost some. */
+  isElectable({ nodeId, brokerEpoch }: IsrMember): boolean {
+    const { isr, elr = [] } = this.#committed;
+    return (isr.includes(nodeId) || elr.includes(nodeId)) && this.#brokerStatus(nodeId).epoch === brokerEpoch;
+  }
+
   setSettings(settings: LeaderSettings): void {
     this.#settings = settings;
   }

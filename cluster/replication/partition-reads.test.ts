@@ -3,7 +3,13 @@ import { describe, expect, it } from "vitest";
 import { createVirtualWorld } from "../../base/virtual/world.ts";
 import { buildBatch } from "../../proto/batch/build.ts";
 import { key, logConfig, openDirectory, topicId } from "../../test/log/log-model.ts";
-import { type ReadCandidate, readPartition, selectReadReplica } from "./partition-reads.ts";
+import { stampBatches } from "../log/batch-check.ts";
+import {
+  endOfEpochForReader,
+  type ReadCandidate,
+  readPartition,
+  selectReadReplica,
+} from "./partition-reads.ts";
 
 it("puts the records of several reads one after the other into the reader's buffer", async () => {
   const world = createVirtualWorld({ seed: 1 });
@@ -36,6 +42,30 @@ it("puts the records of several reads one after the other into the reader's buff
   for (let turn = 0; turn < 100; turn++) append(4);
   expect(records.map((bytes) => Buffer.from(bytes))).toEqual(before);
   expect(before.map((bytes) => bytes.at(-2))).toEqual([1, 3]);
+});
+
+it("ends a leader epoch for clients where the gap ends in which the next one began", async () => {
+  const world = createVirtualWorld({ seed: 1 });
+  const { directory } = await openDirectory(world, world.addNode("n1"));
+  const log = directory.openLog(key, topicId, logConfig);
+  // A copy of a log whose cleaner kept no batches at the epoch boundaries.
+  for (const [baseOffset, leaderEpoch] of [
+    [10, 2],
+    [20, 5],
+    [21, 7],
+  ] as const) {
+    const records = [{ key: null, value: null, timestamp: 1_000 }];
+    const bytes = buildBatch({ codecs: directory.env.codecs, records });
+    stampBatches(bytes, { baseOffset, leaderEpoch });
+    log.appendAsFollower(bytes);
+  }
+  const ends = [0, 2, 3, 5, 6, 7].map((epoch) => Object.values(endOfEpochForReader(log, epoch)).join(" to "));
+  expect(ends).toEqual(["0 to 10", "2 to 20", "3 to 20", "5 to 21", "5 to 21", "7 to 22"]);
+  const fetch = { maxBytes: 1_000, minOneBatch: true, isolation: "readUncommitted" as const };
+  const divergence = (offset: number, lastFetchedEpoch: number): unknown =>
+    readPartition({ log, highWatermark: 22 }, { ...fetch, offset, lastFetchedEpoch }).diverging;
+  expect([divergence(5, 0), divergence(15, 3)]).toEqual([null, null]);
+  expect(divergence(21, 3)).toEqual({ epoch: 3, end: 20 });
 });
 
 function follower(

@@ -92,10 +92,11 @@ export function readPartition(replica: ReadableReplica, options: PartitionReadOp
     abortedTransactions: noTransactions,
   };
   if (offset < log.startOffset) throw outOfRange(log, offset);
-  if (lastFetchedEpoch >= 0) {
+  const diverges = ({ epoch, end }: EpochEnd): boolean => epoch !== lastFetchedEpoch || end < offset;
+  // The first look is in memory; the second one may read the disk.
+  if (lastFetchedEpoch >= 0 && diverges(log.endOfEpoch(lastFetchedEpoch))) {
     const found = endOfEpochForReader(log, lastFetchedEpoch);
-    if (found.epoch !== lastFetchedEpoch || found.end < offset)
-      return { ...answer, records: noRecords, diverging: found };
+    if (diverges(found)) return { ...answer, records: noRecords, diverging: found };
   }
   if (offset > log.end) throw outOfRange(log, offset);
   if (offset >= readableEnd || (maxBytes === 0 && !minOneBatch))
@@ -130,13 +131,17 @@ export function endOfBatches(bytes: Uint8Array): number {
 }
 
 /**
- * The end of `epoch` for a client, which compares it with its position. If retention deleted all records of
- * the epoch, it ended at the log start: with -1 the client would give up its position. Followers get -1,
- * since they must not keep records that the leader does not have.
+ * The end of `epoch` for a client, which takes an end below its position for a truncation. Where the records
+ * are gone, it gets the latest end that is possible: the log start after retention, or the end of a gap that
+ * compaction has left. Followers get the earliest one, since they must not keep records that the leader does
+ * not have.
  */
 export function endOfEpochForReader(log: ReplicaLog, epoch: number): EpochEnd {
   const found = log.endOfEpoch(epoch);
-  return found.epoch < 0 && epoch >= 0 ? { epoch, end: log.startOffset } : found;
+  if (epoch < 0) return found;
+  if (found.epoch < 0) return { epoch, end: log.afterGap(log.startOffset) };
+  const end = log.afterGap(found.end);
+  return end > found.end ? { epoch, end } : found;
 }
 
 function outOfRange(log: ReplicaLog, offset: number): BrokerError {

@@ -13,7 +13,7 @@ const noRecords: Uint8Array = new Uint8Array(0);
 export function partWithoutRecords(
   { topicId, partition, leaderEpoch, round, readOffset }: PullPosition,
   fields: Pick<PullPart, "errorCode" | "highWatermark" | "logStartOffset"> &
-    Partial<Pick<PullPart, "divergingEpoch" | "divergingEnd">>,
+    Partial<Pick<PullPart, "divergingEpoch" | "divergingEnd" | "purgedEnd">>,
 ): PullPart {
   return {
     topicId,
@@ -27,6 +27,7 @@ export function partWithoutRecords(
     divergingEnd: fields.divergingEnd ?? -1,
     readOffset,
     records: noRecords,
+    purgedEnd: fields.purgedEnd ?? 0,
   };
 }
 
@@ -166,6 +167,7 @@ export class PartitionSender implements RecordSender {
   }
 
   #part(errorCode: number, records: Uint8Array, divergingEnd: number): PullPart {
+    const purgedEnd = records.length > 0 ? this.role.log.purges.end : 0;
     return {
       topicId: this.topicId,
       partition: this.partition,
@@ -178,6 +180,7 @@ export class PartitionSender implements RecordSender {
       divergingEnd,
       readOffset: this.#nextOffset,
       records,
+      purgedEnd: purgedEnd > this.#nextOffset ? purgedEnd : 0,
     };
   }
 }

@@ -187,11 +187,13 @@ export class PullServer {
       return;
     }
     const check = checkPosition(role.log, position.readOffset, position.lastEpoch);
-    if (check.kind === "agrees") {
+    const follower = { nodeId: this.#nodeId, brokerEpoch: this.#brokerEpoch };
+    if (check.kind === "agrees" && role.admit(follower, position)) {
       this.#startSending(role, position);
       return;
     }
-    const isOutOfRange = check.kind === "outOfRange";
+    // A follower that was not admitted starts again at the log start, like one that is out of range.
+    const isOutOfRange = check.kind !== "diverges";
     this.#reply(
       partWithoutRecords(position, {
         errorCode: isOutOfRange ? ErrorCode.OFFSET_OUT_OF_RANGE : ErrorCode.NONE,
@@ -199,6 +201,7 @@ export class PullServer {
         logStartOffset: role.log.startOffset,
         divergingEpoch: isOutOfRange ? -1 : check.epoch,
         divergingEnd: isOutOfRange ? role.log.end : check.end,
+        purgedEnd: check.kind === "agrees" ? role.log.purges.end : 0,
       }),
     );
   }

@@ -312,6 +312,11 @@ export interface PullPart {
   readOffset: number;
   /** Complete record batches. A view that is valid as long as the message. */
   records: Uint8Array;
+  /**
+   * Tombstones and transaction markers below this offset may be missing from the leader's log; 0 if the
+   * follower is past it. With OFFSET_OUT_OF_RANGE it is the reason: the follower must copy the log again.
+   */
+  purgedEnd: number;
 }
 
 export interface PullData {

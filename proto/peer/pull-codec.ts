@@ -167,6 +167,7 @@ function partSize(part: PullPart): number {
     signedSize(part.divergingEnd) +
     signedSize(part.round) +
     signedSize(part.readOffset) +
+    signedSize(part.purgedEnd) +
     (length === 0 ? 0 : 1 + varintSize(length) + length)
   );
 }
@@ -183,10 +184,9 @@ function writePart(bytes: Buffer, from: number, part: PullPart): number {
   at = writeSigned(bytes, at, 0x48, part.round);
   at = writeSigned(bytes, at, 0x50, part.readOffset);
   const { length } = part.records;
-  if (length === 0) return at;
   at = writeUnsigned(bytes, at, 0x5a, length);
   bytes.set(part.records, at);
-  return at + length;
+  return writeSigned(bytes, at + length, 0x60, part.purgedEnd);
 }
 
 export function encodePullData(message: PullData): Buffer {
@@ -221,6 +221,7 @@ function readPart(reader: WireReader): PullPart {
     round: 0,
     readOffset: 0,
     records: emptyBytes,
+    purgedEnd: 0,
   };
   while (reader.hasMore) {
     const tag = reader.uint32();
@@ -235,6 +236,7 @@ function readPart(reader: WireReader): PullPart {
     else if (tag === 0x48) part.round = reader.sint64();
     else if (tag === 0x50) part.readOffset = reader.sint64();
     else if (tag === 0x5a) part.records = reader.view();
+    else if (tag === 0x60) part.purgedEnd = reader.sint64();
     else reader.skip(tag & 7);
   }
   reader.leave(outer);

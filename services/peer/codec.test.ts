@@ -180,6 +180,7 @@ describe("the codec of messages between nodes", () => {
       round: 1,
       readOffset: 10,
       records: Buffer.from("records"),
+      purgedEnd: 20,
     };
     const bytes = peerCodecs.PullData.encode({ parts: [part] });
     const [read] = peerCodecs.PullData.decode(bytes).parts;

@@ -102,6 +102,7 @@ const part = (records: Uint8Array, readOffset: number) => ({
   divergingEnd: -1,
   round: 1,
   readOffset,
+  purgedEnd: 0,
   records,
 });
 

@@ -1,6 +1,7 @@
 // test: a ReplicaLog in memory, with a page cache and a disk. A crash loses all or some of the records that
 // were not synced. It is simple rather than fast, so that tests can trust it.
 import type { Clock } from "../../base/ports/clock.ts";
+import { Purges } from "../../cluster/log/purges.ts";
 import type {
   AbortedTransaction,
   AppendedRange,
@@ -46,6 +47,7 @@ const copy = (from: Contents): Contents => ({
 /** What survives a crash. All logs that a replica opens in turn share it. */
 export class MemoryDisk {
   synced: Contents = { start: 0, batches: [], epochs: [] };
+  purgedEnd = 0;
 }
 
 export class MemoryLog implements ReplicaLog {
@@ -53,6 +55,13 @@ export class MemoryLog implements ReplicaLog {
   readonly #clock: Clock;
   readonly #syncMs: () => number;
   readonly #now: Contents;
+  readonly purges = new Purges({
+    get: () => this.#disk.purgedEnd,
+    stored: () => this.#disk.purgedEnd,
+    set: (end) => {
+      this.#disk.purgedEnd = end;
+    },
+  });
   #syncing = false;
   #syncAgain = false;
   #cutUnsynced = false;
@@ -315,6 +324,14 @@ export class MemoryLog implements ReplicaLog {
     this.#now.epochs = this.#now.epochs.filter((one) => one.start < this.end);
     this.#durableEnd = Math.min(this.#durableEnd, this.end);
     this.#cutUnsynced = true;
+  }
+
+  afterGap(offset: number): number {
+    return Math.max(offset, this.#now.batches.find(({ end }) => end > offset)?.base ?? offset);
+  }
+
+  prepareToDiscard(): boolean {
+    return true;
   }
 
   truncateFullyAndStartAt(offset: number): void {

@@ -31,7 +31,16 @@ function mark(baseOffset: number, producerId: number, isCommit: boolean): Uint8A
 /** One pass, as the cleaner runs it. */
 function clean(
   batches: readonly Uint8Array[],
-  at: { nowMs: number; mapEnd?: number; firstDirty?: number; producers?: ActiveProducer[] },
+  at: {
+    nowMs: number;
+    mapEnd?: number;
+    firstDirty?: number;
+    producers?: ActiveProducer[];
+    /** The delete horizons were set by another replica. */
+    isCopied?: boolean;
+    purgeLimit?: number;
+    epochBoundaries?: number[];
+  },
 ): { left: Uint8Array[]; cleaner: BatchCleaner } {
   const { nowMs, producers = [], firstDirty = 0 } = at;
   const open = new OpenTransactions();
@@ -45,7 +54,8 @@ function clean(
       if (key !== null && offset < mapEnd && offset >= firstDirty) map.put(key, 0, key.length, offset);
   }
   const about = { map, mapEnd, aborted, producers, nowMs, deleteRetentionMs: 100, codecs };
-  const cleaner = new BatchCleaner(about);
+  const { isCopied = false, purgeLimit = 1e9, epochBoundaries = [] } = at;
+  const cleaner = new BatchCleaner({ ...about, firstDirty: isCopied ? 0 : 1e9, purgeLimit, epochBoundaries });
   const left = batches.map((one) => cleaner.clean(one, 0, false)?.slice()).filter((one) => one !== undefined);
   return { left, cleaner };
 }
@@ -112,6 +122,33 @@ describe("what compaction keeps", () => {
     const { left, cleaner } = clean(before.left, { nowMs: 1_100 });
     expect(left).toEqual([]);
     expect(cleaner.stats.tombstonesGone).toBe(1);
+    expect([before.cleaner.purgedEnd, cleaner.purgedEnd]).toEqual([0, 2]);
+  });
+
+  it("is a copied tombstone for delete.retention.ms after this replica removed the value", () => {
+    const tombstone = clean([data(1, [["a", null]])], { nowMs: 1_000 }).left;
+    const { left } = clean([data(0, [["a", "1"]]), ...tombstone], { nowMs: 5_000, isCopied: true });
+    expect(textOf(left)).toEqual(["1 a=null"]);
+    expect(batch.baseTimestamp(left[0]!, 0)).toBe(5_100);
+    expect(readRecords(left[0]!, 0, codecs)[0]!.timestamp).toBe(10);
+  });
+
+  it("is an expired tombstone or marker that a follower has yet to read", () => {
+    const expired = clean([data(0, [["a", null]]), mark(1, 7, false)], { nowMs: 1_000 }).left;
+    const withLimit = (purgeLimit: number): [string[], number] => {
+      const { left, cleaner } = clean(expired, { nowMs: 5_000, purgeLimit });
+      return [textOf(left), cleaner.purgedEnd];
+    };
+    expect(withLimit(0)).toEqual([["0 a=null", "mark@1"], 0]);
+    expect(withLimit(1)).toEqual([["mark@1"], 1]);
+    expect(withLimit(2)).toEqual([[], 2]);
+  });
+
+  it("is an empty batch on both sides of a change of leader epoch", () => {
+    const batches = [0, 1, 2, 3, 4].map((offset) => data(offset, [["a", String(offset)]]));
+    const { left } = clean(batches, { nowMs: 1_000, epochBoundaries: [2] });
+    expect(left.map((one) => batch.baseOffset(one, 0))).toEqual([1, 2, 4]);
+    expect(textOf(left)).toEqual(["4 a=4"]);
   });
 
   it("is an empty batch where the producer's last one was", () => {

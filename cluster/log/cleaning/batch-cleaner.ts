@@ -1,9 +1,10 @@
 // core: what compaction keeps of each batch.
 //
 // Keeps true: the last record of each key stays; a tombstone only until its delete horizon; nothing at or
-// above the end of the offset map is removed. A batch that stays keeps its offsets and sequence numbers. Two
-// kinds of batches stay even when they are empty: the last one of an active producer, whose next sequence
-// number depends on it, and the last one of a cleaned segment, so that the next segment begins where it ends.
+// above the end of the offset map is removed. A batch that stays keeps its offsets and sequence numbers.
+// Some batches stay even when they are empty: the last one of an active producer, whose next sequence number
+// depends on it; the last one of a cleaned segment, so that the next segment begins where it ends; and those
+// on both sides of a change of leader epoch, so that a replica that copies the log learns the exact epochs.
 //
 // Source: Kafka, Cleaner.cleanInto, shouldRetainRecord and CleanedTransactionMetadata; KIP-534.
 import type { Codecs } from "../../../base/ports/codecs.ts";
@@ -41,6 +42,11 @@ interface BatchCleanerOptions {
   readonly map: OffsetMap;
   /** Offsets from here on are not in the map. */
   readonly mapEnd: number;
+  /** Batches from here on have not been cleaned on this replica. */
+  readonly firstDirty: number;
+  /** Tombstones and markers from here on stay, because a follower has yet to read them. */
+  readonly purgeLimit: number;
+  readonly epochBoundaries: readonly number[];
   readonly aborted: AbortedRecords;
   readonly producers: readonly ActiveProducer[];
   readonly nowMs: number;
@@ -56,12 +62,16 @@ export class BatchCleaner {
    * only in a later pass.
    */
   readonly #transactions = new OpenTransactions();
+  readonly #epochBoundaries: ReadonlySet<number>;
   #index = new TransactionIndex();
   stats = emptyStats();
+  /** One past the last tombstone or marker that was removed because its horizon has passed; 0: none was. */
+  purgedEnd = 0;
 
   constructor(options: BatchCleanerOptions) {
     this.#options = options;
     this.#producers = new Map(options.producers.map((one) => [one.id, one]));
+    this.#epochBoundaries = new Set(options.epochBoundaries);
   }
 
   /** Ends a cleaned segment. Returns the entries of its index of transactions. */
@@ -78,16 +88,21 @@ export class BatchCleaner {
    * ProtocolError or BrokerError for records that cannot be read.
    */
   clean(bytes: Uint8Array, at: number, isLast: boolean): Uint8Array | null {
-    const { nowMs, deleteRetentionMs, codecs } = this.#options;
+    const { nowMs, deleteRetentionMs, firstDirty, purgeLimit, codecs } = this.#options;
     const { stats } = this;
     const isControl = batch.isControl(bytes, at);
     const isObsolete = this.#isObsolete(bytes, at, isControl);
-    const horizonMs = batch.hasDeleteHorizon(bytes, at) ? batch.baseTimestamp(bytes, at) : null;
-    const isExpired = horizonMs !== null && horizonMs <= nowMs;
+    const end = batch.nextOffset(bytes, at);
+    const hasHorizon = batch.hasDeleteHorizon(bytes, at);
+    // A horizon counts from when this replica removed the records that the batch cancels. One that was copied
+    // from the leader says nothing about that, and is set again.
+    const isOwnHorizon = hasHorizon && end <= firstDirty && (isObsolete || !isControl);
+    const isExpired = isOwnHorizon && batch.baseTimestamp(bytes, at) <= nowMs && end <= purgeLimit;
     const filter = new BatchFilter(bytes, at, codecs);
     stats.batchesRead++;
     if (!isControl) stats.recordsRead += filter.recordCount;
-    let needsHorizon = isControl && isObsolete;
+    let needsHorizon = isControl && (isObsolete || hasHorizon);
+    if (isControl && isExpired) this.purgedEnd = end;
     // Without a run the filter keeps no record.
     if (!isObsolete || (isControl && !isExpired)) {
       filter.run((record, offset) => {
@@ -100,9 +115,11 @@ export class BatchCleaner {
       stats.batchesKept++;
       if (!isControl) stats.recordsKept += filter.keptCount;
       const newHorizonMs = Math.min(nowMs + deleteRetentionMs, Number.MAX_SAFE_INTEGER);
-      return filter.result(needsHorizon && horizonMs === null ? newHorizonMs : null);
+      return filter.result(needsHorizon && !isOwnHorizon ? newHorizonMs : null);
     }
-    if (!isLast && !this.#isLastOfProducer(bytes, at, isControl)) return null;
+    const isAtEpochBoundary =
+      this.#epochBoundaries.has(end) || this.#epochBoundaries.has(batch.baseOffset(bytes, at));
+    if (!isLast && !isAtEpochBoundary && !this.#isLastOfProducer(bytes, at, isControl)) return null;
     stats.batchesKept++;
     if (filter.recordCount === 0) return bytes.subarray(at, at + batch.byteLength(bytes, at));
     return emptiedBatch(bytes, at, codecs);
@@ -126,6 +143,7 @@ export class BatchCleaner {
     if (offset < map.get(record.bytes, record.keyAt, record.keyLength)) return false;
     if (record.valueLength >= 0 || !isExpired) return true;
     this.stats.tombstonesGone++;
+    this.purgedEnd = offset + 1;
     return false;
   }
 

@@ -28,6 +28,27 @@ function batchesOf({ log }: CompactionModel) {
   return all;
 }
 
+function tombstonesOf({ log, codecs }: CompactionModel): number[] {
+  const offsets: number[] = [];
+  for (const { baseOffset: from, end: upTo } of log.segments) {
+    for (const { records } of readBatches(log.read({ from, upTo, maxBytes: 1e6, minOneBatch: true }), codecs))
+      offsets.push(...records.filter(({ value }) => value === null).map(({ offset }) => offset));
+  }
+  return offsets;
+}
+
+/** The next pass purges tombstones. */
+async function stageWithExpiredTombstones(): Promise<CompactionModel> {
+  const model = await stage();
+  model.append(20, 40);
+  await model.settle();
+  await model.runClean();
+  await model.world.runFor(model.policy.deleteRetentionMs);
+  model.append(10, 1);
+  await model.settle();
+  return model;
+}
+
 describe("compaction of a log", () => {
   it("keeps the last value of each key at its offset, and little else", async () => {
     const model = await stage();
@@ -47,6 +68,31 @@ describe("compaction of a log", () => {
     expect((await model.runClean()).outcome).toBe("done");
     model.check(model.written.length);
     model.checkIsClean();
+  });
+
+  it("stores the purged end before a tombstone is lost, wherever the power fails", async () => {
+    for (let operation = 1, hasCrashed = true; hasCrashed; operation++) {
+      const model = await stageWithExpiredTombstones();
+      const tombstones = tombstonesOf(model);
+      hasCrashed = await model.crashWhileCleaning(operation);
+      const left = tombstonesOf(model);
+      const last = new Map(model.written.map(({ key }, offset) => [key, offset]));
+      const purged = tombstones.filter((at) => !left.includes(at) && last.get(model.written[at]!.key) === at);
+      expect(model.log.purges.end).toBeGreaterThan(Math.max(-1, ...purged));
+      if (!hasCrashed) expect(purged.length).toBeGreaterThan(0);
+    }
+  });
+
+  it("purges nothing ahead of a follower that starts to read during the pass", async () => {
+    const model = await stageWithExpiredTombstones();
+    const cleaning = model.clean();
+    model.log.purges.hold({ nextOffset: 0 });
+    expect((await model.world.run(cleaning, { withinMs: 60_000 })).outcome).toBe("changed");
+    expect(await model.runClean()).toMatchObject({ outcome: "done", stats: { tombstonesGone: 0 } });
+    const left = tombstonesOf(model);
+    const last = new Map(model.written.map(({ key }, offset) => [key, offset]));
+    for (const offset of last.values())
+      if (model.written[offset]!.value === null) expect(left).toContain(offset);
   });
 
   it("leaves segments that begin where the one before ends", async () => {

@@ -3,16 +3,17 @@
 //
 // Keeps true: a tombstone is removed only after every older value of its key. Those are in the same segment
 // or in earlier ones, or an earlier pass has removed them: the cleaned end is noted only when all of a pass
-// is on stable storage.
-import { DiskError } from "../../../base/disk-error.ts";
+// is on stable storage. A segment loses a tombstone or marker only once the purged end is on stable storage,
+// and no follower is reading below it.
+import { DiskError, isDiskFull } from "../../../base/disk-error.ts";
 import { BrokenBatchError } from "../batch-check.ts";
 import { cleanedSuffix } from "../file-names.ts";
 import type { PartitionLog } from "../partition-log.ts";
-import type { Segment, WrittenSegment } from "../segment.ts";
+import type { Segment } from "../segment.ts";
 import { transactionsOf } from "../segment-list.ts";
 import { AbortedRecords, type CleaningStats, emptyStats } from "./batch-cleaner.ts";
 import { type Cleanable, type CompactionPolicy, cleanableOf, groupSegments } from "./cleanable.ts";
-import type { CleaningExecutor, CleaningPass, SealedSegment } from "./cleaning-executor.ts";
+import type { CleaningExecutor, CleaningPass, Rewritten, SealedSegment } from "./cleaning-executor.ts";
 import type { HashSecret } from "./offset-map.ts";
 import { CleaningError } from "./segment-copy.ts";
 
@@ -24,7 +25,10 @@ interface CleanLogOptions {
   readonly secret: HashSecret;
 }
 
-/** changed: the log was truncated, closed or lost segments meanwhile, and must be cleaned another time. */
+/**
+ * changed: the log was truncated, closed or lost segments meanwhile, or a follower began to copy it. It must
+ * be cleaned another time.
+ */
 type CleaningOutcome = "done" | "changed" | "noRoom" | "unreadable";
 
 export interface CleaningReport {
@@ -104,6 +108,8 @@ class LogCleaning {
       segments: dirty.map(toSealedSegment),
       aborted: AbortedRecords.pack(this.#log.abortedTransactions({ from: firstDirty, upTo: end })),
       firstDirty,
+      purgeLimit: this.#log.purges.limit,
+      epochBoundaries: folder.epochs.boundaries,
       mapBytes,
       secret,
       nowMs,
@@ -174,6 +180,7 @@ class LogCleaning {
     const { indexIntervalBytes } = config;
     try {
       const written = await pass.rewrite({ segments: segments.map(toSealedSegment), to, indexIntervalBytes });
+      if (!(await this.#storePurgedEnd(written))) return this.#hasLogChanged ? "changed" : "noRoom";
       if (!written.isSame && !(await this.#replace(group, to, written))) return "changed";
       const totals = this.#totals;
       totals.segmentsBefore += segments.length;
@@ -187,6 +194,22 @@ class LogCleaning {
       // The file is still there if it did not replace a segment.
       if (!this.#log.isClosed) folder.delete(to);
     }
+  }
+
+  /** False: the log has changed, or the disk is full. */
+  async #storePurgedEnd({ purgedEnd }: Rewritten): Promise<boolean> {
+    const { purges, folder } = this.#log;
+    // The checkpoint goes by the name of the log, which another log may have by now.
+    if (this.#hasLogChanged) return false;
+    if (purges.raiseEnd(purgedEnd)) return true;
+    try {
+      await folder.directory.writeCheckpoints();
+    } catch (error) {
+      if (!(error instanceof DiskError)) throw error;
+      if (isDiskFull(error)) return false;
+      throw folder.directory.failed(error);
+    }
+    return !this.#hasLogChanged;
   }
 
   #handleError({ fields }: CleaningError): CleaningReport {
@@ -227,7 +250,7 @@ class LogCleaning {
   }
 
   /** False: the log has changed meanwhile, and is left as it is. Throws BrokerError when the disk fails. */
-  async #replace(group: SegmentGroup, from: string, written: WrittenSegment): Promise<boolean> {
+  async #replace(group: SegmentGroup, from: string, written: Rewritten): Promise<boolean> {
     const { folder } = this.#log;
     try {
       return await this.#tryReplace(group, from, written);
@@ -240,7 +263,7 @@ class LogCleaning {
     }
   }
 
-  async #tryReplace(group: SegmentGroup, from: string, written: WrittenSegment): Promise<boolean> {
+  async #tryReplace(group: SegmentGroup, from: string, written: Rewritten): Promise<boolean> {
     const log = this.#log;
     const { folder } = log;
     const { directory } = folder;
@@ -250,7 +273,7 @@ class LogCleaning {
     transactionsOf(log.segments, log.segments.indexOf(first));
     first.removeIndexFiles();
     await folder.syncNames();
-    if (!this.#isUnchanged(group)) {
+    if (!this.#isUnchanged(group) || written.purgedEnd > log.purges.limit) {
       // Writes the index files again.
       if (!log.isClosed && log.segments.slice(0, -1).includes(first)) folder.seal(first);
       return false;
@@ -260,6 +283,7 @@ class LogCleaning {
     folder.env.disk.rename(from, first.path);
     const cleaned = folder.cleanedSegment(first.baseOffset, log.config.indexIntervalBytes, written);
     log.replaceSegments(group.segments, cleaned);
+    log.purges.purged(written.purgedEnd);
     await folder.syncNames();
     if (log.isClosed) return false;
     directory.checkUsable();

@@ -17,6 +17,10 @@ export interface CleaningJob {
   readonly segments: readonly SealedSegment[];
   /** Keys are gathered from this offset on. */
   readonly firstDirty: number;
+  /** Tombstones and markers from this offset on stay. */
+  readonly purgeLimit: number;
+  /** The offsets at which a leader epoch ends and the next one starts. */
+  readonly epochBoundaries: readonly number[];
   readonly mapBytes: number;
   readonly secret: HashSecret;
   readonly nowMs: number;
@@ -44,6 +48,8 @@ export interface Rewritten extends WrittenSegment {
   /** There was one segment, and nothing in it changed. */
   readonly isSame: boolean;
   readonly stats: CleaningStats;
+  /** One past the last tombstone or marker that was purged from these segments; 0: none was. */
+  readonly purgedEnd: number;
   readonly bytesRead: number;
 }
 

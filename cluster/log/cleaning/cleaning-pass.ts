@@ -54,6 +54,7 @@ export class LocalCleaningPass implements CleaningPass {
   gather(): Promise<GatheredKeys> {
     return this.#withCleaningErrors(async () => {
       const { segments, mapBytes, secret, firstDirty, producers, nowMs, deleteRetentionMs } = this.#job;
+      const { purgeLimit, epochBoundaries } = this.#job;
       const { end } = segments.at(-1)!;
       const keysMax = Math.max(1, end - firstDirty);
       const map = new OffsetMap({ bytes: mapBytes, keysMax, secret });
@@ -61,6 +62,9 @@ export class LocalCleaningPass implements CleaningPass {
       this.#cleaner = new BatchCleaner({
         map,
         mapEnd,
+        firstDirty,
+        purgeLimit,
+        epochBoundaries,
         aborted: this.#aborted,
         producers,
         nowMs,
@@ -102,6 +106,7 @@ export class LocalCleaningPass implements CleaningPass {
       const cleaner = this.#cleaner;
       if (cleaner === null) throw this.#ended(job.to);
       cleaner.stats = emptyStats();
+      cleaner.purgedEnd = 0;
       const { to: path, indexIntervalBytes } = job;
       const { baseOffset } = job.segments[0]!;
       const writer = new SegmentWriter({ disk: this.#env.disk, path, baseOffset, indexIntervalBytes });
@@ -134,7 +139,7 @@ export class LocalCleaningPass implements CleaningPass {
     };
     await this.#forEachBatch(job.segments, clean, flush);
     const written = await writer.finish(cleaner.endSegment());
-    return { ...written, isSame, bytesRead, stats: cleaner.stats };
+    return { ...written, isSame, bytesRead, stats: cleaner.stats, purgedEnd: cleaner.purgedEnd };
   }
 
   /**

@@ -478,6 +478,7 @@ export interface PullPart {
   round: number;
   readOffset: number;
   records: Uint8Array;
+  purgedEnd: number;
 }
 
 export const pullPartTable: MessageTable<PullPart> = {
@@ -494,6 +495,7 @@ export const pullPartTable: MessageTable<PullPart> = {
     { id: 9, name: "round", type: "sint64" },
     { id: 10, name: "readOffset", type: "sint64" },
     { id: 11, name: "records", type: "bytes" },
+    { id: 12, name: "purgedEnd", type: "sint64" },
   ],
 };
 
