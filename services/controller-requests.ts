@@ -2,6 +2,7 @@
 // replication. The requests about the metadata quorum are answered here, since only Raft knows it.
 //
 // Source: KIP-595 (DescribeQuorum), KIP-853 (AddRaftVoter, RemoveRaftVoter)
+import type { Clock } from "../base/ports/clock.ts";
 import { type Uuid, zeroUuid } from "../base/uuid.ts";
 import type { Controller } from "../cluster/controller/controller.ts";
 import type { QuorumVersion } from "../cluster/controller/update-features.ts";
@@ -73,7 +74,7 @@ function refuse<Out, In>(stream: PeerStream<Out, In>): void {
 export function controllerApi(
   controller: Controller,
   raft: RaftNode,
-  options: { clusterId: Uuid; tickMs: number },
+  options: Pick<QuorumRequestsOptions, "clusterId" | "tickMs" | "clock">,
 ): ControllerApi {
   const quorum = new QuorumRequests({ ...options, raft, image: () => controller.image });
   return {
@@ -110,6 +111,7 @@ interface QuorumRequestsOptions {
   readonly clusterId: Uuid;
   readonly raft: Pick<RaftNode, "changeVoters" | "isLeader" | "status">;
   readonly tickMs: number;
+  readonly clock: Pick<Clock, "wallMs">;
   image(): MetadataImage;
 }
 
@@ -156,12 +158,13 @@ class QuorumRequests {
     const status = this.#options.raft.status();
     if (status === null || status.role !== "leader") return null;
     const { brokers } = this.#options.image();
+    const time = { nowMs: this.#options.clock.wallMs(), tickMs: this.#options.tickMs };
     return {
       errorCode: ErrorCode.NONE,
       topics: request.topics.map(({ topicName, partitions }) => ({
         topicName,
         partitions: partitions.map(({ partitionIndex }) =>
-          describePartition(topicName, partitionIndex, status),
+          describePartition(topicName, partitionIndex, status, time),
         ),
       })),
       nodes: [...status.voters, ...status.observers].map(({ id, host, port }) => {
@@ -222,7 +225,18 @@ class QuorumRequests {
   }
 }
 
-function describePartition(topicName: string, partitionIndex: number, status: RaftStatus): QuorumPartition {
+interface QuorumTime {
+  /** Unix time. */
+  readonly nowMs: number;
+  readonly tickMs: number;
+}
+
+function describePartition(
+  topicName: string,
+  partitionIndex: number,
+  status: RaftStatus,
+  time: QuorumTime,
+): QuorumPartition {
   if (topicName !== metadataTopic || partitionIndex !== 0) {
     return {
       partitionIndex,
@@ -242,18 +256,22 @@ function describePartition(topicName: string, partitionIndex: number, status: Ra
     leaderId: status.leaderId,
     leaderEpoch: status.term,
     highWatermark: status.commitEnd,
-    currentVoters: status.voters.map(describeReplica),
-    observers: status.observers.map(describeReplica),
+    currentVoters: status.voters.map((one) => describeReplica(one, time)),
+    observers: status.observers.map((one) => describeReplica(one, time)),
   };
 }
 
-function describeReplica(follower: FollowerStatus): QuorumPartition["currentVoters"][number] {
+function describeReplica(
+  follower: FollowerStatus,
+  { nowMs, tickMs }: QuorumTime,
+): QuorumPartition["currentVoters"][number] {
+  const { ticksSilent } = follower;
   return {
     replicaId: follower.id,
     replicaDirectoryId: follower.directoryId ?? zeroUuid,
     logEndOffset: follower.matchEnd,
-    // The leader pushes the metadata log: there are no fetches whose time could be reported.
-    lastFetchTimestamp: -1,
+    // The leader pushes the metadata log, so the node's last message stands in for its last fetch.
+    lastFetchTimestamp: ticksSilent === null ? -1 : Math.floor(nowMs - ticksSilent * tickMs),
     lastCaughtUpTimestamp: -1,
   };
 }

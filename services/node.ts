@@ -93,7 +93,9 @@ export class RunningNode {
     this.#metadata = metadata;
     const { tickMs } = raftTiming(config.electionTimeoutMs);
     const localController =
-      metadata.controller === null ? null : controllerApi(metadata.controller, raft, { clusterId, tickMs });
+      metadata.controller === null
+        ? null
+        : controllerApi(metadata.controller, raft, { clusterId, tickMs, clock: env.clock });
 
     const connections = new PeerConnections(peers, (id) =>
       peerAddress(id, { image: metadata.image, status: raft.status(), configured: config.voters }),

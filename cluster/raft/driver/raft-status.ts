@@ -19,6 +19,8 @@ export interface FollowerStatus {
   readonly versionMax: number | null;
   /** Heard within an election timeout. False when this node does not lead. */
   readonly isReachable: boolean;
+  /** Ticks since its last message; null when this node does not lead, or has not heard it in this term. */
+  readonly ticksSilent: number | null;
   /** How the leader sends to it; "self" for this node, "unknown" when this node does not lead. */
   readonly state: "self" | "unknown" | "probe" | "replicate" | "snapshot";
 }
@@ -68,6 +70,7 @@ export function statusOf(state: RaftState, appliedEnd: number): RaftStatus {
       matchEnd: isSelf ? log.durableEnd : (progress?.match ?? -1),
       versionMax: isSelf ? state.versionMax : (progress?.versionMax ?? null),
       isReachable: isSelf || (progress !== undefined && state.isReachable(progress)),
+      ticksSilent: isSelf ? 0 : progress?.isHeard ? progress.ticksSilent : null,
       state: isSelf ? "self" : (progress?.state ?? "unknown"),
     };
   };
