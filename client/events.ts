@@ -6,6 +6,17 @@ export type ClientEvent =
   /** `lane` is the purpose of the connection: "control", "produce", "fetch" or "group". */
   | { readonly kind: "connected" | "disconnected"; readonly address: string; readonly lane: string }
   | { readonly kind: "connectFailed"; readonly address: string; readonly lane: string; readonly error: Error }
+  /**
+   * The address that a broker advertises does not lead to it; the client keeps trying. `isMisconfigured` is
+   * false if the broker may simply be down.
+   */
+  | {
+      readonly kind: "brokerUnreachable";
+      readonly broker: number;
+      readonly address: string;
+      readonly isMisconfigured: boolean;
+      readonly error: Error;
+    }
   /** The numbers of brokers and topics that the client knows. */
   | { readonly kind: "metadataUpdated"; readonly brokers: number; readonly topics: number }
   | { readonly kind: "metadataFailed"; readonly error: Error }

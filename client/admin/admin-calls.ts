@@ -77,7 +77,8 @@ export class AdminCalls {
         if (!isRetriable(error)) throw error;
         const waitMs = backoff.nextMs();
         if (this.#env.clock.monotonicMs() + waitMs >= deadlineMs) {
-          const text = `${what}: not done within ${timeoutMs} ms: ${asError(error).message}`;
+          const reason = this.cluster.addresses.withFindings(asError(error).message);
+          const text = `${what}: not done within ${timeoutMs} ms: ${reason}`;
           throw new ClientError("TIMED_OUT", text, { cause: error });
         }
         this.cluster.requestRefresh();

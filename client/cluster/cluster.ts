@@ -16,6 +16,7 @@ import { asError, brokerError, ClientError, isRetriable } from "../errors.ts";
 import { emitEvent } from "../events.ts";
 import { addressText, type ConnectionOptions, parseBootstrap } from "../options/connection-options.ts";
 import { closedError, Sleeper } from "../timers.ts";
+import { AddressWatch } from "./address-watch.ts";
 import { type LeaderHint, MetadataCache, type TopicInfo } from "./metadata-cache.ts";
 
 /** If a broker has not responded after this time, the request is also sent to another one. */
@@ -28,10 +29,13 @@ const quietMs = 1_000;
 const refreshBackoffMinMs = 20;
 const refreshBackoffFactor = 1.15;
 const refreshBackoffMaxMs = 250;
+/** The requests with which a client finds out which broker to send to. */
+const lookUpKeys: readonly number[] = [apis.Metadata.key, apis.FindCoordinator.key];
 
 export class Cluster {
   readonly cache = new MetadataCache();
   readonly connections: ConnectionPool;
+  readonly addresses: AddressWatch;
   readonly sleeper: Sleeper;
   readonly #env: ClientEnv;
   readonly #options: ConnectionOptions;
@@ -53,7 +57,8 @@ export class Cluster {
     this.#options = options;
     this.#bootstrap = parseBootstrap(options.bootstrap);
     this.sleeper = new Sleeper(env.clock);
-    this.connections = new ConnectionPool(env, options, this.sleeper);
+    this.addresses = new AddressWatch(env, options, this.#bootstrap, this);
+    this.connections = new ConnectionPool(env, options, this.sleeper, this.addresses);
     const maxMs = Math.min(refreshBackoffMaxMs, options.retryBackoffMaxMs);
     const baseMs = Math.min(options.retryBackoffMs, refreshBackoffMinMs, maxMs);
     this.#backoff = new Backoff({ baseMs, maxMs, factor: refreshBackoffFactor }, env.random);
@@ -154,8 +159,9 @@ export class Cluster {
     body: RequestBody<Req>,
     options: RequestOptions = {},
   ): Promise<Res> {
+    if (lookUpKeys.includes(api.key)) this.addresses.lookedUp();
     const attempts = this.#candidates().map((address) => async (): Promise<Res> => {
-      const connection = await this.connections.connect(address, "control");
+      const connection = await this.connections.tryAddress(address, "control");
       return await connection.request(api, body, options);
     });
     try {
@@ -184,6 +190,7 @@ export class Cluster {
     if (this.isClosed) return;
     this.sleeper.close();
     this.#ageTimer?.cancel();
+    this.addresses.close();
     this.connections.close();
     this.#nextRefresh.reject(closedError());
     this.#listeners.clear();

@@ -64,7 +64,8 @@ export async function listOffsets(
     if (!isRetriable(problem)) throw problem;
     const leftMs = deadlineMs - env.clock.monotonicMs();
     if (leftMs <= 0) {
-      const text = `look up offsets: not done within ${options.timeoutMs} ms: ${problem.message}`;
+      const reason = cluster.addresses.withFindings(problem.message);
+      const text = `look up offsets: not done within ${options.timeoutMs} ms: ${reason}`;
       throw new ClientError("TIMED_OUT", text, { cause: problem });
     }
     cluster.requestRefresh();

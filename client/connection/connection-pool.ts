@@ -29,13 +29,30 @@ export interface PoolSettings extends ConnectionSettings {
   readonly onEvent: OnClientEvent | null;
 }
 
+/** Is told about the addresses in use, and can refuse a connection. */
+export interface AddressObserver {
+  /** A request can be sent only to this address. */
+  needs(address: Address): void;
+  /** Called before a new connection is used, and rejects if it must not be. Null: nothing to wait for. */
+  admit(connection: Connection): Promise<void> | null;
+  /** The error for callers, after an attempt to connect has failed. */
+  explain(address: Address, error: Error): Error;
+}
+
 export class ConnectionPool {
   readonly #env: ClientEnv;
   readonly #settings: PoolSettings;
   readonly #sleeper: Sleeper;
+  readonly #observer: AddressObserver | null;
   readonly #slots = new Map<string, Slot>();
 
-  constructor(env: ClientEnv, settings: PoolSettings, sleeper: Sleeper) {
+  constructor(
+    env: ClientEnv,
+    settings: PoolSettings,
+    sleeper: Sleeper,
+    observer: AddressObserver | null = null,
+  ) {
+    this.#observer = observer;
     this.#env = env;
     this.#settings = settings;
     this.#sleeper = sleeper;
@@ -49,6 +66,12 @@ export class ConnectionPool {
 
   /** Returns the open connection, or opens one after the backoff. Rejects with ClientError. */
   connect(address: Address, purpose: ConnectionPurpose): Promise<Connection> {
+    this.#observer?.needs(address);
+    return this.tryAddress(address, purpose);
+  }
+
+  /** As `connect`, for a request that another broker can answer just as well. */
+  tryAddress(address: Address, purpose: ConnectionPurpose): Promise<Connection> {
     const key = keyOf(address, purpose);
     let slot = this.#slots.get(key);
     if (slot === undefined) {
@@ -89,6 +112,8 @@ export class ConnectionPool {
       if (waitMs > 0) await this.#sleeper.sleep(waitMs);
       if (this.#sleeper.isClosed) throw closedError();
       const connection = await Connection.open(this.#env, slot.address, this.#settings);
+      const admission = this.#observer?.admit(connection) ?? null;
+      if (admission !== null) await this.#admitted(connection, admission);
       if (this.#sleeper.isClosed) {
         connection.close(closedError());
         throw closedError();
@@ -102,7 +127,8 @@ export class ConnectionPool {
         this.#delayRetry(slot);
       };
       return connection;
-    } catch (error) {
+    } catch (cause) {
+      const error = this.#observer?.explain(slot.address, asError(cause)) ?? asError(cause);
       this.#delayRetry(slot);
       if (!this.#sleeper.isClosed) {
         const address = addressText(slot.address);
@@ -110,13 +136,27 @@ export class ConnectionPool {
           kind: "connectFailed",
           address,
           lane: slot.purpose,
-          error: asError(error),
+          error,
         });
       }
       throw error;
     } finally {
       slot.opening = null;
     }
+  }
+
+  async #admitted(connection: Connection, admission: Promise<void>): Promise<void> {
+    try {
+      await admission;
+    } catch (error) {
+      connection.close();
+      throw error;
+    }
+    if (connection.isOpen) return;
+    throw new ClientError(
+      "CONNECT_FAILED",
+      `connect to ${addressText(connection.address)}: it closed at once`,
+    );
   }
 
   #report({ address, purpose }: Slot, kind: "connected" | "disconnected"): void {

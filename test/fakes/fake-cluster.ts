@@ -256,12 +256,24 @@ export class FakeCluster {
         return this.#deleteTopics(body);
       case "DescribeCluster":
         return { clusterId: "fake", controllerId: this.ids[0]!, brokers: this.#brokers("brokerId") };
+      case "DescribeConfigs":
+        return this.#describeConfigs(broker, body);
       default: {
         const answer = this.groups.answer(request, code);
         if (answer !== null) return answer;
         throw new Error(`the fake cluster does not know ${request.api}`);
       }
     }
+  }
+
+  /** There are no settings. As in Kafka, a broker refuses to describe another one. */
+  #describeConfigs(broker: number, { resources }: messages.DescribeConfigsRequest): object {
+    const results = resources.map(({ resourceType, resourceName }) => {
+      if (resourceType !== 4 || resourceName === String(broker)) return { resourceType, resourceName };
+      const errorMessage = `Unexpected broker id, expected ${broker} or empty string`;
+      return { resourceType, resourceName, errorCode: ErrorCode.INVALID_REQUEST, errorMessage };
+    });
+    return { results };
   }
 
   #finalizedFeatures(): object[] {
