@@ -2,6 +2,7 @@
 // at the end.
 import type { PeerTap } from "../../services/peer/link-peers.ts";
 import { ClusterView } from "./checks/cluster-view.ts";
+import { CompactedStateCheck } from "./checks/compacted-state-check.ts";
 import { CompactionCheck } from "./checks/compaction-check.ts";
 import { GroupCheck } from "./checks/group-check.ts";
 import { LivenessCheck } from "./checks/liveness-check.ts";
@@ -25,6 +26,7 @@ export class Checkers {
   readonly retention: RetentionCheck;
   readonly groups: GroupCheck;
   readonly compaction: CompactionCheck;
+  readonly compactedStates: CompactedStateCheck;
   readonly transactions: TransactionCheck;
   readonly liveness: LivenessCheck;
   readonly tap: PeerTap;
@@ -40,6 +42,7 @@ export class Checkers {
     this.retention = new RetentionCheck(this.view);
     this.groups = new GroupCheck(parts.checks);
     this.compaction = new CompactionCheck(this.view);
+    this.compactedStates = new CompactedStateCheck(this.view);
     this.transactions = new TransactionCheck(this.view);
     const messages = new MessageCheck(this.view);
     // The product sends the message: it must not catch what a checker throws.
@@ -64,6 +67,7 @@ export class Checkers {
     this.retention.checkNode(node);
     this.groups.checkNode(node);
     this.compaction.checkNode(node);
+    this.compactedStates.checkNode(node);
     this.transactions.checkNode(node);
     this.liveness.checkNode(node);
     if (this.view.latest === before) return;
@@ -90,6 +94,7 @@ export class Checkers {
   final(): void {
     this.partitions.checkInSyncSets();
     this.compaction.final();
+    this.compactedStates.final();
     for (const topic of this.view.latest.topics.values()) {
       // Each replica compacts by itself: CompactionCheck compares these.
       for (const { topicId, partition, replicas } of isCompacted(topic.name) ? [] : topic.partitions) {

@@ -13,6 +13,8 @@ import type { CompactionPlan } from "./plan.ts";
 import { isCausedByFaults } from "./workload.ts";
 
 export const compactedTopic = "compacted";
+/** Compacted, and written in transactions. */
+export const changelogTopic = "changelog";
 export const compactedPartitions = [0, 1] as const;
 const outstandingMax = 100;
 
@@ -171,5 +173,5 @@ function textOf(part: unknown): string | null {
 
 /** Each replica compacts these topics by itself, so their logs differ. CompactionCheck compares them. */
 export function isCompacted(topicName: string): boolean {
-  return [compactedTopic, offsetsTopic, transactionsTopic].includes(topicName);
+  return [compactedTopic, changelogTopic, offsetsTopic, transactionsTopic].includes(topicName);
 }

@@ -9,9 +9,10 @@ import { compactedTopic } from "./compaction-load.ts";
 import type { DiskLog } from "./disk-log.ts";
 import { EndingFailover } from "./ending-failover.ts";
 import { JoinerRestart } from "./joiner-restart.ts";
-import { type Aim, aimOf, type FaultKind, holdUpKinds, type Plan } from "./plan.ts";
+import type { Plan } from "./plan.ts";
 import type { SimCluster } from "./sim-cluster.ts";
 import { type SimNode, secondPath } from "./sim-node.ts";
+import { type Aim, aimOf, type FaultKind, holdUpKinds } from "./subjects.ts";
 
 /** The leaders of this topic get faults more often than other nodes; null: the Raft leader. */
 const aimedTopics: Readonly<Record<Aim, string | null>> = {
@@ -23,6 +24,7 @@ const aimedTopics: Readonly<Record<Aim, string | null>> = {
   moves: null,
   liveness: null,
   transactions: transactionsTopic,
+  absences: compactedTopic,
   streams: transactionsTopic,
   connect: transactionsTopic,
 };
@@ -61,6 +63,8 @@ export class Faults {
   readonly endings: EndingFailover;
   #next: Timer | null = null;
   #votersLost = 0;
+  /** The node that is away for long. Nothing restarts it meanwhile. */
+  #absent: SimNode | null = null;
   /** Until then faults may silence a node for long. */
   #troubledUntilMs = Number.NEGATIVE_INFINITY;
   #isOver = false;
@@ -116,6 +120,7 @@ export class Faults {
     this.#next?.cancel();
     for (const timer of this.#timers) timer.cancel();
     this.#timers.clear();
+    this.#absent = null;
     const { cluster } = this.#options;
     cluster.world.fabric.healAll();
     for (const node of cluster.nodes) if (node.foreignDiskOf !== null) node.crash({ kind: "process" });
@@ -146,6 +151,7 @@ export class Faults {
   }
 
   #start(node: SimNode): void {
+    if (node === this.#absent) return;
     const isDiskAway = this.#options.cluster.nodes.some(({ foreignDiskOf }) => foreignDiskOf === node);
     if (isDiskAway) this.#after(20, () => this.#start(node));
     else if (!node.isUp) node.start();
@@ -201,6 +207,7 @@ export class Faults {
     if (kind === "joinerRestart") return this.joiners.begin(node);
     if (kind === "endingFailover") return this.endings.begin();
     if (kind === "gracefulStop") return this.#stop(node);
+    if (kind === "longAbsence") return this.#stayAway(node);
     if (kind === "lostDisk") return this.#loseDisk(node);
     if (kind === "swappedDisks") return this.#swapDisks(node);
     if (kind === "brokenDirectory" || kind === "lostDirectory") return this.#directory(kind, node);
@@ -259,6 +266,29 @@ export class Faults {
     if (kind === "isolation") this.#network(kind, node);
     else if (kind === "pause") node.machine.pause(this.#random.between(500, 5_000));
     else this.#crash(node, kind);
+  }
+
+  /** The node stays down until the returned function is called. */
+  takeAway(node: SimNode): () => void {
+    this.#absent = node;
+    if (this.#random.chance(0.7) || !this.#stop(node)) node.crash({ kind: "process" });
+    return () => {
+      this.#absent = null;
+      this.#start(node);
+    };
+  }
+
+  /** For longer than tombstones and markers stay. Afterwards the node often has to take over. */
+  #stayAway(node: SimNode): boolean {
+    if (this.#absent !== null) return false;
+    const bringBack = this.takeAway(node);
+    this.#after(this.#random.between(3_000, 8_000), () => {
+      bringBack();
+      const other = this.#random.pick(this.#options.cluster.nodes.filter((one) => one !== node));
+      // Also while the node is still copying, so that it has to continue from another leader.
+      if (this.#random.chance(0.7)) this.#after(this.#random.between(100, 2_000), () => this.#stop(other));
+    });
+    return true;
   }
 
   #powerCutOfAll(): boolean {

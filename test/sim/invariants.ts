@@ -84,6 +84,9 @@ export const invariants = [
   "compaction: the last value of every key stays",
   "compaction: a tombstone stays for delete.retention.ms",
   "compaction: deleted values do not come back",
+  "compaction: a replica shows the committed value of every key",
+  "compaction: a replica has the end of every transaction that has ended",
+  "compaction: no leader epoch ends before its committed records",
 
   // Clients.
   "client: a record is reported once",

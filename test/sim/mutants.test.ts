@@ -3,7 +3,7 @@ import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { describe, expect, it } from "vitest";
 import { applyError, readMutants } from "./mutants.ts";
-import { aims } from "./plan.ts";
+import { aims } from "./subjects.ts";
 
 const mutants = readMutants();
 const withoutSeeds = readMutants(join(fileURLToPath(new URL("mutants", import.meta.url)), "without-seeds"));

@@ -123,6 +123,8 @@ function countsOf(run: Parameters<typeof outcomeOf>[0]): Record<string, number> 
     "retention removals": retention.removals,
     "records removed by compaction": compaction.removedMax,
     "tombstones removed by compaction": compaction.tombstonesRemovedMax,
+    "compacted logs copied again": partitions.copiedAgain,
+    "tombstones in the topics of coordinators": run.checkers.compactedStates.coordinatorTombstones,
     "logs truncated": raft.truncations + partitions.truncations,
     "replicas recreated in another directory": partitions.recreated,
   };

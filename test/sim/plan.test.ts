@@ -1,6 +1,7 @@
 // test: a seed that names a subject concentrates on it, and other seeds do not.
 import { describe, expect, it } from "vitest";
-import { aimedFaults, aims, planOf } from "./plan.ts";
+import { planOf } from "./plan.ts";
+import { aimedFaults, aims } from "./subjects.ts";
 
 const numbers = Array.from({ length: 40 }, (_, index) => index);
 const plansOf = (aim: string) => numbers.map((number) => planOf(`${aim}-x-${number}`));

@@ -2,14 +2,23 @@
 // kinds of faults. Each run leaves out most kinds (swarm testing), because some bugs need the absence of a
 // fault, or one fault at a high rate.
 //
-// The first word of a seed can name a subject: "groups-1f3-7" has consumer groups, the faults that matter
-// to them, and nothing else. In a minute it covers what other runs cover in an hour.
-//
 // The random numbers depend on the names that are given to `fork`: these stay, so that known seeds stay the
 // same.
 import type { DiskFaults } from "../../base/virtual/disk-mount.ts";
 import type { NetworkSettings } from "../../base/virtual/network-parts.ts";
 import { SeededRandom } from "../../base/virtual/seeded-random.ts";
+import {
+  type Aim,
+  aimedFaultKinds,
+  aimedFaults,
+  aimOf,
+  directoryFaultKinds,
+  type FaultKind,
+  faultKinds,
+  holdUpKinds,
+  takesPart,
+  transactionFaultKinds,
+} from "./subjects.ts";
 
 export interface Plan {
   seed: string;
@@ -47,6 +56,17 @@ export interface Plan {
   faultsForMs: number;
   load: { producers: number; acksOneProducers: number; everyMs: number; keys: number; valueBytes: number };
 }
+
+/** Longer than a run, so that nothing expires under load, and shorter than its last absence. */
+export const expiryMs = 600_000;
+
+const expirySettings: Readonly<Record<string, string>> = {
+  "offsets.retention.minutes": String(expiryMs / 60_000),
+  "offsets.retention.check.interval.ms": "300",
+  "producer.id.expiration.ms": String(expiryMs),
+  "transactional.id.expiration.ms": String(expiryMs),
+  "transaction.remove.expired.transaction.cleanup.interval.ms": "300",
+};
 
 export function planOf(seed: string): Plan {
   const random = new SeededRandom(seed).fork("plan");
@@ -87,6 +107,7 @@ export function planOf(seed: string): Plan {
       "ottla.metadata.log.trailing.records": String(random.pick([0, 0, 20, 10_000])),
       "log.cleaner.enable": String(compaction !== null || transactions?.isCompacted === true),
       ...compaction?.settings,
+      ...(aim === "absences" ? expirySettings : {}),
     },
     topicSettings: {
       "min.insync.replicas": "2",
@@ -129,6 +150,7 @@ function loadOf(aim: Aim | null, random: SeededRandom): Plan["load"] {
     aim === "groups" ||
     aim === "compaction" ||
     aim === "transactions" ||
+    aim === "absences" ||
     aim === "streams" ||
     aim === "connect";
   return {
@@ -142,7 +164,7 @@ function loadOf(aim: Aim | null, random: SeededRandom): Plan["load"] {
 
 function faultsFor(aim: Aim, random: SeededRandom): Plan["faults"] {
   const kinds = Object.entries(aimedFaults[aim]) as [FaultKind, number][];
-  const chosen = kinds.filter(() => random.chance(0.6));
+  const chosen = kinds.filter(([kind]) => kind === "longAbsence" || random.chance(0.6));
   return (chosen.length > 0 ? chosen : kinds).map(([kind, weight]) => ({ kind, weight }));
 }
 
@@ -162,6 +184,7 @@ function anyFaultsOf(
     ...aimedFaultsOf(new SeededRandom(seed).fork("aimed faults")),
     ...holdUpsOf(new SeededRandom(seed).fork("hold-ups")),
     ...(hasTransactions ? endingFaultsOf(new SeededRandom(seed).fork("endings")) : []),
+    ...(compactionPlanOf(seed) === null ? [] : absencesOf(new SeededRandom(seed).fork("absences"))),
   ];
 }
 
@@ -169,6 +192,10 @@ function endingFaultsOf(random: SeededRandom): { kind: FaultKind; weight: number
   return transactionFaultKinds
     .filter(() => random.chance(0.6))
     .map((kind) => ({ kind, weight: 2 + random.below(6) }));
+}
+
+function absencesOf(random: SeededRandom): Plan["faults"] {
+  return random.chance(0.5) ? [{ kind: "longAbsence", weight: 2 + random.below(4) }] : [];
 }
 
 function holdUpsOf(random: SeededRandom): { kind: FaultKind; weight: number }[] {
@@ -228,7 +255,9 @@ function compactionPlanOf(seed: string): CompactionPlan | null {
   const random = new SeededRandom(seed).fork("compacting");
   if (!takesPart(seed, "compaction", random.chance(0.4))) return null;
   const isAimed = aimOf(seed) !== null;
-  const deleteRetentionMs = random.pick([0, 300, 2_000, 60_000]);
+  const deleteRetentionMs = random.pick(
+    aimOf(seed) === "absences" ? [0, 300, 1_000] : [0, 300, 2_000, 60_000],
+  );
   const withDelete = random.chance(0.25);
   return {
     deleteRetentionMs,
@@ -247,6 +276,8 @@ function compactionPlanOf(seed: string): CompactionPlan | null {
     },
     settings: {
       "log.cleaner.backoff.ms": String(random.pick([50, 300, 1_000])),
+      // For the topics of the coordinators.
+      "log.cleaner.delete.retention.ms": String(deleteRetentionMs),
       // Room for a few keys in each pass, or for all.
       "log.cleaner.dedupe.buffer.size": String(random.pick([1_024, 1_024, 100_000])),
       "log.cleaner.io.max.bytes.per.second": String(random.pick([200_000, 5_000_000, 1e9])),
@@ -332,7 +363,7 @@ export interface TransactionPlan {
 function transactionPlanOf(seed: string): TransactionPlan | null {
   const random = new SeededRandom(seed).fork("transacting");
   if (!takesPart(seed, "transactions", random.chance(0.3))) return null;
-  const isAimed = aimOf(seed) !== null;
+  const isAimed = aimOf(seed) === "transactions" || aimOf(seed) === "moves";
   const statePartitions = 1 + random.below(3);
   return {
     partitions: 1 + random.below(3),
@@ -427,152 +458,3 @@ function connectPlanOf(seed: string): ConnectPlan | null {
     },
   };
 }
-
-/** The kinds of faults for each subject, with their weights. */
-export const aimedFaults: Readonly<Record<Aim, Partial<Record<FaultKind, number>>>> = {
-  groups: {
-    processCrash: 3,
-    isolation: 4,
-    oneWayCut: 4,
-    pause: 2,
-    gracefulStop: 2,
-    reset: 2,
-    powerCut: 2,
-    slowDisk: 1,
-    slowLink: 1,
-  },
-  compaction: {
-    processCrash: 2,
-    powerCut: 5,
-    powerCutOfAll: 2,
-    isolation: 4,
-    oneWayCut: 4,
-    gracefulStop: 1,
-    pause: 1,
-    slowDisk: 1,
-  },
-  disks: { syncError: 4, processCrash: 4, powerCut: 4, powerCutOfAll: 1, slowDisk: 2, fullDisk: 1, pause: 1 },
-  elections: { isolation: 4, oneWayCut: 4, pause: 3, processCrash: 3, reset: 2, powerCut: 2, slowLink: 1 },
-  moves: {
-    processCrash: 3,
-    powerCut: 3,
-    isolation: 3,
-    oneWayCut: 3,
-    pause: 2,
-    gracefulStop: 2,
-    reset: 2,
-    slowDisk: 2,
-    slowLink: 1,
-    powerCutOfAll: 1,
-    fullDisk: 1,
-    syncError: 1,
-    lostDisk: 1,
-  },
-  liveness: { blockedCall: 2, blockingDisk: 3 },
-  voters: { isolation: 4, oneWayCut: 4, pause: 2, processCrash: 3, powerCut: 2, slowLink: 3, lostDisk: 1 },
-  transactions: {
-    endingFailover: 12,
-    processCrash: 3,
-    powerCut: 2,
-    isolation: 3,
-    oneWayCut: 3,
-    pause: 2,
-    gracefulStop: 2,
-    reset: 3,
-    slowLink: 3,
-    slowDisk: 1,
-  },
-  streams: {
-    endingFailover: 4,
-    processCrash: 3,
-    powerCut: 2,
-    isolation: 3,
-    oneWayCut: 2,
-    pause: 2,
-    gracefulStop: 2,
-    reset: 3,
-    slowLink: 2,
-  },
-  connect: {
-    endingFailover: 4,
-    processCrash: 3,
-    powerCut: 2,
-    isolation: 3,
-    oneWayCut: 2,
-    pause: 2,
-    gracefulStop: 2,
-    reset: 3,
-    slowLink: 2,
-  },
-};
-
-export const aims = [
-  "groups",
-  "compaction",
-  "disks",
-  "elections",
-  "voters",
-  "moves",
-  "liveness",
-  "transactions",
-  "streams",
-  "connect",
-] as const;
-
-export type Aim = (typeof aims)[number];
-
-export function aimOf(seed: string): Aim | null {
-  const [word] = seed.split("-");
-  return aims.find((aim) => aim === word) ?? null;
-}
-
-/**
- * Whether a run includes the load of `aim` (null: a load without a subject). If the seed names a subject,
- * only that one's; else by chance.
- */
-export function takesPart(seed: string, aim: Aim | null, byChance: boolean): boolean {
-  const own = aimOf(seed);
-  // Reassignments concern all topics, so "moves" runs have the other loads too.
-  if (own === null || own === "moves") return byChance || (own !== null && own === aim);
-  return own === aim;
-}
-
-const faultKinds = [
-  "processCrash",
-  "powerCut",
-  "powerCutOfAll",
-  "gracefulStop",
-  "pause",
-  "oneWayCut",
-  "isolation",
-  "reset",
-  "slowLink",
-  "slowDisk",
-  "syncError",
-  "fullDisk",
-  "lostDisk",
-  "swappedDisks",
-  "clockJump",
-] as const;
-
-/** Disk calls that block the process: one, or many of them for a while. */
-export const holdUpKinds = ["blockedCall", "blockingDisk"] as const;
-
-/** For brokers with two log directories: the second one fails, or its disk is replaced. */
-const directoryFaultKinds = ["brokenDirectory", "lostDirectory"] as const;
-
-/** Faults that hardly ever happen by chance alone. */
-const aimedFaultKinds = ["joinerRestart"] as const;
-
-/** For runs with transactions: a failure at a step of the end of one. */
-const transactionFaultKinds = ["endingFailover"] as const;
-
-export const allFaultKinds = [
-  ...faultKinds,
-  ...holdUpKinds,
-  ...directoryFaultKinds,
-  ...aimedFaultKinds,
-  ...transactionFaultKinds,
-] as const;
-
-export type FaultKind = (typeof allFaultKinds)[number];

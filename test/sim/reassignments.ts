@@ -6,7 +6,7 @@ import { sleep } from "../../base/with-timeout.ts";
 import { AdminClient } from "../../client/admin/admin.ts";
 import type { PartitionMove } from "../../client/admin/replica-calls.ts";
 import { BrokerError } from "../../proto/errors.ts";
-import { takesPart } from "./plan.ts";
+import { takesPart } from "./subjects.ts";
 import { isCausedByFaults } from "./workload.ts";
 
 export function hasReassignments(seed: string): boolean {

@@ -2,7 +2,7 @@
 // them for people.
 import { invariants } from "./invariants.ts";
 import type { Outcome } from "./outcome.ts";
-import { allFaultKinds } from "./plan.ts";
+import { allFaultKinds } from "./subjects.ts";
 
 /** Fewer seeds need not cover everything. */
 const seedsForFullCoverage = 100;
@@ -36,6 +36,7 @@ const neverZero = [
   "replicas recreated in another directory",
   "records removed by compaction",
   "tombstones removed by compaction",
+  "compacted logs copied again",
   "transactions committed",
   "transactions aborted",
   "transaction programs crashed",

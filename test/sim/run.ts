@@ -8,6 +8,7 @@ import type { VirtualScheduler } from "../../base/virtual/scheduler.ts";
 import type { TraceLine } from "../../base/virtual/trace.ts";
 import { ForeignDirectoryError } from "../../cluster/log/directory-identity.ts";
 import { isReassigning, type PartitionImage } from "../../cluster/metadata/image.ts";
+import { ChangelogLoad } from "./changelog-load.ts";
 import { Checkers } from "./checkers.ts";
 import { CompactionLoad, compactedTopic } from "./compaction-load.ts";
 import { ConnectLoad } from "./connect-load.ts";
@@ -16,12 +17,13 @@ import { GroupLoad, groupTopic } from "./group-load.ts";
 import { CheckCounts, Violation } from "./invariants.ts";
 import { Ledger, type ReadRecord } from "./ledger.ts";
 import { type Outcome, outcomeOf } from "./outcome.ts";
-import { type Plan, planOf } from "./plan.ts";
+import { expiryMs, type Plan, planOf } from "./plan.ts";
 import { hasReassignments, Reassignments } from "./reassignments.ts";
 import { RetentionLoad, retentionTopic } from "./retention-load.ts";
 import { SimCluster } from "./sim-cluster.ts";
 import type { SimNode } from "./sim-node.ts";
 import { StreamsLoad } from "./streams-load.ts";
+import { aimOf } from "./subjects.ts";
 import { changingTopic, hasTopicChanges, TopicChanges } from "./topic-changes.ts";
 import { TransactionLoad } from "./transaction-load.ts";
 import { VoterChanges } from "./voter-changes.ts";
@@ -76,6 +78,7 @@ class Run {
   readonly retention: RetentionLoad | null;
   readonly topicChanges: TopicChanges | null;
   readonly compaction: CompactionLoad | null;
+  readonly changelog: ChangelogLoad | null;
   readonly voterChanges: VoterChanges | null;
   readonly reassignments: Reassignments | null;
   readonly groupLoad: GroupLoad | null;
@@ -132,6 +135,10 @@ class Run {
     });
     this.retention = retention && new RetentionLoad({ ...shared, plan, retention, env: envOf("ager") });
     this.compaction = compaction && new CompactionLoad({ ...shared, compaction, env: envOf("compacter") });
+    this.changelog =
+      compaction &&
+      transactions &&
+      new ChangelogLoad({ ...shared, compaction, env: envOf("writes changelog") });
     this.topicChanges = hasTopicChanges(seed) ? new TopicChanges({ ...shared, env: envOf("shifter") }) : null;
     this.voterChanges = plan.changesVoters
       ? new VoterChanges({ ...shared, env: envOf("shifts voters") })
@@ -167,7 +174,7 @@ class Run {
     await this.#until("the cluster is ready", () => this.#allReady(), readyWithinMs);
     const { workload, retention, topicChanges, groupLoad, compaction, transactions, streams, connect } = this;
     const loads = [workload, retention, topicChanges, groupLoad, compaction, transactions, streams, connect];
-    for (const load of loads)
+    for (const load of [...loads, this.changelog])
       if (load) await this.#settles("topics are created", load.prepare(), readyWithinMs);
     this.phase = "faults";
     workload.begin();
@@ -175,6 +182,7 @@ class Run {
     retention?.begin();
     topicChanges?.begin();
     compaction?.begin();
+    this.changelog?.begin();
     transactions?.begin();
     streams?.begin();
     connect?.begin();
@@ -192,6 +200,7 @@ class Run {
       retention?.end(),
       topicChanges?.end(),
       compaction?.end(),
+      this.changelog?.end(),
       this.voterChanges?.end(),
       this.reassignments?.end(),
       groupLoad?.end(),
@@ -205,10 +214,29 @@ class Run {
     // A pause that began before the faults ended may have lasted until now.
     await this.#until("all replicas stay in sync", isHealthy, recoveredWithinMs);
     this.checkers.final();
+    if (aimOf(this.plan.seed) === "absences") await this.#outlastExpiry(this.changelog!);
     // These are checked all the time: a violation has ended the run already.
     this.checks.add("node: no promise rejection is unhandled");
     this.checks.add("client: calls fail only because of faults", workload.adminCalls);
     await this.#checkConnections();
+  }
+
+  /**
+   * A broker is away while committed offsets, transactional ids and producers expire, and while their
+   * tombstones are purged. The wall clocks jump over that time, which is harmless with all other clients gone.
+   */
+  async #outlastExpiry(load: ChangelogLoad): Promise<void> {
+    const { world, nodes } = this.cluster;
+    this.phase = "expiry";
+    const bringBack = this.faults.takeAway(world.random.fork("last absence").pick(nodes));
+    for (const { machine } of nodes) machine.jumpWallClock(2 * expiryMs);
+    load.begin();
+    await world.runFor(5_000);
+    await this.#settles("the last writes have ended", load.end(), recoveredWithinMs);
+    bringBack();
+    await this.#until("the absent broker is in sync", () => this.#isHealthy(), recoveredWithinMs);
+    await world.runFor(500);
+    this.checkers.final();
   }
 
   async #verify(): Promise<void> {

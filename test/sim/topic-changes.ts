@@ -7,7 +7,7 @@ import { AdminClient } from "../../client/admin/admin.ts";
 import { ProducerClient } from "../../client/producer/producer.ts";
 import { BrokerError } from "../../proto/errors.ts";
 import type { Ledger } from "./ledger.ts";
-import { takesPart } from "./plan.ts";
+import { takesPart } from "./subjects.ts";
 import { isCausedByFaults } from "./workload.ts";
 
 export const changingTopic = "shifting";

@@ -2,7 +2,7 @@
 // commit run the same. So a failure is repeated until it is fixed.
 import { spawnSync } from "node:child_process";
 import { fileURLToPath } from "node:url";
-import type { Aim } from "./plan.ts";
+import type { Aim } from "./subjects.ts";
 
 const root = fileURLToPath(new URL("../..", import.meta.url));
 

@@ -31,9 +31,6 @@ interface CommittedRecords {
   start: number;
 }
 
-/** When a replica's log grew to an end offset, in order. A truncation removes the last ones. */
-type Reached = { readonly end: number; readonly atMs: number }[];
-
 interface Remembered {
   readonly life: number;
   readonly directoryId: string | null;
@@ -50,7 +47,6 @@ export class CompactionCheck {
     start: 0,
   }));
   readonly #remembered = new Map<string, Remembered>();
-  readonly #reached = new Map<string, Reached>();
   /** The records of batches that were read before. */
   readonly #decoded = new WeakMap<DiskBatch, { offset: number; key: string; value: string | null }[]>();
   /** The most records that compaction had removed from a replica. */
@@ -92,7 +88,6 @@ export class CompactionCheck {
         this.#extend(committed, this.#view.logOf(node, folder), highWatermark);
     }
     const key = `${node.id}/${index}`;
-    const reached = this.#noteEnd(`${key}/${partition.directoryId}`, partition.logEndOffset);
     const before = this.#remembered.get(key);
     const { leaderEpoch, directoryId } = partition;
     const { sizeBytes } = partition.log;
@@ -109,16 +104,7 @@ export class CompactionCheck {
     const isCurrentLeader = leads && now !== undefined && now.leaderEpoch <= leaderEpoch;
     const upTo = isCurrentLeader ? committed.end : Math.min(partition.highWatermark, committed.end);
     const where = `n${node.id}, ${index}`;
-    this.#compare(committed, log, { upTo, start: partition.logStartOffset, where, reached });
-  }
-
-  #noteEnd(key: string, end: number): Reached {
-    const reached = this.#reached.get(key) ?? [];
-    this.#reached.set(key, reached);
-    while (reached.length > 0 && reached.at(-1)!.end > end) reached.pop();
-    if ((reached.at(-1)?.end ?? 0) < end)
-      reached.push({ end, atMs: this.#view.cluster.world.scheduler.nowMs });
-    return reached;
+    this.#compare(committed, log, { upTo, start: partition.logStartOffset, where });
   }
 
   /** Checks every replica after the faults. */
@@ -130,9 +116,8 @@ export class CompactionCheck {
         const log = this.#view.logOf(node, `${compactedTopic}-${index}`);
         const committed = this.#committed[index]!;
         const where = `n${node.id}, ${index}, after the faults`;
-        const reached = this.#noteEnd(`${node.id}/${index}/${partition.directoryId}`, partition.logEndOffset);
         const { logStartOffset: start } = partition;
-        this.#compare(committed, log, { upTo: committed.end, start, where, reached });
+        this.#compare(committed, log, { upTo: committed.end, start, where });
       }
     }
   }
@@ -166,9 +151,9 @@ export class CompactionCheck {
   #compare(
     committed: CommittedRecords,
     log: DiskLog,
-    at: { upTo: number; start: number; where: string; reached: Reached },
+    at: { upTo: number; start: number; where: string },
   ): void {
-    const { upTo, start, where, reached } = at;
+    const { upTo, start, where } = at;
     const found = this.#readRemaining(committed, log, at);
     const last = new Map<string, number>();
     let committedCount = 0;
@@ -193,8 +178,7 @@ export class CompactionCheck {
       );
       if (isThere) continue;
       tombstonesRemoved++;
-      const reachedMs = reached.find(({ end }) => end > offset)?.atMs ?? Number.POSITIVE_INFINITY;
-      this.#checkRemovedTombstone(key, { offset, committedMs, reachedMs, where, found, committed });
+      this.#checkRemovedTombstone(key, { offset, committedMs, where, found, committed });
     }
     this.tombstonesRemovedMax = Math.max(this.tombstonesRemovedMax, tombstonesRemoved);
   }
@@ -204,23 +188,20 @@ export class CompactionCheck {
     at: {
       offset: number;
       committedMs: number;
-      reachedMs: number;
       where: string;
       found: ReadonlySet<number>;
       committed: CommittedRecords;
     },
   ): void {
-    const { offset, committedMs, reachedMs, where, found, committed } = at;
-    const { checks, plan, cluster } = this.#view;
-    const isClockRight = !plan.faults.some(({ kind }) => kind === "clockJump");
+    const { offset, committedMs, where, found, committed } = at;
+    const { checks, cluster } = this.#view;
+    const isClockRight = cluster.world.stats.clockJumps === 0;
     const dueMs = committedMs + this.#compaction!.deleteRetentionMs - clockToleranceMs;
     checks.hold(
       "compaction: a tombstone stays for delete.retention.ms",
       !isClockRight || cluster.world.scheduler.nowMs >= dueMs,
       () => `${where}: the tombstone of ${key} at ${offset} was removed before ${dueMs}`,
     );
-    // A replica that was away for longer than tombstones stay may never have got this one.
-    if (reachedMs >= dueMs) return;
     const older = [...found].find((one) => one < offset && committed.records[one]!.key === key);
     checks.hold(
       "compaction: deleted values do not come back",

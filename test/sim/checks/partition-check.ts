@@ -31,6 +31,8 @@ export class PartitionCheck {
   truncations = 0;
   /** Replicas that were recreated in another log directory after theirs was lost. */
   recreated = 0;
+  /** Followers that discarded a compacted log. */
+  copiedAgain = 0;
 
   constructor(view: ClusterView) {
     this.#view = view;
@@ -76,7 +78,7 @@ export class PartitionCheck {
     if (remembered.leaderEpoch === leaderEpoch) {
       checks.hold(
         "partition: the high watermark never goes back",
-        highWatermark > remembered.highWatermark || this.#mayCopyAgain(node, remembered, folder),
+        highWatermark > remembered.highWatermark || this.#mayCopyAgain(node, partition),
         () => `${folder} on ${node.name}: from ${remembered.highWatermark} to ${highWatermark}`,
       );
     }
@@ -87,16 +89,15 @@ export class PartitionCheck {
   }
 
   /**
-   * A leader that has copied a compacted log does not know the epochs in its gaps. A follower whose log ends
-   * in such a gap truncates it and copies again. That is safe only for one that is out of sync.
+   * A follower that has missed purged tombstones or markers discards its compacted log. That is safe only if
+   * it cannot be elected.
    */
-  #mayCopyAgain(node: SimNode, { partition, highWatermark }: Remembered, folder: string): boolean {
+  #mayCopyAgain(node: SimNode, partition: Partition): boolean {
     const { topicId, topicName, partition: index } = partition.id;
-    const { latest, cluster } = this.#view;
-    if (!isCompacted(topicName) || partition.isLeader) return false;
-    if (latest.topics.get(topicId)?.partitions[index]?.isr.includes(node.id)) return false;
-    const last = highWatermark - 1;
-    return cluster.nodes.some((other) => this.#view.logOf(other, folder).afterGap(last) > last);
+    const { isr = [], elr = [] } = this.#view.latest.topics.get(topicId)?.partitions[index] ?? {};
+    if (!isCompacted(topicName) || partition.isLeader || [...isr, ...elr].includes(node.id)) return false;
+    this.copiedAgain++;
+    return partition.highWatermark === partition.logStartOffset;
   }
 
   /** A new process, or another log directory, gets a new entry. */

@@ -1,0 +1,171 @@
+// test: the kinds of faults, and the subjects that a seed can name with its first word: "groups-1f3-7" has
+// consumer groups, the faults that matter to them, and nothing else. In a minute it covers what other runs
+// cover in an hour.
+
+/** The kinds of faults for each subject, with their weights. */
+export const aimedFaults: Readonly<Record<Aim, Partial<Record<FaultKind, number>>>> = {
+  groups: {
+    processCrash: 3,
+    isolation: 4,
+    oneWayCut: 4,
+    pause: 2,
+    gracefulStop: 2,
+    reset: 2,
+    powerCut: 2,
+    slowDisk: 1,
+    slowLink: 1,
+  },
+  compaction: {
+    processCrash: 2,
+    powerCut: 5,
+    powerCutOfAll: 2,
+    isolation: 4,
+    oneWayCut: 4,
+    gracefulStop: 1,
+    pause: 1,
+    slowDisk: 1,
+  },
+  disks: { syncError: 4, processCrash: 4, powerCut: 4, powerCutOfAll: 1, slowDisk: 2, fullDisk: 1, pause: 1 },
+  elections: { isolation: 4, oneWayCut: 4, pause: 3, processCrash: 3, reset: 2, powerCut: 2, slowLink: 1 },
+  moves: {
+    processCrash: 3,
+    powerCut: 3,
+    isolation: 3,
+    oneWayCut: 3,
+    pause: 2,
+    gracefulStop: 2,
+    reset: 2,
+    slowDisk: 2,
+    slowLink: 1,
+    powerCutOfAll: 1,
+    fullDisk: 1,
+    syncError: 1,
+    lostDisk: 1,
+  },
+  liveness: { blockedCall: 2, blockingDisk: 3 },
+  voters: { isolation: 4, oneWayCut: 4, pause: 2, processCrash: 3, powerCut: 2, slowLink: 3, lostDisk: 1 },
+  transactions: {
+    endingFailover: 12,
+    processCrash: 3,
+    powerCut: 2,
+    isolation: 3,
+    oneWayCut: 3,
+    pause: 2,
+    gracefulStop: 2,
+    reset: 3,
+    slowLink: 3,
+    slowDisk: 1,
+  },
+  absences: {
+    longAbsence: 6,
+    processCrash: 3,
+    powerCut: 3,
+    powerCutOfAll: 1,
+    gracefulStop: 3,
+    isolation: 1,
+    reset: 1,
+    slowLink: 1,
+    slowDisk: 1,
+    lostDisk: 1,
+  },
+  streams: {
+    endingFailover: 4,
+    processCrash: 3,
+    powerCut: 2,
+    isolation: 3,
+    oneWayCut: 2,
+    pause: 2,
+    gracefulStop: 2,
+    reset: 3,
+    slowLink: 2,
+  },
+  connect: {
+    endingFailover: 4,
+    processCrash: 3,
+    powerCut: 2,
+    isolation: 3,
+    oneWayCut: 2,
+    pause: 2,
+    gracefulStop: 2,
+    reset: 3,
+    slowLink: 2,
+  },
+};
+
+export const aims = [
+  "groups",
+  "compaction",
+  "disks",
+  "elections",
+  "voters",
+  "moves",
+  "liveness",
+  "transactions",
+  "absences",
+  "streams",
+  "connect",
+] as const;
+
+export type Aim = (typeof aims)[number];
+
+export function aimOf(seed: string): Aim | null {
+  const [word] = seed.split("-");
+  return aims.find((aim) => aim === word) ?? null;
+}
+
+/**
+ * Whether a run includes the load of `aim` (null: a load without a subject). If the seed names a subject,
+ * only that one's; else by chance.
+ */
+export function takesPart(seed: string, aim: Aim | null, byChance: boolean): boolean {
+  const own = aimOf(seed);
+  // Reassignments concern all topics, so "moves" runs have the other loads too.
+  if (own === null || own === "moves") return byChance || (own !== null && own === aim);
+  // What a replica misses while it is away are the markers of transactions, and tombstones.
+  if (own === "absences") return aim === "compaction" || aim === "transactions";
+  return own === aim;
+}
+
+export const faultKinds = [
+  "processCrash",
+  "powerCut",
+  "powerCutOfAll",
+  "gracefulStop",
+  "pause",
+  "oneWayCut",
+  "isolation",
+  "reset",
+  "slowLink",
+  "slowDisk",
+  "syncError",
+  "fullDisk",
+  "lostDisk",
+  "swappedDisks",
+  "clockJump",
+] as const;
+
+/** Disk calls that block the process: one, or many of them for a while. */
+export const holdUpKinds = ["blockedCall", "blockingDisk"] as const;
+
+/** For brokers with two log directories: the second one fails, or its disk is replaced. */
+export const directoryFaultKinds = ["brokenDirectory", "lostDirectory"] as const;
+
+/** Faults that hardly ever happen by chance alone. */
+export const aimedFaultKinds = ["joinerRestart"] as const;
+
+/** For runs with transactions: a failure at a step of the end of one. */
+export const transactionFaultKinds = ["endingFailover"] as const;
+
+/** For runs with compaction: a broker is away for longer than tombstones and markers stay. */
+const compactionFaultKinds = ["longAbsence"] as const;
+
+export const allFaultKinds = [
+  ...faultKinds,
+  ...holdUpKinds,
+  ...directoryFaultKinds,
+  ...aimedFaultKinds,
+  ...transactionFaultKinds,
+  ...compactionFaultKinds,
+] as const;
+
+export type FaultKind = (typeof allFaultKinds)[number];
