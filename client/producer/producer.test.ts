@@ -290,6 +290,37 @@ describe("a producer", () => {
     await expect(world.run(producer.send({ topic: "nowhere", value: "v" }))).rejects.toThrow("topic nowhere");
   });
 
+  it("fails records for a topic that was deleted, and writes again once it is back", async () => {
+    const { cluster, producer, world } = setUp({ partitions: 2, producer: { unknownTopicMs: 2_000 } });
+    const send = (partition: number) => producer.send({ topic: "t", partition, value: "v" });
+    await world.run(send(0));
+    cluster.topics.delete("t");
+    const { clock } = cluster.client;
+    const startMs = clock.monotonicMs();
+    const failed = { reason: { code: "UNKNOWN_TOPIC", mayHaveBeenWritten: false } };
+    expect(await world.run(Promise.allSettled([send(0), send(1)]))).toMatchObject([failed, failed]);
+    expect(clock.monotonicMs() - startMs).toBeGreaterThanOrEqual(2_000);
+    expect(clock.monotonicMs() - startMs).toBeLessThan(3_000);
+    cluster.addTopic("t", 2);
+    expect((await world.run(send(0))).offset).toBe(0);
+  });
+
+  it("does not take a topic for deleted while its leader knows it", async () => {
+    const { cluster, producer, world } = setUp({ producer: { unknownTopicMs: 2_000 } });
+    await world.run(producer.send({ topic: "t", value: "a" }));
+    const unknown = { name: "t", errorCode: ErrorCode.UNKNOWN_TOPIC_OR_PARTITION };
+    const partitionResponses = [{ index: 0, errorCode: ErrorCode.KAFKA_STORAGE_ERROR }];
+    cluster.fault = ({ api }) => {
+      if (api === "Metadata") return { kind: "answer", body: { topics: [unknown] } };
+      if (api !== "Produce") return null;
+      return { kind: "answer", body: { responses: [{ name: "t", partitionResponses }] } };
+    };
+    const sent = producer.send({ topic: "t", value: "b" });
+    await world.runFor(10_000);
+    cluster.fault = () => null;
+    expect((await world.run(sent)).offset).toBe(1);
+  });
+
   it("waits for a topic that is being created", async () => {
     const { cluster, producer, world } = setUp();
     const sent = producer.send({ topic: "soon", value: "v" });

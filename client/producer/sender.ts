@@ -1,6 +1,7 @@
 // shell: sends batches to the leaders of their partitions and handles the responses. The queues decide which
 // batch is next; this file groups them into requests, one for each broker and turn of the event loop.
 import type { ClientEnv } from "../../base/ports/env.ts";
+import { ErrorCode } from "../../proto/errors.ts";
 import type {
   ProduceResponse,
   ProduceResponsePartitionProduceResponse,
@@ -15,7 +16,14 @@ import { DueTimer } from "../timers.ts";
 import type { TopicPartition } from "../topic-partition.ts";
 import type { Accumulator } from "./accumulator.ts";
 import type { Batch, ProducerIdentity } from "./batch.ts";
+import { DeletedTopics } from "./deleted-topics.ts";
 import { Identity } from "./identity.ts";
+import {
+  type InFlightRequest,
+  InFlightRequests,
+  type QueuedBatch,
+  slowAfterMs,
+} from "./in-flight-requests.ts";
 import type { PartitionQueue } from "./partition-queue.ts";
 import {
   type EncodedBatch,
@@ -43,17 +51,6 @@ export interface SenderTransaction {
   identityFor(partition: TopicPartition): ProducerIdentity | null;
 }
 
-interface QueuedBatch {
-  readonly queue: PartitionQueue;
-  readonly batch: Batch;
-}
-
-interface InFlightRequest {
-  readonly broker: BrokerInfo;
-  readonly connection: Connection;
-  readonly batches: readonly QueuedBatch[];
-}
-
 export class Sender {
   readonly #env: ClientEnv;
   readonly #cluster: Cluster;
@@ -62,6 +59,7 @@ export class Sender {
   readonly #events: SenderEvents;
   readonly #identity: Identity;
   readonly #inFlight: InFlightRequests;
+  readonly #deletedTopics: DeletedTopics;
   /** Ids of brokers to which a connection is being opened. */
   readonly #connecting = new Set<number>();
   /** By broker id: why the last attempt to connect failed. */
@@ -93,12 +91,14 @@ export class Sender {
     this.#accumulator = accumulator;
     this.#events = events;
     this.#inFlight = new InFlightRequests(cluster);
+    this.#deletedTopics = new DeletedTopics(settings.unknownTopicMs);
     this.#timer = new DueTimer(env.clock, () => {
       if (!this.#isClosed) this.#drain();
     });
     this.#identity = new Identity(env, cluster, settings, (refusal) => this.#onIdentity(refusal));
     cluster.onUpdate(() => {
       this.#inFlight.dropFormerLeaders();
+      this.#failDeletedTopics();
       this.wake();
     });
   }
@@ -130,15 +130,34 @@ export class Sender {
 
   /** Fails all records that are not delivered yet. Requests in flight may still write some of them. */
   failAll(error: Error): void {
-    for (const queue of [...this.#accumulator.active]) {
-      for (const batch of [...queue.batches]) {
-        if (batch.hasExpired) continue;
-        if (batch.connection === null) queue.drop(batch);
-        else queue.expireInFlight(batch);
-        this.#reportFailure(batch, error);
-      }
-    }
+    for (const queue of [...this.#accumulator.active]) this.#failQueue(queue, () => error);
     this.wake();
+  }
+
+  #failQueue(queue: PartitionQueue, errorOf: (batch: Batch) => Error): void {
+    for (const batch of [...queue.batches]) {
+      if (batch.hasExpired) continue;
+      const error = errorOf(batch);
+      if (batch.connection === null) queue.drop(batch);
+      else queue.expireInFlight(batch);
+      this.#reportFailure(batch, error);
+    }
+  }
+
+  #failDeletedTopics(): void {
+    const cluster = this.#cluster;
+    if (cluster.lastProblem !== null) return;
+    const unknown = [...this.#accumulator.active].filter(
+      ({ topic, batches }) =>
+        cluster.cache.errorOf(topic) === ErrorCode.UNKNOWN_TOPIC_OR_PARTITION &&
+        batches.some(({ hasExpired }) => !hasExpired),
+    );
+    const byTopic = Map.groupBy(unknown, ({ topic }) => topic);
+    for (const topic of this.#deletedTopics.afterRefresh(byTopic.keys(), this.#env.clock.monotonicMs())) {
+      // Later records look the topic up from scratch: it may be created again.
+      cluster.untrack(topic);
+      for (const queue of byTopic.get(topic)!) this.#failQueue(queue, deletedTopicError);
+    }
   }
 
   /** Resolves when no request is in flight. */
@@ -315,6 +334,8 @@ export class Sender {
   ): void {
     const { batch, queue } = item;
     const outcome = produceOutcome(partitionResponse, this.#settings.idempotent);
+    if (partitionResponse.errorCode !== ErrorCode.UNKNOWN_TOPIC_OR_PARTITION)
+      this.#deletedTopics.exists(batch.topic);
     if (outcome.kind === "written") {
       this.#complete(item, outcome.baseOffset, outcome.appendTimeMs);
       return;
@@ -480,68 +501,14 @@ export class Sender {
   }
 }
 
-/** After this wait for a response, the client checks whether the broker still leads the partitions. */
-const slowAfterMs = 1_000;
-
-/** Finds requests to brokers that died or lost their partitions, long before `requestTimeoutMs`. */
-class InFlightRequests {
-  readonly #cluster: Cluster;
-  readonly #requests = new Set<InFlightRequest>();
-
-  constructor(cluster: Cluster) {
-    this.#cluster = cluster;
-  }
-
-  get isEmpty(): boolean {
-    return this.#requests.size === 0;
-  }
-
-  add(request: InFlightRequest): void {
-    this.#requests.add(request);
-  }
-
-  delete(request: InFlightRequest): void {
-    this.#requests.delete(request);
-  }
-
-  /**
-   * Closes connections with slow requests whose broker is gone or has lost a partition. The batches are
-   * retried.
-   */
-  dropFormerLeaders(): void {
-    const { cache } = this.#cluster;
-    for (const request of [...this.#requests]) {
-      if (request.connection.oldestWaitMs() < slowAfterMs) continue;
-      const isGone = cache.broker(request.broker.id) === null;
-      const hasNewLeader = request.batches.some(({ batch }) => {
-        const leader = cache.partition(batch.topic, batch.partition)?.leader ?? -1;
-        return leader >= 0 && leader !== request.broker.id;
-      });
-      if (isGone || hasNewLeader) {
-        this.#cluster.connections.drop(
-          request.broker,
-          "it does not respond, and another broker is the leader",
-        );
-      }
-    }
-  }
-
-  /** Requests a metadata refresh if a request is slow. Returns when to call this again. */
-  checkWaits(nowMs: number): number {
-    let dueMs = Number.POSITIVE_INFINITY;
-    for (const request of this.#requests) {
-      const waitMs = request.connection.oldestWaitMs();
-      if (waitMs >= slowAfterMs) {
-        this.#cluster.requestRefresh();
-        dueMs = Math.min(dueMs, nowMs + slowAfterMs);
-      } else dueMs = Math.min(dueMs, nowMs + slowAfterMs - waitMs);
-    }
-    return dueMs;
-  }
-}
-
 function actionOf(batch: Batch): string {
   return `send to ${batch.topic}-${batch.partition}`;
+}
+
+function deletedTopicError(batch: Batch): ClientError {
+  const mayHaveBeenWritten = batch.mayHaveBeenWritten || batch.connection !== null;
+  const text = `${actionOf(batch)}: the cluster no longer has the topic`;
+  return new ClientError("UNKNOWN_TOPIC", text, { mayHaveBeenWritten });
 }
 
 /** For a batch that may be in the log and cannot be sent again with its sequence number. */

@@ -351,7 +351,9 @@ export class TransactionSession implements SenderTransaction {
       }
     } catch (error) {
       open.isUnreachable = hasClientCode(error, "TIMED_OUT");
-      open.onFailed(asError(error));
+      const { message } = asError(error);
+      const isDeleted = hasBrokerCode(error, "UNKNOWN_TOPIC_OR_PARTITION");
+      open.onFailed(isDeleted ? new ClientError("UNKNOWN_TOPIC", message, { cause: error }) : asError(error));
     }
   }
 

@@ -246,6 +246,25 @@ describe.each(["newer", "older"] as const)("a transaction in the %s protocol", (
     expect(stage.committed()).toEqual(["fine"]);
   });
 
+  it("is aborted for good when one of its topics is deleted", async () => {
+    const stage = new TransactionStage(protocol);
+    const producer = stage.producer({ unknownTopicMs: 1_000 });
+    const deleted = { topic: "in", partition: 0, value: "x" };
+    await stage.run(async () => {
+      const transaction = producer.beginTransaction();
+      await Promise.all([transaction.send(record("a")), transaction.send(deleted)]);
+      stage.cluster.topics.delete("in");
+      void transaction.send(deleted);
+      const error = await failure(transaction.commit());
+      expect(error).toMatchObject({ code: "TRANSACTION_ABORTED", retriable: false });
+      expect(error.cause).toMatchObject({ code: "UNKNOWN_TOPIC" });
+      expect(stage.isOpen()).toBe(false);
+      await producer.transaction((tx) => void tx.send(record("b")));
+      await producer.close();
+    });
+    expect(stage.committed()).toEqual(["b"]);
+  });
+
   it("splits batches that are too large, and follows a new leader", async () => {
     const stage = new TransactionStage(protocol);
     const producer = stage.producer();
