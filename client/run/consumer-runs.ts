@@ -170,11 +170,16 @@ export class RunClients {
     },
   };
 
-  /** Rejects with ClientError UNKNOWN_TOPIC when `like` does not exist, and with what the cluster refuses. */
-  readonly ensureTopic: RunTopics["ensureTopic"] = async ({ name, like }) => {
+  /** Throws ClientError CLOSED. */
+  admin(): AdminClient {
     this.#checkOpen();
     this.#admin ??= new AdminClient(this.#env, this.#connection);
-    const admin = this.#admin;
+    return this.#admin;
+  }
+
+  /** Rejects with ClientError UNKNOWN_TOPIC when `like` does not exist, and with what the cluster refuses. */
+  readonly ensureTopic: RunTopics["ensureTopic"] = async ({ name, like }) => {
+    const admin = this.admin();
     try {
       const [existing] = await admin.describeTopics([name]);
       return { partitions: existing!.partitions.length };

@@ -43,7 +43,7 @@ export interface PipelineOptions<T extends AnyTopic = RawTopic> {
   readonly shouldRetry?: ((error: unknown) => boolean) | undefined;
   /**
    * Give each instance a name of its own that stays the same when it starts again. The records that a crashed
-   * instance was working on are then read again at once, instead of after `transactionTimeoutMs`.
+   * instance was working on are then read again at once, instead of after the group's session timeout.
    * @default a new name for each start
    */
   readonly transactionalId?: string | undefined;

@@ -3,9 +3,13 @@
 // the results of a record, and a slow handler does not keep it open.
 import type { Clock, Timer } from "../../base/ports/clock.ts";
 import { asError } from "../errors.ts";
+import type { GroupOffsets } from "../group/offset-commit.ts";
 import type { ProducerClient } from "../producer/producer.ts";
 import type { ProducerRecord } from "../producer/record.ts";
 import type { OffsetSource, Transaction } from "../producer/transaction.ts";
+
+/** An idle pipeline checks its offsets at the commit interval, but not more often than this. */
+const idleIntervalMinMs = 100;
 
 interface TransactionsParts {
   readonly clock: Clock;
@@ -27,7 +31,9 @@ export class PipelineTransactions {
   /** Not null: to be committed as soon as that is over. */
   #due: PromiseWithResolvers<void> | null = null;
   #committing: Promise<void> = Promise.resolve();
+  #isCommitting = false;
   #failure: Error | null = null;
+  #idleTimer: Timer | null = null;
 
   constructor(parts: TransactionsParts) {
     this.#parts = parts;
@@ -71,13 +77,52 @@ export class PipelineTransactions {
     if (open === null) return this.#committing;
     this.#open = null;
     this.#timer?.cancel();
+    return this.#commitWith(open, this.#parts.offsets);
+  }
+
+  #commitWith(open: Transaction, offsets: OffsetSource | GroupOffsets): Promise<void> {
     // `commit` reports what fails.
-    open.sendOffsets(this.#parts.offsets).catch(() => {});
-    this.#committing = open.commit().then(this.#parts.onCommitted, (error: unknown) => {
-      this.#failure ??= asError(error);
-      this.#parts.onFailed();
-    });
+    open.sendOffsets(offsets).catch(() => {});
+    this.#isCommitting = true;
+    this.#committing = open
+      .commit()
+      .then(this.#parts.onCommitted, (error: unknown) => this.#fail(error))
+      .finally(() => {
+        this.#isCommitting = false;
+      });
     return this.#committing;
+  }
+
+  #fail(error: unknown): void {
+    this.#failure ??= asError(error);
+    this.#parts.onFailed();
+  }
+
+  /**
+   * Offsets also advance without a record, past markers and aborted transactions. From now on those are
+   * committed too, so that the lag reaches 0. Stop it before `takeFailure`: until the consumer has gone back,
+   * its offsets cover records whose results were aborted.
+   */
+  startIdleCommits(): void {
+    const { clock, commitIntervalMs } = this.#parts;
+    this.#idleTimer = clock.after(Math.max(commitIntervalMs, idleIntervalMinMs), () => {
+      this.startIdleCommits();
+      this.#commitIfIdle();
+    });
+  }
+
+  stopIdleCommits(): void {
+    this.#idleTimer?.cancel();
+  }
+
+  #commitIfIdle(): void {
+    if (this.#open !== null || this.#isWriting || this.#isCommitting || this.#failure !== null) return;
+    try {
+      const due = this.#parts.offsets.offsetsToCommit();
+      if (due.offsets.length > 0) void this.#commitWith(this.#parts.producer().beginTransaction(), due);
+    } catch (error) {
+      this.#fail(error);
+    }
   }
 
   /** Why records have to be read again; null: no transaction has failed since the last call. */

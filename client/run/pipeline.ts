@@ -11,6 +11,7 @@ import type { ConsumerOptions } from "../consumer/consumer-options.ts";
 import { type ConsumerRecord, TopicTable } from "../consumer/consumer-record.ts";
 import { asError, hasClientCode, isRetriable } from "../errors.ts";
 import type { GroupSettings, SubscriptionInput } from "../group/group-options.ts";
+import type { GroupMetadata } from "../group/offset-commit.ts";
 import type { ConnectionOptions } from "../options/connection-options.ts";
 import { ProducerClient } from "../producer/producer.ts";
 import { readProducerOptions } from "../producer/producer-options.ts";
@@ -22,6 +23,7 @@ import { RunClients } from "./consumer-runs.ts";
 import { type Handled, PipelineHandler } from "./pipeline-handler.ts";
 import { type PipelineOptions, type PipelineSettings, readPipelineOptions } from "./pipeline-options.ts";
 import { PipelineTransactions } from "./pipeline-transactions.ts";
+import { newInstanceId, removePredecessors } from "./predecessors.ts";
 
 /** Wait before records are read again. */
 const backoffTimes = { baseMs: 20, maxMs: 5_000 };
@@ -49,6 +51,8 @@ class Pipeline<T extends AnyTopic> {
   readonly #topics: TopicTable<T>;
   /** Its records have keys and values of bytes, as a dead letter needs them. */
   readonly #consumer: ConsumerClient;
+  /** Of a pipeline with a fixed transactional id, if the program has chosen none. */
+  readonly #ownInstanceId: string | null;
   #producer: ProducerClient;
   readonly #clients: RunClients;
   readonly #handler: PipelineHandler<T>;
@@ -69,18 +73,22 @@ class Pipeline<T extends AnyTopic> {
   #readingError: unknown = null;
 
   constructor(env: ClientEnv, settings: PipelineSettings<T>) {
-    const { bootstrap, commitIntervalMs } = settings;
+    const { bootstrap, commitIntervalMs, transactionalId } = settings;
     this.#env = env;
     this.#settings = settings;
     this.#backoff = new Backoff(backoffTimes, env.random);
     const { topics = null, onInvalid: _, ...options } = settings.consumer as Partial<ConsumerOptions<T>>;
     this.#topics = new TopicTable<T>(topics);
+    const { groupInstanceId = null } = options;
+    const needsInstanceId = transactionalId !== null && groupInstanceId === null;
+    this.#ownInstanceId = needsInstanceId ? newInstanceId(env, transactionalId) : null;
     this.#consumer = new ConsumerClient(env, {
       offsetReset: "earliest",
       ...options,
       ...this.#listeners(options),
       bootstrap,
       groupId: settings.groupId,
+      groupInstanceId: groupInstanceId ?? this.#ownInstanceId,
       autoCommit: false,
       isolation: "readCommitted",
     });
@@ -133,6 +141,7 @@ class Pipeline<T extends AnyTopic> {
     const { signal, from } = this.#settings;
     if (signal?.aborted) return;
     signal?.addEventListener("abort", this.#stop, { once: true });
+    this.#takeOver();
     await this.#consumer.subscribe(this.#subscription(from));
     while (!this.#isStopping) {
       try {
@@ -150,6 +159,16 @@ class Pipeline<T extends AnyTopic> {
         if (!this.#isStopping) await this.#stopped.waitAtMost(this.#env.clock, this.#backoff.nextMs());
       }
     }
+  }
+
+  /** Does not wait: joining the group may take until the predecessor is removed. */
+  #takeOver(): void {
+    const { groupId, transactionalId, consumer } = this.#settings;
+    if (transactionalId === null) return;
+    const instanceId = this.#ownInstanceId ?? consumer.groupInstanceId!;
+    const membership = (): GroupMetadata => this.#consumer.groupMetadata();
+    const successor = { groupId, transactionalId, instanceId, membership };
+    void removePredecessors(this.#env, this.#clients.admin(), successor);
   }
 
   #subscription(from: SubscriptionInput<T>): SubscriptionInput<never> {
@@ -176,15 +195,17 @@ class Pipeline<T extends AnyTopic> {
   }
 
   async #closeClients(timeoutMs: number): Promise<void> {
-    const closed = [this.#consumer.close(), this.#producer.close({ timeoutMs }), this.#clients.close()];
-    await Promise.all(closed);
+    // No later start has this instance id, so the group need not keep its partitions.
+    const left = this.#consumer.close({ leaveGroup: this.#ownInstanceId !== null });
+    await Promise.all([left, this.#producer.close({ timeoutMs }), this.#clients.close()]);
   }
 
   /** Whether the same records may succeed in another transaction. */
   #canGoOn(error: unknown): boolean {
     if (error === this.#readingError) return false;
     if (hasClientCode(error, "PRODUCER_FENCED")) {
-      // Older Kafka brokers fence a producer whose transaction took too long. Nobody else has its id.
+      // Older Kafka brokers fence a producer whose transaction took too long, and ids expire. Nobody else
+      // has an id that was generated.
       if (this.#settings.transactionalId !== null) return false;
       void this.#producer.close({ timeoutMs: 0 });
       this.#producer = this.#createProducer();
@@ -210,7 +231,7 @@ class Pipeline<T extends AnyTopic> {
     if (this.#isStopping) return;
     const records = this.#consumer.records({ signal: this.#reading.signal });
     try {
-      while (await this.#handleNext(records));
+      await this.#handleAll(records);
     } catch (error) {
       await records.return?.();
       await this.#commit();
@@ -221,6 +242,15 @@ class Pipeline<T extends AnyTopic> {
     await this.#commit();
     const failure = this.#transactions.takeFailure();
     if (failure !== null) throw failure;
+  }
+
+  async #handleAll(records: AsyncIterator<ConsumerRecord>): Promise<void> {
+    this.#transactions.startIdleCommits();
+    try {
+      while (await this.#handleNext(records));
+    } finally {
+      this.#transactions.stopIdleCommits();
+    }
   }
 
   async #commit(): Promise<void> {
