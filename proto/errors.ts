@@ -209,7 +209,7 @@ const errorHelp: Readonly<Record<ErrorName, string>> = {
   COORDINATOR_NOT_AVAILABLE: "The coordinator is not there yet; find it again and retry.",
   NOT_COORDINATOR: "This broker does not coordinate that group or transaction; find the coordinator again.",
   INVALID_TOPIC_EXCEPTION:
-    "Topic names have 1 to 249 of a-z A-Z 0-9 . _ - (but not . or ..); internal topics are closed.",
+    "The topic is invalid or internal. Names have 1 to 249 of a-z A-Z 0-9 . _ - (but not . or ..).",
   RECORD_LIST_TOO_LARGE: "The batches together are larger than one segment of the log (segment.bytes).",
   NOT_ENOUGH_REPLICAS:
     "Fewer replicas are in sync than min.insync.replicas; nothing was written. Wait or start brokers.",

@@ -134,13 +134,16 @@ class TopicCreation {
 
   #nameProblem(name: string): ApiError | null {
     const problem = topicNameProblem(name);
-    if (problem !== null) return { error: "INVALID_TOPIC_EXCEPTION", text: problem };
+    if (problem !== null)
+      return { error: "INVALID_TOPIC_EXCEPTION", text: `the name is invalid: ${problem}` };
     if (name === "__cluster_metadata") return { error: "INVALID_REQUEST", text: "the name is reserved" };
     if (this.#names.has(name))
       return { error: "TOPIC_ALREADY_EXISTS", text: "a topic of this name already exists" };
     const other = this.#names.colliding(name);
     if (other === null) return null;
-    const text = `it differs from topic "${other}" only by '.' and '_', which are the same in metric names`;
+    const text =
+      `the name is invalid: it differs from topic "${other}" only by '.' and '_', which are the same in ` +
+      "metric names";
     return { error: "INVALID_TOPIC_EXCEPTION", text };
   }
 
@@ -214,12 +217,11 @@ const nameLengthMax = 249;
 
 /** Why a topic cannot have this name; null if it can. */
 function topicNameProblem(name: string): string | null {
-  if (name === "") return "the name is empty";
-  if (name === "." || name === "..") return 'the name must not be "." or ".."';
+  if (name === "") return "it is empty";
+  if (name === "." || name === "..") return 'it must not be "." or ".."';
   if (name.length > nameLengthMax)
-    return `the name has ${name.length} characters; it can have at most ${nameLengthMax}`;
-  if (!/^[a-zA-Z0-9._-]+$/.test(name))
-    return "the name can contain only ASCII letters, digits, '.', '_' and '-'";
+    return `it has ${name.length} characters, and can have at most ${nameLengthMax}`;
+  if (!/^[a-zA-Z0-9._-]+$/.test(name)) return "it can contain only ASCII letters, digits, '.', '_' and '-'";
   return null;
 }
 

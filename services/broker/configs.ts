@@ -127,7 +127,7 @@ interface Described {
 
 function topicConfigs(ports: BrokerPorts, topicName: string): Described[] {
   if (!isValidTopicName(topicName)) {
-    throw new BrokerError("INVALID_TOPIC_EXCEPTION", `"${topicName.slice(0, 300)}" cannot be a topic's name`);
+    throw new BrokerError("INVALID_TOPIC_EXCEPTION", `"${topicName.slice(0, 300)}" is an invalid topic name`);
   }
   needTopicByName(ports.metadata.image, topicName);
   return [...topicSettings.values()].map((definition) => ({

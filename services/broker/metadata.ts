@@ -83,7 +83,7 @@ function lookUpTopic(scope: MetadataScope, { topicId, name }: RequestedTopic): M
 
 function needNamed(image: MetadataImage, name: string): TopicImage {
   if (isValidTopicName(name)) return needTopicByName(image, name);
-  throw new BrokerError("INVALID_TOPIC_EXCEPTION", `"${name.slice(0, 300)}" cannot be a topic's name`);
+  throw new BrokerError("INVALID_TOPIC_EXCEPTION", `"${name.slice(0, 300)}" is an invalid topic name`);
 }
 
 function describeTopic(scope: MetadataScope, topic: TopicImage): MetadataTopic {
