@@ -1,4 +1,5 @@
 // adapter: a cluster of brokers inside a test's process, with clients that are closed together with it.
+import { hasBrokerCode } from "../client/errors.ts";
 import {
   Admin,
   type AdminOptions,
@@ -38,6 +39,8 @@ type WithoutBootstrap<T> = Omit<T, "bootstrap">;
 export class Cluster implements AsyncDisposable {
   readonly #inner: EmbeddedCluster;
   readonly #closeClients = new Set<() => Promise<void>>();
+  /** Names of the topics that `createTopic` is creating. */
+  readonly #creating = new Set<string>();
   #admin: Admin | null = null;
   #stopping: Promise<void> | null = null;
 
@@ -105,9 +108,32 @@ export class Cluster implements AsyncDisposable {
   async createTopic(topic: string | AnyTopic, options: Omit<NewTopic, "name"> = {}): Promise<CreatedTopic> {
     const name = typeof topic === "string" ? topic : topic.name;
     this.#admin ??= this.admin();
-    const [created] = await this.#admin.createTopics([{ ...options, name }]);
+    const isNew = !this.#inner.hasTopic(name) && !this.#creating.has(name);
+    if (isNew) this.#creating.add(name);
+    try {
+      const [created] = await this.#admin.createTopics([{ ...options, name }]);
+      await this.#inner.waitForTopic(name);
+      return created!;
+    } catch (error) {
+      // CreateTopics is not idempotent, and it is sent again: by the client after its request timeout, and by
+      // the broker when the controller changes. The second attempt then finds the topic of the first.
+      if (!isNew || !hasBrokerCode(error, "TOPIC_ALREADY_EXISTS")) throw error;
+      return await this.#describeCreated(this.#admin, name);
+    } finally {
+      if (isNew) this.#creating.delete(name);
+    }
+  }
+
+  async #describeCreated(admin: Admin, name: string): Promise<CreatedTopic> {
     await this.#inner.waitForTopic(name);
-    return created!;
+    const [described] = await admin.describeTopics([name]);
+    const { topicId, partitions } = described!;
+    return {
+      name,
+      topicId,
+      partitions: partitions.length,
+      replicationFactor: partitions[0]!.replicas.length,
+    };
   }
 
   /**

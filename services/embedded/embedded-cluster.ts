@@ -129,18 +129,24 @@ export class EmbeddedCluster {
     );
   }
 
-  /**
-   * Returns the leader of a partition, or null when it has none or does not exist. The active controller's
-   * metadata is used; during an election, the newest metadata of any broker.
-   */
+  /** Returns the leader of a partition, or null when it has none or does not exist. */
   leaderOf(topic: string, partition = 0): EmbeddedBroker | null {
+    const leader = this.#findTopic(topic)?.partitions[partition]?.leader ?? -1;
+    return this.brokers[leader - 1] ?? null;
+  }
+
+  hasTopic(name: string): boolean {
+    return this.#findTopic(name) !== undefined;
+  }
+
+  /** In the active controller's metadata; during an election, in the newest metadata of any broker. */
+  #findTopic(name: string): ReturnType<typeof findTopic> {
     const images = this.#machines
       .filter(({ id, node }) => node !== null && this.brokers[id - 1]!.takesPart)
       .map(({ node }) => node!.image)
       .sort((one, other) => other.end - one.end);
     const image = this.#machines[this.controllerId() - 1]?.node?.image ?? images[0];
-    const leader = image === undefined ? -1 : (findTopic(image, topic)?.partitions[partition]?.leader ?? -1);
-    return this.brokers[leader - 1] ?? null;
+    return image === undefined ? undefined : findTopic(image, name);
   }
 
   /**
