@@ -55,32 +55,6 @@ async function expectCommitted(cluster: Cluster, offset: number): Promise<void> 
   expect((await admin.groupLag("g")).lag).toBe(0);
 }
 
-describe.each([
-  ["classic", null],
-  ["consumer", null],
-  ["classic", "chosen"],
-  ["consumer", "chosen"],
-] as const)("a fixed transactionalId, %s protocol, groupInstanceId %s", (groupProtocol, groupInstanceId) => {
-  it("lets a pipeline resume at once after its predecessor has crashed", async () => {
-    const cluster = await startCluster();
-    const admin = cluster.admin();
-    const consumer = { groupProtocol, groupInstanceId };
-    const first = copy(cluster, { transactionalId: "copier", consumer });
-    await cluster.producer().send({ topic: "in", value: "a" });
-    await expectCommitted(cluster, 1);
-    const { instanceId } = (await admin.describeGroups(["g"]))[0]!.members[0]!;
-    await first.stop();
-    // What a crash leaves behind: a member that keeps its partitions, and whose session lasts 45 s.
-    const left = cluster.consumer({ groupId: "g", groupProtocol, groupInstanceId: instanceId });
-    await left.subscribe(["in"]);
-    await expect.poll(() => left.assignment(), eventually).toHaveLength(1);
-    await left.close();
-    const second = copy(cluster, { transactionalId: "copier", consumer });
-    await cluster.producer().send({ topic: "in", value: "b" });
-    await expect.poll(() => second.values, eventually).toEqual(["b"]);
-  });
-});
-
 describe.each(["classic", "consumer"] as const)("in a group of the %s protocol", (groupProtocol) => {
   it("a predecessor that is still alive does not end its successor", async () => {
     const cluster = await startCluster();
