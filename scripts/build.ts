@@ -4,7 +4,9 @@
 // A broker has three hundred modules, and finding and linking them takes most of its start time. dist/run/
 // therefore has them in few files, without the dependencies. Modules that are rarely imported stay separate.
 // dist/lib/ is the same for programs that import the package: client and testing are in one bundle, so that
-// they share their classes.
+// they share their classes. dist/cjs/ has the library as CommonJS, for loaders that cannot `require` an ES
+// module, such as Jest's. Node itself never loads it ("module-sync" in package.json), so a program that both
+// imports and requires the package has each class once.
 //
 // npm runs this by itself when it packs or installs a clone, also for `npm install git+...` (see "prepare" in
 // package.json). `npm ci` does not set npm_package_resolved, and builds nothing. `npx ottla` in a clone
@@ -25,6 +27,14 @@ const versionCheck = `if (typeof Promise.withResolvers !== "function") {
   throw new Error(found + ". For this project: npm i -D node@24, and start it with npm run or npx.");
 }`;
 
+/** Without a flag, Jest cannot run `import()` either. */
+const commonJsFiles = {
+  entryFileNames: "[name].cjs",
+  chunkFileNames: "[name]-[hash].cjs",
+  dynamicImportInCjs: false,
+  strict: true,
+};
+
 const root = fileURLToPath(new URL("..", import.meta.url));
 const dist = join(root, "dist");
 
@@ -40,7 +50,7 @@ function run(command: string, args: string[]): void {
 async function putTogether(
   to: string,
   entries: Readonly<Record<string, string>>,
-  banner = "",
+  { banner = "", format = "esm" }: { readonly banner?: string; readonly format?: "esm" | "cjs" } = {},
 ): Promise<void> {
   const folder = join(dist, to);
   const bundle = await rolldown({
@@ -59,7 +69,8 @@ async function putTogether(
       },
     ],
   });
-  await bundle.write({ dir: folder, format: "esm", banner });
+  const files = format === "cjs" ? commonJsFiles : {};
+  await bundle.write({ dir: folder, format, banner, ...files });
 }
 
 rmSync(dist, { recursive: true, force: true });
@@ -78,7 +89,9 @@ const library = {
   testing: "testing/index.js",
   testcontainers: "testcontainers/index.js",
 };
-await putTogether("lib", library, versionCheck);
+await putTogether("lib", library, { banner: versionCheck });
+const { "connect-thread": _thread, ...entries } = library;
+await putTogether("cjs", entries, { banner: versionCheck, format: "cjs" });
 if (process.argv.includes("--check")) {
   run("publint", ["--strict"]);
   run("attw", ["--pack", ".", "--profile", "esm-only"]);

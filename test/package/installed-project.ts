@@ -43,6 +43,18 @@ export function pack(): PackageFolder {
   }
 }
 
+/** Installs a tool that this tree does not have from the registry, and returns the path of its `script`. */
+export function installTool(folder: PackageFolder, specifier: string, script: string): string {
+  const path = mkdtempSync(join(folder.path, "tool-"));
+  writeFileSync(join(path, "package.json"), "{}");
+  must(
+    "npm",
+    ["install", "--prefer-offline", "--ignore-scripts", "--no-audit", "--no-fund", specifier],
+    path,
+  );
+  return join(path, "node_modules", script);
+}
+
 export class InstalledProject {
   readonly path: string;
 

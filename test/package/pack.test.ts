@@ -3,7 +3,14 @@
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
-import { InstalledProject, type PackageFolder, pack, type Ran, root } from "./installed-project.ts";
+import {
+  InstalledProject,
+  installTool,
+  type PackageFolder,
+  pack,
+  type Ran,
+  root,
+} from "./installed-project.ts";
 
 let folder: PackageFolder;
 
@@ -22,6 +29,47 @@ function output(ran: Ran): string {
 function project(name: string, files: string | Record<string, string>, tools: string[] = []) {
   return new InstalledProject(folder, { name, files, tools });
 }
+
+const jestSuite = `
+  const { ClientError, json, string, topic } = require("ottla");
+  const { Cluster } = require("ottla/testing");
+  const orders = topic("orders", { key: string(), value: json() });
+
+  test.each(["memory", "disk"])("writes and reads, with data in %s", async (data) => {
+    const cluster = await Cluster.start({ brokers: 3, data });
+    try {
+      await cluster.createTopic(orders, { partitions: 1 });
+      for (const compression of ["none", "gzip", "snappy", "lz4", "zstd"])
+        await cluster.producer({ compression }).send({ topic: orders, key: compression, value: {} });
+      await cluster.leaderOf("orders").kill();
+      const producer = cluster.producer({ transactionalId: "orders" });
+      const key = new TextEncoder().encode("bytes");
+      await producer.transaction((tx) => void tx.send({ topic: "orders", key, value: Buffer.from("{}") }));
+      const consumer = cluster.consumer({ topics: [orders], groupId: "g", offsetReset: "earliest" });
+      await consumer.subscribe([orders]);
+      const keys = [];
+      for await (const record of consumer) if (keys.push(record.key) === 6) break;
+      expect(keys).toEqual(["none", "gzip", "snappy", "lz4", "zstd", "bytes"]);
+    } finally {
+      await cluster.stop();
+    }
+  }, 60000);
+
+  test("shares its error classes between entries, and works with fake timers", async () => {
+    jest.useFakeTimers();
+    const cluster = await Cluster.start({ brokers: 1 });
+    try {
+      const sent = cluster.producer({ unknownTopicMs: 50 }).send({ topic: "nowhere", value: "x" });
+      await expect(sent).rejects.toBeInstanceOf(ClientError);
+    } finally {
+      await cluster.stop();
+      jest.useRealTimers();
+    }
+  }, 60000);
+
+  test("loads Streams", () => {
+    expect(Object.keys(require("ottla/streams"))).not.toEqual([]);
+  });`;
 
 describe("the package, installed", { timeout: 120_000 }, () => {
   it("in a TypeScript project: its types are right, and its tests with vitest pass", () => {
@@ -144,6 +192,23 @@ describe("the package, installed", { timeout: 120_000 }, () => {
         main();`,
     });
     expect(output(common.node("main.js"))).toBe("1\n");
+  });
+
+  it("has each class once in a program that both imports and requires it", () => {
+    const mixed = project("mixed", {
+      "package.json": '{ "type": "commonjs" }',
+      "main.js": 'import("ottla").then(({ Admin }) => console.log(Admin === require("ottla").Admin));',
+    });
+    expect(output(mixed.node("main.js"))).toBe("true\n");
+  });
+
+  it("in a project with Jest, where only Connect needs a flag", { timeout: 300_000 }, () => {
+    const connect = 'test("loads", () => expect(require("ottla/connect").tryOut).toBeDefined());';
+    const files = { "package.json": "{}", "orders.test.js": jestSuite, "connect.test.js": connect };
+    const jest = installTool(folder, "jest@30", "jest/bin/jest.js");
+    const tested = project("jest", files);
+    expect(output(tested.node(jest, "orders"))).toMatch(/Tests: +4 passed/);
+    expect(output(tested.node("--experimental-vm-modules", jest))).toMatch(/Tests: +5 passed/);
   });
 
   it("loads no gRPC and no store with the client, nor with clusters in memory", () => {
