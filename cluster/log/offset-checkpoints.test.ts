@@ -1,9 +1,29 @@
 // test: a checkpoint is read as it was written, or not used.
 import { describe, expect, it } from "vitest";
-import { formatCheckpoint, parseCheckpoint, verifiedText, withChecksum } from "./offset-checkpoints.ts";
+import { createVirtualWorld } from "../../base/virtual/world.ts";
+import {
+  formatCheckpoint,
+  OffsetCheckpoints,
+  parseCheckpoint,
+  verifiedText,
+  withChecksum,
+} from "./offset-checkpoints.ts";
 
 const sum = (bytes: Uint8Array): number =>
   bytes.reduce((all, byte, at) => (all * 31 + byte + at) % 2 ** 32, 7);
+
+it("takes all that was cleaned for purged if the log directory does not say how far that is", async () => {
+  const world = createVirtualWorld({ seed: 1 });
+  const env = world.addNode("n1").start();
+  env.disk.makeDirectory("/data");
+  const offsets = new OffsetCheckpoints(env, "/data");
+  offsets.set("cleaner", "old-0", 70);
+  offsets.set("cleaner", "new-0", 70);
+  offsets.set("purged", "new-0", 0);
+  await world.run(offsets.write(), { withinMs: 1_000 });
+  const reopened = new OffsetCheckpoints(env, "/data");
+  expect([reopened.get("purged", "old-0"), reopened.get("purged", "new-0")]).toEqual([70, 0]);
+});
 
 describe("a checkpoint", () => {
   const entries = new Map([

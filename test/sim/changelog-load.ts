@@ -63,7 +63,7 @@ export class ChangelogLoad {
   async #writeOne(producer: ProducerClient, openMsMax: number): Promise<void> {
     const { env, compaction } = this.#options;
     const random = this.#random;
-    await sleep(env.clock, random.between(5, 40));
+    await sleep(env.clock, random.between(5, 150));
     const transaction = producer.beginTransaction();
     for (let left = 1 + random.below(3); left > 0; left--) {
       const value = random.chance(0.2) ? null : `${this.#count++} ${"x".repeat(random.below(150))}`;
@@ -79,13 +79,13 @@ export class ChangelogLoad {
     const timeouts = { requestTimeoutMs: 2_000, apiTimeoutMs: 4_000 };
     const admin = new AdminClient(env, { bootstrap, clientId: "churns groups", ...timeouts });
     while (!this.#isOver) {
-      await sleep(env.clock, random.between(10, 80));
+      await sleep(env.clock, random.between(10, 150));
       const group = `short-lived-${random.below(30)}`;
       const offset = {
         topic: changelogTopic,
         partition: 0,
         offset: this.#count++,
-        metadata: "x".repeat(300),
+        metadata: "x".repeat(600),
       };
       try {
         await (random.chance(0.3) ? admin.deleteGroups([group]) : admin.alterGroupOffsets(group, [offset]));

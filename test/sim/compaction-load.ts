@@ -83,7 +83,7 @@ export class CompactionLoad {
     });
     let outstanding = 0;
     while (!this.#isOver) {
-      await sleep(env.clock, random.between(1, 12));
+      await sleep(env.clock, random.between(1, compaction.pauseMsMax));
       if (outstanding >= outstandingMax) continue;
       const number = this.#sent.length;
       const value = random.chance(0.15) ? null : `${number} ${"x".repeat(random.below(200))}`;

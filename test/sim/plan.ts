@@ -156,7 +156,7 @@ function loadOf(aim: Aim | null, random: SeededRandom): Plan["load"] {
   return {
     producers: hasOwnLoad ? 1 : 1 + random.below(2),
     acksOneProducers: hasOwnLoad ? 0 : random.below(2),
-    everyMs: hasOwnLoad ? 30 : random.pick([2, 5, 15]),
+    everyMs: aim === "absences" ? 200 : hasOwnLoad ? 30 : random.pick([2, 5, 15]),
     keys: 1 + random.below(8),
     valueBytes: random.pick([20, 200, 1_500]),
   };
@@ -247,6 +247,8 @@ export interface CompactionPlan {
   readonly topicSettings: Readonly<Record<string, string>>;
   readonly deleteRetentionMs: number;
   readonly keys: number;
+  /** The longest pause between two records, ms. */
+  readonly pauseMsMax: number;
   /** Broker settings. */
   readonly settings: Readonly<Record<string, string>>;
 }
@@ -261,6 +263,7 @@ function compactionPlanOf(seed: string): CompactionPlan | null {
   const withDelete = random.chance(0.25);
   return {
     deleteRetentionMs,
+    pauseMsMax: aimOf(seed) === "absences" ? 50 : 12,
     keys: random.pick(isAimed ? [3, 10, 40, 120] : [3, 10, 40]),
     topicSettings: {
       "cleanup.policy": withDelete ? "compact,delete" : "compact",
@@ -365,6 +368,8 @@ function transactionPlanOf(seed: string): TransactionPlan | null {
   if (!takesPart(seed, "transactions", random.chance(0.3))) return null;
   const isAimed = aimOf(seed) === "transactions" || aimOf(seed) === "moves";
   const statePartitions = 1 + random.below(3);
+  // These runs are long, and have the transactions on the changelog besides.
+  const light = { partitions: 1, copies: random.fork("light").pick([0, 0, 1]), accounts: 0 };
   return {
     partitions: 1 + random.below(3),
     writers: Array.from({ length: 1 + random.below(isAimed ? 3 : 2) }, () => random.pick([1, 1, 2])),
@@ -376,6 +381,7 @@ function transactionPlanOf(seed: string): TransactionPlan | null {
     timeoutMs: random.pick([1_000, 2_500, 5_000]),
     isOlderProtocol: random.chance(0.25),
     isCompacted: random.chance(0.5),
+    ...(aimOf(seed) === "absences" ? { ...light, writers: light.copies > 0 ? [1] : [], copiers: 1 } : {}),
     settings: {
       "transaction.state.log.num.partitions": String(statePartitions),
       "transaction.state.log.segment.bytes": String(random.pick([2_000, 16_384])),

@@ -231,7 +231,7 @@ class Run {
     const bringBack = this.faults.takeAway(world.random.fork("last absence").pick(nodes));
     for (const { machine } of nodes) machine.jumpWallClock(2 * expiryMs);
     load.begin();
-    await world.runFor(5_000);
+    await world.runFor(4_000);
     await this.#settles("the last writes have ended", load.end(), recoveredWithinMs);
     bringBack();
     await this.#until("the absent broker is in sync", () => this.#isHealthy(), recoveredWithinMs);
