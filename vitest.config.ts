@@ -1,15 +1,28 @@
+import { tmpdir } from "node:os";
+import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { defineConfig } from "vitest/config";
 import { parts } from "./test/parts/parts.ts";
-import { Recorder, recordVariable } from "./test/parts/record.ts";
+import { Recorder, recordVariable, SkipReporter } from "./test/parts/record.ts";
+import { seedVariable, testSeed } from "./test/parts/seed.ts";
 
 const root = fileURLToPath(new URL(".", import.meta.url));
 const record = process.env[recordVariable];
 const other = parts.flatMap(({ files }) => files ?? []);
 
+// Node loads the sources itself, as it does outside of tests. That is faster than Vite's module runner, and
+// the workers and the processes they start share the compiled code.
+const native = { viteModuleRunner: false, nodeLoader: false };
+process.env.NODE_COMPILE_CACHE ??= join(tmpdir(), "node-compile-cache");
+
+/** Tests that call `vi.resetModules` or `vi.mock`, which need Vite's module runner. Each is in a part. */
+const reloading = ["testing/fake-timers.test.ts"];
+
 export default defineConfig({
   test: {
-    reporters: ["default", ...(record === undefined ? [] : [new Recorder(record, root)])],
+    reporters: [new SkipReporter(), "default", ...(record === undefined ? [] : [new Recorder(record, root)])],
+    setupFiles: ["test/parts/set-up.ts"],
+    env: { [seedVariable]: String(testSeed) },
     maxWorkers: 2,
     projects: [
       {
@@ -17,12 +30,22 @@ export default defineConfig({
         test: {
           name: "everyday",
           include: [
-            "{base,proto,cluster,services,client,streams,testing,testcontainers,cli,bench,test}/**/*.test.ts",
+            "{base,proto,cluster,services,client,streams,connect,testing,testcontainers,cli,bench,test}/**/*.test.ts",
           ],
           exclude: ["**/node_modules/**", ...other],
+          experimental: native,
         },
       },
-      { extends: true, test: { name: "parts", include: other } },
+      { extends: true, test: { name: "reloading", include: reloading } },
+      {
+        extends: true,
+        test: {
+          name: "parts",
+          include: other,
+          exclude: ["**/node_modules/**", ...reloading],
+          experimental: native,
+        },
+      },
     ],
     testTimeout: 60_000,
     hookTimeout: 60_000,

@@ -1,8 +1,10 @@
 // test: random brokers are killed, stopped, paused and isolated under load. Each acknowledged record is kept
 // once and in order, and no broker stops itself. Set `OTTLA_CHAOS_ROUNDS` for more rounds.
 import { expect, it, vi } from "vitest";
+import { SeededRandom } from "../base/virtual/seeded-random.ts";
 import { json, string, topic } from "../client/index.ts";
 import type { EmbeddedBroker } from "../services/embedded/embedded-broker.ts";
+import { testSeed } from "../test/parts/seed.ts";
 import { Cluster } from "./cluster.ts";
 
 const rounds = Number(process.env.OTTLA_CHAOS_ROUNDS ?? 12);
@@ -59,10 +61,11 @@ it(`nothing acknowledged is lost in ${rounds} rounds`, { timeout: 60_000 + round
   };
   const writing = Promise.all(keys.map(write));
   const names = Object.keys(faults);
+  const random = new SeededRandom(testSeed);
   const story: string[] = [];
   for (let round = 0; round < rounds; round++) {
     const name = names[round % names.length]!;
-    const broker = cluster.brokers[Math.floor(Math.random() * 3)]!;
+    const broker = cluster.brokers[random.below(3)]!;
     story.push(`${name} ${broker.id}`);
     const undo = await faults[name]!(broker);
     await cluster.waitForReady();

@@ -1,11 +1,11 @@
 // test: checksums and compressions against known bytes, against each other, and against bombs and damage.
-import { randomBytes } from "node:crypto";
 import { constants, deflateRawSync, gzipSync, zstdCompressSync } from "node:zlib";
 import * as fc from "fast-check";
 import lz4 from "lz4-napi";
 import snappy from "snappy";
 import { describe, expect, it } from "vitest";
 import type { CompressionName } from "../ports/codecs.ts";
+import { SeededRandom } from "../virtual/seeded-random.ts";
 import { crc32cByTable, loadCrc32c, realCodecs } from "./codecs.ts";
 
 const names: readonly CompressionName[] = ["none", "gzip", "snappy", "lz4", "zstd"];
@@ -139,7 +139,7 @@ describe("data from other implementations", () => {
       Buffer.from("532a4d1803000000ffffff", "hex"),
       zstdCompressSync(Buffer.alloc(300_000), { params: { [contentSize]: 0 } }),
       zstdCompressSync(""),
-      zstdCompressSync(randomBytes(70_000), { pledgedSrcSize: 70_000 }),
+      zstdCompressSync(new SeededRandom(1).bytes(70_000), { pledgedSrcSize: 70_000 }),
     ];
     const length = text.length + 1 + 300_000 + 70_000;
     const plain = decompress("zstd", Buffer.concat(frames), length);

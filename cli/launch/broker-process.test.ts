@@ -2,6 +2,7 @@
 import { createServer, type RequestListener } from "node:http";
 import type { AddressInfo } from "node:net";
 import { describe, expect, it } from "vitest";
+import { skipWhen } from "../../test/parts/missing.ts";
 import { notReady } from "./broker-process.ts";
 import { portsInUse } from "./ports.ts";
 
@@ -35,13 +36,17 @@ describe("a broker that is asked whether it is ready", () => {
     expect(await notReady(gone.address)).toContain("ECONNREFUSED");
   });
 
-  it.runIf(process.platform === "linux")("is asked from no port that a broker may want", async () => {
-    let used: number[] | null = null;
-    await using broker = await serve(async ({ socket }, response) => {
-      used = await portsInUse("127.0.0.1", [socket.remotePort!]);
-      response.end();
-    });
-    expect(await notReady(broker.address)).toBeNull();
-    expect(used).toEqual([]);
-  });
+  it(
+    "is asked from no port that a broker may want",
+    skipWhen(process.platform === "linux" ? null : "it needs Linux"),
+    async () => {
+      let used: number[] | null = null;
+      await using broker = await serve(async ({ socket }, response) => {
+        used = await portsInUse("127.0.0.1", [socket.remotePort!]);
+        response.end();
+      });
+      expect(await notReady(broker.address)).toBeNull();
+      expect(used).toEqual([]);
+    },
+  );
 });

@@ -6,6 +6,7 @@ import { realClientEnv } from "../../base/real/client-env.ts";
 import { SeededRandom } from "../../base/virtual/seeded-random.ts";
 import { Admin, Consumer, json, Producer, string, topic } from "../../client/index.ts";
 import { ProducerClient } from "../../client/producer/producer.ts";
+import { testSeed } from "../parts/seed.ts";
 import { type ClusterKind, clusterKinds } from "./cluster-kinds.ts";
 
 const run = `ottla-conformance-${Date.now()}`;
@@ -132,7 +133,7 @@ describe.each(clusterKinds)("the client on $name", (clusterKind) => {
 
   it("an idempotent producer writes once and in order although responses are lost", async () => {
     const name = await makeTopic("once", 3);
-    const random = new SeededRandom(Date.now());
+    const random = new SeededRandom(testSeed);
     const state = { rate: 0.2, cuts: 0 };
     const real = realClientEnv();
     const env: ClientEnv = { ...real, network: cutting(real.network, random, state) };

@@ -3,6 +3,7 @@
 import { Kafka, logLevel } from "kafkajs";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { Producer } from "../../client/index.ts";
+import { skipWhen } from "../parts/missing.ts";
 import { waitForCommits } from "../process/mixed-group/group-state.ts";
 import { createTopic, type RunningCluster, runCluster } from "../process/running-cluster.ts";
 import { readWhole } from "../process/transactions/committed-reader.ts";
@@ -27,12 +28,7 @@ describe("one broker", () => {
   }, 60_000);
 
   for (const kind of [kcat, kafkajs, confluentKafka]) {
-    if (kind.missing !== null) console.log(`the test of ${kind.name} is skipped: ${kind.missing}`);
-    it.skipIf(kind.missing !== null)(
-      `serves ${kind.name}: topics, records, a group`,
-      () => testBroker(kind),
-      60_000,
-    );
+    it(`serves ${kind.name}: topics, records, a group`, skipWhen(kind.missing), () => testBroker(kind));
   }
 
   it("serves transactions: Ottla's client and kafkajs read what both have committed", async () => {

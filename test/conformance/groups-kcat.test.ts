@@ -1,11 +1,10 @@
 // test: consumer groups with kcat (librdkafka). Skipped, with a message, if it is not installed.
 import { describe, expect, it } from "vitest";
+import { skipWhen } from "../parts/missing.ts";
 import { kcat } from "../process/mixed-group/kcat.ts";
 import { groupFixture, testGroupMembers } from "./group-suite.ts";
 
-if (kcat.missing !== null) console.log(`${kcat.missing}: its tests in groups are skipped`);
-
-describe.skipIf(kcat.missing !== null)("kcat in groups", () => {
+describe("kcat in groups", skipWhen(kcat.missing), () => {
   const fixture = groupFixture();
 
   testGroupMembers(fixture, kcat, { sharing: { assignor: "range" }, isStatic: true });

@@ -2,14 +2,13 @@
 // with a message, if it is not installed.
 import { execFile } from "node:child_process";
 import { describe, expect, it } from "vitest";
+import { skipWhen } from "../parts/missing.ts";
 import { python, pythonCommand } from "../process/mixed-group/python.ts";
 import { committed, groupFixture, testGroupMembers } from "./group-suite.ts";
 
-if (python.missing !== null) console.log(`${python.missing}: its tests in groups are skipped`);
-
 const script = new URL("python/group-admin.py", import.meta.url).pathname;
 
-describe.skipIf(python.missing !== null)("confluent-kafka in groups", () => {
+describe("confluent-kafka in groups", skipWhen(python.missing), () => {
   const fixture = groupFixture();
 
   /** The result of a call of its admin client. */

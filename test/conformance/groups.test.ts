@@ -34,6 +34,7 @@ describe.each(clusterKinds)("consumer groups on $name", (clusterKind) => {
   let admin: Admin;
   let producer: Producer;
   const supported = new Set<number>();
+  const unsupported = `${clusterKind.name} does not support this group protocol`;
   const createdTopics: string[] = [];
   const members: Member[] = [];
   let numbers = 0;
@@ -107,10 +108,10 @@ describe.each(clusterKinds)("consumer groups on $name", (clusterKind) => {
     { name: "auto", api: apis.JoinGroup, options: {} },
   ] as const;
 
-  it.each(protocols)(
+  it.for(protocols)(
     "$name: members join and leave, and each record is read once",
-    async ({ name, api, options }) => {
-      if (!supported.has(api.key)) return;
+    async ({ name, api, options }, { skip }) => {
+      skip(!supported.has(api.key), unsupported);
       const topic = await makeTopic(name.replaceAll(/\W+/g, "-"), 6);
       const groupId = `${topic}-group`;
       const wanted = await write(topic, 60);
@@ -139,8 +140,8 @@ describe.each(clusterKinds)("consumer groups on $name", (clusterKind) => {
     },
   );
 
-  it("members with different protocols share a group", async () => {
-    if (!supported.has(apis.ConsumerGroupHeartbeat.key)) return;
+  it("members with different protocols share a group", async ({ skip }) => {
+    skip(!supported.has(apis.ConsumerGroupHeartbeat.key), unsupported);
     const topic = await makeTopic("both", 4);
     const groupId = `${topic}-group`;
     const classic = join([topic], { groupId, groupProtocol: "classic" });
@@ -155,8 +156,8 @@ describe.each(clusterKinds)("consumer groups on $name", (clusterKind) => {
     await modern.consumer.close();
   });
 
-  it("topic patterns are matched by the client, and by the broker", async () => {
-    if (!supported.has(apis.JoinGroup.key)) return;
+  it("topic patterns are matched by the client, and by the broker", async ({ skip }) => {
+    skip(!supported.has(apis.JoinGroup.key), unsupported);
     const first = await makeTopic("pattern-1", 1);
     const readers = [join(new RegExp(`^${run}-pattern-`), { groupId: `${first}-a`, metadataMaxAgeMs: 300 })];
     if (supported.has(apis.ConsumerGroupHeartbeat.key)) {
@@ -173,11 +174,11 @@ describe.each(clusterKinds)("consumer groups on $name", (clusterKind) => {
     }
   });
 
-  it.each(["classic", "consumer"] as const)(
+  it.for(["classic", "consumer"] as const)(
     "a static member with the %s protocol keeps its partitions",
-    async (protocol) => {
+    async (protocol, { skip }) => {
       const api = protocol === "classic" ? apis.JoinGroup : apis.ConsumerGroupHeartbeat;
-      if (!supported.has(api.key)) return;
+      skip(!supported.has(api.key), unsupported);
       const topic = await makeTopic(`static-${protocol}`, 2);
       const own = { groupId: `${topic}-group`, groupProtocol: protocol };
       const one = join([topic], { ...own, groupInstanceId: "one" });
@@ -195,8 +196,8 @@ describe.each(clusterKinds)("consumer groups on $name", (clusterKind) => {
     },
   );
 
-  it("shares a group with kafkajs, whichever member is the leader", async () => {
-    if (!supported.has(apis.JoinGroup.key)) return;
+  it("shares a group with kafkajs, whichever member is the leader", async ({ skip }) => {
+    skip(!supported.has(apis.JoinGroup.key), unsupported);
     for (const isFirst of [true, false]) {
       const topic = await makeTopic(`kafkajs-${isFirst}`, 4);
       const groupId = `${topic}-group`;

@@ -2,13 +2,11 @@
 // Skipped, with a message, if it is not installed.
 import { spawnSync } from "node:child_process";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
+import { skipWhen } from "../parts/missing.ts";
 import { createTopic, type RunningCluster, runCluster } from "../process/running-cluster.ts";
+import { kcat as kcatClient } from "./clients/kcat-client.ts";
 
-const installed = spawnSync("kcat", ["-V"]).status === 0;
-if (!installed)
-  console.log("kcat is not installed (apt-get install kcat): its conformance tests are skipped");
-
-describe.skipIf(!installed)("kcat", () => {
+describe("kcat", skipWhen(kcatClient.missing), () => {
   let running: RunningCluster;
 
   beforeAll(async () => {

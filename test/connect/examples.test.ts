@@ -19,7 +19,8 @@ import { openDatabase } from "../../connect/connectors/jdbc/open-database.ts";
 import { ConnectWorker } from "../../connect/worker.ts";
 import { connectorsDoc } from "../../scripts/generate-connectors-doc.ts";
 import { Cluster } from "../../testing/index.ts";
-import { hasPostgres, startPostgres, type TestServer } from "./servers.ts";
+import { skipWhen } from "../parts/missing.ts";
+import { missingPostgres, startPostgres, type TestServer } from "./servers.ts";
 
 const examples = fileURLToPath(new URL("../../examples/connect", import.meta.url));
 const folder = mkdtempSync(join(tmpdir(), "ottla-examples-"));
@@ -30,7 +31,7 @@ it("docs/CONNECTORS.md has the options of the connectors", () => {
   expect(page, "run: node scripts/generate-connectors-doc.ts").toBe(connectorsDoc());
 });
 
-describe.skipIf(!hasPostgres)("examples", () => {
+describe("examples", skipWhen(missingPostgres), () => {
   let server: TestServer;
   let database: Database;
   let cluster: Cluster;

@@ -10,7 +10,8 @@ import { jdbcSource } from "../../connect/connectors/jdbc/jdbc-source.ts";
 import { openDatabase } from "../../connect/connectors/jdbc/open-database.ts";
 import type { SinkRecord } from "../../connect/record.ts";
 import { tryOut } from "../../connect/try-out.ts";
-import { hasMariadb, hasPostgres, startMariadb, startPostgres, type TestServer } from "./servers.ts";
+import { skipWhen } from "../parts/missing.ts";
+import { missingMariadb, missingPostgres, startMariadb, startPostgres, type TestServer } from "./servers.ts";
 
 const folder = mkdtempSync(join(tmpdir(), "ottla-jdbc-"));
 afterAll(() => rmSync(folder, { recursive: true }));
@@ -18,21 +19,21 @@ afterAll(() => rmSync(folder, { recursive: true }));
 const kinds = [
   {
     kind: "PostgreSQL",
-    isThere: hasPostgres,
+    missing: missingPostgres,
     start: startPostgres,
     serial: "BIGSERIAL",
     time: "TIMESTAMPTZ",
   },
   {
     kind: "MariaDB",
-    isThere: hasMariadb,
+    missing: missingMariadb,
     start: startMariadb,
     serial: "BIGINT AUTO_INCREMENT",
     time: "DATETIME(6)",
   },
   {
     kind: "SQLite",
-    isThere: true,
+    missing: null,
     start: async (): Promise<TestServer> => ({
       port: 0,
       url: `jdbc:sqlite:${join(folder, "shop.db")}`,
@@ -43,7 +44,9 @@ const kinds = [
   },
 ];
 
-describe.each(kinds.filter(({ isThere }) => isThere))("$kind", ({ start, serial, time, kind }) => {
+for (const one of kinds) describe(one.kind, skipWhen(one.missing), () => testDatabase(one));
+
+function testDatabase({ start, serial, time, kind }: (typeof kinds)[number]): void {
   let server: TestServer;
   let database: Database;
   const open = (): Promise<Database> => openDatabase(server.url, { user: "app", password: null });
@@ -219,4 +222,4 @@ describe.each(kinds.filter(({ isThere }) => isThere))("$kind", ({ start, serial,
     expect(await all("counted")).toMatchObject([{ id: 1 }, { id: 2 }, { id: 3 }]);
     expect(await all("ottla_offsets")).toMatchObject([{ topic: "tried-out", part: 0, next_offset: 3 }]);
   });
-});
+}

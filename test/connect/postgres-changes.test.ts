@@ -5,7 +5,8 @@ import type { Database } from "../../connect/connectors/jdbc/database.ts";
 import { openDatabase } from "../../connect/connectors/jdbc/open-database.ts";
 import { postgresChanges } from "../../connect/connectors/postgres-changes/postgres-changes.ts";
 import { configTexts, needOptions } from "../../connect/options.ts";
-import { hasPostgres, startPostgres, type TestServer } from "./servers.ts";
+import { skipWhen } from "../parts/missing.ts";
+import { missingPostgres, startPostgres, type TestServer } from "./servers.ts";
 
 /** Reads on from `offset`, until `isDone`. */
 async function read(
@@ -42,7 +43,7 @@ async function read(
   return { records, offset: last };
 }
 
-describe.skipIf(!hasPostgres)("changes of PostgreSQL", () => {
+describe("changes of PostgreSQL", skipWhen(missingPostgres), () => {
   let server: TestServer;
   let database: Database;
 

@@ -23,8 +23,11 @@ export async function freePort(): Promise<number> {
 const [postgresBin] = globSync("/usr/lib/postgresql/*/bin");
 const mariadb = ["/usr/sbin/mariadbd", "/usr/bin/mariadb-install-db"];
 
-export const hasPostgres = postgresBin !== undefined;
-export const hasMariadb = mariadb.every((path) => existsSync(path));
+export const missingPostgres: string | null =
+  postgresBin === undefined ? "PostgreSQL is not installed (apt-get install postgresql)" : null;
+export const missingMariadb: string | null = mariadb.every((path) => existsSync(path))
+  ? null
+  : "MariaDB is not installed (apt-get install mariadb-server)";
 
 /** Databases refuse to run as root, so that they get users of their own. */
 function userOf(name: string): { uid?: number; gid?: number } {

@@ -3,14 +3,15 @@
 import { describe, expect, it } from "vitest";
 import { portsInUse } from "../../cli/launch/ports.ts";
 import { Admin, Consumer, Producer } from "../../client/index.ts";
+import { skipWhen } from "../parts/missing.ts";
 import { ComposeProject, combinedNodes, isolatedNodes, singleNode } from "./compose.ts";
 import { until } from "./container-cluster.ts";
-import { findCompose, findDocker, named } from "./docker.ts";
+import { findCompose, findDocker } from "./docker.ts";
 
 const found = await findDocker();
 const compose = findCompose();
 const missing = found.missing ?? compose.missing;
-const name = named("compose files for Apache Kafka's image", { ...found, missing });
+const name = "compose files for Apache Kafka's image";
 
 /** Free ports of the host. */
 async function freePorts(count: number): Promise<number[]> {
@@ -46,7 +47,7 @@ async function expectServing(ports: readonly number[]): Promise<void> {
   expect(read.toSorted()).toEqual(sent.toSorted());
 }
 
-describe.skipIf(missing !== null)(name, { timeout: 120_000 }, () => {
+describe(name, { ...skipWhen(missing), timeout: 120_000 }, () => {
   process.env.IMAGE = found.image;
 
   it("one node", async () => {

@@ -4,7 +4,8 @@ import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, describe, expect, it } from "vitest";
 import { portsInUse } from "../../cli/launch/ports.ts";
-import { findCompose, findDocker, named, root, run } from "./docker.ts";
+import { skipWhen } from "../parts/missing.ts";
+import { findCompose, findDocker, root, run } from "./docker.ts";
 
 interface Step {
   readonly commands: string;
@@ -48,7 +49,7 @@ function bash(commands: string) {
   return run("bash", ["--norc", "-euo", "pipefail", "-c", adapted], { timeoutMs: 400_000 });
 }
 
-describe.skipIf(missing !== null)(named("docs/DEPLOY.md", { ...found, missing }), () => {
+describe("docs/DEPLOY.md", skipWhen(missing), () => {
   afterAll(() => {
     bash("docker compose -f deploy/compose.yaml down -v --timeout 0");
   }, 60_000);

@@ -1,5 +1,5 @@
 // test: finds Docker and the image, which it builds from this tree unless OTTLA_IMAGE names one. If
-// something is missing, the container tests are skipped, and their name has the reason.
+// something is missing, the container tests are skipped.
 import { execFile, spawnSync } from "node:child_process";
 import { fileURLToPath } from "node:url";
 
@@ -61,11 +61,6 @@ function build(image: string): Promise<string | null> {
       resolve(error === null ? null : lastLine(`${stdout}${stderr}`)),
     );
   });
-}
-
-/** The name of a test suite that needs containers, with the reason if it is skipped. */
-export function named(what: string, { missing }: Docker): string {
-  return missing === null ? what : `${what} (skipped: ${missing})`;
 }
 
 export interface Compose {

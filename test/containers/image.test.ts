@@ -4,12 +4,13 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, describe, expect, it } from "vitest";
+import { skipWhen } from "../parts/missing.ts";
 import { until } from "./container-cluster.ts";
-import { docker, findDocker, named, run } from "./docker.ts";
+import { docker, findDocker, run } from "./docker.ts";
 
 const found = await findDocker();
 
-describe.skipIf(found.missing !== null)(named("the image", found), { timeout: 60_000 }, () => {
+describe("the image", { ...skipWhen(found.missing), timeout: 60_000 }, () => {
   const started: string[] = [];
 
   afterEach(() => {

@@ -6,7 +6,8 @@ import { describe, expect, it } from "vitest";
 import { Admin, Consumer, Producer } from "../../client/index.ts";
 import { OttlaContainer } from "../../testcontainers/index.ts";
 import { isPortTaken, NodeContainer, randomClusterId } from "../../testcontainers/node-container.ts";
-import { findDocker, named } from "./docker.ts";
+import { skipWhen } from "../parts/missing.ts";
+import { findDocker } from "./docker.ts";
 
 const found = await findDocker();
 
@@ -25,7 +26,7 @@ async function containerNames(): Promise<string[]> {
   return all.flatMap(({ Names }) => Names);
 }
 
-describe.skipIf(found.missing !== null)(named("OttlaContainer", found), { timeout: 60_000 }, () => {
+describe("OttlaContainer", { ...skipWhen(found.missing), timeout: 60_000 }, () => {
   it("is one broker by default, at the mapped port of the Kafka container", async () => {
     await using container = await new OttlaContainer().withEnvironment({ KAFKA_NUM_PARTITIONS: "4" }).start();
     const bootstrap = container.getBootstrapServers();

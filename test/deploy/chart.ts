@@ -12,6 +12,8 @@ import { type Ran, run, tool } from "./tools.ts";
 
 export const chart = fileURLToPath(new URL("../../deploy/helm/ottla", import.meta.url));
 export const helm = tool("helm");
+export const missingHelm: string | null =
+  helm === null ? "helm is missing (bash deploy/ci/helm.sh builds it)" : null;
 const kubernetes = "1.34.0";
 
 export type Values = Readonly<Record<string, unknown>>;

@@ -9,11 +9,9 @@ import { describe, expect, it } from "vitest";
 import { SteadyLoad } from "../../cli/failover/steady-load.ts";
 import { freeFirstPort } from "../../cli/launch/ports.ts";
 import { Admin } from "../../client/index.ts";
+import { skipWhen } from "../parts/missing.ts";
 import { createTopic, inSync, temporaryFolder } from "../process/running-cluster.ts";
-import { chart, helm, Pod, rendered, runToEnd } from "./chart.ts";
-
-if (helm === null)
-  console.log("helm is missing (bash deploy/ci/helm.sh builds it): the chart's cluster is not tested");
+import { chart, missingHelm, Pod, rendered, runToEnd } from "./chart.ts";
 
 const launcher = fileURLToPath(new URL("../../bin/ottla.mjs", import.meta.url));
 const replicas = 4;
@@ -66,7 +64,7 @@ class RunningPod {
 const script = (name: string, args: readonly string[]) =>
   runToEnd(process.execPath, [join(chart, "files", name), ...args], {});
 
-describe.skipIf(helm === null)("the cluster that the chart describes", () => {
+describe("the cluster that the chart describes", skipWhen(missingHelm), () => {
   it("forms, serves, and loses nothing in a rolling restart", { timeout: 240_000 }, async () => {
     using scratch = temporaryFolder("ottla-pods-");
     const first = await freeFirstPort("127.0.0.1", replicas);

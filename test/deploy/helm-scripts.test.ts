@@ -6,12 +6,10 @@ import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
 import { join } from "node:path";
 import { describe, expect, it } from "vitest";
+import { skipWhen } from "../parts/missing.ts";
 import { runCluster, temporaryFolder } from "../process/running-cluster.ts";
-import { chart, helm, Pod, rendered, runToEnd, type Values } from "./chart.ts";
+import { chart, missingHelm, Pod, rendered, runToEnd, type Values } from "./chart.ts";
 import { fakeKubernetes } from "./fake-kubernetes.ts";
-
-if (helm === null)
-  console.log("helm is missing (bash deploy/ci/helm.sh builds it): the tests of its scripts are skipped");
 
 const fields = { "spec.nodeName": "machine-7", "status.hostIP": "10.0.0.7" };
 const machine = "/api/v1/nodes/machine-7";
@@ -30,7 +28,7 @@ const advertised = (testPod: Pod): string[] =>
       ({ name, advertisedHost, advertisedPort }) => `${name} ${advertisedHost} ${advertisedPort}`,
     );
 
-describe.skipIf(helm === null)("before a node starts", () => {
+describe("before a node starts", skipWhen(missingHelm), () => {
   it("its rack is the zone of its Kubernetes node", async () => {
     using scratch = temporaryFolder("ottla-chart-");
     await using kubernetes = await fakeKubernetes();

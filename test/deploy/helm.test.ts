@@ -3,15 +3,15 @@
 // message, without helm (deploy/ci/helm.sh builds it).
 import { describe, expect, it } from "vitest";
 import { allSettings, environmentName } from "../../services/config/values.ts";
+import { skipWhen } from "../parts/missing.ts";
 import { temporaryFolder } from "../process/running-cluster.ts";
-import { chart, helm, installed, Pod, rendered, template, type Values } from "./chart.ts";
+import { chart, helm, installed, missingHelm, Pod, rendered, template, type Values } from "./chart.ts";
 import { fakeKubernetes } from "./fake-kubernetes.ts";
 import { type Manifest, Manifests, picks } from "./manifests.ts";
 import { run, tool } from "./tools.ts";
 
-if (helm === null)
-  console.log("helm is missing (bash deploy/ci/helm.sh builds it): the tests of the chart are skipped");
-
+const missingCheck =
+  tool("kubernetes-check") === null ? "kubernetes-check is missing (bash deploy/ci/helm.sh builds it)" : null;
 const outside: Values = { external: { enabled: true } };
 const balancers: Values = {
   external: {
@@ -67,7 +67,7 @@ const labelsOf = (manifests: Manifests): Record<string, string> => ({
   "statefulset.kubernetes.io/pod-name": `${manifests.one("StatefulSet").metadata.name}-0`,
 });
 
-describe.skipIf(helm === null)("the chart", () => {
+describe("the chart", skipWhen(missingHelm), () => {
   it("passes helm lint", () => {
     for (const values of Object.values(several)) {
       const { status, stdout } = run(helm!, ["lint", "--strict", chart, "--values", "-"], {
@@ -78,7 +78,7 @@ describe.skipIf(helm === null)("the chart", () => {
     }
   });
 
-  it.skipIf(tool("kubernetes-check") === null)("renders manifests that match the types of Kubernetes", () => {
+  it("renders manifests that match the types of Kubernetes", skipWhen(missingCheck), () => {
     for (const [name, values] of Object.entries(several)) {
       const { stdout } = template(values);
       const checked = run(tool("kubernetes-check")!, [], { input: stdout });

@@ -8,6 +8,7 @@ import { describe, expect, it } from "vitest";
 import { freeFirstPort } from "../../cli/launch/ports.ts";
 import { resolveConfig } from "../../services/config/node-config.ts";
 import { allSettings, environmentName } from "../../services/config/values.ts";
+import { skipWhen } from "../parts/missing.ts";
 import { temporaryFolder } from "../process/running-cluster.ts";
 import { ConfinedNode, whyNotConfined } from "./confined-node.ts";
 import { run } from "./tools.ts";
@@ -16,13 +17,13 @@ const folder = fileURLToPath(new URL("../../deploy/systemd/", import.meta.url));
 const launcher = fileURLToPath(new URL("../../bin/ottla.mjs", import.meta.url));
 const read = (name: string): string => readFileSync(join(folder, name), "utf8");
 
-const hasSystemd = spawnSync("systemd-analyze", ["--version"]).status === 0;
-if (!hasSystemd)
-  console.log("systemd-analyze is missing (apt-get install systemd): it does not check the units");
+const missingSystemd =
+  spawnSync("systemd-analyze", ["--version"]).status === 0
+    ? null
+    : "systemd-analyze is not installed (apt-get install systemd)";
 const cannotConfine = whyNotConfined();
-if (cannotConfine !== null) console.log(`${cannotConfine}: tests of a confined node are skipped`);
-const hasStrace = spawnSync("strace", ["-V"]).status === 0;
-if (!hasStrace) console.log("strace is missing: the system calls of a node are not checked");
+const missingStrace =
+  spawnSync("strace", ["-V"]).status === 0 ? null : "strace is not installed (apt-get install strace)";
 
 /** The values of a directive in a unit, in order. */
 const valuesOf = (unit: string, name: string): string[] =>
@@ -63,7 +64,7 @@ async function nodeSettings(): Promise<{ env: Record<string, string>; http: stri
   return { env, http: at(2) };
 }
 
-describe.skipIf(!hasSystemd)("systemd", () => {
+describe("systemd", skipWhen(missingSystemd), () => {
   /** Copies of the units with an existing program. */
   function installed(scratch: string): string[] {
     const program = join(scratch, "ottla");
@@ -100,38 +101,32 @@ describe.skipIf(!hasSystemd)("systemd", () => {
     expect(status).toBe(0);
   });
 
-  it.skipIf(!hasStrace || cannotConfine !== null)(
-    "allows all system calls of a node",
-    {
-      timeout: 120_000,
-    },
-    async () => {
-      using scratch = temporaryFolder("ottla-units-");
-      const { env, http } = await nodeSettings();
-      const file = join(scratch.path, "data", "calls");
-      const node = new ConfinedNode({
-        folder: scratch.path,
-        env,
-        through: ["strace", "-f", "-c", "-o", file],
-      });
-      await node.ready(http);
-      await node.stop();
-      const rows = readFileSync(file, "utf8").split("\n");
-      const calls = rows
-        .map((row) => /^ +[\d.]+ .* ([a-z_0-9]+)$/.exec(row)?.[1])
-        .filter((one) => one && one !== "total");
-      expect(calls.length).toBeGreaterThan(30);
-      expect(valuesOf(read("ottla.service"), "SystemCallFilter")).toEqual([
-        "@system-service",
-        "~@privileged",
-      ]);
-      const allowed = callsIn("@system-service");
-      for (const call of callsIn("@privileged")) allowed.delete(call);
-      // Node tries these at its start, and continues after EPERM.
-      const optional = ["io_uring_setup", "io_uring_enter", "io_uring_register"];
-      expect(calls.filter((call) => !allowed.has(call!) && !optional.includes(call!))).toEqual([]);
-    },
-  );
+  it("allows all system calls of a node", {
+    ...skipWhen(missingStrace ?? cannotConfine),
+    timeout: 120_000,
+  }, async () => {
+    using scratch = temporaryFolder("ottla-units-");
+    const { env, http } = await nodeSettings();
+    const file = join(scratch.path, "data", "calls");
+    const node = new ConfinedNode({
+      folder: scratch.path,
+      env,
+      through: ["strace", "-f", "-c", "-o", file],
+    });
+    await node.ready(http);
+    await node.stop();
+    const rows = readFileSync(file, "utf8").split("\n");
+    const calls = rows
+      .map((row) => /^ +[\d.]+ .* ([a-z_0-9]+)$/.exec(row)?.[1])
+      .filter((one) => one && one !== "total");
+    expect(calls.length).toBeGreaterThan(30);
+    expect(valuesOf(read("ottla.service"), "SystemCallFilter")).toEqual(["@system-service", "~@privileged"]);
+    const allowed = callsIn("@system-service");
+    for (const call of callsIn("@privileged")) allowed.delete(call);
+    // Node tries these at its start, and continues after EPERM.
+    const optional = ["io_uring_setup", "io_uring_enter", "io_uring_register"];
+    expect(calls.filter((call) => !allowed.has(call!) && !optional.includes(call!))).toEqual([]);
+  });
 });
 
 describe("the units", () => {
@@ -174,21 +169,18 @@ describe("the units", () => {
     expect(valuesOf(unit, "RestartPreventExitStatus")).toEqual([String(ended.status)]);
   });
 
-  it.skipIf(cannotConfine !== null)(
-    "confine a node, which still serves and exits with 0 at SIGTERM",
-    {
-      timeout: 120_000,
-    },
-    async () => {
-      using scratch = temporaryFolder("ottla-units-");
-      const { env, http } = await nodeSettings();
-      const node = new ConfinedNode({ folder: scratch.path, env });
-      await node.ready(http);
-      expect(valuesOf(read("ottla.service"), "KillSignal")).toEqual(["SIGTERM"]);
-      expect(await node.stop()).toBe(0);
-      expect(node.output).toContain('"msg":"stopped"');
-      expect(node.output).not.toMatch(/EROFS|EACCES/);
-      expect(readdirSync(join(node.data, "logs"))).toContain("meta.properties");
-    },
-  );
+  it("confine a node, which still serves and exits with 0 at SIGTERM", {
+    ...skipWhen(cannotConfine),
+    timeout: 120_000,
+  }, async () => {
+    using scratch = temporaryFolder("ottla-units-");
+    const { env, http } = await nodeSettings();
+    const node = new ConfinedNode({ folder: scratch.path, env });
+    await node.ready(http);
+    expect(valuesOf(read("ottla.service"), "KillSignal")).toEqual(["SIGTERM"]);
+    expect(await node.stop()).toBe(0);
+    expect(node.output).toContain('"msg":"stopped"');
+    expect(node.output).not.toMatch(/EROFS|EACCES/);
+    expect(readdirSync(join(node.data, "logs"))).toContain("meta.properties");
+  });
 });

@@ -7,7 +7,7 @@ import { join } from "node:path";
 import { parseArgs } from "node:util";
 import { root } from "../tidy/source-tree.ts";
 import { everyday, type Need, type Part, parts } from "./parts.ts";
-import { fits, inOrder } from "./plan.ts";
+import { fits, inOrder, plan } from "./plan.ts";
 import { type Done, type LeftOut, reportOf } from "./report.ts";
 import { commandOf, install, type PartRun, runCommand } from "./run-part.ts";
 
@@ -15,12 +15,12 @@ const usage = `npm run test:full -- [PART...] [options]
   PART         only these (default: the everyday tests, then all parts)
   --list       the names of the parts, and what each is about
   --minutes N  as many parts as fit into this time; those that the change affects come first
+  --spent N    seconds of that time that have already passed
   --install    install what the tests need (Debian, as root); otherwise tests without it are skipped`;
 
-/** Planted bugs and simulations are not started for less time. */
-const leastSeconds = 30;
-/** Reserved for planted bugs, some of which are tested in each run. */
-const mutantSeconds = 120;
+/** With a time limit, only this many planted bugs are hunted, and each commit takes the next ones. */
+const mutantCount = 3;
+const mutantSeconds = 100;
 /** Reserved for the end of processes. */
 const endingSeconds = 20;
 /** Commits within this time count as one change, unless OTTLA_CI_BASE names the commit before it. */
@@ -32,6 +32,7 @@ function options() {
     options: {
       list: { type: "boolean", default: false },
       minutes: { type: "string" },
+      spent: { type: "string", default: "0" },
       install: { type: "boolean", default: false },
       help: { type: "boolean", default: false },
     },
@@ -41,7 +42,9 @@ function options() {
   if (unknown.length > 0) throw new Error(`there is no part ${unknown.join(", ")}; --list names them`);
   const minutes = values.minutes === undefined ? Number.POSITIVE_INFINITY : Number(values.minutes);
   if (!(minutes > 0)) throw new Error(`--minutes ${values.minutes}: it must be a number above 0`);
-  return { ...values, minutes, chosen: all.filter(({ name }) => positionals.includes(name)) };
+  const spent = Number(values.spent);
+  if (!(spent >= 0)) throw new Error(`--spent ${values.spent}: it must be a number of seconds`);
+  return { ...values, minutes, spent, chosen: all.filter(({ name }) => positionals.includes(name)) };
 }
 
 function git(...args: readonly string[]): string {
@@ -66,8 +69,8 @@ class Run {
   readonly #installed = new Set<Need>();
   readonly #interruption = new AbortController();
 
-  constructor(minutes: number, isInstalling: boolean) {
-    this.#ends = performance.now() + minutes * 60_000 - endingSeconds * 1_000;
+  constructor(seconds: number, isInstalling: boolean) {
+    this.#ends = performance.now() + (seconds - endingSeconds) * 1_000;
     this.#isInstalling = isInstalling;
     for (const name of ["SIGINT", "SIGTERM"] as const) process.once(name, () => this.#interruption.abort());
   }
@@ -76,25 +79,16 @@ class Run {
     return (this.#ends - performance.now()) / 1_000;
   }
 
-  async part(part: Part, command = commandOf(part)): Promise<PartRun> {
+  async part(part: Part): Promise<PartRun> {
     console.log(`== ${part.name}: ${part.about}`);
     if (this.#isInstalling) this.#install(part.needs);
     const record = join(this.#folder, `${this.done.length}.jsonl`);
     const { signal } = this.#interruption;
-    const run = await runCommand(command, { secondsLeft: this.secondsLeft, record, signal });
+    const run = await runCommand(commandOf(part), { secondsLeft: this.secondsLeft, record, signal });
     console.log(`== ${part.name}: ${run.ended}, ${run.seconds} s`);
-    this.done.push({ name: part.name, ...run });
+    this.done.push({ name: part.name, isRequired: part.isAlwaysRun ?? false, ...run });
     if (signal.aborted) throw new Interrupted("interrupted");
     return run;
-  }
-
-  /** Runs an npm script with the option --minutes for a share of the remaining time. */
-  async untilTheEnd(name: string, share: number, script: readonly string[]): Promise<void> {
-    const seconds = Math.floor((this.secondsLeft - endingSeconds) * share);
-    if (seconds < leastSeconds) return;
-    const part = { name, about: `for ${seconds} s`, needs: [], covers: [], seconds };
-    const minutes = ["--minutes", (seconds / 60).toFixed(2)];
-    await this.part(part, ["npm", "run", "--silent", ...script, ...minutes]);
   }
 
   close(): void {
@@ -115,22 +109,40 @@ class Run {
   }
 }
 
-/** Runs the parts that fit into the time, and then planted bugs and simulations until the end. */
-async function runWhatFits(run: Run): Promise<void> {
-  const { seconds } = await run.part(everyday);
-  const slowness = Math.max(1, seconds / everyday.seconds);
-  for (const part of parts.filter(({ isAlwaysRun }) => isAlwaysRun)) await run.part(part);
+/**
+ * Runs the parts that always run, then the planned ones, then a few planted bugs. The plan depends only on
+ * the commit and the time limit. A slow machine leaves out some of it, and a fast one adds nothing.
+ */
+async function runWhatFits(run: Run, limitSeconds: number): Promise<void> {
+  const always = [everyday, ...parts.filter(({ isAlwaysRun }) => isAlwaysRun)];
+  for (const part of always) await run.part(part);
+  const slowness = Math.max(1, secondsOf(run.done) / secondsOf(always));
   const turn = Number(git("rev-list", "--count", "HEAD"));
-  const others = parts.filter(({ isAlwaysRun }) => !isAlwaysRun);
-  for (const part of inOrder(others, changedPaths(), turn)) {
-    if (fits(part, run.secondsLeft - mutantSeconds, slowness)) await run.part(part);
+  const others = inOrder(
+    parts.filter(({ isAlwaysRun }) => !isAlwaysRun),
+    changedPaths(),
+    turn,
+  );
+  const planned = plan(others, limitSeconds - endingSeconds - secondsOf(always) - mutantSeconds);
+  for (const part of others) {
+    if (!planned.includes(part))
+      run.leftOut.push({ name: part.name, seconds: part.seconds, secondsLeft: null });
+    else if (fits(part, run.secondsLeft, slowness)) await run.part(part);
     else
       run.leftOut.push({ name: part.name, seconds: part.seconds * slowness, secondsLeft: run.secondsLeft });
   }
-  await run.untilTheEnd("a few planted bugs", 0.7, ["mutants", "--", "--first", `${turn}`]);
-  // The seeds depend on the tree, so that a failure is repeated until it is fixed.
-  const seeds = git("rev-parse", "HEAD^{tree}").slice(0, 12);
-  await run.untilTheEnd("more seeds", 1, ["sim", "--", "--seeds", "1000", "--from", `more-${seeds}`]);
+  const minutes = (run.secondsLeft - endingSeconds) / 60;
+  const name = "a few planted bugs";
+  if (minutes < 0.5) run.leftOut.push({ name, seconds: mutantSeconds, secondsLeft: run.secondsLeft });
+  else {
+    const choice = ["--first", `${turn * mutantCount}`, "--count", `${mutantCount}`];
+    const command = ["npm", "run", "--silent", "mutants", "--", ...choice, "--minutes", minutes.toFixed(2)];
+    await run.part({ name, about: choice.join(" "), command, needs: [], covers: [], seconds: mutantSeconds });
+  }
+}
+
+function secondsOf(some: readonly { readonly seconds: number }[]): number {
+  return some.reduce((sum, { seconds }) => sum + seconds, 0);
 }
 
 async function main(): Promise<number> {
@@ -140,10 +152,10 @@ async function main(): Promise<number> {
     console.log(given.help ? usage : names.join("\n"));
     return 0;
   }
-  const run = new Run(given.minutes, given.install);
+  const run = new Run(given.minutes * 60 - given.spent, given.install);
   try {
     if (given.chosen.length > 0) for (const part of given.chosen) await run.part(part);
-    else if (given.minutes < Number.POSITIVE_INFINITY) await runWhatFits(run);
+    else if (given.minutes < Number.POSITIVE_INFINITY) await runWhatFits(run, given.minutes * 60);
     else for (const part of [everyday, ...parts]) await run.part(part);
     const { text, isPassed } = reportOf(run.done, run.leftOut);
     console.log(text);

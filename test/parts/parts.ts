@@ -20,7 +20,7 @@ export interface Part {
   readonly covers: readonly string[];
   /** The duration on two cores, with installation. A guide for CI, not a limit. */
   readonly seconds: number;
-  /** Runs first, even if time is limited. */
+  /** Runs first if time is limited, and the run fails if it does not finish. */
   readonly isAlwaysRun?: boolean;
 }
 
@@ -31,7 +31,8 @@ export const everyday: Part = {
   command: ["npm", "test"],
   needs: ["kcat", "clients", "databases"],
   covers: [],
-  seconds: 230,
+  seconds: 200,
+  isAlwaysRun: true,
 };
 
 const named: readonly Part[] = [
@@ -51,6 +52,31 @@ const named: readonly Part[] = [
     needs: [],
     covers: [],
     seconds: 35,
+    isAlwaysRun: true,
+  },
+  {
+    name: "seeds",
+    about: "simulated clusters on 60 fixed seeds, and on the seeds that once found a bug",
+    files: ["test/sim/{fixed-seeds,seeds}.test.ts"],
+    needs: [],
+    covers: [],
+    seconds: 180,
+    isAlwaysRun: true,
+  },
+  {
+    name: "slow",
+    about: "tests that try every crash point, start many clusters, or wait for real timeouts",
+    files: [
+      "cli/watch/gather.test.ts",
+      "cluster/log/cleaning/clean-log.test.ts",
+      "test/connect/{examples,rest-cases,worker}.test.ts",
+      "test/sim/runner.test.ts",
+      "test/streams/cluster-cases.test.ts",
+      "testing/{chaos,fake-timers,leftovers,rack}.test.ts",
+    ],
+    needs: ["databases"],
+    covers: [],
+    seconds: 60,
     isAlwaysRun: true,
   },
   {
@@ -191,16 +217,8 @@ const named: readonly Part[] = [
     seconds: 480,
   },
   {
-    name: "seeds",
-    about: "simulated clusters on seeds that once found a bug",
-    files: ["test/sim/seeds.test.ts"],
-    needs: [],
-    covers: ["cluster/", "client/"],
-    seconds: 60,
-  },
-  {
     name: "simulation",
-    about: "simulated clusters on 190 new seeds",
+    about: "simulated clusters on 205 fixed seeds, which must cover every fault and invariant",
     files: ["test/sim/sim.test.ts"],
     needs: [],
     covers: ["cluster/", "client/", "services/"],
@@ -208,7 +226,7 @@ const named: readonly Part[] = [
   },
   {
     name: "mutants",
-    about: "planted bugs, which the simulation must find with new seeds",
+    about: "planted bugs, which the simulation must find",
     command: ["npm", "run", "--silent", "mutants"],
     needs: [],
     covers: ["test/sim/"],

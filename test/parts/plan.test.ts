@@ -4,7 +4,7 @@ import { globSync } from "node:fs";
 import { describe, expect, it } from "vitest";
 import { root } from "../tidy/source-tree.ts";
 import { filesOf, type Part, parts, remainingProcessTests } from "./parts.ts";
-import { fits, inOrder } from "./plan.ts";
+import { fits, inOrder, plan } from "./plan.ts";
 
 const part = (name: string, covers: string[], seconds = 60): Part => ({
   name,
@@ -27,6 +27,11 @@ describe("the plan of a run with limited time", () => {
     const firsts = [0, 1, 2, 3, 4].map((turn) => inOrder(some, [], turn)[0]?.name);
     expect(firsts).toEqual(["a", "b", "c", "d", "a"]);
     expect(names(inOrder(some, ["x/deep/file.ts"], 1))).toBe("c a b d");
+  });
+
+  it("has the parts whose usual durations fit", () => {
+    const ordered = [part("a", [], 50), part("b", [], 60), part("c", [], 30), part("d", [], 30)];
+    expect(names(plan(ordered, 100))).toBe("a c");
   });
 
   it("leaves out parts that would take too long on this machine", () => {
@@ -56,6 +61,12 @@ describe("the parts", () => {
     const others = parts.filter(({ name }) => name !== "load");
     expect(filesOf(remainingProcessTests(others))).toEqual(["test/process/heavy-load.test.ts"]);
     expect(remainingProcessTests(parts)).toEqual([]);
+  });
+
+  it("always run the fixed seeds and the regression seeds", () => {
+    expect(filesOf(parts.filter(({ isAlwaysRun }) => isAlwaysRun))).toEqual(
+      expect.arrayContaining(["test/sim/fixed-seeds.test.ts", "test/sim/seeds.test.ts"]),
+    );
   });
 
   it("cover paths that exist", () => {

@@ -13,6 +13,21 @@ export function inOrder(parts: readonly Part[], changed: readonly string[], turn
   return [...rotated.filter(isTouched), ...rotated.filter((part) => !isTouched(part))];
 }
 
+/**
+ * The parts that fit into `seconds` at their usual durations, in the given order. The choice does not depend
+ * on the speed of the machine, so that every run of a commit plans the same parts.
+ */
+export function plan(ordered: readonly Part[], seconds: number): Part[] {
+  const planned: Part[] = [];
+  let secondsLeft = seconds;
+  for (const part of ordered) {
+    if (part.seconds > secondsLeft) continue;
+    planned.push(part);
+    secondsLeft -= part.seconds;
+  }
+  return planned;
+}
+
 /** `slowness`: how many times longer than usual this machine takes. */
 export function fits(part: Part, secondsLeft: number, slowness: number): boolean {
   return part.seconds * slowness <= secondsLeft;

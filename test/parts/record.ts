@@ -1,5 +1,5 @@
-// test: a vitest reporter that writes each result to a file at once, so that results of a run that is
-// stopped early are kept, and a reader for such files.
+// test: reporters for vitest. One writes each result to a file at once, so that the results of a run that
+// is stopped early are kept; the other prints why tests were skipped.
 import { appendFileSync, existsSync, readFileSync } from "node:fs";
 import { relative } from "node:path";
 import type { Reporter, SerializedError, TestCase, TestModule } from "vitest/node";
@@ -28,7 +28,7 @@ export class Recorder implements Reporter {
 
   onTestCaseResult(test: TestCase): void {
     const result = test.result();
-    const why = result.state === "skipped" ? (result.note ?? "") : textOf(result.errors ?? []);
+    const why = result.state === "skipped" ? whySkipped(test) : textOf(result.errors ?? []);
     this.#write(test.module, test.fullName, result.state === "pending" ? "skipped" : result.state, why);
   }
 
@@ -56,6 +56,25 @@ export class Recorder implements Reporter {
     const result: TestResult = { file: relative(this.#root, module.moduleId), name, state, why };
     appendFileSync(this.#path, `${JSON.stringify(result)}\n`);
   }
+}
+
+/** Prints why tests were skipped, above the counts at the end of a run. */
+export class SkipReporter implements Reporter {
+  onTestRunEnd(modules: readonly TestModule[]): void {
+    const skipped = modules.flatMap((module) => [...module.children.allTests("skipped")]);
+    // Tests that a filter on the command line leaves out have no reason.
+    const reasons = skipped.map(whySkipped).filter((why) => why !== "");
+    for (const line of skipLines(reasons)) console.log(`\n${line}`);
+  }
+}
+
+export function skipLines(reasons: readonly string[]): string[] {
+  return [...Map.groupBy(reasons, (why) => why)].map(([why, same]) => `${same.length} skipped: ${why}`);
+}
+
+function whySkipped(test: TestCase): string {
+  const result = test.result();
+  return (result.state === "skipped" ? result.note : undefined) ?? test.meta().missing ?? "";
 }
 
 function textOf(errors: readonly { message: string; stack?: string }[]): string {

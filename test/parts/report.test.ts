@@ -11,6 +11,7 @@ const test = (state: TestResult["state"], why = ""): TestResult => ({
 });
 const done = (ended: Done["ended"], ...results: TestResult[]): Done => ({
   name: "kills",
+  isRequired: false,
   ended,
   seconds: 9,
   results,
@@ -36,6 +37,12 @@ describe("the report", () => {
   it("does not fail when time runs out, but when a test failed before that", () => {
     expect(reportOf([done("out of time", test("passed"))], []).isPassed).toBe(true);
     expect(reportOf([done("out of time", test("failed"))], []).isPassed).toBe(false);
+  });
+
+  it("fails when time runs out in a part that must always run", () => {
+    expect(lastLine({ ...done("out of time", test("passed")), isRequired: true })).toBe(
+      "1 passed, 1 failed, 0 skipped",
+    );
   });
 
   it("lists parts that did not fit, and why tests were skipped", () => {

@@ -9,7 +9,8 @@ import { expect, it } from "vitest";
 import type { Database } from "../../connect/connectors/jdbc/database.ts";
 import { openDatabase } from "../../connect/connectors/jdbc/open-database.ts";
 import { openS3 } from "../../connect/connectors/storage/stores.ts";
-import { hasPostgres, startPostgres } from "../connect/servers.ts";
+import { missingPostgres, startPostgres } from "../connect/servers.ts";
+import { skipWhen } from "../parts/missing.ts";
 import { Workers } from "./connect/workers.ts";
 import { createTopic, runCluster, temporaryFolder } from "./running-cluster.ts";
 
@@ -88,102 +89,99 @@ const unwrap = {
   "transforms.unwrap.type": "io.debezium.transforms.ExtractNewRecordState",
 };
 
-it.skipIf(!hasPostgres)(
-  "both ends equal the source while workers and brokers are killed",
-  async () => {
-    using folder = temporaryFolder("ottla-lake-");
-    mkdirSync(join(folder.path, "s3"));
-    const s3 = new S3rver({
-      port: 0,
-      address: "127.0.0.1",
-      silent: true,
-      directory: join(folder.path, "s3"),
-      configureBuckets: [{ name: "lake", configs: [] }],
-    });
-    const { port: s3Port } = await s3.run();
-    await using server = await startPostgres();
-    await using database = await openDatabase(server.url, { user: "app", password: null });
-    await database.query(
-      "CREATE TABLE orders (id BIGINT PRIMARY KEY, card TEXT, amount INT, at TIMESTAMPTZ)",
-    );
-    await database.query(
-      `INSERT INTO orders SELECT n, 'card ' || n, n % 997, now() FROM generate_series(0, ${rows - 1}) AS n`,
-    );
-    await database.query("CREATE DATABASE copy");
-    const copyUrl = server.url.replace(/postgres$/, "copy");
-    await using running = await runCluster({ brokers: 3 });
-    const { cluster, admin } = running;
-    await createTopic(admin, topic, 4, 3);
-    await using workers = new Workers(cluster.bootstrap, ["--group", "workers"]);
-    await Promise.all([workers.start(), workers.start(), workers.start()]);
-    await workers.create("orders-in", {
-      "connector.class": "io.debezium.connector.postgresql.PostgresConnector",
-      "database.hostname": "127.0.0.1",
-      "database.port": server.port,
-      "database.user": "app",
-      "database.dbname": "postgres",
-      "topic.prefix": "bank",
-      "table.include.list": "public.orders",
-      "plugin.name": "pgoutput",
-    });
-    await workers.create("orders-copy", {
-      "connector.class": "io.confluent.connect.jdbc.JdbcSinkConnector",
-      "connection.url": copyUrl,
-      "connection.user": "app",
-      topics: topic,
-      "tasks.max": 2,
-      "insert.mode": "upsert",
-      "pk.mode": "record_key",
-      "pk.fields": "id",
-      "delete.enabled": true,
-      "auto.create": true,
-      "table.name.format": "orders",
-      ...unwrap,
-    });
-    await workers.create("orders-lake", {
-      "connector.class": "io.confluent.connect.s3.S3SinkConnector",
-      "s3.bucket.name": "lake",
-      "store.url": `http://127.0.0.1:${s3Port}`,
-      "aws.access.key.id": keys.accessKeyId,
-      "aws.secret.access.key": keys.secretAccessKey,
-      "flush.size": 5_000,
-      "rotate.schedule.interval.ms": 1_000,
-      topics: topic,
-      ...unwrap,
-      "transforms.unwrap.delete.tombstone.handling.mode": "rewrite",
-      "behavior.on.null.values": "ignore",
-    });
-    const changing = change(database);
-    const endMs = Date.now() + changeForMs;
-    for (let round = 0; Date.now() < endMs; round++) {
-      await sleep(2_500);
-      if (round % 3 === 2) {
-        const { id } = cluster.brokers[round % cluster.brokers.length]!;
-        await cluster.kill(id);
-        await sleep(1_000);
-        cluster.startBroker(id);
-      } else {
-        const port = workers.ports[round % workers.ports.length]!;
-        await workers.end(port, "SIGKILL");
-        await workers.start(port);
-      }
+it("both ends equal the source while workers and brokers are killed", {
+  ...skipWhen(missingPostgres),
+  timeout: 200_000,
+}, async () => {
+  using folder = temporaryFolder("ottla-lake-");
+  mkdirSync(join(folder.path, "s3"));
+  const s3 = new S3rver({
+    port: 0,
+    address: "127.0.0.1",
+    silent: true,
+    directory: join(folder.path, "s3"),
+    configureBuckets: [{ name: "lake", configs: [] }],
+  });
+  const { port: s3Port } = await s3.run();
+  await using server = await startPostgres();
+  await using database = await openDatabase(server.url, { user: "app", password: null });
+  await database.query("CREATE TABLE orders (id BIGINT PRIMARY KEY, card TEXT, amount INT, at TIMESTAMPTZ)");
+  await database.query(
+    `INSERT INTO orders SELECT n, 'card ' || n, n % 997, now() FROM generate_series(0, ${rows - 1}) AS n`,
+  );
+  await database.query("CREATE DATABASE copy");
+  const copyUrl = server.url.replace(/postgres$/, "copy");
+  await using running = await runCluster({ brokers: 3 });
+  const { cluster, admin } = running;
+  await createTopic(admin, topic, 4, 3);
+  await using workers = new Workers(cluster.bootstrap, ["--group", "workers"]);
+  await Promise.all([workers.start(), workers.start(), workers.start()]);
+  await workers.create("orders-in", {
+    "connector.class": "io.debezium.connector.postgresql.PostgresConnector",
+    "database.hostname": "127.0.0.1",
+    "database.port": server.port,
+    "database.user": "app",
+    "database.dbname": "postgres",
+    "topic.prefix": "bank",
+    "table.include.list": "public.orders",
+    "plugin.name": "pgoutput",
+  });
+  await workers.create("orders-copy", {
+    "connector.class": "io.confluent.connect.jdbc.JdbcSinkConnector",
+    "connection.url": copyUrl,
+    "connection.user": "app",
+    topics: topic,
+    "tasks.max": 2,
+    "insert.mode": "upsert",
+    "pk.mode": "record_key",
+    "pk.fields": "id",
+    "delete.enabled": true,
+    "auto.create": true,
+    "table.name.format": "orders",
+    ...unwrap,
+  });
+  await workers.create("orders-lake", {
+    "connector.class": "io.confluent.connect.s3.S3SinkConnector",
+    "s3.bucket.name": "lake",
+    "store.url": `http://127.0.0.1:${s3Port}`,
+    "aws.access.key.id": keys.accessKeyId,
+    "aws.secret.access.key": keys.secretAccessKey,
+    "flush.size": 5_000,
+    "rotate.schedule.interval.ms": 1_000,
+    topics: topic,
+    ...unwrap,
+    "transforms.unwrap.delete.tombstone.handling.mode": "rewrite",
+    "behavior.on.null.values": "ignore",
+  });
+  const changing = change(database);
+  const endMs = Date.now() + changeForMs;
+  for (let round = 0; Date.now() < endMs; round++) {
+    await sleep(2_500);
+    if (round % 3 === 2) {
+      const { id } = cluster.brokers[round % cluster.brokers.length]!;
+      await cluster.kill(id);
+      await sleep(1_000);
+      cluster.startBroker(id);
+    } else {
+      const port = workers.ports[round % workers.ports.length]!;
+      await workers.end(port, "SIGKILL");
+      await workers.start(port);
     }
-    await changing;
-    await using copy = await openDatabase(copyUrl, { user: "app", password: null });
-    const expected = await contentOf(database);
-    await expect.poll(() => contentOf(copy), { timeout: 60_000, interval: 500 }).toEqual(expected);
-    const source = new Map(
-      (await database.query("SELECT id, amount FROM orders")).map(({ id, amount }) => [id, amount]),
-    );
-    const isSame = (found: ReadonlyMap<unknown, unknown>): boolean =>
-      found.size === source.size && [...source].every(([id, amount]) => found.get(id) === amount);
-    await expect
-      .poll(async () => isSame(await rowsInS3(`http://127.0.0.1:${s3Port}`)), {
-        timeout: 60_000,
-        interval: 2_000,
-      })
-      .toBe(true);
-    await s3.close();
-  },
-  200_000,
-);
+  }
+  await changing;
+  await using copy = await openDatabase(copyUrl, { user: "app", password: null });
+  const expected = await contentOf(database);
+  await expect.poll(() => contentOf(copy), { timeout: 60_000, interval: 500 }).toEqual(expected);
+  const source = new Map(
+    (await database.query("SELECT id, amount FROM orders")).map(({ id, amount }) => [id, amount]),
+  );
+  const isSame = (found: ReadonlyMap<unknown, unknown>): boolean =>
+    found.size === source.size && [...source].every(([id, amount]) => found.get(id) === amount);
+  await expect
+    .poll(async () => isSame(await rowsInS3(`http://127.0.0.1:${s3Port}`)), {
+      timeout: 60_000,
+      interval: 2_000,
+    })
+    .toBe(true);
+  await s3.close();
+});

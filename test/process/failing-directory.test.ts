@@ -6,16 +6,14 @@ import { join } from "node:path";
 import { describe, expect, it } from "vitest";
 import { SteadyLoad } from "../../cli/failover/steady-load.ts";
 import { ClusterFolder } from "../../cli/launch/cluster-folder.ts";
+import { skipWhen } from "../parts/missing.ts";
 import { createTopic, inSync, runCluster, temporaryFolder } from "./running-cluster.ts";
-import { canInjectCalls, InjectedCalls } from "./system-calls.ts";
-
-if (!canInjectCalls)
-  console.log("strace is missing, or cannot attach: the tests of a failing directory are skipped");
+import { InjectedCalls, missingStrace } from "./system-calls.ts";
 
 const topic = "orders";
 const victim = 2;
 
-describe.skipIf(!canInjectCalls)("a failing call in one of two log directories", () => {
+describe("a failing call in one of two log directories", skipWhen(missingStrace), () => {
   it.each([
     ["fsync", "error=EIO"],
     ["pwrite64", "error=EIO"],

@@ -4,10 +4,9 @@
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { haltExitCode } from "../../base/real/host.ts";
 import { Consumer } from "../../client/index.ts";
+import { skipWhen } from "../parts/missing.ts";
 import { DiskFaultCluster } from "./disk-fault-cluster.ts";
-import { type DiskFault, hasFiu } from "./fiu.ts";
-
-if (!hasFiu) console.log("fiu-utils are missing (apt-get install fiu-utils): disk call tests are skipped");
+import { type DiskFault, missingFiu } from "./fiu.ts";
 
 const write = "posix/io/rw/pwrite";
 const read = "posix/io/rw/pread";
@@ -17,7 +16,7 @@ const rename = "posix/io/dir/rename";
 const truncate = "posix/io/rw/ftruncate";
 const unlink = "posix/io/dir/unlink";
 
-describe.skipIf(!hasFiu)("failing disk calls", () => {
+describe("failing disk calls", skipWhen(missingFiu), () => {
   let disk: DiskFaultCluster;
 
   beforeAll(async () => {

@@ -12,9 +12,12 @@ import { promisify } from "node:util";
 
 const libraries = ["/usr/lib/fiu/fiu_run_preload.so", "/usr/lib/fiu/fiu_posix_preload.so"];
 
-export const hasFiu =
+const hasFiu =
   spawnSync("fiu-ls", [], { stdio: "ignore" }).error === undefined &&
   libraries.every((path) => existsSync(path));
+export const missingFiu: string | null = hasFiu
+  ? null
+  : "fiu-utils is not installed (apt-get install fiu-utils)";
 
 /** The error numbers of Linux. */
 export const errno = { EIO: 5, ENOSPC: 28 };

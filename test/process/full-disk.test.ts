@@ -8,11 +8,11 @@ import { join } from "node:path";
 import { afterAll, describe, expect, it } from "vitest";
 import { SteadyLoad } from "../../cli/failover/steady-load.ts";
 import { Producer } from "../../client/index.ts";
+import { skipWhen } from "../parts/missing.ts";
 import { createTopic, runCluster } from "./running-cluster.ts";
 
 const mount = mkdtempSync(join(tmpdir(), "ottla-full-"));
 const mounted = spawnSync("mount", ["-t", "tmpfs", "-o", "size=64m", "tmpfs", mount]).status === 0;
-if (!mounted) console.log("full disk: skipped, a tmpfs can only be mounted by root on Linux");
 
 /** Fills the rest of the disk. */
 function fill(file: string): void {
@@ -47,7 +47,7 @@ async function untilConstant(count: () => number): Promise<void> {
   throw new Error("a broker on a full disk still acknowledged records after 30 s");
 }
 
-describe.skipIf(!mounted)("a full disk", () => {
+describe("a full disk", skipWhen(mounted ? null : "only root on Linux can mount a tmpfs"), () => {
   afterAll(() => {
     spawnSync("umount", [mount]);
     rmSync(mount, { recursive: true, force: true });

@@ -3,10 +3,10 @@
 // partition has two owners in one generation.
 import { expect, it } from "vitest";
 import { Producer } from "../../client/index.ts";
+import { skipWhen } from "../parts/missing.ts";
 import type { Client, GroupMember } from "./mixed-group/group-member.ts";
 import { GroupRun } from "./mixed-group/group-run.ts";
 import { coordinatorOf } from "./mixed-group/group-state.ts";
-import { kcat } from "./mixed-group/kcat.ts";
 import { kafkajs, ottla, platformatic } from "./mixed-group/node-client.ts";
 import { python } from "./mixed-group/python.ts";
 import { createTopic, inSync, type RunningCluster, runCluster } from "./running-cluster.ts";
@@ -22,12 +22,18 @@ const settings = {
 const session = { assignor: "roundrobin", sessionTimeoutMs: 4_000 };
 const waitMs = 60_000;
 
+// kcat is left out: when much happens at once, it prints its assignments in the middle of other lines, and
+// they cannot be parsed reliably. test/conformance/groups-kcat.test.ts tests it alone.
+const wanted: readonly Client[] = [ottla, kafkajs, platformatic, python];
+const clients = wanted.filter(({ missing }) => missing === null);
+
+// The group runs with the other clients, and the report counts each absent one as a skipped test.
+for (const { name, missing } of wanted)
+  if (missing !== null) it(`has a member that uses ${name}`, skipWhen(missing));
+
 it("loses no record, and has one owner for each partition, while members and brokers come and go", {
   timeout: 240_000,
 }, async () => {
-  // When much happens at once, kcat prints its assignments in the middle of other lines, and they cannot be
-  // parsed reliably. test/conformance/groups-kcat.test.ts tests it alone.
-  const clients = availableClients("the mixed group").filter(({ name }) => name !== "kcat");
   await using running = await runCluster({ brokers: 3, settings });
   const { bootstrap } = running.cluster;
   await createTopic(running.admin, topic, partitions, 3);
@@ -106,13 +112,4 @@ class NumberedLoad implements AsyncDisposable {
   async [Symbol.asyncDispose](): Promise<void> {
     await this.#producer.close();
   }
-}
-
-const allClients: readonly Client[] = [ottla, kafkajs, platformatic, kcat, python];
-
-/** The clients that are installed. Prints which ones are missing in `what`. */
-function availableClients(what: string): Client[] {
-  for (const { name, missing } of allClients)
-    if (missing !== null) console.log(`${what} runs without ${name}: ${missing}`);
-  return allClients.filter(({ missing }) => missing === null);
 }

@@ -4,6 +4,7 @@ import { describe, expect, it } from "vitest";
 import { SteadyLoad } from "../../cli/failover/steady-load.ts";
 import { type ConsumerRecord, Producer } from "../../client/index.ts";
 import { knownVersions, requiredVersion } from "../../cluster/metadata/metadata-version.ts";
+import { skipWhen } from "../parts/missing.ts";
 import { earlierRelease, isInHistory } from "../upgrade/earlier-release.ts";
 import { nextRelease } from "../upgrade/next-release.ts";
 import { BackgroundReader } from "./background-reader.ts";
@@ -25,44 +26,43 @@ interface Levels {
 }
 
 describe("a rolling upgrade", () => {
-  const isKnown = isInHistory(firstRelease);
-  if (!isKnown)
-    console.log(`the upgrade from ${firstRelease} is skipped: it is not in the history of this clone`);
+  const missing = isInHistory(firstRelease)
+    ? null
+    : `${firstRelease} is not in the history of this clone (git fetch --unshallow)`;
 
-  it.skipIf(!isKnown)(
-    "from the first release, under load, brings transactions",
-    { timeout: 300_000 },
-    async () => {
-      using first = earlierRelease(firstRelease);
-      const launchers = new Map(ids.map((id) => [id, first.launcher]));
-      await using running = await runCluster({ brokers: 3, launcherOf: (id) => launchers.get(id) });
-      const { cluster, admin } = running;
-      const { bootstrap } = cluster;
-      for (const name of [topic, "transfers"]) await createTopic(admin, name, 6, 3);
-      const load = new SteadyLoad({ bootstrap, topic, perSecond: 300, keys: 50 });
-      const reader = new BackgroundReader({ bootstrap, topic });
-      for (const id of ids) {
-        await load.progress(100);
-        await replaceBroker(running, id, () => launchers.delete(id));
-      }
-      const transfer = async (): Promise<void> => {
-        await using producer = new Producer({ bootstrap, transactionalId: "teller" });
-        await producer.transaction((transaction) => {
-          for (const key of ["from", "to"]) void transaction.send({ topic: "transfers", key, value: "5" });
-        });
-      };
-      await expect(transfer()).rejects.toThrow("ottla cluster upgrade");
-      const upgraded = await ottlaJson(["cluster", "upgrade", "--bootstrap", bootstrap]);
-      expect(upgraded).toMatchObject({ from: firstLevel, to: level, done: true });
-      expect(level).toBeGreaterThanOrEqual(requiredVersion.transactions);
-      await transfer();
-      const keys: string[] = [];
-      const note = ({ key }: ConsumerRecord) => void keys.push(String(Buffer.from(key!)));
-      await readWhole(bootstrap, "transfers", "readCommitted", note);
-      expect(keys.sort()).toEqual(["from", "to"]);
-      await finish(load, reader);
-    },
-  );
+  it("from the first release, under load, brings transactions", {
+    ...skipWhen(missing),
+    timeout: 300_000,
+  }, async () => {
+    using first = earlierRelease(firstRelease);
+    const launchers = new Map(ids.map((id) => [id, first.launcher]));
+    await using running = await runCluster({ brokers: 3, launcherOf: (id) => launchers.get(id) });
+    const { cluster, admin } = running;
+    const { bootstrap } = cluster;
+    for (const name of [topic, "transfers"]) await createTopic(admin, name, 6, 3);
+    const load = new SteadyLoad({ bootstrap, topic, perSecond: 300, keys: 50 });
+    const reader = new BackgroundReader({ bootstrap, topic });
+    for (const id of ids) {
+      await load.progress(100);
+      await replaceBroker(running, id, () => launchers.delete(id));
+    }
+    const transfer = async (): Promise<void> => {
+      await using producer = new Producer({ bootstrap, transactionalId: "teller" });
+      await producer.transaction((transaction) => {
+        for (const key of ["from", "to"]) void transaction.send({ topic: "transfers", key, value: "5" });
+      });
+    };
+    await expect(transfer()).rejects.toThrow("ottla cluster upgrade");
+    const upgraded = await ottlaJson(["cluster", "upgrade", "--bootstrap", bootstrap]);
+    expect(upgraded).toMatchObject({ from: firstLevel, to: level, done: true });
+    expect(level).toBeGreaterThanOrEqual(requiredVersion.transactions);
+    await transfer();
+    const keys: string[] = [];
+    const note = ({ key }: ConsumerRecord) => void keys.push(String(Buffer.from(key!)));
+    await readWhole(bootstrap, "transfers", "readCommitted", note);
+    expect(keys.sort()).toEqual(["from", "to"]);
+    await finish(load, reader);
+  });
 
   it("to the next release and back, under load", { timeout: 300_000 }, async () => {
     using next = nextRelease();

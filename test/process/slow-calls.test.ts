@@ -3,18 +3,16 @@
 // with a message, if strace cannot attach.
 import { readFileSync } from "node:fs";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
+import { skipWhen } from "../parts/missing.ts";
 import { DiskFaultCluster } from "./disk-fault-cluster.ts";
-import { canInjectCalls, InjectedCalls } from "./system-calls.ts";
-
-if (!canInjectCalls)
-  console.log("strace is missing, or cannot attach (apt-get install strace): slow disk calls are not tested");
+import { InjectedCalls, missingStrace } from "./system-calls.ts";
 
 /** Whether a tracer is attached to the process. */
 function isTraced(pid: number): boolean {
   return !/^TracerPid:\s+0$/m.test(readFileSync(`/proc/${pid}/status`, "utf8"));
 }
 
-describe.skipIf(!canInjectCalls)("slow disk calls", () => {
+describe("slow disk calls", skipWhen(missingStrace), () => {
   let disk: DiskFaultCluster;
 
   beforeAll(async () => {

@@ -7,8 +7,10 @@ import { temporaryFolder } from "./running-cluster.ts";
 
 const tried = spawnSync("strace", ["-qq", "-o", "/dev/null", "-e", "inject=fsync:delay_enter=1", "true"]);
 
-/** Whether strace is installed and may attach. */
-export const canInjectCalls = process.platform === "linux" && tried.status === 0;
+export const missingStrace: string | null =
+  process.platform === "linux" && tried.status === 0
+    ? null
+    : "strace is not installed (apt-get install strace), or may not attach to processes";
 
 export class InjectedCalls {
   readonly #scratch = temporaryFolder("ottla-strace-");

@@ -1,6 +1,7 @@
 // test: transactions with real processes, of Ottla's client and of others. Brokers and the processes that
 // write are killed with `kill -9` all the time, and readers of committed records see each record once.
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
+import { skipWhen } from "../parts/missing.ts";
 import { until } from "./group-members.ts";
 import { inSync, type RunningCluster, runCluster } from "./running-cluster.ts";
 import { confluentKafka, kafkajs, messageCopier, ottla } from "./transactions/copier-kinds.ts";
@@ -72,8 +73,7 @@ describe("records that are copied twice, exactly once", { timeout: 240_000 }, ()
   ];
   for (const { kind, flights } of others) {
     const { name, missing } = kind;
-    if (missing !== null) console.log(`the transactions of ${name} are not tested: ${missing}`);
-    it.skipIf(missing !== null)(`thousands of flights with ${name}`, async () => {
+    it(`thousands of flights with ${name}`, skipWhen(missing), async () => {
       await using run = await CopyRun.start(running, { kind, copiers: 2, partitions: 2 });
       await copyAndKill(run, 3, { flights, perSecond: 2_000 });
       expect(await run.finish()).toEqual(allCorrect);

@@ -1,4 +1,4 @@
-// test: `npm run mutants`: runs new seeds against planted bugs. Exit code 0: all were found; 1: one was
+// test: `npm run mutants`: runs the simulation against planted bugs. Exit code 0: all were found; 1: one was
 // not, or a seed fails without the bug; 2: wrong usage; 75: out of time.
 import { parseArgs } from "node:util";
 import { type Hunt, type Mutant, MutantTree, readMutants } from "./mutants.ts";
@@ -7,7 +7,9 @@ const usage = `npm run mutants -- [NAME...] [options]
   NAME         only bugs whose name contains one of these
   --minutes N  end after this time
   --first N    begin with bug number N, and go on with the first ones after the last
-  --jobs N     processes at a time (default 2)`;
+  --count N    only this many bugs
+  --jobs N     processes at a time (default 2)
+The seeds are the same in every run. Set OTTLA_SEED=fresh for new ones.`;
 const outOfTime = 75;
 
 function options() {
@@ -16,6 +18,7 @@ function options() {
     options: {
       minutes: { type: "string" },
       first: { type: "string", default: "0" },
+      count: { type: "string" },
       jobs: { type: "string", default: "2" },
       help: { type: "boolean", default: false },
     },
@@ -32,11 +35,12 @@ function options() {
     ({ name }) => positionals.length === 0 || positionals.some((part) => name.includes(part)),
   );
   const first = Math.floor(number("first", values.first, 0)) % chosen.length;
+  const count = values.count === undefined ? chosen.length : Math.floor(number("count", values.count, 1));
   return {
     isHelp: values.help,
     minutes: values.minutes === undefined ? null : number("minutes", values.minutes, 0.01),
     jobs: Math.floor(number("jobs", values.jobs, 1)),
-    mutants: [...chosen.slice(first), ...chosen.slice(0, first)],
+    mutants: [...chosen.slice(first), ...chosen.slice(0, first)].slice(0, count),
   };
 }
 

@@ -4,7 +4,7 @@ import { parseArgs } from "node:util";
 import { exitCodes, type Outcome } from "./outcome.ts";
 import { failureText, reportOf } from "./report.ts";
 import { runSeeds, traceSeed } from "./runner.ts";
-import { freshSeeds } from "./tree-seeds.ts";
+import { freshName, numberedSeeds } from "./seed-names.ts";
 
 const usage = `npm run sim -- [options]
   --seeds N       number of new seeds (default 100)
@@ -52,7 +52,8 @@ async function run(given: ReturnType<typeof options>): Promise<number> {
     return 0;
   }
   if (given.seed !== undefined && given.trace) return traceSeed(given.seed);
-  const seeds = given.seed !== undefined ? [given.seed] : freshSeeds(given.seeds, given.from);
+  const seeds =
+    given.seed !== undefined ? [given.seed] : numberedSeeds(given.seeds, given.from ?? freshName());
   let done = 0;
   const onOutcome = (outcome: Outcome): void => {
     done++;

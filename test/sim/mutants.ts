@@ -1,5 +1,5 @@
-// test: planted bugs. Each is a patch to product files in test/sim/mutants. The simulation must find them
-// with new seeds; otherwise it would not find real bugs either.
+// test: planted bugs. Each is a patch to product files in test/sim/mutants. The simulation must find them;
+// otherwise it would not find real bugs either.
 import { spawnSync } from "node:child_process";
 import { cpSync, mkdtempSync, readdirSync, readFileSync, rmSync, symlinkSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -7,7 +7,7 @@ import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import type { Outcome } from "./outcome.ts";
 import { runSeeds } from "./runner.ts";
-import { freshName, freshSeeds } from "./tree-seeds.ts";
+import { fixedSeeds } from "./seed-names.ts";
 
 const root = fileURLToPath(new URL("../..", import.meta.url));
 const folder = fileURLToPath(new URL("mutants", import.meta.url));
@@ -85,7 +85,7 @@ export class MutantTree implements Disposable {
     try {
       const count = Math.max(leastSeeds, patience * mutant.seeds);
       await runSeeds({
-        seeds: freshSeeds(count, mutant.aim === "" ? freshName() : `${mutant.aim}-${freshName()}`),
+        seeds: fixedSeeds(count, mutant.aim),
         jobs: options.jobs,
         child: join(this.#path, "test/sim/child.ts"),
         signal: AbortSignal.any([options.signal, caught.signal]),

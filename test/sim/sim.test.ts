@@ -1,18 +1,15 @@
-// test: simulated clusters on seeds that are new for each commit, and that a seed always gives the same
-// trace.
+// test: simulated clusters on a fixed list of seeds, and that a seed always gives the same trace.
 import { describe, expect, it } from "vitest";
 import { reportOf } from "./report.ts";
 import { runSeeds } from "./runner.ts";
-import { treeSeeds } from "./tree-seeds.ts";
+import { fixedSeeds, mixedSeeds } from "./seed-names.ts";
 
 const seeds = 100;
 const aimedSeeds = 15;
 
 describe("the simulation of whole clusters", () => {
   it(`violates no invariant on ${seeds} new seeds`, { timeout: 3_600_000 }, async () => {
-    const aims = ["groups", "compaction", "moves", "transactions", "streams", "connect"] as const;
-    const aimed = aims.flatMap((aim) => treeSeeds(aimedSeeds, aim));
-    const outcomes = await runSeeds({ seeds: [...treeSeeds(seeds), ...aimed], jobs: 2 });
+    const outcomes = await runSeeds({ seeds: mixedSeeds(seeds, aimedSeeds), jobs: 2 });
     const { text, failures, missing } = reportOf(outcomes);
     console.log(text);
     expect(
@@ -22,7 +19,7 @@ describe("the simulation of whole clusters", () => {
   });
 
   it("gives the same trace for the same seed", { timeout: 900_000 }, async () => {
-    const names = treeSeeds(3);
+    const names = fixedSeeds(3);
     const first = await runSeeds({ seeds: names, jobs: 1 });
     const second = await runSeeds({ seeds: names.toReversed(), jobs: 1 });
     const traces = (outcomes: typeof first): Map<string, string> =>

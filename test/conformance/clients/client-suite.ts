@@ -2,6 +2,7 @@
 // file.
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { Admin } from "../../../client/index.ts";
+import { skipWhen } from "../../parts/missing.ts";
 import { waitForCommits } from "../../process/mixed-group/group-state.ts";
 import { clusterKinds } from "../cluster-kinds.ts";
 import type { ClientKind, Codec, ForeignClient, GroupProtocol, SentRecord } from "./foreign-client.ts";
@@ -20,8 +21,7 @@ export interface ClientFixture {
 }
 
 export function testClient(kind: ClientKind): void {
-  if (kind.missing !== null) console.log(`the tests of ${kind.name} are skipped: ${kind.missing}`);
-  describe.skipIf(kind.missing !== null).each(clusterKinds)(`${kind.name} on $name`, (clusterKind) => {
+  describe.each(clusterKinds)(`${kind.name} on $name`, skipWhen(kind.missing), (clusterKind) => {
     let running: Awaited<ReturnType<typeof clusterKind.start>>;
     let fixture: ClientFixture;
 

@@ -1,18 +1,13 @@
 // test: kafkajs in this process. It includes gzip; the other codecs are added as in its documentation.
 import { zstdCompressSync, zstdDecompressSync } from "node:zlib";
-import {
-  type Admin,
-  CompressionCodecs,
-  CompressionTypes,
-  ConfigResourceTypes,
-  type Consumer,
-  Kafka,
-  logLevel,
-} from "kafkajs";
+import kafkajsExports, { type Admin, CompressionTypes, type Consumer, Kafka, logLevel } from "kafkajs";
 import { compressFrameSync, decompressFrameSync } from "lz4-napi";
 import { compressSync, uncompressSync } from "snappy";
 import { type ClientKind, FailedCall, type FoundRecord } from "./foreign-client.ts";
 import { type ImplementedCalls, NodeClient } from "./node-client.ts";
+
+// Node does not detect these two as named exports of the CommonJS module.
+const { CompressionCodecs, ConfigResourceTypes } = kafkajsExports;
 
 // kafkajs warns about its own default partitioner.
 process.env.KAFKAJS_NO_PARTITIONER_WARNING = "1";

@@ -1,7 +1,9 @@
 // test: a process that transfers amounts between accounts, each transfer in a transaction. It notes the
 // committed ones in a file, and ends when its input is closed.
-import { openSync, writeSync } from "node:fs";
+import { fstatSync, openSync, writeSync } from "node:fs";
+import { SeededRandom } from "../../../base/virtual/seeded-random.ts";
 import { ClientError, Producer } from "../../../client/index.ts";
+import { testSeed } from "../../parts/seed.ts";
 import { accountNames, type Posting } from "./accounts.ts";
 
 export interface TellerOptions {
@@ -19,7 +21,9 @@ const file = openSync(notes, "a");
 let isOver = false;
 process.stdin.once("end", () => (isOver = true)).resume();
 
-const pick = (below: number): number => Math.floor(Math.random() * below);
+// With the size of its notes in the seed, a restarted teller does not repeat its transfers.
+const random = new SeededRandom(`${testSeed}-${number}-${fstatSync(file).size}`);
+const pick = (below: number): number => random.below(below);
 
 const producer = new Producer({
   bootstrap,

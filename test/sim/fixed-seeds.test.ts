@@ -1,0 +1,17 @@
+// test: the fixed seeds that every run of CI simulates. sim.test.ts runs a longer list.
+import { describe, expect, it } from "vitest";
+import { runSeeds } from "./runner.ts";
+import { mixedSeeds } from "./seed-names.ts";
+
+const seeds = mixedSeeds(18, 6);
+
+describe("simulated clusters", () => {
+  it(`violate no invariant on ${seeds.length} fixed seeds`, { timeout: 1_800_000 }, async () => {
+    const outcomes = await runSeeds({ seeds, jobs: 2 });
+    const failed = outcomes.flatMap(({ seed, failure }) =>
+      failure === null ? [] : [`npm run sim -- --seed ${seed}: ${failure.invariant}: ${failure.message}`],
+    );
+    expect(failed).toEqual([]);
+    expect(outcomes).toHaveLength(seeds.length);
+  });
+});
