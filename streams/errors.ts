@@ -9,7 +9,7 @@ const codes = {
   STEP_FAILED: true,
   /** A topic is missing, or has another number of partitions than it needs. */
   WRONG_TOPIC: true,
-  /** The state folder is in use, damaged, or belongs to another application. */
+  /** The state folder is in use, damaged, or belongs to another application; or a changelog is cut short. */
   STATE_UNUSABLE: true,
   /** The topology does not fit the state or the topics that an earlier version has left. */
   CHANGED_TOPOLOGY: true,

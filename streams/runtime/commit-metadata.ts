@@ -1,5 +1,15 @@
-// core: what is committed with an offset: the time that the partition and the steps of its task had reached.
-// So a restart does not change which records are late. The brokers keep a text of at most 4,096 bytes.
+// core: the metadata that is committed with an offset. Brokers keep at most 4,096 bytes of it.
+//
+// - The time that the partition and the steps of its task had reached, so that a restart does not change
+//   which records are late.
+// - How far the task's changelogs reached, so that a restore does not depend on the end that a broker
+//   reports. In Apache Kafka, a leader that does not know of its successor reports an old one.
+
+/**
+ * The offset after the last committed change, by `StoredRows.changelogId`. So it does not apply to a topic of
+ * the same name that was created again, or to a copy in another cluster.
+ */
+export type ChangelogEnds = Readonly<Record<string, number>>;
 
 export interface CommittedTimes {
   /** Of the partition. */
@@ -11,13 +21,26 @@ export interface CommittedTimes {
 const bytesMax = 4_000;
 const ownTime = "";
 
-export function encodeTimes({ time, steps }: CommittedTimes): string {
+export function encodeMetadata({ time, steps }: CommittedTimes, changelogEnds: ChangelogEnds): string {
   const own = steps.get(ownTime) ?? -1;
   const others = [...steps].filter(([name, value]) => name === ownTime || value !== own);
-  const text = JSON.stringify({ v: 1, t: time, s: Object.fromEntries(others) });
-  return Buffer.byteLength(text) <= bytesMax
-    ? text
-    : JSON.stringify({ v: 1, t: time, s: { [ownTime]: own } });
+  const ends = Object.keys(changelogEnds).length === 0 ? {} : { c: changelogEnds };
+  const least = { v: 1, t: time, s: { [ownTime]: own } };
+  for (const fields of [{ s: Object.fromEntries(others), ...ends }, ends]) {
+    const text = JSON.stringify({ ...least, ...fields });
+    if (Buffer.byteLength(text) <= bytesMax) return text;
+  }
+  return JSON.stringify(least);
+}
+
+/** Returns 0 if the metadata does not mention the changelog. */
+export function decodeChangelogEnd(text: string, changelogId: string): number {
+  try {
+    const end = (JSON.parse(text) as { c?: Record<string, unknown> }).c?.[changelogId];
+    return typeof end === "number" ? end : 0;
+  } catch {
+    return 0;
+  }
 }
 
 /** Text of another program means that no time is known. */

@@ -2,37 +2,46 @@
 // everything is made valid together with the offsets. The disk gets the rows last, so it is never ahead of
 // what is committed.
 import type { ConsumerClient } from "../../client/consumer/consumer.ts";
-import type { OffsetCommit } from "../../client/group/offset-commit.ts";
-import { topicPartitionKey } from "../../client/topic-partition.ts";
+import { type TopicPartition, topicPartitionKey } from "../../client/topic-partition.ts";
 import { StreamsError } from "../errors.ts";
 import type { StateDisk } from "../state/state-disk.ts";
-import { encodeTimes } from "./commit-metadata.ts";
+import { type ChangelogEnds, type CommittedTimes, encodeMetadata } from "./commit-metadata.ts";
 import type { TaskSlot } from "./task-slot.ts";
-import type { StoreCommit } from "./task-state.ts";
+import type { StoreCommit, StoredRows } from "./task-state.ts";
 import type { Writes } from "./writes.ts";
 
 /** The offsets that were committed last, by partition. */
 export type CommittedPositions = Map<string, number>;
 
+interface TaskOffset extends TopicPartition {
+  readonly offset: number;
+  readonly times: CommittedTimes;
+  readonly stores: readonly StoredRows[];
+}
+
 export class CommitRound {
-  readonly offsets: readonly OffsetCommit[];
+  readonly offsets: readonly TaskOffset[];
   readonly #stores: readonly StoreCommit[];
 
   /** Takes what the tasks have changed since the last round. Nothing may work on records meanwhile. */
   constructor(slots: readonly TaskSlot[], consumer: ConsumerClient, committed: CommittedPositions) {
     this.#stores = slots.flatMap(({ state }) => state.stores.flatMap((rows) => rows.take() ?? []));
     const assigned = new Set(consumer.assignment().map(topicPartitionKey));
-    this.offsets = slots.flatMap(({ task }) => {
+    const changed = new Set(this.#stores.flatMap(({ rows, changes }) => (changes.length > 0 ? [rows] : [])));
+    this.offsets = slots.flatMap(({ task, state }) => {
       const steps = task!.times;
+      const stores = state.stores.filter(({ spec }) => spec.changelog === "own");
+      // Timers change stores without any input. The offset is then committed again, for its metadata.
+      const hasChanges = stores.some((rows) => changed.has(rows));
       return task!.queues.flatMap((queue) => {
         const key = topicPartitionKey(queue);
         const position = assigned.has(key) ? consumer.position(queue) : -1;
         // Markers of transactions at the end of a log count as read, too.
         const offset = queue.size > 0 ? queue.position : Math.max(queue.position, position);
-        if (offset < 0 || committed.get(key) === offset) return [];
+        if (offset < 0 || (committed.get(key) === offset && !hasChanges)) return [];
         committed.set(key, offset);
         const { topic, partition } = queue;
-        return [{ topic, partition, offset, metadata: encodeTimes({ time: queue.time, steps }) }];
+        return [{ topic, partition, offset, times: { time: queue.time, steps }, stores }];
       });
     });
   }
@@ -61,7 +70,15 @@ export class CommitRound {
 
   /** Rejects if anything was not written. */
   async commit(writes: Writes): Promise<void> {
-    await writes.commit(this.offsets);
+    await writes.commit(() => {
+      const written = new Map(this.#stores.map(({ rows, nextOffset }) => [rows, nextOffset]));
+      return this.offsets.map(({ topic, partition, offset, times, stores }) => {
+        const ends: ChangelogEnds = Object.fromEntries(
+          stores.map((rows) => [rows.changelogId, Math.max(rows.offset, written.get(rows) ?? -1)]),
+        );
+        return { topic, partition, offset, metadata: encodeMetadata(times, ends) };
+      });
+    });
   }
 
   /** Brings the disk up to what is committed. */

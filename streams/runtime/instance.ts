@@ -71,6 +71,8 @@ export class StreamsInstance {
   #uncommitted = 0;
   /** Work since the last commit has to be done again. */
   #failure: Error | null = null;
+  /** The group has taken tasks away since the last restart, without waiting for their commit. */
+  #hasLostTasks = false;
   #isStopping = false;
   #isClosed = false;
   #opening = new AbortController();
@@ -192,6 +194,7 @@ export class StreamsInstance {
       },
       onChange: (change) => {
         if (this.#isClosed) return change.kind === "revoked" ? change.done() : undefined;
+        this.#hasLostTasks ||= change.kind === "lost";
         this.#changes.push(change);
         this.#wake.wake();
       },
@@ -229,8 +232,14 @@ export class StreamsInstance {
     return new TransactionalWrites(
       this.#env,
       { ...options, transactionalId, transactionTimeoutMs },
-      this.#consumer,
+      { groupMetadata: () => this.#groupMetadata() },
     );
+  }
+
+  /** A member that has lost its tasks and joined again must not commit their work in its new generation. */
+  #groupMetadata(): ReturnType<ConsumerClient["groupMetadata"]> {
+    if (!this.#hasLostTasks) return this.#consumer.groupMetadata();
+    throw new ClientError("COMMIT_FENCED", "the group has given tasks to other instances");
   }
 
   /** Never rejects. */
@@ -560,6 +569,7 @@ export class StreamsInstance {
       await (this.#writes as TransactionalWrites).replaceProducer();
     else await this.#writes.abort();
     this.#failure = null;
+    this.#hasLostTasks = this.#changes.some(({ kind }) => kind === "lost");
     this.#uncommitted = 0;
     await this.#wake.waitAtMost(this.#env.clock, delayMs);
     await this.#consumer.seekToCommitted();

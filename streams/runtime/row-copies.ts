@@ -38,9 +38,9 @@ export class RowCopies {
   }
 
   async #read(signal: AbortSignal): Promise<void> {
-    const { env, connection, isolation, admin } = this.#parts;
+    const { env, connection, isolation } = this.#parts;
     const stores = this.#tasks.flatMap((task) => this.#rowsOf(task));
-    const all = await findEnds(admin, stores, () => null, signal);
+    const all = await findEnds(this.#parts, stores, { endOf: () => null, committedEndOf: () => 0 }, signal);
     if (signal.aborted || all.length === 0) return;
     const rowsBy = new Map(
       all.map((one) => {

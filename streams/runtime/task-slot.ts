@@ -5,7 +5,7 @@ import { type TopicPartition, topicPartitionKey } from "../../client/topic-parti
 import type { PlannedPart } from "../plan/plan.ts";
 import type { Task } from "../task/task.ts";
 import { type ReaderParts, restoreRows } from "./changelog-reader.ts";
-import { type CommittedTimes, decodeTimes, mergeTimes } from "./commit-metadata.ts";
+import { type CommittedTimes, decodeChangelogEnd, decodeTimes, mergeTimes } from "./commit-metadata.ts";
 import type { StreamsEvent } from "./events.ts";
 import { type StoredRows, TaskState } from "./task-state.ts";
 
@@ -65,6 +65,13 @@ export async function openTasks(
     {
       endOf: ({ spec, changelog, partition }) =>
         spec.changelog === "own" ? null : offsetOf(changelog!, partition),
+      committedEndOf: (rows) => {
+        const offsets = owners.get(rows)!.partitions.map((each) => committed.get(topicPartitionKey(each)));
+        return Math.max(
+          0,
+          ...offsets.map((one) => decodeChangelogEnd(one?.metadata ?? "", rows.changelogId)),
+        );
+      },
       onProgress: ({ changelog, partition }, done, left) =>
         ports.onEvent({ kind: "restoring", topic: changelog!, partition, done, left }),
       onRestored: (rows) => {

@@ -53,6 +53,8 @@ export class StoredRows {
   readonly partition: number;
   /** Null: the rows are nowhere else. */
   readonly changelog: string | null;
+  /** The changelog's topic id, or its name where brokers have no ids. Set when a restore begins. */
+  changelogId = "";
   readonly #disk: StateDisk;
   readonly #wallMs: () => number;
   readonly #prefix: Uint8Array;

@@ -18,8 +18,11 @@ export interface Writes {
   readonly canWrite: boolean;
   /** Resolves when there is room for more. */
   write(topic: string, records: readonly OutputRecord[], onWritten?: OnWritten): Promise<void>;
-  /** Rejects if anything that was written since the last commit has failed. */
-  commit(offsets: readonly OffsetCommit[]): Promise<void>;
+  /**
+   * Calls `findOffsets` once all records have been delivered, and commits the result. Rejects if anything
+   * that was written since the last commit has failed.
+   */
+  commit(findOffsets: () => readonly OffsetCommit[]): Promise<void>;
   /** What was written since the last commit does not count. */
   abort(): Promise<void>;
   close(): Promise<void>;
@@ -50,9 +53,10 @@ export class PlainWrites implements Writes {
     });
   }
 
-  async commit(offsets: readonly OffsetCommit[]): Promise<void> {
+  async commit(findOffsets: () => readonly OffsetCommit[]): Promise<void> {
     await this.#producer.flush();
     if (this.#failure !== null) throw this.#failure;
+    const offsets = findOffsets();
     if (offsets.length > 0) await this.#consumer.commit(offsets);
   }
 
@@ -70,7 +74,7 @@ export class PlainWrites implements Writes {
 export class TransactionalWrites implements Writes {
   readonly #env: ClientEnv;
   readonly #options: ProducerOptions & { readonly transactionalId: string };
-  readonly #consumer: ConsumerClient;
+  readonly #consumer: Pick<ConsumerClient, "groupMetadata">;
   #producer: ProducerClient;
   #open: Transaction | null = null;
   #isCommitting = false;
@@ -80,7 +84,7 @@ export class TransactionalWrites implements Writes {
   constructor(
     env: ClientEnv,
     options: ProducerOptions & { readonly transactionalId: string },
-    consumer: ConsumerClient,
+    consumer: Pick<ConsumerClient, "groupMetadata">,
   ) {
     this.#env = env;
     this.#options = options;
@@ -107,12 +111,14 @@ export class TransactionalWrites implements Writes {
     });
   }
 
-  async commit(offsets: readonly OffsetCommit[]): Promise<void> {
-    if (this.#open === null && offsets.length === 0) return;
+  async commit(findOffsets: () => readonly OffsetCommit[]): Promise<void> {
+    if (this.#open === null && findOffsets().length === 0) return;
     const transaction = this.#transaction();
     this.#open = null;
     this.#isCommitting = true;
     try {
+      await this.#producer.flush();
+      const offsets = findOffsets();
       const group = (): ReturnType<ConsumerClient["groupMetadata"]> => this.#consumer.groupMetadata();
       // `commit` reports what fails.
       transaction.sendOffsets({ offsets, group }).catch(() => {});

@@ -1,0 +1,164 @@
+// test: an application restores all of its state although the brokers report old ends, as deposed leaders of
+// Apache Kafka do.
+import { describe, expect, it, vi } from "vitest";
+import type { ClientEnv } from "../../base/ports/env.ts";
+import { realClientEnv } from "../../base/real/client-env.ts";
+import { json, string, topic } from "../../client/index.ts";
+import { Streams, type StreamsOptions, store } from "../../streams/index.ts";
+import { readStreamsOptions } from "../../streams/runtime/run-options.ts";
+import { RunningStreams } from "../../streams/runtime/running-streams.ts";
+import { memoryDisks } from "../../streams/state/memory-disk.ts";
+import { Cluster } from "../../testing/index.ts";
+import { DeposedLeaders } from "../fakes/deposed-leaders.ts";
+
+const clicks = topic("clicks", { key: string(), value: string() });
+const counts = topic("counts", { key: string(), value: json<number>() });
+const changelog = "counter-totals-changelog";
+const patience = { timeout: 10_000, interval: 10 };
+
+/** Counts clicks, and the bonus points that a timer finds in `bonus`. */
+function counter(bonus: number[] = []): Streams {
+  const app = new Streams("counter");
+  const totals = store("totals", { key: string(), value: json<number>() });
+  app
+    .stream(clicks)
+    .process<string, number, { totals: typeof totals }>("count", {
+      stores: { totals },
+      open: ({ stores, forward, every }) => {
+        const add = (points: number): void => {
+          const total = (stores.totals.get("ann") ?? 0) + points;
+          stores.totals.set("ann", total);
+          forward("ann", total);
+        };
+        every({ everyMs: 10, clock: "wall" }, () => bonus.splice(0).forEach(add));
+        return () => add(1);
+      },
+    })
+    .to(counts);
+  return app;
+}
+
+class Stage implements AsyncDisposable {
+  readonly cluster: Cluster;
+
+  private constructor(cluster: Cluster) {
+    this.cluster = cluster;
+  }
+
+  static async open(): Promise<Stage> {
+    const cluster = await Cluster.start({ brokers: 1 });
+    for (const each of [clicks, counts]) await cluster.createTopic(each, { partitions: 1 });
+    return new Stage(cluster);
+  }
+
+  /** An instance without any local state. */
+  start(env: ClientEnv, options: Partial<StreamsOptions>, app: Streams = counter()): RunningStreams {
+    const { bootstrap } = this.cluster;
+    const settings = readStreamsOptions("start", { bootstrap, commitIntervalMs: 20, ...options });
+    return new RunningStreams(env, memoryDisks(), app, settings);
+  }
+
+  async click(): Promise<void> {
+    await this.cluster.producer().send({ topic: clicks, key: "ann", value: "click" });
+  }
+
+  /** The committed results, once there are `count`. */
+  async results(count: number): Promise<{ value: number; offset: number }[]> {
+    await using consumer = this.cluster.consumer({ isolation: "readCommitted", topics: [counts] });
+    await consumer.assign([{ topic: counts }]);
+    const found = [];
+    for await (const { value, offset } of consumer) if (found.push({ value, offset }) === count) break;
+    return found;
+  }
+
+  async totals(count: number): Promise<number[]> {
+    return (await this.results(count)).map(({ value }) => value);
+  }
+
+  /** Runs an instance until it has committed one click. */
+  async countOneClick(): Promise<void> {
+    await using _running = this.start(realClientEnv(), {});
+    await this.click();
+    await this.results(1);
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    await this.cluster.stop();
+  }
+}
+
+describe.concurrent("an application", { timeout: 30_000 }, () => {
+  it.for(["exactlyOnce", "atLeastOnce"] as const)(
+    "restores changes behind an old end, %s",
+    async (guarantee) => {
+      await using stage = await Stage.open();
+      const bonus: number[] = [];
+      await using first = stage.start(realClientEnv(), { guarantee }, counter(bonus));
+      await stage.click();
+      await stage.results(1);
+      // This change is committed without a new input offset.
+      bonus.push(10);
+      await stage.results(2);
+      await first.close();
+      const admin = stage.cluster.admin();
+      const ends = await admin.listOffsets({ topic: changelog, at: "latest" });
+      const [committed] = await admin.listGroupOffsets("counter");
+      const markers = guarantee === "exactlyOnce" ? 1 : 0;
+      expect(Object.values(JSON.parse(committed!.metadata).c ?? {})).toEqual([ends[0]!.offset - markers]);
+
+      const leaders = new DeposedLeaders();
+      leaders.reportsOldEnds = true;
+      await using _second = stage.start(leaders.env, { guarantee });
+      await stage.click();
+      await vi.waitFor(() => expect(leaders.oldEndsReported).toBeGreaterThan(0), patience);
+      leaders.release();
+      expect(await stage.totals(3)).toEqual([1, 11, 12]);
+    },
+  );
+
+  it("ends with an error if a changelog stays shorter than what was committed", async () => {
+    await using stage = await Stage.open();
+    await stage.countOneClick();
+    const leaders = new DeposedLeaders();
+    leaders.reportsOldEnds = true;
+    const { clock } = leaders.env;
+    const hurried: ClientEnv["clock"] = {
+      wallMs: () => clock.wallMs(),
+      monotonicMs: () => clock.monotonicMs(),
+      endOfTurn: (run) => clock.endOfTurn(run),
+      after: (delayMs, run) => clock.after(delayMs === 250 ? 0 : delayMs, run),
+    };
+    const running = stage.start({ ...leaders.env, clock: hurried }, {});
+    await expect(running.ended).rejects.toMatchObject({
+      code: "STATE_UNUSABLE",
+      message: expect.stringContaining(`${changelog}-0 ends at offset 0, but changes up to offset 1 were`),
+    });
+  });
+
+  it("starts from scratch if its changelog was deleted", async () => {
+    await using stage = await Stage.open();
+    await stage.countOneClick();
+    await stage.cluster.admin().deleteTopics([changelog]);
+    await using _running = stage.start(realClientEnv(), {});
+    await stage.click();
+    expect(await stage.totals(2)).toEqual([1, 1]);
+  });
+
+  it("aborts a commit that was waiting for its writes when the group took its tasks", async () => {
+    await using stage = await Stage.open();
+    const leaders = new DeposedLeaders();
+    leaders.hold("Produce");
+    await using _running = stage.start(leaders.env, { guarantee: "exactlyOnce" });
+    await stage.click();
+    await vi.waitFor(() => expect(leaders.isHolding("Produce")).toBe(true), patience);
+    const admin = stage.cluster.admin();
+    const describeGroup = async () => (await admin.describeGroups(["counter"]))[0]!;
+    const { memberId } = (await describeGroup()).members[0]!;
+    await admin.removeGroupMembers("counter", { members: [{ memberId }] });
+    const hasRejoined = { state: "Stable", members: [expect.anything()] };
+    await vi.waitFor(async () => expect(await describeGroup()).toMatchObject(hasRejoined), patience);
+    leaders.release();
+    // The aborted result and its marker come first.
+    expect(await stage.results(1)).toEqual([{ value: 1, offset: 2 }]);
+  });
+});
