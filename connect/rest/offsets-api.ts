@@ -48,7 +48,7 @@ export class OffsetsApi {
   get = async ({ params }: ApiRequest): Promise<ApiAnswer> => {
     const entry = this.#entry(params.name!);
     const { state } = this.#herder;
-    if (!this.#isSink(entry)) return ok({ offsets: await state.offsetsOf(entry.name) });
+    if (!this.#isSink(entry)) return ok({ offsets: await state.reportedOffsetsOf(entry.name) });
     const committed = await state.admin.listGroupOffsets(this.#groupOf(entry));
     const offsets = committed.map(({ topic, partition, offset }) => ({
       partition: { kafka_topic: topic, kafka_partition: partition },

@@ -4,9 +4,14 @@ import type { ClientEnv } from "../../base/ports/env.ts";
 import { AdminClient } from "../../client/admin/admin.ts";
 import { ProducerClient } from "../../client/producer/producer.ts";
 import type { WorkerSettings } from "../config/worker-settings.ts";
-import { type ConfigCommand, ConfigState, type ConfigTopicRecord } from "../state/config-state.ts";
-import { OffsetTable, type StoredSourceOffset } from "../state/offset-table.ts";
-import { StatusTable } from "../state/status-table.ts";
+import {
+  type ConfigCommand,
+  ConfigState,
+  type ConfigTopicRecord,
+  configRecords,
+} from "../state/config-state.ts";
+import { OffsetTable, offsetRecord, type StoredSourceOffset } from "../state/offset-table.ts";
+import { StatusTable, workKey } from "../state/status-table.ts";
 import { type TableRecord, TableTopic } from "./table-topic.ts";
 
 export interface ConnectStateParts {
@@ -15,6 +20,14 @@ export interface ConnectStateParts {
   readonly onConfigChange: (command: ConfigCommand | null) => void;
   readonly onError: (error: Error) => void;
 }
+
+/** To other workers, a barrier looks like a deletion for a connector of this name, which does not exist. */
+const barrierName = "__ottla-read-barrier";
+const barrierKeys = {
+  offsets: offsetRecord(barrierName, {}, null).key,
+  configs: configRecords.target(barrierName, "STARTED").key,
+  statuses: workKey({ connector: barrierName, task: null }),
+};
 
 export class ConnectState {
   readonly configs = new ConfigState();
@@ -48,6 +61,7 @@ export class ConnectState {
         topic: topics[name],
         partitions: count,
         replicationFactor: replicas[name],
+        barrierKey: barrierKeys[name],
         onRecord,
         onError,
       });
@@ -90,11 +104,17 @@ export class ConnectState {
   }
 
   async readConfigs(): Promise<void> {
-    await this.#configTopic?.readToEnd();
+    await this.#configTopic?.readToBarrier();
   }
 
-  /** As of the moment of the call. */
+  /** Includes every offset that was stored before the call. */
   async offsetsOf(connector: string): Promise<readonly StoredSourceOffset[]> {
+    await this.#offsetTopic.readToBarrier();
+    return this.offsets.of(connector);
+  }
+
+  /** For display: writes nothing, but may lack the latest offsets while a leader of the topic changes. */
+  async reportedOffsetsOf(connector: string): Promise<readonly StoredSourceOffset[]> {
     await this.#offsetTopic.readToEnd();
     return this.offsets.of(connector);
   }

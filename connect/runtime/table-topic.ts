@@ -1,5 +1,6 @@
 // shell: a compacted topic that a worker reads to its end and then follows, as a table in memory.
 import type { ClientEnv } from "../../base/ports/env.ts";
+import { SharedRounds } from "../../base/shared-rounds.ts";
 import { sleep } from "../../base/with-timeout.ts";
 import type { AdminClient } from "../../client/admin/admin.ts";
 import { ConsumerClient } from "../../client/consumer/consumer.ts";
@@ -25,6 +26,8 @@ export interface TableTopicParts {
   readonly partitions: number;
   /** -1: the broker's default. */
   readonly replicationFactor: number;
+  /** A key that is never in use, and whose tombstone Kafka Connect accepts without a warning. */
+  readonly barrierKey: string;
   /** Called for each record, in order. */
   readonly onRecord: (record: TableRecord, offset: number) => void;
   /** Reading has failed for good. */
@@ -36,6 +39,8 @@ const decoder = new TextDecoder();
 export class TableTopic {
   readonly #parts: TableTopicParts;
   readonly #consumer: ConsumerClient;
+  /** Tasks that start together share a barrier. */
+  readonly #barriers = new SharedRounds(() => this.#passBarrier());
   #isClosed = false;
   #following: Promise<void> = Promise.resolve();
 
@@ -92,11 +97,11 @@ export class TableTopic {
     const { offset, key, value } = record;
     if (key === null) return;
     const read = { key: decoder.decode(key), value: value === null ? null : decoder.decode(value) };
-    this.#parts.onRecord(read, offset);
+    if (read.key !== this.#parts.barrierKey) this.#parts.onRecord(read, offset);
   }
 
   /** Resolves when the records are written, and were read here again. */
-  async append(records: readonly TableRecord[]): Promise<void> {
+  async append(records: readonly (TableRecord & { readonly partition?: number })[]): Promise<void> {
     if (records.length === 0) return;
     const { producer, topic } = this.#parts;
     const ends = await new Promise<Map<number, number>>((resolve, reject) => {
@@ -112,11 +117,28 @@ export class TableTopic {
   /**
    * Resolves when everything was read that is in the topic at the time of the call. Records after the begin
    * of an open transaction of any task can only be read once that has ended, so it waits for this too.
+   *
+   * It trusts the ends that the brokers report. In Apache Kafka, a leader that does not know of its successor
+   * reports an old one, so use `readToBarrier` before acting on the result.
    */
   async readToEnd(): Promise<void> {
     const { admin, topic } = this.#parts;
     const ends = await admin.listOffsets({ topic, at: "latest" });
     await this.#until(new Map(ends.map(({ partition, offset }) => [partition, offset])));
+  }
+
+  /**
+   * As `readToEnd`, but the ends are the offsets of a tombstone that is written to each partition: only the
+   * current leader can acknowledge a write.
+   */
+  readToBarrier(): Promise<void> {
+    return this.#barriers.join();
+  }
+
+  async #passBarrier(): Promise<void> {
+    const { admin, topic, barrierKey: key } = this.#parts;
+    const { partitions } = (await admin.describeTopics([topic]))[0]!;
+    await this.append(partitions.map(({ partition }) => ({ key, value: null, partition })));
   }
 
   async #until(ends: ReadonlyMap<number, number>): Promise<void> {
