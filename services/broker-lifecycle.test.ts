@@ -73,6 +73,7 @@ function stage(options: Partial<LifecycleOptions> = {}) {
     return { registerBroker: register, openSession } as unknown as PeerCaller;
   };
   const broker: BrokerIdentity = { nodeId: 1, incarnationId: "i", epoch: -1 };
+  let lastEvent = "";
   const lifecycle = new BrokerLifecycle({
     clock: env.clock,
     random: env.random,
@@ -91,12 +92,17 @@ function stage(options: Partial<LifecycleOptions> = {}) {
     },
     onRefused: (error: ErrorName, message: string) => void seen.refusals.push(`${error} ${message}`),
     ...options,
+    onEvent: (event) => {
+      lastEvent = event.kind;
+      options.onEvent?.(event);
+    },
   });
+  const hasSession = (): boolean => lastEvent === "session-opened";
   const until = async (condition: () => boolean, withinMs = 10_000): Promise<void> => {
     await world.runUntil(condition, { withinMs });
     expect(condition()).toBe(true);
   };
-  return { world, lifecycle, broker, seen, now, controller, until };
+  return { world, lifecycle, broker, seen, now, controller, until, hasSession };
 }
 
 const answer = (name: ErrorName): SessionAnswer => ({
@@ -108,10 +114,10 @@ const answer = (name: ErrorName): SessionAnswer => ({
 describe("a broker's registration and session", () => {
   for (const leader of [1, 2]) {
     it(`is registered, then beats and is unfenced, at controller ${leader} (this node is 1)`, async () => {
-      const { lifecycle, broker, seen, now, until, world } = stage();
+      const { lifecycle, hasSession, broker, seen, now, until, world } = stage();
       now.leader = leader;
       lifecycle.start(registration);
-      await until(() => lifecycle.contact === "recent");
+      await until(() => hasSession());
       expect([broker.epoch, lifecycle.isFenced]).toEqual([11, false]);
       seen.beats.length = 0;
       await world.runFor(1000);
@@ -122,18 +128,18 @@ describe("a broker's registration and session", () => {
   }
 
   it("waits until a controller is known", async () => {
-    const { lifecycle, seen, now, until, world } = stage();
+    const { lifecycle, hasSession, seen, now, until, world } = stage();
     now.leader = -1;
     lifecycle.start(registration);
     await world.runFor(1000);
     expect(seen.registrations).toBe(0);
     now.leader = 2;
     lifecycle.controllerChanged();
-    await until(() => lifecycle.contact === "recent");
+    await until(() => hasSession());
   });
 
   it("sends a heartbeat at once when it applies metadata while fenced", async () => {
-    const { lifecycle, seen, now, controller, until } = stage({
+    const { lifecycle, hasSession, seen, now, controller, until } = stage({
       heartbeatIntervalMs: 5000,
       sessionTimeoutMs: 20_000,
     });
@@ -143,7 +149,7 @@ describe("a broker's registration and session", () => {
       shouldShutdown: false,
     });
     lifecycle.start(registration);
-    await until(() => lifecycle.contact === "recent");
+    await until(() => hasSession());
     expect(lifecycle.isFenced).toBe(true);
     now.metadataEnd = 7;
     lifecycle.metadataApplied();
@@ -164,59 +170,51 @@ describe("a broker's registration and session", () => {
   });
 
   it("registers again when the controller does not know it", async () => {
-    const { lifecycle, broker, seen, controller, until } = stage();
+    const { lifecycle, hasSession, broker, seen, controller, until } = stage();
     lifecycle.start(registration);
-    await until(() => lifecycle.contact === "recent");
+    await until(() => hasSession());
     const good = controller.answer;
     controller.answer = () => answer("STALE_BROKER_EPOCH");
     await until(() => seen.registrations === 2);
     controller.answer = good;
-    await until(() => lifecycle.contact === "recent");
+    await until(() => hasSession());
     expect(broker.epoch).toBe(12);
   });
 
   it("keeps its registration and connects at once when the controller changes", async () => {
-    const { lifecycle, seen, now, controller, until, world } = stage();
+    const { lifecycle, hasSession, seen, now, controller, until, world } = stage();
     lifecycle.start(registration);
-    await until(() => lifecycle.contact === "recent");
+    await until(() => hasSession());
     const good = controller.answer;
     controller.answer = () => answer("NOT_CONTROLLER");
     await world.runFor(300);
-    expect(lifecycle.contact).toBe("none");
+    expect(hasSession()).toBe(false);
     controller.answer = good;
     now.leader = 3;
     lifecycle.controllerChanged();
-    await until(() => lifecycle.contact === "recent", 50);
+    await until(() => hasSession(), 50);
     expect(seen.registrations).toBe(1);
   });
 
-  it("knows after a pause that it has not heard the controller lately", async () => {
-    const { lifecycle, until, world } = stage({ heartbeatIntervalMs: 5_000, sessionTimeoutMs: 2_000 });
-    expect(lifecycle.contact).toBe("none");
-    lifecycle.start(registration);
-    await until(() => lifecycle.contact === "recent");
-    await world.runFor(1_500);
-    expect(lifecycle.contact).toBe("late");
-    await until(() => lifecycle.contact === "recent");
-  });
-
   it("reconnects in time when the stream closes or is silent", async () => {
-    const { lifecycle, controller, until } = stage();
+    const { lifecycle, hasSession, controller, until } = stage();
     lifecycle.start(registration);
-    await until(() => lifecycle.contact === "recent");
+    await until(() => hasSession());
     controller.streams[0]!.close();
     await until(() => controller.streams.length === 2, 100);
-    await until(() => lifecycle.contact === "recent", 50);
+    await until(() => hasSession(), 50);
     const good = controller.answer;
     controller.answer = () => null;
     await until(() => controller.streams.length === 3, 1000);
     controller.answer = good;
-    await until(() => lifecycle.contact === "recent");
+    await until(() => hasSession());
   });
 
   it("records when its session begins and why it ends", async () => {
     const events: object[] = [];
-    const { lifecycle, controller, now, until } = stage({ onEvent: (event) => void events.push(event) });
+    const { lifecycle, hasSession, controller, now, until } = stage({
+      onEvent: (event) => void events.push(event),
+    });
     lifecycle.start(registration);
     await until(() => events.length === 1);
     controller.streams.at(-1)!.close();
@@ -226,7 +224,7 @@ describe("a broker's registration and session", () => {
     await until(() => events.length === 4);
     controller.answer = () => answer("STALE_BROKER_EPOCH");
     // A session that was never accepted is not recorded as lost.
-    await until(() => lifecycle.contact !== "recent");
+    await until(() => !hasSession());
     controller.answer = answered;
     await until(() => events.length === 5);
     controller.answer = () => answer("NOT_CONTROLLER");
@@ -248,7 +246,7 @@ describe("a broker's registration and session", () => {
   it("shuts down once the controller allows it, or after the timeout", async () => {
     const first = stage();
     first.lifecycle.start(registration);
-    await first.until(() => first.lifecycle.contact === "recent");
+    await first.until(() => first.hasSession());
     first.controller.answer = ({ wantShutdown }) => ({
       errorCode: 0,
       fenced: false,
@@ -262,7 +260,7 @@ describe("a broker's registration and session", () => {
 
     const second = stage();
     second.lifecycle.start(registration);
-    await second.until(() => second.lifecycle.contact === "recent");
+    await second.until(() => second.hasSession());
     expect(await second.world.run(second.lifecycle.shutDown({ timeoutMs: 1000 }))).toBe(false);
   });
 });

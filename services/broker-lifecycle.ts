@@ -57,12 +57,6 @@ export interface LifecycleOptions {
   readonly onRefused: (error: ErrorName, message: string) => void;
 }
 
-/**
- * late: the session seems open, but the controller was not heard for long, as after a pause of this process.
- * none: there is no session that the controller has accepted.
- */
-export type ControllerContact = "recent" | "late" | "none";
-
 interface Session {
   readonly leader: number;
   readonly stream: PeerStream<SessionBeat, SessionAnswer>;
@@ -105,12 +99,6 @@ export class BrokerLifecycle {
   /** As the controller said last. */
   get isFenced(): boolean {
     return this.#isFenced;
-  }
-
-  /** Unless it is recent, the controller may have given the leaderships of this broker to others. */
-  get contact(): ControllerContact {
-    if (this.#session?.isAccepted !== true) return "none";
-    return this.#isSilent(this.#session) ? "late" : "recent";
   }
 
   #isSilent({ lastResponseMs }: Session): boolean {
