@@ -21,6 +21,8 @@ export interface TransferOptions extends WriterOptions {
   readonly partitions: number;
   readonly checks: CheckCounts;
   readonly turns: Turns;
+  /** The ids of the records of all acknowledged commits, shared by all producers. */
+  readonly acknowledged: string[];
 }
 
 /** By account. */
@@ -56,12 +58,20 @@ async function takeOver(
   options: TransferOptions,
 ): Promise<Balances> {
   const { turns, name, accounts, checks } = options;
+  const expected = [...options.acknowledged];
   const isAlone = turns.begin(name);
   await producer.initTransactions();
   turns.end(name);
   const found: ReadRecord[] = [];
   const onRecord = (record: ReadRecord): void => void found.push(record);
   await new CommittedReader({ ...options, env, topic: accountsTopic, onRecord }).readToEnd();
+  const ids = new Set(found.map(({ value }) => value.slice(0, value.indexOf(" "))));
+  const missing = expected.filter((id) => !ids.has(id));
+  checks.hold(
+    "transactions: a producer that takes over reads all acknowledged commits",
+    missing.length === 0,
+    () => `${name} read to the end of ${accountsTopic}, and did not find ${missing.join(", ")}`,
+  );
   const balances = balancesIn(found);
   if (isAlone()) checkSum(balances, { checks, accounts, who: name });
   return balances;
@@ -90,13 +100,16 @@ async function write(
   const { model, newId } = options;
   const written = model.begin();
   const transaction = producer.beginTransaction();
+  const ids: string[] = [];
   for (const [account, balance] of balances) {
     const record = { id: newId(), topic: accountsTopic, key: account };
+    ids.push(record.id);
     model.write(written, record);
     void transaction.send({ topic: accountsTopic, key: account, value: `${record.id} ${balance}` });
   }
   try {
     await commit(transaction, written, options);
+    options.acknowledged.push(...ids);
     return true;
   } catch (error) {
     const isAborted = error instanceof ClientError && error.code === "TRANSACTION_ABORTED";

@@ -411,8 +411,11 @@ export class Faults {
     if (kind === "reset") {
       fabric.reset(node.name, this.#random.chance(0.3) ? "*" : other);
     } else if (kind === "isolation") {
-      fabric.isolate(node.name);
-      this.#after(durationMs, () => fabric.heal(node.name, "*"));
+      // Clients that still reach the node meet a leader that does not know of its successor.
+      for (const peer of this.#random.chance(0.5) ? ["*"] : others) {
+        fabric.partition(node.name, peer);
+        this.#after(durationMs, () => fabric.heal(node.name, peer));
+      }
     } else if (kind === "oneWayCut") {
       const [from, to] = this.#random.chance(0.5) ? [node.name, other] : [other, node.name];
       fabric.blackHole(from, to);

@@ -12,6 +12,7 @@ import { ChangelogLoad } from "./changelog-load.ts";
 import { Checkers } from "./checkers.ts";
 import { CompactionLoad, compactedTopic } from "./compaction-load.ts";
 import { ConnectLoad } from "./connect-load.ts";
+import { EndProbes } from "./end-probes.ts";
 import { Faults } from "./faults.ts";
 import { GroupLoad, groupTopic } from "./group-load.ts";
 import { CheckCounts, Violation } from "./invariants.ts";
@@ -75,6 +76,7 @@ class Run {
   readonly faults: Faults;
   readonly ledger: Ledger;
   readonly workload: Workload;
+  readonly endProbes: EndProbes;
   readonly retention: RetentionLoad | null;
   readonly topicChanges: TopicChanges | null;
   readonly compaction: CompactionLoad | null;
@@ -133,6 +135,9 @@ class Run {
       adminEnv: envs.get("admin")!,
       onAcknowledged: (topic, partition, offset) => this.checkers.acknowledged(topic, partition, offset),
     });
+    const hosts = nodes.map(({ name }) => name);
+    const committedEnds = (): number[] => this.#committedEnds(safeTopic);
+    this.endProbes = new EndProbes({ ...shared, hosts, committedEnds, env: envOf("probes ends") });
     this.retention = retention && new RetentionLoad({ ...shared, plan, retention, env: envOf("ager") });
     this.compaction = compaction && new CompactionLoad({ ...shared, compaction, env: envOf("compacter") });
     this.changelog =
@@ -178,6 +183,7 @@ class Run {
       if (load) await this.#settles("topics are created", load.prepare(), readyWithinMs);
     this.phase = "faults";
     workload.begin();
+    this.endProbes.begin();
     groupLoad?.begin();
     retention?.begin();
     topicChanges?.begin();
@@ -197,6 +203,7 @@ class Run {
     await world.runFor(500);
     const ends = Promise.all([
       workload.end(),
+      this.endProbes.end(),
       retention?.end(),
       topicChanges?.end(),
       compaction?.end(),
@@ -261,6 +268,14 @@ class Run {
     if (this.connect)
       await this.#settles("carried records are read", this.connect.verify(), verifiedWithinMs);
     await this.#checkTopics();
+  }
+
+  #committedEnds(topic: string): number[] {
+    const { view } = this.checkers;
+    const topicId = view.latest.topicIdsByName.get(topic)!;
+    return view.latest.topics
+      .get(topicId)!
+      .partitions.map((one) => view.committedOf(topicId, one.partition).end);
   }
 
   #readAll(topic: string): Promise<ReadRecord[]> {

@@ -132,8 +132,9 @@ export class TransactionLoad {
   #addTransfers(): void {
     const { plan, checks } = this.#options;
     const shared = { turns: new Turns(), checks, accounts: plan.accounts, partitions: plan.partitions };
+    const acknowledged: string[] = [];
     this.#addWriters("transfers", 2, (env, stop, own) => {
-      const options: TransferOptions = { ...own, ...shared };
+      const options: TransferOptions = { ...own, ...shared, acknowledged };
       return transferMoney(env, stop, options);
     });
   }
