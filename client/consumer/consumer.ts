@@ -317,7 +317,8 @@ export class ConsumerClient<T extends AnyTopic = RawTopic>
 
   /**
    * Iterates over the records up to the log end of each assigned partition, as it is when the iteration
-   * begins. Otherwise the same as `records`.
+   * begins. With `readCommitted` the end is the last stable offset, which can be before a transaction that
+   * was committed a moment ago. Otherwise the same as `records`.
    */
   readToEnd(options: ReadOptions = {}): AsyncIterableIterator<RecordOf<T>> {
     const findEnds = async (): Promise<Map<PartitionReader, number>> => {
