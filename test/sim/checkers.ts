@@ -40,7 +40,9 @@ export class Checkers {
     this.metadata = new MetadataCheck(this.view);
     this.partitions = new PartitionCheck(this.view);
     this.retention = new RetentionCheck(this.view);
-    this.groups = new GroupCheck(parts.checks);
+    this.groups = new GroupCheck(parts.checks, {
+      expiresGroups: "offsets.retention.check.interval.ms" in parts.plan.settings,
+    });
     this.compaction = new CompactionCheck(this.view);
     this.compactedStates = new CompactedStateCheck(this.view);
     this.transactions = new TransactionCheck(this.view);

@@ -9,6 +9,7 @@ import type { SimNode } from "../sim-node.ts";
 
 export class GroupCheck {
   readonly #checks: CheckCounts;
+  readonly #expiresGroups: boolean;
   /** The committed groups as text, by __consumer_offsets partition and offset. */
   readonly #states = new Map<string, string>();
   /** The committed end at the last check, by the store of a loaded partition. */
@@ -26,8 +27,10 @@ export class GroupCheck {
   /** Partitions of __consumer_offsets that a coordinator has loaded with records in them. */
   loaded = 0;
 
-  constructor(checks: CheckCounts) {
+  /** `expiresGroups`: the check for expired offsets runs, which also removes empty groups without offsets. */
+  constructor(checks: CheckCounts, { expiresGroups }: { expiresGroups: boolean }) {
     this.#checks = checks;
+    this.#expiresGroups = expiresGroups;
   }
 
   useModel(model: GroupModel, groupIds: readonly string[]): void {
@@ -116,8 +119,10 @@ export class GroupCheck {
     }
   }
 
-  #checkGeneration({ groupId, classic, consumer }: GroupImage): void {
+  #checkGeneration({ groupId, classic, consumer, offsets }: GroupImage): void {
     const generation = classic?.generation ?? consumer?.epoch ?? -1;
+    // It may be a new group of the same name.
+    if (this.#expiresGroups && offsets.size === 0) this.#generations.delete(groupId);
     const before = this.#generations.get(groupId) ?? -1;
     if (classic !== null) this.#classic.add(groupId);
     for (const { memberId, memberEpoch } of consumer?.members.values() ?? [])
