@@ -21,8 +21,6 @@ export type {
   ClusterDescription,
   FeatureDescription,
   FeatureUpdate,
-  QuorumDescription,
-  QuorumMember,
 } from "./admin/cluster-calls.ts";
 export type {
   ConfigChange,
@@ -49,6 +47,7 @@ export type {
   PartitionProducers,
   ProducerDescription,
 } from "./admin/open-transactions.ts";
+export type { QuorumDescription, QuorumMember } from "./admin/quorum.ts";
 export type {
   LeaderElection,
   LogDirDescription,

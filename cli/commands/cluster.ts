@@ -1,25 +1,20 @@
-// adapter: `ottla cluster status | quorum | elect-leaders | add-voter | remove-voter | features | upgrade |
-// downgrade | log-dirs`. `status` asks every broker, and its exit code is 1 if it finds a problem.
+// adapter: `ottla cluster quorum | elect-leaders | add-voter | remove-voter | features | upgrade |
+// downgrade | log-dirs`.
+import { setTimeout as sleep } from "node:timers/promises";
 import type { Command } from "commander";
-import type { Admin, ClusterDescription, FeatureDescription } from "../../client/index.ts";
-import { describedTopics } from "../balance/reassignment.ts";
-import { askCluster } from "../contact/ask-cluster.ts";
-import { type BrokerAnswer, type ClusterAnswers, problemsOf } from "../contact/cluster-problems.ts";
+import type { Admin, FeatureDescription } from "../../client/index.ts";
+import { parseBootstrap } from "../../client/options/connection-options.ts";
 import { print, printJson, table } from "../output/print.ts";
 import { ClusterFailure, UsageError } from "../usage-error.ts";
-import { type ConnectionFlags, wholeNumber, withAdmin, withCluster, withReader } from "./options.ts";
+import { addStatusCommand } from "./cluster-status.ts";
+import { type ConnectionFlags, wholeNumber, withAdmin, withCluster } from "./options.ts";
 import { addRebalanceCommand } from "./rebalance.ts";
 
 export function addClusterCommands(program: Command): void {
   const cluster = program
     .command("cluster")
     .description("the state of the brokers and of the controller quorum");
-  withCluster(cluster.command("status"))
-    .description(
-      "asks every broker: who answers, what they lead, what is not in sync; exit code 1 if anything is wrong",
-    )
-    .option("--reachable", "only see whether a broker answers")
-    .action(status);
+  addStatusCommand(cluster);
   withCluster(cluster.command("quorum"))
     .description("the metadata quorum: leader, term, how far each has the log")
     .action(quorum);
@@ -31,6 +26,7 @@ export function addClusterCommands(program: Command): void {
   withCluster(cluster.command("add-voter"))
     .description("make a controller that follows the quorum one of its voters")
     .argument("<id>", "its node id", wholeNumber(0))
+    .option("--address <host:port>", "its controller listener; needed if it is not also a broker")
     .action(addVoter);
   withCluster(cluster.command("remove-voter"))
     .description("take a controller out of the voters, the leader too")
@@ -70,9 +66,33 @@ async function electLeaders(options: ElectOptions): Promise<void> {
   });
 }
 
-async function addVoter(id: number, options: ConnectionFlags): Promise<void> {
+interface AddVoterOptions extends ConnectionFlags {
+  address?: string;
+}
+
+/** A node that has just started, or was just removed as a voter, is listed once the leader has heard it. */
+const observerWaitMs = 3_000;
+
+function controllerEndpoints(address: string | undefined): { name: string; host: string; port: number }[] {
+  if (address === undefined) return [];
+  const refusal = new UsageError(`--address is ${JSON.stringify(address)}; it should be one host:port`);
+  if (!/^[^,]+:\d+$/.test(address)) throw refusal;
+  try {
+    return parseBootstrap(address).map((one) => ({ name: "CONTROLLER", ...one }));
+  } catch {
+    throw refusal;
+  }
+}
+
+async function addVoter(id: number, options: AddVoterOptions): Promise<void> {
+  const endpoints = controllerEndpoints(options.address);
   await withAdmin(options, async (admin) => {
-    const { voters, observers } = await admin.describeQuorum();
+    const deadlineMs = performance.now() + observerWaitMs;
+    let { voters, observers } = await admin.describeQuorum();
+    while (![...voters, ...observers].some((one) => one.id === id) && performance.now() < deadlineMs) {
+      await sleep(100);
+      ({ voters, observers } = await admin.describeQuorum());
+    }
     const found = observers.find((one) => one.id === id);
     if (found === undefined) {
       const isVoter = voters.some((one) => one.id === id);
@@ -81,7 +101,7 @@ async function addVoter(id: number, options: ConnectionFlags): Promise<void> {
         : "start it, with controller in its process.roles, and wait";
       throw new Error(`node ${id} does not follow the quorum as an observer: ${so}`);
     }
-    await admin.addVoter(found);
+    await admin.addVoter({ ...found, endpoints });
     if (options.json) return printJson({ added: id, directoryId: found.directoryId });
     print(`node ${id} votes now, with directory ${found.directoryId}`);
   });
@@ -137,108 +157,6 @@ async function quorum(options: ConnectionFlags): Promise<void> {
     ]);
     print(table(["node", "role", "log end", "behind"], rows));
   });
-}
-
-interface ReplicaCounts {
-  readonly leads: number;
-  readonly replicas: number;
-  readonly inSync: number;
-}
-
-interface Topics {
-  readonly topics: number;
-  readonly internalTopics: number;
-  readonly partitions: number;
-  readonly underReplicated: number;
-  readonly offline: number;
-}
-
-interface StatusOptions extends ConnectionFlags {
-  reachable?: boolean;
-}
-
-export async function status(options: StatusOptions): Promise<void> {
-  await withReader(options, async (admin) => {
-    if (options.reachable) return showReached(await admin.describeCluster(), options);
-    const { realClientEnv } = await import("../../base/real/client-env.ts");
-    const asked = await askCluster(realClientEnv(), options.bootstrap);
-    const { topics, heldBy } = await topicsOf(admin, asked);
-    const problems = problemsOf(asked, topics);
-    if (options.json) showJson(asked, topics, heldBy, problems);
-    else show(asked, topics, heldBy);
-    if (problems.length > 0) throw new ClusterFailure(problems.join("; "));
-  });
-}
-
-/** For health checks: it is fast and succeeds while other brokers are down. */
-function showReached({ clusterId, brokers }: ClusterDescription, { json }: StatusOptions): void {
-  const rows = brokers.map(({ id, host, port, rack }) => [id, `${host}:${port}`, rack]);
-  if (json) printJson({ clusterId, brokers });
-  else print(`cluster ${clusterId}\n${table(["broker", "address", "rack"], rows)}`);
-}
-
-async function topicsOf(admin: Admin, { controller }: ClusterAnswers) {
-  const all = await describedTopics(admin);
-  const internalTopics = all.filter(({ isInternal }) => isInternal).length;
-  const partitions = all.flatMap(({ name, partitions: rows }) => rows.map((row) => ({ name, ...row })));
-  // A replica that is being added is not under-replicated. Only the controller knows of reassignments, and it
-  // can be lost at this moment.
-  const moving = controller === "none" ? [] : await admin.listPartitionReassignments().catch(() => []);
-  const arriving = new Map(moving.map((one) => [`${one.topic} ${one.partition}`, one.adding]));
-  const isLagging = ({ name, partition, replicas, isr }: (typeof partitions)[number]): boolean => {
-    const adding = arriving.get(`${name} ${partition}`) ?? [];
-    return replicas.some((id) => !isr.includes(id) && !adding.includes(id));
-  };
-  const topics: Topics = {
-    topics: all.length - internalTopics,
-    internalTopics,
-    partitions: partitions.length,
-    underReplicated: partitions.filter(isLagging).length,
-    offline: partitions.filter(({ leader }) => leader < 0).length,
-  };
-  const heldBy = (id: number): ReplicaCounts => ({
-    leads: partitions.filter(({ leader }) => leader === id).length,
-    replicas: partitions.filter(({ replicas }) => replicas.includes(id)).length,
-    inSync: partitions.filter(({ isr }) => isr.includes(id)).length,
-  });
-  return { topics, heldBy };
-}
-
-const isUp = ({ isFenced, noAnswer }: BrokerAnswer): boolean => !isFenced && noAnswer === null;
-
-function showJson(
-  { clusterId, controller, brokers }: ClusterAnswers,
-  topics: Topics,
-  heldBy: (id: number) => ReplicaCounts,
-  problems: readonly string[],
-): void {
-  const up = brokers.filter(isUp);
-  printJson({
-    clusterId,
-    controllerId: typeof controller === "number" ? controller : null,
-    brokers: up.map(({ id, address, rack }) => ({ id, address, rack, ...heldBy(id) })),
-    missing: brokers.filter((broker) => !isUp(broker)),
-    ...topics,
-    problems,
-  });
-}
-
-function show(
-  { clusterId, controller, brokers }: ClusterAnswers,
-  topics: Topics,
-  heldBy: (id: number) => ReplicaCounts,
-) {
-  print(`cluster ${clusterId}, ${controller === "none" ? "no controller" : `controller ${controller}`}`);
-  const rows = brokers.map((broker) => {
-    const { leads, replicas, inSync } = heldBy(broker.id);
-    const state = broker.noAnswer !== null ? "no answer" : broker.isFenced ? "fenced" : "up";
-    return [broker.id, broker.address, broker.rack, leads, replicas, inSync, state];
-  });
-  print(table(["broker", "address", "rack", "leads", "replicas", "in sync", "state"], rows));
-  print(
-    `${topics.topics} topics and ${topics.internalTopics} internal ones, ${topics.partitions} partitions, ` +
-      `${topics.underReplicated} under-replicated, ${topics.offline} without a leader`,
-  );
 }
 
 interface LevelOptions extends ConnectionFlags {

@@ -69,13 +69,13 @@ async function describe(options: DescribeOptions): Promise<void> {
 /** Only the broker itself knows its settings, so it has to answer. */
 async function checkAnswers(bootstrap: string, id: number): Promise<void> {
   const { realClientEnv } = await import("../../base/real/client-env.ts");
-  const { brokers } = await askCluster(realClientEnv(), bootstrap);
+  const { brokers, controller } = await askCluster(realClientEnv(), bootstrap);
   const found = brokers.find((broker) => broker.id === id);
   if (found === undefined) {
     const known = brokers.map((broker) => broker.id).join(", ");
     throw new ClusterFailure(`there is no broker ${id}; the brokers are ${known}`);
   }
-  if (found.noAnswer !== null) throw new ClusterFailure(silentText([found]).join());
+  if (found.noAnswer !== null) throw new ClusterFailure(silentText([found], controller).join());
 }
 
 async function set(pairs: string[], options: ChangeOptions): Promise<void> {

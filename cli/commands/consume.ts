@@ -9,6 +9,7 @@ import { jsonText } from "../output/visible.ts";
 import { UsageError } from "../usage-error.ts";
 import {
   type ConnectionFlags,
+  reachAdvertised,
   reachCluster,
   wholeNumber,
   withCluster,
@@ -82,6 +83,7 @@ async function consume(topics: string[], options: ConsumeOptions): Promise<void>
   }
   const { Consumer } = await import("../../client/index.ts");
   await reachCluster(options);
+  await reachAdvertised(options);
   const consumer = new Consumer(readingOptions(options));
   try {
     const records = await withTopicHelp(options, () =>
@@ -246,6 +248,7 @@ async function consumeGroup(
   const { Consumer } = await import("../../client/index.ts");
   // A consumer would wait for a topic that does not exist. Here a mistyped name is an error.
   await withReader(options, (admin) => admin.describeTopics(topics));
+  await reachAdvertised(options);
   const consumer = new Consumer({
     ...readingOptions(options),
     groupId: options.group!,

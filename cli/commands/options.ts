@@ -1,7 +1,7 @@
 // adapter: options that many commands share, and connections to the cluster with Ottla's own client.
 import { type Command, InvalidArgumentError, Option } from "commander";
 import { editDistance } from "../../base/nearest-name.ts";
-import type { Admin, AdminOptions } from "../../client/index.ts";
+import type { Admin, AdminOptions, ClientEvent } from "../../client/index.ts";
 import { parseDuration } from "../groups/reset-plan.ts";
 import { parseBytes } from "../output/amounts.ts";
 import { ottlaCommand } from "../output/ottla-command.ts";
@@ -132,13 +132,20 @@ export async function reachController(options: ConnectionFlags): Promise<void> {
   await waitForController(realClientEnv(), options.bootstrap, (options.wait ?? 0) * 1_000);
 }
 
+/** For producers and consumers. Rejects within seconds if every broker advertises a wrong address. */
+export async function reachAdvertised({ bootstrap, wait = 0 }: ConnectionFlags): Promise<void> {
+  const { realClientEnv } = await import("../../base/real/client-env.ts");
+  const { waitForAdvertised } = await import("../contact/wait-for-cluster.ts");
+  await waitForAdvertised(realClientEnv(), bootstrap, wait * 1_000);
+}
+
 /**
  * Runs `work` with an admin client and closes it afterwards. Rejects within seconds if no controller is
  * active.
  */
 export async function withAdmin<T>(options: ConnectionFlags, work: (admin: Admin) => Promise<T>): Promise<T> {
   await reachController(options);
-  return await connected({ bootstrap: options.bootstrap }, work);
+  return await connected(options, work);
 }
 
 /** A running broker answers within this time. */
@@ -151,7 +158,7 @@ export async function withReader<T>(
 ): Promise<T> {
   await reachCluster(options);
   try {
-    return await connected({ bootstrap: options.bootstrap, apiTimeoutMs: readerMs }, work);
+    return await connected(options, work, { apiTimeoutMs: readerMs });
   } catch (error) {
     // A broker that started while no controller was active has no metadata and does not answer.
     if ((error as { code?: unknown }).code === "TIMED_OUT") await reachController(options);
@@ -159,12 +166,26 @@ export async function withReader<T>(
   }
 }
 
-async function connected<T>(options: AdminOptions, work: (admin: Admin) => Promise<T>): Promise<T> {
+/** An attempt to connect keeps the process alive, also after the command has failed. */
+const connectTimeoutMs = 5_000;
+
+/** Without --wait, it gives up as soon as `work` needs a broker whose advertised address is proven wrong. */
+async function connected<T>(
+  { bootstrap, wait }: ConnectionFlags,
+  work: (admin: Admin) => Promise<T>,
+  settings: Pick<AdminOptions, "apiTimeoutMs"> = {},
+): Promise<T> {
   // Loaded only when needed, because `ottla start` should not load the client.
   const { Admin } = await import("../../client/index.ts");
-  const admin = new Admin(options);
+  const failed = Promise.withResolvers<never>();
+  const onEvent = (event: ClientEvent): void => {
+    if (event.kind !== "brokerUnreachable" || !event.isMisconfigured || wait !== undefined) return;
+    failed.reject(new ClusterFailure(event.error.message));
+    void admin.close();
+  };
+  const admin = new Admin({ bootstrap, connectTimeoutMs, onEvent, ...settings });
   try {
-    return await work(admin);
+    return await Promise.race([failed.promise, work(admin)]);
   } catch (error) {
     throw (await unknownTopicFailure(admin, error)) ?? error;
   } finally {
@@ -178,7 +199,7 @@ export async function withTopicHelp<T>({ bootstrap }: ConnectionFlags, work: () 
     return await work();
   } catch (error) {
     if (unknownTopicIn(error) === null) throw error;
-    return await connected({ bootstrap, apiTimeoutMs: readerMs }, () => Promise.reject(error));
+    return await connected({ bootstrap }, () => Promise.reject(error), { apiTimeoutMs: readerMs });
   }
 }
 

@@ -9,6 +9,7 @@ import {
   byteCount,
   type ConnectionFlags,
   duration,
+  reachAdvertised,
   reachCluster,
   reachController,
   wholeNumber,
@@ -102,6 +103,7 @@ async function produce(topic: string, options: ProduceOptions): Promise<void> {
   const { writeAll } = await import("../input/write-records.ts");
   // With acks=all a write needs an active controller.
   await (options.acks === "all" ? reachController(options) : reachCluster(options));
+  await reachAdvertised(options);
   const input = await openInput(inputOptions(options));
   const { transactionalId, transactionTimeout: transactionTimeoutMs } = options;
   if (input.format.kind === "csv" && input.format.isFound)

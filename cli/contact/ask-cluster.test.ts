@@ -8,8 +8,6 @@ import { askCluster } from "./ask-cluster.ts";
 import { problemsOf } from "./cluster-problems.ts";
 import { findBootstrap, waitForController } from "./wait-for-cluster.ts";
 
-const noPartitions = { underReplicated: 0, offline: 0 };
-
 /** Three brokers that always report all three. `controller` is null while there is none. */
 function setUp() {
   const state = { controller: 2 as number | null, fenced: [] as number[] };
@@ -52,7 +50,7 @@ describe("a cluster that is asked", () => {
     expect(asked.brokers.map(({ id, address, noAnswer }) => [id, address, noAnswer])).toEqual(
       [1, 2, 3].map((id) => [id, `b${id}:9092`, null]),
     );
-    expect(problemsOf(asked, noPartitions)).toEqual([]);
+    expect(problemsOf(asked)).toEqual([]);
   });
 
   it("names brokers that are down, fenced or not, and those that only listen", async () => {
@@ -63,19 +61,19 @@ describe("a cluster that is asked", () => {
     cluster.fault = ({ broker }) => (broker === 3 ? { kind: "silence", carriedOut: false } : null);
     cluster.start(2);
     state.controller = 2;
-    expect(problemsOf(await ask(), { underReplicated: 4, offline: 1 })).toEqual([
+    expect(problemsOf(await ask())).toEqual([
       "broker 1 (b1:9092) does not answer: nothing listens there (ECONNREFUSED)",
-      "broker 3 (b3:9092) does not answer: no answer within 3 s",
-      "4 partitions are under-replicated",
-      "1 partition is without a leader",
+      expect.stringMatching(
+        /^broker 3 advertises b3:9092, .*: no answer within 3 s. If the broker is running/,
+      ),
     ]);
   });
 
   it("says that a broker answers and is fenced", async () => {
     const { state, ask } = setUp();
     state.fenced = [3];
-    expect(problemsOf(await ask(), noPartitions)).toEqual([
-      "broker 3 (b3:9092) answers, but is fenced: it leads nothing",
+    expect(problemsOf(await ask())).toEqual([
+      expect.stringContaining("broker 3 (b3:9092) answers, but is fenced: it leads nothing"),
     ]);
   });
 

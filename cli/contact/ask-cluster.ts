@@ -3,12 +3,20 @@
 // change and still lists brokers that are down.
 import type { ClientEnv } from "../../base/ports/env.ts";
 import type { Address } from "../../base/ports/network.ts";
+import { quorumRequest } from "../../client/admin/quorum.ts";
+import type { AddressFault } from "../../client/cluster/address-fault.ts";
+import { identify } from "../../client/cluster/advertised-address.ts";
 import { Connection } from "../../client/connection/connection.ts";
-import { ClientError } from "../../client/errors.ts";
+import { asError, ClientError } from "../../client/errors.ts";
 import { addressText, parseBootstrap } from "../../client/options/connection-options.ts";
 import { errorInfo } from "../../proto/errors.ts";
 import { apis } from "../../proto/kafka/apis.ts";
-import { type ActiveController, type ClusterAnswers, whyNoAnswer } from "./cluster-problems.ts";
+import {
+  type ActiveController,
+  type BrokerAnswer,
+  type ClusterAnswers,
+  whyNoAnswer,
+} from "./cluster-problems.ts";
 
 export interface RegisteredBroker {
   readonly brokerId: number;
@@ -20,15 +28,14 @@ export interface RegisteredBroker {
 
 const answerMs = 3_000;
 /** A broker looks for the controller for 5 seconds before it reports that there is none. */
-const controllerMs = 5_500;
-const quorumTopics = [{ topicName: "__cluster_metadata", partitions: [{ partitionIndex: 0 }] }];
+export const controllerMs = 5_500;
 
 /** Takes a few seconds at most. The list of brokers is empty if no bootstrap server answers. */
 export async function askCluster(env: ClientEnv, bootstrap: string): Promise<ClusterAnswers> {
   const inquiry = new Inquiry(env);
   try {
     await Promise.all(parseBootstrap(bootstrap).map((address) => inquiry.begin(address)));
-    return await inquiry.result();
+    return await inquiry.result(bootstrap);
   } finally {
     inquiry.close();
   }
@@ -63,7 +70,10 @@ class Inquiry {
   readonly #env: ClientEnv;
   readonly #connections = new Set<Connection>();
   readonly #registered = new Map<number, RegisteredBroker>();
-  readonly #asked = new Map<number, Promise<string | null>>();
+  readonly #asked = new Map<number, Promise<AddressFault | null>>();
+  /** Connections to the bootstrap servers of this cluster. */
+  readonly #servers: Connection[] = [];
+  readonly #strangers: string[] = [];
   readonly #controllers: Promise<ActiveController>[] = [];
   #clusterId = "";
 
@@ -73,11 +83,12 @@ class Inquiry {
 
   /** Asks a bootstrap server for the list of brokers, then asks each broker that was not asked yet. */
   async begin(address: Address): Promise<void> {
-    const answer = await this.#open(address)
-      .then(registeredBrokers)
-      .catch(() => null);
-    if (answer === null) return;
+    const connection = await this.#open(address).catch(() => null);
+    const answer = connection === null ? null : await registeredBrokers(connection).catch(() => null);
+    if (connection === null || answer === null) return;
     this.#clusterId ||= answer.clusterId;
+    if (answer.clusterId !== this.#clusterId) return void this.#strangers.push(addressText(address));
+    this.#servers.push(connection);
     for (const broker of answer.brokers) {
       const before = this.#registered.get(broker.brokerId);
       const isFenced = broker.isFenced || before?.isFenced === true;
@@ -87,30 +98,47 @@ class Inquiry {
     await Promise.all(this.#asked.values());
   }
 
-  async result(): Promise<ClusterAnswers> {
+  async result(bootstrap: string): Promise<ClusterAnswers> {
     const rows = [...this.#registered.values()].sort((one, other) => one.brokerId - other.brokerId);
-    const brokers = rows.map(async ({ brokerId: id, rack, isFenced, ...address }) => {
-      const noAnswer = await this.#asked.get(id)!;
-      return { id, address: addressText(address), rack, isFenced, noAnswer };
-    });
-    const controller = await firstKnown(this.#controllers);
-    return { clusterId: this.#clusterId, brokers: await Promise.all(brokers), controller };
+    const brokers = await Promise.all(rows.map((broker) => this.#answerOf(broker)));
+    // If no broker is at its advertised address, the controllers are not to blame.
+    const controller = await (this.#controllers.length > 0
+      ? firstKnown(this.#controllers)
+      : controllerKnownAt(this.#env, bootstrap, controllerMs));
+    return { clusterId: this.#clusterId, brokers, controller, strangers: this.#strangers };
   }
 
   close(): void {
     for (const connection of this.#connections) connection.close();
   }
 
-  /** Returns the reason if the broker does not answer, else null. */
-  async #ask(broker: RegisteredBroker): Promise<string | null> {
-    const address = { host: broker.host, port: broker.port };
+  /** Null if the broker answers at its address. */
+  async #ask({ brokerId, host, port, isFenced }: RegisteredBroker): Promise<AddressFault | null> {
     try {
-      const connection = await this.#open(address);
+      const connection = await this.#open({ host, port });
+      // A fenced broker may keep the question waiting.
+      const found = isFenced ? "unknown" : await identify(connection, this.#clusterId || null, brokerId);
+      if (found !== "same" && found !== "unknown") return found;
       this.#controllers.push(askForController(connection, controllerMs));
       return null;
     } catch (error) {
-      return whyNoAnswer(address, error, answerMs).reason;
+      return { kind: "unreachable", error: asError(error), answersAt: null };
     }
+  }
+
+  async #answerOf({ brokerId: id, host, port, rack, isFenced }: RegisteredBroker): Promise<BrokerAnswer> {
+    const endpoint = { host, port };
+    const broker = { id, endpoint, address: addressText(endpoint), rack, isFenced };
+    const fault = await this.#asked.get(id)!;
+    if (fault === null) return { ...broker, fault, noAnswer: null };
+    if (fault.kind === "otherBroker")
+      return { ...broker, fault, noAnswer: `broker ${fault.id} answers there` };
+    if (fault.kind === "otherCluster") return { ...broker, fault, noAnswer: "another cluster answers there" };
+    const servers = this.#servers.filter(({ address }) => addressText(address) !== broker.address);
+    const found = await Promise.all(servers.map((server) => identify(server, null, id)));
+    const answersAt = servers[found.indexOf("same")]?.address ?? null;
+    const noAnswer = whyNoAnswer(endpoint, fault.error, answerMs).reason;
+    return { ...broker, fault: { ...fault, answersAt }, noAnswer };
   }
 
   async #open(address: Address): Promise<Connection> {
@@ -135,7 +163,7 @@ export async function registeredBrokers(
 
 async function askForController(connection: Connection, timeoutMs: number): Promise<ActiveController> {
   try {
-    const answer = await connection.request(apis.DescribeQuorum, { topics: quorumTopics }, { timeoutMs });
+    const answer = await connection.request(apis.DescribeQuorum, quorumRequest, { timeoutMs });
     const partition = answer.topics[0]?.partitions[0];
     const code = answer.errorCode || partition?.errorCode || 0;
     if (code !== 0) return errorInfo(code).retriable ? "none" : "unknown";

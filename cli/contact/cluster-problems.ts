@@ -1,6 +1,7 @@
 // core: problems of a cluster as sentences for a terminal: what is wrong with its brokers, and why a server
 // did not answer.
 import type { Address } from "../../base/ports/network.ts";
+import { type AddressFault, addressFaultText, isMisconfigured } from "../../client/cluster/address-fault.ts";
 import { ClientError } from "../../client/errors.ts";
 import { addressText } from "../../client/options/connection-options.ts";
 
@@ -9,12 +10,16 @@ export type ActiveController = number | "none" | "unknown";
 
 export interface BrokerAnswer {
   readonly id: number;
+  readonly endpoint: Address;
+  /** The endpoint as host:port. */
   readonly address: string;
   readonly rack: string | null;
   /** Registered but fenced: the broker is down or has not caught up yet. */
   readonly isFenced: boolean;
   /** Why the broker did not answer; null if it did. */
   readonly noAnswer: string | null;
+  /** What was found at its address instead of the broker; null if it answered. */
+  readonly fault: AddressFault | null;
 }
 
 export interface ClusterAnswers {
@@ -22,39 +27,45 @@ export interface ClusterAnswers {
   /** Sorted by id. */
   readonly brokers: readonly BrokerAnswer[];
   readonly controller: ActiveController;
-}
-
-interface PartitionCounts {
-  readonly underReplicated: number;
-  readonly offline: number;
+  /** Bootstrap servers that belong to another cluster than the first one that answered. */
+  readonly strangers: readonly string[];
 }
 
 export const noControllerText =
   "no controller is active: most of the controllers have to run before anything in the cluster can change";
 
-export function silentText(brokers: readonly BrokerAnswer[]): string[] {
-  return brokers.flatMap(({ id, address, noAnswer }) =>
-    noAnswer === null ? [] : [`broker ${id} (${address}) does not answer: ${noAnswer}`],
-  );
-}
-
-/** Empty if there is no problem. */
-export function problemsOf(
-  asked: Pick<ClusterAnswers, "brokers" | "controller">,
-  { underReplicated, offline }: PartitionCounts,
+/**
+ * A sentence for each broker that does not answer. An active controller fences a broker that is down, so with
+ * one, the advertised address of a broker that is not fenced is suspect.
+ */
+export function silentText(
+  brokers: readonly BrokerAnswer[],
+  controller: ActiveController = "none",
 ): string[] {
-  const waiting = asked.brokers.filter(({ isFenced, noAnswer }) => isFenced && noAnswer === null);
-  return [
-    ...(asked.controller === "none" ? [noControllerText] : []),
-    ...silentText(asked.brokers),
-    ...waiting.map(({ id, address }) => `broker ${id} (${address}) answers, but is fenced: it leads nothing`),
-    ...(underReplicated > 0 ? [`${counted(underReplicated)} under-replicated`] : []),
-    ...(offline > 0 ? [`${counted(offline)} without a leader`] : []),
-  ];
+  return brokers.flatMap(({ id, address, endpoint, isFenced, noAnswer, fault }) => {
+    if (noAnswer === null) return [];
+    if (fault === null || !(isMisconfigured(fault) || (controller !== "none" && !isFenced)))
+      return [`broker ${id} (${address}) does not answer: ${noAnswer}`];
+    return [addressFaultText({ id, ...endpoint }, fault, noAnswer)];
+  });
 }
 
-function counted(partitions: number): string {
-  return partitions === 1 ? "1 partition is" : `${partitions} partitions are`;
+/** What is wrong with the controller and with the brokers' answers. Empty if nothing is. */
+export function problemsOf({ clusterId, brokers, controller, strangers }: ClusterAnswers): string[] {
+  const waiting = brokers.filter(({ isFenced, noAnswer }) => isFenced && noAnswer === null);
+  const noList =
+    "no bootstrap server lists the brokers, because none has current metadata. Wait until it has caught " +
+    "up, or name another broker in --bootstrap";
+  return [
+    ...(controller === "none" ? [noControllerText] : brokers.length === 0 ? [noList] : []),
+    ...strangers.map((server) => `${server} does not belong to cluster ${clusterId}. Correct --bootstrap`),
+    ...silentText(brokers, controller),
+    ...waiting.map(
+      ({ id, address }) =>
+        `broker ${id} (${address}) answers, but is fenced: it leads nothing. Wait until it has caught up; ` +
+        "if this lasts, check that it can reach the controllers",
+    ),
+  ];
 }
 
 export interface NoAnswer {

@@ -4,6 +4,8 @@
 import type { ClientEnv } from "../../base/ports/env.ts";
 import type { Address } from "../../base/ports/network.ts";
 import { sleep, withTimeout } from "../../base/with-timeout.ts";
+import { addressFaultText, isMisconfigured } from "../../client/cluster/address-fault.ts";
+import { checkAddress } from "../../client/cluster/advertised-address.ts";
 import { Connection } from "../../client/connection/connection.ts";
 import { addressText, parseBootstrap } from "../../client/options/connection-options.ts";
 import { devDefaults, portsOf } from "../launch/ports.ts";
@@ -90,10 +92,51 @@ export async function waitForController(env: ClientEnv, bootstrap: string, waitM
 }
 
 /**
+ * Rejects with ClusterFailure if no broker can be reached at its advertised address, although one is running,
+ * for longer than `waitMs`. If only some cannot, a client may not need them, and warns when it does.
+ */
+export async function waitForAdvertised(env: ClientEnv, bootstrap: string, waitMs = 0): Promise<void> {
+  const deadlineMs = env.clock.monotonicMs() + waitMs;
+  for (;;) {
+    const problems = await advertisedProblems(env, parseBootstrap(bootstrap));
+    if (problems.length === 0) return;
+    if (env.clock.monotonicMs() + pauseMs >= deadlineMs) throw new ClusterFailure(problems.join("; "));
+    await sleep(env.clock, pauseMs);
+  }
+}
+
+async function advertisedProblems(env: ClientEnv, bootstrap: readonly Address[]): Promise<string[]> {
+  const asked = bootstrap.map(async (server) => ({ server, ...(await registeredAt(env, server)) }));
+  const answer = await Promise.any(asked).catch(() => null);
+  if (answer === null) return [];
+  const brokers = answer.brokers.filter(({ isFenced }) => !isFenced);
+  if (brokers.some((broker) => addressText(broker) === addressText(answer.server))) return [];
+  const check = {
+    env,
+    settings: quickSettings,
+    bootstrap: [answer.server],
+    clusterId: answer.clusterId || null,
+  };
+  const checks = brokers.map(async ({ brokerId: id, host, port }) => {
+    const fault = await checkAddress(check, { id, host, port });
+    return fault === null ? Promise.reject(new Error(`broker ${id} answers`)) : { id, host, port, fault };
+  });
+  // The first broker that answers ends the wait for the others.
+  const faulty = await Promise.all(checks).catch(() => []);
+  if (!faulty.some(({ fault }) => isMisconfigured(fault))) return [];
+  return faulty.map(({ fault, ...broker }) => {
+    const reason =
+      fault.kind === "unreachable" ? whyNoAnswer(broker, fault.error, answerMs).reason : undefined;
+    return addressFaultText(broker, fault, reason);
+  });
+}
+
+/**
  * The first server has this long to answer alone. A paused broker accepts connections but does not answer.
  */
 const headStartMs = 400;
 const answerMs = 2_000;
+const quickSettings = { clientId: "ottla", connectTimeoutMs: answerMs, requestTimeoutMs: answerMs };
 
 const usualServers: readonly Address[] = Array.from({ length: devDefaults.brokers }, (_, index) => ({
   host: devDefaults.host,
@@ -119,15 +162,14 @@ export async function findBootstrap(env: ClientEnv, servers = usualServers): Pro
 
 /** Null if the server does not answer. */
 async function brokersKnownAt(env: ClientEnv, server: Address): Promise<readonly Address[] | null> {
-  const settings = { clientId: "ottla", connectTimeoutMs: answerMs, requestTimeoutMs: answerMs };
+  return (await registeredAt(env, server).catch(() => null))?.brokers ?? null;
+}
+
+async function registeredAt(env: ClientEnv, server: Address): ReturnType<typeof registeredBrokers> {
+  const connection = await Connection.open(env, server, quickSettings);
   try {
-    const connection = await Connection.open(env, server, settings);
-    try {
-      return (await registeredBrokers(connection)).brokers;
-    } finally {
-      connection.close();
-    }
-  } catch {
-    return null;
+    return await registeredBrokers(connection);
+  } finally {
+    connection.close();
   }
 }

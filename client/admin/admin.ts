@@ -14,7 +14,6 @@ import {
   type FeatureDescription,
   type FeatureUpdate,
   type NewVoter,
-  type QuorumDescription,
   removeVoter,
   unregisterBroker,
   updateFeatures,
@@ -56,6 +55,7 @@ import {
   type OpenTransaction,
   type PartitionProducers,
 } from "./open-transactions.ts";
+import type { QuorumDescription } from "./quorum.ts";
 import {
   alterPartitionReassignments,
   describeLogDirs,

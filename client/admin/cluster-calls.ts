@@ -13,6 +13,7 @@ import {
 } from "../connection/connection.ts";
 import { brokerError, ClientError } from "../errors.ts";
 import type { AdminCalls } from "./admin-calls.ts";
+import { type QuorumDescription, quorumRequest, readQuorum } from "./quorum.ts";
 
 export interface ClusterDescription {
   readonly clusterId: string;
@@ -22,29 +23,6 @@ export interface ClusterDescription {
    * The broker that takes requests for the controller. With KRaft it can be any broker, which forwards them.
    */
   readonly controllerId: number;
-}
-
-export interface QuorumMember {
-  readonly id: number;
-  /** Identifies the directory of its metadata log; all zeros: not known. */
-  readonly directoryId: string;
-  readonly logEndOffset: number;
-  /** When it last fetched; milliseconds since 1970, -1: not known. */
-  readonly lastFetchMs: number;
-  /** When it last had the whole log; milliseconds since 1970, -1: not known. */
-  readonly lastCaughtUpMs: number;
-}
-
-export interface QuorumDescription {
-  readonly leaderId: number;
-  /** The leader's term. */
-  readonly leaderEpoch: number;
-  /** The metadata log is committed below this offset. */
-  readonly highWatermark: number;
-  readonly voters: readonly QuorumMember[];
-  readonly observers: readonly QuorumMember[];
-  /** Addresses for requests of other nodes; empty when the brokers do not name them. */
-  readonly nodes: readonly { readonly id: number; readonly host: string; readonly port: number }[];
 }
 
 export interface VoterName {
@@ -82,7 +60,6 @@ export interface FeatureUpdate {
   readonly kind?: "upgrade" | "downgrade";
 }
 
-const metadataTopic = "__cluster_metadata";
 const catchUpMsDefault = 60_000;
 /** Added to the time for catching up: for the request, and for committing the change. */
 const voterGraceMs = 10_000;
@@ -127,33 +104,9 @@ export async function unregisterBroker(calls: AdminCalls, brokerId: number): Pro
 }
 
 export async function describeQuorum(calls: AdminCalls): Promise<QuorumDescription> {
-  const what = "describe the quorum";
-  const topics = [{ topicName: metadataTopic, partitions: [{ partitionIndex: 0 }] }];
-  return await calls.retry(what, async () => {
-    const response = await calls.cluster.toAny(apis.DescribeQuorum, { topics });
-    const partition = response.topics[0]?.partitions[0];
-    const code = response.errorCode !== ErrorCode.NONE ? response.errorCode : (partition?.errorCode ?? -1);
-    if (partition === undefined || code !== ErrorCode.NONE) {
-      throw brokerError(what, code, response.errorMessage ?? partition?.errorMessage ?? null);
-    }
-    const toMember = (row: (typeof partition.currentVoters)[number]): QuorumMember => ({
-      id: row.replicaId,
-      directoryId: row.replicaDirectoryId,
-      logEndOffset: row.logEndOffset,
-      lastFetchMs: row.lastFetchTimestamp,
-      lastCaughtUpMs: row.lastCaughtUpTimestamp,
-    });
-    return {
-      leaderId: partition.leaderId,
-      leaderEpoch: partition.leaderEpoch,
-      highWatermark: partition.highWatermark,
-      voters: partition.currentVoters.map(toMember),
-      observers: partition.observers.map(toMember),
-      nodes: response.nodes.flatMap(({ nodeId: id, listeners: [listener] }) =>
-        listener === undefined ? [] : [{ id, host: listener.host, port: listener.port }],
-      ),
-    };
-  });
+  return await calls.retry("describe the quorum", async () =>
+    readQuorum(await calls.cluster.toAny(apis.DescribeQuorum, quorumRequest)),
+  );
 }
 
 export async function addVoter(calls: AdminCalls, voter: NewVoter): Promise<void> {

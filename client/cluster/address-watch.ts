@@ -11,13 +11,8 @@ import type { AddressObserver } from "../connection/connection-pool.ts";
 import { asError, ClientError, hasClientCode } from "../errors.ts";
 import { emitEvent } from "../events.ts";
 import { addressText, type ConnectionOptions } from "../options/connection-options.ts";
-import {
-  type AddressFault,
-  addressFaultText,
-  checkAddress,
-  clusterIdAt,
-  isMisconfigured,
-} from "./advertised-address.ts";
+import { type AddressFault, addressFaultText, isMisconfigured } from "./address-fault.ts";
+import { checkAddress, clusterIdAt } from "./advertised-address.ts";
 import type { BrokerInfo, MetadataCache } from "./metadata-cache.ts";
 
 /** Addresses are checked once trouble has lasted this long. Most failovers are over by then. */

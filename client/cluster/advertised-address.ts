@@ -1,5 +1,5 @@
-// shell: finds out whether the address that a broker advertises leads to that broker, and says what to change
-// if it does not. A client uses its bootstrap servers only to learn these addresses.
+// shell: finds out whether the address that a broker advertises leads to that broker. A client uses its
+// bootstrap servers only to learn these addresses.
 import type { ClientEnv } from "../../base/ports/env.ts";
 import type { Address } from "../../base/ports/network.ts";
 import { withTimeout } from "../../base/with-timeout.ts";
@@ -8,35 +8,7 @@ import { apis } from "../../proto/kafka/apis.ts";
 import { Connection, type ConnectionSettings } from "../connection/connection.ts";
 import { asError } from "../errors.ts";
 import { addressText } from "../options/connection-options.ts";
-
-export interface AdvertisedBroker extends Address {
-  readonly id: number;
-}
-
-export type AddressFault =
-  /** `answersAt`: a bootstrap server that is this very broker. Null: the broker may be down. */
-  | { readonly kind: "unreachable"; readonly error: Error; readonly answersAt: Address | null }
-  | { readonly kind: "otherCluster"; readonly clusterId: string }
-  | { readonly kind: "otherBroker"; readonly id: number };
-
-/** False if a broker that is down would look the same. */
-export function isMisconfigured(fault: AddressFault): boolean {
-  return fault.kind !== "unreachable" || fault.answersAt !== null;
-}
-
-const settingName = "advertised.listeners (KAFKA_ADVERTISED_LISTENERS in a container)";
-
-/** `reason` replaces the message of the connection's error. */
-export function addressFaultText(broker: AdvertisedBroker, fault: AddressFault, reason?: string): string {
-  const start = `broker ${broker.id} advertises ${addressText(broker)}, but is unreachable from here`;
-  const remedy = `its ${settingName} to an address at which this machine reaches it`;
-  if (fault.kind === "otherCluster")
-    return `${start}: a broker of another cluster (${fault.clusterId}) answers there. Set ${remedy}`;
-  if (fault.kind === "otherBroker") return `${start}: broker ${fault.id} answers there. Set ${remedy}`;
-  const why = `${start}: ${reason ?? fault.error.message}`;
-  if (fault.answersAt === null) return `${why}. If the broker is running, set ${remedy}`;
-  return `${why}. It is running, and answers at ${addressText(fault.answersAt)}. Set ${remedy}`;
-}
+import type { AddressFault, AdvertisedBroker } from "./address-fault.ts";
 
 /** How long to wait for bootstrap servers that do not answer. */
 const headStartMs = 500;

@@ -26,7 +26,7 @@ describe("commands on a cluster that loses its brokers", () => {
     );
     const { kafka } = cluster.broker(1);
     const missing = `broker 1 (${kafka}) does not answer: nothing listens there (ECONNREFUSED)`;
-    expect(await status()).toMatchObject({ code: 1, err: expect.stringContaining(`ottla: ${missing}; `) });
+    expect(await status()).toMatchObject({ code: 1, err: expect.stringContaining(`ottla: ${missing}\n`) });
     const reachable = await ottla(["cluster", "status", "--reachable", ...at]);
     expect(reachable).toMatchObject({ code: 0, err: "" });
     const settings = await ottla(["config", "describe", "--broker", "1", ...at]);
@@ -36,7 +36,7 @@ describe("commands on a cluster that loses its brokers", () => {
     const refused = {
       code: 1,
       out: "",
-      err: expect.stringMatching(/^ottla: no controller is active: .* broker 2 /),
+      err: expect.stringMatching(/^ottla: no controller is active: .* broker 2 /s),
     };
     let lost = healthy;
     // The controller steps down once it has not heard from the others for a while.

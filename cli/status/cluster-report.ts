@@ -1,0 +1,97 @@
+// core: what `cluster status` has learned about a cluster, and what it concludes.
+import type { QuorumDescription } from "../../client/admin/quorum.ts";
+import type { TopicPartition } from "../../client/topic-partition.ts";
+import type { BrokerAnswer, ClusterAnswers } from "../contact/cluster-problems.ts";
+
+export interface ClusterReport extends ClusterAnswers {
+  /** One for each broker that answers and is not fenced. */
+  readonly reports: readonly BrokerReport[];
+  /** Null without an active controller, or if the cluster does not describe its quorum. */
+  readonly quorum: QuorumReport | null;
+  readonly topics: readonly TopicState[];
+  /** Partitions with a transaction that no coordinator will end. */
+  readonly hanging: readonly TopicPartition[];
+  readonly failedChecks: readonly FailedCheck[];
+}
+
+/** What a broker says about itself. A failed check leaves its fields empty. */
+export interface BrokerReport {
+  readonly id: number;
+  /** The settings that the checks need, as far as the broker has them. */
+  readonly settings: ReadonlyMap<string, string>;
+  readonly logDirs: readonly LogDirState[];
+  /** The coordinators that cannot serve requests. */
+  readonly loading: readonly ("group" | "transaction")[];
+  /** Levels of metadata.version. */
+  readonly levels: { readonly supported: number; readonly finalized: number | null } | null;
+  /** True if it cannot forward a request to the active controller. */
+  readonly isCutOff: boolean;
+  /** Partitions that it leads according to the metadata, but refuses. */
+  readonly refused: readonly (TopicPartition & { readonly error: string })[];
+}
+
+export interface LogDirState {
+  readonly path: string;
+  readonly hasFailed: boolean;
+  /** -1 if unknown. */
+  readonly usableBytes: number;
+  readonly totalBytes: number;
+}
+
+/** Two descriptions: a member that works has, in `latest`, everything that was committed in `first`. */
+export interface QuorumReport {
+  readonly first: QuorumDescription;
+  readonly latest: QuorumDescription;
+}
+
+export interface TopicState {
+  readonly name: string;
+  readonly isInternal: boolean;
+  /** 1 if unknown. */
+  readonly minIsr: number;
+  readonly partitions: readonly PartitionState[];
+}
+
+export interface PartitionState extends TopicPartition {
+  /** -1 if it has none. */
+  readonly leader: number;
+  readonly replicas: readonly number[];
+  readonly isr: readonly number[];
+  /** The replicas that a reassignment adds; null if there is no reassignment. */
+  readonly adding: readonly number[] | null;
+}
+
+export interface FailedCheck {
+  /** As in "the log directories of broker 2". */
+  readonly what: string;
+  readonly reason: string;
+  /** The broker does not support or allow the request, so the failure says nothing about its health. */
+  readonly isUnsupported: boolean;
+}
+
+export interface Finding {
+  /** A problem makes the exit code 1. So does a transient one, if it lasts. */
+  readonly kind: "problem" | "transient" | "note";
+  readonly text: string;
+}
+
+/** Returns the command line for these arguments of `ottla`, addressed to the same cluster. */
+export type CommandLine = (args: string) => string;
+
+export const problem = (text: string): Finding => ({ kind: "problem", text });
+export const transient = (text: string): Finding => ({ kind: "transient", text });
+export const note = (text: string): Finding => ({ kind: "note", text });
+
+export const isUp = ({ isFenced, noAnswer }: BrokerAnswer): boolean => !isFenced && noAnswer === null;
+
+const namesMax = 3;
+
+/** The first few names, and how many follow. */
+export function someOf(names: readonly string[]): string {
+  const shown = names.slice(0, namesMax).join(", ");
+  return names.length > namesMax ? `${shown} and ${names.length - namesMax} more` : shown;
+}
+
+export function partitionsText(partitions: readonly TopicPartition[]): string {
+  return someOf(partitions.map(({ topic, partition }) => `${topic}-${partition}`));
+}

@@ -1,0 +1,57 @@
+// core: the request that describes the controller quorum, and what its response means (KIP-595).
+import { ErrorCode } from "../../proto/errors.ts";
+import type { ResponseOf } from "../../proto/kafka/apis.ts";
+import { brokerError } from "../errors.ts";
+
+export interface QuorumMember {
+  readonly id: number;
+  /** Identifies the directory of its metadata log; all zeros: not known. */
+  readonly directoryId: string;
+  readonly logEndOffset: number;
+  /** When it last fetched; milliseconds since 1970, -1: not known. */
+  readonly lastFetchMs: number;
+  /** When it last had the whole log; milliseconds since 1970, -1: not known. */
+  readonly lastCaughtUpMs: number;
+}
+
+export interface QuorumDescription {
+  readonly leaderId: number;
+  /** The leader's term. */
+  readonly leaderEpoch: number;
+  /** The metadata log is committed below this offset. */
+  readonly highWatermark: number;
+  readonly voters: readonly QuorumMember[];
+  readonly observers: readonly QuorumMember[];
+  /** Addresses for requests of other nodes; empty when the brokers do not name them. */
+  readonly nodes: readonly { readonly id: number; readonly host: string; readonly port: number }[];
+}
+
+const metadataTopic = "__cluster_metadata";
+
+export const quorumRequest = { topics: [{ topicName: metadataTopic, partitions: [{ partitionIndex: 0 }] }] };
+
+/** Throws BrokerError if the response has an error code. */
+export function readQuorum(response: ResponseOf<"DescribeQuorum">): QuorumDescription {
+  const partition = response.topics[0]?.partitions[0];
+  const code = response.errorCode !== ErrorCode.NONE ? response.errorCode : (partition?.errorCode ?? -1);
+  if (partition === undefined || code !== ErrorCode.NONE) {
+    throw brokerError("describe the quorum", code, response.errorMessage ?? partition?.errorMessage ?? null);
+  }
+  const toMember = (row: (typeof partition.currentVoters)[number]): QuorumMember => ({
+    id: row.replicaId,
+    directoryId: row.replicaDirectoryId,
+    logEndOffset: row.logEndOffset,
+    lastFetchMs: row.lastFetchTimestamp,
+    lastCaughtUpMs: row.lastCaughtUpTimestamp,
+  });
+  return {
+    leaderId: partition.leaderId,
+    leaderEpoch: partition.leaderEpoch,
+    highWatermark: partition.highWatermark,
+    voters: partition.currentVoters.map(toMember),
+    observers: partition.observers.map(toMember),
+    nodes: response.nodes.flatMap(({ nodeId: id, listeners: [listener] }) =>
+      listener === undefined ? [] : [{ id, host: listener.host, port: listener.port }],
+    ),
+  };
+}
