@@ -66,6 +66,7 @@ export const invariants = [
   "transactions: the last stable offset never goes back",
   "transactions: the last stable offset advances after the timeout",
   "transactions: a producer has one open transaction",
+  "transactions: a fenced producer never commits again",
   "transactions: all markers of a transaction say the same",
   "transactions: a transaction is complete once all its markers are committed",
   "transactions: only allowed state transitions",

@@ -355,6 +355,8 @@ export interface TransactionPlan {
   readonly accounts: number;
   /** A transaction that takes longer is aborted. */
   readonly timeoutMs: number;
+  /** Idle transactional ids expire after this time, also under load; null: they do not. */
+  readonly expirationMs: number | null;
   /** Clients see brokers without transaction.version 2 (KIP-890). */
   readonly isOlderProtocol: boolean;
   /** The topics of the coordinators are compacted during the run. */
@@ -368,6 +370,12 @@ function transactionPlanOf(seed: string): TransactionPlan | null {
   if (!takesPart(seed, "transactions", random.chance(0.3))) return null;
   const isAimed = aimOf(seed) === "transactions" || aimOf(seed) === "moves";
   const statePartitions = 1 + random.below(3);
+  const expirationMs =
+    aimOf(seed) === "absences" ? null : random.fork("expiry").pick([null, null, null, 800, 2_000]);
+  const expiry = {
+    "transactional.id.expiration.ms": String(expirationMs),
+    "transaction.remove.expired.transaction.cleanup.interval.ms": "200",
+  };
   // These runs are long, and have the transactions on the changelog besides.
   const light = { partitions: 1, copies: random.fork("light").pick([0, 0, 1]), accounts: 0 };
   return {
@@ -379,10 +387,12 @@ function transactionPlanOf(seed: string): TransactionPlan | null {
     commitIntervalMs: random.pick([20, 100, 400]),
     accounts: random.pick([0, 4, 10]),
     timeoutMs: random.pick([1_000, 2_500, 5_000]),
+    expirationMs,
     isOlderProtocol: random.chance(0.25),
     isCompacted: random.chance(0.5),
     ...(aimOf(seed) === "absences" ? { ...light, writers: light.copies > 0 ? [1] : [], copiers: 1 } : {}),
     settings: {
+      ...(expirationMs === null ? {} : expiry),
       "transaction.state.log.num.partitions": String(statePartitions),
       "transaction.state.log.segment.bytes": String(random.pick([2_000, 16_384])),
       "offsets.topic.num.partitions": String(1 + random.below(3)),

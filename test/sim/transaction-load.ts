@@ -22,6 +22,7 @@ import { type CheckCounts, Violation } from "./invariants.ts";
 import type { ReadRecord } from "./ledger.ts";
 import type { TransactionPlan } from "./plan.ts";
 import { Program } from "./program.ts";
+import { writeAcrossExpiry } from "./transaction-expiry.ts";
 import { TransactionModel } from "./transaction-model.ts";
 import { type WriterOptions, writeTransactions, writtenTopic } from "./transaction-writer.ts";
 
@@ -57,6 +58,8 @@ export class TransactionLoad {
   readonly #options: TransactionLoadOptions;
   readonly #random: SeededRandom;
   readonly #writers: Program[] = [];
+  /** Writers that are never crashed or stalled, because they must outlive their transactional id. */
+  readonly #undisturbed = new Set<Program>();
   readonly #stages: CopyStage[] = [];
   readonly #along: AlongReader[];
   readonly #running: Promise<void>[] = [];
@@ -73,6 +76,7 @@ export class TransactionLoad {
     for (const [index, producers] of plan.writers.entries())
       this.#addWriters(`writer-${index}`, producers, (env, stop, own) => this.#write(env, stop, own));
     if (plan.accounts > 0) this.#addTransfers();
+    if (plan.expirationMs !== null) this.#addIdleWriters(plan.expirationMs);
     for (let copy = 1; copy <= plan.copies; copy++) {
       const from = copy === 1 ? writtenTopic : copyTopic(copy - 1);
       const addMachine = (name: string): VirtualNode => this.#addMachine(name);
@@ -129,6 +133,12 @@ export class TransactionLoad {
     return writeTransactions(env, stop, { ...own, transactionalId });
   }
 
+  #addIdleWriters(expirationMs: number): void {
+    const first = this.#writers.length;
+    this.#addWriters("idle", 2, (env, stop, own) => writeAcrossExpiry(env, stop, { ...own, expirationMs }));
+    for (const writer of this.#writers.slice(first)) this.#undisturbed.add(writer);
+  }
+
   #addTransfers(): void {
     const { plan, checks } = this.#options;
     const shared = { turns: new Turns(), checks, accounts: plan.accounts, partitions: plan.partitions };
@@ -180,7 +190,7 @@ export class TransactionLoad {
   begin(): void {
     const isOver = (): boolean => this.#isOver;
     for (const writer of this.#writers)
-      this.#running.push(writer.keepRunning({ isCalm: () => false, isOver }));
+      this.#running.push(writer.keepRunning({ isCalm: () => this.#undisturbed.has(writer), isOver }));
     for (const stage of this.#stages) {
       const until = { isCalm: isOver, isOver: () => stage.isDone };
       this.#copying.push(stage.programs.map((program) => program.keepRunning(until)));

@@ -16,7 +16,26 @@ interface WrittenRecord {
   readonly transaction: WrittenTransaction;
 }
 
+/** One of the producers that have used a transactional id. */
+export interface KnownProducer {
+  readonly transactionalId: string;
+  /** Acknowledged ones. */
+  commits: number;
+  /** After its first commit, another producer with the same id has begun a transaction and committed it. */
+  isFenced: boolean;
+}
+
+/** Who has begun a transaction, and what was known then. */
+interface Origin {
+  readonly producer: KnownProducer;
+  readonly wasFenced: boolean;
+  /** The producers that held the id before. The commit shows that they are fenced. */
+  readonly predecessors: readonly KnownProducer[];
+}
+
 export class WrittenTransaction {
+  /** Null: not known. */
+  origin: Origin | null = null;
   readonly records: WrittenRecord[] = [];
   outcome: Outcome = "open";
   /** Where a reader saw one of its records; null: none has. */
@@ -26,6 +45,8 @@ export class WrittenTransaction {
 export class TransactionModel {
   readonly #checks: CheckCounts;
   readonly #records = new Map<string, WrittenRecord>();
+  /** By transactional id. */
+  readonly #producers = new Map<string, KnownProducer[]>();
   readonly transactions: WrittenTransaction[] = [];
   /** Id of the record that was read first, by topic, partition and offset. */
   readonly #read = new Map<string, string>();
@@ -40,8 +61,20 @@ export class TransactionModel {
 
   // ---- What programs do ----
 
-  begin(): WrittenTransaction {
+  addProducer(transactionalId: string): KnownProducer {
+    const producer = { transactionalId, commits: 0, isFenced: false };
+    const others = (this.#producers.get(transactionalId) ?? []).filter(({ isFenced }) => !isFenced);
+    this.#producers.set(transactionalId, [...others, producer]);
+    return producer;
+  }
+
+  begin(producer?: KnownProducer): WrittenTransaction {
     const transaction = new WrittenTransaction();
+    if (producer !== undefined) {
+      const all = this.#producers.get(producer.transactionalId)!;
+      const predecessors = all.filter((other) => other !== producer && other.commits > 0);
+      transaction.origin = { producer, wasFenced: producer.isFenced, predecessors };
+    }
     this.transactions.push(transaction);
     return transaction;
   }
@@ -62,10 +95,21 @@ export class TransactionModel {
     transaction.outcome = outcome;
     if (outcome === "committed") this.committed++;
     else this.aborted++;
+    if (outcome === "committed" && transaction.origin !== null) {
+      transaction.origin.producer.commits++;
+      for (const predecessor of transaction.origin.predecessors) predecessor.isFenced = true;
+    }
     this.#checkVisible(transaction);
   }
 
-  #checkVisible({ outcome, seenAt, records }: WrittenTransaction): void {
+  #checkVisible({ outcome, seenAt, records, origin }: WrittenTransaction): void {
+    if (origin?.wasFenced === true) {
+      this.#checks.hold(
+        "transactions: a fenced producer never commits again",
+        seenAt === null && outcome !== "committed",
+        () => `a fenced producer of "${origin.producer.transactionalId}" has committed ${idsOf(records)}`,
+      );
+    }
     this.#checks.hold(
       "transactions: no aborted record is visible",
       seenAt === null || outcome === "ending" || outcome === "committed",

@@ -8,7 +8,7 @@ import { ProducerClient } from "../../client/producer/producer.ts";
 import type { ProducerOptions } from "../../client/producer/producer-options.ts";
 import type { Transaction } from "../../client/producer/transaction.ts";
 import { BrokerError } from "../../proto/errors.ts";
-import type { TransactionModel, WrittenTransaction } from "./transaction-model.ts";
+import type { KnownProducer, TransactionModel, WrittenTransaction } from "./transaction-model.ts";
 import { isCausedByFaults } from "./workload.ts";
 
 export const writtenTopic = "written";
@@ -33,10 +33,11 @@ export async function writeTransactions(
   const { random } = options;
   const everyMs = random.pick([1, 10, 100]);
   const producer = new ProducerClient(env, producerOptionsOf(options));
+  const known = options.model.addProducer(options.transactionalId);
   try {
     while (!stop.aborted) {
       await sleep(env.clock, random.between(0, 2 * everyMs));
-      if ((await writeOne(env, producer, options)) === "fenced") return;
+      if ((await writeOne(env, { producer, known }, options)) === "fenced") return;
     }
   } finally {
     await producer.close({ timeoutMs: 3_000 });
@@ -62,12 +63,12 @@ export function producerOptionsOf({
   };
 }
 
-async function writeOne(
+export async function writeOne(
   env: ClientEnv,
-  producer: ProducerClient,
+  { producer, known }: { readonly producer: ProducerClient; readonly known: KnownProducer },
   { random, model, newId, timeoutMs }: WriterOptions,
 ): Promise<"fenced" | "done"> {
-  const written = model.begin();
+  const written = model.begin(known);
   try {
     const transaction = producer.beginTransaction();
     for (let left = 1 + random.below(6); left > 0; left--) {
@@ -134,4 +135,6 @@ const abortingErrors: ReadonlySet<string> = new Set([
   "TRANSACTION_ABORTABLE",
   "PRODUCER_FENCED",
   "INVALID_PRODUCER_EPOCH",
+  // The id has expired, and the coordinator did not answer the abort. The next transaction is fenced.
+  "INVALID_PRODUCER_ID_MAPPING",
 ]);
