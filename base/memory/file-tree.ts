@@ -34,7 +34,7 @@ export class FileTree {
 
   file(path: string, create: boolean): FileBytes {
     const { folder, name, entry } = this.#lookUp(path, "open");
-    if (entry instanceof Folder) throw fileError("EOTHER", path, "open");
+    if (entry instanceof Folder) throw fileError("EISDIR", path, "open");
     if (entry !== null) return entry;
     if (!create) throw fileError("ENOENT", path, "open");
     const file = new FileBytes();
@@ -66,7 +66,7 @@ export class FileTree {
       throw fileError("ENOTEMPTY", to, "rename to");
     }
     if (source.entry instanceof FileBytes && target.entry instanceof Folder) {
-      throw fileError("EOTHER", to, "rename to");
+      throw fileError("EISDIR", to, "rename to");
     }
     source.folder.entries.delete(source.name);
     target.folder.entries.set(target.name, source.entry);
@@ -75,7 +75,7 @@ export class FileTree {
   removeFile(path: string): void {
     const { folder, name, entry } = this.#lookUp(path, "remove");
     if (entry === null) throw fileError("ENOENT", path, "remove");
-    if (entry instanceof Folder) throw fileError("EOTHER", path, "remove");
+    if (entry instanceof Folder) throw fileError("EISDIR", path, "remove");
     folder.entries.delete(name);
   }
 
@@ -89,7 +89,7 @@ export class FileTree {
   #lookUp(path: string, doing: string): PathEntry {
     const names = namesIn(path);
     const name = names.pop();
-    if (name === undefined) throw fileError("EOTHER", path, doing);
+    if (name === undefined) throw fileError("EINVAL", path, doing);
     if (name.length > nameBytesMax) throw fileError("ENAMETOOLONG", path, doing);
     const folder = this.folder(names.join("/"), doing);
     return { folder, name, entry: folder.entries.get(name) ?? null };
@@ -107,7 +107,7 @@ function sizeOf(entry: Folder | FileBytes): number {
 /** Backslashes separate names too: some callers join paths by the rules of the machine. */
 function namesIn(path: string): string[] {
   const names = path.split(/[\\/]/).filter((name) => name !== "" && name !== ".");
-  if (names.includes("..")) throw fileError("EOTHER", path, 'follow ".." in');
+  if (names.includes("..")) throw fileError("EINVAL", path, 'follow ".." in');
   return names;
 }
 

@@ -7,6 +7,9 @@
 // Errors: every method throws, or rejects with, DiskError. After a failed `sync` the unsynced bytes are in an
 // unknown state: the caller must not use the file again, since a second `sync` may succeed without them.
 //
+// Descriptors: any number of files can be open. A call that returns a promise waits for a descriptor. The
+// others throw EMFILE or ENFILE only if the process gets none for seconds, even after closing its files.
+//
 // Buffers: `writeAt` and `readAt` do not use the buffers after they return.
 
 export type DiskErrorCode =
@@ -20,7 +23,12 @@ export type DiskErrorCode =
   | "ENAMETOOLONG"
   | "ELOCKED"
   | "ECLOSED"
-  | "EOTHER";
+  | "EISDIR"
+  | "EINVAL"
+  | "EMFILE"
+  | "ENFILE"
+  // Any other error of the system, by its name.
+  | (string & {});
 
 export interface DiskFile {
   readonly path: string;
@@ -31,6 +39,8 @@ export interface DiskFile {
    * a part may be written.
    */
   writeAt(buffers: readonly Uint8Array[], position: number): void;
+  /** True while `writeAt` may have to sync another file to get a descriptor. Absent: it never has to. */
+  readonly writeWouldBlock?: boolean;
   /**
    * Writes without blocking this thread. The buffers must not change until the promise settles, and nothing
    * else may be written there.

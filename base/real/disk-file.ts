@@ -1,20 +1,10 @@
 // adapter: one open file. Reads and writes are synchronous, since the page cache takes microseconds. Syncs,
 // and calls that may wait for the disk, run on the thread pool.
-import {
-  closeSync,
-  fstatSync,
-  fsync,
-  ftruncateSync,
-  read,
-  readSync,
-  write,
-  writeSync,
-  writev,
-  writevSync,
-} from "node:fs";
+import { fstatSync, ftruncateSync, read, readSync, write, writeSync, writev, writevSync } from "node:fs";
 import { DiskError } from "../disk-error.ts";
 import type { DiskErrorCode, DiskFile } from "../ports/disk.ts";
 import { monotonicMs } from "../timers.ts";
+import { type DescriptorPool, type PooledFile, untilDescriptorFree } from "./descriptor-pool.ts";
 import { noteCall } from "./host.ts";
 
 /** Receives what `prefetch` reads. All files share it, since the bytes are not used. */
@@ -23,31 +13,39 @@ const prefetchStepBytes = 1024 * 1024;
 
 export class RealFile implements DiskFile {
   readonly path: string;
-  private readonly descriptor: number;
+  private readonly pool: DescriptorPool;
+  private readonly file: PooledFile;
   private closed = false;
-  private callsInPool = 0;
+  /** Calls that run on the thread pool, or wait for their turn. */
+  private pendingCalls = 0;
 
-  constructor(path: string, descriptor: number) {
+  constructor(pool: DescriptorPool, path: string, flags: number) {
     this.path = path;
-    this.descriptor = descriptor;
+    this.pool = pool;
+    this.file = pool.add(path, flags);
   }
 
   size(): number {
-    return this.call("ask for the size of", () => fstatSync(this.descriptor).size);
+    return this.call("ask for the size of", (descriptor) => fstatSync(descriptor).size);
+  }
+
+  get writeWouldBlock(): boolean {
+    return this.pool.isCrowded(this.file);
   }
 
   writeAt(buffers: readonly Uint8Array[], position: number): void {
-    this.call("write", () => {
-      if (buffers.length === 1) writeAll(this.descriptor, buffers[0]!, position);
-      else if (buffers.length > 1) writeMany(this.descriptor, buffers, position);
+    this.call("write", (descriptor) => {
+      this.pool.noteWrite(this.file);
+      if (buffers.length === 1) writeAll(descriptor, buffers[0]!, position);
+      else if (buffers.length > 1) writeMany(descriptor, buffers, position);
     });
   }
 
   readAt(into: Uint8Array, position: number): number {
-    return this.call("read", () => {
+    return this.call("read", (descriptor) => {
       let at = 0;
       while (at < into.length) {
-        const count = readSync(this.descriptor, into, at, into.length - at, position + at);
+        const count = readSync(descriptor, into, at, into.length - at, position + at);
         if (count === 0) break;
         at += count;
       }
@@ -64,47 +62,70 @@ export class RealFile implements DiskFile {
   private readAndDiscard(position: number, length: number): Promise<number> {
     discarded ??= Buffer.allocUnsafeSlow(prefetchStepBytes);
     const into = discarded;
-    return this.inPool("read", (done) => read(this.descriptor, into, 0, length, position, done));
+    return this.inTurn("read", () =>
+      this.withDescriptor((descriptor, done) => read(descriptor, into, 0, length, position, done)),
+    );
   }
 
   truncate(size: number): void {
-    this.call("truncate", () => ftruncateSync(this.descriptor, size));
+    this.call("truncate", (descriptor) => {
+      this.pool.noteWrite(this.file);
+      ftruncateSync(descriptor, size);
+    });
   }
 
   writeInBackground(buffers: readonly Uint8Array[], position: number): Promise<void> {
-    return this.inPool("write", (done) => {
-      const writeFrom = (left: readonly Uint8Array[], at: number): void => {
-        const next = (error: NodeJS.ErrnoException | null, written: number): void => {
-          if (error !== null) done(error);
-          else writeFrom(withoutFirst(left, written), at + written);
-        };
-        if (left.length === 0) done(null);
-        else if (left.length === 1) write(this.descriptor, left[0]!, 0, left[0]!.length, at, next);
-        else writev(this.descriptor, left.slice(0, buffersAtOnce) as Uint8Array[], at, next);
-      };
-      writeFrom(
-        buffers.filter(({ length }) => length > 0),
-        position,
-      );
+    return this.inTurn("write", async () => {
+      if (this.writeWouldBlock) await this.pool.flushOne();
+      await this.withDescriptor((descriptor, done) => {
+        this.pool.noteWrite(this.file);
+        const filled = buffers.filter(({ length }) => length > 0);
+        writeFrom(descriptor, { left: filled, at: position }, (error) => {
+          // A sync that began during the write may not cover it.
+          this.pool.noteWrite(this.file);
+          done(error);
+        });
+      });
     });
   }
 
   sync(): Promise<void> {
-    return this.inPool("sync", (done) => fsync(this.descriptor, done));
+    const { pool, file } = this;
+    return this.inTurn("sync", async () => {
+      // Of two syncs at a time, only one would learn of a failure.
+      while (file.flushing !== null) await file.flushing;
+      await this.withDescriptor((descriptor, done) => {
+        const { writes } = file;
+        pool.calls.fsync(descriptor, (error) => {
+          file.syncError ??= error;
+          pool.noteSynced(file, writes);
+          done(null);
+        });
+      });
+      if (file.syncError !== null) throw file.syncError;
+    });
   }
 
-  private inPool<T>(doing: string, run: (done: Done<T>) => void): Promise<T> {
+  private async inTurn<T>(doing: string, run: () => Promise<T>): Promise<T> {
+    if (this.closed) throw new DiskError({ code: "ECLOSED", path: this.path, doing });
+    this.pendingCalls++;
+    try {
+      return await this.pool.inTurn(() => untilDescriptorFree(run));
+    } catch (error) {
+      throw diskError(error, this.path, doing);
+    } finally {
+      if (--this.pendingCalls === 0 && this.closed) this.release();
+    }
+  }
+
+  private withDescriptor<T>(run: (descriptor: number, done: Done<T>) => void): Promise<T> {
     return new Promise((resolve, reject) => {
-      if (this.closed) {
-        reject(new DiskError({ code: "ECLOSED", path: this.path, doing }));
-        return;
-      }
-      this.callsInPool++;
-      run((error, result) => {
-        this.callsInPool--;
-        if (this.closed && this.callsInPool === 0) this.closeDescriptor();
+      const descriptor = this.pool.descriptorOf(this.file);
+      this.file.running++;
+      run(descriptor, (error, result) => {
+        this.file.running--;
         if (error === null) resolve(result as T);
-        else reject(diskError(error, this.path, doing));
+        else reject(error);
       });
     });
   }
@@ -113,17 +134,31 @@ export class RealFile implements DiskFile {
   close(): void {
     if (this.closed) return;
     this.closed = true;
-    if (this.callsInPool === 0) this.closeDescriptor();
+    if (this.pendingCalls === 0) this.release();
   }
 
-  private closeDescriptor(): void {
-    attempt(this.path, "close", () => closeSync(this.descriptor));
+  private release(): void {
+    attempt(this.path, "close", () => this.pool.remove(this.file));
   }
 
-  private call<T>(doing: string, run: () => T): T {
+  private call<T>(doing: string, run: (descriptor: number) => T): T {
     if (this.closed) throw new DiskError({ code: "ECLOSED", path: this.path, doing });
-    return attempt(this.path, doing, run);
+    return attempt(this.path, doing, () => run(this.pool.descriptorOf(this.file)));
   }
+}
+
+function writeFrom(
+  descriptor: number,
+  { left, at }: { left: readonly Uint8Array[]; at: number },
+  done: Done<void>,
+): void {
+  const next = (error: NodeJS.ErrnoException | null, written: number): void => {
+    if (error !== null) done(error);
+    else writeFrom(descriptor, { left: withoutFirst(left, written), at: at + written }, done);
+  };
+  if (left.length === 0) done(null);
+  else if (left.length === 1) write(descriptor, left[0]!, 0, left[0]!.length, at, next);
+  else writev(descriptor, left.slice(0, buffersAtOnce) as Uint8Array[], at, next);
 }
 
 type Done<T> = (error: NodeJS.ErrnoException | null, result?: T) => void;
@@ -161,27 +196,20 @@ function withoutFirst(buffers: readonly Uint8Array[], bytes: number): Uint8Array
   return left;
 }
 
-const codes: Readonly<Record<string, DiskErrorCode>> = {
-  ENOENT: "ENOENT",
-  EEXIST: "EEXIST",
-  ENOSPC: "ENOSPC",
+/** Errors that callers handle like another one. */
+const aliases: Readonly<Record<string, DiskErrorCode>> = {
   EDQUOT: "ENOSPC",
-  EIO: "EIO",
   ENXIO: "EIO",
   ENODEV: "EIO",
   ESTALE: "EIO",
-  ENOTDIR: "ENOTDIR",
-  ENOTEMPTY: "ENOTEMPTY",
-  EACCES: "EACCES",
   EPERM: "EACCES",
   EROFS: "EACCES",
   EBADF: "ECLOSED",
-  ENAMETOOLONG: "ENAMETOOLONG",
 };
 
 export function diskError(cause: unknown, path: string, doing: string): DiskError {
-  const code = codes[String((cause as { code?: unknown } | null)?.code)] ?? "EOTHER";
-  return new DiskError({ code, path, doing, cause });
+  const { code: name = "UNKNOWN" } = (cause ?? {}) as { code?: string };
+  return new DiskError({ code: aliases[name] ?? name, name, path, doing, cause });
 }
 
 /** Runs one system call and throws its error as a DiskError. */

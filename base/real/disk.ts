@@ -1,49 +1,74 @@
 // adapter: the file system of the machine.
 import {
-  close,
   constants,
   existsSync,
   fsync,
   linkSync,
+  lstatSync,
   mkdirSync,
   open,
-  openSync,
   readdirSync,
   readFileSync,
+  readlinkSync,
   rename,
   renameSync,
   rmSync,
   statfsSync,
   statSync,
+  symlinkSync,
   unlinkSync,
+  writeFile,
   writeFileSync,
 } from "node:fs";
-import { open as openFile, stat, truncate, unlink } from "node:fs/promises";
+import { stat, truncate, unlink } from "node:fs/promises";
 import { dirname, join, resolve } from "node:path";
-import { DiskError } from "../disk-error.ts";
+import { promisify } from "node:util";
+import { DiskError, isDiskFull } from "../disk-error.ts";
 import type { Disk, DiskLock } from "../ports/disk.ts";
 import { setTimeout } from "../timers.ts";
+import { type DescriptorPool, descriptorPool } from "./descriptor-pool.ts";
 import { attempt, diskError, RealFile } from "./disk-file.ts";
 import { bootId } from "./host.ts";
 
-export function realDisk(): Disk {
+export function realDisk(pool: DescriptorPool = descriptorPool()): Disk {
+  const names = renaming();
+  const unlinking = (path: string): void => attempt(path, "open", () => pool.unlinking(path));
   return {
     open: (path, { create }) =>
       attempt(path, "open", () => {
         const flags = constants.O_RDWR | (create ? constants.O_CREAT : 0);
-        return new RealFile(path, openSync(path, flags, 0o644));
+        return new RealFile(pool, path, flags);
       }),
-    list: (path) => attempt(path, "list", () => readdirSync(path).sort()),
+    list: (path) => attempt(path, "list", () => pool.briefly(() => readdirSync(path)).sort()),
     exists: (path) => existsSync(path),
     isDirectory: (path) =>
       attempt(path, "look at", () => statSync(path, { throwIfNoEntry: false })?.isDirectory() ?? false),
     makeDirectory: (path) => attempt(path, "make folder", () => makeDirectory(path)),
-    writeSmallFile,
-    ...renaming(),
-    remove: (path) => attempt(path, "remove", () => unlinkSync(path)),
-    erase,
-    removeTree: (path) => attempt(path, "remove tree", () => rmSync(path, { recursive: true, force: true })),
-    syncDirectory,
+    writeSmallFile: (path, content) => writeSmallFile(pool, path, content),
+    rename: (from, to) => {
+      unlinking(to);
+      names.rename(from, to);
+      pool.renamed(from, to);
+    },
+    replace: async (from, to) => {
+      // While the call runs, either path may lead to either file.
+      unlinking(from);
+      unlinking(to);
+      await names.replace(from, to);
+    },
+    remove: (path) => {
+      unlinking(path);
+      attempt(path, "remove", () => unlinkSync(path));
+    },
+    erase: async (path) => {
+      unlinking(path);
+      await erase(path);
+    },
+    removeTree: (path) => {
+      unlinking(path);
+      attempt(path, "remove tree", () => pool.briefly(() => rmSync(path, { recursive: true, force: true })));
+    },
+    syncDirectory: (path) => syncDirectory(path, pool),
     lock: lockFolder,
     modifiedMs: (path) => attempt(path, "look at", () => statSync(path).mtimeMs),
     freeBytes: (path) =>
@@ -73,31 +98,28 @@ function makeDirectory(path: string): void {
   }
 }
 
+const openInPool = promisify(open);
+const syncInPool = promisify(fsync);
+const writeInPool = promisify(writeFile);
+
 /** Windows cannot open folders for this. NTFS keeps names in its own journal. */
-export function syncDirectory(path: string): Promise<void> {
-  if (process.platform === "win32") return Promise.resolve();
-  return new Promise((resolve, reject) => {
-    open(path, constants.O_RDONLY | constants.O_DIRECTORY, (openError, descriptor) => {
-      if (openError !== null) {
-        reject(diskError(openError, path, "sync folder"));
-        return;
-      }
-      fsync(descriptor, (syncError) => {
-        close(descriptor, () => {
-          if (syncError === null) resolve();
-          else reject(diskError(syncError, path, "sync folder"));
-        });
-      });
-    });
-  });
+export async function syncDirectory(path: string, pool: DescriptorPool = descriptorPool()): Promise<void> {
+  if (process.platform === "win32") return;
+  const flags = constants.O_RDONLY | constants.O_DIRECTORY;
+  try {
+    await pool.borrow({ path, flags, open: () => openInPool(path, flags) }, syncInPool);
+  } catch (error) {
+    throw diskError(error, path, "sync folder");
+  }
 }
 
 /** To create or truncate a file may wait for the journal of the file system, for seconds on a slow disk. */
-async function writeSmallFile(path: string, content: Uint8Array): Promise<void> {
+async function writeSmallFile(pool: DescriptorPool, path: string, content: Uint8Array): Promise<void> {
   try {
-    await using file = await openFile(path, "w", 0o644);
-    await file.writeFile(content);
-    await file.sync();
+    await pool.borrow({ path, flags: "w", open: () => openInPool(path, "w", 0o644) }, async (descriptor) => {
+      await writeInPool(descriptor, content);
+      await syncInPool(descriptor);
+    });
   } catch (error) {
     throw diskError(error, path, "write");
   }
@@ -220,21 +242,27 @@ export function lockFolder(path: string): DiskLock {
 /** Creates the file with its content, or not at all: a link fails when the name exists. */
 function claim(file: string, content: string): boolean {
   const draft = `${file}.${process.pid}.${counter++}`;
-  writeFileSync(draft, content);
   try {
-    linkSync(draft, file);
+    try {
+      writeFileSync(draft, content);
+      linkSync(draft, file);
+    } catch (error) {
+      if (!isDiskFull(diskError(error, file, "lock"))) throw error;
+      // A short symbolic link is stored in its inode, so it fits on a full disk.
+      symlinkSync(content, file);
+    }
     return true;
   } catch (error) {
     if ((error as NodeJS.ErrnoException).code === "EEXIST") return false;
     throw error;
   } finally {
-    unlinkSync(draft);
+    rmSync(draft, { force: true });
   }
 }
 
 function read(file: string): string | null {
   try {
-    return readFileSync(file, "utf8");
+    return lstatSync(file).isSymbolicLink() ? readlinkSync(file) : readFileSync(file, "utf8");
   } catch (error) {
     if ((error as NodeJS.ErrnoException).code === "ENOENT") return null;
     throw error;

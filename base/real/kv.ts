@@ -5,6 +5,7 @@ import { dirname } from "node:path";
 import type { Level } from "level";
 import { DiskError } from "../disk-error.ts";
 import type { KeyValueStore, KeyValueStores, KvChange } from "../ports/kv.ts";
+import { untilDescriptorFree } from "./descriptor-pool.ts";
 import { syncDirectory } from "./disk.ts";
 
 type Database = Level<string, Uint8Array>;
@@ -16,7 +17,7 @@ export function realStores(): KeyValueStores {
 async function open(path: string): Promise<KeyValueStore> {
   const { Level } = await import("level");
   const database: Database = new Level(path, { keyEncoding: "utf8", valueEncoding: "view" });
-  await database.open();
+  await withDiskErrors({ path, doing: "open store" }, () => database.open());
   // LevelDB syncs its files and their folder, but not the name of the folder.
   await syncDirectory(dirname(path));
   return new LevelStore(database, path);
@@ -33,21 +34,26 @@ class LevelStore implements KeyValueStore {
   }
 
   async get(key: string): Promise<Uint8Array | null> {
-    return (await this.database.get(key)) ?? null;
+    return await withDiskErrors({ path: this.path, doing: "read store" }, async () => {
+      // The last attempt to open it again has failed.
+      if (this.mustReopen && this.database.status !== "open") await this.database.open();
+      return (await this.database.get(key)) ?? null;
+    });
   }
 
   async write(changes: readonly KvChange[]): Promise<void> {
     const batch = changes.map(({ key, value }) =>
       value === null ? { type: "del" as const, key } : { type: "put" as const, key, value },
     );
-    try {
+    await withDiskErrors({ path: this.path, doing: "write store" }, async () => {
       if (this.mustReopen) await this.reopen();
-      await this.database.batch(batch, { sync: true });
-    } catch (error) {
-      if (!isFull(error)) throw error;
-      this.mustReopen = true;
-      throw new DiskError({ code: "ENOSPC", path: this.path, doing: "write store", cause: error });
-    }
+      try {
+        await this.database.batch(batch, { sync: true });
+      } catch (error) {
+        this.mustReopen = true;
+        throw error;
+      }
+    });
   }
 
   private async reopen(): Promise<void> {
@@ -74,9 +80,21 @@ class LevelStore implements KeyValueStore {
   }
 }
 
-/** LevelDB has no error codes for this. */
-function isFull(error: unknown): boolean {
-  for (let at: unknown = error; at instanceof Error; at = at.cause)
-    if (/no space left on device|disk quota exceeded/i.test(at.message)) return true;
-  return false;
+/** Rejects with DiskError ENOSPC on a full disk, and repeats the call while descriptors are lacking. */
+function withDiskErrors<T>(about: { path: string; doing: string }, call: () => Promise<T>): Promise<T> {
+  return untilDescriptorFree(() =>
+    call().catch((error: unknown) => {
+      const code = codeOf(error);
+      throw code === null ? error : new DiskError({ code, ...about, cause: error });
+    }),
+  );
+}
+
+/** LevelDB has no error codes for these. */
+function codeOf(error: unknown): "ENOSPC" | "EMFILE" | null {
+  for (let at: unknown = error; at instanceof Error; at = at.cause) {
+    if (/no space left on device|disk quota exceeded/i.test(at.message)) return "ENOSPC";
+    if (/too many open files|no file descriptors available/i.test(at.message)) return "EMFILE";
+  }
+  return null;
 }

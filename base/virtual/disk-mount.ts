@@ -62,7 +62,7 @@ export class MountedDisk implements Disk {
   open(path: string, options: { create: boolean }): DiskFile {
     this.enter(path, "open");
     const place = this.disk.names.place(path, "open");
-    if (place.entry instanceof VirtualFolder) throw refuse("EOTHER", path, "open");
+    if (place.entry instanceof VirtualFolder) throw refuse("EISDIR", path, "open");
     let file = place.entry;
     if (file === null) {
       if (!options.create) throw refuse("ENOENT", path, "open");
@@ -105,7 +105,7 @@ export class MountedDisk implements Disk {
       if (target.entry instanceof FileContent) throw refuse("ENOTDIR", to, "rename to");
       if (target.entry !== null && !isEmpty) throw refuse("ENOTEMPTY", to, "rename to");
     } else if (target.entry instanceof VirtualFolder) {
-      throw refuse("EOTHER", to, "rename to");
+      throw refuse("EISDIR", to, "rename to");
     }
     if (target.entry instanceof FileContent) this.disk.usedBytes -= target.entry.current.length;
     this.disk.names.change([
@@ -134,7 +134,7 @@ export class MountedDisk implements Disk {
     this.enter(path, "remove");
     const { folder, name, entry } = this.disk.names.place(path, "remove");
     if (entry === null) throw refuse("ENOENT", path, "remove");
-    if (entry instanceof VirtualFolder) throw refuse("EOTHER", path, "remove");
+    if (entry instanceof VirtualFolder) throw refuse("EISDIR", path, "remove");
     this.disk.usedBytes -= entry.current.length;
     this.disk.names.change([{ folder, name, entry: null }]);
   }
@@ -210,7 +210,7 @@ export class MountedDisk implements Disk {
     this.enter(path, "look at");
     const entry = this.disk.names.find(path);
     if (entry instanceof FileContent) return entry.modifiedMs;
-    throw refuse(entry === null ? "ENOENT" : "EOTHER", path, "look at");
+    throw refuse(entry === null ? "ENOENT" : "EISDIR", path, "look at");
   }
 
   freeBytes(path: string): number {

@@ -113,7 +113,7 @@ export class NameTree {
   place(path: string, doing: string): FolderEntry {
     const names = parts(path);
     const name = names.pop();
-    if (name === undefined) throw refuse("EOTHER", path, doing);
+    if (name === undefined) throw refuse("EINVAL", path, doing);
     if (name.length > nameBytesMax) throw refuse("ENAMETOOLONG", path, doing);
     const folder = this.folder(names.join("/"), doing);
     return { folder, name, entry: folder.entries.get(name) ?? null };
@@ -216,7 +216,7 @@ export function normalPath(path: string): string {
 
 function parts(path: string): string[] {
   const names = path.split("/").filter((name) => name !== "" && name !== ".");
-  if (names.includes("..")) throw refuse("EOTHER", path, 'follow ".." in');
+  if (names.includes("..")) throw refuse("EINVAL", path, 'follow ".." in');
   return names;
 }
 

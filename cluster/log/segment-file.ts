@@ -65,7 +65,7 @@ export class WriteBehindFile implements DiskFile {
   }
 
   writeAt(buffers: readonly Uint8Array[], position: number): void {
-    if (this.#changes.length === 0 && !this.#pace.isSlow) {
+    if (this.#changes.length === 0 && !this.#pace.isSlow && this.#file.writeWouldBlock !== true) {
       const beganMs = this.#pace.nowMs();
       this.#file.writeAt(buffers, position);
       this.#pace.tookMs(this.#pace.nowMs() - beganMs);
@@ -211,8 +211,8 @@ export interface Closable {
  * The open segment files of a log directory that are only read. Over the limit, the file that was longest
  * unused is closed.
  *
- * A file that is written, or waits for a sync, is not in here: the kernel reports a failed write-back only to
- * descriptors that were open at that time.
+ * A file that is written, or waits for a sync, is not in here: a failed write-back would go unnoticed if it
+ * were closed. This bounds the indexes in memory; the disk adapter keeps descriptors within their limit.
  */
 export class IdleFiles {
   readonly #max: number;

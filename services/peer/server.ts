@@ -103,7 +103,7 @@ function bind(server: Server, { host, port }: { host: string; port: number }): P
   return new Promise((resolve, reject) => {
     server.bindAsync(at, ServerCredentials.createInsecure(), (error, bound) => {
       if (error === null) return resolve(bound);
-      const code = /\b(E[A-Z]{4,})\b/.exec(error.message)?.[1] ?? "EOTHER";
+      const code = /\b(E[A-Z]{4,})\b/.exec(error.message)?.[1] ?? "UNKNOWN";
       const about = { code, address: host, port };
       reject(Object.assign(new Error(`listen for peers on ${at}: ${error.message}`), about));
     });
