@@ -55,7 +55,7 @@ WORKDIR /opt/ottla
 # By number, so that an orchestrator can see that it is not root.
 USER 1000:1000
 VOLUME ["/var/lib/ottla"]
-# Kafka clients, other nodes (gRPC), and HTTP: /livez, /readyz, /metrics, /timeline.
+# Kafka clients, other nodes (gRPC), and HTTP: /livez, /readyz, /healthz, /metrics, /timeline.
 EXPOSE 9092 9093 8080
 STOPSIGNAL SIGTERM
 HEALTHCHECK --interval=5s --timeout=3s --start-period=60s --retries=3 \

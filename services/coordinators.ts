@@ -6,11 +6,15 @@ import type { CoordinatorSettings } from "../cluster/coordinator/coordinator-set
 import { GroupCoordinator } from "../cluster/coordinator/group-coordinator.ts";
 import type { ProducerIdentity } from "../cluster/coordinator/shard/coordinator-topic.ts";
 import type { LedLog } from "../cluster/coordinator/shard/partition-journal.ts";
+import { CoordinatorFullError } from "../cluster/coordinator/shard/shard-store.ts";
 import { TransactionCoordinator } from "../cluster/coordinator/transactions/transaction-coordinator.ts";
+import { DiskFullError } from "../cluster/log/directory-health.ts";
 import type { MetadataImage } from "../cluster/metadata/image.ts";
+import { transactionsTopic } from "../cluster/metadata/internal-topics.ts";
 import type { LeaderRole } from "../cluster/replication/leader-role.ts";
 import type { Partition } from "../cluster/replication/partition.ts";
 import type { ReplicaSet } from "../cluster/replication/replica-set.ts";
+import { batch as header } from "../proto/batch/header.ts";
 import { BrokerError } from "../proto/errors.ts";
 import type { TransactionEnd } from "../proto/peer/peer-api.ts";
 import type { ProducerIds } from "./broker/producer-ids.ts";
@@ -131,7 +135,16 @@ class LedPartition implements LedLog {
 
   append(batch: Uint8Array): { baseOffset: number; end: number } {
     const currentLeaderEpoch = this.leaderEpoch;
-    return this.#partition.append({ batch, acks: -1, origin: "internal", currentLeaderEpoch });
+    try {
+      return this.#partition.append({ batch, acks: -1, origin: "internal", currentLeaderEpoch });
+    } catch (error) {
+      if (!(error instanceof DiskFullError)) throw error;
+      const isOfTransaction =
+        this.#partition.id.topicName === transactionsTopic || header.isTransactional(batch, 0);
+      // Transactional producers treat a storage error from a coordinator as fatal, but retry after this one.
+      if (isOfTransaction) throw new BrokerError("COORDINATOR_NOT_AVAILABLE", error.message);
+      throw new CoordinatorFullError(error.message);
+    }
   }
 
   read(offset: number, maxBytes: number): Uint8Array {

@@ -7,6 +7,7 @@
 import type { Env } from "../base/ports/env.ts";
 import { randomUuid, type Uuid, zeroUuid } from "../base/uuid.ts";
 import { sleep } from "../base/with-timeout.ts";
+import { retryWhileDiskFull } from "../cluster/log/atomic-file.ts";
 import type { CleaningExecutor } from "../cluster/log/cleaning/cleaning-executor.ts";
 import { StepwiseExecutor } from "../cluster/log/cleaning/cleaning-pass.ts";
 import type { MetadataImage } from "../cluster/metadata/image.ts";
@@ -141,6 +142,11 @@ export class RunningNode {
     return this.#metadata.image;
   }
 
+  /** False if the log directory has failed, or could not be opened. */
+  isDirectoryWorking(path: string): boolean {
+    return this.#parts.directories.all.some((one) => one.path === path && one.failure === null);
+  }
+
   /** Why this node cannot serve yet; empty when it can. */
   notReady(): readonly string[] {
     if (this.brokerServer !== null) return this.brokerServer.notReady();
@@ -236,8 +242,10 @@ function createRaft(
   timeline: NodeTimeline,
 ): RaftNode {
   const { metadata } = directories;
+  // The store of snapshots writes when it is opened. On a full disk the node waits for room.
+  const kv: Env["kv"] = { open: (path) => retryWhileDiskFull(env.clock, () => env.kv.open(path)) };
   return new RaftNode({
-    env,
+    env: { ...env, kv },
     clusterId: directories.clusterId,
     nodeId: config.nodeId,
     directoryId: metadata.identity.directoryId,

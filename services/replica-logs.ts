@@ -34,7 +34,7 @@ export const metadataLogConfig: LogConfig = {
   indexIntervalBytes: 4_096,
   maxMessageBytes: 16 * 1024 * 1024,
   producerExpirationMs: Number.MAX_SAFE_INTEGER,
-  usesReserve: true,
+  usesReserve: "metadata",
   isGapless: true,
 };
 

@@ -2,7 +2,8 @@
 // peers, HTTP), and stops it at a signal.
 import { existsSync, readFileSync } from "node:fs";
 import { dirname } from "node:path";
-import { DiskError } from "../base/disk-error.ts";
+import { DiskError, isDiskFull } from "../base/disk-error.ts";
+import { descriptorPool, openFilesLimit } from "../base/real/descriptor-pool.ts";
 import { type RealEnv, realEnv } from "../base/real/env.ts";
 import { watchMainThread } from "../base/real/thread-watch.ts";
 import { RefusalLog } from "../base/refusal-log.ts";
@@ -10,9 +11,11 @@ import { CleanerThread } from "./cleaning/cleaner-thread.ts";
 import type { HostPort } from "./config/listeners.ts";
 import { type NodeConfig, resolveConfig } from "./config/node-config.ts";
 import { ConfigError } from "./config/setting-types.ts";
+import { DiskSpace } from "./disk-space.ts";
 import { type HttpServer, startHttpServer } from "./http/server.ts";
 import { KafkaListeners } from "./kafka/listeners.ts";
 import { type RunningNode, startNode } from "./node.ts";
+import { OpenFiles } from "./open-files.ts";
 import { grpcPeers } from "./peer/caller.ts";
 import { type PeerServer, startPeerServer } from "./peer/server.ts";
 
@@ -58,15 +61,22 @@ async function run(options: NodeOptions): Promise<void> {
   const cleanerThread = new CleanerThread((reason) =>
     env.log.error({ what: reason }, "the thread that compacts logs has failed"),
   );
+  const { connectionsMax, diskReserveBytes: reserveBytes } = config;
+  const openFiles = new OpenFiles({ env, pool: descriptorPool(), limit: openFilesLimit(), connectionsMax });
+  const paths = [...new Set([config.metadataLogDir, ...config.logDirs])];
+  const diskSpace = new DiskSpace({ env, paths, reserveBytes });
+  diskSpace.makeRoomToStart();
   const node = await startNode(config, env, grpcPeers, cleanerThread).catch((error: unknown) => {
     throw startError(error);
   });
+  diskSpace.start((path) => node.isDirectoryWorking(path));
   const opened: { close(options: { drainMs: number }): Promise<void> }[] = [];
   let listeners: NodeListeners;
   try {
-    listeners = await openListeners(config, env, { node, opened, stopAsked });
+    listeners = await openListeners(config, env, { node, opened, stopAsked, openFiles, diskSpace });
   } catch (error) {
     for (const one of opened) await one.close({ drainMs: 0 });
+    await diskSpace.stop();
     await node.stop();
     throw startError(error);
   }
@@ -76,6 +86,7 @@ async function run(options: NodeOptions): Promise<void> {
   env.log.info({ reason }, "stopping");
   await node.leave();
   await listeners.kafka?.close({ drainMs });
+  await diskSpace.stop();
   await node.stop();
   await listeners.peer.close();
   await listeners.http?.close();
@@ -109,15 +120,19 @@ async function openListeners(
     node: RunningNode;
     opened: { close(options: { drainMs: number }): Promise<void> }[];
     stopAsked: Promise<string>;
+    openFiles: OpenFiles;
+    diskSpace: DiskSpace;
   },
 ): Promise<NodeListeners> {
-  const { node, opened, stopAsked } = parts;
+  const { node, opened, stopAsked, openFiles, diskSpace } = parts;
   const notReady = (): readonly string[] => node.notReady();
   const refusals = new RefusalLog(env.clock, env.log, "refused HTTP connections: too many are open");
   const http = config.httpListener
     ? await startHttpServer({
         ...config.httpListener,
         notReady,
+        warnings: () => diskSpace.warnings(),
+        connectionsMax: openFiles.httpConnectionsMax,
         metrics: () => env.metrics.expose(),
         timeline: node.timeline.source(node.incarnationId),
         onRefused: (limit) => refusals.add({ limit }),
@@ -135,7 +150,8 @@ async function openListeners(
   opened.push(peer);
   node.onReadinessChange(() => peer.healthChanged());
   await recoverOrStop(env, node, stopAsked);
-  const kafka = node.broker === null ? null : await openKafkaListeners(config, env, node.broker);
+  const { broker } = node;
+  const kafka = broker === null ? null : await openKafkaListeners(config, env, { broker, openFiles });
   if (kafka !== null) opened.push(kafka);
   await node.begin({
     listeners: config.listeners.map((listener) => ({
@@ -161,14 +177,15 @@ async function recoverOrStop(env: RealEnv, node: RunningNode, stopAsked: Promise
 function openKafkaListeners(
   config: NodeConfig,
   env: RealEnv,
-  broker: NonNullable<RunningNode["broker"]>,
+  { broker, openFiles }: { broker: NonNullable<RunningNode["broker"]>; openFiles: OpenFiles },
 ): Promise<KafkaListeners> {
   return KafkaListeners.open({
     env,
     broker,
     listeners: config.listeners,
     requestBytesMax: config.requestBytesMax,
-    connectionsMax: config.connectionsMax,
+    connectionsMax: openFiles.clientConnectionsMax,
+    onConnectionCount: (count) => openFiles.setConnectionCount(count),
     connectionsPerAddressMax: config.connectionsPerAddressMax,
     connectionIdleMs: config.connectionIdleMs,
   });
@@ -204,6 +221,8 @@ function summaryOf(config: NodeConfig, node: RunningNode, { kafka, peer, http }:
  */
 export function startError(error: unknown): unknown {
   if (error instanceof DiskError && error.code === "EACCES") return folderError(error);
+  if (isDiskFull(error))
+    return new ConfigError(`the disk is full (${error.message}); free some space there, or enlarge it`);
   if (typeof error !== "object" || error === null || !("code" in error) || error.code !== "EADDRINUSE")
     return error;
   const { address, port } = error as { address?: string; port?: number };

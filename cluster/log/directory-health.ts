@@ -1,11 +1,12 @@
 // core: whether a log directory takes writes: it can have failed, be full, or have only its reserve left. The
 // first failed write or fsync ends its use for this process. A full disk does not: writes are refused until
 // there is room again.
-import { DiskError } from "../../base/disk-error.ts";
+import { DiskError, isOutOfDescriptors } from "../../base/disk-error.ts";
 import type { Disk } from "../../base/ports/disk.ts";
 import type { Log } from "../../base/ports/log.ts";
 import type { Metrics } from "../../base/ports/metrics.ts";
 import { BrokerError } from "../../proto/errors.ts";
+import { bytesLeftFree, type ReserveUser } from "./disk-reserve.ts";
 
 /**
  * The disk has no room for an append. Clients get KAFKA_STORAGE_ERROR and retry. Unlike after other storage
@@ -32,6 +33,7 @@ interface HealthOptions {
   readonly metrics: Metrics;
   nowMs(): number;
   onFailed(reason: string): void;
+  halt(reason: string): never;
 }
 
 /** Every refusal is counted, and one in this time is logged. */
@@ -56,8 +58,13 @@ export class DirectoryHealth {
     if (this.#failure !== null) throw this.#errorOf(this.#failure);
   }
 
-  /** Marks the directory as failed, and returns the error to throw. */
+  /**
+   * Marks the directory as failed, and returns the error to throw. A process that cannot open a file even
+   * after closing all others ends instead: the disk is fine, but a change of a log may be half done.
+   */
   failed(error: DiskError): BrokerError {
+    if (isOutOfDescriptors(error))
+      this.#options.halt(`out of file descriptors (${error.message}); raise ulimit -n or fs.file-max`);
     this.fail(error.message);
     return this.#errorOf(error.message);
   }
@@ -93,7 +100,7 @@ export class DirectoryHealth {
 interface DiskRoomOptions {
   freeBytes(): number;
   nowMs(): number;
-  /** Records leave this much free for votes, the metadata log, checkpoints and indexes. */
+  /** Producers leave this much free. disk-reserve.ts says for whom. */
   reserveBytes: number;
 }
 
@@ -114,9 +121,9 @@ export class DiskRoom {
     this.#options = options;
   }
 
-  /** Whether `bytes` more fit; `usesReserve`: into the reserve, too. */
-  has(bytes: number, usesReserve: boolean): boolean {
-    const reserved = usesReserve ? 0 : this.#options.reserveBytes;
+  /** Whether `bytes` more fit, with the writer's part of the reserve; false: without any of it. */
+  has(bytes: number, user: ReserveUser | false): boolean {
+    const reserved = bytesLeftFree(this.#options.reserveBytes, user);
     const nowMs = this.#options.nowMs();
     const isFresh =
       nowMs - this.#askedMs < freshForMs && this.#usedBytes + bytes <= (this.#freeBytes - reserved) / 2;

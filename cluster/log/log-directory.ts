@@ -102,6 +102,7 @@ export class LogDirectory implements ParentDirectory {
       metrics,
       nowMs,
       onFailed: (reason) => this.#stopUse(reason, options.onFailed),
+      halt: (reason) => env.host.halt(reason),
     });
     this.room = new DiskRoom({
       freeBytes: () => freeBytes(disk, path),

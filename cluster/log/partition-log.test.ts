@@ -2,11 +2,14 @@
 import { describe, expect, it } from "vitest";
 import { createVirtualWorld } from "../../base/virtual/world.ts";
 import { buildBatch } from "../../proto/batch/build.ts";
+import { buildEndTransactionMarker } from "../../proto/batch/control.ts";
 import { batch } from "../../proto/batch/header.ts";
 import { readBatches } from "../../proto/batch/read.ts";
 import { BrokerError, ErrorCode } from "../../proto/errors.ts";
 import { watchDisk } from "../../test/log/disks.ts";
 import { key, logConfig, openDirectory, runLogModel, topicId } from "../../test/log/log-model.ts";
+import { stampBatches } from "./batch-check.ts";
+import { DiskFullError } from "./directory-health.ts";
 import { LogDirectory } from "./log-directory.ts";
 import type { PartitionLog } from "./partition-log.ts";
 import { LogDamagedError } from "./recovery.ts";
@@ -300,7 +303,7 @@ describe("a log directory", () => {
     const data = directory.openLog(key, topicId, logConfig);
     const metadata = directory.openLog({ topicName: "__cluster_metadata", partition: 0 }, topicId, {
       ...logConfig,
-      usesReserve: true,
+      usesReserve: "metadata",
     });
     node.disk.faults.capacityBytes = node.disk.usedBytes + 9_000;
     expect(() => data.appendAsLeader(make(["a"]), { leaderEpoch: 1 })).toThrow(/full/);
@@ -308,6 +311,45 @@ describe("a log directory", () => {
     node.disk.faults.capacityBytes = Number.POSITIVE_INFINITY;
     await world.runFor(10);
     expect(data.appendAsLeader(make(["a"]), { leaderEpoch: 1 }).end).toBe(1);
+  });
+
+  it.each([
+    [13_000, ["marker", "follower", "groups", "groups follower"]],
+    [8_000, ["marker", "groups", "groups follower"]],
+    [3_900, ["marker", "groups follower"]],
+    [3_000, []],
+  ])("shares a reserve of 14,000 bytes: with %i free it takes %j", async (free, expected) => {
+    const { node, world, env, make } = await stage();
+    node.crash({ kind: "process" });
+    const { directory } = await openDirectory(world, node, () => {}, { reserveBytes: 14_000 });
+    const open = (partition: number, usesReserve: "groups" | false) =>
+      directory.openLog({ topicName: "t", partition }, topicId, { ...logConfig, usesReserve });
+    const logs = [open(0, false), open(1, false), open(2, "groups"), open(3, "groups")] as const;
+    const end = { producerId: 1, producerEpoch: 0, coordinatorEpoch: 0, isCommit: true };
+    const marker = buildEndTransactionMarker({ codecs: env.codecs, timestamp: 1, ...end });
+    const copied = (): Uint8Array => {
+      const bytes = make(["a"]);
+      stampBatches(bytes, { baseOffset: 0, leaderEpoch: 1 });
+      return bytes;
+    };
+    node.disk.faults.capacityBytes = node.disk.usedBytes + free;
+    const writers = {
+      producer: () => logs[0].appendAsLeader(make(["a"]), { leaderEpoch: 1 }),
+      marker: () => logs[0].appendAsLeader(marker, { leaderEpoch: 1 }),
+      follower: () => logs[1].appendAsFollower(copied()),
+      groups: () => logs[2].appendAsLeader(make(["a"]), { leaderEpoch: 1 }),
+      "groups follower": () => logs[3].appendAsFollower(copied()),
+    };
+    const accepted = Object.entries(writers).flatMap(([name, write]) => {
+      try {
+        write();
+        return [name];
+      } catch (error) {
+        if (!(error instanceof DiskFullError)) throw error;
+        return [];
+      }
+    });
+    expect(accepted).toEqual(expected);
   });
 
   it("waits with its checkpoints, and stops without a clean mark, while the disk is full", async () => {

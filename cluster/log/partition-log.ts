@@ -12,6 +12,7 @@ import { BrokerError } from "../../proto/errors.ts";
 import type { TransactionEnd } from "../../proto/peer/peer-api.ts";
 import { BrokenBatchError, findFollowerAppendProblem, stampBatches } from "./batch-check.ts";
 import { DiskFullError } from "./directory-health.ts";
+import { type ReserveUser, reserveUserOf } from "./disk-reserve.ts";
 import type { LogFolder, ParentDirectory } from "./log-folder.ts";
 import type { Purges } from "./purges.ts";
 import type {
@@ -156,7 +157,9 @@ export class PartitionLog implements ReplicaLog {
     const baseOffset = this.end;
     if (batches.length === 0) return { baseOffset, end: baseOffset };
     this.#directory.checkUsable();
-    if (!this.hasRoom(batches.length))
+    const logUser = this.#config.usesReserve ?? false;
+    const user = reserveUserOf(batches, { logUser, isLeader: options.isHot });
+    if (!this.hasRoom(batches.length, user))
       throw this.#directory.full(`${batches.length} bytes were to be appended`);
     this.#guard(() =>
       this.#orDiskFull(() => {
@@ -215,8 +218,8 @@ export class PartitionLog implements ReplicaLog {
     for (const append of this.#lateAppends) append.baseOffset = Math.min(append.baseOffset, offset);
   }
 
-  hasRoom(bytes: number): boolean {
-    return !this.#mustTrim && this.#directory.room.has(bytes, this.#config.usesReserve === true);
+  hasRoom(bytes: number, user: ReserveUser | false = this.#config.usesReserve ?? false): boolean {
+    return !this.#mustTrim && this.#directory.room.has(bytes, user);
   }
 
   #orDiskFull(write: () => void): void {

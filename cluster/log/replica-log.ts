@@ -6,6 +6,7 @@
 // DiskFullError, has written nothing, and can be retried.
 
 import type { TransactionEnd } from "../../proto/peer/peer-api.ts";
+import type { ReserveUser } from "./disk-reserve.ts";
 import type { Purges } from "./purges.ts";
 
 export interface LogConfig {
@@ -19,8 +20,8 @@ export interface LogConfig {
   fileDeleteDelayMs?: number;
   /** Inactivity after which the state of a producer may be forgotten, ms. */
   producerExpirationMs: number;
-  /** It may use the room that is reserved on the disk: Raft must go on when there is none for records. */
-  usesReserve?: boolean;
+  /** The part of the disk's reserve that its leader may use. Default: none. */
+  usesReserve?: ReserveUser | false;
   /** It is never compacted: batches that would leave a gap are refused. */
   isGapless?: boolean;
   /** Its folder is created with the first write, which may be long in coming. */

@@ -131,7 +131,7 @@ export const brokerSettings = [
     "ottla.http.listener",
     string,
     null,
-    "host:port of /livez, /readyz, /metrics and /timeline. Disabled when not set.",
+    "host:port of /livez, /readyz, /healthz, /metrics and /timeline. Disabled when not set.",
   ),
 
   // ---- Where its data is ----
@@ -149,8 +149,8 @@ export const brokerSettings = [
     "ottla.log.dir.reserve.bytes",
     long(0),
     "16777216",
-    "Bytes on each disk that are reserved for votes, metadata, checkpoints and indexes. With less free " +
-      "space, writes of records are refused.",
+    "Producers are refused when a disk has less free space than this. The reserve keeps consumer groups, " +
+      "open transactions and the cluster's metadata working until space is freed.",
   ),
   setting(
     "metadata.log.dir",
@@ -179,10 +179,16 @@ export const brokerSettings = [
 
   // ---- Clients ----
   setting("socket.request.max.bytes", int(1), "104857600", "The maximum size of a request, in bytes."),
-  setting("max.connections", int(0), "10000", "The maximum number of client connections.", {
-    kafka: "2147483647",
-    reason: "All queues and tables have a limit.",
-  }),
+  setting(
+    "max.connections",
+    int(0),
+    "10000",
+    "The maximum number of client connections. A low open file limit lowers it.",
+    {
+      kafka: "2147483647",
+      reason: "All queues and tables have a limit.",
+    },
+  ),
   setting(
     "max.connections.per.ip",
     int(0),

@@ -4,6 +4,7 @@
 // The settings that elections depend on are the same for all brokers, since any broker may become the
 // controller.
 // Source: KIP-226 (dynamic broker configurations)
+
 import type {
   ChangeableSettings,
   ConfigScope,
@@ -11,9 +12,10 @@ import type {
   LeaderRebalance,
 } from "../../cluster/controller/settings.ts";
 import type { CompactionPolicy } from "../../cluster/log/cleaning/cleanable.ts";
+import type { ReserveUser } from "../../cluster/log/disk-reserve.ts";
 import type { LogConfig } from "../../cluster/log/replica-log.ts";
 import type { MetadataImage } from "../../cluster/metadata/image.ts";
-import { isInternalTopic } from "../../cluster/metadata/internal-topics.ts";
+import { isInternalTopic, offsetsTopic, transactionsTopic } from "../../cluster/metadata/internal-topics.ts";
 import type { PartitionConfig } from "../../cluster/replication/replication-ports.ts";
 import type { NodeConfig } from "./node-config.ts";
 import { type ConfigDefinition, ConfigError, plainText, string, type ValueType } from "./setting-types.ts";
@@ -122,6 +124,11 @@ type TopicConfigsBasis = Pick<
  * own value, the dynamic value of this broker, that of all brokers, the value from the broker's start, the
  * default.
  */
+const reserveUsers: ReadonlyMap<string, ReserveUser> = new Map([
+  [offsetsTopic, "groups"],
+  [transactionsTopic, "transactions"],
+]);
+
 export class TopicConfigs {
   readonly #config: TopicConfigsBasis;
   readonly #image: () => MetadataImage;
@@ -160,6 +167,7 @@ export class TopicConfigs {
       maxMessageBytes: this.value(topicName, "max.message.bytes"),
       producerExpirationMs: this.#config.producerExpirationMs,
       isCreatedLazily: true,
+      usesReserve: reserveUsers.get(topicName) ?? false,
     };
   }
 

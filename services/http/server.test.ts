@@ -36,6 +36,17 @@ describe("the HTTP server", () => {
     expect([answer.status, await answer.text()]).toEqual([200, "ok\n"]);
   });
 
+  it("stays ready with a warning, which fails /healthz", async () => {
+    const warnings = ["the disk is full"];
+    const base = await start({ warnings: () => warnings });
+    const ready = await fetch(`${base}/readyz`);
+    expect([ready.status, await ready.text()]).toEqual([200, "ready, but degraded\nthe disk is full\n"]);
+    const health = await fetch(`${base}/healthz`, { headers: { accept: "application/json" } });
+    expect([health.status, await health.json()]).toEqual([503, { ready: true, reasons: [], warnings }]);
+    warnings.length = 0;
+    expect((await fetch(`${base}/healthz`)).status).toBe(200);
+  });
+
   it("reports whether the node is ready, or why not, as text or JSON", async () => {
     const reasons = ["the broker is fenced"];
     const base = await start({ notReady: () => reasons });

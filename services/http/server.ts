@@ -1,5 +1,5 @@
-// adapter: the HTTP server for monitoring: /livez, /readyz, /metrics, and /timeline as JSON or as server-sent
-// events. Nothing can be changed through it.
+// adapter: the HTTP server for monitoring: /livez, /readyz, /healthz, /metrics, and /timeline as JSON or as
+// server-sent events. Nothing can be changed through it.
 import type { IncomingMessage, Server, ServerResponse } from "node:http";
 import { limits } from "../../base/limits.ts";
 import type { Address } from "../../base/ports/network.ts";
@@ -11,6 +11,10 @@ export interface HttpServerOptions {
   readonly port: number;
   /** The reasons why the node is not ready to serve; empty when it is. */
   readonly notReady: () => readonly string[];
+  /** Trouble that needs an operator although the node serves, such as a full disk. */
+  readonly warnings?: () => readonly string[];
+  /** Default: limits.httpConnectionsMax. */
+  readonly connectionsMax?: number;
   /** Returns the metrics in Prometheus' text format. */
   readonly metrics: () => Promise<string>;
   readonly timeline: TimelineSource;
@@ -47,8 +51,8 @@ export function startHttpServer(options: HttpServerOptions): Promise<HttpServer>
   const server = createServer({ maxHeaderSize: headerBytesMax, requestTimeout: requestTimeoutMs });
   server.headersTimeout = requestTimeoutMs;
   server.keepAliveTimeout = requestTimeoutMs;
-  server.maxConnections = limits.httpConnectionsMax;
-  server.on("drop", () => options.onRefused?.(limits.httpConnectionsMax));
+  server.maxConnections = options.connectionsMax ?? limits.httpConnectionsMax;
+  server.on("drop", () => options.onRefused?.(server.maxConnections));
   const streams = new TimelineStreams(options.timeline, options.streamTiming ?? streamTiming);
   server.on("request", (request, response) => void respond({ ...options, streams }, request, response));
   return listen(server, options);
@@ -107,7 +111,9 @@ async function routeRequest(
     case "/livez":
       return { status: 200, type: text, body: "ok\n" };
     case "/readyz":
-      return readiness(options.notReady(), request);
+      return readiness(options, request, { failsOnWarning: false });
+    case "/healthz":
+      return readiness(options, request, { failsOnWarning: true });
     case "/metrics":
       return { status: 200, type: "text/plain; version=0.0.4; charset=utf-8", body: await options.metrics() };
     case "/timeline":
@@ -116,20 +122,36 @@ async function routeRequest(
       return timeline(options, url.searchParams.get("from") ?? "0", isStream);
     }
     default: {
-      const paths = "/livez, /readyz, /metrics, /timeline and /timeline/stream";
+      const paths = "/livez, /readyz, /healthz, /metrics, /timeline and /timeline/stream";
       const body = `${url.pathname} is not here; ${paths} are\n`;
       return { status: 404, type: text, body };
     }
   }
 }
 
-function readiness(reasons: readonly string[], request: IncomingMessage): HttpResponse {
+/**
+ * A warning does not fail /readyz: Kubernetes would take the node out of its services, where consumers and
+ * the administrator who has to free space still need it.
+ */
+function readiness(
+  options: HttpServerOptions,
+  request: IncomingMessage,
+  { failsOnWarning }: { failsOnWarning: boolean },
+): HttpResponse {
+  const reasons = options.notReady();
+  const warnings = options.warnings?.() ?? [];
   const ready = reasons.length === 0;
-  const status = ready ? 200 : 503;
+  const status = !ready || (failsOnWarning && warnings.length > 0) ? 503 : 200;
   if (accepts(request, json)) {
-    return { status, type: json, body: `${JSON.stringify({ ready, reasons })}\n` };
+    return {
+      status,
+      type: json,
+      body: `${JSON.stringify({ ready, reasons, ...(warnings.length > 0 && { warnings }) })}\n`,
+    };
   }
-  return { status, type: text, body: ready ? "ready\n" : reasons.map((reason) => `${reason}\n`).join("") };
+  const state = warnings.length > 0 ? "ready, but degraded" : "ready";
+  const lines = [...(ready ? [state] : reasons), ...warnings];
+  return { status, type: text, body: lines.map((line) => `${line}\n`).join("") };
 }
 
 function accepts({ headers }: IncomingMessage, type: string): boolean {

@@ -29,6 +29,8 @@ export interface KafkaListenerOptions {
   readonly connectionsPerAddressMax: number;
   /** connections.max.idle.ms; negative: never. */
   readonly connectionIdleMs: number;
+  /** Called when the number of open connections has changed. */
+  readonly onConnectionCount?: (count: number) => void;
 }
 
 const idleCheckMsMax = 10_000;
@@ -123,8 +125,13 @@ export class KafkaListeners {
     this.#countByAddress.set(host, count + 1);
     const id = this.#nextId++;
     this.#connections.add(new KafkaConnection({ id, socket, listenerName, context: this.#context }));
-    this.#metrics.connections.set(this.#connections.size);
+    this.#countChanged();
     this.#watchIdle();
+  }
+
+  #countChanged(): void {
+    this.#metrics.connections.set(this.#connections.size);
+    this.#options.onConnectionCount?.(this.#connections.size);
   }
 
   #refuse(socket: Socket, openFromPeer: number): void {
@@ -160,7 +167,7 @@ export class KafkaListeners {
     const left = (this.#countByAddress.get(host) ?? 1) - 1;
     if (left === 0) this.#countByAddress.delete(host);
     else this.#countByAddress.set(host, left);
-    this.#metrics.connections.set(this.#connections.size);
+    this.#countChanged();
     if (this.#connections.size === 0) for (const resolve of this.#emptyWaiters.splice(0)) resolve();
   }
 

@@ -1,18 +1,33 @@
 // test: a real disk that fills up (a small tmpfs) under load: the broker refuses records, says why, and
-// accepts them again when there is room. No acknowledged record is lost. Needs root on Linux, otherwise it
-// is skipped.
+// accepts them again when there is room. No acknowledged record is lost. Groups and open transactions
+// continue meanwhile, and the broker starts with no byte free. Needs root on Linux, otherwise it is skipped.
 import { spawnSync } from "node:child_process";
-import { closeSync, mkdtempSync, openSync, readFileSync, rmSync, writeSync } from "node:fs";
+import {
+  closeSync,
+  existsSync,
+  mkdirSync,
+  mkdtempSync,
+  openSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  statfsSync,
+  symlinkSync,
+  writeFileSync,
+  writeSync,
+} from "node:fs";
 import { tmpdir } from "node:os";
-import { join } from "node:path";
-import { afterAll, describe, expect, it } from "vitest";
+import { dirname, join } from "node:path";
+import { afterAll, afterEach, describe, expect, it, vi } from "vitest";
 import { SteadyLoad } from "../../cli/failover/steady-load.ts";
-import { Producer } from "../../client/index.ts";
+import { ClusterFolder } from "../../cli/launch/cluster-folder.ts";
+import { Consumer, Producer } from "../../client/index.ts";
 import { skipWhen } from "../parts/missing.ts";
-import { createTopic, runCluster } from "./running-cluster.ts";
+import { createTopic, type RunningCluster, runCluster } from "./running-cluster.ts";
 
 const mount = mkdtempSync(join(tmpdir(), "ottla-full-"));
-const mounted = spawnSync("mount", ["-t", "tmpfs", "-o", "size=64m", "tmpfs", mount]).status === 0;
+const elsewhere = mkdtempSync(join(tmpdir(), "ottla-full-logs-"));
+const mounted = spawnSync("mount", ["-t", "tmpfs", "-o", "size=96m", "tmpfs", mount]).status === 0;
 
 /** Fills the rest of the disk. */
 function fill(file: string): void {
@@ -47,9 +62,69 @@ async function untilConstant(count: () => number): Promise<void> {
   throw new Error("a broker on a full disk still acknowledged records after 30 s");
 }
 
+const MiB = 1024 * 1024;
+const patience = { timeout: 30_000, interval: 100 };
+const hasty = { deliveryTimeoutMs: 3_000, requestTimeoutMs: 1_000, maxBlockMs: 3_000 };
+
+function freeBytes(): number {
+  const { bavail, bsize } = statfsSync(mount);
+  return bavail * bsize;
+}
+
+/** Takes space until only `bytes` are free. */
+function leaveFree(bytes: number): void {
+  writeFileSync(join(mount, "filler"), Buffer.alloc(freeBytes() - bytes), { flag: "a" });
+}
+
+/** Brokers with their data on the small disk, and their own logs elsewhere. */
+async function brokersOnMount(brokers: number): Promise<RunningCluster> {
+  const folder = new ClusterFolder(mkdtempSync(join(elsewhere, "cluster-")));
+  for (let id = 1; id <= brokers; id++) {
+    mkdirSync(join(mount, `data-${id}`));
+    mkdirSync(dirname(folder.dataPath(id)), { recursive: true });
+    symlinkSync(join(mount, `data-${id}`), folder.dataPath(id));
+  }
+  const running = await runCluster({
+    brokers,
+    path: folder.path,
+    settings: { "offsets.topic.num.partitions": "2", "transaction.state.log.num.partitions": "2" },
+    settingsOf: ({ id }) => ({ "log.dirs": join(mount, `data-${id}`) }),
+  });
+  for (const { id } of running.cluster.brokers)
+    await vi.waitFor(() => expect(existsSync(join(mount, `data-${id}`, ".ballast"))).toBe(true), patience);
+  return running;
+}
+
+async function get({ cluster }: RunningCluster, path: string): Promise<{ status: number; text: string }> {
+  const response = await fetch(`http://${cluster.broker(1).http}${path}`);
+  return { status: response.status, text: await response.text() };
+}
+
+/** Joins a group, reads committed records up to the value `last`, and commits. */
+async function readAndCommit(bootstrap: string, groupId: string, last: string): Promise<void> {
+  await using consumer = new Consumer({
+    bootstrap,
+    groupId,
+    offsetReset: "earliest",
+    autoCommit: false,
+    isolation: "readCommitted",
+  });
+  await consumer.subscribe(["orders"]);
+  for await (const record of consumer.records({ signal: AbortSignal.timeout(30_000) })) {
+    if (String(record.value) !== last) continue;
+    await consumer.commit([{ topic: "orders", partition: record.partition, offset: record.offset + 1 }]);
+    return;
+  }
+  throw new Error(`group ${groupId} did not get "${last}"`);
+}
+
 describe("a full disk", skipWhen(mounted ? null : "only root on Linux can mount a tmpfs"), () => {
+  afterEach(() => {
+    for (const name of readdirSync(mount)) rmSync(join(mount, name), { recursive: true });
+  });
   afterAll(() => {
     spawnSync("umount", [mount]);
+    rmSync(elsewhere, { recursive: true, force: true });
     rmSync(mount, { recursive: true, force: true });
   });
 
@@ -61,7 +136,6 @@ describe("a full disk", skipWhen(mounted ? null : "only root on Linux can mount 
     await load.progress(300);
     const ballast = join(mount, "ballast");
     fill(ballast);
-    const hasty = { deliveryTimeoutMs: 3_000, requestTimeoutMs: 1_000, maxBlockMs: 3_000 };
     const producer = new Producer({ bootstrap: cluster.bootstrap, ...hasty });
     // The last page of a segment may have room, and the broker may not know yet that the disk is full.
     await refused(producer);
@@ -74,5 +148,105 @@ describe("a full disk", skipWhen(mounted ? null : "only root on Linux can mount 
     await load.stop();
     expect(load.failures).toEqual([]);
     expect(await load.verdict()).toMatchObject({ missing: [], duplicated: [], outOfOrder: [] });
+  });
+
+  it("lets groups join and commit, and open transactions end, on all replicas", {
+    timeout: 120_000,
+  }, async () => {
+    await using running = await brokersOnMount(3);
+    const {
+      admin,
+      cluster: { bootstrap },
+    } = running;
+    await createTopic(admin, "orders", 1, 3);
+    await using transactional = new Producer({ bootstrap, transactionalId: "open" });
+    const transaction = transactional.beginTransaction();
+    await transaction.send({ topic: "orders", value: "in transaction" });
+    expect((await get(running, "/healthz")).status).toBe(200);
+
+    leaveFree(12 * MiB);
+    await using producer = new Producer({ bootstrap, ...hasty });
+    await refused(producer);
+    await expect(producer.send({ topic: "orders", value: "x" })).rejects.toThrow(/disk .* is full/);
+    await transaction.commit();
+    await readAndCommit(bootstrap, "first", "in transaction");
+    const [offsets] = await admin.describeTopics(["__consumer_offsets"]);
+    expect(offsets!.partitions.map(({ isr }) => isr.length)).toEqual([3, 3]);
+    const warning = expect.stringMatching(/data-1 is full .* producers are refused, while/);
+    expect(await get(running, "/readyz")).toEqual({ status: 200, text: warning });
+    expect(await get(running, "/healthz")).toEqual({ status: 503, text: warning });
+    expect((await get(running, "/metrics")).text).toMatch(/^ottla_log_dir_full{.*data-1.*} 1$/m);
+  });
+
+  it("refuses groups with an error before the metadata runs out of room", { timeout: 120_000 }, async () => {
+    await using running = await brokersOnMount(1);
+    const {
+      admin,
+      cluster: { bootstrap },
+    } = running;
+    await createTopic(admin, "orders", 1, 1);
+    await using producer = new Producer({ bootstrap });
+    await producer.send({ topic: "orders", value: "x" });
+    await readAndCommit(bootstrap, "first", "x");
+
+    leaveFree(3 * MiB);
+    await vi.waitFor(
+      async () => expect((await get(running, "/readyz")).text).toContain("neither join"),
+      patience,
+    );
+    await using consumer = new Consumer({ bootstrap, groupId: "second", apiTimeoutMs: 3_000 });
+    const commit = () => consumer.commit([{ topic: "orders", partition: 0, offset: 1 }]);
+    await vi.waitFor(() => expect(commit()).rejects.toThrow("KAFKA_STORAGE_ERROR"), patience);
+    await createTopic(admin, "metadata-has-room", 1, 1);
+    rmSync(join(mount, "filler"));
+    await vi.waitFor(commit, patience);
+  });
+
+  it.each(["stopBroker", "kill"] as const)(
+    "starts with no byte free after %s, and recovers once a topic is deleted",
+    { timeout: 120_000 },
+    async (stop) => {
+      await using running = await brokersOnMount(1);
+      const { admin, cluster } = running;
+      await createTopic(admin, "orders", 1, 1);
+      await createTopic(admin, "large", 1, 1);
+      await using producer = new Producer({ bootstrap: cluster.bootstrap });
+      await producer.send({ topic: "orders", value: "before" });
+      for (let n = 0; n < 80; n++) await producer.send({ topic: "large", value: Buffer.alloc(MiB / 2) });
+      if (stop === "kill") {
+        // Whatever fills the disk also takes the room that the running broker makes.
+        fill(join(mount, "first filler"));
+        await vi.waitFor(() => expect(freeBytes()).toBeGreaterThan(MiB), patience);
+      }
+      await cluster[stop](1);
+      fill(join(mount, "filler"));
+      expect(freeBytes()).toBe(0);
+
+      cluster.startBroker(1);
+      await cluster.ready({ timeoutMs: 30_000 });
+      expect((await get(running, "/healthz")).status).toBe(503);
+      if (stop === "stopBroker") await readAndCommit(cluster.bootstrap, "first", "before");
+      await admin.deleteTopics(["large"]);
+      await producer.send({ topic: "orders", value: "after" });
+      await readAndCommit(cluster.bootstrap, "second", "after");
+      await vi.waitFor(async () => expect((await get(running, "/healthz")).status).toBe(200), patience);
+      await vi.waitFor(() => expect(existsSync(join(mount, "data-1", ".ballast"))).toBe(true), patience);
+    },
+  );
+
+  it("waits for room at a start without ballast files, and says so", { timeout: 120_000 }, async () => {
+    await using running = await brokersOnMount(1);
+    const { admin, cluster } = running;
+    await cluster.stopBroker(1);
+    // Without its store of snapshots, which is still empty, the broker has no old files to replace either.
+    for (const name of [".ballast", ".ballast-start", "__cluster_metadata-0/snapshots"])
+      rmSync(join(mount, "data-1", name), { recursive: true });
+    fill(join(mount, "filler"));
+    cluster.startBroker(1);
+    const waiting = { status: 503, text: expect.stringMatching(/data-1 is full/) };
+    await vi.waitFor(async () => expect(await get(running, "/readyz")).toEqual(waiting), patience);
+    rmSync(join(mount, "filler"));
+    await cluster.ready({ timeoutMs: 30_000 });
+    await createTopic(admin, "orders", 1, 1);
   });
 });

@@ -113,7 +113,8 @@ export class ShardStore<State, Rec, Change, Written> {
 
   /**
    * Resolves with the reply once the records are committed. Rejects with what `decide` throws, or with the
-   * BrokerErrors at which clients look for the coordinator again or try again.
+   * BrokerErrors at which clients look for the coordinator again or try again, or with KAFKA_STORAGE_ERROR
+   * if the disk is full.
    */
   async propose<Reply>(decide: Decide<State, Written, Reply>): Promise<Reply> {
     try {
@@ -132,9 +133,19 @@ export class ShardStore<State, Rec, Change, Written> {
   }
 }
 
+/**
+ * The coordinator's disk is full. Clients get this error as it is: the leadership does not move as it does
+ * from a failed disk, so after NOT_COORDINATOR they would silently find the same broker again and again.
+ */
+export class CoordinatorFullError extends BrokerError {
+  constructor(message: string) {
+    super("KAFKA_STORAGE_ERROR", message);
+  }
+}
+
 /** Clients of coordinators do not expect the errors of a partition's leader. */
 function asCoordinatorError(error: unknown): unknown {
-  if (!(error instanceof BrokerError)) return error;
+  if (!(error instanceof BrokerError) || error instanceof CoordinatorFullError) return error;
   switch (error.errorName) {
     case "NOT_ENOUGH_REPLICAS":
     case "REQUEST_TIMED_OUT":

@@ -1,0 +1,167 @@
+// shell: watches the free space of a node's log directories, and reports what a full disk refuses: in the
+// log, in metrics, and as warnings for HTTP.
+//
+// The reserve only keeps the node's own writers from filling a disk. Another program can still take the last
+// byte, and a node that cannot write a vote or metadata cannot delete anything either. So each directory
+// holds two ballast files, which are deleted to make room: one as soon as the disk runs out, the other only
+// for a start, since whatever filled the disk may have taken the space of the first.
+import { DiskError } from "../base/disk-error.ts";
+import type { Timer } from "../base/ports/clock.ts";
+import type { Env } from "../base/ports/env.ts";
+import type { Observation } from "../base/ports/metrics.ts";
+import { freeBytes } from "../cluster/log/directory-health.ts";
+import { bytesLeftFree } from "../cluster/log/disk-reserve.ts";
+
+const MiB = 1024 * 1024;
+const checkEveryMs = 1_000;
+/** With less free space, a ballast file is deleted. */
+const exhaustedBytes = MiB;
+/** A ballast file is written if it leaves the reserve free with a margin, or this much. */
+const plentyBytes = 256 * MiB;
+
+interface Ballast {
+  readonly name: string;
+  /** With the default reserve or a larger one. */
+  readonly bytes: number;
+}
+
+/** Large enough for groups to commit again. */
+const runningBallast: Ballast = { name: ".ballast", bytes: 8 * MiB };
+const startBallast: Ballast = { name: ".ballast-start", bytes: 2 * MiB };
+const defaultReserveBytes = 16 * MiB;
+
+/** By the number in the metric. */
+const consequences = [
+  "nothing is refused",
+  "producers are refused, while consumer groups and open transactions continue",
+  "producers are refused, and consumer groups can neither join nor commit",
+] as const;
+
+type Level = 0 | 1 | 2;
+
+interface DiskSpaceOptions {
+  readonly env: Pick<Env, "clock" | "disk" | "log" | "metrics" | "random">;
+  readonly paths: readonly string[];
+  /** ottla.log.dir.reserve.bytes */
+  readonly reserveBytes: number;
+}
+
+export class DiskSpace {
+  readonly #options: DiskSpaceOptions;
+  readonly #states = new Map<string, { readonly freeBytes: number; readonly level: Level }>();
+  #timer: Timer | null = null;
+  #writing: Promise<void> | null = null;
+
+  constructor(options: DiskSpaceOptions) {
+    this.#options = options;
+  }
+
+  /** To be called before the directories are opened. */
+  makeRoomToStart(): void {
+    for (const path of this.#options.paths) {
+      this.#deleteIfExhausted(path, runningBallast);
+      this.#deleteIfExhausted(path, startBallast);
+    }
+  }
+
+  /** To be called once the directories belong to this node. `isWorking`: false for one that has failed. */
+  start(isWorking: (path: string) => boolean): void {
+    const { metrics, clock } = this.#options.env;
+    const each = (key: "freeBytes" | "level") => (): Observation[] =>
+      [...this.#states].map(([directory, state]) => ({ labels: { directory }, value: state[key] }));
+    const labels = ["directory"];
+    metrics.observed("ottla_log_dir_free_bytes", "Free space of a log directory", labels, each("freeBytes"));
+    const help = "0: the disk has room; 1: producers are refused; 2: consumer groups too";
+    metrics.observed("ottla_log_dir_full", help, labels, each("level"));
+    const check = (): void => {
+      for (const path of this.#options.paths) {
+        if (isWorking(path)) this.#check(path);
+        else this.#states.delete(path);
+      }
+      this.#writing ??= this.#writeBallast().finally(() => {
+        this.#writing = null;
+      });
+      this.#timer = clock.after(checkEveryMs, check);
+    };
+    check();
+  }
+
+  async stop(): Promise<void> {
+    this.#timer?.cancel();
+    await this.#writing;
+  }
+
+  /** One line for each full disk. */
+  warnings(): string[] {
+    return [...this.#states]
+      .filter(([, { level }]) => level > 0)
+      .map(([path, state]) => this.#describe(path, state));
+  }
+
+  #describe(path: string, { freeBytes, level }: { freeBytes: number; level: Level }): string {
+    return (
+      `the disk of log directory ${path} is full (${freeBytes} bytes free, ottla.log.dir.reserve.bytes=` +
+      `${this.#options.reserveBytes}): ${consequences[level]}. Delete topics, lower their retention, or ` +
+      "enlarge the disk"
+    );
+  }
+
+  #check(path: string): void {
+    const { env, reserveBytes } = this.#options;
+    this.#deleteIfExhausted(path, runningBallast);
+    const free = freeBytes(env.disk, path);
+    let level: Level = 0;
+    if (free <= bytesLeftFree(reserveBytes, "groups")) level = 2;
+    // Producers stop short of the reserve, by up to one batch.
+    else if (free < reserveBytes + Math.min(MiB, reserveBytes)) level = 1;
+    const before = this.#states.get(path)?.level ?? 0;
+    const state = { freeBytes: free, level };
+    this.#states.set(path, state);
+    if (level === before) return;
+    if (level > 0) env.log.error({ directory: path }, this.#describe(path, state));
+    else env.log.info({ directory: path, freeBytes: free }, "the disk has room again");
+  }
+
+  #deleteIfExhausted(path: string, { name }: Ballast): void {
+    const { disk, log } = this.#options.env;
+    const file = `${path}/${name}`;
+    if (freeBytes(disk, path) >= exhaustedBytes || !disk.exists(file)) return;
+    try {
+      disk.remove(file);
+      log.warn({ file }, "the disk has no space left: deleted a ballast file to make room for metadata");
+    } catch (error) {
+      if (!(error instanceof DiskError)) throw error;
+      log.debug({ error: error.message }, "could not delete a ballast file");
+    }
+  }
+
+  async #writeBallast(): Promise<void> {
+    for (const path of [...this.#states.keys()])
+      for (const ballast of [startBallast, runningBallast]) await this.#writeIfMissing(path, ballast);
+  }
+
+  async #writeIfMissing(path: string, ballast: Ballast): Promise<void> {
+    const { env, reserveBytes } = this.#options;
+    const { disk, log, random } = env;
+    const bytes = Math.floor(ballast.bytes * Math.min(1, reserveBytes / defaultReserveBytes));
+    const name = `${path}/${ballast.name}`;
+    if (bytes === 0 || disk.exists(name)) return;
+    if (freeBytes(disk, path) < Math.min(reserveBytes, plentyBytes) + 2 * (bytes + exhaustedBytes)) return;
+    try {
+      const file = disk.open(name, { create: true });
+      try {
+        // Random, so that it also takes space on a file system that compresses.
+        await file.writeInBackground([random.bytes(bytes)], 0);
+      } catch (error) {
+        disk.remove(name);
+        throw error;
+      } finally {
+        file.close();
+      }
+    } catch (error) {
+      // Whether the disk has failed is for the writes of the logs to find out.
+      if (!(error instanceof DiskError)) throw error;
+      log.debug({ error: error.message }, "could not write a ballast file");
+    }
+  }
+}
