@@ -230,7 +230,7 @@ class Run {
 
   /**
    * A broker is away while committed offsets, transactional ids and producers expire, and while their
-   * tombstones are purged. The wall clocks jump over that time, which is harmless with all other clients gone.
+   * tombstones are purged. The wall clocks jump over that time; all other clients have ended by now.
    */
   async #outlastExpiry(load: ChangelogLoad): Promise<void> {
     const { world, nodes } = this.cluster;
