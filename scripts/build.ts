@@ -94,5 +94,6 @@ const { "connect-thread": _thread, ...entries } = library;
 await putTogether("cjs", entries, { banner: versionCheck, format: "cjs" });
 if (process.argv.includes("--check")) {
   run("publint", ["--strict"]);
-  run("attw", ["--pack", ".", "--profile", "esm-only"]);
+  // attw does not know "module-sync", and so believes that `require` gets CommonJS with the types of ESM.
+  run("attw", ["--pack", ".", "--profile", "esm-only", "--ignore-rules", "false-esm"]);
 }
