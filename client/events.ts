@@ -14,6 +14,8 @@ export type ClientEvent =
       readonly kind: "brokerUnreachable";
       readonly broker: number;
       readonly address: string;
+      /** What the client found at the address. */
+      readonly fault: "unreachable" | "otherBroker" | "otherCluster";
       readonly isMisconfigured: boolean;
       readonly error: Error;
     }

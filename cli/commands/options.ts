@@ -180,6 +180,8 @@ async function connected<T>(
   const failed = Promise.withResolvers<never>();
   const onEvent = (event: ClientEvent): void => {
     if (event.kind !== "brokerUnreachable" || !event.isMisconfigured || wait !== undefined) return;
+    // Another broker of the cluster can serve many requests just as well, so the client's warning is enough.
+    if (event.fault === "otherBroker") return;
     failed.reject(new ClusterFailure(event.error.message));
     void admin.close();
   };

@@ -183,6 +183,7 @@ export class AddressWatch implements AddressObserver {
     emitEvent(this.#options.onEvent, {
       kind: "brokerUnreachable",
       ...facts,
+      fault: fault.kind,
       isMisconfigured: isMisconfigured(fault),
       error: new ClientError("CONNECT_FAILED", text),
     });

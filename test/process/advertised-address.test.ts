@@ -58,6 +58,18 @@ describe("commands name the advertised address and the setting", { timeout: 180_
     }
   });
 
+  it("when another broker answers there, and still do what that one can", async () => {
+    await using running = await runCluster({
+      brokers: 2,
+      settingsOf: (_, [first]) => ({ "advertised.listeners": `PLAINTEXT://${first!.kafka}` }),
+    });
+    const { kafka } = running.cluster.broker(1);
+    const { code, err } = await ottla(["cluster", "status", "--bootstrap", kafka]);
+    expect(err).toContain(`broker 2 advertises ${kafka}, but is unreachable from here: broker 1 answers`);
+    expect(code).toBe(1);
+    expect(await ottla(["topic", "create", "flights", "--bootstrap", kafka])).toMatchObject({ code: 0 });
+  });
+
   it("when another cluster answers there, which they leave alone", async () => {
     await using other = await runCluster({ brokers: 1 });
     await expectNamed(other.cluster.bootstrap, "a broker of another cluster");
