@@ -15,6 +15,15 @@ const other = parts.flatMap(({ files }) => files ?? []);
 const native = { viteModuleRunner: false, nodeLoader: false };
 process.env.NODE_COMPILE_CACHE ??= join(tmpdir(), "node-compile-cache");
 
+/**
+ * Tests of code that takes its clock, disk and network from an env and has no global state. They share their
+ * workers, since starting one and loading the sources takes longer than most of these files.
+ */
+const sharing = [
+  "{proto,cluster,client,streams}/**/*.test.ts",
+  "test/{broker,controller,coordinator,log,replication,scenarios,streams}/**/*.test.ts",
+];
+
 /** Tests that call `vi.resetModules` or `vi.mock`, which need Vite's module runner. Each is in a part. */
 const reloading = ["testing/fake-timers.test.ts"];
 
@@ -29,10 +38,18 @@ export default defineConfig({
         extends: true,
         test: {
           name: "everyday",
-          include: [
-            "{base,proto,cluster,services,client,streams,connect,testing,testcontainers,cli,bench,test}/**/*.test.ts",
-          ],
+          include: ["{base,services,connect,testing,testcontainers,cli,bench,test}/**/*.test.ts"],
+          exclude: ["**/node_modules/**", ...other, ...sharing],
+          experimental: native,
+        },
+      },
+      {
+        extends: true,
+        test: {
+          name: "everyday-shared",
+          include: sharing,
           exclude: ["**/node_modules/**", ...other],
+          isolate: false,
           experimental: native,
         },
       },

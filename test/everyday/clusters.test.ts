@@ -4,10 +4,11 @@ import { runSeeds } from "../sim/runner.ts";
 import { fixedSeeds } from "../sim/seed-names.ts";
 
 const seeds = [
-  ...fixedSeeds(7),
+  ...fixedSeeds(6),
   ...fixedSeeds(1, "groups"),
   ...fixedSeeds(1, "compaction"),
   ...fixedSeeds(1, "moves"),
+  ...fixedSeeds(1, "absences"),
 ];
 
 describe("simulated clusters", () => {

@@ -68,7 +68,7 @@ const named: readonly Part[] = [
     about: "tests that try every crash point, start many clusters, or wait for real timeouts",
     files: [
       "cli/watch/gather.test.ts",
-      "cluster/log/cleaning/clean-log.test.ts",
+      "cluster/log/cleaning/{clean-log,transactions}.test.ts",
       "test/connect/{examples,rest-cases,worker}.test.ts",
       "test/sim/runner.test.ts",
       "test/streams/cluster-cases.test.ts",

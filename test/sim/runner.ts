@@ -40,9 +40,10 @@ export async function runSeeds(options: RunnerOptions): Promise<Outcome[]> {
   const waiting = [...options.seeds];
   const worker = async (): Promise<void> => {
     while (waiting.length > 0 && !options.signal?.aborted) {
+      // Chunks shrink towards the end, so that no process is left alone with several long seeds.
       let chunk = waiting.splice(
         0,
-        Math.max(1, Math.min(chunkSeeds, Math.ceil(waiting.length / options.jobs))),
+        Math.max(1, Math.min(chunkSeeds, Math.ceil(waiting.length / (2 * options.jobs - 1)))),
       );
       while (chunk.length > 0 && !options.signal?.aborted) {
         const done = await runChunk(chunk, options);
