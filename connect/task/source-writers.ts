@@ -1,7 +1,7 @@
 // shell: writes the records of a source to topics, and then its offsets; or both in one transaction.
 import { sleep } from "../../base/with-timeout.ts";
 import type { AdminClient } from "../../client/admin/admin.ts";
-import { asError } from "../../client/errors.ts";
+import { asError, hasClientCode } from "../../client/errors.ts";
 import type { ProducerClient } from "../../client/producer/producer.ts";
 import type { SourceOffset, SourcePartition } from "../connector.ts";
 import { offsetRecord } from "../state/offset-table.ts";
@@ -114,7 +114,8 @@ export class PlainSourceWriter implements SourceWriter {
     const { task, onError } = this.#parts;
     task.metrics.errors++;
     const passes = "retriable" in error && error.retriable === true;
-    if (!task.settings.toleratesErrors || passes) {
+    // A missing topic is not the fault of one record: skipping would drop all of them.
+    if (!task.settings.toleratesErrors || passes || hasClientCode(error, "UNKNOWN_TOPIC")) {
       onError(error);
       return false;
     }
