@@ -1,5 +1,5 @@
 // test: workers run connectors: their own and Kafka's, with threads, failures, dead letters and secrets.
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { appendFileSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
@@ -99,6 +99,23 @@ describe("a worker", () => {
       return ["got 0", "got 4"].every((text) => lines.some(({ message }) => message === text));
     };
     await expect.poll(isDone, { timeout: 10_000 }).toBe(true);
+  });
+
+  it("fails a source whose topic was deleted, even if it tolerates bad records", async () => {
+    const file = join(folder, "doomed.txt");
+    writeFileSync(file, "first\n");
+    const config = {
+      "connector.class": "FileStreamSource",
+      file,
+      topic: "doomed",
+      "errors.tolerance": "all",
+    };
+    await create("doomed", config);
+    await read("doomed", 1);
+    await cluster.admin().deleteTopics(["doomed"]);
+    appendFileSync(file, "second\n");
+    await expect.poll(async () => (await statusOf("doomed")).tasks[0]?.state).toBe("FAILED");
+    expect((await statusOf("doomed")).tasks[0]?.trace).toContain("doomed");
   });
 
   it("says where a record is that cannot be read, what it is, and which setting helps", async () => {
