@@ -8,7 +8,7 @@ const seeds = 100;
 const aimedSeeds = 15;
 
 describe("the simulation of whole clusters", () => {
-  it(`violates no invariant on ${seeds} new seeds`, { timeout: 3_600_000 }, async () => {
+  it(`violates no invariant on ${seeds} fixed seeds`, { timeout: 3_600_000 }, async () => {
     const outcomes = await runSeeds({ seeds: mixedSeeds(seeds, aimedSeeds), jobs: 2 });
     const { text, failures, missing } = reportOf(outcomes);
     console.log(text);
