@@ -67,6 +67,8 @@ export class ConsumerMemberState {
   /** By the heartbeat that is not answered yet. */
   #sent: Reported | null = null;
   #isReconciling = false;
+  /** The partitions that the reconciliation in progress adds. */
+  #adding: readonly IdPartition[] = [];
 
   constructor(memberId: string, settings: ConsumerMemberSettings) {
     this.memberId = memberId;
@@ -103,7 +105,9 @@ export class ConsumerMemberState {
     const isNewSubscription = isFull || !isSameSubscription(reported.subscription, this.#subscription);
     // While it reconciles, it neither owns what it had nor what it will have.
     const isNewOwned = isFull || (!this.#isReconciling && !isSamePartitions(reported.owned, this.#owned));
-    const owned = isNewOwned ? this.#owned : reported.owned;
+    // Partitions that are being added count as owned, or the broker could give them to another member.
+    const held = this.#isReconciling ? [...this.#owned, ...this.#adding] : this.#owned;
+    const owned = isNewOwned ? held : reported.owned;
     this.#sent = { subscription: this.#subscription, owned };
     return {
       groupId,
@@ -180,7 +184,8 @@ export class ConsumerMemberState {
     const target = this.#target;
     if (target === null || this.#isReconciling || isSamePartitions(target, this.#owned)) return null;
     this.#isReconciling = true;
-    return { revoked: minus(this.#owned, target), added: minus(target, this.#owned) };
+    this.#adding = minus(target, this.#owned);
+    return { revoked: minus(this.#owned, target), added: this.#adding };
   }
 
   reconciled(owned: readonly IdPartition[]): void {

@@ -153,6 +153,17 @@ describe("a member of the consumer protocol", () => {
     assignment: assigned === null ? null : { topicPartitions: [{ topicId: "A", partitions: assigned }] },
   });
 
+  it("reports partitions that it is still adding, so that the broker gives them to nobody else", () => {
+    const member = make();
+    member.heartbeat(1);
+    member.answered(answer(1, [0, 1]));
+    member.reconcile();
+    member.heartbeat(1);
+    member.answered(answer(1, [0]));
+    member.failed();
+    expect(member.heartbeat(1).topicPartitions).toEqual([{ topicId: "A", partitions: [0, 1] }]);
+  });
+
   it("reports everything at first and after a failure, otherwise only changes", () => {
     const member = make();
     const everything = {
