@@ -147,7 +147,10 @@ const named: readonly Part[] = [
   {
     name: "commands",
     about: "commands against real clusters: bad input, metrics, watch, bench, and how they end",
-    files: ["test/process/{bad-input,bench,cluster-status,endings,metrics,watch}.test.ts"],
+    files: [
+      "test/process/{bad-input,bench,cluster-status,endings,metrics,watch}.test.ts",
+      "test/process/{advertised-address,cluster-status-problems}.test.ts",
+    ],
     needs: [],
     covers: ["cli/", "bench/", "bin/"],
     seconds: 150,
