@@ -104,7 +104,8 @@ interface DiskRoomOptions {
   reserveBytes: number;
 }
 
-const freshForMs = 1_000;
+/** Short, because a leader that notices a full disk late accepts records that its followers refuse. */
+const freshForMs = 100;
 
 /**
  * How much room the disk has for records. The file system is asked again, by a system call, only when its

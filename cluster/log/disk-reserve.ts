@@ -2,7 +2,8 @@
 // are refused in this order; the numbers are the free space at that point with the default of 16 MiB:
 //
 //   producers      16 MiB
-//   replicas       14 MiB   followers, so that they still take what their leaders have just accepted
+//   replicas       10 MiB   followers, so that they take what their leaders have just accepted: the marker
+//                           of an open transaction comes after that
 //   groups          5 MiB   joins and offset commits
 //   transactions    4 MiB   state and markers, so that read_committed consumers get past open transactions;
 //                           also followers of both internal topics
@@ -22,7 +23,7 @@ export function bytesLeftFree(reserveBytes: number, user: ReserveUser | false): 
     case false:
       return reserveBytes;
     case "replicas":
-      return reserveBytes - metadataBytes / 2;
+      return reserveBytes - metadataBytes * 1.5;
     case "groups":
       return metadataBytes * 1.25;
     case "transactions":

@@ -87,7 +87,11 @@ async function brokersOnMount(brokers: number): Promise<RunningCluster> {
   const running = await runCluster({
     brokers,
     path: folder.path,
-    settings: { "offsets.topic.num.partitions": "2", "transaction.state.log.num.partitions": "2" },
+    settings: {
+      "log.retention.check.interval.ms": "500",
+      "offsets.topic.num.partitions": "2",
+      "transaction.state.log.num.partitions": "2",
+    },
     settingsOf: ({ id }) => ({ "log.dirs": join(mount, `data-${id}`) }),
   });
   for (const { id } of running.cluster.brokers)
@@ -164,7 +168,7 @@ describe("a full disk", skipWhen(mounted ? null : "only root on Linux can mount 
     await transaction.send({ topic: "orders", value: "in transaction" });
     expect((await get(running, "/healthz")).status).toBe(200);
 
-    leaveFree(12 * MiB);
+    leaveFree(14 * MiB);
     await using producer = new Producer({ bootstrap, ...hasty });
     await refused(producer);
     await expect(producer.send({ topic: "orders", value: "x" })).rejects.toThrow(/disk .* is full/);
@@ -202,10 +206,13 @@ describe("a full disk", skipWhen(mounted ? null : "only root on Linux can mount 
     await vi.waitFor(commit, patience);
   });
 
-  it.each(["stopBroker", "kill"] as const)(
-    "starts with no byte free after %s, and recovers once a topic is deleted",
+  it.each([
+    ["stopBroker", "a deletion"],
+    ["kill", "retention"],
+  ] as const)(
+    "starts with no byte free after %s, and recovers through %s",
     { timeout: 120_000 },
-    async (stop) => {
+    async (stop, remedy) => {
       await using running = await brokersOnMount(1);
       const { admin, cluster } = running;
       await createTopic(admin, "orders", 1, 1);
@@ -226,7 +233,10 @@ describe("a full disk", skipWhen(mounted ? null : "only root on Linux can mount 
       await cluster.ready({ timeoutMs: 30_000 });
       expect((await get(running, "/healthz")).status).toBe(503);
       if (stop === "stopBroker") await readAndCommit(cluster.bootstrap, "first", "before");
-      await admin.deleteTopics(["large"]);
+      const set = { "retention.ms": 1, "file.delete.delay.ms": 0 };
+      if (remedy === "retention")
+        await admin.alterConfigs([{ subject: { type: "topic", name: "large" }, set }]);
+      else await admin.deleteTopics(["large"]);
       await producer.send({ topic: "orders", value: "after" });
       await readAndCommit(cluster.bootstrap, "second", "after");
       await vi.waitFor(async () => expect((await get(running, "/healthz")).status).toBe(200), patience);
