@@ -1,5 +1,6 @@
 // shell: a member of a classic group: joins, syncs, changes its partitions and sends heartbeats, while the
 // program processes records. Partitions are revoked before a join (eager) or after a sync (cooperative).
+
 import type { ClientEnv } from "../../base/ports/env.ts";
 import { apis } from "../../proto/kafka/apis.ts";
 import type { Cluster } from "../cluster/cluster.ts";
@@ -15,6 +16,7 @@ import {
   type SyncOutcome,
 } from "./classic-member-state.ts";
 import type { CoordinatorConnection } from "./coordinator-connection.ts";
+import { FullCoordinator } from "./full-coordinator.ts";
 import { hasSameNames, type Subscription } from "./group-options.ts";
 import {
   actionFor,
@@ -71,6 +73,7 @@ export class ClassicMembership implements Membership {
   readonly #pause = new WakeSignal();
   readonly #heartbeatDue = new WakeSignal();
   readonly #topicCheckDue = new WakeSignal();
+  readonly #fullCoordinator: FullCoordinator;
   #isStopped = false;
   #isSuspended = false;
   /** Before a join is sent, partitions are revoked; then it waits for the other members. */
@@ -93,6 +96,7 @@ export class ClassicMembership implements Membership {
     this.#parts = parts;
     this.#times = times;
     this.#state = parts.state;
+    this.#fullCoordinator = new FullCoordinator(parts.env.log, times.requestTimeoutMs);
   }
 
   identity(): MemberIdentity {
@@ -226,16 +230,17 @@ export class ClassicMembership implements Membership {
 
   /** Revokes what it must, joins, syncs, and changes the partitions to the new assignment. */
   async #rebalance(reason: string): Promise<ErrorAction> {
-    const { partitions, topics, subscription } = this.#parts;
+    const { partitions, topics, subscription, env } = this.#parts;
     this.#joinReason = null;
     this.#phase = "preparing";
-    const action = await catchAction(async () => {
+    const outcome = await catchAction(async () => {
       this.#topics = await topics.topicsOf(subscription());
       const revoked = this.#state.partitionsToRevoke(partitions.all, this.#topics);
       await partitions.revoke(revoked, this.#times.revokeTimeoutMs, this.#lost.promise);
       return this.#canGoOn ? await this.#joinAndSync(reason) : noAction;
     });
     this.#phase = "idle";
+    const action = this.#fullCoordinator.review(outcome, env.clock.monotonicMs());
     if (action.kind === "none") return action;
     this.#joinReason ??= reason;
     this.#apply(action);

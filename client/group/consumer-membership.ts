@@ -1,6 +1,7 @@
 // shell: a member of a group whose broker assigns the partitions (KIP-848): sends heartbeats, and beside them
 // revokes and adds partitions, one change of the assignment at a time. Heartbeats go on while a change waits
 // for the program; it is reported when it is done.
+
 import type { ClientEnv } from "../../base/ports/env.ts";
 import type { Uuid } from "../../base/uuid.ts";
 import { withTimeout } from "../../base/with-timeout.ts";
@@ -11,6 +12,7 @@ import { type TopicPartition, topicPartitionKey, topicPartitionKeys } from "../t
 import { WakeSignal } from "../wake-signal.ts";
 import type { ConsumerMemberState, IdPartition } from "./consumer-member-state.ts";
 import type { CoordinatorConnection } from "./coordinator-connection.ts";
+import { FullCoordinator } from "./full-coordinator.ts";
 import type { Subscription } from "./group-options.ts";
 import {
   actionForFailure,
@@ -77,6 +79,7 @@ export class ConsumerMembership implements Membership {
   readonly #heartbeatDue = new WakeSignal();
   readonly #pause = new WakeSignal();
   readonly #topicCheckDue = new WakeSignal();
+  readonly #fullCoordinator: FullCoordinator;
   #isStopped = false;
   #isSuspended = false;
   /** Suspended, if only for a moment: the member leaves the group and joins again. */
@@ -93,6 +96,7 @@ export class ConsumerMembership implements Membership {
     this.#parts = parts;
     this.#times = times;
     this.#state = parts.state;
+    this.#fullCoordinator = new FullCoordinator(parts.env.log, times.requestTimeoutMs);
   }
 
   identity(): MemberIdentity {
@@ -177,7 +181,7 @@ export class ConsumerMembership implements Membership {
       }
       const heartbeat = this.#sendHeartbeat();
       this.#lastHeartbeat = heartbeat;
-      const action = await heartbeat;
+      const action = this.#fullCoordinator.review(await heartbeat, env.clock.monotonicMs());
       if (this.#isStopped) return;
       if (action.kind === "fail") {
         this.#fail(action.error);

@@ -201,6 +201,19 @@ describe("a full disk", skipWhen(mounted ? null : "only root on Linux can mount 
     await using consumer = new Consumer({ bootstrap, groupId: "second", apiTimeoutMs: 3_000 });
     const commit = () => consumer.commit([{ topic: "orders", partition: 0, offset: 1 }]);
     await vi.waitFor(() => expect(commit()).rejects.toThrow("KAFKA_STORAGE_ERROR"), patience);
+    for (const protocol of ["consumer", "classic"] as const) {
+      await using member = new Consumer({
+        bootstrap,
+        groupId: protocol,
+        groupProtocol: protocol,
+        requestTimeoutMs: 3_000,
+      });
+      await member.subscribe(["orders"]);
+      const read = async (): Promise<void> => {
+        for await (const _ of member.records({ signal: AbortSignal.timeout(30_000) })) return;
+      };
+      await expect(read(), protocol).rejects.toThrow("KAFKA_STORAGE_ERROR");
+    }
     await createTopic(admin, "metadata-has-room", 1, 1);
     rmSync(join(mount, "filler"));
     await vi.waitFor(commit, patience);
