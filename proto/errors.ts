@@ -259,7 +259,7 @@ const errorHelp: Readonly<Record<ErrorName, string>> = {
   SECURITY_DISABLED: "Security features are not enabled on this cluster.",
   OPERATION_NOT_ATTEMPTED: "The broker did not attempt this because another part of the request failed.",
   KAFKA_STORAGE_ERROR:
-    "The broker cannot use the disk folder of this partition; another replica has to take over.",
+    "The disk of this partition is full or has failed. Free some space, or let another replica take over.",
   LOG_DIR_NOT_FOUND: "The broker has no such log directory.",
   SASL_AUTHENTICATION_FAILED: "The name, password or token was not accepted.",
   UNKNOWN_PRODUCER_ID:

@@ -1,6 +1,5 @@
 // shell: a member of a classic group: joins, syncs, changes its partitions and sends heartbeats, while the
 // program processes records. Partitions are revoked before a join (eager) or after a sync (cooperative).
-
 import type { ClientEnv } from "../../base/ports/env.ts";
 import { apis } from "../../proto/kafka/apis.ts";
 import type { Cluster } from "../cluster/cluster.ts";

@@ -1,7 +1,6 @@
 // shell: a member of a group whose broker assigns the partitions (KIP-848): sends heartbeats, and beside them
 // revokes and adds partitions, one change of the assignment at a time. Heartbeats go on while a change waits
 // for the program; it is reported when it is done.
-
 import type { ClientEnv } from "../../base/ports/env.ts";
 import type { Uuid } from "../../base/uuid.ts";
 import { withTimeout } from "../../base/with-timeout.ts";
