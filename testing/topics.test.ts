@@ -35,7 +35,7 @@ it("the refusal of a topic name says that it is invalid", async () => {
   await expect(cluster.producer().send({ topic: "two words", value: "v" })).rejects.toThrow("invalid");
 });
 
-it("a pattern that the broker resolves matches internal topics, as in Kafka", async () => {
+it("a pattern that the broker resolves matches an internal topic that it names", async () => {
   await using cluster = await Cluster.start({ brokers: 1 });
   for (const name of ["orders", "orders-v2", "other"]) await cluster.createTopic(name, { partitions: 1 });
   const consumer = cluster.consumer({ groupId: "g", groupProtocol: "consumer" });

@@ -27,12 +27,6 @@ import type { TopicLookup } from "./topic-lookup.ts";
 const firstIntervalMs = 3_000;
 /** Time between two attempts to look up the names of new topics by id. */
 const nameRetryMs = 250;
-/** Kafka's internal topics. */
-const coordinatorTopics: ReadonlySet<string> = new Set([
-  "__consumer_offsets",
-  "__transaction_state",
-  "__share_group_state",
-]);
 
 interface ConsumerMembershipParts {
   readonly env: ClientEnv;
@@ -271,26 +265,17 @@ export class ConsumerMembership implements Membership {
     const isRevoked = new Set(revoked);
     const kept = this.#state.owned.filter((item) => !isRevoked.has(item));
     const oldNames = await this.#namesOf([...revoked, ...kept]);
-    const wereRead = topicPartitionKeys(partitions.all);
-    const toRevoke = withNames(revoked, oldNames).filter(
-      (item) => !coordinatorTopics.has(item.topic) || wereRead.has(topicPartitionKey(item)),
-    );
-    await partitions.revoke(toRevoke, revokeTimeoutMs, lost);
+    await partitions.revoke(withNames(revoked, oldNames), revokeTimeoutMs, lost);
     if (isLost) return;
     const names = await this.#namesOf([...kept, ...added]);
     topics.keepNames(new Set(names.keys()));
     const known = added.filter((item) => names.has(item.topicId));
-    // The broker's pattern can match its own topics. The member accepts them, and does not read them.
-    const isPattern = this.#parts.subscription().kind === "brokerPattern";
-    const isSkipped = ({ topicId }: IdPartition): boolean =>
-      isPattern && coordinatorTopics.has(names.get(topicId) ?? "");
-    const toRead = known.filter((item) => !isSkipped(item));
-    const isAssigned = await partitions.assign(withNames(toRead, names), revokeTimeoutMs, () => !isLost);
+    const isAssigned = await partitions.assign(withNames(known, names), revokeTimeoutMs, () => !isLost);
     if (isLost || !isAssigned) return;
     const owned = topicPartitionKeys(partitions.all);
     const isOwned = ({ topicId, partition }: IdPartition): boolean =>
       owned.has(topicPartitionKey({ topic: names.get(topicId) ?? "", partition }));
-    this.#state.reconciled([...kept, ...known].filter((item) => isOwned(item) || isSkipped(item)));
+    this.#state.reconciled([...kept, ...known].filter(isOwned));
     // The broker that was asked does not know a new topic yet. The next heartbeat begins another change.
     if (known.length < added.length) await this.#pause.waitAtMost(env.clock, nameRetryMs);
   }

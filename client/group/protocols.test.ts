@@ -254,18 +254,6 @@ describe("the consumer protocol", () => {
     await stage.close();
   });
 
-  it("does not read internal topics that the broker's pattern matches", async () => {
-    const stage = new GroupStage("consumer");
-    stage.cluster.addTopic("__consumer_offsets", 2);
-    stage.write("__consumer_offsets", 0, 1);
-    const one = stage.read({ subscribe: { re2: ".*" } });
-    await stage.until(() => share(one) === 4);
-    const two = stage.read({ subscribe: { re2: ".*" } });
-    await stage.until(() => share(one) === 2 && share(two) === 2);
-    expect([...one.log, ...two.log, ...one.seen, ...two.seen].join()).not.toContain("__consumer_offsets");
-    await stage.close();
-  });
-
   it("falls back to the classic protocol if the brokers or the group do not support it", async () => {
     const old = new GroupStage("classic");
     const one = old.read();

@@ -8,10 +8,11 @@ const namesOf = (...names: string[]): Map<string, string> =>
   new Map(names.map((name) => [name, `id-${name}`]));
 
 describe("an expression", () => {
-  it("matches whole names, also those of internal topics", () => {
+  it("matches whole names, and internal topics only if it spells out their name", () => {
     const names = namesOf("orders", "orders-eu", "my-orders", "__consumer_offsets", "__mine");
     expect(matchTopicNames("orders.*", names)).toEqual(["orders", "orders-eu"]);
-    expect(matchTopicNames(".*", names)).toEqual([...names.keys()].sort());
+    expect(matchTopicNames(".*", names)).toEqual(["__mine", "my-orders", "orders", "orders-eu"]);
+    expect(matchTopicNames("orders|__consumer_offsets", names)).toEqual(["__consumer_offsets", "orders"]);
     expect(matchTopicNames("(?i)ORDERS", names)).toEqual(["orders"]);
   });
 

@@ -1,6 +1,7 @@
 // core: subscriptions by regular expression. The syntax is RE2's, as in Kafka: the time of a match is
 // proportional to the length of the name, whatever the expression. The whole name has to match. Internal
-// topics match too, as in Kafka.
+// topics match only an expression that spells out their name. In Kafka they match any, so that a subscription
+// to ".*" reads its own commits.
 //
 // A cache keeps compiled expressions with their matches. While no topic is created a match costs nothing, and
 // then only new topics are matched. The cache changes no result.
@@ -8,6 +9,7 @@ import { RE2JS, RE2JSException } from "re2js";
 import { limits } from "../../../base/limits.ts";
 import { BrokerError } from "../../../proto/errors.ts";
 import type { MetadataImage } from "../../metadata/image.ts";
+import { isInternalTopic } from "../../metadata/internal-topics.ts";
 import type { ConsumerGroupImage, ResolvedRegex } from "../state/group-image.ts";
 import type { ConsumerContext, ConsumerDraft } from "./consumer-draft.ts";
 import { equalNames } from "./subscriptions.ts";
@@ -38,7 +40,7 @@ export function matchTopicNames(regex: string, topics: TopicIdsByName): readonly
   const existing = cached.matched.filter((name) => topics.has(name));
   const added: string[] = [];
   for (const name of topics.keys()) {
-    if (cached.topics.has(name)) continue;
+    if (cached.topics.has(name) || (isInternalTopic(name) && !regex.includes(name))) continue;
     if (cached.expression.testExact(name)) added.push(name);
   }
   cached.topics = topics;
