@@ -88,7 +88,8 @@ export class DiskLog {
       if (one.base !== next) start = one.base;
       next = one.end;
     }
-    return start;
+    // The last segment may be empty.
+    return this.end > next ? this.end : start;
   }
 
   get end(): number {

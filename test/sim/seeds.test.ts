@@ -51,6 +51,9 @@ const seeds: Readonly<Record<string, string>> = {
   "more-142a888c3177-12": "a check refused a committed offset that was overwritten while it was fetched",
   "moves-ba66dbd55d3c-13": "a check refused a recovery point in a gap of a compacted log",
   "moves-ba66dbd55d3c-9": "a check refused that a follower far behind copies a compacted log again",
+  "absences-b-7":
+    "a check did not know that expiry removes an empty group, whose generations then start again",
+  "c-50": "a check overlooked an empty last segment after a power cut during retention",
 };
 
 describe("seeds that once found a bug", () => {
