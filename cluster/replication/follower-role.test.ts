@@ -1,5 +1,5 @@
 // test: what a follower does with the parts of a pull stream.
-import { describe, expect, it } from "vitest";
+import { describe, expect, it, vi } from "vitest";
 import { ErrorCode } from "../../proto/errors.ts";
 import type { PullPart } from "../../proto/peer/peer-api.ts";
 import { MemoryDisk, MemoryLog } from "../../test/replication/memory-log.ts";
@@ -68,6 +68,15 @@ describe("a follower", () => {
     log.prepareToDiscard = () => true;
     expect(role.receive(refusal)).toBe("newRound");
     expect([log.end, errors]).toEqual([0, []]);
+  });
+
+  it("forgets transactions whose records are all deleted, if their markers may be purged", () => {
+    const { log, start, part, records } = setup([]);
+    const open = { producerId: 7, producerEpoch: 0, lastSequence: 0, lastTimestamp: 0, coordinatorEpoch: 0 };
+    log.producers = () => [{ ...open, transactionStart: 0 }];
+    const reset = vi.spyOn(log, "truncateFullyAndStartAt");
+    expect(start(0).receive(part({ records: records(0), purgedEnd: 50 }))).toBe("newRound");
+    expect([reset.mock.calls, log.end]).toEqual([[[0]], 0]);
   });
 
   it("stores the leader's purged end before it appends records from below it", () => {

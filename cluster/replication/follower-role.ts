@@ -162,6 +162,11 @@ export class FollowerRole {
       this.#startAnewAt(part.logStartOffset);
       return "newRound";
     }
+    if (part.purgedEnd > 0 && log.startOffset === log.end && hasOpenTransactions(log)) {
+      // Their records were deleted, and the leader may have purged their markers.
+      this.#startAnewAt(log.end);
+      return "newRound";
+    }
     const hasRecords = part.records.length > 0;
     if (hasRecords) {
       // What the leader has purged will be missing here too, for the followers of this replica.
@@ -273,4 +278,8 @@ export class FollowerRole {
     const { id, context } = this.#host;
     context.log.warn({ ...id, leaderId: this.leaderId, leaderEpoch: this.leaderEpoch, ...fields }, text);
   }
+}
+
+function hasOpenTransactions(log: ReplicaLog): boolean {
+  return log.producers().some(({ transactionStart }) => transactionStart >= 0);
 }
