@@ -8,7 +8,7 @@
 // their replicas start again, empty, in another directory.
 import type { Clock, Timer } from "../base/ports/clock.ts";
 import type { Host } from "../base/ports/env.ts";
-import type { Uuid } from "../base/uuid.ts";
+import { type Uuid, zeroUuid } from "../base/uuid.ts";
 import { DiskFullError } from "../cluster/log/directory-health.ts";
 import type { LogDirectory } from "../cluster/log/log-directory.ts";
 import type { PartitionLog } from "../cluster/log/partition-log.ts";
@@ -120,6 +120,17 @@ export class BrokerLogs implements ReplicaLogs, HighWatermarkCheckpoint {
       return false;
     }
     return true;
+  }
+
+  checkForLostLogs(assignedTo: (id: TopicIdPartition) => Uuid | null): void {
+    for (const directory of this.#options.directories) {
+      const here = [directory.identity.directoryId, zeroUuid];
+      const found = new Set(directory.found.map(keyOf));
+      const lost = [...directory.offsets.withRecords()].filter(
+        (id) => here.includes(assignedTo(id) ?? "") && !found.has(keyOf(id)),
+      );
+      if (lost.length > 0) directory.logsLost(lost);
+    }
   }
 
   /** The settings of topics, or their defaults, have changed. */

@@ -329,6 +329,26 @@ export class LogDirectory implements ParentDirectory {
     this.integrity.setAside(folderName(key));
   }
 
+  /**
+   * The folders of these logs are gone, with committed records. The controller learns of damage only when the
+   * broker registers, so they are marked for the next process, and this one gives up the directory.
+   */
+  logsLost(logs: readonly FoundLog[]): void {
+    const names = logs.map(folderName);
+    try {
+      for (const { topicId, ...key } of logs) {
+        const path = `${this.path}/${folderName(key)}`;
+        this.createFolder({ path, topicId });
+        this.integrity.markDamaged(path);
+      }
+    } catch (error) {
+      // Without its mark, the next process finds the log missing again.
+      if (!(error instanceof DiskError || error instanceof BrokerError)) throw error;
+    }
+    const shown = names.slice(0, 5).join(", ") + (names.length > 5 ? ` and ${names.length - 5} more` : "");
+    this.fail(`the logs ${shown} are missing; restart the broker to copy them from the other replicas`);
+  }
+
   /** A disk that returns other bytes than it was given has failed. */
   damageRead({ path }: LogFolder, what: string): void {
     this.integrity.markDamaged(path);

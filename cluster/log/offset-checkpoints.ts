@@ -108,6 +108,15 @@ export class OffsetCheckpoints {
     return entry.topicId === null || entry.topicId === this.#topicIds.get(name) ? entry.offset : 0;
   }
 
+  /** The logs that had committed records on stable storage. */
+  *withRecords(): Generator<FoundLog> {
+    for (const [name, { offset, topicId }] of this.#entries.recovery) {
+      if (topicId === null || offset <= this.get("start", name)) continue;
+      const dash = name.lastIndexOf("-");
+      yield { topicName: name.slice(0, dash), partition: Number(name.slice(dash + 1)), topicId };
+    }
+  }
+
   /** There was a log of this name, with records. */
   has(name: string): boolean {
     // A follower stores its leader's purged end before it has any records.

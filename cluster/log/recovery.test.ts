@@ -258,6 +258,20 @@ describe("torn or damaged", () => {
     expect(logs()).toEqual(before);
   });
 
+  it.each([1, 100])(
+    "treats it as damage that the last %i segments are missing after a clean stop",
+    async (count) => {
+      const { node, first, fill, commit, stop, open, bases } = await stage();
+      await fill();
+      await commit();
+      await stop(first.directory);
+      const { disk } = node.start();
+      for (const base of bases().slice(-count)) disk.remove(logPath(base));
+      node.crash({ kind: "process" });
+      await expect(open()).rejects.toBeInstanceOf(LogDamagedError);
+    },
+  );
+
   it("finds no torn tail after a clean stop", async () => {
     const { node, first, fill, stop, open, bases } = await stage();
     await fill();

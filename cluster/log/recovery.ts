@@ -241,18 +241,22 @@ class Recovery {
 
   #checkEnd(): void {
     const last = this.#segments.at(-1);
-    const { isClean, folder, startOffset } = this.#options;
+    const { folder, startOffset } = this.#options;
     const end = last?.end ?? startOffset;
-    if (isClean || !this.#isDamage(end)) return;
+    if (!this.#isBelowRecoveryPoint(end)) return;
     if (last !== undefined) throw this.#damage(last, last.size, end, "the log ends there");
     throw new LogDamagedError({ folder, offset: end, file: folder, position: 0, what: "it has no segments" });
   }
 
   #isDamage(offset: number): boolean {
-    const { isClean, recoveryPoint, startOffset } = this.#options;
+    return this.#options.isClean || this.#isBelowRecoveryPoint(offset);
+  }
+
+  #isBelowRecoveryPoint(offset: number): boolean {
+    const { recoveryPoint, startOffset } = this.#options;
     // If the log start offset is above the recovery point, all records were deleted and the log begins again
     // there.
-    return isClean || (offset < recoveryPoint && startOffset < recoveryPoint);
+    return offset < recoveryPoint && startOffset < recoveryPoint;
   }
 
   #damage(segment: Segment, position: number, offset: number, what: string): LogDamagedError {

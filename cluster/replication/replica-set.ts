@@ -157,6 +157,7 @@ export class ReplicaSet implements PartitionOwner {
     const epochBefore = this.#brokerEpoch;
     this.#image = image;
     this.#brokerEpoch = this.#registeredEpoch(image);
+    if (this.#brokerEpoch >= 0 && !this.#hasDeletedStrays) this.#checkForLostLogs(image);
     this.#applyDelta(image, delta);
     if (this.#brokerEpoch >= 0 && !this.#hasDeletedStrays) this.#deleteStrays(image);
     if (this.#brokerEpoch !== epochBefore) this.#streams.reopenAll();
@@ -175,6 +176,15 @@ export class ReplicaSet implements PartitionOwner {
     const broker = this.#image.brokers.get(nodeId);
     if (broker === undefined) return { epoch: -1, eligible: false };
     return { epoch: broker.epoch, eligible: !broker.fenced && !broker.inControlledShutdown };
+  }
+
+  /** Before any log is created: an empty one would pass for the lost one. */
+  #checkForLostLogs(image: MetadataImage): void {
+    const { logs, nodeId } = this.#options;
+    logs.checkForLostLogs?.(({ topicId, partition: index }) => {
+      const partition = findPartition(image, topicId, index);
+      return partition !== undefined && this.#isReplica(partition) ? directoryOf(partition, nodeId) : null;
+    });
   }
 
   /**

@@ -47,6 +47,11 @@ export interface ReplicaLogs {
   openOrCreate(id: TopicIdPartition, assigned: Uuid): OpenedLog;
   /** All logs on disk, with those that the metadata does not assign to this broker. */
   list(): readonly TopicIdPartition[];
+  /**
+   * Fails the directories that have lost the folder of a replica. Only the metadata can tell such a log from
+   * one of a deleted topic: `assignedTo` returns the replica's log directory, or null if it has none here.
+   */
+  checkForLostLogs?(assignedTo: (id: TopicIdPartition) => Uuid | null): void;
   /** Forgets a log in a failed directory, and leaves its files there. */
   leave(id: TopicIdPartition, directoryId: Uuid): void;
   /**

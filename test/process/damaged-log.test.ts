@@ -7,6 +7,7 @@ import {
   readdirSync,
   readFileSync,
   readSync,
+  rmSync,
   statSync,
   writeSync,
 } from "node:fs";
@@ -100,6 +101,24 @@ describe("damaged bytes", () => {
     expect(running.cluster.running.size).toBe(1);
     for (const id of [1, 2, 3]) if (id !== follower) running.cluster.startBroker(id);
     await running.cluster.ready({ timeoutMs: 60_000 });
+    expect(await load.verdict()).toMatchObject(intact);
+  });
+
+  it("whose folder the last in-sync replica has lost", { timeout: 120_000 }, async () => {
+    await using running = await runCluster({ brokers: 3, settings });
+    const { cluster } = running;
+    const load = await loaded(running);
+    await load.stop();
+    const last = await leaderOf(running, 0);
+    const others = [1, 2, 3].filter((id) => id !== last);
+    for (const id of [...others, last]) await cluster.stopBroker(id);
+    rmSync(folderOf(running, last, 0), { recursive: true });
+    for (const id of [last, others[0]!]) cluster.startBroker(id);
+    await until(async () => !cluster.running.has(last), "the broker that has lost the folder ends");
+    expect(readFileSync(cluster.folder.logPath(last), "utf8")).toContain(`the logs ${topic}-0 are missing`);
+    for (const id of [last, others[1]!]) cluster.startBroker(id);
+    await cluster.ready({ timeoutMs: 60_000 });
+    await inSync(running.admin, topic, 3);
     expect(await load.verdict()).toMatchObject(intact);
   });
 
