@@ -23,6 +23,8 @@ const registration: RegisterBrokerRequest = {
   rack: null,
   directoryIds: [],
   uncleanDirectoryIds: [],
+  partlyDamagedDirectoryIds: [],
+  damagedLogs: [],
   versionMin: 1,
   versionMax: 2,
 };

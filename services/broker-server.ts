@@ -250,6 +250,7 @@ export class BrokerServer implements MetadataFollower {
       incarnationId: broker.incarnationId,
       directoryIds: directories.workingIds,
       uncleanDirectoryIds,
+      ...directories.damage(config.flushPolicy),
       listeners: [...listeners],
       peerHost: peer.host,
       peerPort: peer.port,

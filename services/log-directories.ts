@@ -82,6 +82,23 @@ export class LogDirectories {
       .map(({ identity }) => identity.directoryId);
   }
 
+  /** The directories that have lost records only in logs that were set aside, and those logs. */
+  damage(flushPolicy: NodeConfig["flushPolicy"]): {
+    partlyDamagedDirectoryIds: Uuid[];
+    damagedLogs: string[];
+  } {
+    const partlyDamaged = this.data.filter(
+      (directory) =>
+        directory.failure === null &&
+        !mayHaveLostWrites(directory, flushPolicy) &&
+        (directory.integrity.unreportedNames ?? []).length > 0,
+    );
+    return {
+      partlyDamagedDirectoryIds: partlyDamaged.map(({ identity }) => identity.directoryId),
+      damagedLogs: partlyDamaged.flatMap(({ integrity }) => integrity.unreportedNames ?? []),
+    };
+  }
+
   async close(): Promise<void> {
     for (const directory of this.all) await directory.close();
   }

@@ -49,7 +49,7 @@ export function decideRegisterBroker(
   // The same process repeats a request whose response was lost.
   if (existing !== undefined && isSameRegistration(existing, request)) return { records: [], reply };
   const broker = brokerFrom(request);
-  const logs = registeredLogs(request, existing?.directoryIds ?? []);
+  const logs = registeredLogs(image, request, existing?.directoryIds ?? []);
   const partitions = registeredBrokerRecords(withBrokers(image, broker), logs, settings.topics);
   const registration = {
     type: "RegisterBroker",
@@ -147,16 +147,22 @@ function duplicateProblem(
 }
 
 /** `before`: the log directories of the registration that this one replaces. */
-function registeredLogs(request: RegisterBrokerRequest, before: readonly Uuid[]): RegisteredLogs {
+function registeredLogs(
+  image: MetadataImage,
+  request: RegisterBrokerRequest,
+  before: readonly Uuid[],
+): RegisteredLogs {
   const { nodeId, directoryIds } = request;
   const hasLostDirectory = before.some((id) => !directoryIds.includes(id));
-  const unclean = new Set(request.uncleanDirectoryIds);
+  const unclean = new Set(request.uncleanDirectoryIds).difference(new Set(request.partlyDamagedDirectoryIds));
+  const damaged = new Set(request.damagedLogs);
   const isAllUnclean = directoryIds.every((id) => unclean.has(id));
   const onlyDirectory = directoryIds.length === 1 ? directoryIds[0]! : zeroUuid;
   return {
     nodeId,
     isUnclean(partition): boolean {
-      if (isAllUnclean) return true;
+      const name = `${image.topics.get(partition.topicId)?.name}-${partition.partition}`;
+      if (isAllUnclean || damaged.has(name)) return true;
       const directory = directoryOf(partition, nodeId);
       // An unknown directory may be an unclean or a lost one.
       if (directory === zeroUuid) return unclean.size > 0 || hasLostDirectory;

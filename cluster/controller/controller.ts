@@ -207,7 +207,7 @@ export class Controller {
       return decision;
     });
     for (const detail of unclean) {
-      const text = "elected a leader that may lack committed records: unclean.leader.election.enable is true";
+      const text = "elected a leader that may lack committed records, in an unclean election";
       this.#options.env.log.warn({ ...detail }, text);
       this.#metrics.uncleanElections.add(1);
       this.#options.onEvent({ kind: "unclean-election", detail });

@@ -28,6 +28,8 @@ const shutdownFile = ".clean-shutdown";
  * damage.
  */
 const damagedFile = "damaged";
+/** Below what any file system shortens. */
+const wholeNameLengthMax = 100;
 
 interface IntegrityOptions {
   readonly env: LogEnv & { random: Random; host: Host };
@@ -59,6 +61,16 @@ export class DirectoryIntegrity {
 
   get hasUnreportedDamage(): boolean {
     return this.#unreported.length > 0;
+  }
+
+  /** The names of the damaged logs that the controller does not know of; null if one cannot be told. */
+  get unreportedNames(): string[] | null {
+    const names = this.#unreported.map((path) => {
+      const folder = path.slice(path.lastIndexOf("/") + 1, -damagedSuffix.length);
+      // A long name may have been shortened to make room for the suffix.
+      return folder.length > wholeNameLengthMax ? undefined : /^(.+-\d+)\.[\w-]{22}$/.exec(folder)?.[1];
+    });
+    return names.every((name) => name !== undefined) ? names : null;
   }
 
   /** The controller knows of everything that this directory has lost. */

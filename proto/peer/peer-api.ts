@@ -69,6 +69,10 @@ export interface RegisterBrokerRequest {
    * before a power cut.
    */
   uncleanDirectoryIds: Uuid[];
+  /** Those of them in which only `damagedLogs` are affected. Older controllers distrust all their logs. */
+  partlyDamagedDirectoryIds: Uuid[];
+  /** As topic-partition. */
+  damagedLogs: string[];
   /**
    * The range of metadata.version that this broker supports; 0 from the first release, which does not send
    * it.

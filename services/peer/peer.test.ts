@@ -126,6 +126,8 @@ describe("calls between nodes", () => {
       rack: null,
       directoryIds: [],
       uncleanDirectoryIds: [],
+      partlyDamagedDirectoryIds: [],
+      damagedLogs: [],
       versionMin: 1,
       versionMax: 2,
     };

@@ -129,6 +129,8 @@ export class DecisionHarness {
       rack: null,
       directoryIds: [uuid(100 + id)],
       uncleanDirectoryIds: [],
+      partlyDamagedDirectoryIds: [],
+      damagedLogs: [],
       versionMin: knownVersions.min,
       versionMax: knownVersions.max,
       ...change,

@@ -14,6 +14,7 @@ import {
 import { join } from "node:path";
 import { describe, expect, it } from "vitest";
 import { SteadyLoad } from "../../cli/failover/steady-load.ts";
+import { Producer } from "../../client/index.ts";
 import { createTopic, inSync, type RunningCluster, runCluster } from "./running-cluster.ts";
 
 const topic = "orders";
@@ -120,6 +121,22 @@ describe("damaged bytes", () => {
     await cluster.ready({ timeoutMs: 60_000 });
     await inSync(running.admin, topic, 3);
     expect(await load.verdict()).toMatchObject(intact);
+  });
+
+  it("of a single broker takes no other partition offline", { timeout: 120_000 }, async () => {
+    await using running = await runCluster({ brokers: 1, settings });
+    const { cluster, admin } = running;
+    await createTopic(admin, topic, 2, 1);
+    await using producer = new Producer({ bootstrap: cluster.bootstrap });
+    for (const partition of [0, 1]) await producer.send({ topic, partition, value: "kept" });
+    await cluster.stopBroker(1);
+    rmSync(segmentsOf(folderOf(running, 1, 0)).at(-1)!);
+    cluster.startBroker(1);
+    await cluster.ready({ timeoutMs: 60_000 });
+    const leaders = async (): Promise<number[]> =>
+      (await admin.describeTopics([topic]))[0]!.partitions.map(({ leader }) => leader ?? -1);
+    await expect.poll(leaders).toEqual([-1, 1]);
+    expect(await producer.send({ topic, partition: 1, value: "next" })).toMatchObject({ offset: 1 });
   });
 
   it("in a cold segment of a running leader", { timeout: 120_000 }, async () => {

@@ -62,6 +62,8 @@ export interface RegisterBrokerRequest {
   uncleanDirectoryIds: string[];
   versionMin: number;
   versionMax: number;
+  partlyDamagedDirectoryIds: string[];
+  damagedLogs: string[];
 }
 
 export const registerBrokerRequestTable: MessageTable<RegisterBrokerRequest> = {
@@ -78,6 +80,8 @@ export const registerBrokerRequestTable: MessageTable<RegisterBrokerRequest> = {
     { id: 9, name: "uncleanDirectoryIds", type: "string", repeated: true },
     { id: 10, name: "versionMin", type: "uint32" },
     { id: 11, name: "versionMax", type: "uint32" },
+    { id: 12, name: "partlyDamagedDirectoryIds", type: "string", repeated: true },
+    { id: 13, name: "damagedLogs", type: "string", repeated: true },
   ],
 };
 
