@@ -25,6 +25,7 @@ import {
   RecordGroup,
   type TopicRecord,
   topicOfRecords,
+  withOwnBytes,
 } from "./record.ts";
 import { Sender } from "./sender.ts";
 import type { Transaction } from "./transaction.ts";
@@ -232,7 +233,7 @@ export class ProducerClient implements AsyncDisposable {
     };
     const encoded = encodeProducerRecord(record, this.#env.clock.wallMs(), onResult);
     checkRecordSize(encoded, this.#settings.maxRequestBytes);
-    return this.#reserve(window, encoded.bytes, () => this.#accept(encoded.topic, [encoded]));
+    return this.#reserve(window, encoded.bytes, encoded.topic, [encoded]);
   }
 
   #enqueueAll<Key, Value>(
@@ -262,13 +263,20 @@ export class ProducerClient implements AsyncDisposable {
       bytes += one.bytes;
       return one;
     });
-    return this.#reserve(window, bytes, () => this.#accept(topic.name, encoded));
+    return this.#reserve(window, bytes, topic.name, encoded);
   }
 
-  #reserve(window: FlushWindow, bytes: number, accept: () => void): Promise<void> | undefined {
+  #reserve(
+    window: FlushWindow,
+    bytes: number,
+    topic: string,
+    given: readonly PendingRecord[],
+  ): Promise<void> | undefined {
     window.pending++;
-    const accepted = this.#memory.reserve(bytes, accept);
+    let records = given;
+    const accepted = this.#memory.reserve(bytes, () => this.#accept(topic, records));
     if (accepted === undefined) return undefined;
+    records = given.map(withOwnBytes);
     this.#sender.wake();
     return accepted.catch((error: Error) => {
       this.#countResult(window);
@@ -325,7 +333,7 @@ export class ProducerClient implements AsyncDisposable {
   #accept(name: string, records: readonly PendingRecord[]): void {
     const waiting = this.#awaitingTopic.get(name);
     if (waiting !== undefined) {
-      for (const record of records) waiting.push(record);
+      for (const record of records) waiting.push(withOwnBytes(record));
       return;
     }
     const topic = this.#cluster.cache.topic(name);
@@ -333,7 +341,7 @@ export class ProducerClient implements AsyncDisposable {
       this.#append(topic, records);
       return;
     }
-    this.#awaitingTopic.set(name, [...records]);
+    this.#awaitingTopic.set(name, records.map(withOwnBytes));
     void this.#lookUpTopic(name);
   }
 

@@ -15,7 +15,7 @@ type KeyPart<Key> = null extends Key ? { readonly key?: NoInfer<Key> } : { reado
 
 /**
  * A record for a producer. Records with the same `key` go to the same partition, unless `partition` or a
- * partitioner function decides otherwise. Do not change the record's byte arrays before it is delivered.
+ * partitioner function decides otherwise. Its bytes are copied during the call, so you can reuse a buffer.
  */
 export type ProducerRecord<Key = RawPart, Value = RawPart> = {
   /** The topic's name, if key and value are strings or bytes; or a typed topic, which encodes them. */
@@ -159,6 +159,16 @@ export function encodeTopicRecord<Key, Value>(
   };
   const bytes = recordBytes(plain, plain.timestamp, 0) + recordOverheadBytes;
   return { topic: topic.name, ...plain, partition, onDelivered, bytes };
+}
+
+/** For a record that has to wait: its bytes may be in buffers that the caller reuses. */
+export function withOwnBytes(record: PendingRecord): PendingRecord {
+  const headers = record.headers?.map(({ key, value }) => ({ key, value: copyOf(value) })) ?? noHeaders;
+  return { ...record, key: copyOf(record.key), value: copyOf(record.value), headers };
+}
+
+function copyOf(bytes: Uint8Array | null): Uint8Array | null {
+  return bytes === null ? null : Buffer.from(bytes);
 }
 
 /** Throws ClientError RECORD_TOO_LARGE. */

@@ -5,7 +5,12 @@ import type { ConsumerOptions } from "../consumer/consumer-options.ts";
 import { type ConsumerRecord, decodeConsumerRecord, type TopicTable } from "../consumer/consumer-record.ts";
 import { asError, ClientError, HandlerError, hasClientCode, isRetriable } from "../errors.ts";
 import { emitEvent, type FailedRecordTold } from "../events.ts";
-import { checkRecordSize, encodeProducerRecord, type ProducerRecord } from "../producer/record.ts";
+import {
+  checkRecordSize,
+  encodeProducerRecord,
+  type ProducerRecord,
+  withOwnBytes,
+} from "../producer/record.ts";
 import { type TopicPartition, topicPartitionKey } from "../topic-partition.ts";
 import type { RawPart } from "../topics/codecs.ts";
 import { type AnyTopic, rawTopic } from "../topics/topic.ts";
@@ -179,7 +184,7 @@ class Output implements PipelineOutput {
     }
     const encoded = encodeProducerRecord(record, this.#wallMs(), () => {});
     checkRecordSize(encoded, this.#maxRequestBytes);
-    const { topic, key, value, headers, timestamp, partition } = encoded;
+    const { topic, key, value, headers, timestamp, partition } = withOwnBytes(encoded);
     this.records.push({ topic, key, value, headers, timestamp, partition: partition ?? undefined });
   }
 
