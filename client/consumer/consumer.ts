@@ -44,6 +44,12 @@ export interface CloseOptions {
   readonly leaveGroup?: boolean;
 }
 
+/** What other parts of the client tell a consumer that they create. */
+interface ConsumerRole {
+  /** No other consumer has its `groupInstanceId`, now or later. */
+  readonly isInstanceIdGenerated?: boolean;
+}
+
 /** How far the consumer is behind in a partition. */
 export interface PositionLag extends TopicPartition {
   /** Offset of the next record to read; -1: not known yet. */
@@ -74,7 +80,11 @@ export class ConsumerClient<T extends AnyTopic = RawTopic>
   #closing = Promise.resolve();
 
   /** Throws ClientError INVALID_OPTION. Connects at the first `assign` or `subscribe`. */
-  constructor(env: ClientEnv, options: ConsumerOptions<T>) {
+  constructor(
+    env: ClientEnv,
+    options: ConsumerOptions<T>,
+    { isInstanceIdGenerated = false }: ConsumerRole = {},
+  ) {
     const settings = readConsumerOptions(options);
     const onInvalid = options.onInvalid ?? null;
     const cluster = new Cluster(env, settings);
@@ -97,7 +107,16 @@ export class ConsumerClient<T extends AnyTopic = RawTopic>
     this.#group =
       groupId === null
         ? null
-        : new GroupSession({ env, cluster, settings, groupId, assigned, check, topicOf });
+        : new GroupSession({
+            env,
+            cluster,
+            settings,
+            groupId,
+            assigned,
+            check,
+            topicOf,
+            isInstanceIdGenerated,
+          });
     this.#runs = new ConsumerRuns({ env, settings, assigned, group: this.#group });
     this.#ranges = new OpenRanges({ env, settings, onInvalid });
     this.#signal = options.signal ?? null;

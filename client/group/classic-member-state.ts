@@ -15,7 +15,7 @@ import {
   encodeSubscription,
 } from "../../proto/kafka/consumer-protocol.ts";
 import type { JoinGroupResponse, SyncGroupResponse } from "../../proto/kafka/generated/messages.ts";
-import { ClientError } from "../errors.ts";
+import { ClientError, hasBrokerCode } from "../errors.ts";
 import {
   flattenTopics,
   groupByTopic,
@@ -29,6 +29,8 @@ import { actionFor, type ErrorAction } from "./membership.ts";
 interface ClassicMemberSettings {
   readonly groupId: string;
   readonly groupInstanceId: string | null;
+  /** No other consumer has that id, now or later. */
+  readonly isInstanceIdGenerated?: boolean;
   readonly assignors: readonly Assignor[];
   readonly sessionTimeoutMs: number;
   readonly rebalanceTimeoutMs: number;
@@ -203,15 +205,27 @@ export class ClassicMemberState {
     return version >= 4 ? { ...plain, groupInstanceId, asksForInterval } : { ...plain, groupInstanceId };
   }
 
+  /** The group keeps the partitions of a static member for its session timeout, unless it leaves for good. */
+  sendsLeave(isForGood: boolean): boolean {
+    const { groupInstanceId, isInstanceIdGenerated } = this.#settings;
+    if (isInstanceIdGenerated) return true;
+    return this.#memberId !== "" && (groupInstanceId === null || isForGood);
+  }
+
   leaveRequest(version: number, reason: string) {
-    const { groupId, groupInstanceId } = this.#settings;
+    const { groupId, groupInstanceId, isInstanceIdGenerated } = this.#settings;
     if (version < 3) return { groupId, memberId: this.#memberId };
-    const member = { memberId: this.#memberId, groupInstanceId };
+    // A join whose answer never came may have given the instance another member id.
+    const member = { memberId: isInstanceIdGenerated ? "" : this.#memberId, groupInstanceId };
     return { groupId, members: [version >= 5 ? { ...member, reason } : member] };
   }
 
-  /** To be called with the action for every answer. Returns it. */
+  /** To be called with the action for every answer. Returns what to do. */
   apply(action: ErrorAction): ErrorAction {
+    // Only a join of this member that arrived late can have taken over a generated instance id.
+    const isFenced = action.kind === "fail" && hasBrokerCode(action.error, "FENCED_INSTANCE_ID");
+    if (isFenced && this.#settings.isInstanceIdGenerated)
+      return this.apply({ kind: "lost", error: action.error, needsNewId: true });
     if (action.kind === "lost") {
       this.#generationId = -1;
       this.#isLeader = false;

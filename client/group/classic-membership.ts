@@ -147,8 +147,7 @@ export class ClassicMembership implements Membership {
 
   async leave({ isForGood, reason, timeoutMs }: { isForGood: boolean; reason: string; timeoutMs: number }) {
     const { coordinator, env } = this.#parts;
-    const comesBack = this.#times.groupInstanceId !== null && !isForGood;
-    if (this.#state.memberId === "" || comesBack) return;
+    if (!this.#state.sendsLeave(isForGood)) return;
     try {
       const body = (version: number) => this.#state.leaveRequest(version, reason);
       // Not on the connection for joins: a join that waits there would delay it.

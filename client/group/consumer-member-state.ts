@@ -15,6 +15,8 @@ import { actionFor, type ErrorAction } from "./membership.ts";
 interface ConsumerMemberSettings {
   readonly groupId: string;
   readonly groupInstanceId: string | null;
+  /** No other consumer has that id, now or later. */
+  readonly isInstanceIdGenerated?: boolean;
   readonly rackId: string | null;
   readonly rebalanceTimeoutMs: number;
   readonly remoteAssignor: string | null;
@@ -131,8 +133,8 @@ export class ConsumerMemberState {
 
   /** The group keeps the partitions of a static member for its session timeout, unless it leaves for good. */
   leaveHeartbeat(isForGood: boolean): HeartbeatBody {
-    const { groupId, groupInstanceId } = this.#settings;
-    const comesBack = groupInstanceId !== null && !isForGood;
+    const { groupId, groupInstanceId, isInstanceIdGenerated } = this.#settings;
+    const comesBack = groupInstanceId !== null && !isForGood && !isInstanceIdGenerated;
     return {
       groupId,
       memberId: this.memberId,

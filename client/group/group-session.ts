@@ -53,6 +53,8 @@ interface GroupSessionParts {
   readonly assigned: AssignedPartitions;
   readonly check: PositionCheck;
   readonly topicOf: (name: string) => AnyTopic;
+  /** No other consumer has its `groupInstanceId`, now or later: it always leaves for good. */
+  readonly isInstanceIdGenerated: boolean;
 }
 
 const noMember = {
@@ -301,6 +303,7 @@ export class GroupSession {
     const state = new ClassicMemberState({
       groupId,
       groupInstanceId,
+      isInstanceIdGenerated: this.#parts.isInstanceIdGenerated,
       assignors: assignorsOf(settings.assignors ?? ["range", "cooperativeSticky"]),
       sessionTimeoutMs,
       rebalanceTimeoutMs,
@@ -333,7 +336,7 @@ export class GroupSession {
   }
 
   #consumerMembership(): Membership {
-    const { env, settings, groupId } = this.#parts;
+    const { env, settings, groupId, isInstanceIdGenerated } = this.#parts;
     const { groupInstanceId, remoteAssignor, requestTimeoutMs } = settings;
     const rebalanceTimeoutMs = rebalanceTimeoutOf(settings);
     const own = { groupId, groupInstanceId, rackId: this.#rackId, rebalanceTimeoutMs, remoteAssignor };
@@ -343,7 +346,7 @@ export class GroupSession {
         coordinator: this.#coordinator,
         partitions: this.partitions,
         topics: this.#topics,
-        state: new ConsumerMemberState(randomUuid(env.random), own),
+        state: new ConsumerMemberState(randomUuid(env.random), { ...own, isInstanceIdGenerated }),
         subscription: () => this.#currentSubscription,
         events: this.#events,
       },

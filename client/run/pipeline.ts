@@ -82,16 +82,20 @@ class Pipeline<T extends AnyTopic> {
     const { groupInstanceId = null } = options;
     const needsInstanceId = transactionalId !== null && groupInstanceId === null;
     this.#ownInstanceId = needsInstanceId ? newInstanceId(env, transactionalId) : null;
-    this.#consumer = new ConsumerClient(env, {
-      offsetReset: "earliest",
-      ...options,
-      ...this.#listeners(options),
-      bootstrap,
-      groupId: settings.groupId,
-      groupInstanceId: groupInstanceId ?? this.#ownInstanceId,
-      autoCommit: false,
-      isolation: "readCommitted",
-    });
+    this.#consumer = new ConsumerClient(
+      env,
+      {
+        offsetReset: "earliest",
+        ...options,
+        ...this.#listeners(options),
+        bootstrap,
+        groupId: settings.groupId,
+        groupInstanceId: groupInstanceId ?? this.#ownInstanceId,
+        autoCommit: false,
+        isolation: "readCommitted",
+      },
+      { isInstanceIdGenerated: needsInstanceId },
+    );
     this.#producer = this.#createProducer();
     this.#clients = new RunClients(env, { ...options, bootstrap } as ConnectionOptions);
     this.#handler = new PipelineHandler({
@@ -195,9 +199,7 @@ class Pipeline<T extends AnyTopic> {
   }
 
   async #closeClients(timeoutMs: number): Promise<void> {
-    // No later start has this instance id, so the group need not keep its partitions.
-    const left = this.#consumer.close({ leaveGroup: this.#ownInstanceId !== null });
-    await Promise.all([left, this.#producer.close({ timeoutMs }), this.#clients.close()]);
+    await Promise.all([this.#consumer.close(), this.#producer.close({ timeoutMs }), this.#clients.close()]);
   }
 
   /** Whether the same records may succeed in another transaction. */

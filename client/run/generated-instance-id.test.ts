@@ -1,0 +1,61 @@
+// test: the instance id that a pipeline generates costs it nothing that a dynamic member has.
+import { describe, expect, it } from "vitest";
+import { ErrorCode } from "../../proto/errors.ts";
+import { TransactionStage } from "../../test/fakes/transaction-stage.ts";
+import { runPipeline } from "./pipeline.ts";
+import type { PipelineOptions } from "./pipeline-options.ts";
+
+function start(stage: TransactionStage, options: Partial<PipelineOptions>): Promise<Error | null> {
+  return runPipeline(stage.cluster.client, {
+    bootstrap: stage.cluster.bootstrap,
+    groupId: "g",
+    from: ["in"],
+    transactionalId: "a",
+    each: ({ value }, output) => output.send({ topic: "out", value }),
+    ...options,
+    consumer: { heartbeatIntervalMs: 200, sessionTimeoutMs: 45_000, ...options.consumer },
+  }).then(
+    () => null,
+    (error: Error) => error,
+  );
+}
+
+describe("a pipeline with a fixed transactional id", () => {
+  it.each(["classic", "consumer"] as const)(
+    "gives up its partitions when it exceeds maxPollIntervalMs: %s protocol",
+    async (groupProtocol) => {
+      const stage = new TransactionStage("newer", { groupProtocol, partitions: 1 });
+      stage.write("in", 0, ["v"]);
+      let isStuck = false;
+      const hang = (): Promise<void> => {
+        isStuck = true;
+        return new Promise(() => {});
+      };
+      void start(stage, { each: hang, consumer: { maxPollIntervalMs: 1_500, rebalanceTimeoutMs: 60_000 } });
+      await stage.until(() => isStuck);
+      await stage.world.runUntil(() => false, { withinMs: 2_500 });
+      void start(stage, { transactionalId: "b" });
+      await stage.until(() => stage.committed().length === 1, 5_000);
+      expect(stage.committed()).toEqual(["v"]);
+    },
+  );
+
+  it.each(["JoinGroup", "SyncGroup", "Heartbeat"] as const)(
+    "joins again when a late join of its own has fenced its %s",
+    async (api) => {
+      const stage = new TransactionStage("newer");
+      let isFenced = false;
+      stage.cluster.fault = (request) => {
+        if (isFenced || request.api !== api) return null;
+        isFenced = true;
+        return { kind: "answer", body: { errorCode: ErrorCode.FENCED_INSTANCE_ID } };
+      };
+      void start(stage, {});
+      await stage.until(() => isFenced);
+      await stage.world.runUntil(() => false, { withinMs: 1_000 });
+      stage.write("in", 0, ["v"]);
+      await stage.until(() => stage.committed().length === 1);
+      expect(stage.committed()).toEqual(["v"]);
+    },
+  );
+});
