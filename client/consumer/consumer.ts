@@ -224,6 +224,15 @@ export class ConsumerClient<T extends AnyTopic = RawTopic>
   }
 
   /**
+   * Adds to each offset the id of the topic that this consumer has read it from, for a list that you give to
+   * `transaction.sendOffsets`. An offset is then not committed for a new topic of the same name. Throws
+   * `ClientError` NO_GROUP or INVALID_OPTION.
+   */
+  withTopicIds(offsets: readonly OffsetCommit[]): OffsetCommit[] {
+    return this.#needGroup("withTopicIds").committer.withTopicIds(offsets, "withTopicIds");
+  }
+
+  /**
    * Continues each partition at its committed offset, or where it began if there is none. Call it after an
    * aborted transaction, so that its records are read again.
    *
@@ -274,7 +283,8 @@ export class ConsumerClient<T extends AnyTopic = RawTopic>
     const reader = this.#assigned.get(partition, "seek");
     const target = startTargetOf(to, "seek: the position");
     if ("offset" in target) {
-      reader.seek(target.offset, -1);
+      if (reader.isInHand(target.offset)) reader.seekInSameTopic(target.offset, -1);
+      else reader.seek(target.offset, -1);
     } else {
       const { topic, partition: number } = partition;
       const [found, end] = await this.#check.lookUp([

@@ -29,6 +29,12 @@ export interface ReaderStart {
   readonly assignmentId?: number;
 }
 
+/** How far a topic was read. */
+interface TopicEnd {
+  readonly topicId: string;
+  readonly position: number;
+}
+
 /**
  * So many empty responses in a row mean that there are no records before the end. One is not enough: a broker
  * with tiered storage may return nothing when it was too slow.
@@ -61,6 +67,9 @@ export class PartitionReader {
   #validatedEpoch = -1;
   /** The topic whose offsets these are; null until the first fetch. */
   #topicId: string | null = null;
+  /** The topic and the position before the last seek; and the same for the last topic that was replaced. */
+  #beforeSeek: TopicEnd | null = null;
+  #replaced: TopicEnd | null = null;
   #highWatermark = -1;
   #logStart = -1;
   /** How far the broker lets this consumer read: high watermark or last stable offset. */
@@ -211,8 +220,15 @@ export class PartitionReader {
     if (this.#state === "held") this.#state = this.#stateAtRest();
   }
 
-  /** Sets the position. Also after a failure. */
+  /** Sets the position, in the topic that has the name at the next fetch. Also after a failure. */
   seek(offset: number, leaderEpoch: number): void {
+    if (this.#topicId !== null) this.#beforeSeek = { topicId: this.#topicId, position: this.#position };
+    this.#topicId = null;
+    this.seekInSameTopic(offset, leaderEpoch);
+  }
+
+  /** Sets the position to an offset of the topic that was read so far, even if that has been replaced. */
+  seekInSameTopic(offset: number, leaderEpoch: number): void {
     this.#seeks++;
     this.#inHand = "nothing";
     this.#processed = offset;
@@ -221,7 +237,6 @@ export class PartitionReader {
     this.#position = offset;
     this.#positionEpoch = leaderEpoch;
     this.#validatedEpoch = -1;
-    this.#topicId = null;
     this.#failure = null;
     this.#failures = 0;
     this.#retryAtMs = 0;
@@ -400,13 +415,38 @@ export class PartitionReader {
   /** Records that the run got and has not processed are read again. */
   endRun(): void {
     this.#isFull = false;
-    if (this.#inHand === "run") this.seek(this.#processed, -1);
+    if (this.#inHand === "run") this.seekInSameTopic(this.#processed, -1);
   }
 
   /** False: the topic was deleted and created again since the first fetch. */
   isOfTopic(topicId: string | null): boolean {
-    this.#topicId ??= topicId;
-    return this.#topicId === topicId;
+    if (this.#topicId !== null) return this.#topicId === topicId;
+    this.#topicId = topicId;
+    if (this.#beforeSeek !== null && this.#beforeSeek.topicId !== topicId) {
+      this.#replaced = this.#beforeSeek;
+      this.#firstPosition = this.#position;
+    }
+    return true;
+  }
+
+  /** Whether it has moved on to a new topic of the same name. */
+  get hasChangedTopic(): boolean {
+    return this.#replaced !== null;
+  }
+
+  /**
+   * The topic that an offset belongs to; null: not known. A program may still hold an offset of a replaced
+   * topic. That shows as long as the new one has not been read as far.
+   */
+  topicIdAt(offset: number): string | null {
+    const replaced = this.#replaced;
+    const isOld = replaced !== null && offset > this.#position && offset <= replaced.position;
+    return isOld ? replaced.topicId : this.#topicId;
+  }
+
+  /** Whether the record was handed out and is not known to be processed. */
+  isInHand(offset: number): boolean {
+    return this.#inHand !== "nothing" && offset >= this.#processed && offset < this.#handedOut;
   }
 
   /**

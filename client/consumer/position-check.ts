@@ -87,6 +87,8 @@ export class PositionCheck {
       "the topic was created again, reading it from its start",
     );
     reader.seek(start!.offset, start!.leaderEpoch);
+    // Not only at the next fetch: the partition may be paused, and be committed meanwhile.
+    reader.isOfTopic(this.#cluster.cache.topic(topic)?.topicId ?? null);
   }
 
   /**

@@ -16,7 +16,7 @@ import {
   type MemberIdentity,
   noAction,
 } from "./membership.ts";
-import type { CommitEntry, CommittedOffset } from "./offset-commit.ts";
+import { type CommitEntry, type CommittedOffset, commitTopics } from "./offset-commit.ts";
 
 /** First version of OffsetFetch that returns all offsets of a group. */
 const allOffsetsFrom = 2;
@@ -27,6 +27,7 @@ interface CommittedOffsetsParts {
   readonly sleeper: Sleeper;
   readonly identity: () => MemberIdentity;
   readonly groupId: string;
+  readonly refreshMetadata: () => void;
 }
 
 interface RetryOptions {
@@ -141,25 +142,12 @@ export class CommittedOffsets {
   async #commitOnce(what: string, entries: readonly CommitEntry[]): Promise<ErrorAction> {
     const { coordinator, identity, groupId } = this.#parts;
     const { memberId, generationOrMemberEpoch, groupInstanceId } = identity();
-    const entryByKey = new Map(entries.map((entry) => [topicPartitionKey(entry), entry]));
-    const topics = groupByTopic([...entryByKey.values()]);
     const body = (version: number) => ({
       groupId,
       generationIdOrMemberEpoch: generationOrMemberEpoch,
       memberId,
       ...(version >= 7 ? { groupInstanceId } : {}),
-      topics: topics.map(({ topic, partitions }) => ({
-        name: topic,
-        partitions: partitions.map((partition) => {
-          const { offset, leaderEpoch, metadata } = entryByKey.get(topicPartitionKey({ topic, partition }))!;
-          return {
-            partitionIndex: partition,
-            committedOffset: offset,
-            committedMetadata: metadata ?? "",
-            ...(version >= 6 ? { committedLeaderEpoch: leaderEpoch } : {}),
-          };
-        }),
-      })),
+      topics: commitTopics(entries),
     });
     try {
       const answer = await coordinator.request("control", apis.OffsetCommit, body, { versions: { min: 2 } });
@@ -167,6 +155,8 @@ export class CommittedOffsets {
       for (const { name, partitions } of answer.topics) {
         for (const { partitionIndex, errorCode } of partitions) {
           const action = actionFor(`${what}: ${name}-${partitionIndex}`, errorCode);
+          // The topic was replaced, and a later attempt leaves it out; or the coordinator lags behind.
+          if (errorCode === ErrorCode.UNKNOWN_TOPIC_ID) this.#parts.refreshMetadata();
           // To retry the commit for a deleted topic would delay a rebalance.
           const isDeleted = errorCode === ErrorCode.UNKNOWN_TOPIC_OR_PARTITION && action.kind === "retry";
           worst = worse(worst, isDeleted ? { kind: "fail", error: action.error } : action);

@@ -1,6 +1,7 @@
 // shell: the offset commits of one consumer: of processed records, in intervals, and those that the program
-// requests. It commits no partition that another member owns.
+// requests. It commits no partition that another member owns, and no offset of a replaced topic.
 import type { ClientEnv } from "../../base/ports/env.ts";
+import type { Uuid } from "../../base/uuid.ts";
 import { ErrorCode } from "../../proto/errors.ts";
 import type { AssignedPartitions } from "../consumer/assigned-partitions.ts";
 import type { ConsumerSettings } from "../consumer/consumer-options.ts";
@@ -16,6 +17,7 @@ import {
   CommitPositions,
   type CommittedOffset,
   type GroupOffsets,
+  isOfReplacedTopic,
   type OffsetCommit,
   readCommit,
 } from "./offset-commit.ts";
@@ -28,6 +30,8 @@ interface CommitterParts {
   readonly offsets: CommittedOffsets;
   readonly sleeper: Sleeper;
   readonly identity: () => MemberIdentity;
+  /** As of the last metadata. */
+  readonly topicIdOf: (topic: string) => Uuid | undefined;
   /** False: the program assigned the partitions, and may commit any offset. */
   readonly isMember: () => boolean;
   readonly onRefused: (action: ErrorAction) => void;
@@ -74,13 +78,30 @@ export class OffsetCommitter {
 
   /** Commits these offsets. Rejects as `commitHandedOut` does, and with ClientError INVALID_OPTION. */
   async commitOffsets(commits: readonly OffsetCommit[]): Promise<void> {
-    const entries = commits.map((one) => readCommit(one, "commit"));
+    const entries = this.withTopicIds(commits, "commit");
     const ownership = this.#ownershipOf(entries);
     ownership.check();
     const owned = (): CommitEntry[] =>
-      entries.filter(ownership.isOwned).map((entry) => this.#withLeaderEpoch(entry));
+      this.#withoutReplaced(entries)
+        .filter(ownership.isOwned)
+        .map((entry) => this.#withLeaderEpoch(entry));
     await this.#commit(owned, { timeoutMs: this.#parts.settings.apiTimeoutMs, isFixed: true });
     ownership.check();
+  }
+
+  /** As `ConsumerClient.withTopicIds`. */
+  withTopicIds(commits: readonly OffsetCommit[], call: string): CommitEntry[] {
+    const entries = commits.map((one) => {
+      const entry = readCommit(one, call);
+      const topicId = entry.topicId ?? this.#parts.assigned.find(entry)?.topicIdAt(entry.offset) ?? undefined;
+      return { ...entry, topicId };
+    });
+    return this.#withoutReplaced(entries);
+  }
+
+  /** The offsets of a deleted topic are deleted with it. In its successor they would skip records. */
+  #withoutReplaced(entries: readonly CommitEntry[]): CommitEntry[] {
+    return entries.filter((entry) => !isOfReplacedTopic(entry, this.#parts.topicIdOf(entry.topic)));
   }
 
   // ---- With transactions ----
@@ -135,7 +156,7 @@ export class OffsetCommitter {
       // Meanwhile the group may have given the partition to another member.
       if (assigned.find(reader) !== reader) continue;
       const { offset, leaderEpoch } = committed[index] ?? { offset: reader.firstPosition, leaderEpoch: -1 };
-      if (reader.position !== offset) reader.seek(offset, leaderEpoch);
+      if (reader.position !== offset) reader.seekInSameTopic(offset, leaderEpoch);
       reader.committed(reader.handOuts());
     }
     this.positions.takeCutOff();
@@ -174,12 +195,15 @@ export class OffsetCommitter {
   #due(offsetOf: (reader: PartitionReader) => number, only: ReadonlySet<string> | null): CommitEntry[] {
     const readers = this.#parts.assigned.all.map(({ reader }) => reader);
     const chosen = only === null ? readers : readers.filter((reader) => only.has(topicPartitionKey(reader)));
-    return this.positions.due(
+    const due = this.positions.due(
       chosen.map((reader) => {
-        const { topic, partition, positionEpoch: leaderEpoch, positionId } = reader;
-        return { topic, partition, offset: offsetOf(reader), leaderEpoch, positionId };
+        const { topic, partition, positionEpoch: leaderEpoch, positionId, hasChangedTopic } = reader;
+        const offset = offsetOf(reader);
+        const topicId = reader.topicIdAt(offset) ?? undefined;
+        return { topic, partition, offset, leaderEpoch, positionId, topicId, hasChangedTopic };
       }),
     );
+    return this.#withoutReplaced(due);
   }
 
   #withLeaderEpoch(entry: CommitEntry): CommitEntry {

@@ -92,7 +92,8 @@ export class GroupSession {
       retryTopics: () => this.#retryTopics.keys(),
     });
     const identity = (): MemberIdentity => this.identity;
-    const offsets = new CommittedOffsets({ env, coordinator, sleeper, identity, groupId });
+    const refreshMetadata = (): void => cluster.requestRefresh();
+    const offsets = new CommittedOffsets({ env, coordinator, sleeper, identity, groupId, refreshMetadata });
     const committer = new OffsetCommitter({
       env,
       settings,
@@ -101,6 +102,7 @@ export class GroupSession {
       offsets,
       sleeper,
       identity: () => this.identity,
+      topicIdOf: (topic) => cluster.cache.topic(topic)?.topicId,
       isMember: () => this.#membership !== null,
       onRefused: (action) => this.#membership?.member.commitRefused(action),
     });

@@ -1,5 +1,6 @@
 // core: offsets that a group commits, and which offsets of a member are due. An automatic commit never goes
 // back behind an acknowledged one, unless the position was set by a seek since.
+import { type Uuid, zeroUuid } from "../../base/uuid.ts";
 import { ClientError } from "../errors.ts";
 import { quote } from "../options/read-options.ts";
 import { type TopicPartition, topicPartitionKey } from "../topic-partition.ts";
@@ -21,6 +22,8 @@ export interface CommittedOffset extends TopicPartition {
 /** An offset to be sent in OffsetCommit. */
 export interface CommitEntry extends OffsetCommit {
   readonly leaderEpoch: number;
+  /** The topic that it was read from, if that is known. */
+  readonly topicId?: Uuid | undefined;
 }
 
 /** The consumer as a member of its group. */
@@ -57,16 +60,22 @@ interface CommitPosition extends TopicPartition {
   readonly leaderEpoch: number;
   /** Of the reader: changes with each seek. */
   readonly positionId: number;
+  readonly topicId?: Uuid | undefined;
+  /** The reader has moved on to a new topic of the same name. */
+  readonly hasChangedTopic?: boolean;
 }
 
 export class CommitPositions {
-  readonly #acknowledged = new Map<string, { offset: number; positionId: number }>();
+  readonly #acknowledged = new Map<
+    string,
+    { offset: number; positionId: number; topicId: Uuid | undefined }
+  >();
   /** Partitions that were given up while the program had records of them that were not committed. */
   readonly #cutOff = new Map<string, TopicPartition>();
 
   /** The committed offset of a partition when it is assigned; -1: none. */
-  add(partition: TopicPartition, offset: number, positionId: number): void {
-    this.#acknowledged.set(topicPartitionKey(partition), { offset, positionId });
+  add(partition: TopicPartition, offset: number, positionId: number, topicId?: Uuid): void {
+    this.#acknowledged.set(topicPartitionKey(partition), { offset, positionId, topicId });
   }
 
   /** The partitions are given up. */
@@ -89,13 +98,14 @@ export class CommitPositions {
   due(positions: readonly CommitPosition[]): CommitEntry[] {
     const entries: CommitEntry[] = [];
     for (const position of positions) {
-      const { topic, partition, offset, leaderEpoch, positionId } = position;
+      const { topic, partition, offset, leaderEpoch, positionId, topicId } = position;
       if (offset < 0) continue;
       const known = this.#acknowledged.get(topicPartitionKey(position));
       const isDue =
         known === undefined ||
+        (position.hasChangedTopic === true && known.topicId !== topicId) ||
         (known.positionId === positionId ? offset > known.offset : offset !== known.offset);
-      if (isDue) entries.push({ topic, partition, offset, leaderEpoch, metadata: "" });
+      if (isDue) entries.push({ topic, partition, offset, leaderEpoch, metadata: "", topicId });
     }
     return entries;
   }
@@ -107,9 +117,41 @@ export class CommitPositions {
   ): void {
     for (const entry of entries) {
       const positionId = positionIdOf(entry);
-      if (positionId !== null) this.add(entry, entry.offset, positionId);
+      if (positionId !== null) this.add(entry, entry.offset, positionId, entry.topicId);
     }
   }
+}
+
+/** Whether the offset was read from a topic that was deleted, and the topic `presentId` has its name now. */
+export function isOfReplacedTopic({ topicId = zeroUuid }: CommitEntry, presentId: Uuid = zeroUuid): boolean {
+  return topicId !== zeroUuid && presentId !== zeroUuid && topicId !== presentId;
+}
+
+interface CommitTopic {
+  name: string;
+  topicId: Uuid;
+  partitions: {
+    partitionIndex: number;
+    committedOffset: number;
+    committedLeaderEpoch: number;
+    committedMetadata: string;
+  }[];
+}
+
+/** The topics of an OffsetCommit or TxnOffsetCommit request. The last entry of a partition counts. */
+export function commitTopics(entries: readonly CommitEntry[]): CommitTopic[] {
+  const last = new Map(entries.map((entry) => [topicPartitionKey(entry), entry]));
+  const topics = Map.groupBy(last.values(), ({ topic, topicId = zeroUuid }) => `${topicId} ${topic}`);
+  return [...topics.values()].map((ofTopic) => ({
+    name: ofTopic[0]!.topic,
+    topicId: ofTopic[0]!.topicId ?? zeroUuid,
+    partitions: ofTopic.map(({ partition, offset, leaderEpoch, metadata }) => ({
+      partitionIndex: partition,
+      committedOffset: offset,
+      committedLeaderEpoch: leaderEpoch,
+      committedMetadata: metadata ?? "",
+    })),
+  }));
 }
 
 /** Checks an offset of the program. Throws ClientError INVALID_OPTION. */
@@ -118,8 +160,8 @@ export function readCommit(given: OffsetCommit, call: string): CommitEntry {
   const isTopic = typeof topic === "string" && topic !== "";
   const isPartition = Number.isInteger(partition) && partition >= 0;
   if (isTopic && isPartition && Number.isSafeInteger(offset) && offset >= 0) {
-    const leaderEpoch = (given as Partial<CommitEntry>).leaderEpoch ?? -1;
-    return { topic, partition, offset, metadata: metadata ?? "", leaderEpoch };
+    const { leaderEpoch, topicId } = given as Partial<CommitEntry>;
+    return { topic, partition, offset, metadata: metadata ?? "", leaderEpoch: leaderEpoch ?? -1, topicId };
   }
   const shown = `${quote(topic)}, partition ${quote(partition)}, offset ${quote(offset)}`;
   const text = `${call}: ${shown}; it should be a topic's name, and whole numbers of 0 or more`;

@@ -22,8 +22,15 @@ import {
   mayHaveBeenWritten,
 } from "../errors.ts";
 import { CoordinatorConnection } from "../group/coordinator-connection.ts";
-import type { CommitEntry, GroupMetadata, TransactionOffsets } from "../group/offset-commit.ts";
-import { groupByTopic, type TopicPartition, topicPartitionKey } from "../topic-partition.ts";
+import {
+  type CommitEntry,
+  commitTopics,
+  type GroupMetadata,
+  isOfReplacedTopic,
+  type TransactionOffsets,
+} from "../group/offset-commit.ts";
+import { TopicLookup } from "../group/topic-lookup.ts";
+import { groupByTopic, type TopicPartition } from "../topic-partition.ts";
 import type { ProducerIdentity } from "./batch.ts";
 import type { ProducerSettings } from "./producer-options.ts";
 
@@ -186,38 +193,45 @@ export class TransactionRequests {
     scope: RequestScope,
   ): Promise<void> {
     const transactionalId = this.#transactionalId;
-    const byPartition = new Map(offsets.map((entry) => [topicPartitionKey(entry), entry]));
-    const topics = groupByTopic([...byPartition.values()]).map(({ topic, partitions }) => ({
-      name: topic,
-      partitions: partitions.map((partition) => {
-        const entry = byPartition.get(topicPartitionKey({ topic, partition }))!;
-        return {
-          partitionIndex: partition,
-          committedOffset: entry.offset,
-          committedLeaderEpoch: entry.leaderEpoch,
-          committedMetadata: entry.metadata ?? "",
-        };
-      }),
-    }));
     const { producerId, epoch: producerEpoch } = identity;
     const member = { generationId, memberId, groupInstanceId };
-    const body = { transactionalId, groupId, producerId, producerEpoch, ...member, topics };
+    const body = { transactionalId, groupId, producerId, producerEpoch, ...member };
     const what = `commit offsets of group ${groupId} in the transaction of ${transactionalId}`;
     const coordinator = this.#groupCoordinator(groupId);
     const versions = isNewProtocol
       ? { min: firstNewOffsetVersion }
       : { min: firstOffsetVersion, max: firstNewOffsetVersion - 1 };
-    await this.#repeat({ what, coordinator, ...scope }, () =>
-      this.#send(coordinator, what, apis.TxnOffsetCommit, body, versions, (answer) =>
-        mainFault(
-          answer.topics.flatMap(({ name, partitions }) =>
-            partitions.map(({ partitionIndex, errorCode: code }) => {
-              return { code, at: `${name}-${partitionIndex}` };
-            }),
-          ),
-        ),
-      ),
-    );
+    let left = offsets;
+    await this.#repeat({ what, coordinator, ...scope }, async () => {
+      try {
+        await this.#send(
+          coordinator,
+          what,
+          apis.TxnOffsetCommit,
+          { ...body, topics: commitTopics(left) },
+          versions,
+          (answer) =>
+            mainFault(
+              answer.topics.flatMap(({ name, partitions }) =>
+                partitions.map(({ partitionIndex, errorCode: code }) => {
+                  return { code, at: `${name}-${partitionIndex}` };
+                }),
+              ),
+            ),
+        );
+      } catch (error) {
+        if (hasBrokerCode(error, "UNKNOWN_TOPIC_ID")) left = await this.#withoutReplaced(left);
+        throw error;
+      }
+    });
+  }
+
+  /** The refusal alone does not show that a topic was replaced: the coordinator may lag behind. */
+  async #withoutReplaced(offsets: readonly CommitEntry[]): Promise<readonly CommitEntry[]> {
+    const timeoutMs = this.#settings.requestTimeoutMs;
+    const lookup = new TopicLookup(this.#cluster, { timeoutMs, retryTopics: () => [] });
+    const topics = await lookup.shapes([...new Set(offsets.map(({ topic }) => topic))]);
+    return offsets.filter((entry) => !isOfReplacedTopic(entry, topics.get(entry.topic)?.topicId));
   }
 
   /**
@@ -316,6 +330,7 @@ const answersOfCoordinators: readonly ErrorName[] = [
   "COORDINATOR_LOAD_IN_PROGRESS",
   "CONCURRENT_TRANSACTIONS",
   "UNKNOWN_TOPIC_OR_PARTITION",
+  "UNKNOWN_TOPIC_ID",
 ];
 
 /** The member is not in the group, or the group has changed since it got its partitions. */

@@ -26,6 +26,11 @@ describe("a pipeline with a fixed transactional id", () => {
     async (groupProtocol) => {
       const stage = new TransactionStage("newer", { groupProtocol, partitions: 1 });
       stage.write("in", 0, ["v"]);
+      const epochs = new Set<unknown>();
+      stage.cluster.fault = ({ api, body }) => {
+        if (api === "ConsumerGroupHeartbeat") epochs.add(Reflect.get(body as object, "memberEpoch"));
+        return null;
+      };
       let isStuck = false;
       const hang = (): Promise<void> => {
         isStuck = true;
@@ -37,6 +42,7 @@ describe("a pipeline with a fixed transactional id", () => {
       void start(stage, { transactionalId: "b" });
       await stage.until(() => stage.committed().length === 1, 5_000);
       expect(stage.committed()).toEqual(["v"]);
+      expect(epochs, "the epoch of a static member that will come back").not.toContain(-2);
     },
   );
 

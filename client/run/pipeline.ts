@@ -283,6 +283,8 @@ class Pipeline<T extends AnyTopic> {
   async #retryLater(record: ConsumerRecord, delayMs: number): Promise<void> {
     const { topic, partition, offset } = record;
     try {
+      // The consumer has moved on to a new topic of the same name, where the offset means another record.
+      if (this.#consumer.position(record) <= offset) return;
       await this.#consumer.seek(record, { offset });
       if (delayMs === 0) return;
       this.#consumer.pause([record]);

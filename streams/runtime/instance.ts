@@ -232,7 +232,10 @@ export class StreamsInstance {
     return new TransactionalWrites(
       this.#env,
       { ...options, transactionalId, transactionTimeoutMs },
-      { groupMetadata: () => this.#groupMetadata() },
+      {
+        groupMetadata: () => this.#groupMetadata(),
+        withTopicIds: (offsets) => this.#consumer.withTopicIds(offsets),
+      },
     );
   }
 

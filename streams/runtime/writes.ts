@@ -74,7 +74,7 @@ export class PlainWrites implements Writes {
 export class TransactionalWrites implements Writes {
   readonly #env: ClientEnv;
   readonly #options: ProducerOptions & { readonly transactionalId: string };
-  readonly #consumer: Pick<ConsumerClient, "groupMetadata">;
+  readonly #consumer: Pick<ConsumerClient, "groupMetadata" | "withTopicIds">;
   #producer: ProducerClient;
   #open: Transaction | null = null;
   #isCommitting = false;
@@ -84,7 +84,7 @@ export class TransactionalWrites implements Writes {
   constructor(
     env: ClientEnv,
     options: ProducerOptions & { readonly transactionalId: string },
-    consumer: Pick<ConsumerClient, "groupMetadata">,
+    consumer: Pick<ConsumerClient, "groupMetadata" | "withTopicIds">,
   ) {
     this.#env = env;
     this.#options = options;
@@ -118,7 +118,7 @@ export class TransactionalWrites implements Writes {
     this.#isCommitting = true;
     try {
       await this.#producer.flush();
-      const offsets = findOffsets();
+      const offsets = this.#consumer.withTopicIds(findOffsets());
       const group = (): ReturnType<ConsumerClient["groupMetadata"]> => this.#consumer.groupMetadata();
       // `commit` reports what fails.
       transaction.sendOffsets({ offsets, group }).catch(() => {});

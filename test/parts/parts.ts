@@ -111,7 +111,7 @@ const named: readonly Part[] = [
     about: "consumer groups with several processes and clients, whose members are killed",
     files: [
       "test/process/{consumer-groups,consume-group,group-members,group-resume}.test.ts",
-      "test/process/{mixed-group,close-on-signal}.test.ts",
+      "test/process/{mixed-group,close-on-signal,recreated-topic}.test.ts",
     ],
     needs: ["kcat", "clients"],
     covers: ["cluster/coordinator/", "client/group/", "client/run/"],

@@ -115,6 +115,10 @@ export const deleteGroupsApi = defineApi("DeleteGroups", {
   }),
 });
 
+/**
+ * The tagged field `topicId` is Ottla's own: the topic that the offsets were read from. If another topic has
+ * its name now, its partitions get UNKNOWN_TOPIC_ID.
+ */
 export const offsetCommitApi = defineApi("OffsetCommit", {
   key: 8,
   versions: "0-9",
@@ -135,6 +139,7 @@ export const offsetCommitApi = defineApi("OffsetCommit", {
         field("commitTimestamp", "int64", "1; = -1"),
         field("committedMetadata", "string", "0+; null 0+"),
       ]),
+      field("topicId", "uuid", "8+; tag 10000; ignorable"),
     ]),
   ],
   response: [

@@ -144,6 +144,7 @@ export const writeTxnMarkersApi = defineApi("WriteTxnMarkers", {
   }),
 });
 
+/** The tagged field `topicId` is Ottla's own, as in OffsetCommit. */
 export const txnOffsetCommitApi = defineApi("TxnOffsetCommit", {
   key: 28,
   versions: "0-5",
@@ -165,6 +166,7 @@ export const txnOffsetCommitApi = defineApi("TxnOffsetCommit", {
         field("committedLeaderEpoch", "int32", "2+; = -1; ignorable"),
         field("committedMetadata", "string", "0+; null 0+"),
       ]),
+      field("topicId", "uuid", "3+; tag 10000; ignorable"),
     ]),
   ],
   response: [

@@ -338,6 +338,8 @@ export interface OffsetCommitRequest {
 export interface OffsetCommitRequestOffsetCommitRequestTopic {
   name: string;
   partitions: OffsetCommitRequestOffsetCommitRequestPartition[];
+  /** Versions 8+. */
+  topicId: Uuid;
 }
 
 export interface OffsetCommitRequestOffsetCommitRequestPartition {
@@ -1050,6 +1052,8 @@ export interface TxnOffsetCommitRequest {
 export interface TxnOffsetCommitRequestTxnOffsetCommitRequestTopic {
   name: string;
   partitions: TxnOffsetCommitRequestTxnOffsetCommitRequestPartition[];
+  /** Versions 3+. */
+  topicId: Uuid;
 }
 
 export interface TxnOffsetCommitRequestTxnOffsetCommitRequestPartition {

@@ -2,6 +2,7 @@
 //
 // Sources: kafka-protocol OffsetCommit, OffsetFetch, OffsetDelete; KIP-447 (stable offsets), KIP-709 (many
 // groups in one request), KIP-496.
+import { type Uuid, zeroUuid } from "../../../base/uuid.ts";
 import type { OffsetResults } from "../../../cluster/coordinator/offsets/offsets.ts";
 import { coordinatorPartition } from "../../../cluster/coordinator/shard/coordinator-topic.ts";
 import { offsetsTopic } from "../../../cluster/metadata/internal-topics.ts";
@@ -20,15 +21,16 @@ export async function handleOffsetCommit(
   const { groupId, topics } = request;
   validateGroupId(groupId);
   const shard = ports.groups.shardFor(groupId);
+  const { present, refused } = checkTopics(ports, topics);
   const results = await shard.offsets.commit(groupId, {
     generation: request.generationIdOrMemberEpoch,
     memberId: request.memberId,
     groupInstanceId: request.groupInstanceId,
     apiVersion,
     retentionTimeMs: request.retentionTimeMs,
-    topics: existingPartitions(ports, topics).filter(({ partitions }) => partitions.length > 0),
+    topics: present,
   });
-  return { throttleTimeMs: 0, topics: withAllPartitions(topics, results) };
+  return { throttleTimeMs: 0, topics: withAllPartitions(topics, [...results, ...refused]) };
 }
 
 /**
@@ -52,7 +54,6 @@ export async function handleTxnOffsetCommit(
     groupInstanceId: request.groupInstanceId,
     apiVersion,
     retentionTimeMs: -1,
-    topics: existingPartitions(ports, topics).filter(({ partitions }) => partitions.length > 0),
   };
   try {
     const guard = offsets.guardTransaction(producer);
@@ -65,8 +66,14 @@ export async function handleTxnOffsetCommit(
       const code = result?.errorCode ?? ErrorCode.COORDINATOR_NOT_AVAILABLE;
       if (code !== ErrorCode.NONE) throw transactionError(errorName(code), result?.errorMessage);
     }
-    const results = await offsets.commitInTransaction(groupId, commit, { producer, guard });
-    return { throttleTimeMs: 0, topics: withAllPartitions(topics, results) };
+    // Only now: a topic may have been replaced while the transaction's coordinator was asked.
+    const { present, refused } = checkTopics(ports, topics);
+    const results = await offsets.commitInTransaction(
+      groupId,
+      { ...commit, topics: present },
+      { producer, guard },
+    );
+    return { throttleTimeMs: 0, topics: withAllPartitions(topics, [...results, ...refused]) };
   } catch (error) {
     throw leaderError(expectedError(error));
   }
@@ -100,6 +107,25 @@ function leaderError(error: BrokerError): BrokerError {
     default:
       return error;
   }
+}
+
+/** Separates the offsets that can be stored from those that were read from another topic of the same name. */
+function checkTopics<P extends { readonly partitionIndex: number }>(
+  ports: BrokerPorts,
+  topics: readonly { readonly name: string; readonly topicId: Uuid; readonly partitions: readonly P[] }[],
+): { present: { name: string; partitions: P[] }[]; refused: OffsetResults[] } {
+  const { other = [], same = [] } = Object.groupBy(topics, ({ name, topicId }) => {
+    const presentId = topicByName(ports.metadata.image, name)?.topicId ?? topicId;
+    return topicId === zeroUuid || topicId === presentId ? "same" : "other";
+  });
+  const errorCode = ErrorCode.UNKNOWN_TOPIC_ID;
+  return {
+    present: existingPartitions(ports, same).filter(({ partitions }) => partitions.length > 0),
+    refused: other.map(({ name, partitions }) => ({
+      name,
+      partitions: partitions.map(({ partitionIndex }) => ({ partitionIndex, errorCode })),
+    })),
+  };
 }
 
 /** The request without partitions that do not exist. */
