@@ -148,6 +148,18 @@ const cases: Case[] = [
     /^problem: 1 partition is below min.insync.replicas/,
   ],
   [
+    "a leader that its healthy followers do not follow",
+    topic({ isr: [1] }),
+    /^problem: .* under-replicated .* cannot reach broker 1.*peer.advertised.listener of broker 1$/,
+    /^problem: 1 partition is below min.insync.replicas/,
+  ],
+  [
+    "a leader that is alone because a follower is down",
+    { ...topic({ isr: [1] }), reports: [brokerReport(1), brokerReport(3)] },
+    /^problem: 1 partition is under-replicated \(t-0\). Wait until broker 2, 3 /,
+    /^problem: 1 partition is below min.insync.replicas/,
+  ],
+  [
     "a partition without a leader",
     topic({ leader: -1, replicas: [3], isr: [3] }),
     /^problem: 1 partition is without a leader \(t-0\). Start or repair broker 3/,

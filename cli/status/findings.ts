@@ -138,14 +138,37 @@ export function troubledPartitions(
   };
 }
 
-function partitionFindings({ topics, brokers, hanging }: ClusterReport, command: CommandLine): Finding[] {
+/**
+ * Leaders that no follower is in sync with, although the followers are healthy. One that is in sync with any
+ * partition of a leader proves that the leader can be reached.
+ */
+function unfollowedLeaders({ topics, reports }: ClusterReport): number[] {
+  const isHealthy = (id: number): boolean =>
+    reports.some(
+      (one) =>
+        one.id === id &&
+        !one.isCutOff &&
+        missingLogDirs(one).length === 0 &&
+        one.logDirs.every(({ hasFailed }) => !hasFailed),
+    );
+  const partitions = topics.flatMap((topic) => topic.partitions);
+  return [...Map.groupBy(partitions, ({ leader }) => leader)].flatMap(([leader, led]) => {
+    const followers = led.flatMap(settledReplicas).filter((id) => id !== leader);
+    const isAlone = leader >= 0 && followers.length > 0 && led.every(({ isr }) => isr.length === 1);
+    return isAlone && followers.every(isHealthy) ? [leader] : [];
+  });
+}
+
+function partitionFindings(report: ClusterReport, command: CommandLine): Finding[] {
+  const { topics, brokers, hanging } = report;
   const { underReplicated, underMinIsr, offline } = troubledPartitions(topics);
   const partitions = topics.flatMap((topic) => topic.partitions);
   const moving = partitions.filter(({ adding }) => adding !== null);
   const idsIn = (ids: readonly number[]): string => [...new Set(ids)].sort((a, b) => a - b).join(", ");
-  const lagging = underReplicated.flatMap((one) =>
-    settledReplicas(one).filter((id) => !one.isr.includes(id)),
-  );
+  const laggingIn = (some: readonly PartitionState[]): string =>
+    idsIn(some.flatMap((one) => settledReplicas(one).filter((id) => !one.isr.includes(id))));
+  const unfollowed = unfollowedLeaders(report);
+  const behind = underReplicated.filter(({ leader }) => !unfollowed.includes(leader));
   const unlisted = new Set(partitions.flatMap(({ replicas }) => replicas));
   for (const { id } of brokers) unlisted.delete(id);
   const about = (some: readonly PartitionState[], state: string, remedy: string): string[] => {
@@ -158,11 +181,17 @@ function partitionFindings({ topics, brokers, hanging }: ClusterReport, command:
         `broker ${id} has replicas, but is not listed. Start it, or add the listener that this command ` +
         "uses to its advertised.listeners",
     ),
-    ...about(
-      underReplicated,
-      "under-replicated",
-      `Wait until broker ${idsIn(lagging)} is up and has caught up`,
-    ),
+    ...unfollowed.flatMap((id) => {
+      const led = underReplicated.filter(({ leader }) => leader === id);
+      return about(
+        led,
+        "under-replicated",
+        `No follower is in sync with broker ${id}, the leader, although broker ${laggingIn(led)} is up. ` +
+          `Unless they are still catching up, they cannot reach broker ${id}, and their logs name the ` +
+          `address that they try. Check the network, and ottla.peer.advertised.listener of broker ${id}`,
+      );
+    }),
+    ...about(behind, "under-replicated", `Wait until broker ${laggingIn(behind)} is up and has caught up`),
     ...about(underMinIsr, "below min.insync.replicas", "Writes with acks=all are refused until then"),
     ...about(
       offline,

@@ -24,6 +24,7 @@ async function streamsOpened(seconds: number, batchBytesMax: number): Promise<nu
     clock: time.clock(() => true),
     random,
     log,
+    peerAddressOf: () => null,
     connect: () => ({ openPull }) as unknown as PeerCaller,
   };
   const client = new PullClient({ ...host, identity: () => ({}) } as unknown as PullClientHost, 1);
@@ -43,4 +44,34 @@ it("replaces a silent stream, but not while a large batch may be on its way", as
   expect(await streamsOpened(34, 30_000_000)).toBe(2);
   // With the largest limit for batches, a dead stream still ends.
   expect(await streamsOpened(125, 2 ** 31 - 1)).toBe(2);
+});
+
+it("warns once a minute about a leader that it cannot reach, with the address and the setting", async () => {
+  const options = { seed: 1, nodes: 1, partitions: 0, flushPolicy: "durable", minInsyncReplicas: 1 } as const;
+  const { time, random } = new VirtualCluster(options);
+  const warnings: string[] = [];
+  const openPull = () => ({
+    start: ({ onClose }: { onClose(error: Error): void }) => onClose(new Error("ECONNREFUSED")),
+  });
+  const host = {
+    clock: time.clock(() => true),
+    random,
+    log: {
+      debug: () => {},
+      warn: (facts: { error: string }, text: string) => warnings.push(`${facts.error}: ${text}`),
+    },
+    peerAddressOf: () => "wrong:9093",
+    connect: () => ({ openPull }),
+  };
+  const client = new PullClient(host as unknown as PullClientHost, 4);
+  client.add({ id: { topicId, partition: 0 } } as FollowerRole);
+  const countAfter = async (seconds: number): Promise<number> => {
+    for (let second = 0; second < seconds; second++) {
+      await time.run(1_000);
+      client.tick(time.nowMs);
+    }
+    return warnings.length;
+  };
+  expect([await countAfter(4), await countAfter(50), await countAfter(20)]).toEqual([0, 1, 2]);
+  expect(warnings[0]).toMatch(/^ECONNREFUSED: .*broker 4 at wrong:9093.*ottla.peer.advertised.listener/);
 });

@@ -33,12 +33,18 @@ export interface PullClientHost {
   /** A closed intake delays positions until the first tick after this time, so the follower stays in sync. */
   readonly heldMsMax: number;
   connect(nodeId: number): PeerCaller;
+  /** The peer address that a broker advertises; null if it is fenced or not registered. */
+  peerAddressOf(nodeId: number): string | null;
   /** This broker, with its present epoch. */
   identity(): { nodeId: number; brokerEpoch: number };
 }
 
 /** Received bytes that are worth an acknowledgement of their own. */
 const acknowledgeBytes = limits.pullCreditBytes / 4;
+
+/** Longer than it takes to replace a leader that has died. */
+const warnAfterMs = 5_000;
+const warnEveryMs = 60_000;
 
 export class PullClient {
   readonly leaderId: number;
@@ -66,6 +72,9 @@ export class PullClient {
   #acknowledgedBytes = 0;
   #lastReceivedMs = 0;
   #lastSentMs = 0;
+  /** When to warn if the leader has still sent nothing; null while its stream works. */
+  #warnAtMs: number | null = null;
+  #lastFailure = "";
 
   constructor(host: PullClientHost, leaderId: number) {
     this.#host = host;
@@ -147,11 +156,16 @@ export class PullClient {
 
   #open(): void {
     if (this.#isClosed || this.#stream !== null || this.#reconnectTimer !== null) return;
+    if (this.#warnAtMs === null) {
+      this.#warnAtMs = this.#host.clock.monotonicMs() + warnAfterMs;
+      this.#lastFailure = "it does not answer";
+    }
     let stream: Stream;
     try {
       stream = this.#host.connect(this.leaderId).openPull();
     } catch (error) {
       this.#host.log.debug({ leaderId: this.leaderId, error: String(error) }, "could not open a pull stream");
+      this.#lastFailure = String(error);
       this.#openLater();
       return;
     }
@@ -185,6 +199,7 @@ export class PullClient {
 
   #onClose(error: Error | null): void {
     this.#host.log.debug({ leaderId: this.leaderId, error: error?.message ?? null }, "a pull stream ended");
+    this.#lastFailure = error?.message ?? "it closed the stream";
     this.#dropStream();
     this.#openLater();
   }
@@ -210,6 +225,7 @@ export class PullClient {
    * to a process that is gone, and positions under the older broker epoch do not count.
    */
   reopen(): void {
+    this.#warnAtMs = null;
     this.#reconnectMs = reconnectMinMs;
     this.#reconnectTimer?.cancel();
     this.#reconnectTimer = null;
@@ -222,6 +238,7 @@ export class PullClient {
   #onData(data: PullData): void {
     this.#lastReceivedMs = this.#host.clock.monotonicMs();
     this.#reconnectMs = reconnectMinMs;
+    this.#warnAtMs = null;
     let bytes = 0;
     for (const part of data.parts) {
       bytes += part.records.length;
@@ -314,6 +331,7 @@ export class PullClient {
 
   /** Called periodically: reports unsynced positions, sends a heartbeat, and replaces a silent stream. */
   tick(nowMs: number): void {
+    if (this.#warnAtMs !== null && nowMs >= this.#warnAtMs) this.#warnUnreachable(nowMs);
     if (this.#stream === null) return;
     if (this.#isDead(nowMs - this.#lastReceivedMs)) {
       this.#host.log.info(
@@ -328,6 +346,18 @@ export class PullClient {
     this.#unsynced.clear();
     if (nowMs >= this.#heldUntilMs) this.#reportHeld();
     if (this.#toReport.size > 0 || nowMs - this.#lastSentMs >= pullHeartbeatMs) this.#schedule();
+  }
+
+  #warnUnreachable(nowMs: number): void {
+    const { leaderId } = this;
+    const address = this.#host.peerAddressOf(leaderId);
+    if (address === null || this.isEmpty) return;
+    this.#warnAtMs = nowMs + warnEveryMs;
+    this.#host.log.warn(
+      { leaderId, address, partitions: this.#roles.size, error: this.#lastFailure },
+      `cannot replicate from broker ${leaderId} at ${address}. If that broker is running, check the ` +
+        "network, and set its ottla.peer.advertised.listener to an address that the other brokers can reach",
+    );
   }
 
   #isDead(silentMs: number): boolean {

@@ -97,6 +97,10 @@ export class ReplicaSet implements PartitionOwner {
       heldMsMax: options.lagTimeMaxMs / 5,
       connect: options.connect.bind(options),
       identity,
+      peerAddressOf: (id) => {
+        const broker = this.#image.brokers.get(id);
+        return broker === undefined || broker.fenced ? null : `${broker.peerHost}:${broker.peerPort}`;
+      },
       brokerStatus,
       partition: (topicId, partition) => this.#partitions.get(topicId, partition),
     });
