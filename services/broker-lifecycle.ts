@@ -81,6 +81,8 @@ export class BrokerLifecycle {
   #registration: RegisterBrokerRequest | null = null;
   #isFenced = true;
   #isRegistered = false;
+  /** When a controller last accepted a heartbeat. */
+  #lastAcceptedMs = Number.NEGATIVE_INFINITY;
   /** The controller that handles a registration; -1: none. */
   #registeringWith = -1;
   #session: Session | null = null;
@@ -99,6 +101,12 @@ export class BrokerLifecycle {
   /** As the controller said last. */
   get isFenced(): boolean {
     return this.#isFenced;
+  }
+
+  /** No heartbeat was accepted for the length of a session, so other brokers may lead in this one's place. */
+  get hasLostController(): boolean {
+    const { clock, sessionTimeoutMs } = this.#options;
+    return clock.monotonicMs() - this.#lastAcceptedMs > sessionTimeoutMs;
   }
 
   #isSilent({ lastResponseMs }: Session): boolean {
@@ -271,6 +279,7 @@ export class BrokerLifecycle {
       return;
     }
     this.#backoff.reset();
+    this.#lastAcceptedMs = session.lastResponseMs;
     const isFencingChanged = response.fenced !== this.#isFenced;
     const isChange = !session.isAccepted || isFencingChanged;
     if (isFencingChanged) {

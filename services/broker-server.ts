@@ -149,6 +149,7 @@ export class BrokerServer implements MetadataFollower {
       replicas,
       controller,
       leadership: this.leadership,
+      hasLostController: () => this.#lifecycle.hasLostController,
       config,
       topicConfigs,
       intake: directories.intake,

@@ -2,7 +2,7 @@
 // for good or run out of time.
 import { Backoff } from "../../base/backoff.ts";
 import type { ClientEnv } from "../../base/ports/env.ts";
-import type { ApiDefinition } from "../../proto/kafka/apis.ts";
+import { type ApiDefinition, apis } from "../../proto/kafka/apis.ts";
 import { Cluster } from "../cluster/cluster.ts";
 import { type CoordinatorKind, Coordinators } from "../cluster/coordinators.ts";
 import { listOffsets, type OffsetAnswer, type OffsetQuery } from "../cluster/list-offsets.ts";
@@ -29,6 +29,9 @@ const rules: OptionRules<AdminSettings> = { ...connectionRules, apiTimeoutMs: wh
 export function readAdminOptions(given: AdminOptions): AdminSettings {
   return readOptions<AdminSettings>("new Admin", rules, given);
 }
+
+/** How often a waiting request to the controller checks whether its broker is still listed. */
+const slowAfterMs = 1_000;
 
 export class AdminCalls {
   readonly cluster: Cluster;
@@ -106,7 +109,36 @@ export class AdminCalls {
     if (target === undefined) {
       throw new ClientError("CLUSTER_UNREACHABLE", `${api.name}: the cluster names no broker`);
     }
-    return await cluster.toBroker(target, "control", api, body, options);
+    return await this.#whileListed(target, cluster.toBroker(target, "control", api, body, options));
+  }
+
+  /**
+   * A broker that is cut off from the controller holds a request until it times out. The request fails with
+   * CONNECTION_LOST as soon as the other brokers no longer list that broker.
+   */
+  async #whileListed<T>(brokerId: number, response: Promise<T>): Promise<T> {
+    const { cluster } = this;
+    const { clock } = this.#env;
+    const broker = cluster.cache.broker(brokerId)!;
+    const others = cluster.cache.brokers.filter(({ id }) => id !== brokerId);
+    if (others.length === 0) return await response;
+    let isOver = false;
+    let checks = 0;
+    // Not a refresh, which could wait behind the request and end its connection by timing out.
+    const check = async (): Promise<void> => {
+      const { id } = others[checks++ % others.length]!;
+      timer = clock.after(slowAfterMs, check);
+      const metadata = await cluster.toBroker(id, "control", apis.Metadata, { topics: [] }).catch(() => null);
+      if (isOver || metadata === null || metadata.brokers.some(({ nodeId }) => nodeId === brokerId)) return;
+      cluster.connections.drop(broker, "it does not respond, and has left the cluster");
+    };
+    let timer = clock.after(slowAfterMs, check);
+    try {
+      return await response;
+    } finally {
+      isOver = true;
+      timer.cancel();
+    }
   }
 
   /**

@@ -123,7 +123,7 @@ function mayPass(error: Error): boolean {
 }
 
 function hasMoved({ errorName }: BrokerError): boolean {
-  return errorName === "NOT_COORDINATOR" || errorName === "COORDINATOR_NOT_AVAILABLE";
+  return ["NOT_COORDINATOR", "COORDINATOR_NOT_AVAILABLE", "REQUEST_TIMED_OUT"].includes(errorName);
 }
 
 function leftOut(what: string, id: string): ClientError {

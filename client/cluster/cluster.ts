@@ -14,9 +14,10 @@ import type { Connection, RequestBody, RequestOptions } from "../connection/conn
 import { ConnectionPool, type ConnectionPurpose } from "../connection/connection-pool.ts";
 import { asError, brokerError, ClientError, isRetriable } from "../errors.ts";
 import { emitEvent } from "../events.ts";
-import { addressText, type ConnectionOptions, parseBootstrap } from "../options/connection-options.ts";
+import { type ConnectionOptions, parseBootstrap } from "../options/connection-options.ts";
 import { closedError, Sleeper } from "../timers.ts";
 import { AddressWatch } from "./address-watch.ts";
+import { BrokerChoice } from "./broker-choice.ts";
 import { type LeaderHint, MetadataCache, type TopicInfo } from "./metadata-cache.ts";
 
 /** If a broker has not responded after this time, the request is also sent to another one. */
@@ -44,6 +45,9 @@ export class Cluster {
   readonly #tracked = new Set<string>();
   readonly #listeners = new Set<() => void>();
   readonly #backoff: Backoff;
+  readonly #choice = new BrokerChoice();
+  /** By kind of coordinator: the key that was looked up last. */
+  readonly #lastCoordinatorKeys = new Map<string, string>();
   #isRefreshRequested = false;
   #isRefreshing = false;
   /** Resolves at the end of the current or next refresh. */
@@ -92,8 +96,22 @@ export class Cluster {
     this.cache.forget(topic);
   }
 
-  /** Starts a refresh without waiting for it. Requests during a refresh lead to one more. */
+  /** A client that looks for the same coordinator again has trouble with it, and asks another broker. */
+  noteCoordinatorLookUp(kind: string, key: string): void {
+    if (this.#lastCoordinatorKeys.get(kind) === key) this.#choice.doubt();
+    this.#lastCoordinatorKeys.set(kind, key);
+  }
+
+  /**
+   * For metadata that may be out of date: starts a refresh without waiting for it, from another broker than
+   * the last one. Requests during a refresh lead to one more.
+   */
   requestRefresh(): void {
+    this.#choice.doubt();
+    this.#startRefresh();
+  }
+
+  #startRefresh(): void {
     if (this.isClosed) return;
     this.#isRefreshRequested = true;
     if (this.#isRefreshing) return;
@@ -106,7 +124,7 @@ export class Cluster {
    */
   refreshed(): Promise<void> {
     if (this.isClosed) return Promise.reject(closedError());
-    this.requestRefresh();
+    this.#startRefresh();
     return this.#nextRefresh.promise;
   }
 
@@ -130,6 +148,7 @@ export class Cluster {
         this.#tracked.delete(name);
         throw problem;
       }
+      this.#choice.doubt();
     }
   }
 
@@ -160,9 +179,13 @@ export class Cluster {
     options: RequestOptions = {},
   ): Promise<Res> {
     if (lookUpKeys.includes(api.key)) this.addresses.lookedUp();
+    let answers = 0;
     const attempts = this.#candidates().map((address) => async (): Promise<Res> => {
+      const answered = this.#choice.ask(address, this.#env.clock.monotonicMs());
       const connection = await this.connections.tryAddress(address, "control");
-      return await connection.request(api, body, options);
+      const response = await connection.request(api, body, options);
+      answered(++answers === 1);
+      return response;
     });
     try {
       return await firstSuccess(this.#env.clock, attempts, nextBrokerAfterMs);
@@ -314,19 +337,15 @@ export class Cluster {
     this.#ageTimer = this.#env.clock.after(this.#options.metadataMaxAgeMs, () => this.requestRefresh());
   }
 
-  /** First brokers that are connected and respond quickly, then the others, then the bootstrap addresses. */
   #candidates(): Address[] {
     const connected = this.connections.connected("control");
     const quick = connected.filter((connection) => connection.oldestWaitMs() < nextBrokerAfterMs);
-    const ordered: Address[] = [
-      ...this.#shuffled(quick.map((connection: Connection) => connection.address)),
-      ...this.#shuffled(this.cache.brokers),
-      ...this.#shuffled(this.#bootstrap),
-    ];
-    const seen = new Set<string>();
-    return ordered
-      .filter((address) => !seen.has(addressText(address)) && seen.add(addressText(address)))
-      .map(({ host, port }) => ({ host, port }));
+    const known = {
+      ready: this.#shuffled(quick.map((connection: Connection) => connection.address)),
+      listed: this.#shuffled(this.cache.brokers),
+      bootstrap: this.#shuffled(this.#bootstrap),
+    };
+    return this.#choice.order(known, this.#env.clock.monotonicMs());
   }
 
   #shuffled<T>(items: readonly T[]): T[] {

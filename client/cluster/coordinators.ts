@@ -50,6 +50,7 @@ export async function lookUpCoordinator(
     return version === 0 ? { key } : { key, keyType };
   };
   const versions = kind === "group" ? {} : { min: keyTypeSince };
+  cluster.noteCoordinatorLookUp(kind, key);
   const response = await cluster.toAny(apis.FindCoordinator, body, { versions });
   const found = readCoordinator(keyText(key, kind), response.coordinators[0] ?? response);
   if (found instanceof Error) throw found;

@@ -66,6 +66,7 @@ export class Identity {
             return;
           }
         }
+        this.#cluster.requestRefresh();
         await this.#cluster.sleeper.sleep(backoff.nextMs());
       }
     } catch (error) {

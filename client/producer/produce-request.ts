@@ -86,6 +86,10 @@ const codesOfLeaderChange: ReadonlySet<number> = new Set([
   ErrorCode.FENCED_LEADER_EPOCH,
   ErrorCode.UNKNOWN_LEADER_EPOCH,
   ErrorCode.UNKNOWN_TOPIC_ID,
+  // A leader that is cut off from the other brokers does not know that it has been replaced.
+  ErrorCode.REQUEST_TIMED_OUT,
+  ErrorCode.NOT_ENOUGH_REPLICAS,
+  ErrorCode.NOT_ENOUGH_REPLICAS_AFTER_APPEND,
 ]);
 
 /** An error message names at most this many refused records. */

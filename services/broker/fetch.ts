@@ -52,8 +52,8 @@ export class FetchHandler {
     const request = { ...received, topics: scope.topics };
     const deadlineMs = clock.monotonicMs() + Math.max(0, request.maxWaitMs);
     const room = new ResponseSpace(context.responseBuffers);
-    const read = (skipsUncached: boolean): FetchedPartitions =>
-      readPartitions(this.#ports, request, context, { room, skipsUncached });
+    const read = (skipsUncached: boolean, unconfirmed?: ReadonlySet<ClientPartition>): FetchedPartitions =>
+      readPartitions(this.#ports, request, context, { room, skipsUncached, unconfirmed });
     let fetched = read(true);
     while (!fetched.isEnough && !context.signal.cancelled) {
       if (fetched.loading.length > 0) {
@@ -69,9 +69,23 @@ export class FetchHandler {
       await this.#waitForChange(sources, leftMs, context);
       fetched = read(true);
     }
+    if (!fetched.isEnough && !context.signal.cancelled && this.#ports.hasLostController()) {
+      room.clear();
+      fetched = read(false, await this.#unconfirmedLeaders(fetched.replicas));
+    }
     const { sessionId, responses } = scope.respond(fetched.responses, clock.monotonicMs());
     const { endpoints: nodeEndpoints } = fetched.hints;
     return { throttleTimeMs: 0, errorCode: ErrorCode.NONE, sessionId, responses, nodeEndpoints };
+  }
+
+  /**
+   * A leader that is cut off would keep its consumers waiting while its successor takes writes. If only the
+   * controllers are down, the followers confirm it.
+   */
+  async #unconfirmedLeaders(replicas: readonly ClientPartition[]): Promise<Set<ClientPartition>> {
+    const leaders = replicas.filter(({ isLeader }) => isLeader);
+    const confirmed = await this.#ports.leadership.confirm(leaders);
+    return new Set(leaders.filter((replica) => !confirmed.has(replica)));
   }
 
   /** Resolves when a partition has changed, after `timeoutMs`, or when the client has gone. */
@@ -136,6 +150,8 @@ interface ReadingOptions {
    * disk, and blocks the thread.
    */
   readonly skipsUncached: boolean;
+  /** Leaders that may have been replaced. Once they have no more records, they send the client away. */
+  readonly unconfirmed: ReadonlySet<ClientPartition> | undefined;
 }
 
 const firstVersionWithTopicIds = 13;
@@ -211,7 +227,10 @@ class Reader {
       needStarted(this.#ports);
       if (!("partitions" in topic)) throw topic;
       partition = needPartition(topic, requested.partition);
-      return this.#read(needReplica(this.#ports, partition), requested);
+      const replica = needReplica(this.#ports, partition);
+      const result = this.#read(replica, requested);
+      if (result.records?.length || !this.#options.unconfirmed?.has(replica)) return result;
+      throw new BrokerError("NOT_LEADER_OR_FOLLOWER", "this broker cannot confirm that it still leads");
     } catch (error) {
       this.#mustRespond = true;
       const { code } = expectedError(error);

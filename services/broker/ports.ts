@@ -116,6 +116,8 @@ export interface BrokerPorts {
   readonly replicas: ReplicasPort;
   readonly controller: ControllerPort;
   readonly leadership: LeadershipPort;
+  /** True while this broker's session may have expired: it is cut off, or no controller is active. */
+  hasLostController(): boolean;
   readonly config: Pick<
     NodeConfig,
     "fetchBytesMax" | "deleteTopicEnabled" | "values" | "voters" | "isController"

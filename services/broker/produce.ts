@@ -58,7 +58,7 @@ export async function handleProduce(
   const topics = hasTransactionalId(request)
     ? await appendInTransaction(ports, request, context)
     : appendAll(ports, request, context);
-  if (acks === -1) await allCommitted(topics, Math.max(0, timeoutMs));
+  if (acks === -1) await allCommitted(ports, topics, Math.max(0, timeoutMs));
   else {
     const late = lateWrites(topics);
     if (late !== null) await Promise.all(late);
@@ -149,10 +149,15 @@ function lateWrites(topics: readonly TopicAttempts[]): Promise<void>[] | null {
 }
 
 /** Most requests are for one partition, and then need no Promise.all. */
-async function allCommitted(topics: readonly TopicAttempts[], timeoutMs: number): Promise<void> {
+async function allCommitted(
+  ports: BrokerPorts,
+  topics: readonly TopicAttempts[],
+  timeoutMs: number,
+): Promise<void> {
   const [first] = topics;
-  if (topics.length === 1 && first!.attempts.length === 1) return commit(first!.attempts[0]!, timeoutMs);
-  await Promise.all(topics.flatMap(({ attempts }) => attempts.map((one) => commit(one, timeoutMs))));
+  if (topics.length === 1 && first!.attempts.length === 1)
+    return commit(ports, first!.attempts[0]!, timeoutMs);
+  await Promise.all(topics.flatMap(({ attempts }) => attempts.map((one) => commit(ports, one, timeoutMs))));
 }
 
 interface Item {
@@ -230,13 +235,18 @@ function checkedRecords(records: Uint8Array | null, { transactionalId }: Request
   return records;
 }
 
-async function commit(one: Attempt, timeoutMs: number): Promise<void> {
+async function commit(ports: BrokerPorts, one: Attempt, timeoutMs: number): Promise<void> {
   if (one.outcome instanceof BrokerError || one.replica === undefined) return;
   const { end, leaderEpoch } = one.outcome;
   try {
     await one.replica.awaitCommitted({ end, leaderEpoch, timeoutMs });
   } catch (error) {
     one.uncommitted = expectedError(error);
+    // After a timeout, many clients send to the same broker again without looking for a new leader.
+    if (one.uncommitted.errorName === "REQUEST_TIMED_OUT" && ports.hasLostController()) {
+      const text = `broker ${ports.nodeId} reaches neither the controller nor all in-sync replicas`;
+      one.uncommitted = new BrokerError("NOT_LEADER_OR_FOLLOWER", text);
+    }
   }
 }
 

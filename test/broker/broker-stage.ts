@@ -115,6 +115,7 @@ export class Stage {
         partition: (id, index) => this.cluster.nodes[nodeId - 1]!.replicas?.partition(id, index),
       },
       controller,
+      hasLostController: () => false,
       leadership: { confirm: async (partitions) => new Set(this.confirmsLeaders ? partitions : []) },
       config,
       topicConfigs: new TopicConfigs(config, image),

@@ -1,0 +1,75 @@
+// core: which broker a client asks when any broker can answer. It stays with one, so that it reads its own
+// changes. But a broker that is cut off from the cluster answers promptly with old metadata, so a client
+// that is in trouble asks the brokers in turn.
+import type { Address } from "../../base/ports/network.ts";
+import { addressText } from "../options/connection-options.ts";
+
+/** A client in trouble stays with each broker for this long. */
+const turnMs = 500;
+/** A broker that left a request unanswered has no turn for this long. */
+const silentMs = 10_000;
+
+interface Asked {
+  readonly atMs: number;
+  hasAnswered: boolean;
+}
+
+export interface KnownAddresses {
+  /** The brokers of the latest metadata. */
+  readonly listed: readonly Address[];
+  /** Those with an open connection on which no request has waited for long. */
+  readonly ready: readonly Address[];
+  readonly bootstrap: readonly Address[];
+}
+
+export class BrokerChoice {
+  /** The last request to each address. */
+  readonly #asked = new Map<string, Asked>();
+  /** The address that answered last. */
+  #current: string | null = null;
+  #isDoubted = false;
+  #turnEndMs = Number.NEGATIVE_INFINITY;
+
+  /** What the client knows may be out of date. */
+  doubt(): void {
+    this.#isDoubted = this.#current !== null;
+  }
+
+  /** Returns the function to call when the broker answers. `isFirst`: no other one has answered before. */
+  ask(address: Address, nowMs: number): (isFirst: boolean) => void {
+    const key = addressText(address);
+    const asked = { atMs: nowMs, hasAnswered: false };
+    this.#asked.set(key, asked);
+    return (isFirst) => {
+      asked.hasAnswered = true;
+      if (isFirst) this.#current = key;
+    };
+  }
+
+  /** The addresses in the order in which to ask them. Equally good ones keep their order. */
+  order({ listed, ready, bootstrap }: KnownAddresses, nowMs: number): Address[] {
+    const all = new Map([...ready, ...listed, ...bootstrap].map((one) => [addressText(one), one]));
+    for (const key of this.#asked.keys()) if (!all.has(key)) this.#asked.delete(key);
+    const readyKeys = ready.map(addressText);
+    const staying = readyKeys.filter((key) => key === this.#current);
+    const movesOn = this.#isDoubted && nowMs >= this.#turnEndMs;
+    if (movesOn) this.#turnEndMs = nowMs + turnMs;
+    this.#isDoubted = false;
+    const first = movesOn ? this.#nextInTurn(listed, nowMs) : staying;
+    return [...new Set([...first, ...all.keys()])].map((key) => {
+      const { host, port } = all.get(key)!;
+      return { host, port };
+    });
+  }
+
+  /** The other listed brokers, first the one that was not asked for the longest time. */
+  #nextInTurn(listed: readonly Address[], nowMs: number): string[] {
+    const askedMs = (key: string): number => this.#asked.get(key)?.atMs ?? Number.MIN_SAFE_INTEGER;
+    const isSilent = (key: string): boolean =>
+      this.#asked.get(key)?.hasAnswered === false && nowMs - askedMs(key) < silentMs;
+    return listed
+      .map(addressText)
+      .filter((key) => key !== this.#current && !isSilent(key))
+      .sort((one, other) => askedMs(one) - askedMs(other));
+  }
+}
