@@ -53,6 +53,8 @@ const seeds: Readonly<Record<string, string>> = {
   "moves-ba66dbd55d3c-9": "a check refused that a follower far behind copies a compacted log again",
   "absences-b-7":
     "a check did not know that expiry removes an empty group, whose generations then start again",
+  "moves-s1-5":
+    "a check expected a follower's committed entries on its disk while they were queued in memory",
   "c-50": "a check overlooked an empty last segment after a power cut during retention",
 };
 

@@ -9,6 +9,8 @@ import { type ClusterView, metadataFolder } from "./cluster-view.ts";
 interface Remembered {
   life: number;
   commitEnd: number;
+  /** The log on disk was compared with the committed entries up to here. */
+  comparedEnd: number;
   logEnd: number;
   ledTerm: number;
   /** The ids of the voters in its log. */
@@ -52,7 +54,7 @@ export class RaftCheck {
   #rememberedOf(node: SimNode): Remembered {
     const known = this.#remembered.get(node.id);
     if (known?.life === node.lives) return known;
-    const fresh = { life: node.lives, commitEnd: 0, logEnd: 0, ledTerm: -1, voters: [] };
+    const fresh = { life: node.lives, commitEnd: 0, comparedEnd: 0, logEnd: 0, ledTerm: -1, voters: [] };
     this.#remembered.set(node.id, fresh);
     return fresh;
   }
@@ -99,7 +101,14 @@ export class RaftCheck {
       this.#checkMajority(status, before);
     }
     if (status.snapshotEnd > from && log.start > from) this.snapshotsInstalled++;
-    const difference = metadata.difference(log, { from, end: status.commitEnd });
+    // On a slow disk, a follower's last entries can still be queued in memory.
+    const isQueued = status.role !== "leader" && status.logEnd >= status.commitEnd;
+    const end = isQueued
+      ? Math.min(status.commitEnd, Math.max(log.end, status.durableEnd))
+      : status.commitEnd;
+    const remembered = this.#rememberedOf(node);
+    const difference = metadata.difference(log, { from: Math.min(from, remembered.comparedEnd), end });
+    remembered.comparedEnd = end;
     checks.hold(
       "raft: a committed entry is the same on every node",
       difference === null,
