@@ -49,6 +49,8 @@ interface DiskSpaceOptions {
 export class DiskSpace {
   readonly #options: DiskSpaceOptions;
   readonly #states = new Map<string, { readonly freeBytes: number; readonly level: Level }>();
+  /** Ballast files that this process has seen at their full size. A crash can leave one short. */
+  readonly #complete = new Set<string>();
   #timer: Timer | null = null;
   #writing: Promise<void> | null = null;
 
@@ -145,13 +147,14 @@ export class DiskSpace {
     const { disk, log, random } = env;
     const bytes = Math.floor(ballast.bytes * Math.min(1, reserveBytes / defaultReserveBytes));
     const name = `${path}/${ballast.name}`;
-    if (bytes === 0 || disk.exists(name)) return;
+    if (bytes === 0 || (this.#complete.has(name) && disk.exists(name))) return;
     if (freeBytes(disk, path) < Math.min(reserveBytes, plentyBytes) + 2 * (bytes + exhaustedBytes)) return;
     try {
       const file = disk.open(name, { create: true });
       try {
         // Random, so that it also takes space on a file system that compresses.
-        await file.writeInBackground([random.bytes(bytes)], 0);
+        if (file.size() < bytes) await file.writeInBackground([random.bytes(bytes)], 0);
+        this.#complete.add(name);
       } catch (error) {
         disk.remove(name);
         throw error;
