@@ -96,6 +96,9 @@ export class BrokerLogs implements ReplicaLogs, HighWatermarkCheckpoint {
       if (!isIntact) unclean.add(stored.directory.identity.directoryId);
       await new Promise<void>((resolve) => clock.endOfTurn(resolve));
     }
+    // A log that was set aside must not look lost to the next process, however soon this one ends.
+    for (const directory of this.#options.directories)
+      if (directory.integrity.hasUnreportedDamage) await directory.tryCheckpoints();
     this.unrecovered = 0;
     return [...unclean];
   }
@@ -129,7 +132,10 @@ export class BrokerLogs implements ReplicaLogs, HighWatermarkCheckpoint {
       const lost = [...directory.offsets.withRecords()].filter(
         (id) => here.includes(assignedTo(id) ?? "") && !found.has(keyOf(id)),
       );
-      if (lost.length > 0) directory.logsLost(lost);
+      if (lost.length === 0) continue;
+      // So they go offline with their directory. Otherwise they would be created, empty, in another one.
+      for (const id of lost) this.#add({ id, directory });
+      directory.logsLost(lost);
     }
   }
 
@@ -175,7 +181,9 @@ export class BrokerLogs implements ReplicaLogs, HighWatermarkCheckpoint {
     const chosen = isOpen
       ? logs.find(({ directory }) => directory.identity.directoryId === assigned)
       : logs[0];
-    for (const stored of logs) if (stored !== chosen) this.#delete(stored, true);
+    // Someone may have moved the only copy by hand. It cannot be told from an outdated one, but it is kept.
+    const keepsFolder = chosen === undefined || chosen.directory.failure !== null;
+    for (const stored of logs) if (stored !== chosen) this.#delete(stored, true, keepsFolder);
     return chosen ?? null;
   }
 
@@ -240,9 +248,9 @@ export class BrokerLogs implements ReplicaLogs, HighWatermarkCheckpoint {
     for (const path of [...this.#obsolete.keys()]) this.#deleteObsolete(path);
   }
 
-  #delete(stored: StoredLog, mayReturn: boolean): void {
+  #delete(stored: StoredLog, mayReturn: boolean, keepsFolder = false): void {
     this.#remove(stored);
-    stored.directory.deleteLog(stored.id, { mayReturn });
+    stored.directory.deleteLog(stored.id, { mayReturn, keepsFolder });
   }
 
   load(topicId: string, partition: number): number {

@@ -55,6 +55,9 @@ export class DirectoryIntegrity {
     const { env, path } = options;
     const bytes = readWholeFile(env.disk, `${path}/${shutdownFile}`);
     const [state, bootId] = (bytes === null ? "" : Buffer.from(bytes).toString("utf8")).split("\n");
+    // The last process may have ended between setting a log aside and writing the checkpoints.
+    for (const name of this.unreportedNames ?? [])
+      if (!env.disk.exists(`${path}/${name}`)) options.offsets.forget(name);
     this.wasClean = state === "clean";
     this.isSameBoot = bootId === env.host.bootId;
   }
@@ -141,6 +144,16 @@ export class DirectoryIntegrity {
       const keptAs = renameAway(env, `${path}/${name}`, damagedSuffix);
       this.#unreported.push(keptAs);
       env.log.error({ log: name, keptAs }, "set a damaged log aside; its replica is copied again");
+    });
+  }
+
+  /** Sets aside a log that the metadata expects in another directory. */
+  keepMisplaced(name: string): void {
+    const { env, path } = this.#options;
+    this.#orFail(() => {
+      if (!env.disk.exists(`${path}/${name}`)) return;
+      const keptAs = renameAway(env, `${path}/${name}`, setAsideSuffix);
+      env.log.warn({ log: name, keptAs }, "set a log aside: its replica belongs in another log directory");
     });
   }
 

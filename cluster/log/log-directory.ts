@@ -79,7 +79,7 @@ export class LogDirectory implements ParentDirectory {
   readonly #logs = new OpenLogs();
   readonly #newFolders: NewFolders;
   /** Names of logs whose folder is deleted with the next checkpoint. */
-  readonly #leaving = new Set<string>();
+  readonly #leaving = new Map<string, { readonly keepsFolder: boolean }>();
   /** Writes of checkpoints, one after the other. */
   #checkpointing: Promise<void> = Promise.resolve();
   /** The last of them, if it has not begun. */
@@ -307,9 +307,12 @@ export class LogDirectory implements ParentDirectory {
    * Closes the log and deletes its folder. `mayReturn`: the partition still exists, and can be assigned to
    * this broker again with the same topic id. Its entries are then removed from the checkpoints before its
    * folder, and no new log is created until both are gone. Else a start after a crash could take the new log
-   * for the old one, and for damaged.
+   * for the old one, and for damaged. `keepsFolder`, with `mayReturn`: the folder is set aside instead.
    */
-  deleteLog(key: PartitionKey, { mayReturn = false }: { mayReturn?: boolean } = {}): void {
+  deleteLog(
+    key: PartitionKey,
+    { mayReturn = false, keepsFolder = false }: { mayReturn?: boolean; keepsFolder?: boolean } = {},
+  ): void {
     const name = folderName(key);
     const log = this.#logs.get(name);
     if (log !== undefined) {
@@ -319,7 +322,7 @@ export class LogDirectory implements ParentDirectory {
     }
     this.offsets.forget(name);
     if (mayReturn) {
-      this.#leaving.add(name);
+      this.#leaving.set(name, { keepsFolder });
       this.checkpointSoon();
     } else this.deletion.delete(`${this.path}/${name}`);
   }
@@ -382,7 +385,12 @@ export class LogDirectory implements ParentDirectory {
   }
 
   checkpointSoon(): void {
-    this.writeCheckpoints().catch((error) => this.#checkpointFailed(error));
+    void this.tryCheckpoints();
+  }
+
+  /** Like `writeCheckpoints`, but the directory handles a failure. */
+  tryCheckpoints(): Promise<void> {
+    return this.writeCheckpoints().catch((error) => this.#checkpointFailed(error));
   }
 
   #checkpointFailed(error: unknown): void {
@@ -395,8 +403,9 @@ export class LogDirectory implements ParentDirectory {
     await this.#logs.raiseRecoveryPoints(this.offsets);
     const leaving = [...this.#leaving];
     await this.offsets.write();
-    for (const name of leaving) {
-      this.deletion.delete(`${this.path}/${name}`);
+    for (const [name, { keepsFolder }] of leaving) {
+      if (keepsFolder) this.integrity.keepMisplaced(name);
+      else this.deletion.delete(`${this.path}/${name}`);
       this.#leaving.delete(name);
     }
   }

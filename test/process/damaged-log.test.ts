@@ -123,6 +123,22 @@ describe("damaged bytes", () => {
     expect(await load.verdict()).toMatchObject(intact);
   });
 
+  it("and a lost folder together need one restart", { timeout: 120_000 }, async () => {
+    await using running = await runCluster({ brokers: 1, settings });
+    const { cluster, admin } = running;
+    await createTopic(admin, topic, 2, 1);
+    await using producer = new Producer({ bootstrap: cluster.bootstrap });
+    for (const partition of [0, 1]) await producer.send({ topic, partition, value: "gone" });
+    await cluster.stopBroker(1);
+    rmSync(segmentsOf(folderOf(running, 1, 0)).at(-1)!);
+    rmSync(folderOf(running, 1, 1), { recursive: true });
+    cluster.startBroker(1);
+    await until(async () => !cluster.running.has(1), "the broker that has lost the folder ends");
+    cluster.startBroker(1);
+    await cluster.ready({ timeoutMs: 60_000 });
+    expect(setAside(running, 1)).toHaveLength(2);
+  });
+
   it("of a single broker takes no other partition offline", { timeout: 120_000 }, async () => {
     await using running = await runCluster({ brokers: 1, settings });
     const { cluster, admin } = running;

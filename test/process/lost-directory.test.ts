@@ -1,11 +1,12 @@
 // test: one of a broker's two disks fails under load. The broker continues with the other, and creates its
 // lost replicas there again. They get in sync without a restart, and no acknowledged record is lost.
-import { readFileSync, rmSync, writeFileSync } from "node:fs";
+import { readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { expect, it } from "vitest";
 import { SteadyLoad } from "../../cli/failover/steady-load.ts";
 import { ClusterFolder } from "../../cli/launch/cluster-folder.ts";
+import { Producer } from "../../client/index.ts";
 import { createTopic, inSync, runCluster, temporaryFolder } from "./running-cluster.ts";
 
 const layer = fileURLToPath(new URL("./broken-disk-layer.ts", import.meta.url));
@@ -69,4 +70,27 @@ it("a lost log directory: its replicas move to the other one", { timeout: 180_00
     { isSecond: false, works: true, count: 8 },
     { isSecond: true, works: true, count: 0 },
   ]);
+});
+
+it("a folder that was moved to the other log directory is kept, and no empty log leads", async () => {
+  using folders = temporaryFolder("ottla-disks-");
+  const path = join(folders.path, "cluster");
+  const first = new ClusterFolder(path).dataPath(1);
+  const second = join(folders.path, "second");
+  const settingsOf = (): Record<string, string> => ({ "log.dirs": `${first},${second}` });
+  await using running = await runCluster({ brokers: 1, path, settingsOf });
+  const { cluster, admin } = running;
+  await createTopic(admin, topic, 2, 1);
+  await using producer = new Producer({ bootstrap: cluster.bootstrap });
+  for (const partition of [0, 1]) await producer.send({ topic, partition, value: "kept" });
+  await cluster.stopBroker(1);
+  const moved = readdirSync(second).find((name) => name.startsWith(topic))!;
+  renameSync(join(second, moved), join(first, moved));
+  cluster.startBroker(1);
+  await cluster.ready({ timeoutMs: 30_000 });
+  const copies = (): string[] => readdirSync(first).filter((name) => name.startsWith(moved));
+  await expect.poll(copies).toEqual([expect.stringMatching(/-aside$/)]);
+  const leader = async (): Promise<number> =>
+    (await admin.describeTopics([topic]))[0]!.partitions[Number(moved.at(-1))]!.leader ?? -1;
+  await expect.poll(leader).toBe(-1);
 });
