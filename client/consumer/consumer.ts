@@ -48,6 +48,8 @@ export interface CloseOptions {
 interface ConsumerRole {
   /** No other consumer has its `groupInstanceId`, now or later. */
   readonly isInstanceIdGenerated?: boolean;
+  /** A seek to the record in hand retries that record, so it stays in its topic even if that was replaced. */
+  readonly retriesBySeek?: boolean;
 }
 
 /** How far the consumer is behind in a partition. */
@@ -73,6 +75,7 @@ export class ConsumerClient<T extends AnyTopic = RawTopic>
   readonly #assigned: AssignedPartitions;
   readonly #manual: ManualAssignment<T>;
   readonly #group: GroupSession | null;
+  readonly #retriesBySeek: boolean;
   readonly #runs: ConsumerRuns<RecordOf<T>>;
   readonly #ranges: OpenRanges;
   readonly #signal: AbortSignal | null;
@@ -83,7 +86,7 @@ export class ConsumerClient<T extends AnyTopic = RawTopic>
   constructor(
     env: ClientEnv,
     options: ConsumerOptions<T>,
-    { isInstanceIdGenerated = false }: ConsumerRole = {},
+    { isInstanceIdGenerated = false, retriesBySeek = false }: ConsumerRole = {},
   ) {
     const settings = readConsumerOptions(options);
     const onInvalid = options.onInvalid ?? null;
@@ -101,6 +104,7 @@ export class ConsumerClient<T extends AnyTopic = RawTopic>
     this.#cluster = cluster;
     this.#topics = topics;
     this.#check = check;
+    this.#retriesBySeek = retriesBySeek;
     this.#assigned = assigned;
     this.#fetcher = new RecordFetcher(env, cluster, settings, check, () => assigned.notify());
     this.#manual = new ManualAssignment({ env, cluster, settings, topics, check, assigned, isClosed });
@@ -283,7 +287,7 @@ export class ConsumerClient<T extends AnyTopic = RawTopic>
     const reader = this.#assigned.get(partition, "seek");
     const target = startTargetOf(to, "seek: the position");
     if ("offset" in target) {
-      if (reader.isInHand(target.offset)) reader.seekInSameTopic(target.offset, -1);
+      if (this.#retriesBySeek && reader.isInHand(target.offset)) reader.seekInSameTopic(target.offset, -1);
       else reader.seek(target.offset, -1);
     } else {
       const { topic, partition: number } = partition;

@@ -70,6 +70,8 @@ export class PartitionReader {
   /** The topic and the position before the last seek; and the same for the last topic that was replaced. */
   #beforeSeek: TopicEnd | null = null;
   #replaced: TopicEnd | null = null;
+  /** The furthest position that reading has reached in this topic. */
+  #furthest = -1;
   #highWatermark = -1;
   #logStart = -1;
   /** How far the broker lets this consumer read: high watermark or last stable offset. */
@@ -343,6 +345,7 @@ export class PartitionReader {
   /** Moves the position past records that are not handed out. */
   skipTo(offset: number, leaderEpoch: number): void {
     this.#position = Math.max(this.#position, offset);
+    this.#furthest = Math.max(this.#furthest, offset);
     this.#positionEpoch = leaderEpoch;
   }
 
@@ -424,6 +427,7 @@ export class PartitionReader {
     this.#topicId = topicId;
     if (this.#beforeSeek !== null && this.#beforeSeek.topicId !== topicId) {
       this.#replaced = this.#beforeSeek;
+      this.#furthest = -1;
       this.#firstPosition = this.#position;
     }
     return true;
@@ -440,7 +444,8 @@ export class PartitionReader {
    */
   topicIdAt(offset: number): string | null {
     const replaced = this.#replaced;
-    const isOld = replaced !== null && offset > this.#position && offset <= replaced.position;
+    const reached = Math.max(this.#position, this.#furthest);
+    const isOld = replaced !== null && offset > reached && offset <= replaced.position;
     return isOld ? replaced.topicId : this.#topicId;
   }
 

@@ -94,7 +94,7 @@ class Pipeline<T extends AnyTopic> {
         autoCommit: false,
         isolation: "readCommitted",
       },
-      { isInstanceIdGenerated: needsInstanceId },
+      { isInstanceIdGenerated: needsInstanceId, retriesBySeek: true },
     );
     this.#producer = this.#createProducer();
     this.#clients = new RunClients(env, { ...options, bootstrap } as ConnectionOptions);
