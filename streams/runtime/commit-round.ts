@@ -10,8 +10,8 @@ import type { TaskSlot } from "./task-slot.ts";
 import type { StoreCommit, StoredRows } from "./task-state.ts";
 import type { Writes } from "./writes.ts";
 
-/** The offsets that were committed last, by partition. */
-export type CommittedPositions = Map<string, number>;
+/** The offsets that were committed last, by partition. After a rewind, an offset may be of a new topic. */
+export type CommittedPositions = Map<string, { readonly offset: number; readonly rewinds: number }>;
 
 interface TaskOffset extends TopicPartition {
   readonly offset: number;
@@ -38,9 +38,11 @@ export class CommitRound {
         const position = assigned.has(key) ? consumer.position(queue) : -1;
         // Markers of transactions at the end of a log count as read, too.
         const offset = queue.size > 0 ? queue.position : Math.max(queue.position, position);
-        if (offset < 0 || (committed.get(key) === offset && !hasChanges)) return [];
-        committed.set(key, offset);
-        const { topic, partition } = queue;
+        const { topic, partition, rewinds } = queue;
+        const last = committed.get(key);
+        const isCommitted = last?.offset === offset && last.rewinds === rewinds;
+        if (offset < 0 || (isCommitted && !hasChanges)) return [];
+        committed.set(key, { offset, rewinds });
         return [{ topic, partition, offset, times: { time: queue.time, steps }, stores }];
       });
     });

@@ -43,6 +43,8 @@ export class InputQueue {
   time = -1;
   /** Of the next record to work on; -1: not known yet. */
   position: number;
+  /** How often the position went back, as it does when the topic is created again. */
+  rewinds = 0;
   /** Since when it is empty, by the clock; null: it is not. */
   emptySinceMs: number | null = null;
   readonly #batches: (readonly RawRecord[])[] = [];
@@ -78,12 +80,14 @@ export class InputQueue {
 
   /** `end`: the offset after the records, and after what is hidden behind them. */
   add(records: readonly RawRecord[], end: number): void {
-    this.#end = Math.max(this.#end, end);
     if (records.length === 0) {
+      this.#end = Math.max(this.#end, end);
       if (this.#size === 0) this.position = this.#end;
       return;
     }
+    this.#end = end;
     if (this.position < 0) this.position = records[0]!.offset;
+    if (this.#size === 0) this.#rewindTo(records[0]!.offset);
     this.#batches.push(records);
     this.#size += records.length;
     this.#recordBytes = averageBytes(records);
@@ -108,6 +112,14 @@ export class InputQueue {
     }
     this.position = this.#size === 0 ? this.#end : raw.offset + 1;
     if (this.#size === 0) this.emptySinceMs = nowMs;
+    else if (this.#at === 0) this.#rewindTo(this.#batches[0]![0]!.offset);
+  }
+
+  /** Moves the position back to the next record, if that is before it. */
+  #rewindTo(offset: number): void {
+    if (offset >= this.position) return;
+    this.position = offset;
+    this.rewinds++;
   }
 
   #decode(raw: RawRecord): HeadRecord {

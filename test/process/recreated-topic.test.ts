@@ -1,7 +1,11 @@
 // test: a topic is deleted and created again under its readers, on a real broker. No offset of the old topic
 // may be committed for the new one.
-import { afterAll, beforeAll, expect, it } from "vitest";
-import { pipeline, retry } from "../../client/index.ts";
+import { mkdtempSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { afterAll, beforeAll, expect, it, onTestFinished } from "vitest";
+import { topic as defineTopic, pipeline, retry, string } from "../../client/index.ts";
+import { Streams } from "../../streams/index.ts";
 import { Cluster } from "../../testing/cluster.ts";
 
 const soon = { interval: 20, timeout: 20_000 };
@@ -91,4 +95,34 @@ it.each([
     expect(results.filter((value) => value.startsWith("new"))).toEqual(values("new", 8));
   },
   30_000,
+);
+
+it.each([20, 8])(
+  "Streams commits its offsets in an input that was created again: the old one had %i records",
+  async (count) => {
+    const name = `streams-${count}`;
+    const codecs = { value: string() };
+    const stateFolder = mkdtempSync(join(tmpdir(), "ottla-recreated-"));
+    onTestFinished(() => rmSync(stateFolder, { recursive: true, force: true }));
+    await create(name, values("old", count));
+    await create(`${name}-out`, []);
+    const app = new Streams(name);
+    app.stream(defineTopic(name, codecs)).to(defineTopic(`${name}-out`, codecs));
+    const { bootstrap } = cluster;
+    const running = await app.start({
+      bootstrap,
+      stateFolder,
+      guarantee: "exactlyOnce",
+      commitIntervalMs: 50,
+    });
+    try {
+      const admin = cluster.admin();
+      await expect.poll(() => admin.listGroupOffsets(name), soon).toMatchObject([{ offset: count }]);
+      await replace(name);
+      await expect.poll(() => admin.listGroupOffsets(name), soon).toMatchObject([{ offset: 8 }]);
+    } finally {
+      await running.close();
+    }
+  },
+  60_000,
 );
