@@ -102,7 +102,9 @@ export class RecordPath {
   }
 
   #write(converter: Converter, stage: Stage, data: Data): Uint8Array | null {
-    return this.#run(stage, converter.className, data.value, null, () => converter.write(data));
+    const bytes = this.#run(stage, converter.className, data.value, null, () => converter.write(data));
+    // The record waits for others, and the source may reuse its buffer meanwhile.
+    return bytes !== null && bytes === data.value ? Buffer.from(bytes) : bytes;
   }
 
   #writeHeaders(headers: readonly Header[]): { key: string; value: Uint8Array | null }[] {

@@ -28,10 +28,19 @@ export class Row {
   heldNumber = 0;
 
   constructor(key: unknown, from = 0, to = 0) {
-    this.key = key;
+    this.key = copyIfBytes(key);
     this.from = from;
     this.to = to;
   }
+}
+
+/**
+ * For a key or value that is kept: bytes may be in a buffer that the program reuses, or be a part of what was
+ * read together, which would stay in memory with them.
+ */
+export function copyIfBytes(value: unknown): unknown {
+  // The `slice` of a Buffer does not copy.
+  return value instanceof Uint8Array ? Uint8Array.prototype.slice.call(value) : value;
 }
 
 /** The time by which a row expires. Those of tables do not. */

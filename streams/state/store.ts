@@ -1,5 +1,5 @@
 // core: what all stores of a task have in common: rows that change, and are written at the next commit.
-import { encodeRowKey, type Row, timeOf, withTimestamp } from "./row.ts";
+import { copyIfBytes, encodeRowKey, type Row, timeOf, withTimestamp } from "./row.ts";
 import type { StoreSpec } from "./store-spec.ts";
 import type { UndoLog } from "./undo-log.ts";
 
@@ -25,8 +25,7 @@ export abstract class Store {
   /** `value` null deletes the row. */
   set(row: Row, value: unknown, timestamp: number): void {
     this.#undo.note(row);
-    // Bytes are a part of what was read together, which would stay in memory with them.
-    row.value = value instanceof Uint8Array ? value.slice() : value;
+    row.value = copyIfBytes(value);
     row.timestamp = timestamp;
     if (row.isChanged) return;
     row.isChanged = true;

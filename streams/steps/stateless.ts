@@ -1,6 +1,8 @@
 // core: steps over streams that keep no state.
+
 import type { AnyTopic } from "../../client/topics/topic.ts";
 import { StepError } from "../errors.ts";
+import { copyIfBytes } from "../state/row.ts";
 import { RecordView } from "../task/record-view.ts";
 import type { AnyCodec, OutputRecord, Receive, Step, TaskContext } from "../topology/step.ts";
 import type { StepDefinition } from "../topology/topology.ts";
@@ -185,8 +187,8 @@ export function encoderOf(label: string, keyCodec: AnyCodec, valueCodec: AnyCode
   return (key: unknown, value: unknown, timestamp: number, { headers }: RecordView): OutputRecord => {
     try {
       return {
-        key: key === null || key === undefined ? null : keyCodec.encode(key),
-        value: value === null || value === undefined ? null : valueCodec.encode(value),
+        key: key === null || key === undefined ? null : keyCodec.encode(copyIfBytes(key)),
+        value: value === null || value === undefined ? null : valueCodec.encode(copyIfBytes(value)),
         timestamp,
         headers,
       };
