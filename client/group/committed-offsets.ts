@@ -42,6 +42,11 @@ export interface CommitOptions extends RetryOptions {
    * call has committed meanwhile. False if each attempt commits the offsets of its own time.
    */
   readonly isFixed: boolean;
+  /**
+   * With `isFixed`: a later automatic commit does not replace this one. It covers only processed records, so
+   * it can be behind a commit of all that were handed out.
+   */
+  readonly outranksAutomatic?: boolean;
   /** The commit was refused because the member has another generation or epoch now, or must get one. */
   readonly onRefused: (action: ErrorAction) => void;
 }
@@ -53,7 +58,7 @@ export class CommittedOffsets {
   /** Number of commits with `isFixed` that are not done yet. */
   #fixedCommits = 0;
   /** While there are such commits: the number of the last commit of each partition. */
-  readonly #lastCommits = new Map<string, number>();
+  readonly #lastCommits = new Map<string, { readonly any: number; readonly fixed: number }>();
 
   constructor(parts: CommittedOffsetsParts) {
     this.#parts = parts;
@@ -105,17 +110,25 @@ export class CommittedOffsets {
     await this.#retry("commit offsets", options, () =>
       this.#queue.post(async () => {
         const number = numberOf();
-        sent = entries().filter((entry) => (this.#lastCommits.get(topicPartitionKey(entry)) ?? 0) <= number);
+        const rival = options.outranksAutomatic === true ? "fixed" : "any";
+        sent = entries().filter(
+          (entry) => (this.#lastCommits.get(topicPartitionKey(entry))?.[rival] ?? 0) <= number,
+        );
         if (sent.length === 0) return noAction;
         const action = await this.#commitAsMember(sent);
         if (action.kind === "none" && this.#fixedCommits > 0)
-          for (const entry of sent) this.#lastCommits.set(topicPartitionKey(entry), number);
+          for (const entry of sent) this.#noteCommit(topicPartitionKey(entry), number, options);
         const isRefused = action.kind === "rejoin" || action.kind === "lost" || action.kind === "staleEpoch";
         if (isRefused) options.onRefused(action);
         return action;
       }),
     );
     return sent;
+  }
+
+  #noteCommit(key: string, number: number, { isFixed }: CommitOptions): void {
+    const { any = 0, fixed = 0 } = this.#lastCommits.get(key) ?? {};
+    this.#lastCommits.set(key, { any: Math.max(any, number), fixed: isFixed ? number : fixed });
   }
 
   async #commitAsMember(entries: readonly CommitEntry[]): Promise<ErrorAction> {

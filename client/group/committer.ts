@@ -10,7 +10,7 @@ import { asError, brokerError, ClientError } from "../errors.ts";
 import { emitEvent } from "../events.ts";
 import type { Sleeper } from "../timers.ts";
 import { type TopicPartition, topicPartitionKey, topicPartitionKeys } from "../topic-partition.ts";
-import { type CommittedOffsets, isBetweenGenerations } from "./committed-offsets.ts";
+import { type CommitOptions, type CommittedOffsets, isBetweenGenerations } from "./committed-offsets.ts";
 import { actionFor, type ErrorAction, type MemberIdentity } from "./membership.ts";
 import {
   type CommitEntry,
@@ -65,7 +65,7 @@ export class OffsetCommitter {
     const due = (): CommitEntry[] =>
       this.#due((reader) => Math.min(asked.get(reader) ?? -1, reader.committableOffset), null);
     const ownership = this.#ownershipOf(due());
-    await this.#commit(due, { timeoutMs: settings.apiTimeoutMs, isFixed: true });
+    await this.#commit(due, { timeoutMs: settings.apiTimeoutMs, isFixed: true, outranksAutomatic: true });
     ownership.check();
   }
 
@@ -214,7 +214,7 @@ export class OffsetCommitter {
 
   async #commit(
     entries: () => readonly CommitEntry[],
-    options: { timeoutMs: number; isFixed: boolean },
+    options: Omit<CommitOptions, "onRefused">,
   ): Promise<void> {
     const { offsets, groupId, settings, onRefused, isMember } = this.#parts;
     // The membership may be over when the answer comes.

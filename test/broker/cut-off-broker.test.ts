@@ -72,7 +72,9 @@ describe("a broker that is cut off from the others is left by", { timeout: 25_00
     await using producer = new Producer(others);
     await producer.send(record);
     const bootstrap = cluster.broker(2).address;
-    await using consumer = new Consumer({ bootstrap, groupId: "billing", offsetReset: "earliest" });
+    // An automatic commit of the first record gets through before the retry of the explicit one.
+    const options = { groupId: "billing", offsetReset: "earliest", autoCommitIntervalMs: 3_000 } as const;
+    await using consumer = new Consumer({ bootstrap, ...options });
     await consumer.subscribe(["orders"]);
     for await (const { offset } of consumer) {
       if (offset === 1) {
