@@ -274,6 +274,7 @@ export class Faults {
     if (this.#random.chance(0.7) || !this.#stop(node)) node.crash({ kind: "process" });
     return () => {
       this.#absent = null;
+      this.#noteTrouble();
       this.#start(node);
     };
   }

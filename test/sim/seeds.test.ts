@@ -55,6 +55,7 @@ const seeds: Readonly<Record<string, string>> = {
     "a check did not know that expiry removes an empty group, whose generations then start again",
   "moves-s1-5":
     "a check expected a follower's committed entries on its disk while they were queued in memory",
+  "absences-1798235448-104": "a check took the return of an absent broker for a time without faults",
   "c-50": "a check overlooked an empty last segment after a power cut during retention",
 };
 
