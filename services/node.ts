@@ -4,12 +4,16 @@
 //   log directories -> Raft -> metadata (with the controller) -> connections -> controller channel -> broker
 //
 // The caller then opens the listeners for `peer` and `broker`, and calls `begin` with their addresses.
+
 import type { Env } from "../base/ports/env.ts";
 import { randomUuid, type Uuid, zeroUuid } from "../base/uuid.ts";
 import { sleep } from "../base/with-timeout.ts";
 import { retryWhileDiskFull } from "../cluster/log/atomic-file.ts";
 import type { CleaningExecutor } from "../cluster/log/cleaning/cleaning-executor.ts";
 import { StepwiseExecutor } from "../cluster/log/cleaning/cleaning-pass.ts";
+import type { LogDirectory } from "../cluster/log/log-directory.ts";
+import { LogDamagedError } from "../cluster/log/recovery.ts";
+import type { ReplicaLog } from "../cluster/log/replica-log.ts";
 import type { MetadataImage } from "../cluster/metadata/image.ts";
 import { knownVersions } from "../cluster/metadata/metadata-version.ts";
 import { RaftNode } from "../cluster/raft/driver/raft-node.ts";
@@ -252,7 +256,7 @@ function createRaft(
     voters: config.voters.map(({ directoryId, ...voter }) =>
       directoryId === null ? voter : { ...voter, directoryId },
     ),
-    log: metadata.openLog({ topicName: metadataTopic, partition: 0 }, zeroUuid, metadataLogConfig),
+    log: openMetadataLog(metadata),
     folder: `${metadata.path}/${metadataTopic}-0`,
     peers,
     events,
@@ -262,4 +266,17 @@ function createRaft(
     versionMax: knownVersions.max,
     onTimelineEvent: ({ kind, ...detail }) => timeline.addOwn(kind, detail),
   });
+}
+
+function openMetadataLog(directory: LogDirectory): ReplicaLog {
+  try {
+    return directory.openLog({ topicName: metadataTopic, partition: 0 }, zeroUuid, metadataLogConfig);
+  } catch (error) {
+    // A voter must not forget entries, so this log cannot be set aside and copied like others.
+    if (error instanceof LogDamagedError)
+      error.message +=
+        `. If the other nodes are healthy, move everything out of ${directory.path}, ` +
+        "start this node again, and follow the advice of: ottla cluster status";
+    throw error;
+  }
 }

@@ -168,7 +168,8 @@ function partitionFindings(report: ClusterReport, command: CommandLine): Finding
   const laggingIn = (some: readonly PartitionState[]): string =>
     idsIn(some.flatMap((one) => settledReplicas(one).filter((id) => !one.isr.includes(id))));
   const unfollowed = unfollowedLeaders(report);
-  const behind = underReplicated.filter(({ leader }) => !unfollowed.includes(leader));
+  // Without a leader there is nothing to catch up with.
+  const behind = underReplicated.filter(({ leader }) => leader >= 0 && !unfollowed.includes(leader));
   const unlisted = new Set(partitions.flatMap(({ replicas }) => replicas));
   for (const { id } of brokers) unlisted.delete(id);
   const about = (some: readonly PartitionState[], state: string, remedy: string): string[] => {
@@ -197,7 +198,9 @@ function partitionFindings(report: ClusterReport, command: CommandLine): Finding
       offline,
       "without a leader",
       `Start or repair broker ${idsIn(offline.flatMap(({ replicas }) => replicas))}. If its data is gone ` +
-        `for good, accept the loss with: ${command("cluster elect-leaders --unclean --topic NAME")}`,
+        "or damaged for good, you can continue with what another replica has, or with an empty log if " +
+        `there is none. The broker keeps a damaged log in a folder named *-aside. ` +
+        `Accept the loss with: ${command("cluster elect-leaders --unclean --topic NAME")}`,
     ),
   ];
   if (hanging.length > 0) {
