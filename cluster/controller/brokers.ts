@@ -154,16 +154,19 @@ function registeredLogs(
 ): RegisteredLogs {
   const { nodeId, directoryIds } = request;
   const hasLostDirectory = before.some((id) => !directoryIds.includes(id));
-  const unclean = new Set(request.uncleanDirectoryIds).difference(new Set(request.partlyDamagedDirectoryIds));
+  const partlyDamaged = new Set(request.partlyDamagedDirectoryIds);
+  const unclean = new Set(request.uncleanDirectoryIds).difference(partlyDamaged);
   const damaged = new Set(request.damagedLogs);
   const isAllUnclean = directoryIds.every((id) => unclean.has(id));
   const onlyDirectory = directoryIds.length === 1 ? directoryIds[0]! : zeroUuid;
   return {
     nodeId,
     isUnclean(partition): boolean {
-      const name = `${image.topics.get(partition.topicId)?.name}-${partition.partition}`;
-      if (isAllUnclean || damaged.has(name)) return true;
+      if (isAllUnclean) return true;
       const directory = directoryOf(partition, nodeId);
+      // A damaged log in another directory is an old copy.
+      const name = `${image.topics.get(partition.topicId)?.name}-${partition.partition}`;
+      if (damaged.has(name) && (directory === zeroUuid || partlyDamaged.has(directory))) return true;
       // An unknown directory may be an unclean or a lost one.
       if (directory === zeroUuid) return unclean.size > 0 || hasLostDirectory;
       return unclean.has(directory) || !directoryIds.includes(directory);

@@ -75,6 +75,25 @@ describe("leaders and in-sync sets", () => {
     expect(harness.partition("t").directories[1]).toBe(uuid(700));
   });
 
+  it.each([
+    { log: "t-0", directory: 103, elr: [2] },
+    { log: "other-0", directory: 103, elr: [2, 3] },
+    { log: "t-0", directory: 703, elr: [2, 3] },
+  ])("the ELR is $elr after damage to $log in directory $directory", ({ log, directory, elr }) => {
+    const harness = setUp([1, 2, 3]);
+    harness.fence(1);
+    harness.fence(2);
+    harness.alive.clear();
+    const damaged = [uuid(directory)];
+    harness.register(3, {
+      directoryIds: [uuid(103), uuid(703)],
+      uncleanDirectoryIds: damaged,
+      partlyDamagedDirectoryIds: damaged,
+      damagedLogs: [log],
+    });
+    expect(harness.partition("t").elr).toEqual(elr);
+  });
+
   it("a replica outside the in-sync set and the ELR leads only if the topic allows it", () => {
     const harness = setUp([1, 2, 3], { "unclean.leader.election.enable": "true" });
     harness.fence(1);
