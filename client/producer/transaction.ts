@@ -151,8 +151,11 @@ export class Transaction {
 
   /**
    * Commits offsets of a group with the transaction: those after the records that the consumer has returned
-   * so far, or a list. You need not await it: `commit` does. Rejects with `ClientError` COMMIT_FENCED if
-   * another member reads the partitions now, INVALID_OPTION, or with what the brokers refuse.
+   * so far, or a list. In a handler of `run`, pass a list: the consumer's offsets leave out records whose
+   * handlers have not returned.
+   *
+   * You need not await it: `commit` does. Rejects with `ClientError` COMMIT_FENCED if another member reads the
+   * partitions now, INVALID_OPTION, or with what the brokers refuse.
    */
   sendOffsets(from: OffsetSource | GroupOffsets): Promise<void> {
     if (this.#state !== "open") return Promise.reject(this.#stateError("sendOffsets"));
