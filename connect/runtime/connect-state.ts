@@ -21,7 +21,7 @@ export interface ConnectStateParts {
   readonly onError: (error: Error) => void;
 }
 
-/** To other workers, a barrier looks like a deletion for a connector of this name, which does not exist. */
+/** A barrier is a deletion for a connector of this name, which does not exist. */
 const barrierName = "__ottla-read-barrier";
 const barrierKeys = {
   offsets: offsetRecord(barrierName, {}, null).key,
@@ -103,8 +103,14 @@ export class ConnectState {
     await this.#offsetTopic.append(records);
   }
 
+  /** Reads every configuration that was stored before the call. */
   async readConfigs(): Promise<void> {
     await this.#configTopic?.readToBarrier();
+  }
+
+  /** Writes nothing, but may miss the latest configurations while the leader of the topic changes. */
+  async readReportedConfigs(): Promise<void> {
+    await this.#configTopic?.readToEnd();
   }
 
   /** Includes every offset that was stored before the call. */

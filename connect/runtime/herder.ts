@@ -125,6 +125,8 @@ export class Herder {
         this.#orders = JSON.parse(decoder.decode(assignment)) as Orders;
         this.#work = new Set(this.#orders.work);
         this.#isReady = true;
+        // A new leader may have read more since it divided the work.
+        this.#rejoinForNewWork();
         this.#wake.wake();
       },
       onLost: (reason) => {
@@ -227,10 +229,14 @@ export class Herder {
 
   #configChanged(command: ConfigCommand | null): void {
     if (command?.kind === "restart") void this.#restart(command);
+    this.#rejoinForNewWork();
+    this.#wake.wake();
+  }
+
+  #rejoinForNewWork(): void {
     // Without a group nobody else has to know.
     const isNews = workOf(this.state.configs.connectors).some((unit) => !this.#divided.has(unit));
     if (this.#isLeader && isNews) this.#group?.rejoin();
-    this.#wake.wake();
   }
 
   async #restart({
@@ -266,7 +272,9 @@ export class Herder {
       ...(JSON.parse(decoder.decode(data)) as MemberNews),
     }));
     const latest = Math.max(...news.map(({ version }) => version));
-    if (latest > this.state.configs.version) await this.state.readConfigs();
+    // No barrier: a rebalance must end even if the topic refuses writes. Work that is read later causes
+    // another rebalance.
+    if (latest > this.state.configs.version) await this.state.readReportedConfigs();
     const work = workOf(this.state.configs.connectors);
     const round = this.#assignor.assign(work, news, env.clock.monotonicMs());
     this.#divided = new Set(work);

@@ -28,7 +28,7 @@ export interface TableTopicParts {
   readonly replicationFactor: number;
   /** A key that is never in use, and whose tombstone Kafka Connect accepts without a warning. */
   readonly barrierKey: string;
-  /** Called for each record, in order. */
+  /** Called for each record, barriers included, in order. */
   readonly onRecord: (record: TableRecord, offset: number) => void;
   /** Reading has failed for good. */
   readonly onError: (error: Error) => void;
@@ -97,7 +97,7 @@ export class TableTopic {
     const { offset, key, value } = record;
     if (key === null) return;
     const read = { key: decoder.decode(key), value: value === null ? null : decoder.decode(value) };
-    if (read.key !== this.#parts.barrierKey) this.#parts.onRecord(read, offset);
+    this.#parts.onRecord(read, offset);
   }
 
   /** Resolves when the records are written, and were read here again. */
