@@ -2,6 +2,7 @@
 // (`subscribe`). Records of a partition come in the order of their offsets. None is skipped, except as
 // `offsetReset` and `onInvalid` allow.
 import type { ClientEnv } from "../../base/ports/env.ts";
+import { ErrorCode } from "../../proto/errors.ts";
 import { Cluster } from "../cluster/cluster.ts";
 import { listOffsetsAt } from "../cluster/list-offsets.ts";
 import { ClientError } from "../errors.ts";
@@ -234,6 +235,11 @@ export class ConsumerClient<T extends AnyTopic = RawTopic>
    */
   withTopicIds(offsets: readonly OffsetCommit[]): OffsetCommit[] {
     return this.#needGroup("withTopicIds").committer.withTopicIds(offsets, "withTopicIds");
+  }
+
+  /** Whether the latest metadata said that the topic does not exist, as after it was deleted. */
+  isTopicMissing(topic: string): boolean {
+    return this.#cluster.cache.errorOf(topic) === ErrorCode.UNKNOWN_TOPIC_OR_PARTITION;
   }
 
   /**

@@ -2,7 +2,8 @@
 // everything is made valid together with the offsets. The disk gets the rows last, so it is never ahead of
 // what is committed.
 import type { ConsumerClient } from "../../client/consumer/consumer.ts";
-import { type TopicPartition, topicPartitionKey } from "../../client/topic-partition.ts";
+import type { OffsetCommit } from "../../client/group/offset-commit.ts";
+import { topicPartitionKey } from "../../client/topic-partition.ts";
 import { StreamsError } from "../errors.ts";
 import type { StateDisk } from "../state/state-disk.ts";
 import { type ChangelogEnds, type CommittedTimes, encodeMetadata } from "./commit-metadata.ts";
@@ -10,11 +11,18 @@ import type { TaskSlot } from "./task-slot.ts";
 import type { StoreCommit, StoredRows } from "./task-state.ts";
 import type { Writes } from "./writes.ts";
 
-/** The offsets that were committed last, by partition. After a rewind, an offset may be of a new topic. */
-export type CommittedPositions = Map<string, { readonly offset: number; readonly rewinds: number }>;
-
-interface TaskOffset extends TopicPartition {
+interface CommittedPosition {
   readonly offset: number;
+  /** After a rewind, the same offset may be of a new topic. */
+  readonly rewinds: number;
+  /** The offset with the id of the topic it was read from; undefined: that topic has been replaced. */
+  readonly commit: OffsetCommit | undefined;
+}
+
+/** The offsets that were committed last, by partition. */
+export type CommittedPositions = Map<string, CommittedPosition>;
+
+interface TaskOffset extends OffsetCommit {
   readonly times: CommittedTimes;
   readonly stores: readonly StoredRows[];
 }
@@ -31,20 +39,29 @@ export class CommitRound {
     this.offsets = slots.flatMap(({ task, state }) => {
       const steps = task!.times;
       const stores = state.stores.filter(({ spec }) => spec.changelog === "own");
-      // Timers change stores without any input. The offset is then committed again, for its metadata.
-      const hasChanges = stores.some((rows) => changed.has(rows));
-      return task!.queues.flatMap((queue) => {
+      const moved = task!.queues.flatMap((queue) => {
         const key = topicPartitionKey(queue);
+        const { topic, partition, rewinds } = queue;
         const position = assigned.has(key) ? consumer.position(queue) : -1;
         // Markers of transactions at the end of a log count as read, too.
         const offset = queue.size > 0 ? queue.position : Math.max(queue.position, position);
-        const { topic, partition, rewinds } = queue;
         const last = committed.get(key);
-        const isCommitted = last?.offset === offset && last.rewinds === rewinds;
-        if (offset < 0 || (isCommitted && !hasChanges)) return [];
-        committed.set(key, { offset, rewinds });
-        return [{ topic, partition, offset, times: { time: queue.time, steps }, stores }];
+        if (offset < 0 || (last?.offset === offset && last.rewinds === rewinds)) return [];
+        // The task has had no record of this topic, and an offset of a deleted one would fail the commit.
+        if (queue.position < 0 && consumer.isTopicMissing(topic)) return [];
+        const [commit] = consumer.withTopicIds([{ topic, partition, offset }]);
+        committed.set(key, { offset, rewinds, commit });
+        return [{ topic, partition, offset, ...commit, times: { time: queue.time, steps }, stores }];
       });
+      if (moved.length > 0 || !stores.some((rows) => changed.has(rows))) return moved;
+      // Timers change stores without any input. One offset is then committed again, for its metadata.
+      for (const queue of task!.queues) {
+        const last = committed.get(topicPartitionKey(queue))?.commit;
+        if (last === undefined || consumer.isTopicMissing(queue.topic)) continue;
+        const [commit] = consumer.withTopicIds([last]);
+        if (commit !== undefined) return [{ ...commit, times: { time: queue.time, steps }, stores }];
+      }
+      return [];
     });
   }
 
@@ -74,11 +91,11 @@ export class CommitRound {
   async commit(writes: Writes): Promise<void> {
     await writes.commit(() => {
       const written = new Map(this.#stores.map(({ rows, nextOffset }) => [rows, nextOffset]));
-      return this.offsets.map(({ topic, partition, offset, times, stores }) => {
+      return this.offsets.map(({ times, stores, ...offset }) => {
         const ends: ChangelogEnds = Object.fromEntries(
           stores.map((rows) => [rows.changelogId, Math.max(rows.offset, written.get(rows) ?? -1)]),
         );
-        return { topic, partition, offset, metadata: encodeMetadata(times, ends) };
+        return { ...offset, metadata: encodeMetadata(times, ends) };
       });
     });
   }
