@@ -67,8 +67,9 @@ export class PartitionReader {
   #validatedEpoch = -1;
   /** The topic whose offsets these are; null until the first fetch. */
   #topicId: string | null = null;
-  /** The topic and the position before the last seek; and the same for the last topic that was replaced. */
+  /** The topic before the last seek, and how far it was read. */
   #beforeSeek: TopicEnd | null = null;
+  /** The last topic that was replaced, with the furthest position in any replaced topic. */
   #replaced: TopicEnd | null = null;
   /** The furthest position that reading has reached in this topic. */
   #furthest = -1;
@@ -224,7 +225,8 @@ export class PartitionReader {
 
   /** Sets the position, in the topic that has the name at the next fetch. Also after a failure. */
   seek(offset: number, leaderEpoch: number): void {
-    if (this.#topicId !== null) this.#beforeSeek = { topicId: this.#topicId, position: this.#position };
+    const position = Math.max(this.#position, this.#furthest);
+    if (this.#topicId !== null) this.#beforeSeek = { topicId: this.#topicId, position };
     this.#topicId = null;
     this.seekInSameTopic(offset, leaderEpoch);
   }
@@ -426,7 +428,8 @@ export class PartitionReader {
     if (this.#topicId !== null) return this.#topicId === topicId;
     this.#topicId = topicId;
     if (this.#beforeSeek !== null && this.#beforeSeek.topicId !== topicId) {
-      this.#replaced = this.#beforeSeek;
+      const position = Math.max(this.#beforeSeek.position, this.#replaced?.position ?? -1);
+      this.#replaced = { topicId: this.#beforeSeek.topicId, position };
       this.#furthest = -1;
       this.#firstPosition = this.#position;
     }
