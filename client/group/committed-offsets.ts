@@ -43,12 +43,20 @@ export interface CommitOptions extends RetryOptions {
    */
   readonly isFixed: boolean;
   /**
-   * With `isFixed`: a later automatic commit does not replace this one. It covers only processed records, so
-   * it can be behind a commit of all that were handed out.
+   * With `isFixed`: whether the entry is sent although a later automatic commit has stored that offset. An
+   * automatic commit covers only processed records, so it can be behind an earlier explicit one.
    */
-  readonly outranksAutomatic?: boolean;
+  readonly outranksAutomatic?: (entry: CommitEntry, automaticOffset: number) => boolean;
+  /** The brokers have these entries. Called before the next commit chooses its own. */
+  readonly onCommitted: (entries: readonly CommitEntry[]) => void;
   /** The commit was refused because the member has another generation or epoch now, or must get one. */
   readonly onRefused: (action: ErrorAction) => void;
+}
+
+/** The last commits of a partition, by their numbers. */
+interface LastCommits {
+  readonly fixed?: number;
+  readonly automatic?: { readonly number: number; readonly offset: number };
 }
 
 export class CommittedOffsets {
@@ -57,8 +65,8 @@ export class CommittedOffsets {
   #commits = 0;
   /** Number of commits with `isFixed` that are not done yet. */
   #fixedCommits = 0;
-  /** While there are such commits: the number of the last commit of each partition. */
-  readonly #lastCommits = new Map<string, { readonly any: number; readonly fixed: number }>();
+  /** While there are such commits: the last commits of each partition. */
+  readonly #lastCommits = new Map<string, LastCommits>();
 
   constructor(parts: CommittedOffsetsParts) {
     this.#parts = parts;
@@ -110,14 +118,13 @@ export class CommittedOffsets {
     await this.#retry("commit offsets", options, () =>
       this.#queue.post(async () => {
         const number = numberOf();
-        const rival = options.outranksAutomatic === true ? "fixed" : "any";
-        sent = entries().filter(
-          (entry) => (this.#lastCommits.get(topicPartitionKey(entry))?.[rival] ?? 0) <= number,
-        );
+        sent = entries().filter((entry) => !this.#isSuperseded(entry, number, options));
         if (sent.length === 0) return noAction;
         const action = await this.#commitAsMember(sent);
-        if (action.kind === "none" && this.#fixedCommits > 0)
-          for (const entry of sent) this.#noteCommit(topicPartitionKey(entry), number, options);
+        if (action.kind === "none") {
+          if (this.#fixedCommits > 0) for (const entry of sent) this.#noteCommit(entry, number, options);
+          options.onCommitted(sent);
+        }
         const isRefused = action.kind === "rejoin" || action.kind === "lost" || action.kind === "staleEpoch";
         if (isRefused) options.onRefused(action);
         return action;
@@ -126,9 +133,17 @@ export class CommittedOffsets {
     return sent;
   }
 
-  #noteCommit(key: string, number: number, { isFixed }: CommitOptions): void {
-    const { any = 0, fixed = 0 } = this.#lastCommits.get(key) ?? {};
-    this.#lastCommits.set(key, { any: Math.max(any, number), fixed: isFixed ? number : fixed });
+  #isSuperseded(entry: CommitEntry, number: number, { outranksAutomatic }: CommitOptions): boolean {
+    const { fixed = 0, automatic } = this.#lastCommits.get(topicPartitionKey(entry)) ?? {};
+    if (fixed > number) return true;
+    if (automatic === undefined || automatic.number <= number) return false;
+    return outranksAutomatic?.(entry, automatic.offset) !== true;
+  }
+
+  #noteCommit(entry: CommitEntry, number: number, { isFixed }: CommitOptions): void {
+    const key = topicPartitionKey(entry);
+    const commit = isFixed ? { fixed: number } : { automatic: { number, offset: entry.offset } };
+    this.#lastCommits.set(key, { ...this.#lastCommits.get(key), ...commit });
   }
 
   async #commitAsMember(entries: readonly CommitEntry[]): Promise<ErrorAction> {

@@ -65,7 +65,11 @@ export class OffsetCommitter {
     const due = (): CommitEntry[] =>
       this.#due((reader) => Math.min(asked.get(reader) ?? -1, reader.committableOffset), null);
     const ownership = this.#ownershipOf(due());
-    await this.#commit(due, { timeoutMs: settings.apiTimeoutMs, isFixed: true, outranksAutomatic: true });
+    await this.#commit(due, {
+      timeoutMs: settings.apiTimeoutMs,
+      isFixed: true,
+      outranksAutomatic: () => true,
+    });
     ownership.check();
   }
 
@@ -85,7 +89,16 @@ export class OffsetCommitter {
       this.#withoutReplaced(entries)
         .filter(ownership.isOwned)
         .map((entry) => this.#withLeaderEpoch(entry));
-    await this.#commit(owned, { timeoutMs: this.#parts.settings.apiTimeoutMs, isFixed: true });
+    const { assigned, settings } = this.#parts;
+    const positionIdOf = this.#positionIds(entries);
+    // After a seek back, the records before the offset are to be processed again.
+    const isSoughtBack = (entry: CommitEntry): boolean =>
+      positionIdOf(entry) === null && (assigned.find(entry)?.processedOffset ?? entry.offset) < entry.offset;
+    await this.#commit(owned, {
+      timeoutMs: settings.apiTimeoutMs,
+      isFixed: true,
+      outranksAutomatic: (entry, automaticOffset) => automaticOffset <= entry.offset && !isSoughtBack(entry),
+    });
     ownership.check();
   }
 
@@ -214,7 +227,7 @@ export class OffsetCommitter {
 
   async #commit(
     entries: () => readonly CommitEntry[],
-    options: Omit<CommitOptions, "onRefused">,
+    options: Omit<CommitOptions, "onRefused" | "onCommitted">,
   ): Promise<void> {
     const { offsets, groupId, settings, onRefused, isMember } = this.#parts;
     // The membership may be over when the answer comes.
@@ -225,9 +238,10 @@ export class OffsetCommitter {
       positionIdOf = this.#positionIds(list);
       return list;
     };
+    const onCommitted = (list: readonly CommitEntry[]): void =>
+      this.positions.acknowledge(list, positionIdOf);
     try {
-      const committed = await offsets.commit(remembered, { ...options, onRefused });
-      this.positions.acknowledge(committed, positionIdOf);
+      const committed = await offsets.commit(remembered, { ...options, onRefused, onCommitted });
       if (committed.length > 0)
         emitEvent(settings.onEvent, { kind: "offsetsCommitted", groupId, partitions: committed.length });
     } catch (error) {
