@@ -285,4 +285,14 @@ describe("a position and a new leader", () => {
     reader.seek(0, -1);
     expect(reader.isOfTopic("b")).toBe(true);
   });
+
+  it("knows an offset of a replaced topic that was read before a seek back", () => {
+    const reader = readerAt(0);
+    reader.isOfTopic("a");
+    reader.skipTo(20, 0);
+    reader.seekInSameTopic(5, 0);
+    reader.seek(0, -1);
+    reader.isOfTopic("b");
+    expect([reader.topicIdAt(0), reader.topicIdAt(20)]).toEqual(["b", "a"]);
+  });
 });

@@ -29,18 +29,15 @@ it.each([true, false])("leaves out an offset of the old topic; paused: %s", asyn
   expect(consumer.offsetsToCommit().offsets.filter(({ offset }) => offset > 0)).toEqual([]);
 });
 
-it.each(["was replaced twice", "was read again from its start"])(
-  "leaves out an offset of an old topic that %s",
-  async (history) => {
-    const { stage, consumer, replace } = await readOldTopic({ isPaused: false });
-    if (history === "was replaced twice") await replace();
-    else await stage.run(() => consumer.seek(partition, { offset: 0 }));
-    await stage.world.runFor(1_000);
-    await replace();
-    await stage.run(() => consumer.commit([{ ...partition, offset: 3 }]));
-    expect(await stage.run(() => consumer.committed())).toEqual([null]);
-  },
-);
+it("leaves out an offset of a topic that was replaced twice", async () => {
+  const { stage, consumer, replace } = await readOldTopic({ isPaused: false });
+  stage.cluster.topics.delete("in");
+  stage.cluster.addTopic("in", 1);
+  await stage.world.runFor(5_000);
+  await replace();
+  await stage.run(() => consumer.commit([{ ...partition, offset: 3 }]));
+  expect(await stage.run(() => consumer.committed())).toEqual([null]);
+});
 
 it("commits an offset of the new topic that equals the last one of the old topic", async () => {
   const { stage, consumer, replace } = await readOldTopic({ isPaused: false });
