@@ -60,7 +60,7 @@ const named: readonly Part[] = [
     files: ["test/sim/{fixed-seeds,seeds}.test.ts"],
     needs: [],
     covers: [],
-    seconds: 180,
+    seconds: 280,
     isAlwaysRun: true,
   },
   {
@@ -226,7 +226,7 @@ const named: readonly Part[] = [
     files: ["test/sim/sim.test.ts"],
     needs: [],
     covers: ["cluster/", "client/", "services/"],
-    seconds: 360,
+    seconds: 600,
   },
   {
     name: "mutants",
