@@ -8,6 +8,7 @@
 // Owned partitions are reported only after others were really revoked, so that no other member gets them
 // before. After a failed heartbeat the next one repeats everything, as the broker may not have it.
 import type { Uuid } from "../../base/uuid.ts";
+import { ErrorCode } from "../../proto/errors.ts";
 import type { ConsumerGroupHeartbeatResponse } from "../../proto/kafka/generated/messages.ts";
 import { hasSameNames } from "./group-options.ts";
 import { actionFor, type ErrorAction } from "./membership.ts";
@@ -151,7 +152,10 @@ export class ConsumerMemberState {
   /** "lost": all partitions are gone, and the next heartbeat joins the group again. */
   answered(answer: ConsumerGroupHeartbeatResponse): ErrorAction {
     const what = `heartbeat to group ${this.#settings.groupId}`;
-    const action = actionFor(what, answer.errorCode, answer.errorMessage);
+    // While this member was away, its session ended, and the empty group expired or was deleted.
+    const isGroupGone = answer.errorCode === ErrorCode.GROUP_ID_NOT_FOUND && this.#epoch > 0;
+    const code = isGroupGone ? ErrorCode.UNKNOWN_MEMBER_ID : answer.errorCode;
+    const action = actionFor(what, code, answer.errorMessage);
     if (action.kind !== "none") {
       if (action.kind === "lost") this.removed();
       else this.failed();

@@ -153,6 +153,14 @@ describe("a member of the consumer protocol", () => {
     assignment: assigned === null ? null : { topicPartitions: [{ topicId: "A", partitions: assigned }] },
   });
 
+  it("joins again if its group was removed while it was away", () => {
+    const member = make();
+    member.answered(answer(1, [0]));
+    expect(member.answered(answer(0, null, ErrorCode.GROUP_ID_NOT_FOUND)).kind).toBe("lost");
+    // In answer to a join it means that the group has the other protocol.
+    expect(member.answered(answer(0, null, ErrorCode.GROUP_ID_NOT_FOUND)).kind).toBe("fail");
+  });
+
   it("reports partitions that it is still adding, so that the broker gives them to nobody else", () => {
     const member = make();
     member.heartbeat(1);

@@ -154,8 +154,8 @@ export class Transaction {
    * so far, or a list. In a handler of `run`, pass a list: the consumer's offsets leave out records whose
    * handlers have not returned.
    *
-   * You need not await it: `commit` does. Rejects with `ClientError` COMMIT_FENCED if another member reads the
-   * partitions now, INVALID_OPTION, or with what the brokers refuse.
+   * You need not await it: `commit` does. Rejects with `ClientError` COMMIT_FENCED if another member reads
+   * the partitions now, INVALID_OPTION, or with what the brokers refuse.
    */
   sendOffsets(from: OffsetSource | GroupOffsets): Promise<void> {
     if (this.#state !== "open") return Promise.reject(this.#stateError("sendOffsets"));

@@ -56,6 +56,7 @@ const seeds: Readonly<Record<string, string>> = {
   "moves-s1-5":
     "a check expected a follower's committed entries on its disk while they were queued in memory",
   "absences-1798235448-104": "a check took the return of an absent broker for a time without faults",
+  "absences-1798237643-4": "a member failed for good because its empty group had expired while it was away",
   "c-50": "a check overlooked an empty last segment after a power cut during retention",
 };
 
