@@ -1,4 +1,4 @@
-// test: a stateful task goes on committing after its idle input was deleted, and commits no offset of it.
+// test: a stateful task keeps committing after its idle input was deleted, and commits no offset of it.
 import { describe, expect, it, vi } from "vitest";
 import { realClientEnv } from "../../base/real/client-env.ts";
 import { json, string, topic } from "../../client/index.ts";
