@@ -1,9 +1,9 @@
-// core: errors of Streams. Each message names the step, the place and the remedy.
+// core: errors of Streams. Each message names the operator, the place and the remedy.
 
 const codes = {
   /** The topology cannot work as it is defined. */
   INVALID_TOPOLOGY: true,
-  /** An option of `run` or of a step is wrong. */
+  /** An option of `run` or of an operator is wrong. */
   INVALID_OPTION: true,
   /** A function of the program threw. */
   STEP_FAILED: true,
@@ -36,7 +36,7 @@ export function topologyError(message: string): StreamsError {
 
 /** A function of the program threw while it worked on a record. */
 export class StepError extends StreamsError {
-  /** The name of the step. */
+  /** The name of the operator. */
   readonly step: string;
 
   constructor(step: string, cause: unknown) {

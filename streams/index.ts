@@ -12,7 +12,7 @@ import { RunningStreams } from "./runtime/running-streams.ts";
 import { levelDisks } from "./state/level-disk.ts";
 
 export type { StreamsDefinition } from "./dsl/definition.ts";
-export type { SourceOptions, TableOptions } from "./dsl/step-options.ts";
+export type { SourceOptions, TableOptions } from "./dsl/operator-options.ts";
 export { type StoreDefinition, type StoreOptions, store } from "./dsl/stores.ts";
 export type {
   Cogroup,
@@ -27,11 +27,11 @@ export { hopping, session, sliding, tumbling } from "./dsl/window-options.ts";
 export { sessionWindowed, timeWindowed } from "./dsl/windowed-codecs.ts";
 export { StepError, StreamsError, type StreamsErrorCode } from "./errors.ts";
 export type { PlannedTopic, PlanReport } from "./inspect/plan-report.ts";
+export type { Windowed, Windows } from "./operators/windows.ts";
 export type { PictureFormat } from "./plan/draw.ts";
 export type { StreamsEvent } from "./runtime/events.ts";
 export type { StreamsOptions } from "./runtime/run-options.ts";
 export type { FindOptions, RunningStreams, TaskDescription } from "./runtime/running-streams.ts";
-export type { Windowed, Windows } from "./steps/windows.ts";
 export type { DroppedRecords } from "./task/dropped-records.ts";
 export {
   type DriverInput,
@@ -41,9 +41,8 @@ export {
 } from "./testing/driver.ts";
 
 /**
- * An application that reads topics, transforms, joins and counts them, and writes topics. Define its steps,
- * then
- * `run` it. Start it several times to share the work: its name is its group.
+ * An application that reads topics, transforms, joins and counts them, and writes topics. Define its
+ * operators, then `run` it. Start it several times to share the work: its name is its group.
  *
  * @example
  * const app = new Streams("word-count");
@@ -75,14 +74,14 @@ export class Streams extends StreamsDefinition {
     return running;
   }
 
-  /** Returns a picture of the steps and topics: as text, as Mermaid, or as SVG. */
+  /** Returns a picture of the operators and topics: as text, as Mermaid, or as SVG. */
   describe(format: PictureFormat = "text"): string {
     return draw(this, format);
   }
 
   /**
-   * Says which topics and stores the application needs, before it runs, and what a change of its steps would
-   * lose. Changes nothing.
+   * Says which topics and stores the application needs, before it runs, and what a change of its operators
+   * would lose. Changes nothing.
    */
   async plan(options: Pick<StreamsOptions, "bootstrap">): Promise<PlanReport> {
     const admin = new AdminClient(realClientEnv(), { bootstrap: options.bootstrap });

@@ -4,7 +4,7 @@ import { json, string } from "../../client/topics/codecs.ts";
 import { topic } from "../../client/topics/topic.ts";
 import type { StreamsDefinition } from "../../streams/dsl/definition.ts";
 import { tumbling } from "../../streams/dsl/window-options.ts";
-import type { Windowed } from "../../streams/steps/windows.ts";
+import type { Windowed } from "../../streams/operators/windows.ts";
 
 /** A row of data/flights.csv. */
 export interface Flight {

@@ -1,21 +1,22 @@
 // core: adds aggregations to a topology, with and without windows.
-import type { Row } from "../state/row.ts";
-import type { StoreSpec } from "../state/store-spec.ts";
+
 import {
   type Aggregation,
-  aggregateSteps,
+  aggregateOperators,
   type GroupAggregator,
-  groupAggregateStep,
-} from "../steps/aggregate.ts";
-import type { Aggregator } from "../steps/aggregator.ts";
-import { sessionSteps, sessionView } from "../steps/session-windows.ts";
-import { slidingWindowSteps, slidingWindowView } from "../steps/sliding-windows.ts";
-import { storeView } from "../steps/table-steps.ts";
-import type { OpenView } from "../steps/table-view.ts";
-import { timeWindowSteps, timeWindowView } from "../steps/time-windows.ts";
-import type { Windows } from "../steps/windows.ts";
-import type { AnyCodec } from "../topology/step.ts";
-import type { StepDefinition } from "../topology/topology.ts";
+  groupAggregateOperator,
+} from "../operators/aggregate.ts";
+import type { Aggregator } from "../operators/aggregator.ts";
+import { sessionOperators, sessionView } from "../operators/session-windows.ts";
+import { slidingWindowOperators, slidingWindowView } from "../operators/sliding-windows.ts";
+import { storeView } from "../operators/table-operators.ts";
+import type { OpenView } from "../operators/table-view.ts";
+import { timeWindowOperators, timeWindowView } from "../operators/time-windows.ts";
+import type { Windows } from "../operators/windows.ts";
+import type { Entry } from "../state/entry.ts";
+import type { StoreSpec } from "../state/store-spec.ts";
+import type { AnyCodec } from "../topology/operator.ts";
+import type { OperatorDefinition } from "../topology/topology.ts";
 import type { Graph, GroupNode, TableNode } from "./graph.ts";
 import { anyWindowed } from "./windowed-codecs.ts";
 
@@ -35,13 +36,13 @@ export function aggregateStreams(
   graph.topology.claimName(name, "the store");
   const aggregation: Aggregation = {
     store: storeOf(name, windows, key, value),
-    inputs: contributions.map(({ group, aggregator }) => ({ input: group.step, aggregator })),
+    inputs: contributions.map(({ group, aggregator }) => ({ input: group.operator, aggregator })),
   };
-  const { steps, view } = planSteps(aggregation, windows);
+  const { operators, view } = planOperators(aggregation, windows);
   return {
-    step: graph.addAll(steps, name),
+    operator: graph.addAll(operators, name),
     key: windows === null ? key : anyWindowed(key),
-    keyOf: (row) => keyOf(windows, row),
+    keyOf: (entry) => keyOf(windows, entry),
     value,
     view,
     stores: [aggregation.store],
@@ -50,7 +51,7 @@ export function aggregateStreams(
   };
 }
 
-function keyOf(windows: Windows | null, { key, from, to }: Pick<Row, "key" | "from" | "to">): unknown {
+function keyOf(windows: Windows | null, { key, from, to }: Pick<Entry, "key" | "from" | "to">): unknown {
   if (windows === null) return key;
   if (windows.kind === "session") return { key, start: from, end: to };
   return { key, start: from, end: from + (windows.kind === "time" ? windows.sizeMs : windows.differenceMs) };
@@ -61,23 +62,23 @@ function storeOf(name: string, windows: Windows | null, key: AnyCodec, value: An
   if (windows === null) return { ...plain, kind: "table", isResident: false };
   if (windows.kind === "session") return { ...plain, kind: "sessions", isResident: true };
   if (windows.kind === "sliding") return { ...plain, kind: "records", isResident: true };
-  // Final results need all rows of a window.
+  // Final results need all entries of a window.
   return { ...plain, kind: "windows", isResident: windows.isFinal };
 }
 
-function planSteps(
+function planOperators(
   aggregation: Aggregation,
   windows: Windows | null,
-): { readonly steps: readonly StepDefinition[]; readonly view: OpenView } {
+): { readonly operators: readonly OperatorDefinition[]; readonly view: OpenView } {
   if (windows === null) {
     const view = storeView({ spec: aggregation.store, historyMs: null });
-    return { steps: aggregateSteps(aggregation), view };
+    return { operators: aggregateOperators(aggregation), view };
   }
   if (windows.kind === "session")
-    return { steps: sessionSteps(aggregation, windows), view: sessionView(aggregation) };
+    return { operators: sessionOperators(aggregation, windows), view: sessionView(aggregation) };
   if (windows.kind === "sliding")
-    return { steps: slidingWindowSteps(aggregation, windows), view: slidingWindowView(aggregation) };
-  return { steps: timeWindowSteps(aggregation, windows), view: timeWindowView(aggregation) };
+    return { operators: slidingWindowOperators(aggregation, windows), view: slidingWindowView(aggregation) };
+  return { operators: timeWindowOperators(aggregation, windows), view: timeWindowView(aggregation) };
 }
 
 /** `group`: changes of a table, which was grouped anew. */
@@ -92,11 +93,11 @@ export function aggregateTable(
   const { key } = group;
   const store: StoreSpec = { name, key, value, kind: "table", isResident: false, changelog: "own" };
   return {
-    step: graph.topology.add(groupAggregateStep(group.step, store, aggregator)),
+    operator: graph.topology.add(groupAggregateOperator(group.operator, store, aggregator)),
     key,
     value,
     view: storeView({ spec: store, historyMs: null }),
-    keyOf: (row) => row.key,
+    keyOf: (entry) => entry.key,
     stores: [store],
     isVersioned: false,
     need: () => {},

@@ -1,9 +1,9 @@
-// core: which values can be stored as JSON, as types. Steps that store values, or send them through an
+// core: which values can be stored as JSON, as types. Operators that store values, or send them through an
 // internal topic, need a codec for them. For values that a program makes on the way that is JSON, unless JSON
 // would change them: a Date would come back as a string. The compiler then asks for a codec.
 import { type Codec, int64, json } from "../../client/topics/codecs.ts";
 import { topologyError } from "../errors.ts";
-import type { AnyCodec } from "../topology/step.ts";
+import type { AnyCodec } from "../topology/operator.ts";
 
 /** What is left of a type after JSON. Functions, methods and bigints do not survive it. */
 type AfterJson<T> = T extends string | number | boolean | null | undefined
@@ -25,24 +25,24 @@ export type ValueLack<T> = IsJson<T> extends true ? never : ValueLacksCodec;
 export type CodecArgument<T> = IsJson<T> extends true ? [codec?: Codec<T, T>] : [codec: Codec<T, T>];
 
 /** "json": the program made the values. "mixed": two streams with different codecs were merged. */
-export type PartCodec = AnyCodec | "json" | "mixed";
+export type NodeCodec = AnyCodec | "json" | "mixed";
 
 export const jsonCodec: AnyCodec = json();
 export const countCodec = int64() as unknown as AnyCodec;
 
-/** The codec of the keys or values of a stream, for `step`. */
-export function codecFor(codec: PartCodec, part: "key" | "value", step: string): AnyCodec {
+/** The codec of the keys or values of a stream, for `operator`. */
+export function codecFor(codec: NodeCodec, part: "key" | "value", operator: string): AnyCodec {
   if (codec === "json") return jsonCodec;
   if (codec !== "mixed") return codec;
-  const text = `${step}: it follows streams with different codecs for their ${part}s`;
+  const text = `${operator}: it follows streams with different codecs for their ${part}s`;
   throw topologyError(`${text}; choose one with .codecs({ ${part}: ... })`);
 }
 
-export function mixedCodec(codecs: readonly PartCodec[]): PartCodec {
+export function mixedCodec(codecs: readonly NodeCodec[]): NodeCodec {
   const first = codecs[0]!;
   return codecs.every((codec) => codec === first || nameOf(codec) === "json") ? first : "mixed";
 }
 
-function nameOf(codec: PartCodec): string {
+function nameOf(codec: NodeCodec): string {
   return typeof codec === "string" ? codec : codec.name;
 }

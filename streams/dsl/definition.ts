@@ -1,17 +1,17 @@
 // core: an application while it is being defined: its sources, and through them everything that follows.
 import type { AnyTopic, KeyOf, ValueOf } from "../../client/topics/topic.ts";
 import { topologyError } from "../errors.ts";
-import { mergeStep } from "../steps/stateless.ts";
+import { mergeOperator } from "../operators/stateless.ts";
 import { mixedCodec } from "./codec-types.ts";
 import { Graph, register, type StreamNode } from "./graph.ts";
 import { StreamGroupMethods, TableGroupMethods } from "./group-methods.ts";
-import { PlainTopology } from "./plain-topology.ts";
 import {
   readSourceOptions,
   readTableOptions,
   type SourceOptions,
   type TableOptions,
-} from "./step-options.ts";
+} from "./operator-options.ts";
+import { PlainTopology } from "./plain-topology.ts";
 import { StreamMethods } from "./stream-methods.ts";
 import type { GlobalTable, Stream, Table } from "./streams-and-tables.ts";
 import { TableMethods } from "./table-methods.ts";
@@ -25,8 +25,8 @@ const makers = {
   tableGroup: (...given: ConstructorParameters<typeof TableGroupMethods>) => new TableGroupMethods(...given),
 };
 
-/** What a table contains: null deletes a row, so it is no value. */
-type RowOf<T extends AnyTopic> = NonNullable<ValueOf<T>>;
+/** What a table contains: null deletes an entry, so it is no value. */
+type EntryOf<T extends AnyTopic> = NonNullable<ValueOf<T>>;
 
 export class StreamsDefinition {
   /** The name of the application: of its group, and the beginning of the names of its topics. */
@@ -56,30 +56,30 @@ export class StreamsDefinition {
     const nodes = all.map((topic) => this.graph.source(topic, false, time));
     let node = nodes[0]!;
     if (nodes.length > 1) {
-      const step = this.graph.topology.add(mergeStep(nodes.map(({ step }) => step)));
+      const operator = this.graph.topology.add(mergeOperator(nodes.map(({ operator }) => operator)));
       const key = mixedCodec(nodes.map(({ key }) => key));
-      node = { step, key, value: mixedCodec(nodes.map(({ value }) => value)), isKeyChanged: false };
+      node = { operator, key, value: mixedCodec(nodes.map(({ value }) => value)), isKeyChanged: false };
     }
     return makers.stream(this.graph, node) as unknown as Stream<KeyOf<T>, ValueOf<T>>;
   }
 
   /**
-   * The last value of each key of a topic. A record without a value deletes the row. The topic should be
+   * The last value of each key of a topic. A record without a value deletes the entry. The topic should be
    * compacted, so that it keeps the last record of each key.
    */
   table<T extends AnyTopic>(
     topic: T,
     options: TableOptions<KeyOf<T>, ValueOf<T>> = {},
-  ): Table<NonNullable<KeyOf<T>>, RowOf<T>> {
+  ): Table<NonNullable<KeyOf<T>>, EntryOf<T>> {
     const node = addTopicTable(this.graph, topic, readTableOptions(options));
-    return makers.table(this.graph, node) as unknown as Table<NonNullable<KeyOf<T>>, RowOf<T>>;
+    return makers.table(this.graph, node) as unknown as Table<NonNullable<KeyOf<T>>, EntryOf<T>>;
   }
 
   /**
-   * A table that each instance reads as a whole and keeps in memory: for small tables whose rows any record
-   * may need.
+   * A table that each instance reads as a whole and keeps in memory: for small tables whose entries any
+   * record may need.
    */
-  globalTable<T extends AnyTopic>(topic: T): GlobalTable<NonNullable<KeyOf<T>>, RowOf<T>> {
+  globalTable<T extends AnyTopic>(topic: T): GlobalTable<NonNullable<KeyOf<T>>, EntryOf<T>> {
     const node = addGlobalTable(this.graph, topic);
     const table = { name: topic.name };
     register(table, { kind: "globalTable", graph: this.graph, node });

@@ -1,44 +1,44 @@
-// core: the steps of an application while it is being defined. Streams and tables are nodes in it: a step
-// with what is known of its keys and values.
+// core: the operators of an application while it is being defined. Streams and tables are nodes in it: an
+// operator with what is known of its keys and values.
 import type { AnyTopic } from "../../client/topics/topic.ts";
 import { topologyError } from "../errors.ts";
-import type { Row } from "../state/row.ts";
+import { repartitionSink, repartitionSource } from "../operators/repartition.ts";
+import { mergeOperator } from "../operators/stateless.ts";
+import type { OpenView } from "../operators/table-view.ts";
+import type { Windows } from "../operators/windows.ts";
+import type { Entry } from "../state/entry.ts";
 import type { StoreSpec } from "../state/store-spec.ts";
-import { repartitionSink, repartitionSource } from "../steps/repartition.ts";
-import { mergeStep } from "../steps/stateless.ts";
-import type { OpenView } from "../steps/table-view.ts";
-import type { Windows } from "../steps/windows.ts";
-import type { AnyCodec, RecordTime, SourceSpec, Step } from "../topology/step.ts";
-import { type StepDefinition, Topology } from "../topology/topology.ts";
-import { codecFor, type PartCodec } from "./codec-types.ts";
+import type { AnyCodec, Operator, RecordTime, SourceSpec } from "../topology/operator.ts";
+import { type OperatorDefinition, Topology } from "../topology/topology.ts";
+import { codecFor, type NodeCodec } from "./codec-types.ts";
 
 export interface StreamNode {
-  readonly step: Step;
-  readonly key: PartCodec;
-  readonly value: PartCodec;
+  readonly operator: Operator;
+  readonly key: NodeCodec;
+  readonly value: NodeCodec;
   /** Records with one key may be in several partitions. */
   readonly isKeyChanged: boolean;
 }
 
 export interface TableNode {
-  readonly step: Step;
-  readonly key: PartCodec;
-  readonly value: PartCodec;
-  /** How other steps read its rows. */
+  readonly operator: Operator;
+  readonly key: NodeCodec;
+  readonly value: NodeCodec;
+  /** How other operators read its entries. */
   readonly view: OpenView;
   /** What the view reads. */
   readonly stores: readonly StoreSpec[];
-  /** The key of a row, as the program sees it: with windows, `{ key, start, end }`. */
-  keyOf(row: Pick<Row, "key" | "from" | "to">): unknown;
-  /** Its rows have a history. */
+  /** The key of an entry, as the program sees it: with windows, `{ key, start, end }`. */
+  keyOf(entry: Pick<Entry, "key" | "from" | "to">): unknown;
+  /** Its entries have a history. */
   readonly isVersioned: boolean;
-  /** Its rows must be stored: something reads them. */
+  /** Its entries must be stored: something reads them. */
   need(): void;
 }
 
 /** Records with the same key, in one partition. */
 export interface GroupNode {
-  readonly step: Step;
+  readonly operator: Operator;
   readonly key: AnyCodec;
   readonly value: AnyCodec;
   /** Null: one result for each key. */
@@ -121,23 +121,25 @@ export class Graph {
       isTable,
       time,
     };
-    const step = this.topology.add({
+    const operator = this.topology.add({
       kind: "source",
       label: name,
       inputs: [],
       source,
       start: (_task, next) => next,
     });
-    const node = { step, key: source.key, value: source.value, isKeyChanged: false };
+    const node = { operator, key: source.key, value: source.value, isKeyChanged: false };
     this.#sources.set(name, { topic, isTable, time, node });
     return node;
   }
 
-  /** Several steps whose results are one stream or table. */
-  addAll(definitions: readonly StepDefinition[], label: string): Step {
-    const steps = definitions.map((definition) => this.topology.add(definition));
-    const [only] = steps;
-    return steps.length === 1 ? only! : this.topology.add({ ...mergeStep(steps, "merge"), label });
+  /** Several operators whose results are one stream or table. */
+  addAll(definitions: readonly OperatorDefinition[], label: string): Operator {
+    const operators = definitions.map((definition) => this.topology.add(definition));
+    const [only] = operators;
+    return operators.length === 1
+      ? only!
+      : this.topology.add({ ...mergeOperator(operators, "merge"), label });
   }
 
   /** Sends a stream through an internal topic, so that records with one key are in one partition. */
@@ -151,9 +153,9 @@ export class Graph {
     const value = codecFor(node.value, "value", name);
     const topic = { name, partitions: partitions ?? null };
     const options = { topic, key: keyCodec, value, keepsNoKey };
-    this.topology.add(repartitionSink(node.step, options));
-    const step = this.topology.add(repartitionSource(options));
-    return { step, key: keyCodec, value, isKeyChanged: false };
+    this.topology.add(repartitionSink(node.operator, options));
+    const operator = this.topology.add(repartitionSource(options));
+    return { operator, key: keyCodec, value, isKeyChanged: false };
   }
 }
 

@@ -1,19 +1,19 @@
 // core: the methods of groups, which add aggregations behind them.
 import { topologyError } from "../errors.ts";
-import type { GroupAggregator } from "../steps/aggregate.ts";
+import type { GroupAggregator } from "../operators/aggregate.ts";
 import {
   type AggregateFunctions,
   type Aggregator,
   aggregating,
   counting,
-  countingRows,
+  countingEntries,
   reducing,
-  reducingRows,
+  reducingEntries,
   summing,
-  summingRows,
-} from "../steps/aggregator.ts";
-import type { Windows } from "../steps/windows.ts";
-import type { AnyCodec } from "../topology/step.ts";
+  summingEntries,
+} from "../operators/aggregator.ts";
+import type { Windows } from "../operators/windows.ts";
+import type { AnyCodec } from "../topology/operator.ts";
 import { aggregateStreams, aggregateTable } from "./aggregations.ts";
 import { countCodec, jsonCodec } from "./codec-types.ts";
 import { type Graph, type GroupNode, nodeOf, register } from "./graph.ts";
@@ -114,15 +114,15 @@ export class TableGroupMethods implements Methods<TableGroup<unknown, unknown>> 
   }
 
   count(name: string): object {
-    return this.#table(name, countingRows, countCodec);
+    return this.#table(name, countingEntries, countCodec);
   }
 
   sum(name: string, number: Number): object {
-    return this.#table(name, summingRows(name, number), jsonCodec);
+    return this.#table(name, summingEntries(name, number), jsonCodec);
   }
 
   reduce(name: string, add: Reduce, subtract: Reduce): object {
-    return this.#table(name, reducingRows(name, add, subtract), this.#node.value);
+    return this.#table(name, reducingEntries(name, add, subtract), this.#node.value);
   }
 
   aggregate(
@@ -130,7 +130,7 @@ export class TableGroupMethods implements Methods<TableGroup<unknown, unknown>> 
     functions: AggregateFunctions & { readonly subtract: Reduce },
     codec: AnyCodec = jsonCodec,
   ): object {
-    const { subtract } = reducingRows(name, functions.add, functions.subtract);
+    const { subtract } = reducingEntries(name, functions.add, functions.subtract);
     return this.#table(name, { ...aggregating(name, functions), subtract }, codec);
   }
 }

@@ -1,23 +1,23 @@
 // core: adds joins to a topology. Records that meet must be in one partition, so streams whose keys have
 // changed first go through an internal topic.
 import { topologyError } from "../errors.ts";
-import type { StoreSpec } from "../state/store-spec.ts";
-import { answerCodec, subscriberKeyCodec, subscriptionCodec } from "../steps/foreign-key-codecs.ts";
+import { answerCodec, subscriberKeyCodec, subscriptionCodec } from "../operators/foreign-key-codecs.ts";
 import {
-  answeredStep,
-  answerStep,
+  answeredOperator,
+  answerOperator,
   type ForeignKeyJoin,
-  subscribedStep,
-  subscribeStep,
-} from "../steps/foreign-key-join.ts";
-import { repartitionSource } from "../steps/repartition.ts";
-import { mergeStep } from "../steps/stateless.ts";
-import { type StreamJoinSpec, streamJoinSteps, waitingCodec } from "../steps/stream-join.ts";
-import { type JoinKind, tableJoinSteps } from "../steps/table-join.ts";
-import { type LookupOptions, tableLookupStep } from "../steps/table-lookup.ts";
-import { storeView } from "../steps/table-steps.ts";
-import type { AnyCodec } from "../topology/step.ts";
-import { codecFor, type PartCodec } from "./codec-types.ts";
+  subscribedOperator,
+  subscribeOperator,
+} from "../operators/foreign-key-join.ts";
+import { repartitionSource } from "../operators/repartition.ts";
+import { mergeOperator } from "../operators/stateless.ts";
+import { type StreamJoinSpec, streamJoinOperators, waitingCodec } from "../operators/stream-join.ts";
+import { type JoinKind, tableJoinOperators } from "../operators/table-join.ts";
+import { type LookupOptions, tableLookupOperator } from "../operators/table-lookup.ts";
+import { storeView } from "../operators/table-operators.ts";
+import type { StoreSpec } from "../state/store-spec.ts";
+import type { AnyCodec } from "../topology/operator.ts";
+import { codecFor, type NodeCodec } from "./codec-types.ts";
 import type { GlobalTableSpec, Graph, StreamNode, TableNode } from "./graph.ts";
 
 type Combine = (left: never, right: never, key: never) => unknown;
@@ -33,7 +33,7 @@ function checkKeys(label: string, left: AnyCodec, right: AnyCodec): void {
 function placeKeys(
   graph: Graph,
   node: StreamNode,
-  settings: { readonly name: string | null; readonly key: PartCodec; readonly keepsNoKey: boolean },
+  settings: { readonly name: string | null; readonly key: NodeCodec; readonly keepsNoKey: boolean },
 ): StreamNode {
   if (!node.isKeyChanged) return node;
   const { name, keepsNoKey } = settings;
@@ -41,7 +41,7 @@ function placeKeys(
     const key = settings.key === "json" || settings.key === "mixed" ? undefined : settings.key;
     return graph.repartition(node, name, { key, keepsNoKey });
   }
-  const text = `join after ${node.step.origin}: the key has changed`;
+  const text = `join after ${node.operator.origin}: the key has changed`;
   throw topologyError(`${text}, so the records go through an internal topic; give it a "name"`);
 }
 
@@ -89,14 +89,14 @@ export function joinStreams(
     right: storeOf(right, "right"),
     combine,
   };
-  const step = graph.addAll(streamJoinSteps(left.step, right.step, options), name);
-  return { step, key, value: "json", isKeyChanged: false };
+  const operator = graph.addAll(streamJoinOperators(left.operator, right.operator, options), name);
+  return { operator, key, value: "json", isKeyChanged: false };
 }
 
 interface LookupSettings {
   readonly name: string | null;
   readonly graceMs: number;
-  readonly keepsLonely: boolean;
+  readonly keepsUnmatched: boolean;
   readonly combine: Combine;
 }
 
@@ -104,11 +104,11 @@ export function joinStreamWithTable(
   graph: Graph,
   given: StreamNode,
   table: TableNode,
-  { name, graceMs, keepsLonely, combine }: LookupSettings,
+  { name, graceMs, keepsUnmatched, combine }: LookupSettings,
 ): StreamNode {
   table.need();
-  const stream = placeKeys(graph, given, { name, key: table.key, keepsNoKey: keepsLonely });
-  const label = name ?? `join ${stream.step.origin} with ${table.step.origin}`;
+  const stream = placeKeys(graph, given, { name, key: table.key, keepsNoKey: keepsUnmatched });
+  const label = name ?? `join ${stream.operator.origin} with ${table.operator.origin}`;
   const key = codecFor(stream.key, "key", label);
   checkKeys(label, key, codecFor(table.key, "key", label));
   let grace: LookupOptions["grace"] = null;
@@ -125,28 +125,28 @@ export function joinStreamWithTable(
     grace = { graceMs, store };
   }
   const { view, stores } = table;
-  const options = { label, view, stores, keepsLonely, select: null, combine, grace };
-  const step = graph.topology.add(tableLookupStep(stream.step, options));
-  return { step, key: stream.key, value: "json", isKeyChanged: false };
+  const options = { label, view, stores, keepsUnmatched, select: null, combine, grace };
+  const operator = graph.topology.add(tableLookupOperator(stream.operator, options));
+  return { operator, key: stream.key, value: "json", isKeyChanged: false };
 }
 
 export function joinStreamWithGlobalTable(
   graph: Graph,
   stream: StreamNode,
   { topic, store }: GlobalTableSpec,
-  settings: Pick<LookupOptions, "select" | "keepsLonely" | "combine">,
+  settings: Pick<LookupOptions, "select" | "keepsUnmatched" | "combine">,
 ): StreamNode {
-  const label = `join ${stream.step.origin} with ${topic.name}`;
+  const label = `join ${stream.operator.origin} with ${topic.name}`;
   const view: LookupOptions["view"] = (task) => {
-    const rows = task.globalStore(store);
+    const entries = task.globalStore(store);
     return (key) => {
-      const { value, timestamp } = rows.find(key);
+      const { value, timestamp } = entries.find(key);
       return value === null ? null : { value, timestamp };
     };
   };
   const options = { label, view, stores: [], grace: null, ...settings };
-  const step = graph.topology.add(tableLookupStep(stream.step, options));
-  return { ...stream, step, value: "json" };
+  const operator = graph.topology.add(tableLookupOperator(stream.operator, options));
+  return { ...stream, operator, value: "json" };
 }
 
 export function joinTables(
@@ -158,16 +158,16 @@ export function joinTables(
 ): TableNode {
   left.need();
   right.need();
-  const label = `join ${left.step.origin} with ${right.step.origin}`;
+  const label = `join ${left.operator.origin} with ${right.operator.origin}`;
   const key = codecFor(left.key, "key", label);
   checkKeys(label, key, codecFor(right.key, "key", label));
-  const { steps, view } = tableJoinSteps(label, kind, left, right, combine);
+  const { operators, view } = tableJoinOperators(label, kind, left, right, combine);
   return {
-    step: graph.addAll(steps, label),
+    operator: graph.addAll(operators, label),
     key,
     value: "json",
     view,
-    keyOf: (row) => row.key,
+    keyOf: (entry) => entry.key,
     stores: [...left.stores, ...right.stores],
     isVersioned: false,
     need: () => {},
@@ -178,7 +178,7 @@ export function joinByForeignKey(
   graph: Graph,
   left: TableNode,
   right: TableNode,
-  settings: Pick<ForeignKeyJoin, "foreignKey" | "combine" | "keepsLonely"> & {
+  settings: Pick<ForeignKeyJoin, "foreignKey" | "combine" | "keepsUnmatched"> & {
     readonly name: string;
     readonly value: AnyCodec;
   },
@@ -188,21 +188,21 @@ export function joinByForeignKey(
   left.need();
   right.need();
   topology.claimName(name, "the store");
-  const rowsOf = (table: TableNode) => ({
-    step: table.step,
+  const entriesOf = (table: TableNode) => ({
+    operator: table.operator,
     view: table.view,
     stores: table.stores,
     key: codecFor(table.key, "key", name),
     value: codecFor(table.value, "value", name),
   });
   const store = { kind: "table", changelog: "own" } as const;
-  const leftRows = rowsOf(left);
-  const rightRows = rowsOf(right);
+  const leftEntries = entriesOf(left);
+  const rightEntries = entriesOf(right);
   const join: ForeignKeyJoin = {
     ...rest,
     label: name,
-    left: leftRows,
-    right: rightRows,
+    left: leftEntries,
+    right: rightEntries,
     subscriptions: { name: `${name}-subscriptions`, partitions: null },
     answers: { name: `${name}-answers`, partitions: null },
     subscribers: {
@@ -212,24 +212,24 @@ export function joinByForeignKey(
       value: subscriptionCodec,
       isResident: true,
     },
-    results: { ...store, name, key: leftRows.key, value, isResident: false },
+    results: { ...store, name, key: leftEntries.key, value, isResident: false },
   };
   const asked = topology.add(
-    repartitionSource({ topic: join.subscriptions, key: rightRows.key, value: subscriptionCodec }),
+    repartitionSource({ topic: join.subscriptions, key: rightEntries.key, value: subscriptionCodec }),
   );
   const answered = topology.add(
-    repartitionSource({ topic: join.answers, key: leftRows.key, value: answerCodec(rightRows.value) }),
+    repartitionSource({ topic: join.answers, key: leftEntries.key, value: answerCodec(rightEntries.value) }),
   );
-  const subscribe = topology.add(subscribeStep(join));
-  topology.add(subscribedStep(asked, join));
-  topology.add(answerStep(join));
-  const results = topology.add(answeredStep(answered, join));
+  const subscribe = topology.add(subscribeOperator(join));
+  topology.add(subscribedOperator(asked, join));
+  topology.add(answerOperator(join));
+  const results = topology.add(answeredOperator(answered, join));
   return {
-    step: topology.add({ ...mergeStep([subscribe, results]), label: name }),
-    key: leftRows.key,
+    operator: topology.add({ ...mergeOperator([subscribe, results]), label: name }),
+    key: leftEntries.key,
     value,
     view: storeView({ spec: join.results, historyMs: null }),
-    keyOf: (row) => row.key,
+    keyOf: (entry) => entry.key,
     stores: [join.results],
     isVersioned: false,
     need: () => {},

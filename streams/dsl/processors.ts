@@ -1,10 +1,10 @@
-// core: adds steps to a topology whose work the program writes itself.
+// core: adds operators to a topology whose work the program writes itself.
 import type { Codec } from "../../client/topics/codecs.ts";
 import { topologyError } from "../errors.ts";
+import { type ProcessContext, type ProcessRecord, processOperator } from "../operators/process.ts";
 import type { StoreSpec } from "../state/store-spec.ts";
-import { type ProcessContext, type ProcessRecord, processStep } from "../steps/process.ts";
 import type { RecordView } from "../task/record-view.ts";
-import type { Step } from "../topology/step.ts";
+import type { Operator } from "../topology/operator.ts";
 import type { Topology } from "../topology/topology.ts";
 import type { OpenStores, StoreDefinition } from "./stores.ts";
 
@@ -27,9 +27,9 @@ export interface ProcessOptions<KeyIn, ValueIn, Key, Value, Stores extends AnySt
 export function addProcessor(
   topology: Topology,
   name: string,
-  inputs: readonly Step[],
+  inputs: readonly Operator[],
   { stores = {}, open }: Pick<ProcessOptions<never, never, never, never, AnyStores>, "stores" | "open">,
-): Step {
+): Operator {
   topology.claimName(name, "the processor");
   if (typeof open !== "function") throw topologyError(`${name}: it needs the function "open"`);
   const specs: Record<string, StoreSpec> = {};
@@ -41,11 +41,11 @@ export function addProcessor(
     claimStore(topology, definition.spec);
   }
   const process = open as unknown as (context: ProcessContext<never, never, never>) => ProcessRecord;
-  return topology.add(processStep(inputs, { label: name, stores: specs, open: process }));
+  return topology.add(processOperator(inputs, { label: name, stores: specs, open: process }));
 }
 
 /** Several processors may have the same store. */
 function claimStore(topology: Topology, spec: StoreSpec): void {
-  if (topology.steps.some(({ stores }) => stores.includes(spec))) return;
+  if (topology.operators.some(({ stores }) => stores.includes(spec))) return;
   topology.claimName(spec.name, "the store");
 }

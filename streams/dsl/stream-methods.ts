@@ -1,33 +1,33 @@
-// core: the methods of a stream, which add steps behind it.
+// core: the methods of a stream, which add operators behind it.
 import type { AnyTopic } from "../../client/topics/topic.ts";
 import { topologyError } from "../errors.ts";
 import {
-  asyncStep,
-  branchOutputStep,
-  branchStep,
-  filterStep,
-  flatMapStep,
-  flatMapValuesStep,
-  mapStep,
-  mapValuesStep,
-  mergeStep,
+  asyncOperator,
+  branchOperator,
+  branchOutputOperator,
+  filterOperator,
+  flatMapOperator,
+  flatMapValuesOperator,
+  mapOperator,
+  mapValuesOperator,
+  mergeOperator,
   type OverRecord,
-  peekStep,
-  selectKeyStep,
-  sinkStep,
-} from "../steps/stateless.ts";
-import type { StepDefinition } from "../topology/topology.ts";
-import { codecFor, mixedCodec, type PartCodec } from "./codec-types.ts";
+  peekOperator,
+  selectKeyOperator,
+  sinkOperator,
+} from "../operators/stateless.ts";
+import type { OperatorDefinition } from "../topology/topology.ts";
+import { codecFor, mixedCodec, type NodeCodec } from "./codec-types.ts";
 import { type Graph, nodeOf, register, type StreamNode } from "./graph.ts";
 import { joinStreams, joinStreamWithGlobalTable, joinStreamWithTable } from "./joins.ts";
-import { addProcessor } from "./processors.ts";
 import {
   type AsyncCallOptions,
   readAsyncOptions,
   readGlobalJoin,
   readStreamJoin,
   readTableJoin,
-} from "./step-options.ts";
+} from "./operator-options.ts";
+import { addProcessor } from "./processors.ts";
 import type { Stream } from "./streams-and-tables.ts";
 import { addTable } from "./tables.ts";
 
@@ -46,10 +46,10 @@ export class StreamMethods implements Methods {
     register(this, { kind: "stream", graph, node });
   }
 
-  /** The stream behind a new step, with what has changed in its keys and values. */
-  #follow(definition: StepDefinition, changes: Partial<StreamNode> = {}): object {
-    const step = this.#graph.topology.add(definition);
-    return this.#stream({ ...this.#node, ...changes, step });
+  /** The stream behind a new operator, with what has changed in its keys and values. */
+  #follow(definition: OperatorDefinition, changes: Partial<StreamNode> = {}): object {
+    const operator = this.#graph.topology.add(definition);
+    return this.#stream({ ...this.#node, ...changes, operator });
   }
 
   #stream(node: StreamNode): object {
@@ -57,66 +57,76 @@ export class StreamMethods implements Methods {
   }
 
   filter(accept: OverRecord<boolean>): object {
-    return this.#follow(filterStep(this.#node.step, accept, true));
+    return this.#follow(filterOperator(this.#node.operator, accept, true));
   }
 
   filterNot(accept: OverRecord<boolean>): object {
-    return this.#follow(filterStep(this.#node.step, accept, false));
+    return this.#follow(filterOperator(this.#node.operator, accept, false));
   }
 
   map(map: OverRecord<Entry>): object {
-    return this.#follow(mapStep(this.#node.step, map), { ...newKey, ...newValue });
+    return this.#follow(mapOperator(this.#node.operator, map), { ...newKey, ...newValue });
   }
 
   mapValues(map: OverRecord<unknown>): object {
-    return this.#follow(mapValuesStep(this.#node.step, map), newValue);
+    return this.#follow(mapValuesOperator(this.#node.operator, map), newValue);
   }
 
   selectKey(select: OverRecord<unknown>): object {
-    return this.#follow(selectKeyStep(this.#node.step, select), newKey);
+    return this.#follow(selectKeyOperator(this.#node.operator, select), newKey);
   }
 
   flatMap(map: OverRecord<Iterable<Entry>>): object {
-    return this.#follow(flatMapStep(this.#node.step, map), { ...newKey, ...newValue });
+    return this.#follow(flatMapOperator(this.#node.operator, map), { ...newKey, ...newValue });
   }
 
   flatMapValues(map: OverRecord<Iterable<unknown>>): object {
-    return this.#follow(flatMapValuesStep(this.#node.step, map), newValue);
+    return this.#follow(flatMapValuesOperator(this.#node.operator, map), newValue);
   }
 
   peek(look: OverRecord<void>): object {
-    return this.#follow(peekStep(this.#node.step, look));
+    return this.#follow(peekOperator(this.#node.operator, look));
   }
 
   mapAsync(map: OverRecord<Promise<Entry>>, options: AsyncCallOptions = {}): object {
     const settings = readAsyncOptions("mapAsync", options);
-    const step = asyncStep("mapAsync", this.#node.step, map, settings, (next, result, _key, timestamp) => {
-      const [key, value] = result as Entry;
-      next(key, value, timestamp);
-    });
-    return this.#follow(step, { ...newKey, ...newValue });
+    const operator = asyncOperator(
+      "mapAsync",
+      this.#node.operator,
+      map,
+      settings,
+      (next, result, _key, timestamp) => {
+        const [key, value] = result as Entry;
+        next(key, value, timestamp);
+      },
+    );
+    return this.#follow(operator, { ...newKey, ...newValue });
   }
 
   mapValuesAsync(map: OverRecord<Promise<unknown>>, options: AsyncCallOptions = {}): object {
     const settings = readAsyncOptions("mapValuesAsync", options);
-    const step = asyncStep("mapValuesAsync", this.#node.step, map, settings, (next, result, key, timestamp) =>
-      next(key, result, timestamp),
+    const operator = asyncOperator(
+      "mapValuesAsync",
+      this.#node.operator,
+      map,
+      settings,
+      (next, result, key, timestamp) => next(key, result, timestamp),
     );
-    return this.#follow(step, newValue);
+    return this.#follow(operator, newValue);
   }
 
   forEach(run: OverRecord<void>): void {
-    this.#graph.topology.add({ ...peekStep(this.#node.step, run), kind: "forEach" });
+    this.#graph.topology.add({ ...peekOperator(this.#node.operator, run), kind: "forEach" });
   }
 
   forEachAsync(run: OverRecord<Promise<unknown>>, options: AsyncCallOptions = {}): void {
     const settings = readAsyncOptions("forEachAsync", options);
-    this.#graph.topology.add(asyncStep("forEachAsync", this.#node.step, run, settings, () => {}));
+    this.#graph.topology.add(asyncOperator("forEachAsync", this.#node.operator, run, settings, () => {}));
   }
 
   merge(...others: readonly unknown[]): object {
     const nodes = [this.#node, ...others.map((other) => streamNodeOf(other, "merge"))];
-    return this.#follow(mergeStep(nodes.map(({ step }) => step)), {
+    return this.#follow(mergeOperator(nodes.map(({ operator }) => operator)), {
       key: mixedCodec(nodes.map(({ key }) => key)),
       value: mixedCodec(nodes.map(({ value }) => value)),
       isKeyChanged: nodes.some(({ isKeyChanged }) => isKeyChanged),
@@ -124,8 +134,10 @@ export class StreamMethods implements Methods {
   }
 
   branch(...accepts: readonly OverRecord<boolean>[]): object[] {
-    const divided = this.#graph.topology.add(branchStep(this.#node.step, accepts));
-    return [...accepts.keys(), -1].map((branch) => this.#follow(branchOutputStep(divided, accepts, branch)));
+    const divided = this.#graph.topology.add(branchOperator(this.#node.operator, accepts));
+    return [...accepts.keys(), -1].map((branch) =>
+      this.#follow(branchOutputOperator(divided, accepts, branch)),
+    );
   }
 
   codecs({ key = this.#node.key, value = this.#node.value }: Partial<StreamNode>): object {
@@ -133,7 +145,7 @@ export class StreamMethods implements Methods {
   }
 
   to(topic: AnyTopic | OverRecord<AnyTopic>): void {
-    this.#graph.topology.add(sinkStep(this.#node.step, topic));
+    this.#graph.topology.add(sinkOperator(this.#node.operator, topic));
   }
 
   repartition(name: string, options: { readonly partitions?: number } = {}): object {
@@ -144,23 +156,25 @@ export class StreamMethods implements Methods {
     let node = this.#node;
     if (node.isKeyChanged) {
       if (name === undefined) {
-        const text = `groupByKey after ${node.step.origin}: the key has changed, so the records go through`;
+        const text = `groupByKey after ${node.operator.origin}: the key has changed, so records go through`;
         throw topologyError(`${text} an internal topic; name it: groupByKey("...")`);
       }
       node = this.#graph.repartition(node, name);
     }
-    const what = name ?? `groupByKey after ${node.step.origin}`;
+    const what = name ?? `groupByKey after ${node.operator.origin}`;
     return this.#graph.make.streamGroup(this.#graph, {
-      step: node.step,
+      operator: node.operator,
       key: codecFor(node.key, "key", what),
       value: codecFor(node.value, "value", what),
       windows: null,
     });
   }
 
-  groupBy(name: string, select: OverRecord<unknown>, key: PartCodec = "json"): object {
-    const step = this.#graph.topology.add(selectKeyStep(this.#node.step, select));
-    return new StreamMethods(this.#graph, { ...this.#node, step, key, isKeyChanged: true }).groupByKey(name);
+  groupBy(name: string, select: OverRecord<unknown>, key: NodeCodec = "json"): object {
+    const operator = this.#graph.topology.add(selectKeyOperator(this.#node.operator, select));
+    return new StreamMethods(this.#graph, { ...this.#node, operator, key, isKeyChanged: true }).groupByKey(
+      name,
+    );
   }
 
   toTable(name: string): object {
@@ -188,27 +202,27 @@ export class StreamMethods implements Methods {
     const graph = this.#graph;
     const left = this.#node;
     const other = nodeOf(given);
-    const keepsLonely = kind === "left";
+    const keepsUnmatched = kind === "left";
     if (other?.kind === "stream") {
       const nodes = { left, right: other.node };
       return this.#stream(joinStreams(graph, kind, nodes, readStreamJoin(options)));
     }
     if (other?.kind === "table") {
-      const settings = { ...readTableJoin(options), keepsLonely };
+      const settings = { ...readTableJoin(options), keepsUnmatched };
       return this.#stream(joinStreamWithTable(graph, left, other.node, settings));
     }
     if (other?.kind === "globalTable") {
       const { key: select, join: combine } = readGlobalJoin(options);
-      const settings = { select, combine, keepsLonely };
+      const settings = { select, combine, keepsUnmatched };
       return this.#stream(joinStreamWithGlobalTable(graph, left, other.node, settings));
     }
-    throw topologyError(`join after ${left.step.origin}: the other side should be a stream or a table`);
+    throw topologyError(`join after ${left.operator.origin}: the other side should be a stream or a table`);
   }
 
-  process(name: string, options: { readonly key?: PartCodec; readonly value?: PartCodec }): object {
-    const step = addProcessor(this.#graph.topology, name, [this.#node.step], options as never);
+  process(name: string, options: { readonly key?: NodeCodec; readonly value?: NodeCodec }): object {
+    const operator = addProcessor(this.#graph.topology, name, [this.#node.operator], options as never);
     const { key = "json", value = "json" } = options;
-    return this.#stream({ step, key, value, isKeyChanged: true });
+    return this.#stream({ operator, key, value, isKeyChanged: true });
   }
 }
 

@@ -2,10 +2,9 @@
 // one file. stream-methods.ts, table-methods.ts and group-methods.ts carry them out.
 import type { Codec } from "../../client/topics/codecs.ts";
 import type { Topic } from "../../client/topics/topic.ts";
-import type { Windowed, Windows } from "../steps/windows.ts";
+import type { Windowed, Windows } from "../operators/windows.ts";
 import type { RecordView } from "../task/record-view.ts";
 import type { CodecArgument, KeyLack, KeyLacksCodec, ValueLack, ValueLacksCodec } from "./codec-types.ts";
-import type { AnyStores, ProcessOptions } from "./processors.ts";
 import type {
   AsyncCallOptions,
   ForeignKeyOptions,
@@ -13,7 +12,8 @@ import type {
   StreamJoinOptions,
   SuppressOptions,
   TableJoinOptions,
-} from "./step-options.ts";
+} from "./operator-options.ts";
+import type { AnyStores, ProcessOptions } from "./processors.ts";
 
 /** What a function learns about a record, beside its value and key. Valid during the call only. */
 export type RecordInfo = Readonly<RecordView>;
@@ -38,11 +38,11 @@ type WithValues<Key, Value, Lacks extends string> = Stream<
 type Made<Key, Value> = Stream<Key, Value, KeyLack<Key> | ValueLack<Value>>;
 
 /**
- * Records that pass one after the other. Each method adds a step behind the stream and leaves the stream as
- * it is, so several steps can follow it. Functions get the value first, then the key, then the rest of the
- * record. Only those of `mapAsync`, `mapValuesAsync` and `forEachAsync` may be async.
+ * Records that pass one after the other. Each method adds an operator behind the stream and leaves the stream
+ * as it is, so several operators can follow it. Functions get the value first, then the key, then the rest of
+ * the record. Only those of `mapAsync`, `mapValuesAsync` and `forEachAsync` may be async.
  *
- * `Lacks` is for the compiler: which codecs are missing for steps that store the records.
+ * `Lacks` is for the compiler: which codecs are missing for operators that store the records.
  */
 export interface Stream<Key, Value, Lacks extends string = never> {
   /** For types only. */
@@ -160,7 +160,7 @@ export interface Stream<Key, Value, Lacks extends string = never> {
    * Joins records that have the same key.
    *
    * - With a stream: those whose times are near enough. Each pair gives a record, with the later time.
-   * - With a table: each record meets the row of its key. Changes of the table give no records.
+   * - With a table: each record meets the entry of its key. Changes of the table give no records.
    * - With a global table: the same, for a key that a function returns.
    *
    * Records that meet nothing are left out.
@@ -204,7 +204,7 @@ export interface Stream<Key, Value, Lacks extends string = never> {
   ): Stream<Key, Result, ValueLack<Result>>;
 
   /**
-   * Calls your own code for each record. It can keep rows in stores, give on any number of records, and be
+   * Calls your own code for each record. It can keep entries in stores, give on any number of records, and be
    * called again after a time.
    *
    * @example
@@ -286,17 +286,17 @@ export interface Cogroup<Key, Total, Out = Key> {
 }
 
 /**
- * The last value of each key. What follows it gets each change. A null deletes a row; functions are not
+ * The last value of each key. What follows it gets each change. A null deletes an entry; functions are not
  * called for it.
  */
 export interface Table<Key, Value> {
-  /** Rows for which the function returns true. */
+  /** Entries for which the function returns true. */
   filter(accept: Over<Key, Value, boolean>): Table<Key, Value>;
 
-  /** Rows for which the function returns false. */
+  /** Entries for which the function returns false. */
   filterNot(accept: Over<Key, Value, boolean>): Table<Key, Value>;
 
-  /** Another value for each row. If it is null, the row is left out. */
+  /** Another value for each entry. If it is null, the entry is left out. */
   mapValues<V>(map: Over<Key, Value, V>): Table<Key, NonNullable<V>>;
 
   /** The changes as records: a deletion has the value null. */
@@ -306,8 +306,8 @@ export interface Table<Key, Value> {
   to(topic: TopicFor<Key, Value>): void;
 
   /**
-   * Groups the rows by what a function returns: for totals that follow each change of a row. Changes go
-   * through an internal topic of this name. Rows for which it returns null are left out.
+   * Groups the entries by what a function returns: for totals that follow each change of an entry. Changes go
+   * through an internal topic of this name. Entries for which it returns null are left out.
    */
   groupBy<K>(
     name: string,
@@ -316,8 +316,8 @@ export interface Table<Key, Value> {
   ): TableGroup<NonNullable<K>, Value>;
 
   /**
-   * Joins rows that have the same key; or, with `foreignKey`, rows of which the left one has the key of the
-   * right one in its value. The result changes with the rows of both tables.
+   * Joins entries that have the same key; or, with `foreignKey`, entries of which the left one has the key of
+   * the right one in its value. The result changes with the entries of both tables.
    */
   join<Right, Result>(
     other: Table<Key, Right>,
@@ -329,7 +329,9 @@ export interface Table<Key, Value> {
     ...codec: CodecArgument<NonNullable<Result>>
   ): Table<Key, NonNullable<Result>>;
 
-  /** As `join`. Rows of this table without a row on the other side have a result too, with null for it. */
+  /**
+   * As `join`. Entries of this table without an entry on the other side have a result too, with null for it.
+   */
   leftJoin<Right, Result>(
     other: Table<Key, Right>,
     join: JoinFunction<Value, Right | null, Key, Result>,
@@ -340,35 +342,35 @@ export interface Table<Key, Value> {
     ...codec: CodecArgument<NonNullable<Result>>
   ): Table<Key, NonNullable<Result>>;
 
-  /** As `join` by key. Rows of both tables without a partner have a result too. */
+  /** As `join` by key. Entries of both tables without a partner have a result too. */
   outerJoin<Right, Result>(
     other: Table<Key, Right>,
     join: JoinFunction<Value | null, Right | null, Key, Result>,
   ): Table<Key, NonNullable<Result>>;
 
   /**
-   * Holds changes back for a while, and gives on only the last one of each row. For one result of each
+   * Holds changes back for a while, and gives on only the last one of each entry. For one result of each
    * window, use the window's option `emit: "final"` instead.
    */
   suppress(name: string, options: SuppressOptions): Table<Key, Value>;
 }
 
-/** Rows of a table that belong together. */
+/** Entries of a table that belong together. */
 export interface TableGroup<Key, Value> {
-  /** How many rows there are in each group. */
+  /** How many entries there are in each group. */
   count(name: string): Table<Key, number>;
 
-  /** Sums up what a function returns for each row. */
+  /** Sums up what a function returns for each entry. */
   sum(name: string, number: (value: Value, key: Key) => number): Table<Key, number>;
 
-  /** Makes one value out of two. `subtract` undoes `add`, for the value that a row had before. */
+  /** Makes one value out of two. `subtract` undoes `add`, for the value that an entry had before. */
   reduce(
     name: string,
     add: (total: Value, value: Value, key: Key) => Value,
     subtract: (total: Value, value: Value, key: Key) => Value,
   ): Table<Key, Value>;
 
-  /** Adds each row to a total. `subtract` undoes `add`, for the value that a row had before. */
+  /** Adds each entry to a total. `subtract` undoes `add`, for the value that an entry had before. */
   aggregate<Total>(
     name: string,
     functions: TotalFunctions<Key, Value, Total> & {
@@ -378,10 +380,10 @@ export interface TableGroup<Key, Value> {
   ): Table<Key, NonNullable<Total>>;
 }
 
-/** A table that each instance has as a whole, so that any record can be joined with any of its rows. */
+/** A table that each instance has as a whole, so that any record can be joined with any of its entries. */
 export interface GlobalTable<Key, Value> {
   /** For types only. */
-  readonly row?: readonly [Key, Value];
+  readonly entry?: readonly [Key, Value];
   /** The name of its topic. */
   readonly name: string;
 }

@@ -1,15 +1,19 @@
-// core: the methods of a table, which add steps behind it.
+// core: the methods of a table, which add operators behind it.
 import type { AnyTopic } from "../../client/topics/topic.ts";
 import { topologyError } from "../errors.ts";
-import { tableGroupSink, tableGroupSource } from "../steps/repartition.ts";
-import { type OverRecord, sinkStep } from "../steps/stateless.ts";
-import { suppressCodec, suppressStep } from "../steps/suppress.ts";
-import { tableFilterStep, tableMapValuesStep, toStreamStep } from "../steps/table-steps.ts";
-import type { AnyCodec } from "../topology/step.ts";
-import { codecFor, jsonCodec, type PartCodec } from "./codec-types.ts";
+import { tableGroupSink, tableGroupSource } from "../operators/repartition.ts";
+import { type OverRecord, sinkOperator } from "../operators/stateless.ts";
+import { suppressCodec, suppressOperator } from "../operators/suppress.ts";
+import {
+  tableFilterOperator,
+  tableMapValuesOperator,
+  toStreamOperator,
+} from "../operators/table-operators.ts";
+import type { AnyCodec } from "../topology/operator.ts";
+import { codecFor, jsonCodec, type NodeCodec } from "./codec-types.ts";
 import { type Graph, nodeOf, register, type TableNode } from "./graph.ts";
 import { joinByForeignKey, joinTables } from "./joins.ts";
-import { readForeignKeyJoin, readSuppressOptions, type SuppressOptions } from "./step-options.ts";
+import { readForeignKeyJoin, readSuppressOptions, type SuppressOptions } from "./operator-options.ts";
 import type { Table } from "./streams-and-tables.ts";
 
 type Methods = { readonly [Name in keyof Table<unknown, unknown>]: unknown };
@@ -30,32 +34,34 @@ export class TableMethods implements Methods {
     return this.#graph.make.table(this.#graph, node);
   }
 
-  #follow({ definition, view }: ReturnType<typeof tableFilterStep>, value: PartCodec): object {
-    return this.#table({ ...this.#node, step: this.#graph.topology.add(definition), view, value });
+  #follow({ definition, view }: ReturnType<typeof tableFilterOperator>, value: NodeCodec): object {
+    return this.#table({ ...this.#node, operator: this.#graph.topology.add(definition), view, value });
   }
 
   filter(accept: OverRecord<boolean>): object {
-    const { step, view, value } = this.#node;
-    return this.#follow(tableFilterStep(step, view, accept, true), value);
+    const { operator, view, value } = this.#node;
+    return this.#follow(tableFilterOperator(operator, view, accept, true), value);
   }
 
   filterNot(accept: OverRecord<boolean>): object {
-    const { step, view, value } = this.#node;
-    return this.#follow(tableFilterStep(step, view, accept, false), value);
+    const { operator, view, value } = this.#node;
+    return this.#follow(tableFilterOperator(operator, view, accept, false), value);
   }
 
   mapValues(map: OverRecord<unknown>): object {
-    return this.#follow(tableMapValuesStep(this.#node.step, this.#node.view, map), "json");
+    return this.#follow(tableMapValuesOperator(this.#node.operator, this.#node.view, map), "json");
   }
 
   toStream(): object {
-    const { step: input, key, value } = this.#node;
-    const step = this.#graph.topology.add(toStreamStep(input));
-    return this.#graph.make.stream(this.#graph, { step, key, value, isKeyChanged: false });
+    const { operator: input, key, value } = this.#node;
+    const operator = this.#graph.topology.add(toStreamOperator(input));
+    return this.#graph.make.stream(this.#graph, { operator, key, value, isKeyChanged: false });
   }
 
   to(topic: AnyTopic): void {
-    this.#graph.topology.add(sinkStep(this.#graph.topology.add(toStreamStep(this.#node.step)), topic));
+    this.#graph.topology.add(
+      sinkOperator(this.#graph.topology.add(toStreamOperator(this.#node.operator)), topic),
+    );
   }
 
   groupBy(name: string, select: (value: never, key: never) => unknown, key: AnyCodec = jsonCodec): object {
@@ -64,9 +70,9 @@ export class TableMethods implements Methods {
     topology.claimName(`${name}-repartition`, "the internal topic");
     const value = codecFor(this.#node.value, "value", name);
     const settings = { topic: { name, partitions: null }, key, value };
-    topology.add(tableGroupSink(this.#node.step, select, settings));
-    const step = topology.add(tableGroupSource(settings));
-    return this.#graph.make.tableGroup(this.#graph, { step, key, value, windows: null });
+    topology.add(tableGroupSink(this.#node.operator, select, settings));
+    const operator = topology.add(tableGroupSource(settings));
+    return this.#graph.make.tableGroup(this.#graph, { operator, key, value, windows: null });
   }
 
   join(other: unknown, options: object, codec?: AnyCodec): object {
@@ -84,7 +90,7 @@ export class TableMethods implements Methods {
   #other(given: unknown): TableNode {
     const node = nodeOf(given);
     if (node?.kind === "table") return node.node;
-    throw topologyError(`join after ${this.#node.step.origin}: the other side should be a table`);
+    throw topologyError(`join after ${this.#node.operator.origin}: the other side should be a table`);
   }
 
   #join(kind: "inner" | "left", given: unknown, options: object, value: AnyCodec = jsonCodec): object {
@@ -92,7 +98,7 @@ export class TableMethods implements Methods {
     if (typeof options === "function")
       return this.#table(joinTables(this.#graph, kind, this.#node, other, options as Combine));
     const { name, foreignKey, join: combine } = readForeignKeyJoin(options);
-    const settings = { name, foreignKey, combine, value, keepsLonely: kind === "left" };
+    const settings = { name, foreignKey, combine, value, keepsUnmatched: kind === "left" };
     return this.#table(joinByForeignKey(this.#graph, this.#node, other, settings));
   }
 
@@ -102,7 +108,7 @@ export class TableMethods implements Methods {
     const key = codecFor(this.#node.key, "key", name);
     const value = suppressCodec(codecFor(this.#node.value, "value", name));
     const store = { name, kind: "table", key, value, isResident: true, changelog: "own" } as const;
-    const step = topology.add(suppressStep(this.#node.step, store, readSuppressOptions(options)));
-    return this.#table({ ...this.#node, step });
+    const operator = topology.add(suppressOperator(this.#node.operator, store, readSuppressOptions(options)));
+    return this.#table({ ...this.#node, operator });
   }
 }

@@ -1,18 +1,18 @@
 // core: adds tables to a topology: the last value of each key of a topic or a stream.
 import type { AnyTopic } from "../../client/topics/topic.ts";
+import { storeView, type TableEntries, tableOperator } from "../operators/table-operators.ts";
+import { versionsCodec } from "../operators/versions.ts";
 import type { StoreSpec } from "../state/store-spec.ts";
-import { storeView, type TableRows, tableStep } from "../steps/table-steps.ts";
-import { versionsCodec } from "../steps/versions.ts";
-import type { RecordTime } from "../topology/step.ts";
+import type { RecordTime } from "../topology/operator.ts";
 import { codecFor } from "./codec-types.ts";
 import type { GlobalTableSpec, Graph, StreamNode, TableNode } from "./graph.ts";
 
 interface TableSettings {
   readonly name: string;
-  /** The rows are kept, whether a step needs them or not. */
+  /** The entries are kept, whether an operator needs them or not. */
   readonly isKept: boolean;
   readonly historyMs: number;
-  /** A topic that has the rows already. */
+  /** A topic that has the entries already. */
   readonly topic: string | null;
 }
 
@@ -31,16 +31,27 @@ export function addTable(graph: Graph, input: StreamNode, settings: TableSetting
     changelog: topic === null || isVersioned ? "own" : { topic },
   };
   const stores: StoreSpec[] = [];
-  const rows: TableRows = { spec, historyMs: isVersioned ? historyMs : null, isNeeded: false };
+  const entries: TableEntries = { spec, historyMs: isVersioned ? historyMs : null, isNeeded: false };
   const need = (): void => {
-    if (rows.isNeeded) return;
-    rows.isNeeded = true;
+    if (entries.isNeeded) return;
+    entries.isNeeded = true;
     stores.push(spec);
   };
   if (isKept) need();
   const label = topic ?? name;
-  const step = graph.topology.add(tableStep({ label, inputs: [input.step], source: null, rows, stores }));
-  return { step, key, value, view: storeView(rows), keyOf: (row) => row.key, stores, isVersioned, need };
+  const operator = graph.topology.add(
+    tableOperator({ label, inputs: [input.operator], source: null, entries, stores }),
+  );
+  return {
+    operator,
+    key,
+    value,
+    view: storeView(entries),
+    keyOf: (entry) => entry.key,
+    stores,
+    isVersioned,
+    need,
+  };
 }
 
 /** The table of a topic, which is there once. */

@@ -1,7 +1,7 @@
 // core: the windows that a program chooses, with their options.
 import { ClientError } from "../../client/errors.ts";
 import { type OptionRules, oneOf, readOptions, whole } from "../../client/options/read-options.ts";
-import type { SessionWindows, SlidingWindows, TimeWindows } from "../steps/windows.ts";
+import type { SessionWindows, SlidingWindows, TimeWindows } from "../operators/windows.ts";
 
 interface CommonOptions {
   /**

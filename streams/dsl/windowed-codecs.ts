@@ -1,7 +1,7 @@
 // core: codecs for the keys of windowed tables.
 import type { Codec } from "../../client/topics/codecs.ts";
-import type { Windowed } from "../steps/windows.ts";
-import type { AnyCodec } from "../topology/step.ts";
+import type { Windowed } from "../operators/windows.ts";
+import type { AnyCodec } from "../topology/operator.ts";
 
 function asBuffer(bytes: Uint8Array | null, least: number, name: string): Buffer {
   if (bytes === null || bytes.length < least) throw new Error(`it is not ${name}`);

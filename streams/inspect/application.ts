@@ -11,7 +11,7 @@ export interface InstanceSummary {
   /** Where it answers queries; null: nowhere. */
   readonly endpoint: string | null;
   readonly tasks: number;
-  /** Tasks whose rows it has on disk. */
+  /** Tasks whose entries it has on disk. */
   readonly stored: number;
 }
 
@@ -32,7 +32,7 @@ export interface ApplicationSummary {
   readonly state: string;
   readonly instances: readonly InstanceSummary[];
   readonly tasks: readonly TaskSummary[];
-  /** Its steps; null: no instance runs. */
+  /** Its operators; null: no instance runs. */
   readonly picture: string | null;
 }
 

@@ -1,9 +1,9 @@
-// shell: says before an application runs which topics and stores it needs, and what a change of its steps
+// shell: says before an application runs which topics and stores it needs, and what a change of its operators
 // would do to those that are there.
 import type { AdminClient } from "../../client/admin/admin.ts";
 import type { StreamsDefinition } from "../dsl/definition.ts";
 import { StreamsError } from "../errors.ts";
-import { describeSteps } from "../plan/picture.ts";
+import { describeOperators } from "../plan/picture.ts";
 import { type InternalTopic, outsideTopics, planFor } from "../plan/plan.ts";
 
 export interface PlannedTopic {
@@ -20,7 +20,7 @@ export interface PlanReport {
   readonly tasks: number;
   /** What keeps the application from running. */
   readonly problems: readonly string[];
-  /** What is lost when it runs: rows of stores and records in topics that no step uses. */
+  /** What is lost when it runs: entries of stores and records in topics that no operator uses. */
   readonly losses: readonly string[];
   /** All of it, for people. */
   readonly text: string;
@@ -35,7 +35,7 @@ export async function planReport(admin: AdminClient, app: StreamsDefinition): Pr
   try {
     const plan = planFor(app, counts);
     internalTopics = plan.internalTopics;
-    tasks = plan.parts.reduce((sum, { partitions }) => sum + partitions, 0);
+    tasks = plan.subTopologies.reduce((sum, { partitions }) => sum + partitions, 0);
   } catch (error) {
     if (!(error instanceof StreamsError)) throw error;
     problems.push(error.message);
@@ -77,7 +77,7 @@ async function findLosses(
   const isNew = internalTopics.filter(({ name, kind }) => kind === "changelog" && !counts.has(name));
   return [
     ...unused.map(
-      (name) => `no step uses ${name}: its content is lost, unless a step gets its old name back`,
+      (name) => `no operator uses ${name}: its content is lost, unless an operator gets its old name back`,
     ),
     ...isNew.map(
       ({ name }) => `${name} is new: its store begins empty, though records were processed before`,
@@ -98,7 +98,7 @@ function textOf(
   const list = (title: string, texts: readonly string[]): string[] =>
     texts.length === 0 ? [] : ["", title, ...texts.map((text) => `  ${text}`)];
   return [
-    describeSteps(app).text.trimEnd(),
+    describeOperators(app).text.trimEnd(),
     "",
     `topics (${tasks} tasks)`,
     ...lines,

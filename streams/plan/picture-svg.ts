@@ -1,11 +1,11 @@
-// core: draws an application as SVG: topics and steps from left to right, in the order in which records pass
-// them.
+// core: draws an application as SVG: topics and operators from left to right, in the order in which records
+// pass them.
 import { element, svgText } from "../../base/svg.ts";
 import type { Drawing } from "./picture.ts";
 
 const box = { width: 230, height: 34, gapX: 70, gapY: 18, margin: 20 } as const;
 const charactersMax = 36;
-const colors = { topic: "#dbeafe", step: "#f3f4f6", line: "#64748b", text: "#0f172a" } as const;
+const colors = { topic: "#dbeafe", operator: "#f3f4f6", line: "#64748b", text: "#0f172a" } as const;
 
 type Box = Drawing["boxes"][number];
 
@@ -56,7 +56,7 @@ function drawBox({ box: { text, isTopic }, x, y }: Placed): string {
     width: box.width,
     height: box.height,
     rx: isTopic ? box.height / 2 : 4,
-    fill: isTopic ? colors.topic : colors.step,
+    fill: isTopic ? colors.topic : colors.operator,
     stroke: colors.line,
   });
   const shown = text.length > charactersMax ? `${text.slice(0, charactersMax - 1)}…` : text;

@@ -1,7 +1,8 @@
-// core: pictures of an application: its parts with their steps and topics, as text, as Mermaid, or as SVG.
+// core: pictures of an application: its sub-topologies with their operators and topics, as text, as Mermaid,
+// or as SVG.
 import type { StreamsDefinition } from "../dsl/definition.ts";
-import type { Step } from "../topology/step.ts";
-import type { Part } from "../topology/topology.ts";
+import type { Operator } from "../topology/operator.ts";
+import type { SubTopology } from "../topology/topology.ts";
 
 /** What is known of a running application, by the name of a topic. */
 export interface TopicFacts {
@@ -21,8 +22,8 @@ function describeFacts(facts: TopicFacts | null): string {
   return ` (${Math.round(facts.recordsPerSecond)} records/s${lag})`;
 }
 
-/** What a step does, in a few words. */
-function describeStep({ kind, label, source, sink }: Step): string {
+/** What an operator does, in a few words. */
+function describeOperator({ kind, label, source, sink }: Operator): string {
   if (source !== null) return `read ${source.topics.join(", ")}`;
   if (sink !== null && sink.name !== null) return `write ${sink.name}`;
   if (kind === "to") return "write to a topic of its own for each record";
@@ -30,38 +31,38 @@ function describeStep({ kind, label, source, sink }: Step): string {
   return isNamed ? `${kind} ${label}` : kind;
 }
 
-function storesOf({ stores }: Step): string {
+function storesOf({ stores }: Operator): string {
   return stores.length === 0 ? "" : ` [${stores.map(({ name }) => name).join(", ")}]`;
 }
 
-/** A line for each step, below the one that it follows. `hash` tells different applications apart. */
-export function describeSteps(
+/** A line for each operator, below the one that it follows. `hash` tells different applications apart. */
+export function describeOperators(
   { id, graph }: StreamsDefinition,
   factsOf: FactsOf = noFacts,
 ): { readonly text: string; readonly hash: string } {
   const lines = [id];
-  for (const part of graph.topology.parts()) {
-    lines.push("", `part ${part.number}`);
-    const told = new Set<Step>();
-    const tell = (step: Step, depth: number): void => {
-      const isKnown = told.has(step);
-      const name = step.source?.topics[0] ?? null;
+  for (const subTopology of graph.topology.subTopologies()) {
+    lines.push("", `part ${subTopology.number}`);
+    const told = new Set<Operator>();
+    const tell = (operator: Operator, depth: number): void => {
+      const isKnown = told.has(operator);
+      const name = operator.source?.topics[0] ?? null;
       const facts = name === null ? "" : describeFacts(factsOf(name));
-      const text = `${"  ".repeat(depth)}${describeStep(step)}${storesOf(step)}${facts}`;
+      const text = `${"  ".repeat(depth)}${describeOperator(operator)}${storesOf(operator)}${facts}`;
       lines.push(isKnown ? `${text} (see above)` : text);
       if (isKnown) return;
-      told.add(step);
-      for (const next of followersOf(step, part)) tell(next, depth + 1);
+      told.add(operator);
+      for (const next of followersOf(operator, subTopology)) tell(next, depth + 1);
     };
-    for (const step of part.steps) if (step.inputs.length === 0) tell(step, 1);
+    for (const operator of subTopology.operators) if (operator.inputs.length === 0) tell(operator, 1);
   }
   for (const { topic } of graph.globalTables) lines.push("", `global table: read ${topic.name}`);
   const text = `${lines.join("\n")}\n`;
   return { text, hash: hashOf(text) };
 }
 
-function followersOf(step: Step, { steps }: Part): Step[] {
-  return steps.filter(({ inputs }) => inputs.includes(step));
+function followersOf(operator: Operator, { operators }: SubTopology): Operator[] {
+  return operators.filter(({ inputs }) => inputs.includes(operator));
 }
 
 /** FNV-1a, as 8 digits. */
@@ -75,8 +76,8 @@ interface Box {
   readonly id: string;
   readonly text: string;
   readonly isTopic: boolean;
-  /** Of the part; null for topics. */
-  readonly part: number | null;
+  /** Of the sub-topology; null for topics. */
+  readonly subTopology: number | null;
 }
 
 interface Arrow {
@@ -90,33 +91,33 @@ export interface Drawing {
   readonly arrows: readonly Arrow[];
 }
 
-/** Topics and steps as boxes. Steps that only pass records on are left out. */
-export function drawSteps({ graph }: StreamsDefinition, factsOf: FactsOf = noFacts): Drawing {
+/** Topics and operators as boxes. Operators that only pass records on are left out. */
+export function drawOperators({ graph }: StreamsDefinition, factsOf: FactsOf = noFacts): Drawing {
   const boxes = new Map<string, Box>();
   const arrows: Arrow[] = [];
   const topicBox = (name: string): string => {
     const id = `t${[...boxes.values()].filter(({ isTopic }) => isTopic).length}`;
     const known = [...boxes.values()].find(({ isTopic, text }) => isTopic && text === name);
     if (known !== undefined) return known.id;
-    boxes.set(id, { id, text: name, isTopic: true, part: null });
+    boxes.set(id, { id, text: name, isTopic: true, subTopology: null });
     return id;
   };
-  for (const part of graph.topology.parts()) {
-    /** Where the records of a step come from, as they are drawn. */
-    const boxOf = (step: Step): string[] => {
-      if (step.source !== null) return step.source.topics.map(topicBox);
-      return isPlain(step) ? step.inputs.flatMap(boxOf) : [`s${step.number}`];
+  for (const subTopology of graph.topology.subTopologies()) {
+    /** Where the records of an operator come from, as they are drawn. */
+    const boxOf = (operator: Operator): string[] => {
+      if (operator.source !== null) return operator.source.topics.map(topicBox);
+      return isPlain(operator) ? operator.inputs.flatMap(boxOf) : [`s${operator.number}`];
     };
-    for (const step of part.steps) {
-      if (step.source !== null) continue;
-      const isEnd = step.sink !== null && step.sink.name !== null;
-      if (!isEnd && isPlain(step)) continue;
-      const to = isEnd ? topicBox(step.sink!.name!) : `s${step.number}`;
+    for (const operator of subTopology.operators) {
+      if (operator.source !== null) continue;
+      const isEnd = operator.sink !== null && operator.sink.name !== null;
+      if (!isEnd && isPlain(operator)) continue;
+      const to = isEnd ? topicBox(operator.sink!.name!) : `s${operator.number}`;
       if (!isEnd) {
-        const text = `${describeStep(step)}${storesOf(step)}`;
-        boxes.set(to, { id: to, text, isTopic: false, part: part.number });
+        const text = `${describeOperator(operator)}${storesOf(operator)}`;
+        boxes.set(to, { id: to, text, isTopic: false, subTopology: subTopology.number });
       }
-      for (const from of new Set(step.inputs.flatMap(boxOf))) {
+      for (const from of new Set(operator.inputs.flatMap(boxOf))) {
         const box = boxes.get(from);
         const facts = box?.isTopic === true ? describeFacts(factsOf(box.text)).trim() : "";
         arrows.push({ from, to, text: facts.replace(/^\(|\)$/g, "") });
@@ -128,7 +129,7 @@ export function drawSteps({ graph }: StreamsDefinition, factsOf: FactsOf = noFac
 
 const plainKinds = new Set(["merge", "toStream", "gate", "source"]);
 
-function isPlain({ kind }: Step): boolean {
+function isPlain({ kind }: Operator): boolean {
   return plainKinds.has(kind);
 }
 

@@ -3,10 +3,10 @@
 
 import type { StreamsDefinition } from "../dsl/definition.ts";
 import { StreamsError } from "../errors.ts";
+import { topicNameOf } from "../operators/repartition.ts";
 import type { StoreSpec } from "../state/store-spec.ts";
-import { topicNameOf } from "../steps/repartition.ts";
-import type { SourceSpec, Step } from "../topology/step.ts";
-import type { Part } from "../topology/topology.ts";
+import type { Operator, SourceSpec } from "../topology/operator.ts";
+import type { SubTopology } from "../topology/topology.ts";
 
 export interface InternalTopic {
   readonly name: string;
@@ -18,9 +18,11 @@ export interface InternalTopic {
   readonly reason: string;
 }
 
-/** Steps that run together: a task for each partition. */
-export interface PlannedPart {
-  readonly part: Part;
+/** Operators that run together: a task for each partition. */
+export interface PlannedSubTopology {
+  readonly number: number;
+  readonly operators: readonly Operator[];
+  readonly sources: readonly SourceSpec[];
   readonly partitions: number;
   /** With the names that they have in the cluster, and the partitions that each of them has. */
   readonly topics: ReadonlyMap<string, { readonly source: SourceSpec; readonly partitions: number }>;
@@ -29,7 +31,7 @@ export interface PlannedPart {
 
 export interface Plan {
   readonly applicationId: string;
-  readonly parts: readonly PlannedPart[];
+  readonly subTopologies: readonly PlannedSubTopology[];
   readonly internalTopics: readonly InternalTopic[];
 }
 
@@ -49,9 +51,9 @@ export function outsideTopics({ graph }: StreamsDefinition): {
   readonly read: string[];
   readonly written: string[];
 } {
-  const { steps } = graph.topology;
-  const read = steps.flatMap(({ source }) => (source === null || source.isInternal ? [] : source.topics));
-  const written = steps.flatMap(({ sink }) =>
+  const { operators } = graph.topology;
+  const read = operators.flatMap(({ source }) => (source === null || source.isInternal ? [] : source.topics));
+  const written = operators.flatMap(({ sink }) =>
     sink === null || sink.name === null || sink.repartition !== null ? [] : [sink.name],
   );
   const globals = graph.globalTables.map(({ topic }) => topic.name);
@@ -63,14 +65,16 @@ export function outsideTopics({ graph }: StreamsDefinition): {
  * missing, or topics that are joined have different numbers of partitions.
  */
 export function planFor(app: StreamsDefinition, partitionCounts: ReadonlyMap<string, number>): Plan {
-  const parts = app.graph.topology.parts();
-  if (parts.length === 0)
+  const subTopologies = app.graph.topology.subTopologies();
+  if (subTopologies.length === 0)
     throw new StreamsError("INVALID_TOPOLOGY", `${app.id}: nothing is read; call stream()`);
   checkSources(app, partitionCounts);
-  const counts = countPartitions(parts, partitionCounts);
-  for (const part of parts) checkSamePartitions(part, partitionCounts);
-  const planned = parts.map((part) => planPart(app.id, part, counts, partitionCounts));
-  return { applicationId: app.id, parts: planned, internalTopics: planTopics(app.id, planned, counts) };
+  const counts = countPartitions(subTopologies, partitionCounts);
+  for (const subTopology of subTopologies) checkSamePartitions(subTopology, partitionCounts);
+  const planned = subTopologies.map((subTopology) =>
+    planSubTopology(app.id, subTopology, counts, partitionCounts),
+  );
+  return { applicationId: app.id, subTopologies: planned, internalTopics: planTopics(app.id, planned) };
 }
 
 function checkSources(app: StreamsDefinition, partitionCounts: ReadonlyMap<string, number>): void {
@@ -84,91 +88,91 @@ function checkSources(app: StreamsDefinition, partitionCounts: ReadonlyMap<strin
   );
 }
 
-/** The number of tasks of each part. */
+/** The number of tasks of each sub-topology. */
 function countPartitions(
-  parts: readonly Part[],
+  subTopologies: readonly SubTopology[],
   partitionCounts: ReadonlyMap<string, number>,
-): ReadonlyMap<Part, number> {
-  const fixed = new Map<Part, number>();
-  for (const part of parts) {
-    const outside = part.sources.filter(({ isInternal }) => !isInternal);
+): ReadonlyMap<SubTopology, number> {
+  const fixed = new Map<SubTopology, number>();
+  for (const subTopology of subTopologies) {
+    const outside = subTopology.sources.filter(({ isInternal }) => !isInternal);
     const found = outside.flatMap(({ topics }) => topics.map((name) => partitionCounts.get(name)!));
-    if (found.length > 0) fixed.set(part, Math.max(...found));
+    if (found.length > 0) fixed.set(subTopology, Math.max(...found));
   }
-  const counts = new Map(parts.map((part) => [part, fixed.get(part) ?? 1]));
-  const givenTo = (part: Part): number => {
-    const names = new Set(part.sources.flatMap(({ topics }) => topics));
-    const leading = parts.flatMap((from) =>
-      from.steps.flatMap(({ sink }) => {
+  const counts = new Map(subTopologies.map((subTopology) => [subTopology, fixed.get(subTopology) ?? 1]));
+  const givenTo = (subTopology: SubTopology): number => {
+    const names = new Set(subTopology.sources.flatMap(({ topics }) => topics));
+    const leading = subTopologies.flatMap((from) =>
+      from.operators.flatMap(({ sink }) => {
         if (sink === null || sink.repartition === null || !names.has(sink.name!)) return [];
         return [sink.repartition.partitions ?? counts.get(from)!];
       }),
     );
     return Math.max(1, ...leading);
   };
-  // Each round carries the numbers one part further.
-  for (let round = 0; round < parts.length; round++)
-    for (const part of parts) if (!fixed.has(part)) counts.set(part, givenTo(part));
+  // Each round carries the numbers one sub-topology further.
+  for (let round = 0; round < subTopologies.length; round++)
+    for (const subTopology of subTopologies)
+      if (!fixed.has(subTopology)) counts.set(subTopology, givenTo(subTopology));
   return counts;
 }
 
-/** Topics that lead to a step within its part. */
-function topicsBefore(step: Step, found = new Set<SourceSpec>()): Set<SourceSpec> {
-  if (step.source !== null) found.add(step.source);
-  for (const input of step.inputs) topicsBefore(input, found);
+/** Topics that lead to an operator within its sub-topology. */
+function topicsBefore(operator: Operator, found = new Set<SourceSpec>()): Set<SourceSpec> {
+  if (operator.source !== null) found.add(operator.source);
+  for (const input of operator.inputs) topicsBefore(input, found);
   return found;
 }
 
-function checkSamePartitions({ steps }: Part, partitionCounts: ReadonlyMap<string, number>): void {
-  for (const step of steps) {
-    if (!step.needsSamePartitions) continue;
-    const partners = steps.filter((other) => other.stores.some((store) => step.stores.includes(store)));
-    const sources = new Set([step, ...partners].flatMap((each) => [...topicsBefore(each)]));
+function checkSamePartitions({ operators }: SubTopology, partitionCounts: ReadonlyMap<string, number>): void {
+  for (const operator of operators) {
+    if (!operator.needsSamePartitions) continue;
+    const partners = operators.filter((other) =>
+      other.stores.some((store) => operator.stores.includes(store)),
+    );
+    const sources = new Set([operator, ...partners].flatMap((each) => [...topicsBefore(each)]));
     const names = [...sources].filter(({ isInternal }) => !isInternal).flatMap(({ topics }) => topics);
     const counts = names.map((name) => partitionCounts.get(name)!);
     if (new Set(counts).size <= 1) continue;
     const list = names.map((name, index) => `${name} has ${counts[index]}`).join(", ");
-    const text = `${step.label}: its topics need equal numbers of partitions, but ${list}`;
+    const text = `${operator.label}: its topics need equal numbers of partitions, but ${list}`;
     const advice = `send one of them through .repartition("...", { partitions: ${Math.max(...counts)} })`;
     throw new StreamsError("WRONG_TOPIC", `${text}; ${advice}`);
   }
 }
 
-function planPart(
+function planSubTopology(
   applicationId: string,
-  part: Part,
-  counts: ReadonlyMap<Part, number>,
+  subTopology: SubTopology,
+  counts: ReadonlyMap<SubTopology, number>,
   partitionCounts: ReadonlyMap<string, number>,
-): PlannedPart {
-  const partitions = counts.get(part)!;
+): PlannedSubTopology {
+  const partitions = counts.get(subTopology)!;
   const topics = new Map<string, { source: SourceSpec; partitions: number }>();
-  for (const source of part.sources) {
+  for (const source of subTopology.sources) {
     for (const name of source.topics) {
       if (source.isInternal) topics.set(internalName(applicationId, name), { source, partitions });
       else topics.set(name, { source, partitions: partitionCounts.get(name)! });
     }
   }
-  return { part, partitions, topics, stores: part.stores };
+  const { number, operators, sources, stores } = subTopology;
+  return { number, operators, sources, partitions, topics, stores };
 }
 
-function planTopics(
-  applicationId: string,
-  parts: readonly PlannedPart[],
-  counts: ReadonlyMap<Part, number>,
-): InternalTopic[] {
+function planTopics(applicationId: string, subTopologies: readonly PlannedSubTopology[]): InternalTopic[] {
   const topics: InternalTopic[] = [];
   const readers = new Map(
-    parts.flatMap(({ part }) =>
-      part.sources.flatMap(({ topics: names }) => names.map((name) => [name, part])),
+    subTopologies.flatMap((subTopology) =>
+      subTopology.sources.flatMap(({ topics: names }) => names.map((name) => [name, subTopology])),
     ),
   );
-  for (const { part, partitions, stores } of parts) {
-    for (const { sink, label } of part.steps) {
+  for (const { operators, partitions, stores } of subTopologies) {
+    for (const { sink, label } of operators) {
       if (sink === null || sink.repartition === null) continue;
       topics.push({
         name: internalName(applicationId, topicNameOf(sink.repartition)),
         kind: "repartition",
-        partitions: counts.get(readers.get(sink.name!)!)!,
+        partitions: readers.get(sink.name!)!.partitions,
         configs: { "cleanup.policy": "delete", "retention.ms": "-1", "segment.bytes": "52428800" },
         reason: `${label}: brings records with the same key together`,
       });
@@ -180,7 +184,7 @@ function planTopics(
         kind: "changelog",
         partitions,
         configs: changelogConfigs(store),
-        reason: `keeps the rows of the store ${store.name}`,
+        reason: `keeps the entries of the store ${store.name}`,
       });
     }
   }

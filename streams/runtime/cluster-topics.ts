@@ -24,7 +24,7 @@ export async function planForCluster(admin: AdminClient, app: StreamsDefinition)
     const count = counts.get(name);
     if (count === undefined || count === partitions) continue;
     const text = `the internal topic ${name} has ${count} partitions, not ${partitions} as needed`;
-    const advice = "since its topics or steps have changed; begin anew with: ottla streams reset";
+    const advice = "since its topics or operators have changed; begin anew with: ottla streams reset";
     throw new StreamsError("CHANGED_TOPOLOGY", `${text} ${advice} ${app.id}`);
   }
   return plan;

@@ -1,29 +1,29 @@
 // core: the metadata that is committed with an offset. Brokers keep at most 4,096 bytes of it.
 //
-// - The time that the partition and the steps of its task had reached, so that a restart does not change
+// - The time that the partition and the operators of its task had reached, so that a restart does not change
 //   which records are late.
 // - How far the task's changelogs reached, so that a restore does not depend on the end that a broker
 //   reports. In Apache Kafka, a leader that does not know of its successor reports an old one.
 
 /**
- * The offset after the last committed change, by `StoredRows.changelogId`. So it does not apply to a topic of
- * the same name that was created again, or to a copy in another cluster.
+ * The offset after the last committed change, by `StoreReplica.changelogId`. So it does not apply to a topic
+ * of the same name that was created again, or to a copy in another cluster.
  */
 export type ChangelogEnds = Readonly<Record<string, number>>;
 
 export interface CommittedTimes {
   /** Of the partition. */
   readonly time: number;
-  /** By step, where it is another than that of the task, whose name is empty. */
-  readonly steps: ReadonlyMap<string, number>;
+  /** By operator, where it is another than that of the task, whose name is empty. */
+  readonly operators: ReadonlyMap<string, number>;
 }
 
 const bytesMax = 4_000;
 const ownTime = "";
 
-export function encodeMetadata({ time, steps }: CommittedTimes, changelogEnds: ChangelogEnds): string {
-  const own = steps.get(ownTime) ?? -1;
-  const others = [...steps].filter(([name, value]) => name === ownTime || value !== own);
+export function encodeMetadata({ time, operators }: CommittedTimes, changelogEnds: ChangelogEnds): string {
+  const own = operators.get(ownTime) ?? -1;
+  const others = [...operators].filter(([name, value]) => name === ownTime || value !== own);
   const ends = Object.keys(changelogEnds).length === 0 ? {} : { c: changelogEnds };
   const least = { v: 1, t: time, s: { [ownTime]: own } };
   for (const fields of [{ s: Object.fromEntries(others), ...ends }, ends]) {
@@ -47,17 +47,17 @@ export function decodeChangelogEnd(text: string, changelogId: string): number {
 export function decodeTimes(text: string): CommittedTimes {
   try {
     const { t, s } = JSON.parse(text) as { t?: unknown; s?: Record<string, number> };
-    if (typeof t === "number") return { time: t, steps: new Map(Object.entries(s ?? {})) };
+    if (typeof t === "number") return { time: t, operators: new Map(Object.entries(s ?? {})) };
   } catch {
     // No JSON.
   }
-  return { time: -1, steps: new Map() };
+  return { time: -1, operators: new Map() };
 }
 
-/** The times of all steps of a task, from those that were committed with its partitions. */
+/** The times of all operators of a task, from those that were committed with its partitions. */
 export function mergeTimes(all: readonly CommittedTimes[]): Map<string, number> {
   const merged = new Map<string, number>();
-  for (const { steps } of all)
-    for (const [name, time] of steps) merged.set(name, Math.max(time, merged.get(name) ?? -1));
+  for (const { operators } of all)
+    for (const [name, time] of operators) merged.set(name, Math.max(time, merged.get(name) ?? -1));
   return merged;
 }

@@ -1,5 +1,5 @@
-// shell: one commit of all tasks: what they hold back goes on, changed rows go to the changelogs, and then
-// everything is made valid together with the offsets. The disk gets the rows last, so it is never ahead of
+// shell: one commit of all tasks: what they hold back goes on, changed entries go to the changelogs, and then
+// everything is made valid together with the offsets. The disk gets the entries last, so it is never ahead of
 // what is committed.
 import type { ConsumerClient } from "../../client/consumer/consumer.ts";
 import type { OffsetCommit } from "../../client/group/offset-commit.ts";
@@ -8,7 +8,7 @@ import { StreamsError } from "../errors.ts";
 import type { StateDisk } from "../state/state-disk.ts";
 import { type ChangelogEnds, type CommittedTimes, encodeMetadata } from "./commit-metadata.ts";
 import type { TaskSlot } from "./task-slot.ts";
-import type { StoreCommit, StoredRows } from "./task-state.ts";
+import type { StoreCommit, StoreReplica } from "./task-state.ts";
 import type { Writes } from "./writes.ts";
 
 interface CommittedPosition {
@@ -24,7 +24,7 @@ export type CommittedPositions = Map<string, CommittedPosition>;
 
 interface TaskOffset extends OffsetCommit {
   readonly times: CommittedTimes;
-  readonly stores: readonly StoredRows[];
+  readonly stores: readonly StoreReplica[];
 }
 
 export class CommitRound {
@@ -33,11 +33,13 @@ export class CommitRound {
 
   /** Takes what the tasks have changed since the last round. Nothing may work on records meanwhile. */
   constructor(slots: readonly TaskSlot[], consumer: ConsumerClient, committed: CommittedPositions) {
-    this.#stores = slots.flatMap(({ state }) => state.stores.flatMap((rows) => rows.take() ?? []));
+    this.#stores = slots.flatMap(({ state }) => state.stores.flatMap((entries) => entries.take() ?? []));
     const assigned = new Set(consumer.assignment().map(topicPartitionKey));
-    const changed = new Set(this.#stores.flatMap(({ rows, changes }) => (changes.length > 0 ? [rows] : [])));
+    const changed = new Set(
+      this.#stores.flatMap(({ entries, changes }) => (changes.length > 0 ? [entries] : [])),
+    );
     this.offsets = slots.flatMap(({ task, state }) => {
-      const steps = task!.times;
+      const operators = task!.times;
       const stores = state.stores.filter(({ spec }) => spec.changelog === "own");
       const moved = task!.queues.flatMap((queue) => {
         const key = topicPartitionKey(queue);
@@ -51,15 +53,15 @@ export class CommitRound {
         if (queue.position < 0 && consumer.isTopicMissing(topic)) return [];
         const [commit] = consumer.withTopicIds([{ topic, partition, offset }]);
         committed.set(key, { offset, rewinds, commit });
-        return [{ topic, partition, offset, ...commit, times: { time: queue.time, steps }, stores }];
+        return [{ topic, partition, offset, ...commit, times: { time: queue.time, operators }, stores }];
       });
-      if (moved.length > 0 || !stores.some((rows) => changed.has(rows))) return moved;
+      if (moved.length > 0 || !stores.some((entries) => changed.has(entries))) return moved;
       // Timers change stores without any input. One offset is then committed again, for its metadata.
       for (const queue of task!.queues) {
         const last = committed.get(topicPartitionKey(queue))?.commit;
         if (last === undefined || consumer.isTopicMissing(queue.topic)) continue;
         const [commit] = consumer.withTopicIds([last]);
-        if (commit !== undefined) return [{ ...commit, times: { time: queue.time, steps }, stores }];
+        if (commit !== undefined) return [{ ...commit, times: { time: queue.time, operators }, stores }];
       }
       return [];
     });
@@ -69,19 +71,19 @@ export class CommitRound {
     return this.offsets.length === 0 && this.#stores.every(({ changes }) => changes.length === 0);
   }
 
-  /** Resolves when the producer has all changes of rows. */
+  /** Resolves when the producer has all changes of entries. */
   async write(writes: Writes): Promise<void> {
     for (const store of this.#stores) {
-      const { rows, changes } = store;
-      if (rows.spec.changelog !== "own" || changes.length === 0) continue;
-      const { partition } = rows;
+      const { entries, changes } = store;
+      if (entries.spec.changelog !== "own" || changes.length === 0) continue;
+      const { partition } = entries;
       const records = changes.map(({ key, value, timestamp }) => ({
         key,
         value,
         timestamp: Math.max(0, timestamp),
         partition,
       }));
-      await writes.write(rows.changelog!, records, (nextOffset) => {
+      await writes.write(entries.changelog!, records, (nextOffset) => {
         store.nextOffset = nextOffset;
       });
     }
@@ -90,10 +92,13 @@ export class CommitRound {
   /** Rejects if anything was not written. */
   async commit(writes: Writes): Promise<void> {
     await writes.commit(() => {
-      const written = new Map(this.#stores.map(({ rows, nextOffset }) => [rows, nextOffset]));
+      const written = new Map(this.#stores.map(({ entries, nextOffset }) => [entries, nextOffset]));
       return this.offsets.map(({ times, stores, ...offset }) => {
         const ends: ChangelogEnds = Object.fromEntries(
-          stores.map((rows) => [rows.changelogId, Math.max(rows.offset, written.get(rows) ?? -1)]),
+          stores.map((entries) => [
+            entries.changelogId,
+            Math.max(entries.offset, written.get(entries) ?? -1),
+          ]),
         );
         return { ...offset, metadata: encodeMetadata(times, ends) };
       });
@@ -103,37 +108,37 @@ export class CommitRound {
   /** Brings the disk up to what is committed. */
   async save(disk: StateDisk): Promise<void> {
     for (const store of this.#stores) {
-      if (store.rows.spec.changelog === "own") continue;
-      const { changelog, partition } = store.rows;
+      if (store.entries.spec.changelog === "own") continue;
+      const { changelog, partition } = store.entries;
       const source = this.offsets.find((each) => each.topic === changelog && each.partition === partition);
       store.nextOffset = source?.offset ?? -1;
     }
-    const changes = this.#stores.flatMap((store) => store.rows.changesFor(store));
+    const changes = this.#stores.flatMap((store) => store.entries.changesFor(store));
     if (changes.length === 0) return;
     try {
       await disk.write(changes);
-      for (const { rows, expiredBefore } of this.#stores)
-        if (expiredBefore !== null) await rows.deleteExpired(expiredBefore);
+      for (const { entries, expiredBefore } of this.#stores)
+        if (expiredBefore !== null) await entries.deleteExpired(expiredBefore);
     } catch (error) {
       const text = `the state folder cannot be written: ${(error as Error).message}`;
       throw new StreamsError(
         "STATE_UNUSABLE",
-        `${text}; nothing is lost: the changelogs have its rows`,
+        `${text}; nothing is lost: the changelogs have its entries`,
         error,
       );
     }
   }
 
-  /** Parts of changelogs whose rows have expired. */
+  /** Parts of changelogs whose entries have expired. */
   takeDeletable(): { readonly topic: string; readonly partition: number; readonly before: number }[] {
-    return this.#stores.flatMap(({ rows }) => {
-      const before = rows.spec.changelog === "own" ? rows.takeDeletable() : null;
-      return before === null ? [] : [{ topic: rows.changelog!, partition: rows.partition, before }];
+    return this.#stores.flatMap(({ entries }) => {
+      const before = entries.spec.changelog === "own" ? entries.takeDeletable() : null;
+      return before === null ? [] : [{ topic: entries.changelog!, partition: entries.partition, before }];
     });
   }
 
-  /** Rows that were not used for long leave the memory. */
+  /** Entries that were not used for long leave the memory. */
   trim(rowsMax: number): void {
-    for (const { rows } of this.#stores) rows.trim(rowsMax);
+    for (const { entries } of this.#stores) entries.trim(rowsMax);
   }
 }

@@ -1,12 +1,13 @@
 // core: the events that a running application reports to `onEvent`.
-import type { DropReason } from "../topology/step.ts";
+import type { DropReason } from "../topology/operator.ts";
 
 export type StreamsEvent =
   /**
-   * The task works on its records from here on. `task` is the number of its part and its partition: "0_3".
+   * The task works on its records from here on. `task` is the number of its sub-topology and its partition:
+   * "0_3".
    */
   | { readonly kind: "taskStarted" | "taskEnded"; readonly task: string }
-  /** Rows are read from a changelog. `left`: changes that are still to be read. */
+  /** Entries are read from a changelog. `left`: changes that are still to be read. */
   | {
       readonly kind: "restoring";
       readonly topic: string;

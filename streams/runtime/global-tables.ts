@@ -5,36 +5,36 @@ import type { GlobalTableSpec } from "../dsl/graph.ts";
 import type { StoreSpec } from "../state/store-spec.ts";
 import { TableStore } from "../state/table-store.ts";
 import { UndoLog } from "../state/undo-log.ts";
-import type { ReaderParts } from "./changelog-reader.ts";
+import type { ReaderDeps } from "./changelog-reader.ts";
 
 interface GlobalTablesPorts {
-  /** A value cannot be decoded, so its row stays as it was. */
+  /** A value cannot be decoded, so its entry stays as it was. */
   onInvalid(topic: string, offset: number, error: Error): void;
   onFailure(error: Error): void;
 }
 
 export class GlobalTables {
-  readonly #parts: ReaderParts;
+  readonly #deps: ReaderDeps;
   readonly #ports: GlobalTablesPorts;
-  readonly #tables: ReadonlyMap<string, { readonly rows: TableStore; readonly undo: UndoLog }>;
+  readonly #tables: ReadonlyMap<string, { readonly entries: TableStore; readonly undo: UndoLog }>;
   #consumer: ConsumerClient | null = null;
   #following: Promise<void> = Promise.resolve();
 
-  constructor(parts: ReaderParts, tables: readonly GlobalTableSpec[], ports: GlobalTablesPorts) {
-    this.#parts = parts;
+  constructor(deps: ReaderDeps, tables: readonly GlobalTableSpec[], ports: GlobalTablesPorts) {
+    this.#deps = deps;
     this.#ports = ports;
     this.#tables = new Map(
       tables.map(({ topic, store }) => {
         const undo = new UndoLog();
-        return [topic.name, { rows: new TableStore(store, undo, null), undo }];
+        return [topic.name, { entries: new TableStore(store, undo, null), undo }];
       }),
     );
   }
 
-  /** Resolves when the tables have all rows that are in their topics. */
+  /** Resolves when the tables have all entries that are in their topics. */
   async start(): Promise<void> {
     if (this.#tables.size === 0) return;
-    const { env, connection, isolation } = this.#parts;
+    const { env, connection, isolation } = this.#deps;
     const consumer = new ConsumerClient(env, { ...connection, isolation, offsetReset: "earliest" });
     this.#consumer = consumer;
     await consumer.assign([...this.#tables.keys()].map((topic) => ({ topic })));
@@ -55,20 +55,24 @@ export class GlobalTables {
     readonly value: Uint8Array | null;
   }): void {
     const { topic, offset, timestamp, key, value } = record;
-    const { rows, undo } = this.#tables.get(topic)!;
+    const { entries, undo } = this.#tables.get(topic)!;
     if (key === null) return;
     try {
-      const { spec } = rows;
-      rows.set(rows.find(spec.key.decode(key)), value === null ? null : spec.value.decode(value), timestamp);
+      const { spec } = entries;
+      entries.set(
+        entries.find(spec.key.decode(key)),
+        value === null ? null : spec.value.decode(value),
+        timestamp,
+      );
     } catch (error) {
       this.#ports.onInvalid(topic, offset, error as Error);
     }
     undo.clear();
-    rows.dropChanges();
+    entries.dropChanges();
   }
 
   storeOf(spec: StoreSpec): TableStore {
-    return [...this.#tables.values()].find(({ rows }) => rows.spec === spec)!.rows;
+    return [...this.#tables.values()].find(({ entries }) => entries.spec === spec)!.entries;
   }
 
   async close(): Promise<void> {

@@ -4,7 +4,7 @@ import { ConsumerClient } from "../../client/consumer/consumer.ts";
 import type { ConnectionOptions } from "../../client/options/connection-options.ts";
 import type { TopicPartition } from "../../client/topic-partition.ts";
 import type { StreamsDefinition } from "../dsl/definition.ts";
-import { describeSteps } from "../plan/picture.ts";
+import { describeOperators } from "../plan/picture.ts";
 import type { Plan } from "../plan/plan.ts";
 import type { MemberOrders } from "./member-data.ts";
 import type { StreamsSettings } from "./run-options.ts";
@@ -16,7 +16,7 @@ export type GroupChange =
   | { readonly kind: "assigned" | "lost"; readonly partitions: readonly TopicPartition[] }
   | { readonly kind: "revoked"; readonly partitions: readonly TopicPartition[]; done(): void };
 
-interface MemberParts {
+interface MemberDeps {
   readonly env: ClientEnv;
   readonly connection: Omit<ConnectionOptions, "onEvent">;
   readonly isolation: "readCommitted" | "readUncommitted";
@@ -29,10 +29,10 @@ interface MemberParts {
   onChange(change: GroupChange): void;
 }
 
-export function createMember(parts: MemberParts): ConsumerClient {
-  const { env, connection, isolation, app, plan, folder, settings, onChange } = parts;
+export function createMember(deps: MemberDeps): ConsumerClient {
+  const { env, connection, isolation, app, plan, folder, settings, onChange } = deps;
   const { copies, sessionTimeoutMs, offsetReset, queryAddress } = settings;
-  const { hash, text } = describeSteps(app);
+  const { hash, text } = describeOperators(app);
   const assignor = tasksAssignor(plan, {
     copies,
     info: () => ({
@@ -41,10 +41,10 @@ export function createMember(parts: MemberParts): ConsumerClient {
       endpoint: queryAddress,
       tasks: folder.storedTasks(plan),
       picture: text,
-      parts: plan.parts.map(({ topics }) => [...topics.keys()]),
+      parts: plan.subTopologies.map(({ topics }) => [...topics.keys()]),
     }),
     onOrders: (orders) => {
-      parts.onOrders(orders);
+      deps.onOrders(orders);
       if (orders.topology === hash || orders.topology === "") return;
       const problem = "another version of the application is running, and does all the work until it ends";
       env.log.warn({ application: app.id }, problem);

@@ -12,11 +12,11 @@ import { WakeSignal } from "../../client/wake-signal.ts";
 import type { StreamsDefinition } from "../dsl/definition.ts";
 import { StreamsError } from "../errors.ts";
 import { internalName, outsideTopics, type Plan } from "../plan/plan.ts";
-import type { Row } from "../state/row.ts";
+import type { Entry } from "../state/entry.ts";
 import type { StateDisks } from "../state/state-disk.ts";
 import type { StoreSpec } from "../state/store-spec.ts";
 import { Task, type TaskFailure } from "../task/task.ts";
-import type { ReaderParts } from "./changelog-reader.ts";
+import type { ReaderDeps } from "./changelog-reader.ts";
 import { createInternalTopics, findTopicLimits, planForCluster } from "./cluster-topics.ts";
 import { CommitRound, type CommittedPositions } from "./commit-round.ts";
 import { DeadLetters } from "./dead-letters.ts";
@@ -26,21 +26,21 @@ import { createMember, type GroupChange } from "./group-member.ts";
 import type { MemberOrders } from "./member-data.ts";
 import { OutputBuffer } from "./output-buffer.ts";
 import { TaskIntake } from "./record-intake.ts";
-import { RowCopies } from "./row-copies.ts";
 import { commitIntervalOf, type StreamsSettings } from "./run-options.ts";
+import { StandbyReplicas } from "./standby-replicas.ts";
 import { StateFolder } from "./state-folder.ts";
 import { openTasks, TaskSlot } from "./task-slot.ts";
-import type { StoredRows } from "./task-state.ts";
+import type { StoreReplica } from "./task-state.ts";
 import { TopicCleaner } from "./topic-cleaner.ts";
 import { PlainWrites, TransactionalWrites, type Writes } from "./writes.ts";
 
-/** Records of one task that are worked on in a row, and how long the loop may keep others waiting. */
+/** Records of one task that are worked on in an entry, and how long the loop may keep others waiting. */
 const recordsAtATime = 1_000;
 const turnMs = 10;
 /** More results that wait for a commit to end hold up the tasks. */
 const outputsMax = 100_000;
-/** More changed rows are committed early. */
-const changedRowsMax = 100_000;
+/** More changed entries are committed early. */
+const changedEntriesMax = 100_000;
 /** When no records are left, the next commit follows the last one after so long. */
 const idleCommitMs = 20;
 const idleWaitMaxMs = 1_000;
@@ -54,11 +54,11 @@ export class StreamsInstance {
   readonly #settings: StreamsSettings;
   readonly #disks: StateDisks;
   readonly #admin: AdminClient;
-  readonly #reader: ReaderParts;
+  readonly #reader: ReaderDeps;
   readonly #wake = new WakeSignal();
   readonly #backoff: Backoff;
   readonly #slots = new Map<string, TaskSlot>();
-  /** Those of them whose rows are not being read yet. */
+  /** Those of them whose entries are not being read yet. */
   readonly #unopened: TaskSlot[] = [];
   readonly #committed: CommittedPositions = new Map();
   /** What the group has changed, in order. */
@@ -86,7 +86,7 @@ export class StreamsInstance {
   #writes!: Writes;
   #outputs!: OutputBuffer;
   #globals!: GlobalTables;
-  #copies!: RowCopies;
+  #copies!: StandbyReplicas;
   #deadLetters!: DeadLetters;
   #cleaner!: TopicCleaner;
 
@@ -124,9 +124,9 @@ export class StreamsInstance {
     return this.#plan;
   }
 
-  /** Committed rows of a store and partition. */
-  rowsOf(spec: StoreSpec, partition: number): AsyncIterable<Row> {
-    return this.#folder.rowsOf(this.#plan, spec, partition).all();
+  /** Committed entries of a store and partition. */
+  entriesOf(spec: StoreSpec, partition: number): AsyncIterable<Entry> {
+    return this.#folder.entriesOf(this.#plan, spec, partition).all();
   }
 
   get globals(): GlobalTables {
@@ -201,9 +201,9 @@ export class StreamsInstance {
     });
     this.#intake = new TaskIntake(this.#consumer);
     this.#writes = this.#createWrites();
-    this.#copies = new RowCopies(
+    this.#copies = new StandbyReplicas(
       this.#reader,
-      (task) => this.#rowsOf(task),
+      (task) => this.#entriesOf(task),
       (error) => this.#fail(error),
     );
     this.#globals = new GlobalTables(this.#reader, this.#app.graph.globalTables, {
@@ -219,7 +219,7 @@ export class StreamsInstance {
       onFailure: (error) => this.#fail(error),
     });
     await Promise.all([this.#writes.begin(), this.#globals.start()]);
-    const topics = this.#plan.parts.flatMap((part) => [...part.topics.keys()]);
+    const topics = this.#plan.subTopologies.flatMap((subTopology) => [...subTopology.topics.keys()]);
     await this.#consumer.subscribe([...new Set(topics)]);
     this.#intake.read(() => this.#wake.wake()).catch((error: unknown) => this.#fail(asError(error)));
   }
@@ -340,9 +340,9 @@ export class StreamsInstance {
     const sinceMs = this.#env.clock.monotonicMs() - this.#lastCommitMs;
     if (sinceMs >= commitIntervalOf(this.#settings)) return true;
     if (count === 0 && this.#uncommitted > 0) return sinceMs >= idleCommitMs;
-    let rows = 0;
-    for (const { task } of this.#slots.values()) rows += task?.changedRows ?? 0;
-    return rows >= changedRowsMax;
+    let entries = 0;
+    for (const { task } of this.#slots.values()) entries += task?.changedEntries ?? 0;
+    return entries >= changedEntriesMax;
   }
 
   /** Resolves when the commit is under way: `#committing` resolves when it has ended. Throws `#failure`. */
@@ -391,8 +391,8 @@ export class StreamsInstance {
 
   /** The last commit, before the application ends. Never rejects. */
   async #commitRest(error: unknown): Promise<void> {
-    const isOfStep = error === null || (error instanceof StreamsError && error.code === "STEP_FAILED");
-    if (!isOfStep || this.#failure !== null) return;
+    const isOfOperator = error === null || (error instanceof StreamsError && error.code === "STEP_FAILED");
+    if (!isOfOperator || this.#failure !== null) return;
     try {
       await this.#beginCommit();
       await this.#committing;
@@ -421,7 +421,7 @@ export class StreamsInstance {
         this.#fail(new ClientError("COMMIT_FENCED", "the group has given tasks to other instances"));
       }
     }
-    // Rows that were kept as copies so far may belong to a task now.
+    // Entries that were kept as copies so far may belong to a task now.
     await this.#keepCopies();
     const slots = this.#unopened.splice(0);
     if (slots.length > 0) this.#openTasks(slots);
@@ -429,15 +429,15 @@ export class StreamsInstance {
 
   #slotsOf(partitions: readonly TopicPartition[]): TaskSlot[] {
     const wanted = new Set(partitions.map(topicPartitionKey));
-    return this.#plan.parts.flatMap((part) =>
-      Array.from({ length: part.partitions }, (_, partition) => partition).flatMap((partition) => {
-        const name = `${part.part.number}_${partition}`;
-        const isWanted = [...part.topics.keys()].some((topic) =>
+    return this.#plan.subTopologies.flatMap((subTopology) =>
+      Array.from({ length: subTopology.partitions }, (_, partition) => partition).flatMap((partition) => {
+        const name = `${subTopology.number}_${partition}`;
+        const isWanted = [...subTopology.topics.keys()].some((topic) =>
           wanted.has(topicPartitionKey({ topic, partition })),
         );
         if (!isWanted || this.#slots.has(name)) return [];
-        const stores = part.stores.map((spec) => this.#folder.rowsOf(this.#plan, spec, partition));
-        return [new TaskSlot(part, partition, stores)];
+        const stores = subTopology.stores.map((spec) => this.#folder.entriesOf(this.#plan, spec, partition));
+        return [new TaskSlot(subTopology, partition, stores)];
       }),
     );
   }
@@ -468,8 +468,8 @@ export class StreamsInstance {
     const { clock, random } = this.#env;
     return new Task(
       {
-        id: { part: slot.part.part.number, partition: slot.partition },
-        steps: slot.part.part.steps,
+        id: { subTopology: slot.subTopology.number, partition: slot.partition },
+        operators: slot.subTopology.operators,
         holdsResults: true,
         onError,
         idleWaitMs: waitMs,
@@ -481,7 +481,7 @@ export class StreamsInstance {
         wallMs: () => clock.wallMs(),
         random: () => random.float(),
         tableStore: (spec, undo) => slot.state.tableStore(spec, undo),
-        rowStore: (spec, undo) => slot.state.rowStore(spec, undo),
+        entryStore: (spec, undo) => slot.state.entryStore(spec, undo),
         globalStore: (spec) => this.#globals.storeOf(spec),
         writer: (to) => this.#outputs.writer(to),
         markWrites: () => this.#outputs.mark(),
@@ -517,7 +517,7 @@ export class StreamsInstance {
     if (slot.task !== null) this.#tell({ kind: "taskEnded", task: slot.name });
   }
 
-  // ---- Copies of rows ----
+  // ---- Copies of entries ----
 
   /** Of tasks that this instance does not work on. */
   async #keepCopies(): Promise<void> {
@@ -526,16 +526,16 @@ export class StreamsInstance {
     const names = [...new Set([...copies, ...moves])].filter((name) => !this.#slots.has(name));
     await this.#copies.keep(names.sort());
     if (!moves.some((name) => !this.#slots.has(name) && this.#copies.has(name))) return;
-    // A task that this instance is to get has its rows here.
+    // A task that this instance is to get has its entries here.
     this.#orders = { ...this.#orders, copies: [...copies, ...moves], moves: [] };
-    this.#consumer.rejoin("the rows of a task are here");
+    this.#consumer.rejoin("the entries of a task are here");
   }
 
-  #rowsOf(task: string): readonly StoredRows[] {
+  #entriesOf(task: string): readonly StoreReplica[] {
     const [number, partition] = task.split("_").map(Number);
-    const stores = this.#plan.parts[number!]?.stores ?? [];
+    const stores = this.#plan.subTopologies[number!]?.stores ?? [];
     return stores.flatMap((spec) =>
-      spec.changelog === "own" ? [this.#folder.rowsOf(this.#plan, spec, partition!)] : [],
+      spec.changelog === "own" ? [this.#folder.entriesOf(this.#plan, spec, partition!)] : [],
     );
   }
 
@@ -553,7 +553,7 @@ export class StreamsInstance {
     return isRetriable(error);
   }
 
-  /** Everything since the last commit is done again: all tasks begin anew with the rows of the disk. */
+  /** Everything since the last commit is done again: all tasks begin anew with the entries of the disk. */
   async #restart(error: Error): Promise<void> {
     const delayMs = this.#backoff.nextMs();
     this.#env.log.warn(

@@ -10,9 +10,9 @@ export interface MemberInfo {
   readonly topology: string;
   /** Where it answers queries; null: nowhere. */
   readonly endpoint: string | null;
-  /** Tasks whose rows it has on disk, with the sum of its offsets in their changelogs. */
+  /** Tasks whose entries it has on disk, with the sum of its offsets in their changelogs. */
   readonly tasks: Readonly<Record<string, number>>;
-  /** The steps, for `ottla streams describe`. */
+  /** The operators, for `ottla streams describe`. */
   readonly picture?: string;
   /** The topics of each part: a task has one partition of each of them. */
   readonly parts?: readonly (readonly string[])[];
@@ -23,13 +23,13 @@ export interface MemberOrders {
   readonly version: number;
   /** Of the leader. Members with another one get no tasks. */
   readonly topology: string;
-  /** Tasks whose rows it should keep, too, in case their owner ends. */
+  /** Tasks whose entries it should keep, too, in case their owner ends. */
   readonly copies: readonly string[];
   /**
-   * Tasks that it is to get as soon as it has their rows: then it asks the group to divide the tasks anew.
+   * Tasks that it is to get as soon as it has their entries: then it asks the group to divide the tasks anew.
    */
   readonly moves: readonly string[];
-  /** By task: where queries about its rows are answered. */
+  /** By task: where queries about its entries are answered. */
   readonly endpoints: Readonly<Record<string, string>>;
 }
 

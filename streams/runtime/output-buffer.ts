@@ -1,7 +1,7 @@
 // core: what tasks have written and the producer has not got yet. If a record fails, what it has written is
 // taken back.
 import { StepError } from "../errors.ts";
-import type { OutputRecord, OutputTopic } from "../topology/step.ts";
+import type { OutputRecord, OutputTopic } from "../topology/operator.ts";
 
 /** What a topic accepts. The cluster would refuse everything else, and the records beside it. */
 export interface TopicLimits {

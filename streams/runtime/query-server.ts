@@ -1,24 +1,24 @@
-// adapter: queries between the instances of an application, over HTTP. A row is asked for by the number of
-// the step that has it and by the bytes of its key:
+// adapter: queries between the instances of an application, over HTTP. An entry is asked for by the number of
+// the operator that has it and by the bytes of its key:
 //
 //   POST /rows/STEP?topology=HASH     the key
-//   200 the value    204 no such row here    409 another version of the application
-//   503 the instance still reads its rows
+//   200 the value    204 no such entry here    409 another version of the application
+//   503 the instance still reads its entries
 import { createServer, type IncomingMessage, type ServerResponse } from "node:http";
 import { StreamsError } from "../errors.ts";
 
-/** What an instance answers. Throws StreamsError STORE_UNAVAILABLE while its rows are being read. */
-export interface RowSource {
+/** What an instance answers. Throws StreamsError STORE_UNAVAILABLE while its entries are being read. */
+export interface EntrySource {
   readonly topology: string;
-  /** The value in bytes; null: there is no such row. */
-  rowOf(step: number, key: Uint8Array): Uint8Array | null;
+  /** The value in bytes; null: there is no such entry. */
+  entryOf(operator: number, key: Uint8Array): Uint8Array | null;
 }
 
 const keyBytesMax = 1024 * 1024;
 const answerWithinMs = 5_000;
 
 /** Resolves when it listens. Call the returned function to end it. */
-export async function serveQueries(address: string, source: RowSource): Promise<() => Promise<void>> {
+export async function serveQueries(address: string, source: EntrySource): Promise<() => Promise<void>> {
   const server = createServer((request, response) => {
     answer(request, response, source).catch(() => response.destroy());
   });
@@ -38,10 +38,14 @@ export async function serveQueries(address: string, source: RowSource): Promise<
     });
 }
 
-async function answer(request: IncomingMessage, response: ServerResponse, source: RowSource): Promise<void> {
+async function answer(
+  request: IncomingMessage,
+  response: ServerResponse,
+  source: EntrySource,
+): Promise<void> {
   const url = new URL(request.url ?? "", "http://instance");
-  const step = /^\/rows\/(\d+)$/.exec(url.pathname)?.[1];
-  if (request.method !== "POST" || step === undefined) {
+  const operator = /^\/rows\/(\d+)$/.exec(url.pathname)?.[1];
+  if (request.method !== "POST" || operator === undefined) {
     response.writeHead(404).end("POST /rows/STEP\n");
     return;
   }
@@ -59,7 +63,7 @@ async function answer(request: IncomingMessage, response: ServerResponse, source
     return;
   }
   try {
-    const value = source.rowOf(Number(step), Buffer.concat(parts));
+    const value = source.entryOf(Number(operator), Buffer.concat(parts));
     if (value === null) response.writeHead(204).end();
     else response.writeHead(200, { "content-type": "application/octet-stream" }).end(value);
   } catch (error) {
@@ -68,14 +72,14 @@ async function answer(request: IncomingMessage, response: ServerResponse, source
   }
 }
 
-/** Null: it has no such row. Throws StreamsError STORE_UNAVAILABLE if it does not answer. */
+/** Null: it has no such entry. Throws StreamsError STORE_UNAVAILABLE if it does not answer. */
 export async function askInstance(
   address: string,
-  question: { readonly topology: string; readonly step: number; readonly key: Uint8Array },
+  question: { readonly topology: string; readonly operator: number; readonly key: Uint8Array },
 ): Promise<Uint8Array | null> {
-  const { topology, step, key } = question;
+  const { topology, operator, key } = question;
   try {
-    const response = await fetch(`http://${address}/rows/${step}?topology=${topology}`, {
+    const response = await fetch(`http://${address}/rows/${operator}?topology=${topology}`, {
       method: "POST",
       body: Buffer.from(key),
       signal: AbortSignal.timeout(answerWithinMs),

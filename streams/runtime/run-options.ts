@@ -15,15 +15,15 @@ import type { StreamsEvent } from "./events.ts";
 
 export interface StreamsSettings extends Omit<ConnectionOptions, "onEvent"> {
   /**
-   * `"exactlyOnce"`: results, rows and offsets become visible together, whatever fails in between. Readers of
-   * the results need `isolation: "readCommitted"`. `"atLeastOnce"`: after a crash, the last records are
+   * `"exactlyOnce"`: results, entries and offsets become visible together, whatever fails in between. Readers
+   * of the results need `isolation: "readCommitted"`. `"atLeastOnce"`: after a crash, the last records are
    * processed again.
    * @default "atLeastOnce"
    */
   readonly guarantee: "atLeastOnce" | "exactlyOnce";
   /**
-   * Where the rows of tables are kept. Instances on one machine share it: each takes a folder of its own in
-   * it. In a container it should be on a volume.
+   * Where the entries of tables are kept. Instances on one machine share it: each takes a folder of its own
+   * in it. In a container it should be on a volume.
    * @default "ottla-state"
    */
   readonly stateFolder: string;
@@ -39,7 +39,7 @@ export interface StreamsSettings extends Omit<ConnectionOptions, "onEvent"> {
    */
   readonly onError: FailurePolicy;
   /**
-   * How many other instances keep the rows of each task, too, so that they can go on with it at once.
+   * How many other instances keep the entries of each task, too, so that they can go on with it at once.
    * @default 0
    */
   readonly copies: number;
@@ -49,8 +49,8 @@ export interface StreamsSettings extends Omit<ConnectionOptions, "onEvent"> {
    */
   readonly offsetReset: "earliest" | "latest";
   /**
-   * Steps with several topics take the oldest record first. So long they wait for a topic that has no more,
-   * in ms.
+   * Operators with several topics take the oldest record first. So long they wait for a topic that has no
+   * more, in ms.
    * @default 0
    */
   readonly idleWaitMs: number;
@@ -71,7 +71,7 @@ export interface StreamsSettings extends Omit<ConnectionOptions, "onEvent"> {
    */
   readonly replicationFactor: number;
   /**
-   * So many rows are kept in memory, at least. Others are read from disk.
+   * So many entries are kept in memory, at least. Others are read from disk.
    * @default 500_000
    */
   readonly cacheRows: number;
@@ -87,8 +87,8 @@ export interface StreamsSettings extends Omit<ConnectionOptions, "onEvent"> {
    */
   readonly keepsTasks: boolean;
   /**
-   * Host and port at which this instance answers queries of others about its rows, such as `"10.0.0.5:7070"`.
-   * Whoever reaches it can read all tables. Null: it answers none.
+   * Host and port at which this instance answers queries of others about its entries, such as
+   * `"10.0.0.5:7070"`. Whoever reaches it can read all tables. Null: it answers none.
    * @default null
    */
   readonly queryAddress: string | null;
@@ -98,7 +98,7 @@ export interface StreamsSettings extends Omit<ConnectionOptions, "onEvent"> {
    */
   readonly closeOnSignal: boolean;
   /**
-   * Called with what happens: tasks that begin and end, rows that are restored, records that fail.
+   * Called with what happens: tasks that begin and end, entries that are restored, records that fail.
    * @default null
    */
   readonly onEvent: ((event: StreamsEvent) => void) | null;

@@ -1,4 +1,4 @@
-// shell: what a program can do with a running application: ask for rows, look at its tasks, and end it.
+// shell: what a program can do with a running application: ask for entries, look at its tasks, and end it.
 import type { Clock } from "../../base/ports/clock.ts";
 import type { ClientEnv } from "../../base/ports/env.ts";
 import { sleep } from "../../base/with-timeout.ts";
@@ -8,19 +8,19 @@ import { nodeOf, type TableNode } from "../dsl/graph.ts";
 import type { GlobalTable, Table } from "../dsl/streams-and-tables.ts";
 import { StreamsError } from "../errors.ts";
 import { draw, type PictureFormat } from "../plan/draw.ts";
-import { describeSteps, type TopicFacts } from "../plan/picture.ts";
+import { describeOperators, type TopicFacts } from "../plan/picture.ts";
 import type { StateDisks } from "../state/state-disk.ts";
 import type { DroppedRecords } from "../task/dropped-records.ts";
 import type { Task } from "../task/task.ts";
 import { StreamsInstance } from "./instance.ts";
-import type { RowSource } from "./query-server.ts";
+import type { EntrySource } from "./query-server.ts";
 import type { StreamsSettings } from "./run-options.ts";
 
 /** A task of this instance. */
 export interface TaskDescription {
-  /** Number of its part, and partition: "0_3". */
+  /** Number of its sub-topology, and partition: "0_3". */
   readonly name: string;
-  /** Its rows are still being read. */
+  /** Its entries are still being read. */
   readonly isRestoring: boolean;
   /** Records that it has worked on since it began. */
   readonly records: number;
@@ -32,16 +32,16 @@ export interface TaskDescription {
 
 /** What asks other instances. */
 export interface QueryPorts {
-  serve(address: string, source: RowSource): Promise<() => Promise<void>>;
+  serve(address: string, source: EntrySource): Promise<() => Promise<void>>;
   ask(
     address: string,
-    question: { readonly topology: string; readonly step: number; readonly key: Uint8Array },
+    question: { readonly topology: string; readonly operator: number; readonly key: Uint8Array },
   ): Promise<Uint8Array | null>;
 }
 
 export interface FindOptions {
   /**
-   * How long to wait while the rows of a table move between instances, in ms.
+   * How long to wait while the entries of a table move between instances, in ms.
    * @default 10_000
    */
   readonly timeoutMs?: number;
@@ -73,7 +73,7 @@ export class RunningStreams implements AsyncDisposable {
     this.#rates = new TopicRates(env.clock);
     this.#queries = queries;
     this.#ownAddress = settings.queryAddress;
-    this.#topology = describeSteps(app).hash;
+    this.#topology = describeOperators(app).hash;
     this.#instance = new StreamsInstance(env, disks, app, settings);
     this.ended = this.#run(app);
     this.ended.then(this.#started.resolve, this.#started.reject);
@@ -82,9 +82,9 @@ export class RunningStreams implements AsyncDisposable {
   }
 
   async #run(app: StreamsDefinition): Promise<void> {
-    const source: RowSource = {
+    const source: EntrySource = {
       topology: this.#topology,
-      rowOf: (step, key) => this.#answer(app, step, key),
+      entryOf: (operator, key) => this.#answer(app, operator, key),
     };
     const isServed = this.#ownAddress !== null && this.#queries !== null;
     const end = isServed ? await this.#queries!.serve(this.#ownAddress!, source) : null;
@@ -100,12 +100,12 @@ export class RunningStreams implements AsyncDisposable {
     return this.#started.promise;
   }
 
-  // ---- Rows ----
+  // ---- Entries ----
 
   /**
-   * Returns a row of a table as this instance has it, with changes that are not committed yet. Null: it has
-   * no such row; another instance may have it (see `find`). Throws `StreamsError` STORE_UNAVAILABLE while a
-   * task of the table reads its rows.
+   * Returns an entry of a table as this instance has it, with changes that are not committed yet. Null: it
+   * has no such entry; another instance may have it (see `find`). Throws `StreamsError` STORE_UNAVAILABLE
+   * while a task of the table reads its entries.
    */
   get<Key, Value>(table: Table<Key, Value> | GlobalTable<Key, Value>, key: Key): Value | null {
     const found = nodeOf(table);
@@ -114,29 +114,29 @@ export class RunningStreams implements AsyncDisposable {
     return this.#read(tableOf(table), key) as Value | null;
   }
 
-  #read({ step, view }: TableNode, key: unknown): unknown {
-    for (const task of this.#tasksOf(step.number)) {
-      const row = view(task, "current")(key, Number.POSITIVE_INFINITY);
-      if (row !== null) return row.value;
+  #read({ operator, view }: TableNode, key: unknown): unknown {
+    for (const task of this.#tasksOf(operator.number)) {
+      const entry = view(task, "current")(key, Number.POSITIVE_INFINITY);
+      if (entry !== null) return entry.value;
     }
     return null;
   }
 
-  #tasksOf(step: number): Task[] {
-    const slots = this.#instance.tasks.filter(({ part }) =>
-      part.part.steps.some((each) => each.number === step),
+  #tasksOf(operator: number): Task[] {
+    const slots = this.#instance.tasks.filter(({ subTopology }) =>
+      subTopology.operators.some((each) => each.number === operator),
     );
     return slots.map(({ task, name }) => {
       if (task !== null) return task;
-      throw new StreamsError("STORE_UNAVAILABLE", `the task ${name} still reads its rows`);
+      throw new StreamsError("STORE_UNAVAILABLE", `the task ${name} still reads its entries`);
     });
   }
 
   /**
-   * Finds a row of a table in any instance. The others need the option `queryAddress`. Waits while the rows
-   * move between instances. Null: there is no such row.
+   * Finds an entry of a table in any instance. The others need the option `queryAddress`. Waits while the
+   * entries move between instances. Null: there is no such entry.
    *
-   * Rejects with `StreamsError` STORE_UNAVAILABLE if an instance that may have the row does not answer in
+   * Rejects with `StreamsError` STORE_UNAVAILABLE if an instance that may have the entry does not answer in
    * time.
    */
   async find<Key, Value>(
@@ -161,14 +161,14 @@ export class RunningStreams implements AsyncDisposable {
   async #findOnce(node: TableNode, key: unknown): Promise<unknown> {
     const own = this.#read(node, key);
     if (own !== null) return own;
-    const { label, number: step } = node.step;
-    const part = this.#instance.plan.parts.find((each) =>
-      each.part.steps.some(({ number }) => number === step),
+    const { label, number: operator } = node.operator;
+    const subTopology = this.#instance.plan.subTopologies.find((each) =>
+      each.operators.some(({ number }) => number === operator),
     )!;
     const endpoints = new Map(Object.entries(this.#instance.orders?.endpoints ?? {}));
     const addresses = new Set<string>();
-    for (let partition = 0; partition < part.partitions; partition++) {
-      const task = `${part.part.number}_${partition}`;
+    for (let partition = 0; partition < subTopology.partitions; partition++) {
+      const task = `${subTopology.number}_${partition}`;
       if (this.#instance.tasks.some(({ name }) => name === task)) continue;
       const address = endpoints.get(task);
       if (address === undefined || this.#queries === null) {
@@ -179,7 +179,7 @@ export class RunningStreams implements AsyncDisposable {
     }
     const question = {
       topology: this.#topology,
-      step,
+      operator,
       key: codecFor(node.key, "key", label).encode(key)!,
     };
     for (const address of addresses) {
@@ -190,27 +190,27 @@ export class RunningStreams implements AsyncDisposable {
   }
 
   /** For another instance. */
-  #answer({ graph }: StreamsDefinition, step: number, bytes: Uint8Array): Uint8Array | null {
-    const node = graph.tables.find((each) => each.step.number === step);
+  #answer({ graph }: StreamsDefinition, operator: number, bytes: Uint8Array): Uint8Array | null {
+    const node = graph.tables.find((each) => each.operator.number === operator);
     if (node === undefined)
-      throw new StreamsError("STORE_UNAVAILABLE", `there is no table with the step ${step}`);
-    const { label } = node.step;
+      throw new StreamsError("STORE_UNAVAILABLE", `there is no table with the operator ${operator}`);
+    const { label } = node.operator;
     const value = this.#read(node, codecFor(node.key, "key", label).decode(bytes));
     return value === null ? null : codecFor(node.value, "value", label).encode(value);
   }
 
   /**
-   * Iterates over the rows of a table that this instance has and that are committed. Read it while the
-   * application runs: rows that change meanwhile are returned with their present values.
+   * Iterates over the entries of a table that this instance has and that are committed. Read it while the
+   * application runs: entries that change meanwhile are returned with their present values.
    */
   async *entries<Key, Value>(table: Table<Key, Value>): AsyncGenerator<[Key, Value]> {
-    const { step, view, stores, keyOf } = tableOf(table);
+    const { operator, view, stores, keyOf } = tableOf(table);
     const seen = new Set<string>();
-    for (const task of this.#tasksOf(step.number)) {
+    for (const task of this.#tasksOf(operator.number)) {
       const read = view(task, "current");
       for (const spec of stores) {
-        for await (const row of this.#instance.rowsOf(spec, task.partition)) {
-          const key = keyOf(row);
+        for await (const entry of this.#instance.entriesOf(spec, task.partition)) {
+          const key = keyOf(entry);
           const id = stores.length > 1 ? JSON.stringify(key) : "";
           if (stores.length > 1 && seen.has(id)) continue;
           seen.add(id);
@@ -225,18 +225,18 @@ export class RunningStreams implements AsyncDisposable {
 
   /** The tasks that this instance has. */
   tasks(): TaskDescription[] {
-    return this.#instance.tasks.map(({ name, task, part }) => ({
+    return this.#instance.tasks.map(({ name, task, subTopology }) => ({
       name,
       isRestoring: task === null,
       records: task?.count ?? 0,
       waiting: task?.queues.reduce((sum, { size }) => sum + size, 0) ?? 0,
-      topics: [...part.topics.keys()],
-      stores: part.stores.map((store) => store.name),
+      topics: [...subTopology.topics.keys()],
+      stores: subTopology.stores.map((store) => store.name),
     }));
   }
 
   /**
-   * Returns a picture of the steps and topics, with how many records a second this instance has read from
+   * Returns a picture of the operators and topics, with how many records a second this instance has read from
    * each topic since the last call, and how many wait.
    */
   describe(format: PictureFormat = "text"): string {
@@ -244,7 +244,7 @@ export class RunningStreams implements AsyncDisposable {
     return draw(this.#app, format, (topic) => rates.get(topic) ?? null);
   }
 
-  /** Records without an effect since the tasks began, by step and reason. */
+  /** Records without an effect since the tasks began, by operator and reason. */
   dropped(): DroppedRecords[] {
     return this.#instance.tasks.flatMap(({ task }) => task?.dropped.all ?? []);
   }

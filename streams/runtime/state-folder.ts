@@ -1,8 +1,9 @@
-// shell: the folder of an instance, with the rows of all its tasks. Instances on one machine take one each.
+// shell: the folder of an instance, with the entries of all its tasks. Instances on one machine take one
+// each.
 import type { ClientEnv } from "../../base/ports/env.ts";
 import { randomUuid } from "../../base/uuid.ts";
 import { StreamsError } from "../errors.ts";
-import { changelogName, type Plan, type PlannedPart } from "../plan/plan.ts";
+import { changelogName, type Plan, type PlannedSubTopology } from "../plan/plan.ts";
 import type { StateDisk, StateDisks } from "../state/state-disk.ts";
 import {
   decodeJson,
@@ -13,7 +14,7 @@ import {
   type StoreProgress,
 } from "../state/state-keys.ts";
 import type { StoreSpec } from "../state/store-spec.ts";
-import { StoredRows } from "./task-state.ts";
+import { StoreReplica } from "./task-state.ts";
 
 /** Version of the layout on disk: see docs/UPGRADE.md. */
 const format = 1;
@@ -30,8 +31,8 @@ export class StateFolder {
   readonly instance: string;
   readonly #disk: StateDisk;
   readonly #wallMs: () => number;
-  readonly #rows = new Map<string, StoredRows>();
-  /** Of rows that were not used since the start. */
+  readonly #entries = new Map<string, StoreReplica>();
+  /** Of entries that were not used since the start. */
   readonly #offsets: ReadonlyMap<string, number>;
 
   private constructor(
@@ -60,8 +61,8 @@ export class StateFolder {
       if (disk === null) continue;
       const instance = await readInstance(env, disk, path, application);
       const offsets = new Map<string, number>();
-      for await (const rows of disk.rows(...progressRange)) {
-        for (const [key, value] of rows) {
+      for await (const entries of disk.entries(...progressRange)) {
+        for (const [key, value] of entries) {
           const { store, partition } = readProgressKey(key);
           offsets.set(`${store} ${partition}`, decodeJson<StoreProgress>(value)!.offset);
         }
@@ -79,32 +80,34 @@ export class StateFolder {
   }
 
   /** The same object for each call. */
-  rowsOf({ applicationId }: Plan, spec: StoreSpec, partition: number): StoredRows {
+  entriesOf({ applicationId }: Plan, spec: StoreSpec, partition: number): StoreReplica {
     const key = `${spec.name} ${partition}`;
-    const known = this.#rows.get(key);
+    const known = this.#entries.get(key);
     if (known !== undefined) return known;
     const ports = { disk: this.#disk, wallMs: this.#wallMs };
-    const rows = new StoredRows(ports, spec, partition, changelogName(applicationId, spec));
-    this.#rows.set(key, rows);
-    return rows;
+    const entries = new StoreReplica(ports, spec, partition, changelogName(applicationId, spec));
+    this.#entries.set(key, entries);
+    return entries;
   }
 
-  /** How far the rows of each task are: the sum of its offsets. Tasks without rows here are left out. */
-  storedTasks({ parts }: Plan): Record<string, number> {
+  /**
+   * How far the entries of each task are: the sum of its offsets. Tasks without entries here are left out.
+   */
+  storedTasks({ subTopologies }: Plan): Record<string, number> {
     const stored: Record<string, number> = {};
-    for (const part of parts) {
-      for (let partition = 0; partition < part.partitions; partition++) {
-        const sum = this.#offsetsOf(part, partition);
-        if (sum > 0) stored[`${part.part.number}_${partition}`] = sum;
+    for (const subTopology of subTopologies) {
+      for (let partition = 0; partition < subTopology.partitions; partition++) {
+        const sum = this.#offsetsOf(subTopology, partition);
+        if (sum > 0) stored[`${subTopology.number}_${partition}`] = sum;
       }
     }
     return stored;
   }
 
-  #offsetsOf({ stores }: PlannedPart, partition: number): number {
+  #offsetsOf({ stores }: PlannedSubTopology, partition: number): number {
     return stores.reduce((sum, { name }) => {
       const key = `${name} ${partition}`;
-      return sum + (this.#rows.get(key)?.offset ?? this.#offsets.get(key) ?? 0);
+      return sum + (this.#entries.get(key)?.offset ?? this.#offsets.get(key) ?? 0);
     }, 0);
   }
 

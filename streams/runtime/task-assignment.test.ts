@@ -1,11 +1,11 @@
 // test: who gets which task.
 import { describe, expect, it } from "vitest";
-import { divideTasks, type Instance, type TaskToAssign } from "./task-assignment.ts";
+import { assignTasks, type Instance, type TaskToAssign } from "./task-assignment.ts";
 
-function tasks(parts: number, partitions: number, hasStores = true): TaskToAssign[] {
-  return Array.from({ length: parts * partitions }, (_, index) => {
-    const part = Math.floor(index / partitions);
-    return { name: `${part}_${index % partitions}`, part, partitions: [], hasStores };
+function tasks(subTopologies: number, partitions: number, hasStores = true): TaskToAssign[] {
+  return Array.from({ length: subTopologies * partitions }, (_, index) => {
+    const subTopology = Math.floor(index / partitions);
+    return { name: `${subTopology}_${index % partitions}`, subTopology, partitions: [], hasStores };
   });
 }
 
@@ -13,55 +13,55 @@ function instance(id: string, owned: readonly string[] = [], stored: Record<stri
   return { id, owned: new Set(owned), stored };
 }
 
-const names = (division: ReturnType<typeof divideTasks>): Record<string, string[]> =>
+const names = (division: ReturnType<typeof assignTasks>): Record<string, string[]> =>
   Object.fromEntries([...division.tasks].map(([id, given]) => [id, given.map(({ name }) => name).sort()]));
 
 describe("the division of tasks", () => {
-  it("gives each instance equally many, of each part too", () => {
-    const division = divideTasks(tasks(2, 4), [instance("a"), instance("b")], 0);
+  it("gives each instance equally many, of each sub-topology too", () => {
+    const division = assignTasks(tasks(2, 4), [instance("a"), instance("b")], 0);
     expect([...division.tasks.values()].map((given) => given.length)).toEqual([4, 4]);
     for (const given of division.tasks.values())
-      expect(given.filter(({ part }) => part === 0)).toHaveLength(2);
+      expect(given.filter(({ subTopology }) => subTopology === 0)).toHaveLength(2);
   });
 
   it("leaves tasks where they are", () => {
     const before = { a: ["0_0", "0_3"], b: ["0_1", "0_2"] };
-    const division = divideTasks(tasks(1, 4), [instance("a", before.a), instance("b", before.b)], 0);
+    const division = assignTasks(tasks(1, 4), [instance("a", before.a), instance("b", before.b)], 0);
     expect(names(division)).toEqual(before);
   });
 
-  it("gives tasks of an instance that has ended to those that have their rows", () => {
+  it("gives tasks of an instance that has ended to those that have their entries", () => {
     const stored = { "0_0": 500_000, "0_1": 500_000 };
-    const division = divideTasks(tasks(1, 4), [instance("a"), instance("b", [], stored)], 0);
+    const division = assignTasks(tasks(1, 4), [instance("a"), instance("b", [], stored)], 0);
     expect(names(division)).toEqual({ a: ["0_2", "0_3"], b: ["0_0", "0_1"] });
   });
 
-  it("a new instance first gets the rows, and then the task", () => {
+  it("a new instance first gets the entries, and then the task", () => {
     const stored = Object.fromEntries(["0_0", "0_1", "0_2", "0_3"].map((name) => [name, 100_000]));
     const old = instance("a", Object.keys(stored), stored);
-    const first = divideTasks(tasks(1, 4), [old, instance("b")], 0);
+    const first = assignTasks(tasks(1, 4), [old, instance("b")], 0);
     expect(names(first)).toEqual({ a: Object.keys(stored), b: [] });
     const moves = first.moves.get("b")!;
     expect(moves).toHaveLength(2);
     const ready = Object.fromEntries(moves.map((name) => [name, 95_000]));
-    const second = divideTasks(tasks(1, 4), [old, instance("b", [], ready)], 0);
+    const second = assignTasks(tasks(1, 4), [old, instance("b", [], ready)], 0);
     expect(names(second).b).toEqual([...moves].sort());
     expect(second.moves.get("b")).toEqual([]);
   });
 
-  it("tasks without rows move at once", () => {
+  it("tasks without entries move at once", () => {
     const all = tasks(1, 4, false);
     const old = instance(
       "a",
       all.map(({ name }) => name),
     );
-    expect([...divideTasks(all, [old, instance("b")], 1).tasks.values()].map(({ length }) => length)).toEqual(
+    expect([...assignTasks(all, [old, instance("b")], 1).tasks.values()].map(({ length }) => length)).toEqual(
       [2, 2],
     );
   });
 
   it("keeps copies in other instances", () => {
-    const division = divideTasks(tasks(1, 3), [instance("a"), instance("b"), instance("c")], 1);
+    const division = assignTasks(tasks(1, 3), [instance("a"), instance("b"), instance("c")], 1);
     for (const [id, given] of division.tasks)
       for (const { name } of given) expect(division.copies.get(id)).not.toContain(name);
     expect([...division.copies.values()].flat().sort()).toEqual(["0_0", "0_1", "0_2"]);

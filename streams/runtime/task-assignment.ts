@@ -1,12 +1,12 @@
 // core: divides the tasks of an application among its instances. A task stays where it is, or goes to an
-// instance that has its rows on disk. One that has none first gets a copy, while the task goes on at its old
-// place; then it asks for another division.
+// instance that has its entries on disk. One that has none first gets a copy, while the task goes on at its
+// old place; then it asks for another division.
 import type { TopicPartition } from "../../client/topic-partition.ts";
 
 export interface TaskToAssign {
-  /** Part and partition: "0_3". */
+  /** SubTopology and partition: "0_3". */
   readonly name: string;
-  readonly part: number;
+  readonly subTopology: number;
   readonly partitions: readonly TopicPartition[];
   readonly hasStores: boolean;
 }
@@ -15,16 +15,16 @@ export interface Instance {
   readonly id: string;
   /** Tasks that it works on. */
   readonly owned: ReadonlySet<string>;
-  /** Tasks whose rows it has, with the sum of its offsets in their changelogs. */
+  /** Tasks whose entries it has, with the sum of its offsets in their changelogs. */
   readonly stored: Readonly<Record<string, number>>;
 }
 
-export interface Division {
+export interface Assignment {
   /** By instance. */
   readonly tasks: ReadonlyMap<string, readonly TaskToAssign[]>;
-  /** Tasks whose rows an instance should keep, too. */
+  /** Tasks whose entries an instance should keep, too. */
   readonly copies: ReadonlyMap<string, readonly string[]>;
-  /** Tasks that an instance is to get once it has their rows. */
+  /** Tasks that an instance is to get once it has their entries. */
   readonly moves: ReadonlyMap<string, readonly string[]>;
 }
 
@@ -33,16 +33,16 @@ const lagMax = 10_000;
 /** So many copies are made at a time for tasks that should move. */
 const movesMax = 2;
 
-export function divideTasks(
+export function assignTasks(
   tasks: readonly TaskToAssign[],
   instances: readonly Instance[],
   copies: number,
-): Division {
-  const division = new TaskDivision(tasks, instances);
+): Assignment {
+  const division = new TaskAssignment(tasks, instances);
   return division.divide(copies);
 }
 
-class TaskDivision {
+class TaskAssignment {
   readonly #tasks: readonly TaskToAssign[];
   readonly #instances: readonly Instance[];
   readonly #assigned: ReadonlyMap<Instance, TaskToAssign[]>;
@@ -57,7 +57,7 @@ class TaskDivision {
     this.#moves = new Map(this.#instances.map((instance) => [instance, []]));
   }
 
-  divide(copies: number): Division {
+  divide(copies: number): Assignment {
     const wanted = this.#chooseOwners();
     let moves = 0;
     for (const [task, instance] of wanted) {
@@ -80,43 +80,47 @@ class TaskDivision {
     return this.#instances.find(({ owned }) => owned.has(name)) ?? null;
   }
 
-  /** Changes of its rows that the instance lacks, as far as the group knows. */
+  /** Changes of its entries that the instance lacks, as far as the group knows. */
   #lagOf(instance: Instance, { name }: TaskToAssign): number {
     const newest = Math.max(0, ...this.#instances.map(({ stored }) => stored[name] ?? 0));
     return newest - (instance.stored[name] ?? 0);
   }
 
-  /** Who should have each task in the end: equally many, of each part too, and as few moves as possible. */
+  /**
+   * Who should have each task in the end: equally many, of each sub-topology too, and as few moves as
+   * possible.
+   */
   #chooseOwners(): Map<TaskToAssign, Instance> {
     const chosen = new Map<TaskToAssign, Instance>();
     const loads = new Map(this.#instances.map((instance) => [instance, 0]));
     const least = Math.floor(this.#tasks.length / this.#instances.length);
     let spare = this.#tasks.length % this.#instances.length;
-    const partLoads = new Map<string, number>();
+    const subTopologyLoads = new Map<string, number>();
     const take = (task: TaskToAssign, instance: Instance): void => {
       const load = loads.get(instance)! + 1;
       if (load > least) spare--;
       loads.set(instance, load);
       chosen.set(task, instance);
-      const part = `${task.part} ${instance.id}`;
-      partLoads.set(part, (partLoads.get(part) ?? 0) + 1);
+      const subTopology = `${task.subTopology} ${instance.id}`;
+      subTopologyLoads.set(subTopology, (subTopologyLoads.get(subTopology) ?? 0) + 1);
     };
     const hasRoom = (instance: Instance): boolean =>
       loads.get(instance)! < least || (loads.get(instance)! === least && spare > 0);
-    const partCounts = Map.groupBy(this.#tasks, ({ part }) => part);
-    const partMax = (task: TaskToAssign): number =>
-      Math.ceil(partCounts.get(task.part)!.length / this.#instances.length);
-    const loadOfPart = (task: TaskToAssign, { id }: Instance): number =>
-      partLoads.get(`${task.part} ${id}`) ?? 0;
+    const subTopologyCounts = Map.groupBy(this.#tasks, ({ subTopology }) => subTopology);
+    const subTopologyMax = (task: TaskToAssign): number =>
+      Math.ceil(subTopologyCounts.get(task.subTopology)!.length / this.#instances.length);
+    const loadOfSubTopology = (task: TaskToAssign, { id }: Instance): number =>
+      subTopologyLoads.get(`${task.subTopology} ${id}`) ?? 0;
     for (const task of this.#tasks) {
       const owner = this.#ownerOf(task);
-      if (owner !== null && hasRoom(owner) && loadOfPart(task, owner) < partMax(task)) take(task, owner);
+      if (owner !== null && hasRoom(owner) && loadOfSubTopology(task, owner) < subTopologyMax(task))
+        take(task, owner);
     }
     for (const task of this.#tasks) {
       if (chosen.has(task)) continue;
       const order = (instance: Instance): readonly number[] => [
         task.hasStores && this.#lagOf(instance, task) > lagMax ? 1 : 0,
-        loadOfPart(task, instance),
+        loadOfSubTopology(task, instance),
         loads.get(instance)!,
         this.#lagOf(instance, task),
       ];

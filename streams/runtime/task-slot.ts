@@ -1,31 +1,31 @@
-// shell: the tasks that the group has given to this instance. Each one starts when its rows are complete.
+// shell: the tasks that the group has given to this instance. Each one starts when its entries are complete.
 import type { ConsumerClient } from "../../client/consumer/consumer.ts";
 import type { CommittedOffset } from "../../client/group/offset-commit.ts";
 import { type TopicPartition, topicPartitionKey } from "../../client/topic-partition.ts";
-import type { PlannedPart } from "../plan/plan.ts";
+import type { PlannedSubTopology } from "../plan/plan.ts";
 import type { Task } from "../task/task.ts";
-import { type ReaderParts, restoreRows } from "./changelog-reader.ts";
+import { type ReaderDeps, restoreStores } from "./changelog-reader.ts";
 import { type CommittedTimes, decodeChangelogEnd, decodeTimes, mergeTimes } from "./commit-metadata.ts";
 import type { StreamsEvent } from "./events.ts";
-import { type StoredRows, TaskState } from "./task-state.ts";
+import { type StoreReplica, TaskState } from "./task-state.ts";
 
 export class TaskSlot {
-  /** Number of the part, and partition: "0_3". */
+  /** Number of the sub-topology, and partition: "0_3". */
   readonly name: string;
-  readonly part: PlannedPart;
+  readonly subTopology: PlannedSubTopology;
   readonly partition: number;
   readonly partitions: readonly TopicPartition[];
   readonly state: TaskState;
-  /** Null while its rows are restored. */
+  /** Null while its entries are restored. */
   task: Task | null = null;
   /** It was given up, or begins anew. */
   isClosed = false;
 
-  constructor(part: PlannedPart, partition: number, stores: readonly StoredRows[]) {
-    this.name = `${part.part.number}_${partition}`;
-    this.part = part;
+  constructor(subTopology: PlannedSubTopology, partition: number, stores: readonly StoreReplica[]) {
+    this.name = `${subTopology.number}_${partition}`;
+    this.subTopology = subTopology;
     this.partition = partition;
-    this.partitions = [...part.topics]
+    this.partitions = [...subTopology.topics]
       .filter(([, { partitions }]) => partition < partitions)
       .map(([topic]) => ({ topic, partition }));
     this.state = new TaskState(stores);
@@ -33,7 +33,7 @@ export class TaskSlot {
 }
 
 interface OpenerPorts {
-  readonly reader: ReaderParts;
+  readonly reader: ReaderDeps;
   readonly consumer: ConsumerClient;
   createTask(slot: TaskSlot, times: ReadonlyMap<string, number>): Task;
   /** It may get records from here on. */
@@ -55,28 +55,28 @@ export async function openTasks(
   const startIfComplete = (slot: TaskSlot): void => {
     if (missing.get(slot)!.size === 0) starts.push(startTask(ports, slot, committed));
   };
-  const owners = new Map(slots.flatMap((slot) => slot.state.stores.map((rows) => [rows, slot])));
+  const owners = new Map(slots.flatMap((slot) => slot.state.stores.map((entries) => [entries, slot])));
   for (const slot of slots) startIfComplete(slot);
   const offsetOf = (topic: string, partition: number): number =>
     committed.get(topicPartitionKey({ topic, partition }))?.offset ?? 0;
-  await restoreRows(
+  await restoreStores(
     ports.reader,
     [...owners.keys()],
     {
       endOf: ({ spec, changelog, partition }) =>
         spec.changelog === "own" ? null : offsetOf(changelog!, partition),
-      committedEndOf: (rows) => {
-        const offsets = owners.get(rows)!.partitions.map((each) => committed.get(topicPartitionKey(each)));
+      committedEndOf: (entries) => {
+        const offsets = owners.get(entries)!.partitions.map((each) => committed.get(topicPartitionKey(each)));
         return Math.max(
           0,
-          ...offsets.map((one) => decodeChangelogEnd(one?.metadata ?? "", rows.changelogId)),
+          ...offsets.map((one) => decodeChangelogEnd(one?.metadata ?? "", entries.changelogId)),
         );
       },
       onProgress: ({ changelog, partition }, done, left) =>
         ports.onEvent({ kind: "restoring", topic: changelog!, partition, done, left }),
-      onRestored: (rows) => {
-        const slot = owners.get(rows)!;
-        missing.get(slot)!.delete(rows);
+      onRestored: (entries) => {
+        const slot = owners.get(entries)!;
+        missing.get(slot)!.delete(entries);
         startIfComplete(slot);
       },
     },
@@ -96,7 +96,7 @@ async function startTask(
   const times = offsets.map((offset): CommittedTimes => decodeTimes(offset?.metadata ?? ""));
   const task = ports.createTask(slot, mergeTimes(times));
   for (const [index, { topic, partition }] of slot.partitions.entries()) {
-    const { source } = slot.part.topics.get(topic)!;
+    const { source } = slot.subTopology.topics.get(topic)!;
     task.addQueue(source, topic, partition, offsets[index]?.offset ?? -1, times[index]!.time);
   }
   slot.task = task;

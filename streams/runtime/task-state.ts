@@ -1,24 +1,24 @@
-// shell: the stores of one task: opens them with their rows from the disk, and writes there what a commit has
-// made valid.
+// shell: the stores of one task: opens them with their entries from the disk, and writes there what a commit
+// has made valid.
 import { StreamsError } from "../errors.ts";
 import {
-  decodeRowKey,
+  decodeEntryKey,
   diskKeyOf,
-  type Row,
-  rowKeyOfDisk,
+  type Entry,
+  entryKeyOfDisk,
   timeOf,
-  timeOfRowKey,
+  timeOfEntryKey,
   withTimestamp,
-} from "../state/row.ts";
-import { RowStore } from "../state/row-store.ts";
+} from "../state/entry.ts";
+import { EntryStore } from "../state/entry-store.ts";
 import type { DiskChange, StateDisk } from "../state/state-disk.ts";
 import {
   decodeJson,
   encodeJson,
   endOf,
+  entriesPrefix,
   expiredRange,
   progressKey,
-  rowsPrefix,
   type StoreProgress,
   type Stretch,
   withPrefix,
@@ -28,7 +28,7 @@ import type { StoreSpec } from "../state/store-spec.ts";
 import { TableStore } from "../state/table-store.ts";
 import type { UndoLog } from "../state/undo-log.ts";
 
-/** More are put together, so that a changelog is deleted in larger steps. */
+/** More are put together, so that a changelog is deleted in larger operators. */
 const stretchesMax = 64;
 
 const nothing: StoreProgress = { offset: 0, expiredBefore: null, savedMs: 0, stretches: [] };
@@ -47,11 +47,11 @@ export interface ChangelogRecord {
   readonly timestamp: number;
 }
 
-/** The rows of one store and partition on disk. */
-export class StoredRows {
+/** The entries of one store and partition on disk. */
+export class StoreReplica {
   readonly spec: StoreSpec;
   readonly partition: number;
-  /** Null: the rows are nowhere else. */
+  /** Null: the entries are nowhere else. */
   readonly changelog: string | null;
   /** The changelog's topic id, or its name where brokers have no ids. Set when a restore begins. */
   changelogId = "";
@@ -70,17 +70,17 @@ export class StoredRows {
     this.spec = spec;
     this.partition = partition;
     this.changelog = changelog;
-    this.#prefix = rowsPrefix(spec, partition);
+    this.#prefix = entriesPrefix(spec, partition);
     this.#progress = decodeJson<StoreProgress>(disk.get(progressKey(spec, partition))) ?? nothing;
   }
 
-  /** Changes before it are in the rows. */
+  /** Changes before it are in the entries. */
   get offset(): number {
     return this.#progress.offset;
   }
 
   /**
-   * The changelog may have forgotten deletions that the rows lack: compaction keeps them for a day
+   * The changelog may have forgotten deletions that the entries lack: compaction keeps them for a day
    * (delete.retention.ms).
    */
   get isTooOld(): boolean {
@@ -88,7 +88,7 @@ export class StoredRows {
     return offset > 0 && this.#wallMs() - savedMs > deletionsKeptMs / 2;
   }
 
-  /** One reader of the changelog at a time may change the rows: others are ignored from here on. */
+  /** One reader of the changelog at a time may change the entries: others are ignored from here on. */
   newReader(): number {
     return ++this.#reader;
   }
@@ -101,9 +101,9 @@ export class StoredRows {
     const changes: DiskChange[] = [];
     for (const { key, value, timestamp } of records) {
       if (key === null) continue;
-      if (spec.kind !== "table") latestTime = Math.max(latestTime, timeOfRowKey(spec, key));
-      const row = value === null || spec.kind !== "table" ? value : withTimestamp(timestamp, value);
-      changes.push({ key: withPrefix(this.#prefix, diskKeyOf(spec, key)), value: row });
+      if (spec.kind !== "table") latestTime = Math.max(latestTime, timeOfEntryKey(spec, key));
+      const entry = value === null || spec.kind !== "table" ? value : withTimestamp(timestamp, value);
+      changes.push({ key: withPrefix(this.#prefix, diskKeyOf(spec, key)), value: entry });
     }
     const stretches = this.#withStretch(latestTime, this.offset);
     this.#progress = { ...this.#progress, offset: nextOffset, savedMs: this.#wallMs(), stretches };
@@ -111,47 +111,49 @@ export class StoredRows {
     await this.#disk.write(changes);
   }
 
-  /** The rows do not belong to the changelog. */
+  /** The entries do not belong to the changelog. */
   async clear(): Promise<void> {
     await this.#disk.deleteRange(this.#prefix, endOf(this.#prefix));
     this.#progress = nothing;
     await this.#disk.write([this.#progressChange()]);
   }
 
-  /** Reads the rows that have to be in memory before the task starts. */
+  /** Reads the entries that have to be in memory before the task starts. */
   async load(): Promise<void> {
     const { expiredBefore } = this.#progress;
     if (!this.spec.isResident) return;
     const first = expiredBefore === null ? this.#prefix : expiredRange(this.#prefix, expiredBefore)[1];
     this.#loaded = [];
-    for await (const rows of this.#disk.rows(first, endOf(this.#prefix))) this.#loaded.push(...rows);
+    for await (const entries of this.#disk.entries(first, endOf(this.#prefix))) this.#loaded.push(...entries);
   }
 
-  open<T extends TableStore | RowStore>(create: (disk: { get(key: Uint8Array): Uint8Array | null }) => T): T {
+  open<T extends TableStore | EntryStore>(
+    create: (disk: { get(key: Uint8Array): Uint8Array | null }) => T,
+  ): T {
     const store = create({ get: (key) => this.#disk.get(withPrefix(this.#prefix, key)) });
-    const rows = this.#loaded;
+    const entries = this.#loaded;
     this.#loaded = [];
     this.#store = store;
     try {
-      for (const [key, value] of rows)
-        store.load(rowKeyOfDisk(this.spec, key.subarray(this.#prefix.length)), value);
+      for (const [key, value] of entries)
+        store.load(entryKeyOfDisk(this.spec, key.subarray(this.#prefix.length)), value);
     } catch (error) {
-      const text = `the store ${this.spec.name} has rows of another form: ${(error as Error).message}`;
-      const advice = "give the step another name, or begin anew with: ottla streams reset";
+      const text = `the store ${this.spec.name} has entries of another form: ${(error as Error).message}`;
+      const advice = "give the operator another name, or begin anew with: ottla streams reset";
       throw new StreamsError("CHANGED_TOPOLOGY", `${text}; ${advice}`, error);
     }
     if (this.#progress.expiredBefore !== null) store.expire(this.#progress.expiredBefore);
     return store;
   }
 
-  /** The rows that are on disk, without those that have expired. */
-  async *all(): AsyncGenerator<Row> {
+  /** The entries that are on disk, without those that have expired. */
+  async *all(): AsyncGenerator<Entry> {
     const { spec } = this;
     const before = this.#progress.expiredBefore ?? Number.NEGATIVE_INFINITY;
-    for await (const rows of this.#disk.rows(this.#prefix, endOf(this.#prefix))) {
-      for (const [key] of rows) {
-        const row = decodeRowKey(spec, rowKeyOfDisk(spec, key.subarray(this.#prefix.length)));
-        if (timeOf(spec, row) >= before) yield row;
+    for await (const entries of this.#disk.entries(this.#prefix, endOf(this.#prefix))) {
+      for (const [key] of entries) {
+        const entry = decodeEntryKey(spec, entryKeyOfDisk(spec, key.subarray(this.#prefix.length)));
+        if (timeOf(spec, entry) >= before) yield entry;
       }
     }
   }
@@ -172,11 +174,11 @@ export class StoredRows {
   changesFor({ changes, expiredBefore, nextOffset }: StoreCommit): DiskChange[] {
     const { spec } = this;
     const written = changes.map(({ key, value, timestamp }) => {
-      const row = value === null || spec.kind !== "table" ? value : withTimestamp(timestamp, value);
-      return { key: withPrefix(this.#prefix, diskKeyOf(spec, key)), value: row };
+      const entry = value === null || spec.kind !== "table" ? value : withTimestamp(timestamp, value);
+      return { key: withPrefix(this.#prefix, diskKeyOf(spec, key)), value: entry };
     });
     const latestTime =
-      spec.kind === "table" ? -1 : Math.max(-1, ...changes.map(({ key }) => timeOfRowKey(spec, key)));
+      spec.kind === "table" ? -1 : Math.max(-1, ...changes.map(({ key }) => timeOfEntryKey(spec, key)));
     const firstOffset = this.offset;
     this.#progress = {
       offset: Math.max(firstOffset, nextOffset),
@@ -208,7 +210,7 @@ export class StoredRows {
     await this.#disk.deleteRange(...expiredRange(this.#prefix, before));
   }
 
-  /** All rows of the changelog before this offset have expired. Null: there is nothing to delete. */
+  /** All entries of the changelog before this offset have expired. Null: there is nothing to delete. */
   takeDeletable(): number | null {
     const { stretches, expiredBefore } = this.#progress;
     if (expiredBefore === null) return null;
@@ -226,14 +228,14 @@ export class StoredRows {
 
 /** The changes of a store in one commit. */
 export class StoreCommit {
-  readonly rows: StoredRows;
+  readonly entries: StoreReplica;
   readonly changes: readonly StoreChange[];
   readonly expiredBefore: number | null;
   /** In the changelog, after the changes; -1: not known. */
   nextOffset = -1;
 
-  constructor(rows: StoredRows, changes: readonly StoreChange[], expiredBefore: number | null) {
-    this.rows = rows;
+  constructor(entries: StoreReplica, changes: readonly StoreChange[], expiredBefore: number | null) {
+    this.entries = entries;
     this.changes = changes;
     this.expiredBefore = expiredBefore;
   }
@@ -241,9 +243,9 @@ export class StoreCommit {
 
 /** All stores of a task. */
 export class TaskState {
-  readonly stores: readonly StoredRows[];
+  readonly stores: readonly StoreReplica[];
 
-  constructor(stores: readonly StoredRows[]) {
+  constructor(stores: readonly StoreReplica[]) {
     this.stores = stores;
   }
 
@@ -251,7 +253,7 @@ export class TaskState {
     for (const store of this.stores) await store.load();
   }
 
-  #find(spec: StoreSpec): StoredRows {
+  #find(spec: StoreSpec): StoreReplica {
     return this.stores.find((store) => store.spec === spec)!;
   }
 
@@ -259,7 +261,7 @@ export class TaskState {
     return this.#find(spec).open((disk) => new TableStore(spec, undo, spec.isResident ? null : disk));
   }
 
-  rowStore(spec: StoreSpec, undo: UndoLog): RowStore {
-    return this.#find(spec).open(() => new RowStore(spec, undo));
+  entryStore(spec: StoreSpec, undo: UndoLog): EntryStore {
+    return this.#find(spec).open(() => new EntryStore(spec, undo));
   }
 }

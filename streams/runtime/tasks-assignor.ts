@@ -10,20 +10,20 @@ import {
   type MemberInfo,
   type MemberOrders,
 } from "./member-data.ts";
-import { type Division, divideTasks, type Instance, type TaskToAssign } from "./task-assignment.ts";
+import { type Assignment, assignTasks, type Instance, type TaskToAssign } from "./task-assignment.ts";
 
 interface AssignorPorts {
   info(): Omit<MemberInfo, "version">;
-  /** How many copies of its rows each task has beside its own. */
+  /** How many copies of its entries each task has beside its own. */
   readonly copies: number;
   onOrders(orders: MemberOrders): void;
 }
 
-export function tasksOf({ parts }: Plan): TaskToAssign[] {
-  return parts.flatMap(({ part, partitions, topics, stores }) =>
+export function tasksOf({ subTopologies }: Plan): TaskToAssign[] {
+  return subTopologies.flatMap(({ number, partitions, topics, stores }) =>
     Array.from({ length: partitions }, (_, partition) => ({
-      name: `${part.number}_${partition}`,
-      part: part.number,
+      name: `${number}_${partition}`,
+      subTopology: number,
       partitions: [...topics]
         .filter(([, topic]) => partition < topic.partitions)
         .map(([topic]) => ({ topic, partition })),
@@ -37,7 +37,7 @@ const name = "ottla-streams";
 
 export function tasksAssignor(plan: Plan, ports: AssignorPorts): Assignor {
   const tasks = tasksOf(plan);
-  let last: Division | null = null;
+  let last: Assignment | null = null;
   let endpoints: Record<string, string> = {};
   return {
     name,
@@ -51,7 +51,7 @@ export function tasksAssignor(plan: Plan, ports: AssignorPorts): Assignor {
       const members = question.members.filter(isLikeLeader);
       const infos = new Map(members.map((member) => [member.memberId, decodeInfo(member.userData)]));
       const instances = members.map((member) => instanceOf(member, infos.get(member.memberId)!, tasks));
-      const division = divideTasks(availableOf(tasks, question), instances, ports.copies);
+      const division = assignTasks(availableOf(tasks, question), instances, ports.copies);
       last = division;
       endpoints = {};
       const assigned = new Map<string, readonly TopicPartition[]>();

@@ -6,7 +6,7 @@ import type { OffsetCommit } from "../../client/group/offset-commit.ts";
 import { ProducerClient } from "../../client/producer/producer.ts";
 import type { ProducerOptions } from "../../client/producer/producer-options.ts";
 import type { Transaction } from "../../client/producer/transaction.ts";
-import type { OutputRecord } from "../topology/step.ts";
+import type { OutputRecord } from "../topology/operator.ts";
 
 /** Called with the offset after the last record of the call; -1: not known. */
 export type OnWritten = (nextOffset: number) => void;
@@ -70,7 +70,7 @@ export class PlainWrites implements Writes {
   }
 }
 
-/** Results, changes of rows and offsets are visible together. */
+/** Results, changes of entries and offsets are visible together. */
 export class TransactionalWrites implements Writes {
   readonly #env: ClientEnv;
   readonly #options: ProducerOptions & { readonly transactionalId: string };

@@ -44,18 +44,18 @@ it("a folder that is in use, damaged, or another application's is refused with t
   for (const name of readdirSync(join(root, "other", "0")))
     if (name.startsWith("MANIFEST")) writeFileSync(join(root, "other", "0", name), "no manifest");
   await expect(open("other")).rejects.toThrow(
-    /delete the folder: its rows are read from the changelogs again/,
+    /delete the folder: its entries are read from the changelogs again/,
   );
 });
 
-it("keeps batches whole, rows in order, and forgets ranges", async () => {
+it("keeps batches whole, entries in order, and forgets ranges", async () => {
   const disk = await levelDisks.open(join(root, "disk"));
   await disk.write(["b", "a", "c"].map((key) => ({ key: bytes(key), value: bytes(key.toUpperCase()) })));
   await disk.write([{ key: bytes("b"), value: null }]);
   expect(disk.get(bytes("b"))).toBeNull();
   const found: string[] = [];
-  for await (const rows of disk.rows(bytes("a"), bytes("d")))
-    found.push(...rows.map(([key]) => Buffer.from(key).toString()));
+  for await (const entries of disk.entries(bytes("a"), bytes("d")))
+    found.push(...entries.map(([key]) => Buffer.from(key).toString()));
   expect(found).toEqual(["a", "c"]);
   await disk.deleteRange(bytes("a"), bytes("b"));
   expect(disk.get(bytes("a"))).toBeNull();

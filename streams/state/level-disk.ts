@@ -9,7 +9,7 @@ type Database = Level<Uint8Array, Uint8Array>;
 
 const cacheBytes = 32 * 1024 * 1024;
 const writeBufferBytes = 16 * 1024 * 1024;
-const rowsAtATime = 1_000;
+const entriesAtATime = 1_000;
 
 class LevelDisk implements StateDisk {
   readonly #database: Database;
@@ -37,16 +37,16 @@ class LevelDisk implements StateDisk {
     await this.#inTurn(() => this.#database.batch(batch));
   }
 
-  async *rows(
+  async *entries(
     from: Uint8Array,
     to: Uint8Array,
   ): AsyncGenerator<readonly (readonly [Uint8Array, Uint8Array])[]> {
     const iterator = this.#database.iterator({ gte: from, lt: to });
     try {
       for (;;) {
-        const rows = await iterator.nextv(rowsAtATime);
-        if (rows.length === 0) return;
-        yield rows;
+        const entries = await iterator.nextv(entriesAtATime);
+        if (entries.length === 0) return;
+        yield entries;
       }
     } finally {
       await iterator.close();
@@ -91,6 +91,6 @@ function openError(folder: string, error: unknown): StreamsError {
       error,
     );
   }
-  const advice = "delete the folder: its rows are read from the changelogs again";
+  const advice = "delete the folder: its entries are read from the changelogs again";
   return new StreamsError("STATE_UNUSABLE", `the state folder ${folder}: ${cause.message}; ${advice}`, error);
 }

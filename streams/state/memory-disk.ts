@@ -10,7 +10,7 @@ function textOf(bytes: Uint8Array): string {
 }
 
 class Folder {
-  readonly rows = new Map<string, Entry>();
+  readonly entries = new Map<string, Entry>();
   isOpen = false;
   /** Changes each time it is opened: a process that has died writes no more. */
   life = 0;
@@ -18,15 +18,15 @@ class Folder {
   readonly #undo: (() => void)[] = [];
 
   write(changes: readonly DiskChange[]): void {
-    const before = changes.map(({ key }) => [textOf(key), this.rows.get(textOf(key))] as const);
+    const before = changes.map(({ key }) => [textOf(key), this.entries.get(textOf(key))] as const);
     for (const { key, value } of changes) {
-      if (value === null) this.rows.delete(textOf(key));
-      else this.rows.set(textOf(key), [key, value]);
+      if (value === null) this.entries.delete(textOf(key));
+      else this.entries.set(textOf(key), [key, value]);
     }
     this.#undo.push(() => {
       for (const [key, entry] of before) {
-        if (entry === undefined) this.rows.delete(key);
-        else this.rows.set(key, entry);
+        if (entry === undefined) this.entries.delete(key);
+        else this.entries.set(key, entry);
       }
     });
     if (this.#undo.length > batchesLostMax) this.#undo.shift();
@@ -54,7 +54,7 @@ class MemoryDisk implements StateDisk {
   }
 
   get(key: Uint8Array): Uint8Array | null {
-    return this.#folder.rows.get(textOf(key))?.[1] ?? null;
+    return this.#folder.entries.get(textOf(key))?.[1] ?? null;
   }
 
   write(changes: readonly DiskChange[]): Promise<void> {
@@ -65,11 +65,11 @@ class MemoryDisk implements StateDisk {
   #find(from: Uint8Array, to: Uint8Array): [string, Entry][] {
     const first = textOf(from);
     const end = textOf(to);
-    const found = [...this.#folder.rows].filter(([key]) => key >= first && key < end);
+    const found = [...this.#folder.entries].filter(([key]) => key >= first && key < end);
     return found.sort(([one], [other]) => (one < other ? -1 : 1));
   }
 
-  rows(from: Uint8Array, to: Uint8Array): AsyncIterable<readonly Entry[]> {
+  entries(from: Uint8Array, to: Uint8Array): AsyncIterable<readonly Entry[]> {
     const chunk = this.#find(from, to).map(([, entry]) => entry);
     let isRead = false;
     const next = (): Promise<IteratorResult<readonly Entry[]>> => {

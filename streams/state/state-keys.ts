@@ -1,27 +1,27 @@
-// core: where the rows of an instance are on its disk.
+// core: where the entries of an instance are on its disk.
 //
 //   00 | "instance"                                  JSON: application and instance
-//   01 | store | 00 | int32 partition                JSON: how far the rows are (StoreProgress)
-//   02 | store | 00 | int32 partition | row          the rows
+//   01 | store | 00 | int32 partition                JSON: how far the entries are (StoreProgress)
+//   02 | store | 00 | int32 partition | entry          the entries
 import type { StoreSpec } from "./store-spec.ts";
 
-const kinds = { instance: 0, progress: 1, rows: 2 } as const;
+const kinds = { instance: 0, progress: 1, entries: 2 } as const;
 
 export const instanceKey: Uint8Array = Buffer.concat([Buffer.of(kinds.instance), Buffer.from("instance")]);
 
-/** What the rows of a store and a partition stand for. */
+/** What the entries of a store and a partition stand for. */
 export interface StoreProgress {
-  /** Of the changelog: changes before it are in the rows. */
+  /** Of the changelog: changes before it are in the entries. */
   readonly offset: number;
-  /** Rows whose time is before have expired. Null: none. */
+  /** Entries whose time is before have expired. Null: none. */
   readonly expiredBefore: number | null;
-  /** When the rows were last changed, by the clock. */
+  /** When the entries were last changed, by the clock. */
   readonly savedMs: number;
-  /** Parts of the changelog, to delete those whose rows have expired. */
+  /** Parts of the changelog, to delete those whose entries have expired. */
   readonly stretches: readonly Stretch[];
 }
 
-/** Changes from an offset on, with the latest time of their rows. */
+/** Changes from an offset on, with the latest time of their entries. */
 export interface Stretch {
   readonly offset: number;
   readonly latestTime: number;
@@ -51,9 +51,9 @@ export function readProgressKey(key: Uint8Array): { readonly store: string; read
   };
 }
 
-/** What the keys of the rows begin with. */
-export function rowsPrefix(store: StoreSpec, partition: number): Uint8Array {
-  return placeOf(kinds.rows, store.name, partition);
+/** What the keys of the entries begin with. */
+export function entriesPrefix(store: StoreSpec, partition: number): Uint8Array {
+  return placeOf(kinds.entries, store.name, partition);
 }
 
 export function withPrefix(prefix: Uint8Array, key: Uint8Array): Uint8Array {
@@ -72,7 +72,7 @@ export function endOf(prefix: Uint8Array): Uint8Array {
   return bytes.subarray(0, at + 1);
 }
 
-/** Rows of windows that start before a time: they have the time first. */
+/** Entries of windows that start before a time: they have the time first. */
 export function expiredRange(prefix: Uint8Array, before: number): readonly [Uint8Array, Uint8Array] {
   const time = Buffer.alloc(8);
   time.writeBigInt64BE(BigInt(Math.max(0, Math.floor(before))));

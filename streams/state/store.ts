@@ -1,12 +1,12 @@
-// core: what all stores of a task have in common: rows that change, and are written at the next commit.
-import { copyIfBytes, encodeRowKey, type Row, timeOf, withTimestamp } from "./row.ts";
+// core: what all stores of a task have in common: entries that change, and are written at the next commit.
+import { copyIfBytes, type Entry, encodeEntryKey, timeOf, withTimestamp } from "./entry.ts";
 import type { StoreSpec } from "./store-spec.ts";
 import type { UndoLog } from "./undo-log.ts";
 
-/** A changed row, as its changelog gets it. */
+/** A changed entry, as its changelog gets it. */
 export interface StoreChange {
   readonly key: Uint8Array;
-  /** Null: the row is gone. */
+  /** Null: the entry is gone. */
   readonly value: Uint8Array | null;
   readonly timestamp: number;
 }
@@ -15,24 +15,24 @@ export abstract class Store {
   readonly spec: StoreSpec;
   #expiredBefore = Number.NEGATIVE_INFINITY;
   readonly #undo: UndoLog;
-  #changed: Row[] = [];
+  #changed: Entry[] = [];
 
   constructor(spec: StoreSpec, undo: UndoLog) {
     this.spec = spec;
     this.#undo = undo;
   }
 
-  /** `value` null deletes the row. */
-  set(row: Row, value: unknown, timestamp: number): void {
-    this.#undo.note(row);
-    row.value = copyIfBytes(value);
-    row.timestamp = timestamp;
-    if (row.isChanged) return;
-    row.isChanged = true;
-    this.#changed.push(row);
+  /** `value` null deletes the entry. */
+  set(entry: Entry, value: unknown, timestamp: number): void {
+    this.#undo.note(entry);
+    entry.value = copyIfBytes(value);
+    entry.timestamp = timestamp;
+    if (entry.isChanged) return;
+    entry.isChanged = true;
+    this.#changed.push(entry);
   }
 
-  /** Rows whose time is before are gone, on disk and in the changelog too. */
+  /** Entries whose time is before are gone, on disk and in the changelog too. */
   get expiredBefore(): number {
     return this.#expiredBefore;
   }
@@ -48,7 +48,7 @@ export abstract class Store {
 
   /** Changes since the last call need not be written. */
   dropChanges(): void {
-    for (const row of this.#changed) row.isChanged = false;
+    for (const entry of this.#changed) entry.isChanged = false;
     this.#changed = [];
   }
 
@@ -56,16 +56,16 @@ export abstract class Store {
     return this.#changed.length;
   }
 
-  /** Rows that have changed since the last call, as they are now. Throws what the codecs throw. */
+  /** Entries that have changed since the last call, as they are now. Throws what the codecs throw. */
   takeChanges(): StoreChange[] {
     const { spec } = this;
     const changes: StoreChange[] = [];
-    for (const row of this.#changed) {
-      row.isChanged = false;
-      if (timeOf(spec, row) < this.#expiredBefore) continue;
-      const { timestamp } = row;
-      const value = row.value === null ? null : spec.value.encode(row.value);
-      const key = encodeRowKey(spec, row);
+    for (const entry of this.#changed) {
+      entry.isChanged = false;
+      if (timeOf(spec, entry) < this.#expiredBefore) continue;
+      const { timestamp } = entry;
+      const value = entry.value === null ? null : spec.value.encode(entry.value);
+      const key = encodeEntryKey(spec, entry);
       if (value === null || spec.kind === "table") changes.push({ key, value, timestamp });
       else changes.push({ key, value: withTimestamp(timestamp, value), timestamp });
     }

@@ -1,25 +1,25 @@
-// core: rows that are found by their key, and for windows by their start too. Those that were not used for
+// core: entries that are found by their key, and for windows by their start too. Those that were not used for
 // long leave the memory, and are read from the disk again.
-import { decodeRowKey, diskKeyOf, encodeRowKey, Row, readValue } from "./row.ts";
+import { decodeEntryKey, diskKeyOf, Entry, encodeEntryKey, readValue } from "./entry.ts";
 import { Store, type StoreChange } from "./store.ts";
 import type { StoreSpec } from "./store-spec.ts";
 import type { UndoLog } from "./undo-log.ts";
 
-/** The rows of one store and partition on disk. */
+/** The entries of one store and partition on disk. */
 export interface StoreDisk {
   get(key: Uint8Array): Uint8Array | null;
 }
 
-/** Rows with the same start. Those that are used are in `young`, or move there. */
+/** Entries with the same start. Those that are used are in `young`, or move there. */
 interface Segment {
-  young: Map<unknown, Row>;
-  old: Map<unknown, Row>;
+  young: Map<unknown, Entry>;
+  old: Map<unknown, Entry>;
 }
 
 export class TableStore extends Store {
   readonly #disk: StoreDisk | null;
   readonly #segments = new Map<number, Segment>();
-  /** Where the last row was found. */
+  /** Where the last entry was found. */
   #lastFrom = Number.NaN;
   #last: Segment | null = null;
 
@@ -28,15 +28,15 @@ export class TableStore extends Store {
     this.#disk = disk;
   }
 
-  /** The row of a key. If there is none, its value is null. */
-  find(key: unknown, from = 0): Row {
+  /** The entry of a key. If there is none, its value is null. */
+  find(key: unknown, from = 0): Entry {
     const segment = from === this.#lastFrom ? this.#last! : this.#segment(from);
     const id = typeof key === "string" || typeof key === "number" ? key : idOf(this.spec, key);
     const young = segment.young.get(id);
     if (young !== undefined) return young;
-    const row = segment.old.get(id) ?? this.#read(key, from);
-    segment.young.set(id, row);
-    return row;
+    const entry = segment.old.get(id) ?? this.#read(key, from);
+    segment.young.set(id, entry);
+    return entry;
   }
 
   #segment(from: number): Segment {
@@ -50,42 +50,44 @@ export class TableStore extends Store {
     return segment;
   }
 
-  #read(key: unknown, from: number): Row {
-    const row = new Row(key, from);
-    if (this.#disk === null || this.spec.isResident || from < this.expiredBefore) return row;
-    const value = this.#disk.get(diskKeyOf(this.spec, encodeRowKey(this.spec, row)));
-    if (value === null) return row;
+  #read(key: unknown, from: number): Entry {
+    const entry = new Entry(key, from);
+    if (this.#disk === null || this.spec.isResident || from < this.expiredBefore) return entry;
+    const value = this.#disk.get(diskKeyOf(this.spec, encodeEntryKey(this.spec, entry)));
+    if (value === null) return entry;
     try {
-      readValue(this.spec, row, value);
+      readValue(this.spec, entry, value);
     } catch (error) {
       // A topic that is read as a table may have values that cannot be decoded. They have failed when they
       // came.
       if (this.spec.changelog === "own") throw error;
     }
-    return row;
+    return entry;
   }
 
-  /** Takes a row from disk or from a changelog, before the task starts. */
+  /** Takes an entry from disk or from a changelog, before the task starts. */
   load(key: Uint8Array, value: Uint8Array): void {
-    const row = decodeRowKey(this.spec, key);
-    readValue(this.spec, row, value);
-    const found = this.find(row.key, row.from);
-    found.value = row.value;
-    found.timestamp = row.timestamp;
+    const entry = decodeEntryKey(this.spec, key);
+    readValue(this.spec, entry, value);
+    const found = this.find(entry.key, entry.from);
+    found.value = entry.value;
+    found.timestamp = entry.timestamp;
   }
 
-  /** The starts of all windows that have rows in memory, oldest first. */
+  /** The starts of all windows that have entries in memory, oldest first. */
   windowStarts(): number[] {
     return [...this.#segments.keys()].sort((one, other) => one - other);
   }
 
-  /** The rows of a window in the order of their keys. For resident stores: the others lack some. */
-  rowsOf(from = 0): Row[] {
+  /** The entries of a window in the order of their keys. For resident stores: the others lack some. */
+  entriesOf(from = 0): Entry[] {
     const segment = this.#segments.get(from);
     if (segment === undefined) return [];
-    const rows = [...segment.old.values(), ...segment.young.values()].filter(({ value }) => value !== null);
-    const keyed = [...new Set(rows)].map((row) => ({ row, key: this.spec.key.encode(row.key)! }));
-    return keyed.sort((one, other) => Buffer.compare(one.key, other.key)).map(({ row }) => row);
+    const entries = [...segment.old.values(), ...segment.young.values()].filter(
+      ({ value }) => value !== null,
+    );
+    const keyed = [...new Set(entries)].map((entry) => ({ entry, key: this.spec.key.encode(entry.key)! }));
+    return keyed.sort((one, other) => Buffer.compare(one.key, other.key)).map(({ entry }) => entry);
   }
 
   override takeChanges(): StoreChange[] {
@@ -96,12 +98,12 @@ export class TableStore extends Store {
     return changes;
   }
 
-  /** Call it when everything but later changes is on disk. Keeps between once and twice so many rows. */
+  /** Call it when everything but later changes is on disk. Keeps between once and twice so many entries. */
   trim(rowsMax: number): void {
     if (this.#disk === null || this.spec.isResident) return;
     for (const [from, segment] of this.#segments) {
       if (segment.young.size < rowsMax) continue;
-      const kept = [...segment.old].filter(([id, row]) => row.isChanged && !segment.young.has(id));
+      const kept = [...segment.old].filter(([id, entry]) => entry.isChanged && !segment.young.has(id));
       segment.old = segment.young;
       segment.young = new Map(kept);
       if (from === this.#lastFrom) this.#last = segment;

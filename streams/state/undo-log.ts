@@ -1,23 +1,23 @@
 // core: what a record has changed so far. If it fails, nothing of it stays.
-import type { Row } from "./row.ts";
+import type { Entry } from "./entry.ts";
 
 interface Time {
   value: number;
 }
 
 export class UndoLog {
-  readonly #rows: Row[] = [];
+  readonly #entries: Entry[] = [];
   readonly #values: unknown[] = [];
   readonly #timestamps: number[] = [];
   readonly #times: Time[] = [];
   readonly #timeValues: number[] = [];
   readonly #others: (() => void)[] = [];
 
-  /** Call it before the row changes. */
-  note(row: Row): void {
-    this.#rows.push(row);
-    this.#values.push(row.value);
-    this.#timestamps.push(row.timestamp);
+  /** Call it before the entry changes. */
+  note(entry: Entry): void {
+    this.#entries.push(entry);
+    this.#values.push(entry.value);
+    this.#timestamps.push(entry.timestamp);
   }
 
   noteTime(time: Time): void {
@@ -30,10 +30,10 @@ export class UndoLog {
   }
 
   revert(): void {
-    for (let at = this.#rows.length - 1; at >= 0; at--) {
-      const row = this.#rows[at]!;
-      row.value = this.#values[at];
-      row.timestamp = this.#timestamps[at]!;
+    for (let at = this.#entries.length - 1; at >= 0; at--) {
+      const entry = this.#entries[at]!;
+      entry.value = this.#values[at];
+      entry.timestamp = this.#timestamps[at]!;
     }
     for (let at = this.#times.length - 1; at >= 0; at--) this.#times[at]!.value = this.#timeValues[at]!;
     for (const revert of this.#others.reverse()) revert();
@@ -41,8 +41,8 @@ export class UndoLog {
   }
 
   clear(): void {
-    if (this.#rows.length > 0) {
-      this.#rows.length = 0;
+    if (this.#entries.length > 0) {
+      this.#entries.length = 0;
       this.#values.length = 0;
       this.#timestamps.length = 0;
     }

@@ -1,9 +1,9 @@
-// core: counts the records that had no effect, by step and reason, with one example of each.
-import type { DropReason } from "../topology/step.ts";
+// core: counts the records that had no effect, by operator and reason, with one example of each.
+import type { DropReason } from "../topology/operator.ts";
 import type { RecordView } from "./record-view.ts";
 
 export interface DroppedRecords {
-  /** Name of the step. */
+  /** Name of the operator. */
   readonly step: string;
   readonly reason: DropReason;
   readonly count: number;

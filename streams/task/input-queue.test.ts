@@ -1,7 +1,7 @@
 // test: the position of a queue whose topic was created again.
 import { expect, it } from "vitest";
 import { bytes } from "../../client/topics/codecs.ts";
-import type { SourceSpec } from "../topology/step.ts";
+import type { SourceSpec } from "../topology/operator.ts";
 import { InputQueue } from "./input-queue.ts";
 
 function queueAt(position: number): InputQueue {

@@ -1,5 +1,5 @@
 // core: the records of one partition that a task has not worked on yet. Only the first one is decoded.
-import type { SourceSpec } from "../topology/step.ts";
+import type { SourceSpec } from "../topology/operator.ts";
 import { type RecordHeader, RecordView } from "./record-view.ts";
 
 /** A record as it was read. */
@@ -28,7 +28,7 @@ export interface InputQueueSettings {
   readonly partition: number;
   /** Of the next record; -1: not known yet. */
   readonly position: number;
-  /** The steps behind it need no values, so they stay bytes. */
+  /** The operators behind it need no values, so they stay bytes. */
   readonly skipsValues: boolean;
   wallMs(): number;
   /** Timestamps that are so far ahead of the clock are in another unit than milliseconds, or wrong. */

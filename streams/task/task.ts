@@ -1,36 +1,36 @@
-// core: one task: a part of the topology on one partition of its topics. It takes records in the order of
-// their times and passes each one through all its steps before the next. What a record does takes effect as a
-// whole, or not at all.
+// core: one task: a sub-topology of the topology on one partition of its topics. It takes records in the
+// order of their times and passes each one through all its operators before the next. What a record does
+// takes effect as a whole, or not at all.
 import { type FailurePolicy, nextStep } from "../../client/run/failure-policy.ts";
 import { StepError, StreamsError } from "../errors.ts";
-import type { RowStore } from "../state/row-store.ts";
+import type { EntryStore } from "../state/entry-store.ts";
 import type { Store } from "../state/store.ts";
 import type { StoreSpec } from "../state/store-spec.ts";
 import type { TableStore } from "../state/table-store.ts";
 import { UndoLog } from "../state/undo-log.ts";
 import type {
+  AsyncCall,
   DropReason,
   HeldResults,
-  LaterWork,
-  NamedStep,
+  NamedOperator,
+  Operator,
   OutputRecord,
   OutputTopic,
   Receive,
   Schedule,
   SourceSpec,
-  Step,
   TaskContext,
-} from "../topology/step.ts";
+} from "../topology/operator.ts";
+import { type Asked, AsyncCalls, type PendingWork } from "./async-calls.ts";
 import { DropCounts } from "./dropped-records.ts";
 import { type HeadRecord, InputQueue, type RawRecord } from "./input-queue.ts";
-import { type Asked, LaterQueue, type PendingWork } from "./later-queue.ts";
 import { RecordView } from "./record-view.ts";
-import { StepTime } from "./step-time.ts";
+import { StreamTime } from "./stream-time.ts";
 import { Timers } from "./timers.ts";
 
 export interface TaskId {
-  /** Of the part of the topology. */
-  readonly part: number;
+  /** Of the sub-topology of the topology. */
+  readonly subTopology: number;
   readonly partition: number;
 }
 
@@ -60,7 +60,7 @@ export interface TaskPorts {
   random(): number;
   /** Opens a store with what it has, for this task. */
   tableStore(spec: StoreSpec, undo: UndoLog): TableStore;
-  rowStore(spec: StoreSpec, undo: UndoLog): RowStore;
+  entryStore(spec: StoreSpec, undo: UndoLog): EntryStore;
   globalStore(spec: StoreSpec): TableStore;
   writer(to: OutputTopic): (record: OutputRecord) => void;
   /** A record begins: `dropWrites` takes back what was written since. */
@@ -77,7 +77,7 @@ export interface TaskPorts {
 
 export interface TaskSettings {
   readonly id: TaskId;
-  readonly steps: readonly Step[];
+  readonly operators: readonly Operator[];
   readonly holdsResults: boolean;
   readonly onError: FailurePolicy;
   /** How long an empty partition may hold up the others. */
@@ -107,15 +107,15 @@ export class Task implements TaskContext {
   readonly #ports: TaskPorts;
   readonly #undo = new UndoLog();
   readonly #timers = new Timers();
-  readonly #later: LaterQueue;
+  readonly #later: AsyncCalls;
   readonly #receivers = new Map<SourceSpec, Receive>();
   /** Sources whose values nothing reads. */
   readonly #ignored = new Set<SourceSpec>();
-  readonly #times = new Map<string, StepTime>();
+  readonly #times = new Map<string, StreamTime>();
   readonly #held: HeldResults[] = [];
   readonly #stores = new Map<string, Store>();
   readonly #shared = new Map<object, unknown>();
-  readonly #streamTime: StepTime;
+  readonly #streamTime: StreamTime;
   /** How often the first record has failed, and when it is tried again. */
   #attempts = 0;
   #retryAtMs = 0;
@@ -126,46 +126,46 @@ export class Task implements TaskContext {
   /** It starts when nothing of the record in work has failed. */
   #asked: Asked[] = [];
 
-  /** Its stores must have their rows. */
+  /** Its stores must have their entries. */
   constructor(settings: TaskSettings, ports: TaskPorts) {
     this.#settings = settings;
     this.#ports = ports;
     this.partition = settings.id.partition;
     this.holdsResults = settings.holdsResults;
-    this.#later = new LaterQueue({ wallMs: () => ports.wallMs(), onSettled: () => ports.wake() });
+    this.#later = new AsyncCalls({ wallMs: () => ports.wallMs(), onSettled: () => ports.wake() });
     this.#streamTime = this.time(ownTime);
     this.#start();
   }
 
-  /** Steps that follow others start first: each is given what comes next. */
+  /** Operators that follow others start first: each is given what comes next. */
   #start(): void {
-    const { steps } = this.#settings;
-    const followers = new Map<Step, Receive[]>(steps.map((step) => [step, []]));
-    const receivers = new Map<Step, Receive>();
-    for (const step of [...steps].sort((one, other) => other.number - one.number)) {
-      const receive = step.start(this, inTurn(followers.get(step)!));
-      receivers.set(step, receive);
-      for (const input of step.inputs) followers.get(input)?.unshift(receive);
-      if (step.source === null) continue;
-      this.#receivers.set(step.source, receive);
-      const next = steps.filter(({ inputs }) => inputs.includes(step));
+    const { operators } = this.#settings;
+    const followers = new Map<Operator, Receive[]>(operators.map((operator) => [operator, []]));
+    const receivers = new Map<Operator, Receive>();
+    for (const operator of [...operators].sort((one, other) => other.number - one.number)) {
+      const receive = operator.start(this, inTurn(followers.get(operator)!));
+      receivers.set(operator, receive);
+      for (const input of operator.inputs) followers.get(input)?.unshift(receive);
+      if (operator.source === null) continue;
+      this.#receivers.set(operator.source, receive);
+      const next = operators.filter(({ inputs }) => inputs.includes(operator));
       const isIgnored = next.length > 0 && next.every(({ ignoresValues }) => ignoresValues);
-      if (isIgnored && typeof step.source.time !== "function") this.#ignored.add(step.source);
+      if (isIgnored && typeof operator.source.time !== "function") this.#ignored.add(operator.source);
     }
     this.#held.reverse();
     this.#undo.clear();
   }
 
-  get steps(): readonly Step[] {
-    return this.#settings.steps;
+  get operators(): readonly Operator[] {
+    return this.#settings.operators;
   }
 
   get name(): string {
-    const { part, partition } = this.#settings.id;
-    return `${part}_${partition}`;
+    const { subTopology, partition } = this.#settings.id;
+    return `${subTopology}_${partition}`;
   }
 
-  // ---- What steps use ----
+  // ---- What operators use ----
 
   wallMs(): number {
     return this.#ports.wallMs();
@@ -175,8 +175,8 @@ export class Task implements TaskContext {
     return this.#open(spec, () => this.#ports.tableStore(spec, this.#undo));
   }
 
-  rowStore(spec: StoreSpec): RowStore {
-    return this.#open(spec, () => this.#ports.rowStore(spec, this.#undo));
+  entryStore(spec: StoreSpec): EntryStore {
+    return this.#open(spec, () => this.#ports.entryStore(spec, this.#undo));
   }
 
   #open<T extends Store>(spec: StoreSpec, open: () => T): T {
@@ -197,11 +197,11 @@ export class Task implements TaskContext {
     return this.#shared.get(owner) as T;
   }
 
-  time(name: string, onAdvance?: () => void): StepTime {
+  time(name: string, onAdvance?: () => void): StreamTime {
     const known = this.#times.get(name);
     if (known !== undefined) return known;
     const { times } = this.#settings;
-    const time = new StepTime(times.get(name) ?? times.get(ownTime) ?? -1, this.#undo, onAdvance);
+    const time = new StreamTime(times.get(name) ?? times.get(ownTime) ?? -1, this.#undo, onAdvance);
     this.#times.set(name, time);
     return time;
   }
@@ -218,16 +218,16 @@ export class Task implements TaskContext {
     return this.#timers.add(schedule, this.#ports.wallMs(), run);
   }
 
-  drop(step: NamedStep, reason: DropReason): void {
-    this.dropped.add(step.label, reason, this.record);
+  drop(operator: NamedOperator, reason: DropReason): void {
+    this.dropped.add(operator.label, reason, this.record);
   }
 
   writer(to: OutputTopic): (record: OutputRecord) => void {
     return this.#ports.writer(to);
   }
 
-  later(step: NamedStep, work: LaterWork): void {
-    this.#asked.push({ step, work, origin: { ...this.record, raw: this.#raw } });
+  later(operator: NamedOperator, work: AsyncCall): void {
+    this.#asked.push({ operator, work, origin: { ...this.record, raw: this.#raw } });
   }
 
   // ---- What the runtime does ----
@@ -249,12 +249,12 @@ export class Task implements TaskContext {
     return queue;
   }
 
-  /** The times of all steps, to be committed with the offsets. */
+  /** The times of all operators, to be committed with the offsets. */
   get times(): ReadonlyMap<string, number> {
     return new Map([...this.#times].map(([name, { value }]) => [name, value]));
   }
 
-  get changedRows(): number {
+  get changedEntries(): number {
     return this.stores.reduce((sum, store) => sum + store.changedCount, 0);
   }
 
@@ -357,31 +357,31 @@ export class Task implements TaskContext {
     const { topic, partition } = queue;
     this.#attempts++;
     const canRetry = reason === "failed";
-    const step = nextStep(this.#settings.onError, {
+    const operator = nextStep(this.#settings.onError, {
       attempt: this.#attempts,
       level: 0,
       canRetry,
       draw: this.#ports.random(),
     });
-    if (step.kind === "retry") {
-      this.#retryAtMs = this.#ports.wallMs() + step.delayMs;
+    if (operator.kind === "retry") {
+      this.#retryAtMs = this.#ports.wallMs() + operator.delayMs;
       return false;
     }
     this.#retryAtMs = 0;
     const error = thrown instanceof Error ? thrown : new Error(String(thrown));
     const place = `${topic}-${partition} at offset ${raw.offset}`;
-    if (step.kind === "stop") throw stopError(place, error);
+    if (operator.kind === "stop") throw stopError(place, error);
     const name = error instanceof StepError ? error.step : `read ${topic}`;
-    if (step.kind === "deadLetter")
+    if (operator.kind === "deadLetter")
       this.#ports.deadLetter({ topic, partition, raw, attempts: this.#attempts, error });
     this.#noteFailure(name, reason, error);
     return true;
   }
 
-  #noteFailure(step: string, reason: DropReason, error: Error): void {
+  #noteFailure(operator: string, reason: DropReason, error: Error): void {
     const { topic, partition, offset } = this.record;
-    this.dropped.add(step, reason, this.record, error);
-    this.#ports.onFailed({ step, reason, topic, partition, offset, error });
+    this.dropped.add(operator, reason, this.record, error);
+    this.#ports.onFailed({ step: operator, reason, topic, partition, offset, error });
   }
 
   #runTimers(clock: Schedule["clock"], nowMs: number): void {
@@ -426,11 +426,11 @@ export class Task implements TaskContext {
     )
       return Number.POSITIVE_INFINITY;
     const sinceMs = Math.max(...this.queues.map(({ emptySinceMs }) => emptySinceMs ?? 0));
-    // After that, in steps.
+    // After that, in operators.
     return Math.max(sinceMs + closeIdleAfterMs, this.#timePassedAtMs + idleStepMs);
   }
 
-  /** The times of the steps go on with the clock, so that windows close. */
+  /** The times of the operators go on with the clock, so that windows close. */
   #passTime(nowMs: number): void {
     const sinceMs = Math.max(
       this.#timePassedAtMs,
@@ -465,7 +465,7 @@ export class Task implements TaskContext {
     this.#raw = raw;
     this.#ports.markWrites();
     try {
-      if (state === "failed") throw new StepError(pending.step.label, result);
+      if (state === "failed") throw new StepError(pending.operator.label, result);
       work.done(result);
       this.#succeeded();
       this.#later.finish(pending);
@@ -478,22 +478,22 @@ export class Task implements TaskContext {
 
   #laterFailed(pending: PendingWork, error: unknown): boolean {
     const failure = { attempt: pending.attempts, level: 0, canRetry: true, draw: this.#ports.random() };
-    const step = nextStep(this.#settings.onError, failure);
-    if (step.kind === "retry") {
-      this.#later.retry(pending, this.#ports.wallMs() + step.delayMs);
+    const operator = nextStep(this.#settings.onError, failure);
+    if (operator.kind === "retry") {
+      this.#later.retry(pending, this.#ports.wallMs() + operator.delayMs);
       return false;
     }
     const { topic, partition, offset, raw } = pending.origin;
     const cause = error instanceof Error ? error : new Error(String(error));
-    if (step.kind === "stop") throw stopError(`${topic}-${partition} at offset ${offset}`, cause);
-    if (step.kind === "deadLetter" && raw !== null)
+    if (operator.kind === "stop") throw stopError(`${topic}-${partition} at offset ${offset}`, cause);
+    if (operator.kind === "deadLetter" && raw !== null)
       this.#ports.deadLetter({ topic, partition, raw, attempts: pending.attempts, error: cause });
-    this.#noteFailure(pending.step.label, "failed", cause);
+    this.#noteFailure(pending.operator.label, "failed", cause);
     this.#later.finish(pending);
     return true;
   }
 
-  /** Before a commit: results that were held back go on, through all following steps. */
+  /** Before a commit: results that were held back go on, through all following operators. */
   flush(): void {
     for (const held of this.#held) {
       const count = held.begin();
@@ -501,7 +501,7 @@ export class Task implements TaskContext {
         this.#clearRecord(this.#streamTime.value);
         this.#ports.markWrites();
         try {
-          held.giveOn(index);
+          held.emit(index);
           this.#succeeded();
         } catch (error) {
           this.#revert();

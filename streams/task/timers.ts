@@ -1,5 +1,5 @@
-// core: what steps do whenever some time has passed: of the records, or of the clock.
-import type { Schedule } from "../topology/step.ts";
+// core: what operators do whenever some time has passed: of the records, or of the clock.
+import type { Schedule } from "../topology/operator.ts";
 
 interface Timer {
   readonly schedule: Schedule;

@@ -1,4 +1,4 @@
-// test: what the cases of Kafka Streams do not cover: async steps, processors with stores, failures, and
+// test: what the cases of Kafka Streams do not cover: async operators, processors with stores, failures, and
 // mistakes that are found before anything runs.
 import { describe, expect, expectTypeOf, it } from "vitest";
 import { deadLetter, retry, skip } from "../../client/run/failure-policy.ts";
@@ -22,7 +22,7 @@ function define(add: (numbers: Stream<string, number>, app: StreamsDefinition) =
 
 const values = (driver: StreamsDriver): unknown[] => driver.read(output).map(({ value }) => value);
 
-describe("async steps", () => {
+describe("async operators", () => {
   it("run at the same time, and keep the order of the records", async () => {
     const open: ((value: number) => void)[] = [];
     const app = define((numbers) =>
@@ -100,11 +100,11 @@ describe("processors", () => {
       numbers
         .process("reads", {
           value: json<string>(),
-          stores: { rows: seen },
+          stores: { entries: seen },
           open:
             ({ stores, forward }) =>
             (_value, key) =>
-              forward(key, JSON.stringify(stores.rows.entries())),
+              forward(key, JSON.stringify(stores.entries.entries())),
         })
         .to(output);
     });

@@ -6,8 +6,8 @@ import type { StreamsDefinition } from "../dsl/definition.ts";
 import { nodeOf } from "../dsl/graph.ts";
 import type { Table, TopicFor } from "../dsl/streams-and-tables.ts";
 import { StreamsError } from "../errors.ts";
-import { withTimestamp } from "../state/row.ts";
-import { RowStore } from "../state/row-store.ts";
+import { withTimestamp } from "../state/entry.ts";
+import { EntryStore } from "../state/entry-store.ts";
 import type { Store } from "../state/store.ts";
 import type { StoreSpec } from "../state/store-spec.ts";
 import { TableStore } from "../state/table-store.ts";
@@ -15,7 +15,7 @@ import { UndoLog } from "../state/undo-log.ts";
 import type { DroppedRecords } from "../task/dropped-records.ts";
 import type { RecordHeader } from "../task/record-view.ts";
 import { type FailedRecord, Task, type TaskPorts } from "../task/task.ts";
-import type { OutputRecord, OutputTopic } from "../topology/step.ts";
+import type { OutputRecord, OutputTopic } from "../topology/operator.ts";
 
 /** A record for `driver.pipe`. */
 export interface DriverInput<Key, Value> {
@@ -46,7 +46,7 @@ export interface DriverOptions {
   readonly nowMs?: number;
   /**
    * `"each"`: after each record. `"manual"`: when the test calls `commit()`. Until then tables hold their
-   * changes back, as they do in a cluster, and give on the last one of each row.
+   * changes back, as they do in a cluster, and give on the last one of each entry.
    * @default "each"
    */
   readonly commits?: "each" | "manual";
@@ -67,7 +67,7 @@ export interface DriverOptions {
   readonly onError?: FailurePolicy;
 }
 
-interface StoredRow {
+interface StoredEntry {
   readonly key: Uint8Array;
   readonly value: Uint8Array;
 }
@@ -92,7 +92,7 @@ export class StreamsDriver {
   #mark = 0;
   readonly #written: { readonly topic: string; readonly record: OutputRecord }[] = [];
   /** By store: what has been committed. */
-  readonly #rows = new Map<string, Map<string, StoredRow>>();
+  readonly #entries = new Map<string, Map<string, StoredEntry>>();
   readonly #times = new Map<string, ReadonlyMap<string, number>>();
   /** By topic: the greatest time of its records. */
   readonly #topicTimes = new Map<string, number>();
@@ -113,11 +113,11 @@ export class StreamsDriver {
 
   #start(): void {
     const { commits, idleWaitMs, closeIdleAfterMs, onError } = this.#options;
-    this.#tasks = this.#app.graph.topology.parts().map(({ number, steps, sources }) => {
-      const id = { part: number, partition: 0 };
+    this.#tasks = this.#app.graph.topology.subTopologies().map(({ number, operators, sources }) => {
+      const id = { subTopology: number, partition: 0 };
       const times = this.#times.get(`${number}`) ?? new Map();
       const holdsResults = commits === "manual";
-      const settings = { id, steps, holdsResults, onError, idleWaitMs, closeIdleAfterMs, times };
+      const settings = { id, operators, holdsResults, onError, idleWaitMs, closeIdleAfterMs, times };
       const task = new Task({ ...settings, aheadMaxMs: Number.POSITIVE_INFINITY }, this.#ports());
       for (const source of sources)
         for (const topic of source.topics)
@@ -131,7 +131,7 @@ export class StreamsDriver {
       wallMs: () => this.#nowMs,
       random: () => 0.5,
       tableStore: (spec, undo) => this.#load(spec, new TableStore(spec, undo, null)),
-      rowStore: (spec, undo) => this.#load(spec, new RowStore(spec, undo)),
+      entryStore: (spec, undo) => this.#load(spec, new EntryStore(spec, undo)),
       globalStore: (spec) => this.#globalStores.get(spec.name)!,
       writer: (to) => (record) => void this.#outputs.push({ to, record }),
       markWrites: () => {
@@ -147,8 +147,8 @@ export class StreamsDriver {
     };
   }
 
-  #load<T extends TableStore | RowStore>(spec: StoreSpec, store: T): T {
-    for (const { key, value } of this.#rows.get(spec.name)?.values() ?? []) store.load(key, value);
+  #load<T extends TableStore | EntryStore>(spec: StoreSpec, store: T): T {
+    for (const { key, value } of this.#entries.get(spec.name)?.values() ?? []) store.load(key, value);
     return store;
   }
 
@@ -185,9 +185,9 @@ export class StreamsDriver {
     }
     for (const { topic: global, store } of this.#app.graph.globalTables) {
       if (global.name !== topic || key === null) continue;
-      const rows = this.#globalStores.get(store.name)!;
-      rows.set(
-        rows.find(store.key.decode(key)),
+      const entries = this.#globalStores.get(store.name)!;
+      entries.set(
+        entries.find(store.key.decode(key)),
         value === null ? null : store.value.decode(value),
         timestamp,
       );
@@ -227,12 +227,12 @@ export class StreamsDriver {
 
   #keep(store: Store): void {
     const { name, kind } = store.spec;
-    const rows = this.#rows.get(name) ?? new Map<string, StoredRow>();
-    this.#rows.set(name, rows);
+    const entries = this.#entries.get(name) ?? new Map<string, StoredEntry>();
+    this.#entries.set(name, entries);
     for (const { key, value, timestamp } of store.takeChanges()) {
       const id = Buffer.from(key).toString("hex");
-      if (value === null) rows.delete(id);
-      else rows.set(id, { key, value: kind === "table" ? withTimestamp(timestamp, value) : value });
+      if (value === null) entries.delete(id);
+      else entries.set(id, { key, value: kind === "table" ? withTimestamp(timestamp, value) : value });
     }
   }
 
@@ -284,16 +284,16 @@ export class StreamsDriver {
     }));
   }
 
-  /** Returns the row of a table; null: there is none. */
+  /** Returns the entry of a table; null: there is none. */
   get<Key, Value>(table: Table<Key, Value>, key: Key): Value | null {
     const node = nodeOf(table);
     if (node?.kind !== "table") throw new StreamsError("STORE_UNAVAILABLE", "get: this is no table");
-    const { step, view } = node.node;
-    const task = this.#tasks.find((one) => one.steps.includes(step))!;
+    const { operator, view } = node.node;
+    const task = this.#tasks.find((one) => one.operators.includes(operator))!;
     return (view(task, "current")(key, Number.POSITIVE_INFINITY)?.value ?? null) as Value | null;
   }
 
-  /** Records without an effect, by step and reason. */
+  /** Records without an effect, by operator and reason. */
   dropped(): DroppedRecords[] {
     return this.#tasks.flatMap(({ dropped }) => dropped.all);
   }

@@ -28,8 +28,8 @@ it("a reused buffer does not change the results of Streams", () => {
   expect(driver.read(output).map(textOf)).toEqual(["aa", "bb", "cc"]);
 });
 
-it("a reused buffer does not change the rows of a store", () => {
-  const spec = { name: "rows", kind: "table", key: bytes(), value: bytes() } as unknown as StoreSpec;
+it("a reused buffer does not change the entries of a store", () => {
+  const spec = { name: "entries", kind: "table", key: bytes(), value: bytes() } as unknown as StoreSpec;
   const store = new TableStore(spec, new UndoLog(), null);
   for (const text of "abc") store.set(store.find(inScratch(text)), scratch, 0);
   expect(store.takeChanges().map(textOf)).toEqual(["aa", "bb", "cc"]);

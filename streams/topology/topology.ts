@@ -1,20 +1,20 @@
-// core: the steps of an application, and the parts that they fall into. Steps that are connected, or share a
-// store, belong to one part, and run in the same task.
+// core: the operators of an application, and the sub-topologies that they fall into. Operators that are
+// connected, or share a store, belong to one sub-topology, and run in the same task.
 import { topologyError } from "../errors.ts";
 import type { StoreSpec } from "../state/store-spec.ts";
-import type { Step } from "./step.ts";
+import type { Operator } from "./operator.ts";
 
 type Defaults = "stores" | "source" | "sink" | "needsSamePartitions" | "ignoresValues" | "origin";
-export type StepDefinition = Omit<Step, "number" | Defaults> & Partial<Pick<Step, Defaults>>;
+export type OperatorDefinition = Omit<Operator, "number" | Defaults> & Partial<Pick<Operator, Defaults>>;
 
-/** Kafka's rule for topics, which the names of steps become a part of. */
+/** Kafka's rule for topics, which the names of operators become a sub-topology of. */
 const namePattern = /^[A-Za-z0-9._-]{1,180}$/;
 
 export class Topology {
-  readonly steps: Step[] = [];
+  readonly operators: Operator[] = [];
   readonly #names = new Map<string, string>();
 
-  add(definition: StepDefinition): Step {
+  add(definition: OperatorDefinition): Operator {
     const defaults = {
       stores: [],
       source: null,
@@ -23,12 +23,12 @@ export class Topology {
       ignoresValues: false,
       origin: definition.label,
     };
-    const step = { ...defaults, ...definition, number: this.steps.length };
-    this.steps.push(step);
-    return step;
+    const operator = { ...defaults, ...definition, number: this.operators.length };
+    this.operators.push(operator);
+    return operator;
   }
 
-  /** Topics and stores are named after steps, so each name must be there once. */
+  /** Topics and stores are named after operators, so each name must be there once. */
   claimName(name: string, what: string): void {
     if (typeof name !== "string" || !namePattern.test(name)) {
       const text = `${what}: its name is ${JSON.stringify(name)}; topics and stores are named after it`;
@@ -39,43 +39,43 @@ export class Topology {
     this.#names.set(name, `${what}`);
   }
 
-  parts(): Part[] {
-    const groups = new Groups(this.steps.length);
-    const owners = new Map<StoreSpec, Step>();
-    for (const step of this.steps) {
-      for (const input of step.inputs) groups.join(input.number, step.number);
-      for (const store of step.stores) {
+  subTopologies(): SubTopology[] {
+    const groups = new Groups(this.operators.length);
+    const owners = new Map<StoreSpec, Operator>();
+    for (const operator of this.operators) {
+      for (const input of operator.inputs) groups.join(input.number, operator.number);
+      for (const store of operator.stores) {
         const owner = owners.get(store);
-        if (owner === undefined) owners.set(store, step);
-        else groups.join(owner.number, step.number);
+        if (owner === undefined) owners.set(store, operator);
+        else groups.join(owner.number, operator.number);
       }
     }
-    const byRoot = Map.groupBy(this.steps, (step) => groups.rootOf(step.number));
-    return [...byRoot.values()].map((steps, number) => new Part(number, steps));
+    const byRoot = Map.groupBy(this.operators, (operator) => groups.rootOf(operator.number));
+    return [...byRoot.values()].map((operators, number) => new SubTopology(number, operators));
   }
 }
 
-/** Steps that run together in one task for each partition. */
-export class Part {
+/** Operators that run together in one task for each partition. */
+export class SubTopology {
   readonly number: number;
-  readonly steps: readonly Step[];
+  readonly operators: readonly Operator[];
 
-  constructor(number: number, steps: readonly Step[]) {
+  constructor(number: number, operators: readonly Operator[]) {
     this.number = number;
-    this.steps = steps;
+    this.operators = operators;
   }
 
   /** What it reads, global tables excepted. */
   get sources() {
-    return this.steps.flatMap(({ source }) => (source === null ? [] : [source]));
+    return this.operators.flatMap(({ source }) => (source === null ? [] : [source]));
   }
 
   get stores(): StoreSpec[] {
-    return [...new Set(this.steps.flatMap(({ stores }) => stores))];
+    return [...new Set(this.operators.flatMap(({ stores }) => stores))];
   }
 }
 
-/** Which steps belong together. */
+/** Which operators belong together. */
 class Groups {
   readonly #parents: number[];
 

@@ -266,6 +266,6 @@ describe.each(clusterKinds)("streams on $name", { timeout: 120_000 }, (clusterKi
       .to(counts);
     const { losses } = await renamed.plan({ bootstrap: running.bootstrap });
     expect(losses).toHaveLength(2);
-    expect(losses[0]).toContain(`no step uses ${id}-counts-changelog`);
+    expect(losses[0]).toContain(`no operator uses ${id}-counts-changelog`);
   });
 });

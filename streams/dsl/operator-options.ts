@@ -1,4 +1,4 @@
-// core: the options of joins and of other steps.
+// core: the options of joins and of other operators.
 import {
   type OptionRule,
   type OptionRules,
@@ -6,7 +6,7 @@ import {
   readOptions,
   whole,
 } from "../../client/options/read-options.ts";
-import type { AsyncOptions } from "../steps/stateless.ts";
+import type { AsyncOptions } from "../operators/stateless.ts";
 
 const longest = Number.MAX_SAFE_INTEGER;
 
@@ -80,7 +80,7 @@ export function readTableJoin(given: object | ((...values: never[]) => unknown))
 
 /** How a stream is joined with a global table. */
 export interface GlobalJoinOptions<Left, Right, Key, TableKey, Result> {
-  /** Returns the key of the row; null: there is none. */
+  /** Returns the key of the entry; null: there is none. */
   readonly key: (value: Left, key: Key) => TableKey | null;
   readonly join: (left: Left, right: Right, key: Key) => Result;
 }
@@ -89,7 +89,7 @@ export interface GlobalJoinOptions<Left, Right, Key, TableKey, Result> {
 export interface ForeignKeyOptions<Left, Right, Key, RightKey, Result> {
   /** Of the join: its topics and its store are named after it. */
   readonly name: string;
-  /** Returns the key of the right row; null: there is none. */
+  /** Returns the key of the right entry; null: there is none. */
   readonly foreignKey: (value: Left, key: Key) => RightKey | null;
   readonly join: (left: Left, right: Right, key: Key) => Result;
 }
@@ -137,10 +137,10 @@ export function readAsyncOptions(call: string, given: AsyncCallOptions): AsyncOp
 }
 
 export interface SuppressOptions {
-  /** A change waits so long for later ones of the same row, in ms. Time is that of the records. */
+  /** A change waits so long for later ones of the same entry, in ms. Time is that of the records. */
   readonly waitMs: number;
   /**
-   * With more rows that wait, the oldest one leaves early.
+   * With more entries that wait, the oldest one leaves early.
    * @default no limit
    */
   readonly rowsMax?: number;
@@ -173,13 +173,13 @@ export interface SourceOptions<Key, Value> {
 
 export interface TableOptions<Key, Value> extends SourceOptions<Key, Value> {
   /**
-   * Keeps the rows under this name, so that they can be queried. Without a name they are kept if a step needs
-   * them.
+   * Keeps the entries under this name, so that they can be queried. Without a name they are kept if an
+   * operator needs them.
    */
   readonly name?: string;
   /**
-   * Keeps former values of each row for so long, in ms. Records that are joined with the table then meet the
-   * row that was valid at their time.
+   * Keeps former values of each entry for so long, in ms. Records that are joined with the table then meet
+   * the entry that was valid at their time.
    * @default 0
    */
   readonly historyMs?: number;

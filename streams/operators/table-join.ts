@@ -1,7 +1,7 @@
-// core: joins two tables by their keys. Each change of a row on either side gives the joined row anew.
+// core: joins two tables by their keys. Each change of an entry on either side gives the joined entry anew.
 import type { StoreSpec } from "../state/store-spec.ts";
-import type { Receive, Step } from "../topology/step.ts";
-import type { StepDefinition } from "../topology/topology.ts";
+import type { Operator, Receive } from "../topology/operator.ts";
+import type { OperatorDefinition } from "../topology/topology.ts";
 import type { OpenView } from "./table-view.ts";
 import { userFunction } from "./user-function.ts";
 
@@ -9,13 +9,13 @@ export type JoinKind = "inner" | "left" | "outer";
 type Combine = (left: never, right: never, key: never) => unknown;
 
 interface JoinedTable {
-  readonly step: Step;
+  readonly operator: Operator;
   readonly view: OpenView;
   /** What the view reads. */
   readonly stores: readonly StoreSpec[];
 }
 
-/** Null: there is no joined row. */
+/** Null: there is no joined entry. */
 function joinerOf(label: string, kind: JoinKind, combine: Combine) {
   const call = userFunction(label, combine as (left: unknown, right: unknown, key: unknown) => unknown);
   return (left: unknown, right: unknown, key: unknown): unknown => {
@@ -25,29 +25,29 @@ function joinerOf(label: string, kind: JoinKind, combine: Combine) {
   };
 }
 
-export function tableJoinSteps(
+export function tableJoinOperators(
   label: string,
   kind: JoinKind,
   left: JoinedTable,
   right: JoinedTable,
   combine: Combine,
-): { readonly steps: StepDefinition[]; readonly view: OpenView } {
+): { readonly operators: OperatorDefinition[]; readonly view: OpenView } {
   const join = joinerOf(label, kind, combine);
-  const sideOf = (own: JoinedTable, other: JoinedTable, isLeft: boolean): StepDefinition => ({
+  const sideOf = (own: JoinedTable, other: JoinedTable, isLeft: boolean): OperatorDefinition => ({
     kind: `${kind} join`,
     label,
-    inputs: [own.step],
+    inputs: [own.operator],
     stores: [...own.stores, ...other.stores],
     needsSamePartitions: true,
     start: (task, next): Receive => {
       const read = other.view(task, "told");
       return (key, value, timestamp, old = null) => {
-        const row = read(key, Number.POSITIVE_INFINITY);
-        const partner = row?.value ?? null;
+        const entry = read(key, Number.POSITIVE_INFINITY);
+        const partner = entry?.value ?? null;
         const result = isLeft ? join(value, partner, key) : join(partner, value, key);
         const before = isLeft ? join(old, partner, key) : join(partner, old, key);
         if (result === null && before === null) return;
-        next(key, result, Math.max(timestamp, row?.timestamp ?? -1), before);
+        next(key, result, Math.max(timestamp, entry?.timestamp ?? -1), before);
       };
     },
   });
@@ -62,5 +62,5 @@ export function tableJoinSteps(
       return { value, timestamp: Math.max(one?.timestamp ?? -1, other?.timestamp ?? -1) };
     };
   };
-  return { steps: [sideOf(left, right, true), sideOf(right, left, false)], view };
+  return { operators: [sideOf(left, right, true), sideOf(right, left, false)], view };
 }

@@ -1,19 +1,19 @@
 // core: aggregations without windows, of grouped streams and of grouped tables; and what those with windows
 // have in common with them.
-import type { Row } from "../state/row.ts";
+import type { Entry } from "../state/entry.ts";
 import type { StoreSpec } from "../state/store-spec.ts";
-import type { Receive, Step, TaskContext } from "../topology/step.ts";
-import type { StepDefinition } from "../topology/topology.ts";
+import type { Operator, Receive, TaskContext } from "../topology/operator.ts";
+import type { OperatorDefinition } from "../topology/topology.ts";
 import { type Aggregator, addTo } from "./aggregator.ts";
 import { tableResults } from "./table-results.ts";
 
-/** A grouped stream, and what its records do to the rows. */
+/** A grouped stream, and what its records do to the entries. */
 export interface AggregateInput {
-  readonly input: Step;
+  readonly input: Operator;
   readonly aggregator: Aggregator;
 }
 
-/** An aggregation: several streams can change the same rows. */
+/** An aggregation: several streams can change the same entries. */
 export interface Aggregation {
   readonly store: StoreSpec;
   readonly inputs: readonly AggregateInput[];
@@ -22,18 +22,18 @@ export interface Aggregation {
 /** Takes a record that has a key and a value. False: it is late. */
 export type AddRecord = (key: unknown, value: unknown, timestamp: number) => boolean;
 
-/** Timestamp of a row with one more record. */
-export function laterOf(row: Row, timestamp: number): number {
-  return row.value === null ? timestamp : Math.max(row.timestamp, timestamp);
+/** Timestamp of an entry with one more record. */
+export function laterOf(entry: Entry, timestamp: number): number {
+  return entry.value === null ? timestamp : Math.max(entry.timestamp, timestamp);
 }
 
-/** A step for each input. `start` returns what adds its records to the rows. */
-export function stepsOf(
+/** An operator for each input. `start` returns what adds its records to the entries. */
+export function operatorsOf(
   { store, inputs }: Aggregation,
   start: (task: TaskContext, next: Receive, aggregator: Aggregator) => AddRecord,
-): StepDefinition[] {
+): OperatorDefinition[] {
   return inputs.map(({ input, aggregator }) => {
-    const step: StepDefinition = {
+    const operator: OperatorDefinition = {
       kind: "aggregate",
       label: store.name,
       inputs: [input],
@@ -43,25 +43,25 @@ export function stepsOf(
       start: (task, next) => {
         const add = start(task, next, aggregator);
         return (key, value, timestamp) => {
-          if (key === null || key === undefined) return task.drop(step, "no key");
-          if (value === null || value === undefined) return task.drop(step, "no value");
-          if (!add(key, value, timestamp)) task.drop(step, "late");
+          if (key === null || key === undefined) return task.drop(operator, "no key");
+          if (value === null || value === undefined) return task.drop(operator, "no value");
+          if (!add(key, value, timestamp)) task.drop(operator, "late");
         };
       },
     };
-    return step;
+    return operator;
   });
 }
 
-export function aggregateSteps(aggregation: Aggregation): StepDefinition[] {
-  return stepsOf(aggregation, (task, next, aggregator) => {
+export function aggregateOperators(aggregation: Aggregation): OperatorDefinition[] {
+  return operatorsOf(aggregation, (task, next, aggregator) => {
     const store = task.tableStore(aggregation.store);
     const emit = task.shared(aggregation, () => tableResults(task, next));
     return (key, value, timestamp) => {
-      const row = store.find(key);
-      const before = row.value;
-      store.set(row, addTo(aggregator, before, value, key), laterOf(row, timestamp));
-      emit(row, before);
+      const entry = store.find(key);
+      const before = entry.value;
+      store.set(entry, addTo(aggregator, before, value, key), laterOf(entry, timestamp));
+      emit(entry, before);
       return true;
     };
   });
@@ -73,30 +73,30 @@ export interface GroupAggregator extends Aggregator {
   subtract(total: unknown, value: unknown, key: unknown): unknown;
 }
 
-/** The rows of a grouped table come as changes: the old value is taken out of its group first. */
-export function groupAggregateStep(
-  input: Step,
+/** The entries of a grouped table come as changes: the old value is taken out of its group first. */
+export function groupAggregateOperator(
+  input: Operator,
   store: StoreSpec,
   aggregator: GroupAggregator,
-): StepDefinition {
+): OperatorDefinition {
   return {
     kind: "aggregate",
     label: store.name,
     inputs: [input],
     stores: [store],
     start: (task, next) => {
-      const rows = task.tableStore(store);
+      const entries = task.tableStore(store);
       const emit = tableResults(task, next);
       return (key, value, timestamp, old) => {
-        const row = rows.find(key);
-        const before = row.value;
+        const entry = entries.find(key);
+        const before = entry.value;
         let total = before;
         if (old !== null && old !== undefined && total !== null)
           total = aggregator.subtract(total, old, key) ?? null;
         if (value !== null) total = addTo(aggregator, total, value, key);
         if (total === null && before === null) return;
-        rows.set(row, total, laterOf(row, timestamp));
-        emit(row, before);
+        entries.set(entry, total, laterOf(entry, timestamp));
+        emit(entry, before);
       };
     },
   };

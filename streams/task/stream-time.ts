@@ -1,8 +1,8 @@
-// core: the stream time of a step: the greatest timestamp that has reached it. It decides what is late. It is
-// committed with the offsets, so a restart does not change it.
+// core: the stream time of an operator: the greatest timestamp that has reached it. It decides what is late.
+// It is committed with the offsets, so a restart does not change it.
 import type { UndoLog } from "../state/undo-log.ts";
 
-export class StepTime {
+export class StreamTime {
   /** -1 before the first record. */
   value: number;
   readonly #undo: UndoLog;

@@ -1,13 +1,13 @@
-// core: joins two tables where a value of the left one has the key of a row in the right one. The two rows
-// are usually in different partitions. So each left row subscribes to its right row: the task of the right
-// one answers at once, and again whenever that row changes. An answer has the version of the left row that it
-// was meant for. If the left row has another one by then, another answer is on its way, and this one is
-// dropped.
-import type { Row } from "../state/row.ts";
-import type { RowStore } from "../state/row-store.ts";
+// core: joins two tables where a value of the left one has the key of an entry in the right one. The two
+// entries are usually in different partitions. So each left entry subscribes to its right entry: the task of
+// the right one answers at once, and again whenever that entry changes. An answer has the version of the left
+// entry that it was meant for. If the left entry has another one by then, another answer is on its way, and
+// this one is dropped.
+import type { Entry } from "../state/entry.ts";
+import type { EntryStore } from "../state/entry-store.ts";
 import type { StoreSpec } from "../state/store-spec.ts";
-import type { AnyCodec, OutputTopic, RepartitionSpec, Step, TaskContext } from "../topology/step.ts";
-import type { StepDefinition } from "../topology/topology.ts";
+import type { AnyCodec, Operator, OutputTopic, RepartitionSpec, TaskContext } from "../topology/operator.ts";
+import type { OperatorDefinition } from "../topology/topology.ts";
 import {
   type Answer,
   answerCodec,
@@ -22,8 +22,8 @@ import { type EmitChange, tableResults } from "./table-results.ts";
 import type { OpenView } from "./table-view.ts";
 import { userFunction } from "./user-function.ts";
 
-interface JoinedRows {
-  readonly step: Step;
+interface JoinedEntries {
+  readonly operator: Operator;
   readonly view: OpenView;
   readonly stores: readonly StoreSpec[];
   readonly key: AnyCodec;
@@ -32,13 +32,13 @@ interface JoinedRows {
 
 export interface ForeignKeyJoin {
   readonly label: string;
-  readonly left: JoinedRows;
-  readonly right: JoinedRows;
-  /** Left rows without a right one have a result. */
-  readonly keepsLonely: boolean;
+  readonly left: JoinedEntries;
+  readonly right: JoinedEntries;
+  /** Left entries without a right one have a result. */
+  readonly keepsUnmatched: boolean;
   readonly foreignKey: (value: never, key: never) => unknown;
   readonly combine: (left: never, right: never, key: never) => unknown;
-  /** From the left rows to the right ones, and back. */
+  /** From the left entries to the right ones, and back. */
   readonly subscriptions: RepartitionSpec;
   readonly answers: RepartitionSpec;
   readonly subscribers: StoreSpec;
@@ -51,30 +51,30 @@ function outputOf(spec: RepartitionSpec): OutputTopic {
   return { name: topicNameOf(spec), isInternal: true };
 }
 
-/** Sets the result of a left row. */
+/** Sets the result of a left entry. */
 type SetResult = (key: unknown, left: unknown, right: unknown, timestamp: number) => void;
 
 function resultsOf(task: TaskContext, join: ForeignKeyJoin, emit: EmitChange): SetResult {
   const results = task.tableStore(join.results);
   const combine = userFunction(join.label, join.combine as Three);
   return (key, left, right, timestamp) => {
-    const hasResult = left !== null && (right !== null || join.keepsLonely);
+    const hasResult = left !== null && (right !== null || join.keepsUnmatched);
     const result = hasResult ? (combine(left, right, key) ?? null) : null;
-    const row = results.find(key);
-    const before = row.value;
+    const entry = results.find(key);
+    const before = entry.value;
     if (result === null && before === null) return;
-    results.set(row, result, timestamp);
-    emit(row, before);
+    results.set(entry, result, timestamp);
+    emit(entry, before);
   };
 }
 
 /** Takes the changes of the left table. */
-export function subscribeStep(join: ForeignKeyJoin): StepDefinition {
+export function subscribeOperator(join: ForeignKeyJoin): OperatorDefinition {
   const { left, right, label, subscriptions } = join;
   return {
     kind: "foreign key join",
     label,
-    inputs: [left.step],
+    inputs: [left.operator],
     stores: [...left.stores, join.results],
     sink: { name: topicNameOf(subscriptions), repartition: subscriptions },
     start: (task, next) => {
@@ -107,7 +107,7 @@ export function subscribeStep(join: ForeignKeyJoin): StepDefinition {
 }
 
 /** Takes the answers of the right table. */
-export function answeredStep(input: Step, join: ForeignKeyJoin): StepDefinition {
+export function answeredOperator(input: Operator, join: ForeignKeyJoin): OperatorDefinition {
   const { left } = join;
   return {
     kind: "foreign key join",
@@ -123,57 +123,57 @@ export function answeredStep(input: Step, join: ForeignKeyJoin): StepDefinition 
       const read = left.view(task, "current");
       return (key, given, timestamp) => {
         const { version, right } = given as Answer;
-        const row = read(key, Number.POSITIVE_INFINITY);
-        if (row === null || versionOf(left.value.encode(row.value)!) !== version) return;
-        setResult(key, row.value, right, Math.max(timestamp, row.timestamp));
+        const entry = read(key, Number.POSITIVE_INFINITY);
+        if (entry === null || versionOf(left.value.encode(entry.value)!) !== version) return;
+        setResult(key, entry.value, right, Math.max(timestamp, entry.timestamp));
       };
     },
   };
 }
 
-/** Who wants to know about the rows of the right table, by their keys. */
+/** Who wants to know about the entries of the right table, by their keys. */
 class Subscribers {
   readonly #task: TaskContext;
-  readonly #store: RowStore;
-  readonly #byKey = new Map<string, Map<string, Row>>();
+  readonly #store: EntryStore;
+  readonly #byKey = new Map<string, Map<string, Entry>>();
 
-  constructor(task: TaskContext, store: RowStore) {
+  constructor(task: TaskContext, store: EntryStore) {
     this.#task = task;
     this.#store = store;
-    for (const row of store.takeLoaded()) this.#insert(row);
+    for (const entry of store.takeLoaded()) this.#insert(entry);
   }
 
-  of(foreignKey: Uint8Array): Iterable<Row> {
+  of(foreignKey: Uint8Array): Iterable<Entry> {
     return this.#byKey.get(idOf(foreignKey))?.values() ?? [];
   }
 
   set(key: SubscriberKey, subscription: ForeignKeySubscription, timestamp: number): void {
     const known = this.#byKey.get(idOf(key.foreignKey))?.get(idOf(key.leftKey));
-    const row = known ?? this.#store.create(key, 0, 0);
+    const entry = known ?? this.#store.create(key, 0, 0);
     if (subscription.version === null) {
       if (known === undefined) return;
-      this.#remove(row);
-      this.#task.onFailure(() => this.#insert(row));
+      this.#remove(entry);
+      this.#task.onFailure(() => this.#insert(entry));
     } else if (known === undefined) {
-      this.#insert(row);
-      this.#task.onFailure(() => this.#remove(row));
+      this.#insert(entry);
+      this.#task.onFailure(() => this.#remove(entry));
     }
-    this.#store.set(row, subscription.version === null ? null : subscription, timestamp);
+    this.#store.set(entry, subscription.version === null ? null : subscription, timestamp);
   }
 
-  #insert(row: Row): void {
-    const { foreignKey, leftKey } = row.key as SubscriberKey;
+  #insert(entry: Entry): void {
+    const { foreignKey, leftKey } = entry.key as SubscriberKey;
     const id = idOf(foreignKey);
-    const rows = this.#byKey.get(id);
-    if (rows === undefined) this.#byKey.set(id, new Map([[idOf(leftKey), row]]));
-    else rows.set(idOf(leftKey), row);
+    const entries = this.#byKey.get(id);
+    if (entries === undefined) this.#byKey.set(id, new Map([[idOf(leftKey), entry]]));
+    else entries.set(idOf(leftKey), entry);
   }
 
-  #remove(row: Row): void {
-    const { foreignKey, leftKey } = row.key as SubscriberKey;
-    const rows = this.#byKey.get(idOf(foreignKey));
-    rows?.delete(idOf(leftKey));
-    if (rows?.size === 0) this.#byKey.delete(idOf(foreignKey));
+  #remove(entry: Entry): void {
+    const { foreignKey, leftKey } = entry.key as SubscriberKey;
+    const entries = this.#byKey.get(idOf(foreignKey));
+    entries?.delete(idOf(leftKey));
+    if (entries?.size === 0) this.#byKey.delete(idOf(foreignKey));
   }
 }
 
@@ -181,7 +181,7 @@ function idOf(bytes: Uint8Array): string {
   return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength).toString("latin1");
 }
 
-/** Writes answers to the partition of the left row. */
+/** Writes answers to the partition of the left entry. */
 function answerWriter(task: TaskContext, join: ForeignKeyJoin) {
   const write = task.writer(outputOf(join.answers));
   const codec = answerCodec(join.right.value);
@@ -196,11 +196,11 @@ function answerWriter(task: TaskContext, join: ForeignKeyJoin) {
 }
 
 function subscribersOf(task: TaskContext, { subscribers }: ForeignKeyJoin): Subscribers {
-  return task.shared(subscribers, () => new Subscribers(task, task.rowStore(subscribers)));
+  return task.shared(subscribers, () => new Subscribers(task, task.entryStore(subscribers)));
 }
 
 /** Takes subscriptions, beside the right table. */
-export function subscribedStep(input: Step, join: ForeignKeyJoin): StepDefinition {
+export function subscribedOperator(input: Operator, join: ForeignKeyJoin): OperatorDefinition {
   const { right, answers, label } = join;
   return {
     kind: "subscriptions",
@@ -217,28 +217,28 @@ export function subscribedStep(input: Step, join: ForeignKeyJoin): StepDefinitio
         const foreignKey = right.key.encode(key)!;
         subscribers.set({ foreignKey, leftKey: subscription.leftKey }, subscription, timestamp);
         if (subscription.version === null) return;
-        const row = read(key, Number.POSITIVE_INFINITY);
-        answer(subscription, row?.value ?? null, Math.max(timestamp, row?.timestamp ?? -1));
+        const entry = read(key, Number.POSITIVE_INFINITY);
+        answer(subscription, entry?.value ?? null, Math.max(timestamp, entry?.timestamp ?? -1));
       };
     },
   };
 }
 
 /** Takes the changes of the right table. */
-export function answerStep(join: ForeignKeyJoin): StepDefinition {
+export function answerOperator(join: ForeignKeyJoin): OperatorDefinition {
   const { right, answers, label } = join;
   return {
     kind: "answers",
     label,
-    inputs: [right.step],
+    inputs: [right.operator],
     stores: [join.subscribers],
     sink: { name: topicNameOf(answers), repartition: answers },
     start: (task) => {
       const subscribers = subscribersOf(task, join);
       const answer = answerWriter(task, join);
       return (key, value, timestamp) => {
-        for (const row of subscribers.of(right.key.encode(key)!))
-          answer(row.value as ForeignKeySubscription, value, timestamp);
+        for (const entry of subscribers.of(right.key.encode(key)!))
+          answer(entry.value as ForeignKeySubscription, value, timestamp);
       };
     },
   };

@@ -1,19 +1,19 @@
-// core: holds the changes of a table back for a while, and gives on only the last one of each row.
+// core: holds the changes of a table back for a while, and gives on only the last one of each entry.
 
-import type { Row } from "../state/row.ts";
+import type { Entry } from "../state/entry.ts";
 import type { StoreSpec } from "../state/store-spec.ts";
-import type { AnyCodec, Step } from "../topology/step.ts";
-import type { StepDefinition } from "../topology/topology.ts";
+import type { AnyCodec, Operator } from "../topology/operator.ts";
+import type { OperatorDefinition } from "../topology/topology.ts";
 import { type Change, changeCodec } from "./change-codec.ts";
 
 export interface SuppressSpec {
-  /** From the first change of a row on, in stream time. */
+  /** From the first change of an entry on, in stream time. */
   readonly waitMs: number;
-  /** With more rows than that, the oldest leaves early. */
+  /** With more entries than that, the oldest leaves early. */
   readonly rowsMax: number;
 }
 
-/** A row that waits: its last value, and the one that following steps know. */
+/** An entry that waits: its last value, and the one that following operators know. */
 interface Waiting extends Change {
   readonly sinceMs: number;
 }
@@ -30,7 +30,7 @@ export function suppressCodec(values: AnyCodec): AnyCodec {
       return since[8] === 0 ? since : Buffer.concat([since, changes.encode(change)!]);
     },
     decode: (given) => {
-      if (given === null) throw new Error("a waiting row is missing");
+      if (given === null) throw new Error("a waiting entry is missing");
       const bytes = Buffer.from(given.buffer, given.byteOffset, given.byteLength);
       const sinceMs = Number(bytes.readBigInt64BE(0));
       const change = bytes[8] === 0 ? { value: null, old: null } : changes.decode(bytes.subarray(9));
@@ -39,45 +39,47 @@ export function suppressCodec(values: AnyCodec): AnyCodec {
   };
 }
 
-export function suppressStep(
-  input: Step,
+export function suppressOperator(
+  input: Operator,
   store: StoreSpec,
   { waitMs, rowsMax }: SuppressSpec,
-): StepDefinition {
+): OperatorDefinition {
   return {
     kind: "suppress",
     label: store.name,
     inputs: [input],
     stores: [store],
     start: (task, next) => {
-      const rows = task.tableStore(store);
+      const entries = task.tableStore(store);
       /** In the order of their first changes. */
-      const waiting = new Set<Row>(
-        rows.rowsOf().sort((one, other) => (one.value as Waiting).sinceMs - (other.value as Waiting).sinceMs),
+      const waiting = new Set<Entry>(
+        entries
+          .entriesOf()
+          .sort((one, other) => (one.value as Waiting).sinceMs - (other.value as Waiting).sinceMs),
       );
-      const leave = (row: Row): void => {
-        const { value, old } = row.value as Waiting;
-        waiting.delete(row);
-        task.onFailure(() => void waiting.add(row));
-        rows.set(row, null, row.timestamp);
-        next(row.key, value, row.timestamp, old);
+      const leave = (entry: Entry): void => {
+        const { value, old } = entry.value as Waiting;
+        waiting.delete(entry);
+        task.onFailure(() => void waiting.add(entry));
+        entries.set(entry, null, entry.timestamp);
+        next(entry.key, value, entry.timestamp, old);
       };
       const leaveDue = (now: number): void => {
-        for (const row of waiting) {
-          if ((row.value as Waiting).sinceMs + waitMs > now && waiting.size <= rowsMax) break;
-          leave(row);
+        for (const entry of waiting) {
+          if ((entry.value as Waiting).sinceMs + waitMs > now && waiting.size <= rowsMax) break;
+          leave(entry);
         }
       };
       const time = task.time(store.name, () => leaveDue(time.value));
       return (key, value, timestamp, old) => {
-        const row = rows.find(key);
-        const before = row.value as Waiting | null;
+        const entry = entries.find(key);
+        const before = entry.value as Waiting | null;
         const sinceMs = before?.sinceMs ?? timestamp;
         const known = before === null ? (old ?? null) : before.old;
-        rows.set(row, { value, old: known, sinceMs }, timestamp);
+        entries.set(entry, { value, old: known, sinceMs }, timestamp);
         if (before === null) {
-          waiting.add(row);
-          task.onFailure(() => void waiting.delete(row));
+          waiting.add(entry);
+          task.onFailure(() => void waiting.delete(entry));
         }
         time.reach(timestamp);
         leaveDue(time.value);

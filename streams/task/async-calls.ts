@@ -1,6 +1,6 @@
 // core: work of a task that takes a while, such as a call of a service. Its results come back to the task in
 // the order of the records, or of the records with the same key.
-import type { LaterWork, NamedStep } from "../topology/step.ts";
+import type { AsyncCall, NamedOperator } from "../topology/operator.ts";
 import type { RawRecord } from "./input-queue.ts";
 import type { RecordHeader } from "./record-view.ts";
 
@@ -17,8 +17,8 @@ interface Origin {
 }
 
 export interface Asked {
-  readonly step: NamedStep;
-  readonly work: LaterWork;
+  readonly operator: NamedOperator;
+  readonly work: AsyncCall;
   readonly origin: Origin;
 }
 
@@ -31,19 +31,19 @@ export interface PendingWork extends Asked {
   dueMs: number;
 }
 
-interface LaterQueuePorts {
+interface AsyncCallsDeps {
   wallMs(): number;
   /** There may be something to take. */
   onSettled(): void;
 }
 
-export class LaterQueue {
+export class AsyncCalls {
   readonly #pending: PendingWork[] = [];
-  /** How much each step has under way, and may have. */
-  readonly #steps = new Map<NamedStep, { count: number; readonly max: number }>();
-  readonly #ports: LaterQueuePorts;
+  /** How much each operator has under way, and may have. */
+  readonly #operators = new Map<NamedOperator, { count: number; readonly max: number }>();
+  readonly #ports: AsyncCallsDeps;
 
-  constructor(ports: LaterQueuePorts) {
+  constructor(ports: AsyncCallsDeps) {
     this.#ports = ports;
   }
 
@@ -51,17 +51,17 @@ export class LaterQueue {
     return this.#pending.length === 0;
   }
 
-  /** A step has as much under way as it may. */
+  /** An operator has as much under way as it may. */
   get isFull(): boolean {
-    for (const { count, max } of this.#steps.values()) if (count >= max) return true;
+    for (const { count, max } of this.#operators.values()) if (count >= max) return true;
     return false;
   }
 
   add(asked: Asked): void {
     const pending: PendingWork = { ...asked, attempts: 0, state: "waits", result: null, dueMs: 0 };
     this.#pending.push(pending);
-    const known = this.#steps.get(asked.step);
-    if (known === undefined) this.#steps.set(asked.step, { count: 1, max: asked.work.concurrency });
+    const known = this.#operators.get(asked.operator);
+    if (known === undefined) this.#operators.set(asked.operator, { count: 1, max: asked.work.concurrency });
     else known.count++;
     this.#start(pending);
   }
@@ -90,15 +90,15 @@ export class LaterQueue {
   /** The next result or failure that may go on. It stays in the queue until `finish` or `retry`. */
   next(): PendingWork | null {
     const nowMs = this.#ports.wallMs();
-    const before = new Map<NamedStep, Set<unknown>>();
+    const before = new Map<NamedOperator, Set<unknown>>();
     for (const pending of this.#pending) {
       if (nowMs >= pending.dueMs) this.#due(pending);
-      const { step, work, state } = pending;
+      const { operator, work, state } = pending;
       const line = work.order === "key" ? idOf(work.key) : null;
-      let lines = before.get(step);
+      let lines = before.get(operator);
       if (lines === undefined) {
         lines = new Set();
-        before.set(step, lines);
+        before.set(operator, lines);
       }
       if ((state === "done" || state === "failed") && !lines.has(line)) return pending;
       lines.add(line);
@@ -116,7 +116,7 @@ export class LaterQueue {
 
   finish(pending: PendingWork): void {
     this.#pending.splice(this.#pending.indexOf(pending), 1);
-    this.#steps.get(pending.step)!.count--;
+    this.#operators.get(pending.operator)!.count--;
   }
 
   retry(pending: PendingWork, dueMs: number): void {

@@ -1,8 +1,8 @@
-// core: rows with a history: the values of a key with the times from which they were valid, newest first.
-import type { AnyCodec } from "../topology/step.ts";
+// core: entries with a history: the values of a key with the times from which they were valid, newest first.
+import type { AnyCodec } from "../topology/operator.ts";
 
 export interface Version {
-  /** Null: the row was deleted. */
+  /** Null: the entry was deleted. */
   readonly value: unknown;
   readonly timestamp: number;
 }
@@ -36,7 +36,7 @@ export function versionsCodec(values: AnyCodec): AnyCodec {
       return Buffer.concat(parts);
     },
     decode: (given) => {
-      if (given === null) throw new Error("a row with a history is missing");
+      if (given === null) throw new Error("an entry with a history is missing");
       const bytes = Buffer.from(given.buffer, given.byteOffset, given.byteLength);
       const versions: Version[] = [];
       for (let at = 0; at < bytes.length; ) {

@@ -1,23 +1,23 @@
 // core: aggregations over sessions: records of a key that follow each other within a gap.
-import type { Row } from "../state/row.ts";
+import type { Entry } from "../state/entry.ts";
 import type { StoreSpec } from "../state/store-spec.ts";
-import type { Receive, TaskContext } from "../topology/step.ts";
-import type { StepDefinition } from "../topology/topology.ts";
-import { type AddRecord, type Aggregation, stepsOf } from "./aggregate.ts";
+import type { Receive, TaskContext } from "../topology/operator.ts";
+import type { OperatorDefinition } from "../topology/topology.ts";
+import { type AddRecord, type Aggregation, operatorsOf } from "./aggregate.ts";
 import type { Aggregator } from "./aggregator.ts";
-import { RowsByKey } from "./rows-by-key.ts";
+import { EntriesByKey } from "./entries-by-key.ts";
 import { type EmitChange, tableResults } from "./table-results.ts";
 import type { OpenView } from "./table-view.ts";
 import { closeTimeOf, type SessionWindows, type Windowed } from "./windows.ts";
 
-const keyOf = ({ key, from, to }: Row): Windowed<unknown> => ({ key, start: from, end: to });
+const keyOf = ({ key, from, to }: Entry): Windowed<unknown> => ({ key, start: from, end: to });
 
-function sessionsOf(task: TaskContext, store: StoreSpec): RowsByKey {
-  return task.shared(store, () => new RowsByKey(task, task.rowStore(store), ({ to }) => to));
+function sessionsOf(task: TaskContext, store: StoreSpec): EntriesByKey {
+  return task.shared(store, () => new EntriesByKey(task, task.entryStore(store), ({ to }) => to));
 }
 
-export function sessionSteps(aggregation: Aggregation, windows: SessionWindows): StepDefinition[] {
-  return stepsOf(aggregation, (task, next, aggregator) =>
+export function sessionOperators(aggregation: Aggregation, windows: SessionWindows): OperatorDefinition[] {
+  return operatorsOf(aggregation, (task, next, aggregator) =>
     startSessions(task, next, aggregator, aggregation, windows),
   );
 }
@@ -51,7 +51,7 @@ function startSessions(
     if (closed.length === 0) return;
     sessions.store.expire(closeTime);
     if (!windows.isFinal) return;
-    for (const row of closed) next(keyOf(row), row.value, row.timestamp, null);
+    for (const entry of closed) next(keyOf(entry), entry.value, entry.timestamp, null);
   });
   // What had closed before a restart.
   sessions.takeBefore(closeTimeOf(windows, time.value));
@@ -75,15 +75,15 @@ function startSessions(
       emit(only, before);
       return true;
     }
-    for (const row of near) {
-      const before = row.value;
-      sessions.delete(row, row.to);
-      emit(row, before);
+    for (const entry of near) {
+      const before = entry.value;
+      sessions.delete(entry, entry.to);
+      emit(entry, before);
     }
     if (total === null) return true;
-    const row = sessions.store.create(key, start, end);
-    sessions.add(row, total, end);
-    emit(row, null);
+    const entry = sessions.store.create(key, start, end);
+    sessions.add(entry, total, end);
+    emit(entry, null);
     return true;
   };
 }

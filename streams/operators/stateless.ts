@@ -1,11 +1,11 @@
-// core: steps over streams that keep no state.
+// core: operators over streams that keep no state.
 
 import type { AnyTopic } from "../../client/topics/topic.ts";
 import { StepError } from "../errors.ts";
-import { copyIfBytes } from "../state/row.ts";
+import { copyIfBytes } from "../state/entry.ts";
 import { RecordView } from "../task/record-view.ts";
-import type { AnyCodec, OutputRecord, Receive, Step, TaskContext } from "../topology/step.ts";
-import type { StepDefinition } from "../topology/topology.ts";
+import type { AnyCodec, Operator, OutputRecord, Receive, TaskContext } from "../topology/operator.ts";
+import type { OperatorDefinition } from "../topology/topology.ts";
 import { userFunction } from "./user-function.ts";
 
 /** A function of the program over a record. */
@@ -14,9 +14,9 @@ type Call<Result> = (value: unknown, key: unknown, record: RecordView) => Result
 
 function define(
   kind: string,
-  input: Step,
+  input: Operator,
   start: (label: string, next: Receive, record: RecordView) => Receive,
-): StepDefinition {
+): OperatorDefinition {
   const label = `${kind} after ${input.origin}`;
   return {
     kind,
@@ -26,7 +26,7 @@ function define(
     start: ({ record }, next) => {
       const receive = start(label, next, record);
       return (key, value, timestamp) => {
-        // A step before may have given the record another time.
+        // An operator before may have given the record another time.
         record.timestamp = timestamp;
         receive(key, value, timestamp);
       };
@@ -34,7 +34,11 @@ function define(
   };
 }
 
-export function filterStep(input: Step, accept: OverRecord<boolean>, wanted: boolean): StepDefinition {
+export function filterOperator(
+  input: Operator,
+  accept: OverRecord<boolean>,
+  wanted: boolean,
+): OperatorDefinition {
   return define(wanted ? "filter" : "filterNot", input, (label, next, record) => {
     const accepts = userFunction(label, accept as Call<boolean>);
     return (key, value, timestamp) => {
@@ -43,7 +47,10 @@ export function filterStep(input: Step, accept: OverRecord<boolean>, wanted: boo
   });
 }
 
-export function mapStep(input: Step, map: OverRecord<readonly [unknown, unknown]>): StepDefinition {
+export function mapOperator(
+  input: Operator,
+  map: OverRecord<readonly [unknown, unknown]>,
+): OperatorDefinition {
   return define("map", input, (label, next, record) => {
     const call = userFunction(label, map as Call<readonly [unknown, unknown]>);
     return (key, value, timestamp) => {
@@ -54,24 +61,24 @@ export function mapStep(input: Step, map: OverRecord<readonly [unknown, unknown]
   });
 }
 
-export function mapValuesStep(input: Step, map: OverRecord<unknown>): StepDefinition {
+export function mapValuesOperator(input: Operator, map: OverRecord<unknown>): OperatorDefinition {
   return define("mapValues", input, (label, next, record) => {
     const call = userFunction(label, map as Call<unknown>);
     return (key, value, timestamp) => next(key, call(value, key, record), timestamp);
   });
 }
 
-export function selectKeyStep(input: Step, select: OverRecord<unknown>): StepDefinition {
+export function selectKeyOperator(input: Operator, select: OverRecord<unknown>): OperatorDefinition {
   return define("selectKey", input, (label, next, record) => {
     const call = userFunction(label, select as Call<unknown>);
     return (key, value, timestamp) => next(call(value, key, record), value, timestamp);
   });
 }
 
-export function flatMapStep(
-  input: Step,
+export function flatMapOperator(
+  input: Operator,
   map: OverRecord<Iterable<readonly [unknown, unknown]>>,
-): StepDefinition {
+): OperatorDefinition {
   return define("flatMap", input, (label, next, record) => {
     const call = userFunction(label, map as Call<Iterable<readonly [unknown, unknown]>>);
     return (key, value, timestamp) => {
@@ -80,7 +87,10 @@ export function flatMapStep(
   });
 }
 
-export function flatMapValuesStep(input: Step, map: OverRecord<Iterable<unknown>>): StepDefinition {
+export function flatMapValuesOperator(
+  input: Operator,
+  map: OverRecord<Iterable<unknown>>,
+): OperatorDefinition {
   return define("flatMapValues", input, (label, next, record) => {
     const call = userFunction(label, map as Call<Iterable<unknown>>);
     return (key, value, timestamp) => {
@@ -89,7 +99,7 @@ export function flatMapValuesStep(input: Step, map: OverRecord<Iterable<unknown>
   });
 }
 
-export function peekStep(input: Step, look: OverRecord<void>): StepDefinition {
+export function peekOperator(input: Operator, look: OverRecord<void>): OperatorDefinition {
   return define("peek", input, (label, next, record) => {
     const call = userFunction(label, look as Call<void>);
     return (key, value, timestamp) => {
@@ -99,13 +109,13 @@ export function peekStep(input: Step, look: OverRecord<void>): StepDefinition {
   });
 }
 
-export function mergeStep(inputs: readonly Step[], kind = "merge"): StepDefinition {
+export function mergeOperator(inputs: readonly Operator[], kind = "merge"): OperatorDefinition {
   const origin = inputs.map((input) => input.origin).join(" and ");
   return { kind, label: `${kind} of ${origin}`, origin, inputs, start: (_task, next) => next };
 }
 
 /** Finds the first function that accepts a record. The outputs that follow it give the record on, or not. */
-export function branchStep(input: Step, accepts: readonly OverRecord<boolean>[]): StepDefinition {
+export function branchOperator(input: Operator, accepts: readonly OverRecord<boolean>[]): OperatorDefinition {
   const label = `branch after ${input.origin}`;
   return {
     kind: "branch",
@@ -126,11 +136,11 @@ export function branchStep(input: Step, accepts: readonly OverRecord<boolean>[])
 }
 
 /** `branch` -1: what no function has accepted. */
-export function branchOutputStep(
-  input: Step,
+export function branchOutputOperator(
+  input: Operator,
   accepts: readonly OverRecord<boolean>[],
   branch: number,
-): StepDefinition {
+): OperatorDefinition {
   const name = branch < 0 ? "rest" : `branch ${branch + 1}`;
   return {
     kind: name,
@@ -147,7 +157,7 @@ export function branchOutputStep(
 }
 
 /** Writes records to a topic of the program, or to the one that a function returns for each of them. */
-export function sinkStep(input: Step, target: AnyTopic | OverRecord<AnyTopic>): StepDefinition {
+export function sinkOperator(input: Operator, target: AnyTopic | OverRecord<AnyTopic>): OperatorDefinition {
   const isFixed = typeof target !== "function";
   const label = isFixed ? `to ${target.name}` : `to a topic for each record of ${input.origin}`;
   return {
@@ -205,14 +215,14 @@ export interface AsyncOptions {
 }
 
 /** Calls a function that takes a while. `give` passes its result on. */
-export function asyncStep(
+export function asyncOperator(
   kind: string,
-  input: Step,
+  input: Operator,
   run: OverRecord<Promise<unknown>>,
   options: AsyncOptions,
   give: (next: Receive, result: unknown, key: unknown, timestamp: number) => void,
-): StepDefinition {
-  const step: StepDefinition = {
+): OperatorDefinition {
+  const operator: OperatorDefinition = {
     kind,
     label: `${kind} after ${input.origin}`,
     origin: input.origin,
@@ -220,7 +230,7 @@ export function asyncStep(
     start: (task, next) => (key, value, timestamp) => {
       // The view is that of another record when the function reads it later.
       const record = Object.assign(new RecordView(), task.record);
-      task.later(step, {
+      task.later(operator, {
         ...options,
         key,
         start: () => (run as Call<Promise<unknown>>)(value, key, record),
@@ -228,5 +238,5 @@ export function asyncStep(
       });
     },
   };
-  return step;
+  return operator;
 }

@@ -1,4 +1,4 @@
-// core: calls functions of the program, so that an error names the step.
+// core: calls functions of the program, so that an error names the operator.
 import { StepError, topologyError } from "../errors.ts";
 
 /** The same function. What it throws becomes a StepError, and so does a promise that it returns. */

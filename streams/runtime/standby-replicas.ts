@@ -1,16 +1,17 @@
-// shell: keeps the rows of tasks that other instances work on, so that this one can go on with them at once.
+// shell: keeps the entries of tasks that other instances work on, so that this one can go on with them at
+// once.
 import { ConsumerClient } from "../../client/consumer/consumer.ts";
 import { asError } from "../../client/errors.ts";
 import { topicPartitionKey } from "../../client/topic-partition.ts";
-import { findEnds, type ReaderParts } from "./changelog-reader.ts";
-import type { StoredRows } from "./task-state.ts";
+import { findEnds, type ReaderDeps } from "./changelog-reader.ts";
+import type { StoreReplica } from "./task-state.ts";
 
-/** A copy that lacks so many changes at most is as good as the rows themselves. */
+/** A copy that lacks so many changes at most is as good as the entries themselves. */
 const lagMax = 10_000;
 
-export class RowCopies {
-  readonly #parts: ReaderParts;
-  readonly #rowsOf: (task: string) => readonly StoredRows[];
+export class StandbyReplicas {
+  readonly #deps: ReaderDeps;
+  readonly #entriesOf: (task: string) => readonly StoreReplica[];
   readonly #onError: (error: Error) => void;
   #tasks: readonly string[] = [];
   #consumer: ConsumerClient | null = null;
@@ -18,16 +19,19 @@ export class RowCopies {
   #stopped = new AbortController();
 
   constructor(
-    parts: ReaderParts,
-    rowsOf: (task: string) => readonly StoredRows[],
+    deps: ReaderDeps,
+    entriesOf: (task: string) => readonly StoreReplica[],
     onError: (error: Error) => void,
   ) {
-    this.#parts = parts;
-    this.#rowsOf = rowsOf;
+    this.#deps = deps;
+    this.#entriesOf = entriesOf;
     this.#onError = onError;
   }
 
-  /** Keeps the rows of these tasks and of no others. When it resolves, nothing changes the rows of others. */
+  /**
+   * Keeps the entries of these tasks and of no others. When it resolves, nothing changes the entries of
+   * others.
+   */
   async keep(tasks: readonly string[]): Promise<void> {
     if (tasks.join() === this.#tasks.join()) return;
     await this.stop();
@@ -38,13 +42,13 @@ export class RowCopies {
   }
 
   async #read(signal: AbortSignal): Promise<void> {
-    const { env, connection, isolation } = this.#parts;
-    const stores = this.#tasks.flatMap((task) => this.#rowsOf(task));
-    const all = await findEnds(this.#parts, stores, { endOf: () => null, committedEndOf: () => 0 }, signal);
+    const { env, connection, isolation } = this.#deps;
+    const stores = this.#tasks.flatMap((task) => this.#entriesOf(task));
+    const all = await findEnds(this.#deps, stores, { endOf: () => null, committedEndOf: () => 0 }, signal);
     if (signal.aborted || all.length === 0) return;
-    const rowsBy = new Map(
+    const entriesBy = new Map(
       all.map((one) => {
-        const { changelog, partition } = one.rows;
+        const { changelog, partition } = one.entries;
         return [topicPartitionKey({ topic: changelog!, partition }), one];
       }),
     );
@@ -56,22 +60,22 @@ export class RowCopies {
     });
     this.#consumer = consumer;
     await consumer.assign(
-      all.map(({ rows, first }) => ({
-        topic: rows.changelog!,
-        partition: rows.partition,
+      all.map(({ entries, first }) => ({
+        topic: entries.changelog!,
+        partition: entries.partition,
         from: { offset: first },
       })),
     );
     for await (const { topic, partition, records, nextOffset } of consumer.batches()) {
-      const { rows, reader } = rowsBy.get(topicPartitionKey({ topic, partition }))!;
-      await rows.restore(reader, records, nextOffset);
+      const { entries, reader } = entriesBy.get(topicPartitionKey({ topic, partition }))!;
+      await entries.restore(reader, records, nextOffset);
     }
   }
 
-  /** Whether the rows of the task are here, but for the last changes. */
+  /** Whether the entries of the task are here, but for the last changes. */
   has(task: string): boolean {
     const lags = this.#consumer?.lag() ?? [];
-    return this.#rowsOf(task).every(({ changelog, partition }) => {
+    return this.#entriesOf(task).every(({ changelog, partition }) => {
       const found = lags.find((each) => each.topic === changelog && each.partition === partition);
       return found !== undefined && found.lag !== null && found.lag <= lagMax;
     });

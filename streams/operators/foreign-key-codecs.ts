@@ -1,22 +1,22 @@
 // core: the bytes that a join over a foreign key keeps and sends between the partitions of its two tables.
-import type { AnyCodec } from "../topology/step.ts";
+import type { AnyCodec } from "../topology/operator.ts";
 
-/** A row of the left table that wants to know about a row of the right one. */
+/** An entry of the left table that wants to know about an entry of the right one. */
 export interface ForeignKeySubscription {
-  /** The key of the left row, in bytes. */
+  /** The key of the left entry, in bytes. */
   readonly leftKey: Uint8Array;
   readonly leftPartition: number;
-  /** Of the value that the left row has. Null: it wants to know no more. */
+  /** Of the value that the left entry has. Null: it wants to know no more. */
   readonly version: bigint | null;
 }
 
-/** The right row, for a left row of this version. */
+/** The right entry, for a left entry of this version. */
 export interface Answer {
   readonly version: bigint;
   readonly right: unknown;
 }
 
-/** FNV-1a with 64 bits: tells the values apart that a row has one after the other. */
+/** FNV-1a with 64 bits: tells the values apart that an entry has one after the other. */
 export function versionOf(value: Uint8Array): bigint {
   let high = 0xcbf29ce4;
   let low = 0x84222325;
@@ -35,7 +35,7 @@ function asBuffer(bytes: Uint8Array | null, least: number): Buffer {
   return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength);
 }
 
-/** int32 partition | byte 1 if there is a version | int64 version | key of the left row */
+/** int32 partition | byte 1 if there is a version | int64 version | key of the left entry */
 export const subscriptionCodec: AnyCodec = {
   name: "a subscription",
   encode: (given) => {
@@ -50,12 +50,12 @@ export const subscriptionCodec: AnyCodec = {
   decode: (given) => {
     const bytes = asBuffer(given, 13);
     const version = bytes[4] === 0 ? null : bytes.readBigUInt64BE(5);
-    // A copy: the row would keep all records in memory that were read together.
+    // A copy: the entry would keep all records in memory that were read together.
     return { leftPartition: bytes.readInt32BE(0), version, leftKey: Buffer.from(bytes.subarray(13)) };
   },
 };
 
-/** int64 version | the right row, if there is one */
+/** int64 version | the right entry, if there is one */
 export function answerCodec(values: AnyCodec): AnyCodec {
   return {
     name: `an answer with ${values.name}`,
@@ -77,13 +77,13 @@ export function answerCodec(values: AnyCodec): AnyCodec {
   };
 }
 
-/** Which row of the right table, and which one of the left table wants to know about it. */
+/** Which entry of the right table, and which one of the left table wants to know about it. */
 export interface SubscriberKey {
   readonly foreignKey: Uint8Array;
   readonly leftKey: Uint8Array;
 }
 
-/** int32 length of the foreign key | foreign key | key of the left row */
+/** int32 length of the foreign key | foreign key | key of the left entry */
 export const subscriberKeyCodec: AnyCodec = {
   name: "a subscriber",
   encode: (given) => {

@@ -1,14 +1,14 @@
-// core: steps whose work the program writes itself, with stores and timers.
-import type { Row } from "../state/row.ts";
+// core: operators whose work the program writes itself, with stores and timers.
+import type { Entry } from "../state/entry.ts";
 import type { StoreSpec } from "../state/store-spec.ts";
 import type { TableStore } from "../state/table-store.ts";
 import type { RecordView } from "../task/record-view.ts";
-import type { Receive, Schedule, Step, TaskContext } from "../topology/step.ts";
-import type { StepDefinition } from "../topology/topology.ts";
+import type { Operator, Receive, Schedule, TaskContext } from "../topology/operator.ts";
+import type { OperatorDefinition } from "../topology/topology.ts";
 import { userFunction } from "./user-function.ts";
 
-/** The rows of a store that belong to the partition in work. */
-export class StoreRows<Key, Value> {
+/** The entries of a store that belong to the partition in work. */
+export class KeyValueStore<Key, Value> {
   readonly #store: TableStore;
   readonly #record: RecordView;
 
@@ -17,7 +17,7 @@ export class StoreRows<Key, Value> {
     this.#record = record;
   }
 
-  /** Null: there is no such row. */
+  /** Null: there is no such entry. */
   get(key: Key): Value | null {
     return this.#store.find(key).value as Value | null;
   }
@@ -27,16 +27,16 @@ export class StoreRows<Key, Value> {
   }
 
   delete(key: Key): void {
-    const row = this.#store.find(key);
-    if (row.value !== null) this.#store.set(row, null, this.#record.timestamp);
+    const entry = this.#store.find(key);
+    if (entry.value !== null) this.#store.set(entry, null, this.#record.timestamp);
   }
 
-  /** All rows, in the order of their keys' bytes. Not for stores with `isCached`. */
+  /** All entries, in the order of their keys' bytes. Not for stores with `isCached`. */
   entries(): [Key, Value][] {
     const { spec } = this.#store;
     if (!spec.isResident)
-      throw new Error(`the store ${spec.name} is cached: not all of its rows are in memory`);
-    return this.#store.rowsOf().map(({ key, value }: Row) => [key as Key, value as Value]);
+      throw new Error(`the store ${spec.name} is cached: not all of its entries are in memory`);
+    return this.#store.entriesOf().map(({ key, value }: Entry) => [key as Key, value as Value]);
   }
 }
 
@@ -54,7 +54,7 @@ export interface ForwardOptions {
 export interface ProcessContext<Stores, Key, Value> {
   readonly stores: Stores;
   readonly partition: number;
-  /** Gives a record to the steps that follow. */
+  /** Gives a record to the operators that follow. */
   forward(key: Key, value: Value, options?: ForwardOptions): void;
   /**
    * Calls a function whenever so much time has passed: of the records (`clock: "stream"`), or of the clock.
@@ -77,23 +77,26 @@ interface Addressee {
   name: string | null;
 }
 
-export function processStep(inputs: readonly Step[], { label, stores, open }: Processor): StepDefinition {
-  const step: StepDefinition = {
+export function processOperator(
+  inputs: readonly Operator[],
+  { label, stores, open }: Processor,
+): OperatorDefinition {
+  const operator: OperatorDefinition = {
     kind: "process",
     label,
     inputs,
     stores: Object.values(stores),
     start: (task, next) => startProcessor(task, next, { label, stores, open }),
   };
-  return step;
+  return operator;
 }
 
 function startProcessor(task: TaskContext, next: Receive, { label, stores, open }: Processor): Receive {
   const { record } = task;
   const addressee = addresseeOf(task, label);
-  const rows = Object.entries(stores).map(([name, spec]) => [
+  const entries = Object.entries(stores).map(([name, spec]) => [
     name,
-    new StoreRows(task.tableStore(spec), record),
+    new KeyValueStore(task.tableStore(spec), record),
   ]);
   const forward = (key: unknown, value: unknown, options: ForwardOptions = {}): void => {
     const { timestamp } = record;
@@ -102,7 +105,7 @@ function startProcessor(task: TaskContext, next: Receive, { label, stores, open 
     record.timestamp = timestamp;
   };
   const context = {
-    stores: Object.fromEntries(rows),
+    stores: Object.fromEntries(entries),
     partition: task.partition,
     forward,
     every: (schedule: Schedule, run: (nowMs: number) => void) => {
@@ -132,7 +135,7 @@ function addAddressee(task: TaskContext, label: string): Addressee {
 }
 
 /** Between a processor and a follower with a name: gives on only what is meant for it. */
-export function gateStep(processor: Step, name: string): StepDefinition {
+export function gateOperator(processor: Operator, name: string): OperatorDefinition {
   return {
     kind: "gate",
     label: `${processor.label} to ${name}`,

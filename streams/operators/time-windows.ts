@@ -1,16 +1,16 @@
 // core: aggregations over tumbling and hopping windows.
-import type { Row } from "../state/row.ts";
+import type { Entry } from "../state/entry.ts";
 import type { TableStore } from "../state/table-store.ts";
-import type { Receive, TaskContext } from "../topology/step.ts";
-import type { StepDefinition } from "../topology/topology.ts";
-import { type AddRecord, type Aggregation, laterOf, stepsOf } from "./aggregate.ts";
+import type { Receive, TaskContext } from "../topology/operator.ts";
+import type { OperatorDefinition } from "../topology/topology.ts";
+import { type AddRecord, type Aggregation, laterOf, operatorsOf } from "./aggregate.ts";
 import { type Aggregator, addTo } from "./aggregator.ts";
 import { tableResults } from "./table-results.ts";
 import type { OpenView } from "./table-view.ts";
 import { closeTimeOf, firstStart, type TimeWindows, type Windowed } from "./windows.ts";
 
-export function timeWindowSteps(aggregation: Aggregation, windows: TimeWindows): StepDefinition[] {
-  return stepsOf(aggregation, (task, next, aggregator) =>
+export function timeWindowOperators(aggregation: Aggregation, windows: TimeWindows): OperatorDefinition[] {
+  return operatorsOf(aggregation, (task, next, aggregator) =>
     startWindows(task, next, aggregator, aggregation, windows),
   );
 }
@@ -24,12 +24,15 @@ function startWindows(
 ): AddRecord {
   const { sizeMs, advanceMs, isFinal } = windows;
   const store = task.tableStore(aggregation.store);
-  const keyOf = ({ key, from }: Row): Windowed<unknown> => ({ key, start: from, end: from + sizeMs });
+  const keyOf = ({ key, from }: Entry): Windowed<unknown> => ({ key, start: from, end: from + sizeMs });
   const emit = isFinal ? null : task.shared(aggregation, () => tableResults(task, next, keyOf));
-  // Steps that change the same windows have one time.
+  // Operators that change the same windows have one time.
   const closer = task.shared(store, () => new WindowCloser(task, store, windows));
   const time = task.time(aggregation.store.name, () => closer.timePassed(time.value));
-  closer.begin(time.value, isFinal ? (row) => next(keyOf(row), row.value, row.timestamp, null) : null);
+  closer.begin(
+    time.value,
+    isFinal ? (entry) => next(keyOf(entry), entry.value, entry.timestamp, null) : null,
+  );
   return (key, value, timestamp) => {
     time.reach(timestamp);
     const closeTime = closeTimeOf(windows, time.value);
@@ -37,10 +40,10 @@ function startWindows(
     for (let start = firstStart(windows, timestamp); start <= timestamp; start += advanceMs) {
       if (start + sizeMs < closeTime) continue;
       isLate = false;
-      const row = store.find(key, start);
-      const before = row.value;
-      store.set(row, addTo(aggregator, before, value, key), laterOf(row, timestamp));
-      emit?.(row, before);
+      const entry = store.find(key, start);
+      const before = entry.value;
+      store.set(entry, addTo(aggregator, before, value, key), laterOf(entry, timestamp));
+      emit?.(entry, before);
     }
     return !isLate;
   };
@@ -52,9 +55,9 @@ export function timeWindowView({ store: spec }: Aggregation): OpenView {
     const store = task.tableStore(spec);
     return (given) => {
       const { key, start } = given as Windowed<unknown>;
-      const row = store.find(key, start);
-      const value = of === "told" && row.isHeld ? row.known : row.value;
-      return value === null ? null : { value, timestamp: row.timestamp };
+      const entry = store.find(key, start);
+      const value = of === "told" && entry.isHeld ? entry.known : entry.value;
+      return value === null ? null : { value, timestamp: entry.timestamp };
     };
   };
 }
@@ -64,8 +67,8 @@ class WindowCloser {
   readonly #task: TaskContext;
   readonly #store: TableStore;
   readonly #windows: TimeWindows;
-  #onFinal: ((row: Row) => void) | null = null;
-  /** How many steps of `advanceMs` the closed windows have reached. */
+  #onFinal: ((entry: Entry) => void) | null = null;
+  /** How many operators of `advanceMs` the closed windows have reached. */
   #closed = 0;
 
   constructor(task: TaskContext, store: TableStore, windows: TimeWindows) {
@@ -75,13 +78,13 @@ class WindowCloser {
   }
 
   /** Windows that have closed by then have given their results. */
-  begin(time: number, onFinal: ((row: Row) => void) | null): void {
+  begin(time: number, onFinal: ((entry: Entry) => void) | null): void {
     this.#onFinal = onFinal;
     this.#closed = this.#closedAt(time);
     this.#store.expire(this.#closed * this.#windows.advanceMs - this.#windows.keepMs);
   }
 
-  /** Windows that start at less than this many steps are closed. */
+  /** Windows that start at less than this many operators are closed. */
   #closedAt(time: number): number {
     const { sizeMs, advanceMs } = this.#windows;
     return Math.ceil((closeTimeOf(this.#windows, time) - sizeMs) / advanceMs);
@@ -99,7 +102,7 @@ class WindowCloser {
     if (this.#onFinal !== null) {
       for (const start of this.#store.windowStarts()) {
         if (start < before * advanceMs || start >= closed * advanceMs) continue;
-        for (const row of this.#store.rowsOf(start)) this.#onFinal(row);
+        for (const entry of this.#store.entriesOf(start)) this.#onFinal(entry);
       }
     }
     this.#store.expire(closed * advanceMs - keepMs);

@@ -1,37 +1,37 @@
-// core: tables: their rows, and steps that change each row by itself.
+// core: tables: their entries, and operators that change each entry by itself.
 import type { StoreSpec } from "../state/store-spec.ts";
 import type { RecordView } from "../task/record-view.ts";
-import type { Receive, SourceSpec, Step, TaskContext } from "../topology/step.ts";
-import type { StepDefinition } from "../topology/topology.ts";
+import type { Operator, Receive, SourceSpec, TaskContext } from "../topology/operator.ts";
+import type { OperatorDefinition } from "../topology/topology.ts";
 import { tableResults } from "./table-results.ts";
 import type { OpenView } from "./table-view.ts";
 import { userFunction } from "./user-function.ts";
 import { type Version, versionAt, withVersion } from "./versions.ts";
 
-export interface TableRows {
+export interface TableEntries {
   readonly spec: StoreSpec;
   /** How far back versions are kept; null: only the last value. */
   readonly historyMs: number | null;
-  /** Something needs the rows. Without that, changes only pass. */
+  /** Something needs the entries. Without that, changes only pass. */
   isNeeded: boolean;
 }
 
 interface TableInput {
   readonly label: string;
-  readonly inputs: readonly Step[];
+  readonly inputs: readonly Operator[];
   readonly source: SourceSpec | null;
-  readonly rows: TableRows;
-  /** Grows when the rows are needed. */
+  readonly entries: TableEntries;
+  /** Grows when the entries are needed. */
   readonly stores: StoreSpec[];
 }
 
 /** The last value of each key of a stream, or of a topic. */
-export function tableStep({ rows, ...given }: TableInput): StepDefinition {
-  const definition: StepDefinition = {
+export function tableOperator({ entries, ...given }: TableInput): OperatorDefinition {
+  const definition: OperatorDefinition = {
     ...given,
     kind: "table",
     start: (task, next) => {
-      const receive = startTable(task, next, rows);
+      const receive = startTable(task, next, entries);
       return (key, value, timestamp) => {
         if (key === null || key === undefined) return task.drop(definition, "no key");
         if (!receive(key, value ?? null, timestamp)) task.drop(definition, "late");
@@ -44,7 +44,7 @@ export function tableStep({ rows, ...given }: TableInput): StepDefinition {
 function startTable(
   task: TaskContext,
   next: Receive,
-  { spec, historyMs, isNeeded }: TableRows,
+  { spec, historyMs, isNeeded }: TableEntries,
 ): (key: unknown, value: unknown, timestamp: number) => boolean {
   if (!isNeeded) {
     return (key, value, timestamp) => {
@@ -55,12 +55,12 @@ function startTable(
   const store = task.tableStore(spec);
   if (historyMs !== null) {
     return (key, value, timestamp) => {
-      const row = store.find(key);
-      const versions = (row.value ?? []) as readonly Version[];
+      const entry = store.find(key);
+      const versions = (entry.value ?? []) as readonly Version[];
       const latest = versions[0]?.timestamp ?? -1;
       const newest = Math.max(latest, timestamp);
       if (timestamp < latest - historyMs) return false;
-      store.set(row, withVersion(versions, { value, timestamp }, newest - historyMs), newest);
+      store.set(entry, withVersion(versions, { value, timestamp }, newest - historyMs), newest);
       const old = versions[0]?.value ?? null;
       // An older change is history, and no news.
       if (timestamp >= latest && (value !== null || old !== null)) next(key, value, timestamp, old);
@@ -69,17 +69,17 @@ function startTable(
   }
   const emit = tableResults(task, next);
   return (key, value, timestamp) => {
-    const row = store.find(key);
-    const before = row.value;
+    const entry = store.find(key);
+    const before = entry.value;
     if (before === null && value === null) return true;
-    store.set(row, value, timestamp);
-    emit(row, before);
+    store.set(entry, value, timestamp);
+    emit(entry, before);
     return true;
   };
 }
 
-/** Reads the rows of a table, or of an aggregation. */
-export function storeView({ spec, historyMs }: Pick<TableRows, "spec" | "historyMs">): OpenView {
+/** Reads the entries of a table, or of an aggregation. */
+export function storeView({ spec, historyMs }: Pick<TableEntries, "spec" | "historyMs">): OpenView {
   return (task, of) => {
     const store = task.tableStore(spec);
     if (historyMs !== null) {
@@ -89,29 +89,29 @@ export function storeView({ spec, historyMs }: Pick<TableRows, "spec" | "history
       };
     }
     return (key) => {
-      const row = store.find(key);
-      const value = of === "told" && row.isHeld ? row.known : row.value;
-      return value === null ? null : { value, timestamp: row.timestamp };
+      const entry = store.find(key);
+      const value = of === "told" && entry.isHeld ? entry.known : entry.value;
+      return value === null ? null : { value, timestamp: entry.timestamp };
     };
   };
 }
 
-type OverRow<Result> = (value: never, key: never, record: RecordView) => Result;
+type OverEntry<Result> = (value: never, key: never, record: RecordView) => Result;
 
-/** A change of each row by itself, and the same for rows that are read. */
-interface RowStep {
-  readonly definition: StepDefinition;
+/** A change of each entry by itself, and the same for entries that are read. */
+interface EntryOperator {
+  readonly definition: OperatorDefinition;
   readonly view: OpenView;
 }
 
-function rowStep(
+function entryOperator(
   kind: string,
-  input: Step,
+  input: Operator,
   inputView: OpenView,
   change: (label: string) => (value: unknown, key: unknown, record: RecordView) => unknown,
-): RowStep {
+): EntryOperator {
   const label = `${kind} after ${input.origin}`;
-  const start: StepDefinition["start"] = (task, next) => {
+  const start: OperatorDefinition["start"] = (task, next) => {
     const call = change(label);
     const { record } = task;
     return (key, value, timestamp, old) => {
@@ -128,35 +128,39 @@ function rowStep(
     const read = inputView(task, of);
     const call = change(label);
     return (key, timestamp) => {
-      const row = read(key, timestamp);
-      const value = row === null ? null : call(row.value, key, task.record);
-      return value === null ? null : { value, timestamp: row!.timestamp };
+      const entry = read(key, timestamp);
+      const value = entry === null ? null : call(entry.value, key, task.record);
+      return value === null ? null : { value, timestamp: entry!.timestamp };
     };
   };
   return { definition: { kind, label, origin: input.origin, inputs: [input], start }, view };
 }
 
-export function tableFilterStep(
-  input: Step,
+export function tableFilterOperator(
+  input: Operator,
   view: OpenView,
-  accept: OverRow<boolean>,
+  accept: OverEntry<boolean>,
   wanted: boolean,
-): RowStep {
-  return rowStep(wanted ? "filter" : "filterNot", input, view, (label) => {
-    const accepts = userFunction(label, accept as OverRow<boolean> & ((...given: unknown[]) => boolean));
+): EntryOperator {
+  return entryOperator(wanted ? "filter" : "filterNot", input, view, (label) => {
+    const accepts = userFunction(label, accept as OverEntry<boolean> & ((...given: unknown[]) => boolean));
     return (value, key, record) => (Boolean(accepts(value, key, record)) === wanted ? value : null);
   });
 }
 
-export function tableMapValuesStep(input: Step, view: OpenView, map: OverRow<unknown>): RowStep {
-  return rowStep("mapValues", input, view, (label) => {
-    const call = userFunction(label, map as OverRow<unknown> & ((...given: unknown[]) => unknown));
+export function tableMapValuesOperator(
+  input: Operator,
+  view: OpenView,
+  map: OverEntry<unknown>,
+): EntryOperator {
+  return entryOperator("mapValues", input, view, (label) => {
+    const call = userFunction(label, map as OverEntry<unknown> & ((...given: unknown[]) => unknown));
     return (value, key, record) => call(value, key, record) ?? null;
   });
 }
 
 /** The changes of a table as records. */
-export function toStreamStep(input: Step): StepDefinition {
+export function toStreamOperator(input: Operator): OperatorDefinition {
   return {
     kind: "toStream",
     label: `changes of ${input.origin}`,

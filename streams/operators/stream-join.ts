@@ -4,11 +4,11 @@
 // A left or outer join also gives records that meet nobody, once their time is over: nothing can come any
 // more that they could meet. Those with a match are marked, and are not given again.
 
-import type { Row } from "../state/row.ts";
+import type { Entry } from "../state/entry.ts";
 import type { StoreSpec } from "../state/store-spec.ts";
-import type { AnyCodec, Receive, Step, TaskContext } from "../topology/step.ts";
-import type { StepDefinition } from "../topology/topology.ts";
-import { RowsByKey, RowsByTime } from "./rows-by-key.ts";
+import type { AnyCodec, Operator, Receive, TaskContext } from "../topology/operator.ts";
+import type { OperatorDefinition } from "../topology/topology.ts";
+import { EntriesByKey, EntriesByTime } from "./entries-by-key.ts";
 import type { JoinKind } from "./table-join.ts";
 import { userFunction } from "./user-function.ts";
 
@@ -42,10 +42,14 @@ export function waitingCodec(values: AnyCodec): AnyCodec {
   };
 }
 
-/** The steps of both sides. Their results are one stream. */
-export function streamJoinSteps(left: Step, right: Step, options: StreamJoinSpec): StepDefinition[] {
-  const sideOf = (input: Step, isLeft: boolean): StepDefinition => {
-    const definition: StepDefinition = {
+/** The operators of both sides. Their results are one stream. */
+export function streamJoinOperators(
+  left: Operator,
+  right: Operator,
+  options: StreamJoinSpec,
+): OperatorDefinition[] {
+  const sideOf = (input: Operator, isLeft: boolean): OperatorDefinition => {
+    const definition: OperatorDefinition = {
       kind: `${options.kind} join`,
       label: options.label,
       inputs: [input],
@@ -66,10 +70,10 @@ class StreamJoin {
   readonly #options: StreamJoinSpec;
   readonly #next: Receive;
   readonly #combine: (left: unknown, right: unknown, key: unknown) => unknown;
-  readonly #left: RowsByKey;
-  readonly #right: RowsByKey;
+  readonly #left: EntriesByKey;
+  readonly #right: EntriesByKey;
   /** Records without a match, by the time when they may leave alone. */
-  readonly #lonely: { readonly left: RowsByTime; readonly right: RowsByTime };
+  readonly #unmatched: { readonly left: EntriesByTime; readonly right: EntriesByTime };
   readonly #time: { value: number; reach(timestamp: number): void };
   #number = 0;
 
@@ -79,49 +83,50 @@ class StreamJoin {
     this.#options = options;
     this.#next = next;
     this.#combine = userFunction(label, combine as (left: unknown, right: unknown, key: unknown) => unknown);
-    const byTime = (spec: StoreSpec): RowsByTime => new RowsByTime(task, spec, ({ from }) => from);
-    this.#left = new RowsByKey(task, task.rowStore(left), ({ from }) => from);
-    this.#right = new RowsByKey(task, task.rowStore(right), ({ from }) => from);
-    this.#lonely = { left: byTime(left), right: byTime(right) };
+    const byTime = (spec: StoreSpec): EntriesByTime => new EntriesByTime(task, spec, ({ from }) => from);
+    this.#left = new EntriesByKey(task, task.entryStore(left), ({ from }) => from);
+    this.#right = new EntriesByKey(task, task.entryStore(right), ({ from }) => from);
+    this.#unmatched = { left: byTime(left), right: byTime(right) };
     this.#time = task.time(label);
-    for (const [rows, lonely] of [
-      [this.#left, this.#lonely.left],
-      [this.#right, this.#lonely.right],
+    for (const [entries, unmatched] of [
+      [this.#left, this.#unmatched.left],
+      [this.#right, this.#unmatched.right],
     ] as const) {
-      for (const row of rows.all()) {
-        this.#number = Math.max(this.#number, row.to);
-        if (!(row.value as Waiting).isMatched) lonely.push(row);
+      for (const entry of entries.all()) {
+        this.#number = Math.max(this.#number, entry.to);
+        if (!(entry.value as Waiting).isMatched) unmatched.push(entry);
       }
     }
   }
 
-  sideOf(isLeft: boolean, step: StepDefinition): Receive {
+  sideOf(isLeft: boolean, operator: OperatorDefinition): Receive {
     const { kind, beforeMs, afterMs } = this.#options;
     const [own, other] = isLeft ? [this.#left, this.#right] : [this.#right, this.#left];
     const mayBeAlone = kind === "outer" || (kind === "left" && isLeft);
     const [oldest, youngest] = isLeft ? [beforeMs, afterMs] : [afterMs, beforeMs];
     return (key, value, timestamp) => {
-      if (value === null || value === undefined) return this.#task.drop(step, "no value");
+      if (value === null || value === undefined) return this.#task.drop(operator, "no value");
       if (key === null || key === undefined) {
-        if (!mayBeAlone) return this.#task.drop(step, "no key");
+        if (!mayBeAlone) return this.#task.drop(operator, "no key");
         this.#give(null, value, null, timestamp, isLeft);
         return;
       }
       this.#time.reach(timestamp);
-      if (kind !== "inner" && timestamp === this.#time.value) this.#giveLonely(isLeft ? afterMs : beforeMs);
+      if (kind !== "inner" && timestamp === this.#time.value)
+        this.#emitUnmatched(isLeft ? afterMs : beforeMs);
       this.#forget();
       let isMatched = false;
-      for (const row of other.of(key)) {
-        if (row.from < timestamp - oldest || row.from > timestamp + youngest) continue;
+      for (const entry of other.of(key)) {
+        if (entry.from < timestamp - oldest || entry.from > timestamp + youngest) continue;
         isMatched = true;
-        const partner = row.value as Waiting;
-        if (!partner.isMatched) other.store.set(row, { ...partner, isMatched: true }, row.timestamp);
-        this.#give(key, value, partner.value, Math.max(timestamp, row.from), isLeft);
+        const partner = entry.value as Waiting;
+        if (!partner.isMatched) other.store.set(entry, { ...partner, isMatched: true }, entry.timestamp);
+        this.#give(key, value, partner.value, Math.max(timestamp, entry.from), isLeft);
       }
       this.#number = (this.#number + 1) % 2 ** 31;
-      const row = own.store.create(key, timestamp, this.#number);
-      own.add(row, { value, isMatched: isMatched || !mayBeAlone }, timestamp);
-      if (mayBeAlone && !isMatched) this.#lonely[isLeft ? "left" : "right"].push(row);
+      const entry = own.store.create(key, timestamp, this.#number);
+      own.add(entry, { value, isMatched: isMatched || !mayBeAlone }, timestamp);
+      if (mayBeAlone && !isMatched) this.#unmatched[isLeft ? "left" : "right"].push(entry);
     };
   }
 
@@ -134,22 +139,22 @@ class StreamJoin {
    * Records whose time is over: by time, those of the right side first. As in Kafka, a record looks for them
    * only when the oldest one is further back than its own side reaches (`reachMs`).
    */
-  #giveLonely(reachMs: number): void {
+  #emitUnmatched(reachMs: number): void {
     const { beforeMs, afterMs, graceMs } = this.#options;
-    const { left, right } = this.#lonely;
+    const { left, right } = this.#unmatched;
     const now = this.#time.value;
     if (Math.min(left.firstTime, right.firstTime) + reachMs + graceMs >= now) return;
-    const isAlone = (row: Row): boolean => !(row.value as Waiting).isMatched;
+    const isAlone = (entry: Entry): boolean => !(entry.value as Waiting).isMatched;
     const over = [
-      ...right.takeBefore(now - beforeMs - graceMs).map((row) => ({ row, isLeft: false })),
-      ...left.takeBefore(now - afterMs - graceMs).map((row) => ({ row, isLeft: true })),
-    ].filter(({ row }) => isAlone(row));
-    over.sort((one, other) => one.row.from - other.row.from);
-    for (const { row, isLeft } of over) {
-      const waiting = row.value as Waiting;
+      ...right.takeBefore(now - beforeMs - graceMs).map((entry) => ({ entry, isLeft: false })),
+      ...left.takeBefore(now - afterMs - graceMs).map((entry) => ({ entry, isLeft: true })),
+    ].filter(({ entry }) => isAlone(entry));
+    over.sort((one, other) => one.entry.from - other.entry.from);
+    for (const { entry, isLeft } of over) {
+      const waiting = entry.value as Waiting;
       const store = isLeft ? this.#left.store : this.#right.store;
-      store.set(row, { ...waiting, isMatched: true }, row.timestamp);
-      this.#give(row.key, waiting.value, null, row.from, isLeft);
+      store.set(entry, { ...waiting, isMatched: true }, entry.timestamp);
+      this.#give(entry.key, waiting.value, null, entry.from, isLeft);
     }
   }
 
@@ -157,7 +162,7 @@ class StreamJoin {
   #forget(): void {
     const { beforeMs, afterMs, graceMs } = this.#options;
     const before = this.#time.value - beforeMs - afterMs - graceMs;
-    for (const rows of [this.#left, this.#right])
-      if (rows.takeBefore(before).length > 0) rows.store.expire(before);
+    for (const entries of [this.#left, this.#right])
+      if (entries.takeBefore(before).length > 0) entries.store.expire(before);
   }
 }

@@ -65,24 +65,24 @@ export function aggregating(label: string, { initial, add, merge }: AggregateFun
   };
 }
 
-/** For the groups of a table: `subtract` takes out the value that a row had before. */
-export const countingRows = { ...counting, subtract: (total: unknown) => (total as number) - 1 };
+/** For the groups of a table: `subtract` takes out the value that an entry had before. */
+export const countingEntries = { ...counting, subtract: (total: unknown) => (total as number) - 1 };
 
-export function summingRows(label: string, number: (value: never, key: never) => number) {
+export function summingEntries(label: string, number: (value: never, key: never) => number) {
   const adding = summing(label, number);
   const subtract = (total: unknown, value: unknown, key: unknown): unknown =>
     (total as number) - (adding.add(0, value, key) as number);
   return { ...adding, subtract };
 }
 
-export function reducingRows(label: string, add: Reduce, subtract: Reduce) {
+export function reducingEntries(label: string, add: Reduce, subtract: Reduce) {
   return {
     ...reducing(label, add),
     subtract: userFunction(label, subtract as (one: unknown, other: unknown, key: unknown) => unknown),
   };
 }
 
-/** The first value of a row, or the next one. */
+/** The first value of an entry, or the next one. */
 export function addTo(aggregator: Aggregator, total: unknown, value: unknown, key: unknown): unknown {
   const { create } = aggregator;
   const result = aggregator.add(total ?? (create === null ? null : create()), value, key);

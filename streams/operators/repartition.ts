@@ -1,6 +1,6 @@
-// core: internal topics between steps: they bring records with the same new key to one task.
-import type { AnyCodec, OutputTopic, RepartitionSpec, Step } from "../topology/step.ts";
-import type { StepDefinition } from "../topology/topology.ts";
+// core: internal topics between operators: they bring records with the same new key to one task.
+import type { AnyCodec, Operator, OutputTopic, RepartitionSpec } from "../topology/operator.ts";
+import type { OperatorDefinition } from "../topology/topology.ts";
 import { type Change, changeCodec } from "./change-codec.ts";
 import { encoderOf } from "./stateless.ts";
 import { userFunction } from "./user-function.ts";
@@ -22,10 +22,10 @@ function outputOf(topic: RepartitionSpec): OutputTopic {
 }
 
 /** Writes a stream to the topic. */
-export function repartitionSink(input: Step, options: RepartitionOptions): StepDefinition {
+export function repartitionSink(input: Operator, options: RepartitionOptions): OperatorDefinition {
   const { topic, key: keyCodec, value: valueCodec, keepsNoKey = false } = options;
   const label = `repartition ${topic.name}`;
-  const definition: StepDefinition = {
+  const definition: OperatorDefinition = {
     kind: "repartition",
     label,
     inputs: [input],
@@ -43,7 +43,7 @@ export function repartitionSink(input: Step, options: RepartitionOptions): StepD
 }
 
 /** Reads it again, in the tasks of the next part. */
-export function repartitionSource(options: RepartitionOptions): StepDefinition {
+export function repartitionSource(options: RepartitionOptions): OperatorDefinition {
   const { topic, key, value } = options;
   const name = topicNameOf(topic);
   return {
@@ -68,8 +68,12 @@ function orNull(codec: AnyCodec): AnyCodec {
 
 type GroupKey = (value: never, key: never) => unknown;
 
-/** Sends each change of a table to its group. If the row changes groups, it first leaves the old one. */
-export function tableGroupSink(input: Step, select: GroupKey, options: RepartitionOptions): StepDefinition {
+/** Sends each change of a table to its group. If the entry changes groups, it first leaves the old one. */
+export function tableGroupSink(
+  input: Operator,
+  select: GroupKey,
+  options: RepartitionOptions,
+): OperatorDefinition {
   const { topic, key: keyCodec, value: valueCodec } = options;
   const label = `group ${topic.name}`;
   return {
@@ -100,7 +104,7 @@ export function tableGroupSink(input: Step, select: GroupKey, options: Repartiti
 }
 
 /** Reads the changes again. */
-export function tableGroupSource(options: RepartitionOptions): StepDefinition {
+export function tableGroupSource(options: RepartitionOptions): OperatorDefinition {
   return {
     ...repartitionSource({ ...options, value: changeCodec(options.value) }),
     start: (_task, next) => (key, change, timestamp) => {

@@ -2,35 +2,38 @@
 // apart than the difference. For each record there is a window that ends with it, and one that begins right
 // after it once another record falls into that one. Records that are younger than the difference share the
 // window from 0 on.
-import type { Row } from "../state/row.ts";
+import type { Entry } from "../state/entry.ts";
 import type { StoreSpec } from "../state/store-spec.ts";
-import type { Receive, TaskContext } from "../topology/step.ts";
-import type { StepDefinition } from "../topology/topology.ts";
-import { type Aggregation, stepsOf } from "./aggregate.ts";
+import type { Receive, TaskContext } from "../topology/operator.ts";
+import type { OperatorDefinition } from "../topology/topology.ts";
+import { type Aggregation, operatorsOf } from "./aggregate.ts";
 import { type Aggregator, addTo } from "./aggregator.ts";
-import { RowsByKey, RowsByTime } from "./rows-by-key.ts";
+import { EntriesByKey, EntriesByTime } from "./entries-by-key.ts";
 import { tableResults } from "./table-results.ts";
 import type { OpenView } from "./table-view.ts";
 import { closeTimeOf, type SlidingWindows, type Windowed } from "./windows.ts";
 
-export function slidingWindowSteps(aggregation: Aggregation, windows: SlidingWindows): StepDefinition[] {
-  return stepsOf(aggregation, (task, next, aggregator) => {
-    const sliding = new SlidingStep(task, next, aggregation, windows, aggregator);
+export function slidingWindowOperators(
+  aggregation: Aggregation,
+  windows: SlidingWindows,
+): OperatorDefinition[] {
+  return operatorsOf(aggregation, (task, next, aggregator) => {
+    const sliding = new SlidingOperator(task, next, aggregation, windows, aggregator);
     return (key, value, timestamp) => sliding.add(key, value, timestamp);
   });
 }
 
-function windowsOf(task: TaskContext, store: StoreSpec): RowsByKey {
-  return task.shared(store, () => new RowsByKey(task, task.rowStore(store), ({ from }) => from));
+function windowsOf(task: TaskContext, store: StoreSpec): EntriesByKey {
+  return task.shared(store, () => new EntriesByKey(task, task.entryStore(store), ({ from }) => from));
 }
 
 /** Reads windows by key and start. */
 export function slidingWindowView({ store }: Aggregation): OpenView {
   return (task) => {
-    const rows = windowsOf(task, store);
+    const entries = windowsOf(task, store);
     return (given) => {
       const { key, start } = given as Windowed<unknown>;
-      return rows.of(key).find(({ from }) => from === start) ?? null;
+      return entries.of(key).find(({ from }) => from === start) ?? null;
     };
   };
 }
@@ -41,13 +44,13 @@ interface Total {
   readonly timestamp: number;
 }
 
-class SlidingStep {
+class SlidingOperator {
   readonly #difference: number;
   readonly #aggregator: Aggregator;
-  readonly #rows: RowsByKey;
+  readonly #entries: EntriesByKey;
   /** Windows whose final results are to come; null: every change leaves. */
-  readonly #open: RowsByTime | null;
-  readonly #emit: (row: Row, before: unknown) => void;
+  readonly #open: EntriesByTime | null;
+  readonly #emit: (entry: Entry, before: unknown) => void;
   readonly #reach: (timestamp: number) => void;
   /** Windows that end before are closed. */
   #closeTime = Number.NEGATIVE_INFINITY;
@@ -63,22 +66,24 @@ class SlidingStep {
     const difference = windows.differenceMs;
     this.#difference = difference;
     this.#aggregator = aggregator;
-    const keyOf = ({ key, from }: Row): Windowed<unknown> => ({ key, start: from, end: from + difference });
-    const rows = windowsOf(task, spec);
+    const keyOf = ({ key, from }: Entry): Windowed<unknown> => ({ key, start: from, end: from + difference });
+    const entries = windowsOf(task, spec);
     const emit = windows.isFinal ? null : task.shared(aggregation, () => tableResults(task, next, keyOf));
-    this.#rows = rows;
-    this.#emit = (row, before) => emit?.(row, before);
-    // Final results wait in a list of their own: the rows are still needed for later windows.
-    const open = task.shared(windows, () => new RowsByTime(task, spec, ({ from }) => from + difference));
+    this.#entries = entries;
+    this.#emit = (entry, before) => emit?.(entry, before);
+    // Final results wait in a list of their own: the entries are still needed for later windows.
+    const open = task.shared(windows, () => new EntriesByTime(task, spec, ({ from }) => from + difference));
     this.#open = windows.isFinal ? open : null;
     const time = task.time(spec.name, () => {
       this.#closeTime = closeTimeOf(windows, time.value);
-      for (const row of open.takeBefore(this.#closeTime)) next(keyOf(row), row.value, row.timestamp, null);
+      for (const entry of open.takeBefore(this.#closeTime))
+        next(keyOf(entry), entry.value, entry.timestamp, null);
       const before = this.#closeTime - 3 * difference;
-      if (rows.takeBefore(before).length > 0) rows.store.expire(before);
+      if (entries.takeBefore(before).length > 0) entries.store.expire(before);
     });
     this.#closeTime = closeTimeOf(windows, time.value);
-    for (const row of rows.all()) if (row.from + difference >= this.#closeTime) this.#open?.push(row);
+    for (const entry of entries.all())
+      if (entry.from + difference >= this.#closeTime) this.#open?.push(entry);
     this.#reach = (timestamp) => {
       time.reach(timestamp);
       // After a failed record the time has gone back.
@@ -97,7 +102,7 @@ class SlidingStep {
 
   #add(key: unknown, value: unknown, timestamp: number): void {
     const difference = this.#difference;
-    const near = this.#rows
+    const near = this.#entries
       .of(key)
       .filter(({ from }) => from >= timestamp - 2 * difference && from <= timestamp + 1)
       .reverse();
@@ -106,18 +111,18 @@ class SlidingStep {
     let after: Total | null = null;
     let before: Total | null = null;
     let previous: number | null = null;
-    for (const row of near) {
-      const end = row.from + difference;
-      const total = { value: row.value, timestamp: row.timestamp };
-      if (row.from > timestamp) continue;
+    for (const entry of near) {
+      const end = entry.from + difference;
+      const total = { value: entry.value, timestamp: entry.timestamp };
+      if (entry.from > timestamp) continue;
       if (end < timestamp) {
         before = total;
-        previous ??= row.timestamp;
+        previous ??= entry.timestamp;
         break;
       }
       if (end > timestamp) after ??= total;
-      else if (row.timestamp < timestamp) previous = row.timestamp;
-      this.#put(key, row.from, total, value, timestamp);
+      else if (entry.timestamp < timestamp) previous = entry.timestamp;
+      this.#put(key, entry.from, total, value, timestamp);
     }
     if (previous !== null && !starts.has(previous + 1) && previous + 1 + difference >= timestamp)
       this.#put(key, previous + 1, null, value, timestamp);
@@ -129,15 +134,15 @@ class SlidingStep {
   }
 
   #addEarly(key: unknown, value: unknown, timestamp: number): void {
-    const near = this.#rows.of(key).filter(({ from }) => from <= timestamp + 1);
+    const near = this.#entries.of(key).filter(({ from }) => from <= timestamp + 1);
     const starts = new Set(near.map(({ from }) => from));
     const first = near.find(({ from }) => from === 0);
     const all: Total | null = first === undefined ? null : { value: first.value, timestamp: first.timestamp };
     let after: Total | null = null;
-    for (const row of near) {
-      if (row.from === 0 || row.from > timestamp) continue;
-      after = { value: row.value, timestamp: row.timestamp };
-      this.#put(key, row.from, after, value, timestamp);
+    for (const entry of near) {
+      if (entry.from === 0 || entry.from > timestamp) continue;
+      after = { value: entry.value, timestamp: entry.timestamp };
+      this.#put(key, entry.from, after, value, timestamp);
     }
     if (after === null && all !== null && all.timestamp > timestamp) after = all;
     if (!starts.has(timestamp + 1)) this.#putAfter(key, timestamp, after);
@@ -162,13 +167,13 @@ class SlidingStep {
 
   #set(key: unknown, start: number, { value, timestamp }: Total): void {
     if (start + this.#difference < this.#closeTime) return;
-    const known = this.#rows.of(key).find(({ from }) => from === start);
-    const row = known ?? this.#rows.store.create(key, start, 0);
-    const before = row.value;
+    const known = this.#entries.of(key).find(({ from }) => from === start);
+    const entry = known ?? this.#entries.store.create(key, start, 0);
+    const before = entry.value;
     if (known === undefined) {
-      this.#rows.add(row, value, timestamp);
-      this.#open?.push(row);
-    } else this.#rows.store.set(row, value, timestamp);
-    this.#emit(row, before);
+      this.#entries.add(entry, value, timestamp);
+      this.#open?.push(entry);
+    } else this.#entries.store.set(entry, value, timestamp);
+    this.#emit(entry, before);
   }
 }
