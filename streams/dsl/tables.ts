@@ -1,4 +1,4 @@
-// core: adds tables to a topology: the last value of each key of a topic or a stream.
+// core: adds tables to a topology. A table holds the latest value per key of a topic or a stream.
 import type { AnyTopic } from "../../client/topics/topic.ts";
 import { storeView, type TableEntries, tableOperator } from "../operators/table-operators.ts";
 import { versionsCodec } from "../operators/versions.ts";
@@ -9,10 +9,10 @@ import type { GlobalTableSpec, Graph, StreamNode, TableNode } from "./graph.ts";
 
 interface TableSettings {
   readonly name: string;
-  /** The entries are kept, whether an operator needs them or not. */
+  /** Materialize the table even if no operator reads it. */
   readonly isKept: boolean;
   readonly historyMs: number;
-  /** A topic that has the entries already. */
+  /** The topic that the table is read from with the timestamps of its records; otherwise null. */
   readonly topic: string | null;
 }
 
@@ -21,15 +21,16 @@ export function addTable(graph: Graph, input: StreamNode, settings: TableSetting
   const isVersioned = historyMs > 0;
   const key = codecFor(input.key, "key", name);
   const value = codecFor(input.value, "value", name);
-  const spec: StoreSpec = {
-    name,
-    kind: "table",
-    key,
-    value: isVersioned ? versionsCodec(value) : value,
-    isResident: false,
-    // The topic has single values, and no history.
-    changelog: topic === null || isVersioned ? "own" : { topic },
-  };
+  // The source topic cannot serve as the changelog: compaction and retention remove values that the table
+  // still holds, and the topic may contain records that the table has rejected.
+  const base = { name, kind: "table", key, isResident: false, changelog: "own" } as const;
+  const { source } = input.operator;
+  let spec: StoreSpec = { ...base, value: isVersioned ? versionsCodec(value) : value };
+  if (source?.isTable === true && !isVersioned) {
+    spec = { ...spec, sourceTopic: source.topics[0]! };
+    // Tables with a `time` option have always had a changelog of encoded values, and keep that format.
+    if (topic !== null) spec = { ...spec, value: source.value, holdsSourceBytes: true };
+  }
   const stores: StoreSpec[] = [];
   const entries: TableEntries = { spec, historyMs: isVersioned ? historyMs : null, isNeeded: false };
   const need = (): void => {
@@ -54,7 +55,7 @@ export function addTable(graph: Graph, input: StreamNode, settings: TableSetting
   };
 }
 
-/** The table of a topic, which is there once. */
+/** Adds the table of a topic. Its store is named after the topic unless it has a name of its own. */
 export function addTopicTable(
   graph: Graph,
   topic: AnyTopic,

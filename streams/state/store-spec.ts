@@ -1,20 +1,27 @@
-// core: what a store of an operator keeps, and for how long.
+// core: the description of a state store: its entries, their codecs, and where they are restored from.
 import type { Codec } from "../../client/topics/codecs.ts";
 
 export interface StoreSpec {
   readonly name: string;
   /**
-   * "table": an entry for each key. "windows": one for each key and window, found by the start of the window.
-   * "sessions" and "records" have any number of entries for a key; their operator finds them by itself.
+   * "table": one entry per key. "windows": one per key and window start. "sessions" and "records": any number
+   * per key, which the operator indexes itself.
    */
   readonly kind: "table" | "windows" | "sessions" | "records";
   readonly key: Codec<unknown, unknown>;
   readonly value: Codec<unknown, unknown>;
-  /** All entries are in memory. Others are read from disk when they are needed. */
+  /** True if all entries stay in memory. Otherwise they are read from disk on demand. */
   readonly isResident: boolean;
+  /** "own": the store has a changelog topic. A global table is loaded from the topic it names instead. */
+  readonly changelog: "own" | { readonly topic: string };
   /**
-   * Where its entries are restored from. "own": a changelog topic. A name: that topic has them already. Null:
-   * nowhere, the entries are lost with the folder.
+   * The topic that an unversioned table is read from. If the application has consumed that topic
+   * without writing this store's changelog, the store is seeded from it.
    */
-  readonly changelog: "own" | { readonly topic: string } | null;
+  readonly sourceTopic?: string;
+  /**
+   * True if entries hold the value bytes of the source record unchanged. `value` is then the source's own
+   * codec and is used only to decode.
+   */
+  readonly holdsSourceBytes?: boolean;
 }
