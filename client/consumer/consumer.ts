@@ -51,6 +51,8 @@ interface ConsumerRole {
   readonly isInstanceIdGenerated?: boolean;
   /** A seek to the record in hand retries that record, so it stays in its topic even if that was replaced. */
   readonly retriesBySeek?: boolean;
+  /** Replaces `offsetReset`, topic by topic. */
+  readonly offsetResetOf?: (topic: string) => "earliest" | "latest";
 }
 
 /** How far the consumer is behind in a partition. */
@@ -84,15 +86,13 @@ export class ConsumerClient<T extends AnyTopic = RawTopic>
   #closing = Promise.resolve();
 
   /** Throws ClientError INVALID_OPTION. Connects at the first `assign` or `subscribe`. */
-  constructor(
-    env: ClientEnv,
-    options: ConsumerOptions<T>,
-    { isInstanceIdGenerated = false, retriesBySeek = false }: ConsumerRole = {},
-  ) {
+  constructor(env: ClientEnv, options: ConsumerOptions<T>, role: ConsumerRole = {}) {
     const settings = readConsumerOptions(options);
+    const { isInstanceIdGenerated = false, retriesBySeek = false } = role;
+    const { offsetResetOf = () => settings.offsetReset } = role;
     const onInvalid = options.onInvalid ?? null;
     const cluster = new Cluster(env, settings);
-    const check = new PositionCheck(env, cluster, settings);
+    const check = new PositionCheck(env, cluster, settings, offsetResetOf);
     const topics = new TopicTable(options.topics ?? null);
     const assigned = new AssignedPartitions({
       wakeFetcher: () => this.#fetcher.wake(),
@@ -210,6 +210,16 @@ export class ConsumerClient<T extends AnyTopic = RawTopic>
       const lag = isKnown ? Math.max(0, end - Math.max(logStart, position)) : null;
       return { topic, partition, position, highWatermark: end < 0 ? null : end, lag };
     });
+  }
+
+  /**
+   * Returns the assigned partitions that had nothing more to read at their last fetch. With `readCommitted`,
+   * records of open transactions count as lag, but not here: they cannot be read yet.
+   */
+  caughtUp(): TopicPartition[] {
+    return this.#assigned.all.flatMap(({ reader: { topic, partition, isCaughtUp } }) =>
+      isCaughtUp ? [{ topic, partition }] : [],
+    );
   }
 
   /** Returns the consumer's member id and generation. Throws `ClientError` NO_GROUP. */

@@ -170,6 +170,12 @@ export class PartitionReader {
     return this.#logStart;
   }
 
+  /** Everything that the broker let this consumer read at the last fetch has been handed out. */
+  get isCaughtUp(): boolean {
+    if (this.#readableEnd < 0 || this.#position < 0) return false;
+    return Math.max(this.#logStart, this.#position) >= this.#readableEnd;
+  }
+
   /** What stops this partition until a seek. */
   get failure(): Error | null {
     return this.#failure;

@@ -14,11 +14,18 @@ import type { PartitionReader } from "./partition-reader.ts";
 const deposedLeaderMs = 5_000;
 
 export class PositionCheck {
+  readonly offsetResetOf: (topic: string) => ConsumerSettings["offsetReset"];
   readonly #env: ClientEnv;
   readonly #cluster: Cluster;
   readonly #settings: ConsumerSettings;
 
-  constructor(env: ClientEnv, cluster: Cluster, settings: ConsumerSettings) {
+  constructor(
+    env: ClientEnv,
+    cluster: Cluster,
+    settings: ConsumerSettings,
+    offsetResetOf = (_topic: string): ConsumerSettings["offsetReset"] => settings.offsetReset,
+  ) {
+    this.offsetResetOf = offsetResetOf;
     this.#env = env;
     this.#cluster = cluster;
     this.#settings = settings;
@@ -113,7 +120,7 @@ export class PositionCheck {
     if (this.#settings.offsetReset === "error") {
       throw new OffsetOutOfRangeError({ topic, partition, offset: fetchOffset }, start!.offset, end!.offset);
     }
-    const to = this.#settings.offsetReset === "earliest" ? start! : end!;
+    const to = this.offsetResetOf(topic) === "earliest" ? start! : end!;
     const facts = { topic, partition, from: fetchOffset, to: to.offset };
     this.#env.log.warn(facts, "the position is out of range, reading continues at another offset");
     reader.seek(to.offset, to.leaderEpoch);

@@ -114,6 +114,7 @@ export class GroupSession {
       offsets,
       topics,
       isRetryTopic,
+      offsetResetOf: check.offsetResetOf,
       lookUp: (queries) => check.lookUp(queries),
     });
     this.#coordinator = coordinator;

@@ -29,6 +29,7 @@ interface StartOffsetsParts {
   readonly topics: TopicLookup;
   /** Retry topics of a run are always read from the log start. */
   readonly isRetryTopic: (topic: string) => boolean;
+  readonly offsetResetOf: (topic: string) => ConsumerSettings["offsetReset"];
   readonly lookUp: (queries: readonly OffsetQuery[]) => Promise<OffsetAnswer[]>;
 }
 
@@ -49,7 +50,9 @@ export class StartOffsets {
 
   /** The member subscribes or changes its subscription: what exists now was not added later. */
   subscribed(subscription: Subscription): void {
-    if (this.#parts.settings.offsetReset !== "latest") return;
+    const { settings, offsetResetOf } = this.#parts;
+    const resets = subscription.kind === "names" ? subscription.topics.map(offsetResetOf) : [];
+    if (![settings.offsetReset, ...resets].includes("latest")) return;
     this.#looking = this.#looking.then(() => this.#rememberShapes(subscription)).catch(() => {});
   }
 
@@ -64,11 +67,11 @@ export class StartOffsets {
 
   /** One answer for each partition, in the same order. Rejects as `lookUp` does. */
   async find(partitions: readonly TopicPartition[]): Promise<OffsetAnswer[]> {
-    const { settings, isRetryTopic, lookUp } = this.#parts;
+    const { offsetResetOf, isRetryTopic, lookUp } = this.#parts;
     const { earliest, latest } = listOffsetsAt;
     const found = await lookUp(
       partitions.map(({ topic, partition }) => {
-        const isFromStart = settings.offsetReset === "earliest" || isRetryTopic(topic);
+        const isFromStart = offsetResetOf(topic) === "earliest" || isRetryTopic(topic);
         return { topic, partition, timestamp: isFromStart ? earliest : latest };
       }),
     );
