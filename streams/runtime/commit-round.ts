@@ -1,111 +1,125 @@
-// shell: one commit of all tasks: what they hold back goes on, changed entries go to the changelogs, and then
-// everything is made valid together with the offsets. The disk gets the entries last, so it is never ahead of
-// what is committed.
+// shell: one commit of all tasks. Their changed entries go to the changelogs, and their offsets and stream
+// times to the group. The state folder is written last, so that it is never ahead of what is committed.
 import type { ConsumerClient } from "../../client/consumer/consumer.ts";
 import type { OffsetCommit } from "../../client/group/offset-commit.ts";
-import { topicPartitionKey } from "../../client/topic-partition.ts";
+import { topicPartitionKey, topicPartitionKeys } from "../../client/topic-partition.ts";
 import { StreamsError } from "../errors.ts";
 import type { StateDisk } from "../state/state-disk.ts";
+import type { InputQueue } from "../task/input-queue.ts";
+import type { RunningSlot } from "./active-tasks.ts";
 import { type ChangelogEnds, type CommittedTimes, encodeMetadata } from "./commit-metadata.ts";
-import type { TaskSlot } from "./task-slot.ts";
 import type { StoreCommit, StoreReplica } from "./task-state.ts";
-import type { Writes } from "./writes.ts";
+import type { ChangelogOutput, Writes } from "./writes.ts";
 
-interface CommittedPosition {
+interface LastCommit {
   readonly offset: number;
-  /** After a rewind, the same offset may be of a new topic. */
+  /** After a rewind, the same offset may belong to a new topic. */
   readonly rewinds: number;
-  /** The offset with the id of the topic it was read from; undefined: that topic has been replaced. */
+  /** The offset with the id of the topic it was read from; undefined if that topic has been replaced. */
   readonly commit: OffsetCommit | undefined;
+  /** The task's stream times as of its last commit of any partition. */
+  readonly times: ReadonlyMap<string, number>;
 }
 
-/** The offsets that were committed last, by partition. */
-export type CommittedPositions = Map<string, CommittedPosition>;
+/** A task that restarts has new queues, and so commits everything again. */
+export type LastCommits = WeakMap<InputQueue, LastCommit>;
 
 interface TaskOffset extends OffsetCommit {
+  readonly topicId?: string | undefined;
   readonly times: CommittedTimes;
   readonly stores: readonly StoreReplica[];
 }
 
-export class CommitRound {
-  readonly offsets: readonly TaskOffset[];
-  readonly #stores: readonly StoreCommit[];
+/** The records of a partition before this offset are no longer needed. */
+export interface ObsoleteRecords {
+  readonly topic: string;
+  /** The topic's id, or its name where brokers have no ids. */
+  readonly topicId: string;
+  readonly partition: number;
+  readonly before: number;
+}
 
-  /** Takes what the tasks have changed since the last round. Nothing may work on records meanwhile. */
-  constructor(slots: readonly TaskSlot[], consumer: ConsumerClient, committed: CommittedPositions) {
-    this.#stores = slots.flatMap(({ state }) => state.stores.flatMap((entries) => entries.take() ?? []));
-    const assigned = new Set(consumer.assignment().map(topicPartitionKey));
+export class CommitRound {
+  readonly offsets: TaskOffset[] = [];
+  readonly #stores: readonly StoreCommit[];
+  readonly #consumer: ConsumerClient;
+  readonly #last: LastCommits;
+
+  /** Takes what the tasks have changed since the last round. They must have no pending work. */
+  constructor(
+    slots: readonly RunningSlot[],
+    consumer: ConsumerClient,
+    last: LastCommits,
+    hasOutputs: boolean,
+  ) {
+    this.#consumer = consumer;
+    this.#last = last;
+    this.#stores = slots.flatMap(({ state }) => state.stores.flatMap((store) => store.take() ?? []));
+    const assigned = topicPartitionKeys(consumer.assignment());
     const changed = new Set(
       this.#stores.flatMap(({ entries, changes }) => (changes.length > 0 ? [entries] : [])),
     );
-    this.offsets = slots.flatMap(({ task, state }) => {
-      const operators = task!.times;
-      const stores = state.stores.filter(({ spec }) => spec.changelog === "own");
-      const moved = task!.queues.flatMap((queue) => {
-        const key = topicPartitionKey(queue);
-        const { topic, partition, rewinds } = queue;
-        const position = assigned.has(key) ? consumer.position(queue) : -1;
-        // Markers of transactions at the end of a log count as read, too.
-        const offset = queue.size > 0 ? queue.position : Math.max(queue.position, position);
-        const last = committed.get(key);
-        if (offset < 0 || (last?.offset === offset && last.rewinds === rewinds)) return [];
-        // The task has had no record of this topic, and an offset of a deleted one would fail the commit.
-        if (queue.position < 0 && consumer.isTopicMissing(topic)) return [];
-        const [commit] = consumer.withTopicIds([{ topic, partition, offset }]);
-        committed.set(key, { offset, rewinds, commit });
-        return [{ topic, partition, offset, ...commit, times: { time: queue.time, operators }, stores }];
-      });
-      if (moved.length > 0 || !stores.some((entries) => changed.has(entries))) return moved;
-      // Timers change stores without any input. One offset is then committed again, for its metadata.
-      for (const queue of task!.queues) {
-        const last = committed.get(topicPartitionKey(queue))?.commit;
-        if (last === undefined || consumer.isTopicMissing(queue.topic)) continue;
-        const [commit] = consumer.withTopicIds([last]);
-        if (commit !== undefined) return [{ ...commit, times: { time: queue.time, operators }, stores }];
-      }
-      return [];
-    });
+    for (const slot of slots) {
+      const hasChanges = slot.state.stores.some((store) => changed.has(store));
+      this.#addOffsets(slot, assigned, hasChanges);
+    }
+    // The group fences only transactions that have an offset, and a timer writes results without input.
+    for (const slot of slots)
+      if (hasOutputs && this.offsets.length === 0) this.#addOffsets(slot, assigned, true);
   }
 
-  get isEmpty(): boolean {
-    return this.offsets.length === 0 && this.#stores.every(({ changes }) => changes.length === 0);
-  }
-
-  /** Resolves when the producer has all changes of entries. */
-  async write(writes: Writes): Promise<void> {
-    for (const store of this.#stores) {
-      const { entries, changes } = store;
-      if (entries.spec.changelog !== "own" || changes.length === 0) continue;
-      const { partition } = entries;
-      const records = changes.map(({ key, value, timestamp }) => ({
-        key,
-        value,
-        timestamp: Math.max(0, timestamp),
-        partition,
-      }));
-      await writes.write(entries.changelog!, records, (nextOffset) => {
-        store.nextOffset = nextOffset;
-      });
+  /** Adds the task's offsets that have moved. If none has, one is repeated whenever its metadata is new. */
+  #addOffsets({ task, state }: RunningSlot, assigned: ReadonlySet<string>, isNeeded: boolean): void {
+    const { queues, times } = task;
+    const stores = state.stores.filter(({ spec }) => spec.changelog === "own");
+    const count = this.offsets.length;
+    const add = (queue: InputQueue, commit: OffsetCommit | undefined): void => {
+      if (commit !== undefined)
+        this.offsets.push({ ...commit, times: { time: queue.time, operators: times }, stores });
+    };
+    for (const queue of queues) add(queue, this.#movedOffset(queue, assigned, times));
+    for (const queue of queues) {
+      const last = this.#last.get(queue);
+      if (last === undefined) continue;
+      this.#last.set(queue, { ...last, times });
+      if (this.offsets.length > count || (!isNeeded && areEqual(last.times, times))) continue;
+      if (last.commit === undefined || this.#consumer.isTopicMissing(queue.topic)) continue;
+      add(queue, this.#consumer.withTopicIds([last.commit])[0]);
     }
   }
 
-  /** Rejects if anything was not written. */
+  #movedOffset(
+    queue: InputQueue,
+    assigned: ReadonlySet<string>,
+    times: ReadonlyMap<string, number>,
+  ): OffsetCommit | undefined {
+    const { topic, partition, rewinds } = queue;
+    const position = assigned.has(topicPartitionKey(queue)) ? this.#consumer.position(queue) : -1;
+    // Transaction markers at the end of the log count as processed.
+    const offset = queue.size > 0 ? queue.position : Math.max(queue.position, position);
+    const last = this.#last.get(queue);
+    if (offset < 0 || (last?.offset === offset && last.rewinds === rewinds)) return undefined;
+    // The task has read no record of this topic, and an offset of a deleted topic would fail the commit.
+    if (queue.position < 0 && this.#consumer.isTopicMissing(topic)) return undefined;
+    const [commit] = this.#consumer.withTopicIds([{ topic, partition, offset }]);
+    this.#last.set(queue, { offset, rewinds, commit, times: last?.times ?? times });
+    return commit;
+  }
+
+  /** Rejects if anything since the last round was not written. */
   async commit(writes: Writes): Promise<void> {
-    await writes.commit(() => {
+    await writes.commit(this.#stores.flatMap(changelogOutputOf), () => {
       const written = new Map(this.#stores.map(({ entries, nextOffset }) => [entries, nextOffset]));
       return this.offsets.map(({ times, stores, ...offset }) => {
         const ends: ChangelogEnds = Object.fromEntries(
-          stores.map((entries) => [
-            entries.changelogId,
-            Math.max(entries.offset, written.get(entries) ?? -1),
-          ]),
+          stores.map((store) => [store.changelogId, Math.max(store.offset, written.get(store) ?? -1)]),
         );
         return { ...offset, metadata: encodeMetadata(times, ends) };
       });
     });
   }
 
-  /** Brings the disk up to what is committed. */
+  /** Writes the committed changes to the state folder. */
   async save(disk: StateDisk): Promise<void> {
     for (const store of this.#stores) {
       if (store.entries.spec.changelog === "own") continue;
@@ -121,24 +135,35 @@ export class CommitRound {
         if (expiredBefore !== null) await entries.deleteExpired(expiredBefore);
     } catch (error) {
       const text = `the state folder cannot be written: ${(error as Error).message}`;
-      throw new StreamsError(
-        "STATE_UNUSABLE",
-        `${text}; nothing is lost: the changelogs have its entries`,
-        error,
-      );
+      throw new StreamsError("STATE_UNUSABLE", `${text}; the state is safe in the changelogs`, error);
     }
   }
 
-  /** Parts of changelogs whose entries have expired. */
-  takeDeletable(): { readonly topic: string; readonly partition: number; readonly before: number }[] {
+  /** The beginnings of changelogs in which all entries have expired. */
+  takeExpired(): ObsoleteRecords[] {
     return this.#stores.flatMap(({ entries }) => {
-      const before = entries.spec.changelog === "own" ? entries.takeDeletable() : null;
-      return before === null ? [] : [{ topic: entries.changelog!, partition: entries.partition, before }];
+      const { spec, changelog, changelogId: topicId, partition } = entries;
+      const before = spec.changelog === "own" ? entries.takeDeletable() : null;
+      return before === null ? [] : [{ topic: changelog!, topicId, partition, before }];
     });
   }
+}
 
-  /** Entries that were not used for long leave the memory. */
-  trim(rowsMax: number): void {
-    for (const { entries } of this.#stores) entries.trim(rowsMax);
-  }
+function changelogOutputOf(store: StoreCommit): ChangelogOutput[] {
+  const { spec, changelog, partition } = store.entries;
+  if (spec.changelog !== "own" || store.changes.length === 0) return [];
+  const records = store.changes.map(({ key, value, timestamp }) => ({
+    key,
+    value,
+    timestamp: Math.max(0, timestamp),
+    partition,
+  }));
+  const onWritten = (nextOffset: number): void => {
+    store.nextOffset = nextOffset;
+  };
+  return [{ topic: changelog!, records, onWritten }];
+}
+
+function areEqual(one: ReadonlyMap<string, number>, other: ReadonlyMap<string, number>): boolean {
+  return one.size === other.size && [...one].every(([name, time]) => other.get(name) === time);
 }

@@ -1,77 +1,135 @@
-// shell: records that were given up go to the dead-letter topic of their topic, together with the other
-// results.
+// shell: turns the records that `onError` has given up into records of their dead-letter topics, which it
+// creates if necessary. They are committed together with the other results.
+import type { Clock } from "../../base/ports/clock.ts";
 import type { AdminClient } from "../../client/admin/admin.ts";
-import { ClientError, hasBrokerCode } from "../../client/errors.ts";
-import type { FailurePolicy } from "../../client/run/failure-policy.ts";
+import type { NewTopic } from "../../client/admin/topic-calls.ts";
+import { asError, hasBrokerCode, hasClientCode, isRetriable } from "../../client/errors.ts";
 import { errorHeaders, FailureTopics } from "../../client/run/retry-topics.ts";
+import { StreamsError } from "../errors.ts";
 import type { FailedRecord } from "../task/task.ts";
-import type { OutputBuffer } from "./output-buffer.ts";
+import type { OutputRecord } from "../topology/operator.ts";
+import { findTopicLimits } from "./cluster-topics.ts";
+import type { TopicLimits } from "./output-buffer.ts";
+import { producerRecordBytesMax, refusalOf } from "./record-limits.ts";
+import type { StreamsSettings } from "./run-options.ts";
+import type { TopicOutput } from "./writes.ts";
+
+interface DeadLettersDeps {
+  readonly clock: Clock;
+  readonly admin: AdminClient;
+  readonly settings: StreamsSettings;
+}
 
 export class DeadLetters {
-  readonly #admin: AdminClient;
-  readonly #outputs: OutputBuffer;
+  readonly #deps: DeadLettersDeps;
   readonly #topics: FailureTopics;
-  /** Topics that exist. */
-  readonly #ready = new Set<string>();
-  #waiting: { readonly to: string; readonly failed: FailedRecord }[] = [];
+  /** Of the dead-letter topics that are known to exist. */
+  readonly #limits = new Map<string, TopicLimits>();
+  #waiting: FailedRecord[] = [];
 
-  constructor(admin: AdminClient, outputs: OutputBuffer, policy: FailurePolicy) {
-    this.#admin = admin;
-    this.#outputs = outputs;
-    this.#topics = new FailureTopics(policy);
+  constructor(deps: DeadLettersDeps) {
+    this.#deps = deps;
+    this.#topics = new FailureTopics(deps.settings.onError);
+  }
+
+  get isEmpty(): boolean {
+    return this.#waiting.length === 0;
   }
 
   add(failed: FailedRecord): void {
-    const to = this.#topics.deadLetterTopic(failed.topic);
-    if (to !== null) this.#waiting.push({ to, failed });
+    this.#waiting.push(failed);
   }
 
-  /** Gives what was added to the outputs. A missing topic is created first. */
-  async prepare(): Promise<void> {
-    if (this.#waiting.length === 0) return;
-    const waiting = this.#waiting;
+  /** For a restart, which a deleted dead-letter topic may have caused. */
+  clear(): void {
     this.#waiting = [];
-    for (const { to, failed } of waiting) {
-      if (!this.#ready.has(to)) await this.#ensure(to, failed.topic);
-      this.#ready.add(to);
-      this.#write(to, failed);
-    }
+    this.#limits.clear();
   }
 
-  #write(to: string, { topic, partition, raw, attempts, error }: FailedRecord): void {
+  /** Rejects with StreamsError WRONG_TOPIC if a letter cannot be written. All letters then keep waiting. */
+  async take(): Promise<TopicOutput[]> {
+    const outputs = new Map<string, OutputRecord[]>();
+    for (const failed of this.#waiting) {
+      const topic = this.#topics.deadLetterTopic(failed.topic)!;
+      const limits = this.#limits.get(topic) ?? (await this.#prepare(topic, failed));
+      if (!outputs.has(topic)) outputs.set(topic, []);
+      outputs.get(topic)!.push(this.#letterOf(failed, topic, limits));
+    }
+    this.#waiting = [];
+    return [...outputs].map(([topic, records]) => ({ topic, records }));
+  }
+
+  #letterOf(failed: FailedRecord, to: string, limits: TopicLimits): OutputRecord {
+    const { topic, partition, raw, attempts, error } = failed;
     const { offset, timestamp, key, value, headers } = raw;
-    const origin = { topic, partition, offset, timestamp };
-    const write = this.#outputs.writer({ name: to, isInternal: false });
+    const facts = { origin: { topic, partition, offset, timestamp }, attempts };
     const cause = error.cause instanceof Error ? error.cause : error;
-    const record = { key, value, timestamp: Math.max(0, timestamp) };
-    this.#outputs.mark();
-    try {
-      write({ ...record, headers: errorHeaders(headers, { origin, attempts }, cause) });
-    } catch {
-      // With a short text the record is hardly larger than it was.
-      write({ ...record, headers: errorHeaders(headers, { origin, attempts }, cause, true) });
-    }
+    // With the record's own timestamp, retention could delete the letter at once, or the broker refuse it.
+    const record = { key, value, timestamp: Math.floor(this.#deps.clock.wallMs()) };
+    const full = { ...record, headers: errorHeaders(headers, facts, cause) };
+    if (refusalOf(limits, full) === null) return full;
+    const short = { ...record, headers: errorHeaders(headers, facts, cause, true) };
+    const refusal = refusalOf(limits, short);
+    if (refusal === null) return short;
+    throw unwritable(failed, to, `${refusal}; change the topic's settings`);
   }
 
-  async #ensure(name: string, like: string): Promise<void> {
-    const described = await this.#admin.describeTopics([like]);
-    const { partitions } = described[0]!;
+  async #prepare(topic: string, failed: FailedRecord): Promise<TopicLimits> {
+    const { admin } = this.#deps;
     try {
-      await this.#admin.describeTopics([name]);
+      if ((await this.#shapeOf(topic)) === null) await this.#create(topic, failed);
     } catch (error) {
-      if (!(error instanceof ClientError && error.code === "UNKNOWN_TOPIC")) throw error;
+      if (isRetriable(error)) throw error;
+      throw unwritable(failed, topic, `${asError(error).message}; create the topic yourself`);
+    }
+    const limits = (await findTopicLimits(admin, [topic]))(topic);
+    this.#limits.set(topic, limits);
+    return limits;
+  }
+
+  /** Null if the topic does not exist. */
+  async #shapeOf(topic: string): Promise<Pick<NewTopic, "partitions" | "replicationFactor"> | null> {
+    try {
+      const { partitions } = (await this.#deps.admin.describeTopics([topic]))[0]!;
       const replicationFactor = Math.max(1, ...partitions.map(({ replicas }) => replicas.length));
-      await this.#create({ name, partitions: partitions.length, replicationFactor });
+      return { partitions: partitions.length, replicationFactor };
+    } catch (error) {
+      if (hasClientCode(error, "UNKNOWN_TOPIC")) return null;
+      throw error;
     }
   }
 
-  async #create(topic: { name: string; partitions: number; replicationFactor: number }): Promise<void> {
+  /**
+   * The source's size limit would not do: it applies after compression, and a letter has more headers. So
+   * the topic accepts whatever the producer can send, unless the cluster forbids that.
+   */
+  async #create(name: string, failed: FailedRecord): Promise<void> {
+    const { admin, settings } = this.#deps;
+    // A result of an operator has no source topic to take after.
+    const shape = (await this.#shapeOf(failed.topic)) ?? {
+      partitions: 1,
+      replicationFactor: settings.replicationFactor,
+    };
+    const configs = { "max.message.bytes": String(producerRecordBytesMax), "cleanup.policy": "delete" };
     try {
-      await this.#admin.createTopics([topic]);
+      await admin.createTopics([{ name, ...shape, configs }]).catch((error: unknown) => {
+        if (!hasBrokerCode(error, "POLICY_VIOLATION") && !hasBrokerCode(error, "INVALID_CONFIG")) throw error;
+        return admin.createTopics([{ name, ...shape }]);
+      });
     } catch (error) {
       // Another instance was faster.
       if (!hasBrokerCode(error, "TOPIC_ALREADY_EXISTS")) throw error;
     }
-    await this.#admin.waitForTopic(topic.name);
+    await admin.waitForTopic(name);
   }
+}
+
+function unwritable(
+  { topic, partition, raw, error }: FailedRecord,
+  to: string,
+  problem: string,
+): StreamsError {
+  const place = raw.offset < 0 ? topic : `${topic}-${partition} at offset ${raw.offset}`;
+  const text = `${place} failed (${error.message}), and its dead letter cannot be written to ${to}`;
+  return new StreamsError("WRONG_TOPIC", `${text}: ${problem}, and start again; nothing is lost`, error);
 }

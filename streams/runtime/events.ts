@@ -2,12 +2,9 @@
 import type { DropReason } from "../topology/operator.ts";
 
 export type StreamsEvent =
-  /**
-   * The task works on its records from here on. `task` is the number of its sub-topology and its partition:
-   * "0_3".
-   */
+  /** A task starts or stops processing. Its name is its sub-topology's number and its partition: "0_3". */
   | { readonly kind: "taskStarted" | "taskEnded"; readonly task: string }
-  /** Entries are read from a changelog. `left`: changes that are still to be read. */
+  /** A state store is being restored from its changelog. `done` and `left` count offsets. */
   | {
       readonly kind: "restoring";
       readonly topic: string;
@@ -15,7 +12,7 @@ export type StreamsEvent =
       readonly done: number;
       readonly left: number;
     }
-  /** A record has no effect. Its bytes are not in the event. */
+  /** A record was skipped or became a dead letter. `step` is the name of the operator. */
   | {
       readonly kind: "recordFailed";
       readonly step: string;
@@ -25,5 +22,7 @@ export type StreamsEvent =
       readonly offset: number;
       readonly error: Error;
     }
-  /** Work since the last commit is done again. */
-  | { readonly kind: "restarted"; readonly error: Error };
+  /** All tasks of the instance restart from the last commit. */
+  | { readonly kind: "restarted"; readonly error: Error }
+  /** The commit before closing failed or timed out. Its records will be processed again. */
+  | { readonly kind: "lastCommitFailed"; readonly error: Error };

@@ -1,16 +1,16 @@
-// shell: reads records into the queues of the tasks, and waits while the tasks have enough to do.
+// shell: moves records from the consumer into the tasks' queues, and limits how many wait there.
 import type { ConsumerClient } from "../../client/consumer/consumer.ts";
-import { type TopicPartition, topicPartitionKey } from "../../client/topic-partition.ts";
+import { type TopicPartition, topicPartitionKey, topicPartitionKeys } from "../../client/topic-partition.ts";
 import { WakeSignal } from "../../client/wake-signal.ts";
 import type { InputQueue } from "../task/input-queue.ts";
 
-/** With more records in memory, reading waits. */
+/** With more in the queues, reading waits. */
 const bufferedBytesMax = 16 * 1024 * 1024;
 
-export class TaskIntake {
+export class RecordIntake {
   readonly #consumer: ConsumerClient;
   readonly #queues = new Map<string, InputQueue>();
-  /** Their partitions are paused. */
+  /** The queues whose partitions are paused until they are empty. */
   readonly #paused = new Set<InputQueue>();
   readonly #room = new WakeSignal();
   #isClosed = false;
@@ -19,12 +19,10 @@ export class TaskIntake {
     this.#consumer = consumer;
   }
 
-  /** Its partition is paused until now. */
+  /** Resumes the queue's partition, which has been paused since it was assigned. */
   add(queue: InputQueue): void {
     this.#queues.set(topicPartitionKey(queue), queue);
-    const key = topicPartitionKey(queue);
-    if (this.#consumer.assignment().some((each) => topicPartitionKey(each) === key))
-      this.#consumer.resume([queue]);
+    this.#consumer.resume(this.#stillAssigned([queue]));
   }
 
   remove(partition: TopicPartition): void {
@@ -34,7 +32,7 @@ export class TaskIntake {
     this.#queues.delete(key);
   }
 
-  /** Resolves when the consumer is closed. `onRecords` is called when a queue has got some. */
+  /** Resolves when the consumer is closed. Calls `onRecords` whenever a queue has received some. */
   async read(onRecords: () => void): Promise<void> {
     for await (const { topic, partition, records, nextOffset } of this.#consumer.batches()) {
       const queue = this.#queues.get(topicPartitionKey({ topic, partition }));
@@ -51,27 +49,33 @@ export class TaskIntake {
     return bytes;
   }
 
-  /** The tasks have worked on so many records. */
-  worked(count: number): void {
+  /** The tasks have had a turn, and have processed `count` records. */
+  afterProcessing(count: number): void {
     if (this.#room.isAwaited) this.#makeRoom(count);
     for (const queue of this.#paused) {
       if (queue.size > 0) continue;
       this.#paused.delete(queue);
-      this.#consumer.resume([queue]);
+      this.#consumer.resume(this.#stillAssigned([queue]));
     }
   }
 
   /**
-   * If no task can go on, one may need older records of another partition first: then only those partitions
-   * wait that have some.
+   * If no task can continue, the partitions with waiting records are paused and reading goes on. A task may
+   * need older records of another partition first, and a consumer that stops polling leaves its group.
    */
   #makeRoom(count: number): void {
     if (count === 0) {
       const full = [...this.#queues.values()].filter((queue) => queue.size > 0 && !this.#paused.has(queue));
       for (const queue of full) this.#paused.add(queue);
-      this.#consumer.pause(full);
+      this.#consumer.pause(this.#stillAssigned(full));
     }
     if (this.#bufferedBytes() <= bufferedBytesMax / 2) this.#room.wake();
+  }
+
+  /** The group may take a partition away before its task is closed. */
+  #stillAssigned(queues: readonly InputQueue[]): InputQueue[] {
+    const assigned = topicPartitionKeys(this.#consumer.assignment());
+    return queues.filter((queue) => assigned.has(topicPartitionKey(queue)));
   }
 
   close(): void {

@@ -1,5 +1,4 @@
-// core: how an application runs.
-
+// core: the options of a running application: meaning, defaults, and the rules between them.
 import { ClientError } from "../../client/errors.ts";
 import { type ConnectionOptions, connectionRules } from "../../client/options/connection-options.ts";
 import {
@@ -12,93 +11,135 @@ import {
 } from "../../client/options/read-options.ts";
 import { deadLetter, type FailurePolicy, policyRule, retry } from "../../client/run/failure-policy.ts";
 import type { StreamsEvent } from "./events.ts";
+import { producerRecordBytesMax } from "./record-limits.ts";
+
+type Isolation = "readCommitted" | "readUncommitted";
+type TopicConfigs = Readonly<Record<string, string>>;
 
 export interface StreamsSettings extends Omit<ConnectionOptions, "onEvent"> {
   /**
-   * `"exactlyOnce"`: results, entries and offsets become visible together, whatever fails in between. Readers
-   * of the results need `isolation: "readCommitted"`. `"atLeastOnce"`: after a crash, the last records are
-   * processed again.
+   * With `"exactlyOnce"`, results, state changes and offsets are committed in one transaction. Consumers of
+   * the results need `isolation: "readCommitted"`. With `"atLeastOnce"`, the records since the last commit
+   * are processed again after a crash.
    * @default "atLeastOnce"
    */
   readonly guarantee: "atLeastOnce" | "exactlyOnce";
   /**
-   * Where the entries of tables are kept. Instances on one machine share it: each takes a folder of its own
-   * in it. In a container it should be on a volume.
+   * Whether input records of open and aborted transactions are read (`isolation.level`). `"exactlyOnce"`
+   * always reads committed records.
+   * @default "readCommitted" with "exactlyOnce", otherwise "readUncommitted"
+   */
+  readonly isolation: Isolation | null;
+  /**
+   * The folder for state stores (`state.dir`). Instances on one machine can share it: each uses a subfolder
+   * of its own. In a container, put it on a volume.
    * @default "ottla-state"
    */
   readonly stateFolder: string;
   /**
-   * Longest time between two commits, in ms. Tables give on their changes with a commit. When no records are
-   * left, a commit follows at once.
+   * Longest time between two commits, in ms (`commit.interval.ms`). Tables emit their updates at each commit.
+   * An instance that has caught up with its input commits at once.
    * @default 100 with "exactlyOnce", otherwise 1_000
    */
   readonly commitIntervalMs: number | null;
   /**
-   * What happens to a record that cannot be read or processed, or whose results cannot be written.
+   * With `"exactlyOnce"`, the broker aborts a transaction that stays open for longer, in ms
+   * (`transaction.timeout.ms`). A transaction is open only while a commit is being written, so slow functions
+   * do not count. Consumers of the results may wait this long for an instance that has crashed.
+   * @default the same as `sessionTimeoutMs`
+   */
+  readonly transactionTimeoutMs: number | null;
+  /**
+   * What happens to a record that cannot be decoded or processed, or whose results cannot be written.
    * @default retry({ attempts: 3 }).then(deadLetter())
    */
   readonly onError: FailurePolicy;
   /**
-   * How many other instances keep the entries of each task, too, so that they can go on with it at once.
+   * Number of standby replicas per task (`num.standby.replicas`). An instance with a standby replica can take
+   * over the task without restoring its state.
    * @default 0
    */
   readonly copies: number;
   /**
-   * Where to begin when the application has read nothing yet.
+   * Where to start in a source topic that has no committed offset (`auto.offset.reset`). A source can
+   * override it. Repartition topics are always read from their start.
    * @default "earliest"
    */
   readonly offsetReset: "earliest" | "latest";
   /**
-   * Operators with several topics take the oldest record first. So long they wait for a topic that has no
-   * more, in ms.
+   * A task with several inputs processes the oldest record first. This is how long it waits for an empty
+   * input before processing the others, in ms (`max.task.idle.ms`).
    * @default 0
    */
   readonly idleWaitMs: number;
   /**
-   * When no record has come for so long, windows close with the clock, in ms. Records that come later may
-   * then be late. Null: windows wait for records.
+   * After this time without input, in ms, stream time advances with the wall clock, so that windows close.
+   * Records that arrive afterwards may be late. With null, only records advance stream time.
    * @default null
    */
   readonly closeIdleAfterMs: number | null;
   /**
-   * Records with a time that is further ahead of the clock have failed, in ms.
+   * How far a record's timestamp may be ahead of the wall clock, in ms. Records beyond that go to `onError`.
    * @default 3_600_000
    */
   readonly aheadMaxMs: number;
   /**
-   * Replicas of internal topics; -1: as many as the cluster makes by default.
+   * Replication factor of the internal topics. With -1, the cluster's default applies.
    * @default -1
    */
   readonly replicationFactor: number;
   /**
-   * So many entries are kept in memory, at least. Others are read from disk.
+   * The `max.message.bytes` with which internal topics are created. It limits the size of a store entry and
+   * of a repartitioned record. With null, they accept at least what the source topics accept.
+   * @default null
+   */
+  readonly maxRecordBytes: number | null;
+  /**
+   * Settings with which changelog topics are created, by Kafka's names: `{ "min.insync.replicas": "2" }`.
+   * @default {}
+   */
+  readonly changelogConfigs: TopicConfigs;
+  /**
+   * Settings with which repartition topics are created, by Kafka's names.
+   * @default {}
+   */
+  readonly repartitionConfigs: TopicConfigs;
+  /**
+   * Number of table entries that are cached in memory. The others are read from disk.
    * @default 500_000
    */
   readonly cacheRows: number;
   /**
-   * The group gives the tasks of an instance to others if it is not heard of for this time, in ms.
+   * The group reassigns the tasks of an instance that has sent no heartbeat for this time, in ms
+   * (`session.timeout.ms`).
    * @default 10_000
    */
   readonly sessionTimeoutMs: number;
   /**
-   * Keep the tasks for a restart: when it is closed, the instance stays in the group until `sessionTimeoutMs`
-   * has passed. Otherwise others get its tasks at once.
+   * Keeps the tasks across a restart: a closed instance stays in the group until `sessionTimeoutMs` has
+   * passed. Otherwise its tasks are reassigned at once.
    * @default false
    */
   readonly keepsTasks: boolean;
   /**
-   * Host and port at which this instance answers queries of others about its entries, such as
-   * `"10.0.0.5:7070"`. Whoever reaches it can read all tables. Null: it answers none.
+   * Host and port at which this instance serves queries from the other instances, such as `"10.0.0.5:7070"`.
+   * Anyone who can connect to it can read all state stores. With null, it serves none.
    * @default null
    */
   readonly queryAddress: string | null;
   /**
-   * Close the application on SIGINT (Ctrl-C) and SIGTERM. A second signal ends the process.
+   * How long closing waits for async calls and the last commit, in ms. What is not committed by then is
+   * processed again at the next start.
+   * @default 30_000
+   */
+  readonly closeTimeoutMs: number;
+  /**
+   * Closes the application on SIGINT (Ctrl-C) and SIGTERM. A second signal ends the process.
    * @default true for `run`, false for `start`
    */
   readonly closeOnSignal: boolean;
   /**
-   * Called with what happens: tasks that begin and end, entries that are restored, records that fail.
+   * Called when tasks start and end, state is restored, records fail, or processing restarts.
    * @default null
    */
   readonly onEvent: ((event: StreamsEvent) => void) | null;
@@ -113,7 +154,7 @@ export type StreamsOptions = Partial<Omit<StreamsSettings, "bootstrap">> &
 
 const intMax = 2_147_483_647;
 
-const text: OptionRule<string> = {
+const folder: OptionRule<string> = {
   defaultValue: "ottla-state",
   problem: (value) => (typeof value === "string" && value !== "" ? null : "the path of a folder"),
 };
@@ -123,34 +164,44 @@ const address: OptionRule<string> = {
   problem: (value) => (typeof value === "string" && /^\S+:\d+$/.test(value) ? null : "host:port"),
 };
 
+const topicConfigs: OptionRule<TopicConfigs> = {
+  defaultValue: {},
+  problem: (value) => {
+    const isPlain = Object.prototype.toString.call(value) === "[object Object]";
+    if (isPlain && Object.values(value as object).every((item) => typeof item === "string")) return null;
+    return 'an object whose values are strings, such as { "min.insync.replicas": "2" }';
+  },
+};
+
+function nullOr<T>({ problem }: OptionRule<T>): OptionRule<T | null> {
+  return { defaultValue: null, problem: (value) => (value === null ? null : problem(value)) };
+}
+
 const { onEvent: _, ...connection } = connectionRules;
 
 function rulesFor(call: "run" | "start"): OptionRules<StreamsSettings> {
   return {
     ...connection,
     guarantee: oneOf(["atLeastOnce", "exactlyOnce"], "atLeastOnce"),
-    stateFolder: text,
-    commitIntervalMs: {
-      defaultValue: null,
-      problem: (value) => (value === null ? null : whole(0, intMax, 0).problem(value)),
-    },
+    stateFolder: folder,
+    isolation: nullOr(oneOf(["readCommitted", "readUncommitted"], "readCommitted")),
+    commitIntervalMs: nullOr(whole(0, intMax, 0)),
+    transactionTimeoutMs: nullOr(whole(1, intMax, 1)),
     onError: { ...policyRule, defaultValue: retry({ attempts: 3 }).then(deadLetter()) },
     copies: whole(0, 10, 0),
     offsetReset: oneOf(["earliest", "latest"], "earliest"),
     idleWaitMs: whole(0, intMax, 0),
-    closeIdleAfterMs: {
-      defaultValue: null,
-      problem: (value) => (value === null ? null : whole(0, intMax, 0).problem(value)),
-    },
+    closeIdleAfterMs: nullOr(whole(0, intMax, 0)),
     aheadMaxMs: whole(0, Number.MAX_SAFE_INTEGER, 3_600_000),
     replicationFactor: whole(-1, 32_767, -1),
+    maxRecordBytes: nullOr(whole(1_024, producerRecordBytesMax, 0)),
+    changelogConfigs: topicConfigs,
+    repartitionConfigs: topicConfigs,
     cacheRows: whole(0, Number.MAX_SAFE_INTEGER, 500_000),
     sessionTimeoutMs: whole(10, 86_400_000, 10_000),
     keepsTasks: flag(false),
-    queryAddress: {
-      defaultValue: null,
-      problem: (value) => (value === null ? null : address.problem(value)),
-    },
+    queryAddress: nullOr(address),
+    closeTimeoutMs: whole(0, 3_600_000, 30_000),
     closeOnSignal: flag(call === "run"),
     onEvent: {
       defaultValue: null,
@@ -164,12 +215,20 @@ export function readStreamsOptions(call: "run" | "start", given: StreamsOptions)
   const { signal: _signal, ...plain } = given ?? {};
   const settings = readOptions<StreamsSettings>(call, rulesFor(call), given === undefined ? given : plain);
   if (settings.onError.stages.some(({ kind }) => kind === "retryTopics")) {
-    const reason = "a record that waits in a topic would lose its place among the others";
-    throw new ClientError("INVALID_OPTION", `${call}: onError: retryTopics is not possible here: ${reason}`);
+    const reason = "a record that waits in a retry topic would be processed out of order; use retry(...)";
+    throw new ClientError("INVALID_OPTION", `${call}: onError: Streams has no retryTopics: ${reason}`);
+  }
+  if (settings.guarantee === "exactlyOnce" && settings.isolation === "readUncommitted") {
+    const text = 'guarantee is "exactlyOnce", so isolation should be "readCommitted" or left out';
+    throw new ClientError("INVALID_OPTION", `${call}: ${text}`);
   }
   return settings;
 }
 
 export function commitIntervalOf({ commitIntervalMs, guarantee }: StreamsSettings): number {
   return commitIntervalMs ?? (guarantee === "exactlyOnce" ? 100 : 1_000);
+}
+
+export function isolationOf({ isolation, guarantee }: StreamsSettings): Isolation {
+  return isolation ?? (guarantee === "exactlyOnce" ? "readCommitted" : "readUncommitted");
 }

@@ -1,46 +1,67 @@
-// shell: deletes what the application needs no more from its internal topics: records that are processed, and
-// changes of windows that have expired. Failures do not matter: the next time more is deleted.
+// shell: deletes obsolete records from the internal topics: repartitioned records whose offsets are
+// committed, and changelog records of expired windows. A failure is harmless, because the next deletion
+// includes them.
 import type { Clock } from "../../base/ports/clock.ts";
+import { zeroUuid } from "../../base/uuid.ts";
+import { withTimeout } from "../../base/with-timeout.ts";
 import type { AdminClient } from "../../client/admin/admin.ts";
-import type { RecordDeletion } from "../../client/admin/topic-calls.ts";
-import { type TopicPartition, topicPartitionKey } from "../../client/topic-partition.ts";
-import type { CommitRound } from "./commit-round.ts";
+import { topicPartitionKey } from "../../client/topic-partition.ts";
+import type { Plan } from "../plan/plan.ts";
+import type { CommitRound, ObsoleteRecords } from "./commit-round.ts";
 
 const intervalMs = 30_000;
+const closeTimeoutMs = 1_000;
+
+type CleanerAdmin = Pick<AdminClient, "describeTopics" | "deleteRecords">;
 
 export class TopicCleaner {
   readonly #clock: Clock;
-  readonly #admin: AdminClient;
-  readonly #topics: ReadonlySet<string>;
-  #deletions = new Map<string, RecordDeletion>();
+  readonly #admin: CleanerAdmin;
+  readonly #repartitionTopics: ReadonlySet<string>;
+  readonly #obsolete = new Map<string, ObsoleteRecords>();
   #lastMs: number;
   #deleting: Promise<unknown> = Promise.resolve();
 
-  /** `topics`: the internal ones. */
-  constructor(clock: Clock, admin: AdminClient, topics: ReadonlySet<string>) {
+  constructor(clock: Clock, admin: CleanerAdmin, { internalTopics }: Pick<Plan, "internalTopics">) {
     this.#clock = clock;
     this.#admin = admin;
-    this.#topics = topics;
+    this.#repartitionTopics = new Set(
+      internalTopics.flatMap(({ name, kind }) => (kind === "repartition" ? [name] : [])),
+    );
     this.#lastMs = clock.monotonicMs();
   }
 
-  committed(round: CommitRound): void {
-    for (const { topic, partition, offset } of round.offsets)
-      if (this.#topics.has(topic)) this.#add({ topic, partition }, offset);
-    for (const { topic, partition, before } of round.takeDeletable()) this.#add({ topic, partition }, before);
+  /** To be called only after the round has been committed. */
+  committed(round: Pick<CommitRound, "offsets" | "takeExpired">): void {
+    const processed = round.offsets
+      .filter(({ topic }) => this.#repartitionTopics.has(topic))
+      .map(({ topic, topicId = topic, partition, offset }) => ({
+        topic,
+        topicId,
+        partition,
+        before: offset,
+      }));
+    for (const records of [...processed, ...round.takeExpired()])
+      this.#obsolete.set(topicPartitionKey(records), records);
     const nowMs = this.#clock.monotonicMs();
-    if (nowMs - this.#lastMs < intervalMs || this.#deletions.size === 0) return;
+    if (nowMs - this.#lastMs < intervalMs || this.#obsolete.size === 0) return;
     this.#lastMs = nowMs;
-    const deletions = [...this.#deletions.values()];
-    this.#deletions = new Map();
-    this.#deleting = this.#admin.deleteRecords(deletions).catch(() => {});
+    this.#deleting = this.#delete([...this.#obsolete.values()]).catch(() => {});
+    this.#obsolete.clear();
   }
 
-  #add(partition: TopicPartition, before: number): void {
-    this.#deletions.set(topicPartitionKey(partition), { ...partition, before });
+  /** In a topic that was deleted and created again, the same offsets belong to records that are needed. */
+  async #delete(obsolete: readonly ObsoleteRecords[]): Promise<void> {
+    const topics = await this.#admin.describeTopics([...new Set(obsolete.map(({ topic }) => topic))]);
+    const ids = new Map(topics.map(({ name, topicId }) => [name, topicId]));
+    const current = obsolete.filter(({ topic, topicId }) => [topicId, zeroUuid].includes(ids.get(topic)!));
+    if (current.length === 0) return;
+    await this.#admin.deleteRecords(
+      current.map(({ topic, partition, before }) => ({ topic, partition, before })),
+    );
   }
 
   async close(): Promise<void> {
-    await this.#deleting;
+    await withTimeout(this.#clock, closeTimeoutMs, this.#deleting);
   }
 }

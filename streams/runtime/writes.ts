@@ -1,67 +1,103 @@
-// shell: how an application writes its results and commits its offsets: plainly, or in transactions.
+// shell: how an instance writes its results and commits its offsets under each guarantee.
 import type { ClientEnv } from "../../base/ports/env.ts";
 import type { ConsumerClient } from "../../client/consumer/consumer.ts";
 import { hasClientCode } from "../../client/errors.ts";
-import type { OffsetCommit } from "../../client/group/offset-commit.ts";
+import type { GroupMetadata, OffsetCommit } from "../../client/group/offset-commit.ts";
 import { ProducerClient } from "../../client/producer/producer.ts";
 import type { ProducerOptions } from "../../client/producer/producer-options.ts";
+import type { OnAllDelivered } from "../../client/producer/record.ts";
 import type { Transaction } from "../../client/producer/transaction.ts";
 import type { OutputRecord } from "../topology/operator.ts";
+import { producerRecordBytesMax } from "./record-limits.ts";
 
-/** Called with the offset after the last record of the call; -1: not known. */
-export type OnWritten = (nextOffset: number) => void;
+export interface TopicOutput {
+  readonly topic: string;
+  readonly records: readonly OutputRecord[];
+}
+
+/** Records of one partition. */
+export interface ChangelogOutput extends TopicOutput {
+  /** Called with the offset after the last record. */
+  onWritten(nextOffset: number): void;
+}
 
 export interface Writes {
-  /** Ends what an earlier process has left open. */
-  begin(): Promise<void>;
-  /** False while a commit ends: records have to wait. */
-  readonly canWrite: boolean;
-  /** Resolves when there is room for more. */
-  write(topic: string, records: readonly OutputRecord[], onWritten?: OnWritten): Promise<void>;
   /**
-   * Calls `findOffsets` once all records have been delivered, and commits the result. Rejects if anything
-   * that was written since the last commit has failed.
+   * If true, `write` may be called only right before `commit`. The transaction then lasts no longer than it
+   * takes to write it, however long the tasks took.
    */
-  commit(findOffsets: () => readonly OffsetCommit[]): Promise<void>;
-  /** What was written since the last commit does not count. */
-  abort(): Promise<void>;
+  readonly isTransactional: boolean;
+  /** Aborts what an earlier process with the same state folder has left open. */
+  begin(): Promise<void>;
+  /** Resolves when the producer has accepted the records. */
+  write(outputs: readonly TopicOutput[]): Promise<void>;
+  /**
+   * Writes the changelogs, calls `findOffsets` once all records are delivered, and commits the result.
+   * Rejects without committing if any write since the last commit has failed.
+   */
+  commit(changelogs: readonly ChangelogOutput[], findOffsets: () => readonly OffsetCommit[]): Promise<void>;
+  /** Abandons what was written since the last commit, because of `error`. */
+  abort(error: Error): Promise<void>;
+  /** Abandons what is not committed. Never rejects. */
   close(): Promise<void>;
 }
 
-const closeTimeoutMs = 5_000;
+interface GroupMember {
+  readonly consumer: ConsumerClient;
+  /** Throws if another instance may have one of the tasks. */
+  checkOwnership(): void;
+}
 
-/** Results are visible at once. */
+const closeTimeoutMs = 5_000;
+/** The producer measures a record a little more generously than the broker does. */
+const producerOptions = { lingerMs: 5, maxRequestBytes: producerRecordBytesMax + 1_024 };
+
+/** At least once: results are visible as soon as they are written. */
 export class PlainWrites implements Writes {
-  readonly canWrite = true;
+  readonly isTransactional = false;
   readonly #producer: ProducerClient;
-  readonly #consumer: ConsumerClient;
+  readonly #member: GroupMember;
   #failure: Error | null = null;
 
-  constructor(env: ClientEnv, options: ProducerOptions, consumer: ConsumerClient) {
-    this.#producer = new ProducerClient(env, options);
-    this.#consumer = consumer;
+  constructor(env: ClientEnv, options: ProducerOptions, member: GroupMember) {
+    this.#producer = new ProducerClient(env, { ...options, ...producerOptions });
+    this.#member = member;
   }
 
   begin(): Promise<void> {
     return Promise.resolve();
   }
 
-  async write(topic: string, records: readonly OutputRecord[], onWritten?: OnWritten): Promise<void> {
-    await this.#producer.enqueueAll(topic, records, (error, deliveries) => {
-      this.#failure ??= error;
-      onWritten?.(error === null ? (deliveries.at(-1)?.lastOffset ?? -2) + 1 : -1);
-    });
+  async write(outputs: readonly (TopicOutput | ChangelogOutput)[]): Promise<void> {
+    for (const output of outputs) {
+      const report = reportTo(output);
+      await this.#producer.enqueueAll(output.topic, output.records, (error, deliveries) => {
+        this.#failure ??= error;
+        report(error, deliveries);
+      });
+    }
   }
 
-  async commit(findOffsets: () => readonly OffsetCommit[]): Promise<void> {
+  async commit(
+    changelogs: readonly ChangelogOutput[],
+    findOffsets: () => readonly OffsetCommit[],
+  ): Promise<void> {
+    // Results go first. A store that has forgotten a closed window would not emit it again after a crash.
+    await this.#flush();
+    await this.write(changelogs);
+    if (changelogs.length > 0) await this.#flush();
+    const offsets = findOffsets();
+    if (offsets.length > 0) await this.#member.consumer.commit(offsets);
+  }
+
+  async #flush(): Promise<void> {
     await this.#producer.flush();
     if (this.#failure !== null) throw this.#failure;
-    const offsets = findOffsets();
-    if (offsets.length > 0) await this.#consumer.commit(offsets);
+    this.#member.checkOwnership();
   }
 
   async abort(): Promise<void> {
-    await this.#producer.flush().catch(() => {});
+    await this.#producer.flush();
     this.#failure = null;
   }
 
@@ -70,34 +106,28 @@ export class PlainWrites implements Writes {
   }
 }
 
-/** Results, changes of entries and offsets are visible together. */
+type TransactionalOptions = ProducerOptions & { readonly transactionalId: string };
+
+/** Exactly once: results, changelogs and offsets become visible together. */
 export class TransactionalWrites implements Writes {
+  readonly isTransactional = true;
   readonly #env: ClientEnv;
-  readonly #options: ProducerOptions & { readonly transactionalId: string };
-  readonly #consumer: Pick<ConsumerClient, "groupMetadata" | "withTopicIds">;
+  readonly #options: TransactionalOptions;
+  readonly #member: GroupMember;
   #producer: ProducerClient;
   #open: Transaction | null = null;
-  #isCommitting = false;
-  /** Grows when an older broker has fenced the producer because a transaction took too long. */
-  #fencedTimes = 0;
+  #replacements = 0;
+  #isClosed = false;
 
-  constructor(
-    env: ClientEnv,
-    options: ProducerOptions & { readonly transactionalId: string },
-    consumer: Pick<ConsumerClient, "groupMetadata" | "withTopicIds">,
-  ) {
+  constructor(env: ClientEnv, options: TransactionalOptions, member: GroupMember) {
     this.#env = env;
-    this.#options = options;
-    this.#consumer = consumer;
-    this.#producer = new ProducerClient(env, options);
+    this.#options = { ...options, ...producerOptions };
+    this.#member = member;
+    this.#producer = new ProducerClient(env, this.#options);
   }
 
   async begin(): Promise<void> {
     await this.#producer.initTransactions();
-  }
-
-  get canWrite(): boolean {
-    return !this.#isCommitting;
   }
 
   #transaction(): Transaction {
@@ -105,54 +135,63 @@ export class TransactionalWrites implements Writes {
     return this.#open;
   }
 
-  async write(topic: string, records: readonly OutputRecord[], onWritten?: OnWritten): Promise<void> {
-    await this.#transaction().enqueueAll(topic, records, (error, deliveries) => {
-      onWritten?.(error === null ? (deliveries.at(-1)?.lastOffset ?? -2) + 1 : -1);
-    });
+  async write(outputs: readonly (TopicOutput | ChangelogOutput)[]): Promise<void> {
+    for (const output of outputs)
+      await this.#transaction().enqueueAll(output.topic, output.records, reportTo(output));
   }
 
-  async commit(findOffsets: () => readonly OffsetCommit[]): Promise<void> {
-    if (this.#open === null && findOffsets().length === 0) return;
+  async commit(
+    changelogs: readonly ChangelogOutput[],
+    findOffsets: () => readonly OffsetCommit[],
+  ): Promise<void> {
+    const { consumer } = this.#member;
+    await this.write(changelogs);
+    await this.#producer.flush();
+    const offsets = consumer.withTopicIds(findOffsets());
+    if (this.#open === null && offsets.length === 0) return;
     const transaction = this.#transaction();
+    // Called for each attempt, so that none is made in a generation in which the tasks have another owner.
+    const group = (): GroupMetadata => {
+      this.#member.checkOwnership();
+      return consumer.groupMetadata();
+    };
+    // `commit` reports a failure.
+    transaction.sendOffsets({ offsets, group }).catch(() => {});
+    await transaction.commit();
     this.#open = null;
-    this.#isCommitting = true;
-    try {
-      await this.#producer.flush();
-      const offsets = this.#consumer.withTopicIds(findOffsets());
-      const group = (): ReturnType<ConsumerClient["groupMetadata"]> => this.#consumer.groupMetadata();
-      // `commit` reports what fails.
-      transaction.sendOffsets({ offsets, group }).catch(() => {});
-      await transaction.commit();
-    } finally {
-      this.#isCommitting = false;
-    }
   }
 
-  async abort(): Promise<void> {
+  async abort(error: Error): Promise<void> {
     const open = this.#open;
     this.#open = null;
-    try {
-      await open?.abort();
-    } catch (error) {
-      if (!hasClientCode(error, "PRODUCER_FENCED")) throw error;
-    }
+    let isFenced = hasClientCode(error, "PRODUCER_FENCED");
+    await open?.abort().catch((reason: unknown) => {
+      if (!hasClientCode(reason, "PRODUCER_FENCED")) throw reason;
+      isFenced = true;
+    });
+    if (isFenced && !this.#isClosed) await this.#replaceProducer();
   }
 
-  /** The group decides who has a task, so another name of the producer does no harm. */
-  async replaceProducer(): Promise<void> {
-    this.#fencedTimes++;
-    this.#open = null;
-    const { transactionalId } = this.#options;
+  /**
+   * Older brokers fence a producer whose transaction has timed out. Another transactional id is safe,
+   * because it is the group that decides who owns a task.
+   */
+  async #replaceProducer(): Promise<void> {
     const old = this.#producer;
-    this.#producer = new ProducerClient(this.#env, {
-      ...this.#options,
-      transactionalId: `${transactionalId}-${this.#fencedTimes}`,
-    });
+    const transactionalId = `${this.#options.transactionalId}-${++this.#replacements}`;
+    this.#producer = new ProducerClient(this.#env, { ...this.#options, transactionalId });
     await old.close({ timeoutMs: 0 });
     await this.begin();
   }
 
   async close(): Promise<void> {
+    this.#isClosed = true;
     await this.#producer.close({ timeoutMs: closeTimeoutMs });
   }
+}
+
+function reportTo(output: TopicOutput | ChangelogOutput): OnAllDelivered {
+  return (error, deliveries) => {
+    if (error === null && "onWritten" in output) output.onWritten((deliveries.at(-1)?.lastOffset ?? -2) + 1);
+  };
 }

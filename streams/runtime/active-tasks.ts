@@ -1,0 +1,273 @@
+// shell: the tasks that the group has assigned to this instance, from the restoration of their state until
+// they are closed, and the standby replicas of other tasks.
+import type { ClientEnv } from "../../base/ports/env.ts";
+import type { ConsumerClient } from "../../client/consumer/consumer.ts";
+import { type TopicPartition, topicPartitionKey, topicPartitionKeys } from "../../client/topic-partition.ts";
+import type { Plan } from "../plan/plan.ts";
+import { Task } from "../task/task.ts";
+import type { ReaderDeps } from "./changelog-reader.ts";
+import type { DropLog } from "./drop-log.ts";
+import type { StreamsEvent } from "./events.ts";
+import type { GlobalTables } from "./global-tables.ts";
+import type { Outbox } from "./outbox.ts";
+import { RecordIntake } from "./record-intake.ts";
+import type { Reporter } from "./reporter.ts";
+import type { StreamsSettings } from "./run-options.ts";
+import { StandbyReplicas } from "./standby-replicas.ts";
+import type { StateFolder } from "./state-folder.ts";
+import { openTasks, TaskSlot } from "./task-slot.ts";
+import type { StoreReplica } from "./task-state.ts";
+
+/** How many records a task processes at a time, and how long all tasks may block the event loop. */
+const recordsAtATime = 1_000;
+const turnMs = 10;
+/** A fetch without records wakes nobody, so a task that waits for an input to catch up is polled. */
+const blockedPollMs = 50;
+
+interface ActiveTasksDeps {
+  readonly env: ClientEnv;
+  readonly settings: StreamsSettings;
+  readonly plan: Plan;
+  readonly folder: StateFolder;
+  readonly reader: ReaderDeps;
+  readonly globals: GlobalTables;
+  readonly consumer: ConsumerClient;
+  readonly outbox: Outbox;
+  readonly reporter: Reporter;
+  readonly drops: DropLog;
+  wake(): void;
+  fail(error: unknown): void;
+}
+
+/** A slot whose state is restored. */
+export type RunningSlot = TaskSlot & { readonly task: Task };
+
+export class ActiveTasks {
+  readonly #deps: ActiveTasksDeps;
+  readonly #intake: RecordIntake;
+  readonly #standbys: StandbyReplicas;
+  /** In the order of their next turn. */
+  readonly #slots = new Map<string, TaskSlot>();
+  /** The partitions for which the slots were made. */
+  #partitions: ReadonlySet<string> | null = null;
+  #restoring = new AbortController();
+  /** The partitions that have nothing more to read, as of this turn. */
+  #caughtUp: ReadonlySet<string> | null = null;
+
+  constructor(deps: ActiveTasksDeps) {
+    this.#deps = deps;
+    this.#intake = new RecordIntake(deps.consumer);
+    this.#standbys = new StandbyReplicas(deps.reader, (task) => this.#storesOf(task), deps.fail);
+  }
+
+  get all(): TaskSlot[] {
+    return [...this.#slots.values()];
+  }
+
+  get running(): RunningSlot[] {
+    return this.all.filter((slot): slot is RunningSlot => slot.task !== null);
+  }
+
+  startReading(): void {
+    this.#intake.read(this.#deps.wake).catch(this.#deps.fail);
+  }
+
+  // ---- Assignment ----
+
+  /** Whether `assign` has been called with this very set, and no task was closed since. */
+  covers(partitions: ReadonlySet<string>): boolean {
+    return partitions === this.#partitions;
+  }
+
+  /** Opens the tasks of these partitions that are not open yet, and replicates the state of the standbys. */
+  async assign(partitions: ReadonlySet<string>, standbys: readonly string[]): Promise<void> {
+    const added = this.covers(partitions) ? [] : this.#addSlots(partitions);
+    this.#partitions = partitions;
+    // A standby replica must have stopped before its task restores the same stores.
+    await this.#standbys.keep([...new Set(standbys)].filter((name) => !this.#slots.has(name)).sort());
+    if (added.length > 0) this.#open(added);
+  }
+
+  #addSlots(partitions: ReadonlySet<string>): TaskSlot[] {
+    const { plan, folder } = this.#deps;
+    const added: TaskSlot[] = [];
+    for (const subTopology of plan.subTopologies) {
+      const topics = [...subTopology.topics.keys()];
+      for (let partition = 0; partition < subTopology.partitions; partition++) {
+        if (this.#slots.has(`${subTopology.number}_${partition}`)) continue;
+        if (!topics.some((topic) => partitions.has(topicPartitionKey({ topic, partition })))) continue;
+        const stores = subTopology.stores.map((spec) => folder.entriesOf(plan, spec, partition));
+        const slot = new TaskSlot(subTopology, partition, stores);
+        this.#slots.set(slot.name, slot);
+        added.push(slot);
+      }
+    }
+    return added;
+  }
+
+  #open(slots: readonly TaskSlot[]): void {
+    const { reader, consumer, reporter, fail } = this.#deps;
+    const { signal } = this.#restoring;
+    const ports = {
+      reader,
+      consumer,
+      createTask: (slot: TaskSlot, times: ReadonlyMap<string, number>) => this.#createTask(slot, times),
+      onStarted: (slot: TaskSlot) => this.#started(slot),
+      onEvent: (event: StreamsEvent) => reporter.emit(event),
+    };
+    openTasks(ports, slots, signal).catch((error: unknown) => {
+      if (!signal.aborted) fail(error);
+    });
+  }
+
+  #createTask(slot: TaskSlot, times: ReadonlyMap<string, number>): Task {
+    const { env, settings, globals, outbox, reporter, drops, wake } = this.#deps;
+    const { onError, idleWaitMs, closeIdleAfterMs, aheadMaxMs } = settings;
+    const { number, operators } = slot.subTopology;
+    const id = { subTopology: number, partition: slot.partition };
+    const task = new Task(
+      { id, operators, holdsResults: true, onError, idleWaitMs, closeIdleAfterMs, aheadMaxMs, times },
+      {
+        wallMs: () => env.clock.wallMs(),
+        random: () => env.random.float(),
+        tableStore: (spec, undo) => slot.state.tableStore(spec, undo),
+        entryStore: (spec, undo) => slot.state.entryStore(spec, undo),
+        globalStore: (spec) => globals.storeOf(spec),
+        writer: (to) => outbox.writer(to),
+        markWrites: () => outbox.buffer.mark(),
+        dropWrites: () => outbox.buffer.drop(),
+        deadLetter: (failed) => outbox.deadLetter(failed),
+        onFailed: (failure) => reporter.recordFailed(failure),
+        isRead: (topic, partition) => this.#isCaughtUp({ topic, partition }),
+        wake,
+      },
+    );
+    drops.track(task.dropped);
+    return task;
+  }
+
+  #started({ name, task }: TaskSlot): void {
+    for (const queue of task!.queues) this.#intake.add(queue);
+    this.#deps.reporter.emit({ kind: "taskStarted", task: name });
+    this.#deps.wake();
+  }
+
+  close(partitions: readonly TopicPartition[]): void {
+    const keys = topicPartitionKeys(partitions);
+    for (const slot of this.all) {
+      if (slot.partitions.some((partition) => keys.has(topicPartitionKey(partition)))) this.#close(slot);
+    }
+  }
+
+  /** No records are read until the tasks are opened again. */
+  closeAll(): void {
+    const { consumer } = this.#deps;
+    this.#restoring.abort();
+    this.#restoring = new AbortController();
+    for (const slot of this.all) this.#close(slot);
+    consumer.pause(consumer.assignment());
+  }
+
+  #close(slot: TaskSlot): void {
+    this.#slots.delete(slot.name);
+    this.#partitions = null;
+    this.#end(slot);
+  }
+
+  #end(slot: TaskSlot): void {
+    slot.isClosed = true;
+    for (const partition of slot.partitions) this.#intake.remove(partition);
+    if (slot.task === null) return;
+    this.#deps.drops.untrack(slot.task.dropped);
+    this.#deps.reporter.emit({ kind: "taskEnded", task: slot.name });
+  }
+
+  /** Ends everything that runs in the background. `all` still lists the last tasks. Never rejects. */
+  async stop(): Promise<void> {
+    this.#restoring.abort();
+    for (const slot of this.all) this.#end(slot);
+    this.#intake.close();
+    await this.#standbys.stop();
+  }
+
+  // ---- Standby replicas ----
+
+  /** Whether a task of another instance has a replica here that has caught up. */
+  isWarm(task: string): boolean {
+    return !this.#slots.has(task) && this.#standbys.has(task);
+  }
+
+  #storesOf(task: string): readonly StoreReplica[] {
+    const { plan, folder } = this.#deps;
+    const [number, partition] = task.split("_").map(Number);
+    const stores = plan.subTopologies[number!]?.stores ?? [];
+    return stores.flatMap((spec) =>
+      spec.changelog === "own" ? [folder.entriesOf(plan, spec, partition!)] : [],
+    );
+  }
+
+  // ---- Processing ----
+
+  /** Gives the tasks a turn, and returns how many records they processed. Throws what `Task.process` does. */
+  process(): number {
+    const { clock } = this.#deps.env;
+    const untilMs = clock.monotonicMs() + turnMs;
+    this.#caughtUp = null;
+    let count = 0;
+    for (const slot of this.running) {
+      // The tasks that get no turn this time come first the next time.
+      this.#slots.delete(slot.name);
+      this.#slots.set(slot.name, slot);
+      slot.task.tick();
+      count += slot.task.process(recordsAtATime);
+      if (count > 0 && clock.monotonicMs() >= untilMs) break;
+    }
+    this.#intake.afterProcessing(count);
+    return count;
+  }
+
+  /** To be called instead of `process` while the tasks must take no records. */
+  holdInput(): void {
+    this.#intake.afterProcessing(0);
+  }
+
+  /** Emits cached updates and continues pending work. True if no task has any left. */
+  flush(): boolean {
+    let isDone = true;
+    for (const { task } of this.running) {
+      task.finishLater();
+      task.flush();
+      if (task.hasLaterWork) isDone = false;
+    }
+    return isDone;
+  }
+
+  /** A commit would have to wait for async calls or retries. */
+  get isBusy(): boolean {
+    return this.running.some(({ task }) => task.hasLaterWork);
+  }
+
+  get isRetrying(): boolean {
+    return false;
+  }
+
+  get changedEntries(): number {
+    return this.running.reduce((sum, { task }) => sum + task.changedEntries, 0);
+  }
+
+  /** The wall-clock time at which a task has work to do even if no record arrives. */
+  get nextDueMs(): number {
+    const pollMs = this.#deps.env.clock.wallMs() + blockedPollMs;
+    let dueMs = Number.POSITIVE_INFINITY;
+    for (const { task } of this.running) {
+      dueMs = Math.min(dueMs, task.nextDueMs);
+      if (task.queues.some(({ size }) => size > 0)) dueMs = Math.min(dueMs, pollMs);
+    }
+    return dueMs;
+  }
+
+  #isCaughtUp(partition: TopicPartition): boolean {
+    this.#caughtUp ??= topicPartitionKeys(this.#deps.consumer.caughtUp());
+    return this.#caughtUp.has(topicPartitionKey(partition));
+  }
+}

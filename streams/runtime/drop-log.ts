@@ -1,0 +1,119 @@
+// shell: the records that an instance has dropped: their counts, which outlive the tasks, and a warning per
+// operator and reason, at once for the first record and then at most once per interval.
+import type { Timer } from "../../base/ports/clock.ts";
+import type { ClientEnv } from "../../base/ports/env.ts";
+import type { DroppedRecords } from "../task/dropped-records.ts";
+
+const warningIntervalMs = 60_000;
+
+const remedies: Readonly<Record<string, string>> = {
+  late: "they arrived after their window had closed; raise graceMs, or keep them with the window's lateTo",
+  "no key": "this operator needs a key; set one with selectKey() or groupBy(), or filter them out",
+  "no value": "this operator ignores null values; give them a value with mapValues(), or filter them out",
+};
+
+/** The counts of one task. */
+interface TaskDrops {
+  readonly all: readonly DroppedRecords[];
+}
+
+interface Warning {
+  readonly operator: string;
+  readonly reason: string;
+  readonly timer: Timer;
+  /** Records that no warning has mentioned yet, and the last of them. */
+  count: number;
+  last: RecordPlace;
+}
+
+interface RecordPlace {
+  readonly topic: string;
+  readonly partition: number;
+  readonly offset: number;
+}
+
+export class DropLog {
+  readonly #env: Pick<ClientEnv, "clock" | "log">;
+  readonly #application: string;
+  /** For each running task, its counts as of its last commit. */
+  readonly #running = new Map<TaskDrops, readonly DroppedRecords[]>();
+  #closed: readonly DroppedRecords[] = [];
+  readonly #warnings = new Map<string, Warning>();
+
+  constructor(env: Pick<ClientEnv, "clock" | "log">, application: string) {
+    this.#env = env;
+    this.#application = application;
+  }
+
+  // ---- Counts ----
+
+  track(task: TaskDrops): void {
+    this.#running.set(task, []);
+  }
+
+  /** Only committed drops are kept. The other records will be processed, and counted, again. */
+  untrack(task: TaskDrops): void {
+    this.#closed = sum([...this.#closed, ...(this.#running.get(task) ?? [])]);
+    this.#running.delete(task);
+  }
+
+  /** A commit is being taken. Returns the function to call once it has succeeded. */
+  checkpoint(): () => void {
+    const taken = [...this.#running.keys()].map((task) => ({ task, counts: task.all }));
+    return () => {
+      for (const { task, counts } of taken) if (this.#running.has(task)) this.#running.set(task, counts);
+    };
+  }
+
+  totals(): DroppedRecords[] {
+    return sum([...this.#closed, ...[...this.#running.keys()].flatMap(({ all }) => all)]);
+  }
+
+  // ---- Warnings ----
+
+  warn(operator: string, reason: string, { topic, partition, offset }: RecordPlace): void {
+    // An inner join is expected to leave records out.
+    if (reason === "no match") return;
+    const last = { topic, partition, offset };
+    const warning = this.#warnings.get(`${reason} ${operator}`);
+    if (warning === undefined) this.#logAndWait({ operator, reason, count: 1, last });
+    else {
+      warning.count++;
+      warning.last = last;
+    }
+  }
+
+  #logAndWait(dropped: Omit<Warning, "timer">): void {
+    const id = `${dropped.reason} ${dropped.operator}`;
+    this.#log(dropped);
+    const timer = this.#env.clock.after(warningIntervalMs, () => {
+      this.#warnings.delete(id);
+      if (next.count > 0) this.#logAndWait(next);
+    });
+    const next: Warning = { ...dropped, count: 0, timer };
+    this.#warnings.set(id, next);
+  }
+
+  #log({ operator, reason, count, last }: Omit<Warning, "timer">): void {
+    const facts = { application: this.#application, operator, reason, count, ...last };
+    this.#env.log.warn(facts, `records were dropped: ${remedies[reason] ?? "see dropped()"}`);
+  }
+
+  /** Logs what has been held back. */
+  close(): void {
+    for (const warning of this.#warnings.values()) {
+      warning.timer.cancel();
+      if (warning.count > 0) this.#log(warning);
+    }
+    this.#warnings.clear();
+  }
+}
+
+function sum(counts: readonly DroppedRecords[]): DroppedRecords[] {
+  const sums = new Map<string, DroppedRecords>();
+  for (const dropped of counts) {
+    const id = `${dropped.reason} ${dropped.step}`;
+    sums.set(id, { ...dropped, count: dropped.count + (sums.get(id)?.count ?? 0) });
+  }
+  return [...sums.values()];
+}

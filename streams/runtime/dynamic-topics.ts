@@ -1,0 +1,98 @@
+// shell: the limits of topics that `to(fn)` chooses per record. Tasks run synchronously, so the first records
+// for a topic are accepted on trust and verified before they are sent. If the topic would refuse one, the
+// tasks restart from the last commit. This time the limits are known, and the record goes to `onError`.
+import type { Clock } from "../../base/ports/clock.ts";
+import { sleep } from "../../base/with-timeout.ts";
+import type { AdminClient } from "../../client/admin/admin.ts";
+import { quote } from "../../client/options/read-options.ts";
+import { StepError } from "../errors.ts";
+import type { OutputRecord } from "../topology/operator.ts";
+import { findTopicLimits } from "./cluster-topics.ts";
+import type { TopicLimits } from "./output-buffer.ts";
+import { refusalOf } from "./record-limits.ts";
+import type { TopicOutput } from "./writes.ts";
+
+/** A new topic takes a moment to reach all brokers, so it counts as missing only after several lookups. */
+const lookups = 5;
+const lookupRetryMs = 200;
+/** How often missing topics are looked up again. */
+const refreshMs = 2_000;
+
+/** A record that was accepted on trust cannot be written. */
+export class RefusedOutputError extends Error {
+  override readonly name = "RefusedOutputError";
+}
+
+export class DynamicTopics {
+  readonly #clock: Clock;
+  readonly #admin: AdminClient;
+  readonly #limits = new Map<string, TopicLimits>();
+  readonly #missing = new Set<string>();
+  readonly #unverified = new Set<string>();
+  #refreshAtMs = 0;
+
+  constructor(clock: Clock, admin: AdminClient) {
+    this.#clock = clock;
+    this.#admin = admin;
+  }
+
+  get isReady(): boolean {
+    return this.#unverified.size === 0;
+  }
+
+  /** Throws StepError if the topic is known to refuse the record. */
+  check(topic: string, record: OutputRecord): void {
+    const refusal = this.#refusalOf(topic, record);
+    if (refusal !== null) throw new StepError(`write to ${topic}`, new Error(refusal));
+    if (!this.#limits.has(topic)) this.#unverified.add(topic);
+  }
+
+  #refusalOf(topic: string, record: OutputRecord): string | null {
+    const limits = this.#limits.get(topic);
+    if (limits !== undefined) return refusalOf(limits, record);
+    if (!this.#missing.has(topic)) return null;
+    return `the topic ${quote(topic)} does not exist; create it, or correct the function given to to()`;
+  }
+
+  /** Rejects with RefusedOutputError if a record that was accepted on trust does not fit its topic. */
+  async verify(outputs: readonly TopicOutput[]): Promise<void> {
+    this.#refreshMissing();
+    if (this.isReady) return;
+    const names = new Set(this.#unverified);
+    let missing = await this.#lookUp([...names]);
+    for (let lookup = 1; lookup < lookups && missing.length > 0; lookup++) {
+      await sleep(this.#clock, lookupRetryMs);
+      missing = await this.#lookUp(missing);
+    }
+    for (const name of missing) this.#missing.add(name);
+    for (const name of names) this.#unverified.delete(name);
+    for (const { topic, records } of outputs.filter((output) => names.has(output.topic))) {
+      for (const record of records) {
+        const refusal = this.#refusalOf(topic, record);
+        if (refusal !== null) throw new RefusedOutputError(`write to ${topic}: ${refusal}`);
+      }
+    }
+  }
+
+  /** Runs in the background, so that a topic which is created later is found. */
+  #refreshMissing(): void {
+    if (this.#missing.size === 0 || this.#clock.monotonicMs() < this.#refreshAtMs) return;
+    this.#refreshAtMs = Number.POSITIVE_INFINITY;
+    const schedule = (): void => {
+      this.#refreshAtMs = this.#clock.monotonicMs() + refreshMs;
+    };
+    this.#lookUp([...this.#missing]).then(schedule, schedule);
+  }
+
+  /** Returns the names that the cluster does not have. */
+  async #lookUp(names: readonly string[]): Promise<string[]> {
+    const existing = new Set((await this.#admin.listTopics()).map(({ name }) => name));
+    const found = names.filter((name) => existing.has(name));
+    const limitsOf = await findTopicLimits(this.#admin, found);
+    for (const name of found) {
+      this.#limits.set(name, limitsOf(name));
+      this.#missing.delete(name);
+    }
+    return names.filter((name) => !existing.has(name));
+  }
+}

@@ -1,0 +1,111 @@
+// shell: everything that the tasks have written and the producer does not have yet: results and dead letters.
+// Some of it can be sent only after a request to the cluster, which `prepare` makes.
+import type { ClientEnv } from "../../base/ports/env.ts";
+import type { AdminClient } from "../../client/admin/admin.ts";
+import { internalName, type Plan } from "../plan/plan.ts";
+import type { FailedRecord } from "../task/task.ts";
+import type { OutputRecord, OutputTopic } from "../topology/operator.ts";
+import { DeadLetters } from "./dead-letters.ts";
+import { DynamicTopics } from "./dynamic-topics.ts";
+import { OutputBuffer, type TopicLimits } from "./output-buffer.ts";
+import type { StreamsSettings } from "./run-options.ts";
+import type { TopicOutput } from "./writes.ts";
+
+/** With more in memory, the tasks wait. */
+const bytesMax = 32 * 1024 * 1024;
+/** The memory that a record needs besides its key and value, roughly. */
+const recordOverheadBytes = 250;
+
+const unlimited: TopicLimits = { recordBytesMax: Number.POSITIVE_INFINITY, needsKey: false };
+
+interface OutboxDeps {
+  readonly env: ClientEnv;
+  readonly admin: AdminClient;
+  readonly settings: StreamsSettings;
+  readonly plan: Plan;
+  /** Of all topics but those that are chosen per record. */
+  readonly limits: ReadonlyMap<string, TopicLimits>;
+}
+
+export class Outbox {
+  readonly buffer: OutputBuffer;
+  readonly #limits: ReadonlyMap<string, TopicLimits>;
+  readonly #letters: DeadLetters;
+  readonly #dynamic: DynamicTopics;
+  #ready: TopicOutput[] = [];
+  #bytes = 0;
+
+  constructor({ env, admin, settings, plan, limits }: OutboxDeps) {
+    this.#limits = limits;
+    this.#letters = new DeadLetters({ clock: env.clock, admin, settings });
+    this.#dynamic = new DynamicTopics(env.clock, admin);
+    this.buffer = new OutputBuffer({
+      nameOf: ({ name, isInternal }) => (isInternal ? internalName(plan.applicationId, name) : name),
+      limitsOf: (topic) => limits.get(topic) ?? unlimited,
+    });
+  }
+
+  /** The function throws StepError for a record that the topic would refuse. */
+  writer(to: OutputTopic): (record: OutputRecord) => void {
+    const write = this.buffer.writer(to);
+    if (to.isInternal || this.#limits.has(to.name)) return write;
+    return (record) => {
+      this.#dynamic.check(to.name, record);
+      write(record);
+    };
+  }
+
+  deadLetter(failed: FailedRecord): void {
+    this.#letters.add(failed);
+  }
+
+  /** Nothing has been written since `prepare`, or nothing that needs it. */
+  get isReady(): boolean {
+    this.#collect();
+    return this.#letters.isEmpty && this.#dynamic.isReady;
+  }
+
+  get isEmpty(): boolean {
+    return this.isReady && this.#ready.length === 0;
+  }
+
+  get isFull(): boolean {
+    return this.#bytes > bytesMax;
+  }
+
+  /**
+   * Creates dead-letter topics, and looks up topics that are written for the first time. Rejects if anything
+   * cannot be written: the work since the last commit must not be committed then.
+   */
+  async prepare(): Promise<void> {
+    this.#collect();
+    await this.#dynamic.verify(this.#ready);
+    if (!this.#letters.isEmpty) for (const output of await this.#letters.take()) this.#add(output);
+  }
+
+  #collect(): void {
+    for (const output of this.buffer.take()) this.#add(output);
+  }
+
+  #add(output: TopicOutput): void {
+    this.#ready.push(output);
+    for (const { key, value, headers } of output.records) {
+      this.#bytes += recordOverheadBytes + (key?.length ?? 0) + (value?.length ?? 0);
+      if (headers !== undefined) for (const header of headers) this.#bytes += header.value?.length ?? 0;
+    }
+  }
+
+  /** `isReady` must be true. */
+  take(): TopicOutput[] {
+    const taken = this.#ready;
+    this.#ready = [];
+    this.#bytes = 0;
+    return taken;
+  }
+
+  clear(): void {
+    this.buffer.clear();
+    this.#letters.clear();
+    this.take();
+  }
+}

@@ -1,0 +1,46 @@
+// shell: reports what happens in an instance, to the log and to `onEvent`.
+import type { ClientEnv } from "../../base/ports/env.ts";
+import { asError } from "../../client/errors.ts";
+import type { TaskFailure } from "../task/task.ts";
+import type { StreamsEvent } from "./events.ts";
+
+export class Reporter {
+  readonly #log: ClientEnv["log"];
+  readonly #application: string;
+  readonly #onEvent: ((event: StreamsEvent) => void) | null;
+
+  constructor(log: ClientEnv["log"], application: string, onEvent: ((event: StreamsEvent) => void) | null) {
+    this.#log = log;
+    this.#application = application;
+    this.#onEvent = onEvent;
+  }
+
+  emit(event: StreamsEvent): void {
+    try {
+      this.#onEvent?.(event);
+    } catch (error) {
+      this.#log.error({ reason: asError(error).message }, "onEvent threw");
+    }
+  }
+
+  recordFailed(failure: TaskFailure): void {
+    const { step, reason, topic, partition, offset, error } = failure;
+    this.#log.warn(
+      { step, topic, partition, offset, reason: error.message },
+      `a record has failed: ${reason}`,
+    );
+    this.emit({ kind: "recordFailed", ...failure });
+  }
+
+  restarted(error: Error): void {
+    const facts = { application: this.#application, reason: error.message };
+    this.#log.warn(facts, "restarting from the last commit");
+    this.emit({ kind: "restarted", error });
+  }
+
+  lastCommitFailed(error: Error): void {
+    const facts = { application: this.#application, reason: error.message };
+    this.#log.warn(facts, "the last commit failed; its records will be processed again");
+    this.emit({ kind: "lastCommitFailed", error });
+  }
+}

@@ -1,0 +1,296 @@
+// shell: an instance's work under one plan. A single loop applies the group's changes, processes records and
+// starts commits, one after the other, so that no task runs while a commit is being taken.
+//
+// After a transient failure, all tasks restart from the last commit. Any other failure ends the session, and
+// nothing more is committed, except the work before an input record at which `onError` says to stop.
+import { Backoff } from "../../base/backoff.ts";
+import type { Timer } from "../../base/ports/clock.ts";
+import type { ClientEnv } from "../../base/ports/env.ts";
+import { asError, ClientError, hasClientCode, isRetriable } from "../../client/errors.ts";
+import type { ConnectionOptions } from "../../client/options/connection-options.ts";
+import { WakeSignal } from "../../client/wake-signal.ts";
+import type { StreamsDefinition } from "../dsl/definition.ts";
+import { StreamsError } from "../errors.ts";
+import type { Plan } from "../plan/plan.ts";
+import { ActiveTasks } from "./active-tasks.ts";
+import type { ReaderDeps } from "./changelog-reader.ts";
+import { Committer } from "./committer.ts";
+import type { DropLog } from "./drop-log.ts";
+import { RefusedOutputError } from "./dynamic-topics.ts";
+import type { GlobalTables } from "./global-tables.ts";
+import { Membership } from "./membership.ts";
+import { Outbox } from "./outbox.ts";
+import type { TopicLimits } from "./output-buffer.ts";
+import type { Reporter } from "./reporter.ts";
+import type { StreamsSettings } from "./run-options.ts";
+import type { StateFolder } from "./state-folder.ts";
+import { TopicCleaner } from "./topic-cleaner.ts";
+import { PlainWrites, TransactionalWrites, type Writes } from "./writes.ts";
+
+const waitMaxMs = 1_000;
+/** How long closing waits for retries. With the default policy they end well within it. */
+const closeRetryMs = 2_000;
+/** After these, the same records can succeed when they are processed again. */
+const transientCodes = [
+  "COMMIT_FENCED",
+  "COMMIT_UNCERTAIN",
+  "DELIVERY_TIMED_OUT",
+  "SEQUENCE_BROKEN",
+  "PRODUCER_FENCED",
+  "BUFFER_FULL",
+] as const;
+
+export interface SessionDeps {
+  readonly env: ClientEnv;
+  readonly app: StreamsDefinition;
+  readonly settings: StreamsSettings;
+  readonly connection: Omit<ConnectionOptions, "onEvent">;
+  readonly reader: ReaderDeps;
+  readonly reporter: Reporter;
+  readonly drops: DropLog;
+  readonly folder: StateFolder;
+  readonly globals: GlobalTables;
+  readonly plan: Plan;
+  /** Of the output topics that the topology names, and of the internal topics. */
+  readonly limits: ReadonlyMap<string, TopicLimits>;
+}
+
+export class Session {
+  readonly plan: Plan;
+  readonly folder: StateFolder;
+  readonly membership: Membership;
+  readonly tasks: ActiveTasks;
+  readonly #deps: SessionDeps;
+  readonly #writes: Writes;
+  readonly #outbox: Outbox;
+  readonly #cleaner: TopicCleaner;
+  readonly #committer: Committer;
+  readonly #backoff: Backoff;
+  readonly #wake = new WakeSignal();
+  /** While it is set, nothing is processed or committed. */
+  #failure: Error | null = null;
+  /** Set once the session is to end. */
+  #ending: { readonly sinceMs: number; readonly timeout: Timer } | null = null;
+  #hasTimedOut = false;
+  #leavesGroup: boolean;
+  #disconnecting: Promise<unknown> | null = null;
+
+  constructor(deps: SessionDeps) {
+    const { env, settings, plan, folder, reader } = deps;
+    const wake = (): void => this.#wake.wake();
+    const fail = (error: unknown): void => this.fail(asError(error));
+    const membership = new Membership(deps, wake);
+    const { consumer } = membership;
+    const writes = createWrites(deps, membership);
+    const outbox = new Outbox({ ...deps, admin: reader.admin });
+    const tasks = new ActiveTasks({ ...deps, consumer, outbox, wake, fail });
+    const cleaner = new TopicCleaner(env.clock, reader.admin, plan);
+    this.#committer = new Committer({
+      clock: env.clock,
+      settings,
+      disk: folder.disk,
+      consumer,
+      tasks,
+      outbox,
+      writes,
+      drops: deps.drops,
+      check: () => this.#check(),
+      waitForTasks: () => this.#waitForTasks(),
+      onCommitted: (round) => {
+        this.#backoff.reset();
+        cleaner.committed(round);
+      },
+      wake,
+      fail,
+    });
+    this.plan = plan;
+    this.folder = folder;
+    this.membership = membership;
+    this.tasks = tasks;
+    this.#deps = deps;
+    this.#writes = writes;
+    this.#outbox = outbox;
+    this.#cleaner = cleaner;
+    this.#backoff = new Backoff({ baseMs: 20, maxMs: 5_000 }, env.random);
+    this.#leavesGroup = !settings.keepsTasks;
+  }
+
+  get isAssigned(): boolean {
+    if (this.#failure !== null || this.#ending !== null) return false;
+    return this.membership.isSettled && this.tasks.covers(this.membership.partitions);
+  }
+
+  /** Joins the group. If it rejects, the session is closed. */
+  async start(): Promise<void> {
+    try {
+      await this.#writes.begin();
+      await this.membership.join();
+      this.tasks.startReading();
+    } catch (error) {
+      await this.#close();
+      throw error;
+    }
+  }
+
+  /** Runs until `stop` or `replan`, commits, and closes. Rejects with an error that is not transient. */
+  async run(): Promise<void> {
+    try {
+      while (this.#ending === null) await this.#turn().catch((error: unknown) => this.fail(asError(error)));
+      await this.#commitLast();
+    } finally {
+      await this.#close();
+    }
+  }
+
+  stop(): void {
+    const { env, settings } = this.#deps;
+    this.#ending ??= {
+      sinceMs: env.clock.monotonicMs(),
+      timeout: env.clock.after(settings.closeTimeoutMs, () => this.#timeOut()),
+    };
+    this.#wake.wake();
+  }
+
+  /** Ends the session for one with another plan. A static member must leave for the group to rebalance. */
+  replan(): void {
+    this.#leavesGroup = true;
+    this.stop();
+  }
+
+  fail(error: Error): void {
+    // What fails after the timeout fails because the clients were closed.
+    if (this.#hasTimedOut && !(error instanceof StreamsError)) return;
+    const isFatal = !isTransient(error);
+    if (this.#failure === null || (isFatal && isTransient(this.#failure))) this.#failure = error;
+    if (isFatal) this.stop();
+    this.#wake.wake();
+  }
+
+  /** Throws if the work since the last commit must not be committed. */
+  #check(): void {
+    if (this.#failure !== null) throw this.#failure;
+    this.membership.checkOwnership();
+  }
+
+  async #turn(): Promise<void> {
+    if (this.#failure !== null) return await this.#restart(this.#failure);
+    await this.#applyChanges();
+    this.#check();
+    let count = 0;
+    try {
+      if (this.#outbox.isFull) this.tasks.holdInput();
+      else count = this.tasks.process();
+    } catch (error) {
+      if (error instanceof StreamsError && error.code === "STEP_FAILED") await this.#commitBefore(error);
+      throw error;
+    }
+    await this.#committer.afterProcessing(count);
+    const { clock } = this.#deps.env;
+    if (count > 0) await new Promise<void>((resolve) => clock.endOfTurn(resolve));
+    else await this.#wait(Math.min(this.#committer.dueInMs, this.#outbox.isFull ? waitMaxMs : this.#dueInMs));
+  }
+
+  get #dueInMs(): number {
+    return this.tasks.nextDueMs - this.#deps.env.clock.wallMs();
+  }
+
+  #wait(timeoutMs: number): Promise<void> {
+    return this.#wake.waitAtMost(this.#deps.env.clock, Math.max(1, Math.min(waitMaxMs, timeoutMs)));
+  }
+
+  /** A commit is waiting for async calls or retries. */
+  async #waitForTasks(): Promise<void> {
+    const closingMs = this.#ending === null ? 0 : this.#deps.env.clock.monotonicMs() - this.#ending.sinceMs;
+    if (closingMs >= closeRetryMs && this.tasks.isRetrying)
+      throw new ClientError("TIMED_OUT", "a record is still being retried", { retriable: true });
+    this.tasks.holdInput();
+    // A commit runs no timers, so one that is overdue must not turn this wait into a busy loop.
+    await this.#wait(Math.max(10, this.#dueInMs));
+  }
+
+  async #applyChanges(): Promise<void> {
+    const { membership, tasks } = this;
+    for (let change = membership.nextChange; change !== null; change = membership.nextChange) {
+      this.#check();
+      if (change.kind === "revoked") {
+        await this.#committer.commit();
+        tasks.close(change.partitions);
+      }
+      membership.applyChange();
+    }
+    await tasks.assign(membership.partitions, membership.standbyTasks);
+    membership.takeOverWarmTasks((task) => tasks.isWarm(task));
+  }
+
+  /** Discards the work since the last commit. The next turn opens the tasks again from the state on disk. */
+  async #restart(error: Error): Promise<void> {
+    const { env, reporter } = this.#deps;
+    reporter.restarted(error);
+    await this.#committer.reset();
+    this.tasks.closeAll();
+    this.#outbox.clear();
+    try {
+      await this.#writes.abort(error);
+    } finally {
+      while (this.membership.nextChange !== null) this.membership.applyChange();
+      await this.#wake.waitAtMost(env.clock, this.#backoff.nextMs());
+    }
+    await this.membership.consumer.seekToCommitted();
+    if (this.#failure === error && !this.#hasTimedOut) this.#failure = null;
+  }
+
+  /** `onError` has stopped at a record. What was processed before it is committed, if it is complete. */
+  async #commitBefore(error: StreamsError): Promise<void> {
+    this.stop();
+    await this.#committer.commit().catch((reason: unknown) => {
+      if (reason !== error) this.#deps.reporter.lastCommitFailed(asError(reason));
+    });
+  }
+
+  async #commitLast(): Promise<void> {
+    await this.#committer.commit().catch((error: unknown) => this.fail(asError(error)));
+    if (this.#failure === null) return;
+    if (!isTransient(this.#failure)) throw this.#failure;
+    this.#deps.reporter.lastCommitFailed(this.#failure);
+  }
+
+  /** Closing the clients ends whatever the loop is waiting for. */
+  #timeOut(): void {
+    if (this.#disconnecting !== null) return;
+    const text = `closing took longer than closeTimeoutMs (${this.#deps.settings.closeTimeoutMs})`;
+    this.fail(new ClientError("TIMED_OUT", text, { retriable: true }));
+    this.#hasTimedOut = true;
+    void this.#disconnect();
+  }
+
+  /** The producer goes first: no write of this instance should follow those of the next owner of a task. */
+  #disconnect(): Promise<unknown> {
+    this.#disconnecting ??= this.#writes
+      .close()
+      .then(() => this.membership.close({ leaveGroup: this.#leavesGroup }));
+    return this.#disconnecting;
+  }
+
+  /** Never rejects. */
+  async #close(): Promise<void> {
+    this.stop();
+    this.#ending?.timeout.cancel();
+    await this.tasks.stop();
+    await this.#disconnect();
+    // A commit that is still in flight may write to the state folder.
+    await this.#committer.reset();
+    await this.#cleaner.close();
+  }
+}
+
+function isTransient(error: Error): boolean {
+  return error instanceof RefusedOutputError || hasClientCode(error, ...transientCodes) || isRetriable(error);
+}
+
+function createWrites(deps: SessionDeps, membership: Membership): Writes {
+  const { env, app, settings, connection, folder } = deps;
+  if (settings.guarantee !== "exactlyOnce") return new PlainWrites(env, connection, membership);
+  const transactionalId = `${app.id}-${folder.instance}`;
+  const transactionTimeoutMs = settings.transactionTimeoutMs ?? settings.sessionTimeoutMs;
+  return new TransactionalWrites(env, { ...connection, transactionalId, transactionTimeoutMs }, membership);
+}
