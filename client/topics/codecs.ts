@@ -11,10 +11,43 @@ import type { ValidationIssue } from "../errors.ts";
  * In place of bytes, `null` means a record without a key, or a tombstone.
  */
 export interface Codec<Out, In = Out> {
-  /** For error messages. */
+  /** Names the format in error messages. Streams expects key codecs with one name to write the same bytes. */
   readonly name: string;
   encode(value: In): Uint8Array | null;
   decode(bytes: Uint8Array | null): Out;
+}
+
+/**
+ * How a built-in codec was made. Streams uses this to compare codecs and to derive those of its stores and
+ * internal topics.
+ */
+export type CodecRecipe =
+  | { readonly kind: "primitive" }
+  /** Null stands for JSON without a schema. */
+  | { readonly kind: "json"; readonly schemas: readonly (StandardSchemaV1 | null)[] }
+  | {
+      readonly kind: "wrapper";
+      /** Equal for wrappers that treat their inner codec the same way. */
+      readonly id: string;
+      readonly inner: Codec<unknown>;
+      readonly wrap: (inner: Codec<unknown>) => Codec<unknown>;
+    };
+
+// Not a property, because a custom codec such as `{ ...json(), decode }` must not inherit it.
+const recipes = new WeakMap<object, CodecRecipe>();
+
+export function withRecipe<T extends object>(codec: T, recipe: CodecRecipe): T {
+  recipes.set(codec, recipe);
+  return codec;
+}
+
+/** Null for a custom codec. */
+export function recipeOf(codec: object): CodecRecipe | null {
+  return recipes.get(codec) ?? null;
+}
+
+function primitive<Out, In = Out>(codec: Codec<Out, In>): Codec<Out, In> {
+  return withRecipe(codec, { kind: "primitive" });
 }
 
 export class FormatProblem extends Error {
@@ -40,7 +73,7 @@ const strictText = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
 
 /** Strings, as UTF-8 (Kafka: StringSerializer). */
 export function string(): Codec<string> {
-  return {
+  return primitive<string>({
     name: "string",
     encode: (value) => {
       if (typeof value !== "string") throw formatProblem(`it is ${kindOf(value)}, it should be a string`);
@@ -53,12 +86,12 @@ export function string(): Codec<string> {
         throw error instanceof FormatProblem ? error : formatProblem("its bytes are not UTF-8", error);
       }
     },
-  };
+  });
 }
 
 /** Bytes without conversion, or null. A producer also accepts strings and writes them as UTF-8. */
 export function bytes(): Codec<Uint8Array | null, RawPart> {
-  return { name: "bytes", encode: rawBytes, decode: (given) => given };
+  return primitive({ name: "bytes", encode: rawBytes, decode: (given) => given });
 }
 
 /** A key or value of a topic without types. Strings are written as UTF-8. */
@@ -77,7 +110,7 @@ function numeric(
   write: (into: Buffer, value: number) => void,
   read: (from: Buffer) => number,
 ): Codec<number> {
-  return {
+  return primitive<number>({
     name,
     encode: (value) => {
       if (typeof value !== "number" || !fits(value))
@@ -93,7 +126,7 @@ function numeric(
       if (!fits(value)) throw formatProblem("it exceeds 2^53 - 1, the largest exact integer");
       return value;
     },
-  };
+  });
 }
 
 /** Signed 32-bit integers, big-endian (IntegerSerializer). */
@@ -132,13 +165,14 @@ export function float64(): Codec<number> {
   );
 }
 
-/** Allows null in addition: for records without a key, or tombstones. */
+/** Makes a codec accept null too, for records without a key and for tombstones. */
 export function nullable<Out, In>(codec: Codec<Out, In>): Codec<Out | null, In | null> {
-  return {
+  const wrapped: Codec<Out | null, In | null> = {
     name: `${codec.name} or null`,
     encode: (value) => (value === null ? null : codec.encode(value)),
     decode: (given) => (given === null ? null : codec.decode(given)),
   };
+  return withRecipe(wrapped, { kind: "wrapper", id: "nullable", inner: codec, wrap: nullable });
 }
 
 function kindOf(value: unknown): string {
@@ -160,18 +194,18 @@ export function json<T = unknown, Schema extends StandardSchemaV1 = StandardSche
   schema?: Schema,
 ): Codec<StandardSchemaV1.InferOutput<Schema>, StandardSchemaV1.InferInput<Schema>> {
   const check = (value: unknown): unknown => (schema === undefined ? value : validate(schema, value));
-  return {
+  const codec: Codec<StandardSchemaV1.InferOutput<Schema>, unknown> = {
     name: "json",
     encode: (value) => {
       check(value);
-      const text = stringify(value);
-      return Buffer.from(text, "utf8");
+      return stringifyJson(value);
     },
-    decode: (bytes) => check(parse(requireBytes("JSON", bytes))) as StandardSchemaV1.InferOutput<Schema>,
+    decode: (bytes) => check(parseJson(bytes)) as StandardSchemaV1.InferOutput<Schema>,
   };
+  return withRecipe(codec, { kind: "json", schemas: [schema ?? null] });
 }
 
-function stringify(value: unknown): string {
+export function stringifyJson(value: unknown): Uint8Array {
   let text: string | undefined;
   try {
     text = JSON.stringify(value);
@@ -179,10 +213,11 @@ function stringify(value: unknown): string {
     throw formatProblem(`it cannot be written as JSON: ${(error as Error).message}`, error);
   }
   if (text === undefined) throw formatProblem(`it is ${typeof value}, which JSON cannot contain`);
-  return text;
+  return Buffer.from(text, "utf8");
 }
 
-function parse(bytes: Uint8Array): unknown {
+export function parseJson(given: Uint8Array | null): unknown {
+  const bytes = requireBytes("JSON", given);
   try {
     return JSON.parse(Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength).toString("utf8"));
   } catch (error) {
@@ -190,7 +225,8 @@ function parse(bytes: Uint8Array): unknown {
   }
 }
 
-function validate(schema: StandardSchemaV1, value: unknown): unknown {
+/** Returns the output of the schema. */
+export function validate(schema: StandardSchemaV1, value: unknown): unknown {
   const result = schema["~standard"].validate(value);
   if (result instanceof Promise) {
     result.catch(() => {});

@@ -15,9 +15,10 @@ import { timeWindowOperators, timeWindowView } from "../operators/time-windows.t
 import type { Windows } from "../operators/windows.ts";
 import type { Entry } from "../state/entry.ts";
 import type { StoreSpec } from "../state/store-spec.ts";
-import type { AnyCodec } from "../topology/operator.ts";
+import type { AnyCodec, Operator } from "../topology/operator.ts";
 import type { OperatorDefinition } from "../topology/topology.ts";
 import type { Graph, GroupNode, TableNode } from "./graph.ts";
+import { areCopartitioned, isPartitionedByCodec } from "./partitioning.ts";
 import { anyWindowed } from "./windowed-codecs.ts";
 
 interface Contribution {
@@ -32,11 +33,16 @@ export function aggregateStreams(
   contributions: readonly Contribution[],
   value: AnyCodec,
 ): TableNode {
-  const { key, windows } = contributions[0]!.group;
   graph.topology.claimName(name, "the store");
+  const groups = copartition(
+    graph,
+    name,
+    contributions.map(({ group }) => group),
+  );
+  const { key, windows } = contributions[0]!.group;
   const aggregation: Aggregation = {
     store: storeOf(name, windows, key, value),
-    inputs: contributions.map(({ group, aggregator }) => ({ input: group.operator, aggregator })),
+    inputs: contributions.map(({ aggregator }, index) => ({ input: groups[index]!, aggregator })),
   };
   const { operators, view } = planOperators(aggregation, windows);
   return {
@@ -49,6 +55,18 @@ export function aggregateStreams(
     isVersioned: false,
     need: () => {},
   };
+}
+
+/** Repartitions the groups of a cogroup whose keys are not in the same partitions as those of the first. */
+function copartition(graph: Graph, name: string, groups: readonly GroupNode[]): Operator[] {
+  const first = groups[0]!;
+  if (groups.every((group) => areCopartitioned(first, group))) return groups.map(({ operator }) => operator);
+  const isFirstStaying = isPartitionedByCodec(first);
+  return groups.map((group, index) => {
+    if (isFirstStaying && areCopartitioned(first, group)) return group.operator;
+    const stream = { ...group, isKeyChanged: true };
+    return graph.repartition(stream, `${name}-group-${index + 1}`, { key: first.key }).operator;
+  });
 }
 
 function keyOf(windows: Windows | null, { key, from, to }: Pick<Entry, "key" | "from" | "to">): unknown {

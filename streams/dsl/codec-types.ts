@@ -1,9 +1,11 @@
-// core: which values can be stored as JSON, as types. Operators that store values, or send them through an
-// internal topic, need a codec for them. For values that a program makes on the way that is JSON, unless JSON
-// would change them: a Date would come back as a string. The compiler then asks for a codec.
-import { type Codec, int64, json } from "../../client/topics/codecs.ts";
+// core: chooses the codecs of stores and internal topics. They hold decoded keys and values, so they cannot
+// simply reuse the codec of a source topic: its schema would transform a value a second time.
+import { type Codec, int64, nullable, recipeOf, withRecipe } from "../../client/topics/codecs.ts";
 import { topologyError } from "../errors.ts";
 import type { AnyCodec } from "../topology/operator.ts";
+import { decodedJson, jsonCodec, type NumberCodec } from "./internal-json.ts";
+
+export { jsonCodec };
 
 /** What is left of a type after JSON. Functions, methods and bigints do not survive it. */
 type AfterJson<T> = T extends string | number | boolean | null | undefined
@@ -24,25 +26,61 @@ export type ValueLack<T> = IsJson<T> extends true ? never : ValueLacksCodec;
 /** The last argument of a function that stores values of this type: required if JSON would change them. */
 export type CodecArgument<T> = IsJson<T> extends true ? [codec?: Codec<T, T>] : [codec: Codec<T, T>];
 
-/** "json": the program made the values. "mixed": two streams with different codecs were merged. */
+/**
+ * What is known about the codec of a stream's keys or values. "json": a user function returned them, and no
+ * codec was chosen. "mixed": streams with incompatible codecs were merged.
+ */
 export type NodeCodec = AnyCodec | "json" | "mixed";
 
-export const jsonCodec: AnyCodec = json();
-export const countCodec = int64() as unknown as AnyCodec;
+export const countCodec: NumberCodec = withRecipe(
+  { ...int64(), holds: (value: number) => Number.isSafeInteger(value) && !Object.is(value, -0) },
+  { kind: "primitive" },
+);
 
-/** The codec of the keys or values of a stream, for `operator`. */
+/** The codec with which `operator` stores or repartitions the keys or values of a stream. */
 export function codecFor(codec: NodeCodec, part: "key" | "value", operator: string): AnyCodec {
   if (codec === "json") return jsonCodec;
-  if (codec !== "mixed") return codec;
+  if (codec !== "mixed") return internalCodec(codec);
   const text = `${operator}: it follows streams with different codecs for their ${part}s`;
   throw topologyError(`${text}; choose one with .codecs({ ${part}: ... })`);
 }
 
-export function mixedCodec(codecs: readonly NodeCodec[]): NodeCodec {
-  const first = codecs[0]!;
-  return codecs.every((codec) => codec === first || nameOf(codec) === "json") ? first : "mixed";
+/**
+ * A codec with the same name and bytes that round-trips decoded values. A custom codec is expected to do that
+ * already.
+ */
+export function internalCodec(codec: AnyCodec): AnyCodec {
+  const recipe = recipeOf(codec);
+  if (recipe?.kind === "json") return decodedJson(recipe.schemas);
+  return recipe?.kind === "wrapper" ? recipe.wrap(internalCodec(recipe.inner)) : codec;
 }
 
-function nameOf(codec: NodeCodec): string {
-  return typeof codec === "string" ? codec : codec.name;
+/** The codec of merged streams. */
+export function mixedCodec(codecs: readonly NodeCodec[]): NodeCodec {
+  return codecs.reduce((merged, next) => {
+    if (merged === next) return merged;
+    if (merged === "mixed" || next === "mixed") return "mixed";
+    const first = merged === "json" ? jsonCodec : merged;
+    if (next !== "json") return commonCodec(first, next) ?? "mixed";
+    // A stream without a codec adopts that of the stream it is merged into.
+    return commonCodec(first, jsonCodec) ?? first;
+  });
+}
+
+/** A codec for the decoded values of both, with the name and bytes of `one`. Null if there is none. */
+function commonCodec(one: AnyCodec, other: AnyCodec): AnyCodec | null {
+  if (one === other) return one;
+  const left = recipeOf(one);
+  const right = recipeOf(other);
+  // Null keys and values never reach an internal codec, so `nullable` makes no difference.
+  if (right?.kind === "wrapper" && right.wrap === nullable) return commonCodec(one, right.inner);
+  if (left?.kind === "wrapper") {
+    const isSameWrapper = right?.kind === "wrapper" && right.id === left.id;
+    if (!isSameWrapper && left.wrap !== nullable) return null;
+    const inner = commonCodec(left.inner, isSameWrapper ? right.inner : other);
+    return inner === null ? null : left.wrap(inner);
+  }
+  if (left?.kind === "json" && right?.kind === "json")
+    return decodedJson([...new Set([...left.schemas, ...right.schemas])]);
+  return left?.kind === "primitive" && right?.kind === "primitive" && one.name === other.name ? one : null;
 }

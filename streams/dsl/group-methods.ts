@@ -1,4 +1,5 @@
-// core: the methods of groups, which add aggregations behind them.
+// core: implements `StreamGroup`, `Cogroup` and `TableGroup`. Their methods add aggregations.
+import { quote } from "../../client/options/read-options.ts";
 import { topologyError } from "../errors.ts";
 import type { GroupAggregator } from "../operators/aggregate.ts";
 import {
@@ -15,13 +16,30 @@ import {
 import type { Windows } from "../operators/windows.ts";
 import type { AnyCodec } from "../topology/operator.ts";
 import { aggregateStreams, aggregateTable } from "./aggregations.ts";
+import { ownNodeOf, readCodec, requireFunction } from "./argument-checks.ts";
 import { countCodec, jsonCodec } from "./codec-types.ts";
-import { type Graph, type GroupNode, nodeOf, register } from "./graph.ts";
+import { type Graph, type GroupNode, register } from "./graph.ts";
 import type { Cogroup, StreamGroup, TableGroup } from "./streams-and-tables.ts";
 
 type Methods<T> = { readonly [Name in keyof T]: unknown };
-type Number = (value: never, key: never) => number;
+type Amount = (value: never, key: never) => number;
 type Reduce = (total: never, value: never, key: never) => unknown;
+
+/**
+ * Checks the functions of `aggregate`. `others` are those that this kind of group needs besides `initial`.
+ */
+function checkFunctions(name: string, functions: unknown, others: readonly string[], group: GroupNode): void {
+  const given = (functions ?? {}) as Readonly<Record<string, unknown>>;
+  for (const key of ["initial", ...others]) requireFunction(name, given[key], `"${key}"`);
+  if (group.windows?.kind !== "session" || typeof given.merge === "function") return;
+  const text = `${name}: an aggregate over session windows needs the function "merge"`;
+  throw topologyError(`${text}, which combines the aggregates of two sessions that become one`);
+}
+
+function isSameWindows(one: Windows | null, other: Windows | null): boolean {
+  if (one === null || other === null) return one === other;
+  return Object.entries(one).every(([name, value]) => other[name as keyof Windows] === value);
+}
 
 export class StreamGroupMethods implements Methods<StreamGroup<unknown, unknown>> {
   readonly #graph: Graph;
@@ -34,6 +52,10 @@ export class StreamGroupMethods implements Methods<StreamGroup<unknown, unknown>
   }
 
   window(windows: Windows): object {
+    if (!["time", "sliding", "session"].includes(windows?.kind)) {
+      const text = `window: its argument is ${quote(windows)}`;
+      throw topologyError(`${text}; it should be tumbling(...), hopping(...), sliding(...) or session(...)`);
+    }
     return new StreamGroupMethods(this.#graph, { ...this.#node, windows });
   }
 
@@ -46,55 +68,57 @@ export class StreamGroupMethods implements Methods<StreamGroup<unknown, unknown>
     return this.#table(name, counting, countCodec);
   }
 
-  sum(name: string, number: Number): object {
-    return this.#table(name, summing(name, number), jsonCodec);
+  sum(name: string, amount: Amount): object {
+    requireFunction("sum", amount, "the second argument");
+    return this.#table(name, summing(name, amount), jsonCodec);
   }
 
   reduce(name: string, reduce: Reduce): object {
     return this.#table(name, reducing(name, reduce), this.#node.value);
   }
 
-  aggregate(name: string, functions: AggregateFunctions, codec: AnyCodec = jsonCodec): object {
-    return this.#table(name, aggregating(name, functions), codec);
+  aggregate(name: string, functions: AggregateFunctions, codec?: AnyCodec): object {
+    checkFunctions(name, functions, ["add"], this.#node);
+    return this.#table(name, aggregating(name, functions), readCodec(name, codec));
   }
 
   cogroup(add: Reduce): object {
-    return new CogroupMethods(this.#graph, [{ group: this.#node, add }]);
+    return new CogroupMethods(this.#graph, [{ group: this.#node, add: requireFunction("cogroup", add) }]);
   }
 }
 
-interface Part {
+interface Member {
   readonly group: GroupNode;
   readonly add: Reduce;
 }
 
 class CogroupMethods implements Methods<Cogroup<unknown, unknown>> {
   readonly #graph: Graph;
-  readonly #parts: readonly Part[];
+  readonly #members: readonly Member[];
 
-  constructor(graph: Graph, parts: readonly Part[]) {
+  constructor(graph: Graph, members: readonly Member[]) {
     this.#graph = graph;
-    this.#parts = parts;
+    this.#members = members;
   }
 
   cogroup(given: unknown, add: Reduce): object {
-    const group = nodeOf(given);
-    if (group?.kind !== "group") throw topologyError("cogroup: it needs a group, as groupByKey returns it");
-    return new CogroupMethods(this.#graph, [...this.#parts, { group: group.node, add }]);
+    const group = ownNodeOf(this.#graph, "cogroup", given);
+    if (group?.kind !== "group")
+      throw topologyError("cogroup: its first argument should be a stream's groupBy(...) or groupByKey()");
+    requireFunction("cogroup", add, "the second argument");
+    return new CogroupMethods(this.#graph, [...this.#members, { group: group.node, add }]);
   }
 
-  aggregate(name: string, functions: Omit<AggregateFunctions, "add">, codec: AnyCodec = jsonCodec): object {
-    const [first] = this.#parts;
-    if (this.#parts.some(({ group }) => group.windows !== first!.group.windows)) {
-      throw topologyError(
-        `${name}: its groups have different windows; create the window once, and use it for all`,
-      );
-    }
-    const contributions = this.#parts.map(({ group, add }) => ({
+  aggregate(name: string, functions: Omit<AggregateFunctions, "add">, codec?: AnyCodec): object {
+    const [first] = this.#members;
+    if (this.#members.some(({ group }) => !isSameWindows(group.windows, first!.group.windows)))
+      throw topologyError(`${name}: its groups have different windows; give all of them the same window`);
+    checkFunctions(name, functions, [], first!.group);
+    const contributions = this.#members.map(({ group, add }) => ({
       group,
       aggregator: aggregating(name, { ...functions, add }),
     }));
-    const table = aggregateStreams(this.#graph, name, contributions, codec);
+    const table = aggregateStreams(this.#graph, name, contributions, readCodec(name, codec));
     return this.#graph.make.table(this.#graph, table);
   }
 }
@@ -117,8 +141,9 @@ export class TableGroupMethods implements Methods<TableGroup<unknown, unknown>> 
     return this.#table(name, countingEntries, countCodec);
   }
 
-  sum(name: string, number: Number): object {
-    return this.#table(name, summingEntries(name, number), jsonCodec);
+  sum(name: string, amount: Amount): object {
+    requireFunction("sum", amount, "the second argument");
+    return this.#table(name, summingEntries(name, amount), jsonCodec);
   }
 
   reduce(name: string, add: Reduce, subtract: Reduce): object {
@@ -128,9 +153,10 @@ export class TableGroupMethods implements Methods<TableGroup<unknown, unknown>> 
   aggregate(
     name: string,
     functions: AggregateFunctions & { readonly subtract: Reduce },
-    codec: AnyCodec = jsonCodec,
+    codec?: AnyCodec,
   ): object {
+    checkFunctions(name, functions, ["add", "subtract"], this.#node);
     const { subtract } = reducingEntries(name, functions.add, functions.subtract);
-    return this.#table(name, { ...aggregating(name, functions), subtract }, codec);
+    return this.#table(name, { ...aggregating(name, functions), subtract }, readCodec(name, codec));
   }
 }

@@ -17,32 +17,81 @@ import { type LookupOptions, tableLookupOperator } from "../operators/table-look
 import { storeView } from "../operators/table-operators.ts";
 import type { StoreSpec } from "../state/store-spec.ts";
 import type { AnyCodec } from "../topology/operator.ts";
-import { codecFor, type NodeCodec } from "./codec-types.ts";
+import { codecFor } from "./codec-types.ts";
 import type { GlobalTableSpec, Graph, StreamNode, TableNode } from "./graph.ts";
+import {
+  areCopartitioned,
+  describeKeys,
+  isPartitionedByCodec,
+  type Keyed,
+  setPartitionedLike,
+} from "./partitioning.ts";
 
 type Combine = (left: never, right: never, key: never) => unknown;
 
-/** Equal keys must be equal bytes, else they are in different partitions. */
-function checkKeys(label: string, left: AnyCodec, right: AnyCodec): void {
-  if (left === right || left.name === right.name) return;
-  const text = `${label}: the keys of one side are ${left.name}, those of the other ${right.name}`;
-  throw topologyError(`${text}; equal keys need equal bytes, so use the same codec for both`);
+const moveTable = 'repartition the table with .toStream().codecs({ key }).repartition("...").toTable("...")';
+
+function keyMismatch(label: string, left: Keyed, right: Keyed, remedy: string): Error {
+  const text = `${label}: the keys of one side are ${describeKeys(left)}, those of the other`;
+  const rule = "equal keys need equal bytes, so use the same codec for both";
+  return topologyError(`${text} ${describeKeys(right)}; ${rule}, or ${remedy}`);
 }
 
-/** So that its records are in the partitions of the other side. */
-function placeKeys(
+function keyed(node: StreamNode | TableNode, label: string): Keyed {
+  return { operator: node.operator, key: codecFor(node.key, "key", label) };
+}
+
+/** Null if the stream must be repartitioned before any join. */
+function keyedStream(node: StreamNode, label: string): Keyed | null {
+  return node.isKeyChanged || node.key === "mixed" ? null : keyed(node, label);
+}
+
+/** A table cannot be moved, so records can only be sent to it if its key codec determines its partitions. */
+function requireReachable(label: string, table: Keyed): void {
+  if (isPartitionedByCodec(table)) return;
+  const text = `${label}: the keys of the table are ${describeKeys(table)}`;
+  throw topologyError(`${text}, so a repartitioned record would not reach its entry; ${moveTable}`);
+}
+
+/** Repartitions whichever sides need it, so that equal keys meet in one task. */
+function copartitionStreams(
   graph: Graph,
-  node: StreamNode,
-  settings: { readonly name: string | null; readonly key: NodeCodec; readonly keepsNoKey: boolean },
+  name: string,
+  kind: JoinKind,
+  sides: { readonly left: StreamNode; readonly right: StreamNode },
+): { readonly left: StreamNode; readonly right: StreamNode } {
+  const left = keyedStream(sides.left, name);
+  const right = keyedStream(sides.right, name);
+  if (left !== null && right !== null && areCopartitioned(left, right)) return sides;
+  const staying = [left, right].find((side) => side !== null && isPartitionedByCodec(side));
+  const chosen = [sides.left.key, sides.right.key].find((codec) => typeof codec !== "string");
+  const key = staying?.key ?? codecFor(chosen ?? sides.left.key, "key", name);
+  const moveLeft = (): StreamNode =>
+    graph.repartition(sides.left, `${name}-left`, { key, keepsNoKey: kind !== "inner" });
+  const moveRight = (): StreamNode =>
+    graph.repartition(sides.right, `${name}-right`, { key, keepsNoKey: kind === "outer" });
+  const placedLeft = staying === left ? sides.left : moveLeft();
+  if (sides.right === sides.left) return { left: placedLeft, right: placedLeft };
+  return { left: placedLeft, right: staying === right ? sides.right : moveRight() };
+}
+
+/** Repartitions the stream unless it is already in the partitions of the table. */
+function copartitionWithTable(
+  graph: Graph,
+  stream: StreamNode,
+  table: TableNode,
+  { name, keepsUnmatched }: Pick<LookupSettings, "name" | "keepsUnmatched">,
 ): StreamNode {
-  if (!node.isKeyChanged) return node;
-  const { name, keepsNoKey } = settings;
-  if (name !== null) {
-    const key = settings.key === "json" || settings.key === "mixed" ? undefined : settings.key;
-    return graph.repartition(node, name, { key, keepsNoKey });
-  }
-  const text = `join after ${node.operator.origin}: the key has changed`;
-  throw topologyError(`${text}, so the records go through an internal topic; give it a "name"`);
+  const label = name ?? `join after ${stream.operator.origin}`;
+  const left = keyedStream(stream, label);
+  const right = keyed(table, label);
+  if (left !== null && areCopartitioned(left, right)) return stream;
+  requireReachable(label, right);
+  if (name !== null) return graph.repartition(stream, name, { key: right.key, keepsNoKey: keepsUnmatched });
+  const remedy = 'give it a "name", so that the stream can go through a repartition topic';
+  if (left !== null) throw keyMismatch(label, left, right, remedy);
+  const reason = stream.isKeyChanged ? "the key has changed" : "the merged streams have different key codecs";
+  throw topologyError(`${label}: ${reason}; ${remedy}`);
 }
 
 interface StreamJoinSettings {
@@ -61,16 +110,8 @@ export function joinStreams(
 ): StreamNode {
   const { name, beforeMs, afterMs, graceMs, combine } = settings;
   graph.topology.claimName(name, "the join");
-  const place = (node: StreamNode, other: StreamNode, side: string, keepsNoKey: boolean): StreamNode =>
-    placeKeys(graph, node, {
-      name: `${name}-${side}`,
-      key: other.isKeyChanged ? node.key : other.key,
-      keepsNoKey,
-    });
-  const left = place(given.left, given.right, "left", kind !== "inner");
-  const right = given.right === given.left ? left : place(given.right, given.left, "right", kind === "outer");
+  const { left, right } = copartitionStreams(graph, name, kind, given);
   const key = codecFor(left.key, "key", name);
-  checkKeys(name, key, codecFor(right.key, "key", name));
   const storeOf = (node: StreamNode, side: string): StoreSpec => ({
     name: `${name}-${side}`,
     kind: "records",
@@ -107,10 +148,9 @@ export function joinStreamWithTable(
   { name, graceMs, keepsUnmatched, combine }: LookupSettings,
 ): StreamNode {
   table.need();
-  const stream = placeKeys(graph, given, { name, key: table.key, keepsNoKey: keepsUnmatched });
+  const stream = copartitionWithTable(graph, given, table, { name, keepsUnmatched });
   const label = name ?? `join ${stream.operator.origin} with ${table.operator.origin}`;
   const key = codecFor(stream.key, "key", label);
-  checkKeys(label, key, codecFor(table.key, "key", label));
   let grace: LookupOptions["grace"] = null;
   if (graceMs > 0) {
     if (!table.isVersioned) {
@@ -160,7 +200,9 @@ export function joinTables(
   right.need();
   const label = `join ${left.operator.origin} with ${right.operator.origin}`;
   const key = codecFor(left.key, "key", label);
-  checkKeys(label, key, codecFor(right.key, "key", label));
+  const sides = [keyed(left, label), keyed(right, label)] as const;
+  if (!areCopartitioned(...sides))
+    throw keyMismatch(label, ...sides, `pass that codec to groupBy, or ${moveTable}`);
   const { operators, view } = tableJoinOperators(label, kind, left, right, combine);
   return {
     operator: graph.addAll(operators, label),
@@ -198,6 +240,7 @@ export function joinByForeignKey(
   const store = { kind: "table", changelog: "own" } as const;
   const leftEntries = entriesOf(left);
   const rightEntries = entriesOf(right);
+  requireReachable(name, rightEntries);
   const join: ForeignKeyJoin = {
     ...rest,
     label: name,
@@ -224,8 +267,11 @@ export function joinByForeignKey(
   topology.add(subscribedOperator(asked, join));
   topology.add(answerOperator(join));
   const results = topology.add(answeredOperator(answered, join));
+  const operator = topology.add({ ...mergeOperator([subscribe, results]), label: name });
+  // Responses are addressed to the partition of the left entry, whatever the bytes of its key.
+  setPartitionedLike(operator, left.operator);
   return {
-    operator: topology.add({ ...mergeOperator([subscribe, results]), label: name }),
+    operator,
     key: leftEntries.key,
     value,
     view: storeView({ spec: join.results, historyMs: null }),

@@ -136,6 +136,22 @@ export function readAsyncOptions(call: string, given: AsyncCallOptions): AsyncOp
   return readOptions(call, asyncRules, given);
 }
 
+export interface RepartitionOptions {
+  /**
+   * Number of partitions of the repartition topic. If the stream is then joined or merged with a source
+   * topic, it gets that topic's number instead.
+   * @default the highest number among the topics upstream
+   */
+  readonly partitions?: number;
+}
+
+export function readRepartitionOptions(given: RepartitionOptions): RepartitionOptions {
+  const { problem } = whole(1, 2 ** 31 - 1, 1);
+  const rules = { partitions: { defaultValue: null, problem } };
+  const { partitions } = readOptions<{ partitions: number | null }>("repartition", rules, given);
+  return partitions === null ? {} : { partitions };
+}
+
 export interface SuppressOptions {
   /** A change waits so long for later ones of the same entry, in ms. Time is that of the records. */
   readonly waitMs: number;

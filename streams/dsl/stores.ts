@@ -1,7 +1,15 @@
 // core: stores that the processors of a program use.
+import {
+  flag,
+  type OptionRule,
+  type OptionRules,
+  quote,
+  readOptions,
+} from "../../client/options/read-options.ts";
 import type { Codec } from "../../client/topics/codecs.ts";
 import type { KeyValueStore } from "../operators/process.ts";
 import type { StoreSpec } from "../state/store-spec.ts";
+import { readCodec } from "./argument-checks.ts";
 
 export interface StoreOptions<Key, Value> {
   readonly key: Codec<Key, Key>;
@@ -28,6 +36,13 @@ export type OpenStores<Stores> = {
     : never;
 };
 
+const required: OptionRule<unknown> = { defaultValue: undefined, problem: () => null };
+const storeRules: OptionRules<{ key: unknown; value: unknown; isCached: boolean }> = {
+  key: required,
+  value: required,
+  isCached: flag(false),
+};
+
 /**
  * Defines a store of entries with a key. It survives restarts: each change is written to a changelog topic,
  * too.
@@ -37,8 +52,16 @@ export type OpenStores<Stores> = {
  */
 export function store<Key, Value>(
   name: string,
-  { key, value, isCached = false }: StoreOptions<Key, Value>,
+  options: StoreOptions<Key, Value>,
 ): StoreDefinition<Key, Value> {
-  const codecs = { key, value } as unknown as Pick<StoreSpec, "key" | "value">;
+  const call = `store ${quote(name)}`;
+  // Other properties are allowed, so that a topic can supply the codecs.
+  const given = { key: options?.key, value: options?.value, isCached: options?.isCached };
+  const { key, value, isCached } = readOptions<{ key: unknown; value: unknown; isCached: boolean }>(
+    call,
+    storeRules,
+    given,
+  );
+  const codecs = { key: readCodec(call, key), value: readCodec(call, value) };
   return { spec: { name, kind: "table", ...codecs, isResident: !isCached, changelog: "own" } };
 }

@@ -1,4 +1,4 @@
-// core: the methods of a stream, which add operators behind it.
+// core: implements `Stream`. Each method adds operators downstream of the stream.
 import type { AnyTopic } from "../../client/topics/topic.ts";
 import { topologyError } from "../errors.ts";
 import {
@@ -17,16 +17,19 @@ import {
   sinkOperator,
 } from "../operators/stateless.ts";
 import type { OperatorDefinition } from "../topology/topology.ts";
+import { ownNodeOf, readCodec, requireFunction, requireTopic } from "./argument-checks.ts";
 import { codecFor, mixedCodec, type NodeCodec } from "./codec-types.ts";
-import { type Graph, nodeOf, register, type StreamNode } from "./graph.ts";
+import { type Graph, register, type StreamNode } from "./graph.ts";
 import { joinStreams, joinStreamWithGlobalTable, joinStreamWithTable } from "./joins.ts";
 import {
   type AsyncCallOptions,
   readAsyncOptions,
   readGlobalJoin,
+  readRepartitionOptions,
   readStreamJoin,
   readTableJoin,
 } from "./operator-options.ts";
+import { isPartitionedByKey } from "./partitioning.ts";
 import { addProcessor } from "./processors.ts";
 import type { Stream } from "./streams-and-tables.ts";
 import { addTable } from "./tables.ts";
@@ -46,7 +49,7 @@ export class StreamMethods implements Methods {
     register(this, { kind: "stream", graph, node });
   }
 
-  /** The stream behind a new operator, with what has changed in its keys and values. */
+  /** Adds an operator and returns its output. `changes` says what it does to keys and values. */
   #follow(definition: OperatorDefinition, changes: Partial<StreamNode> = {}): object {
     const operator = this.#graph.topology.add(definition);
     return this.#stream({ ...this.#node, ...changes, operator });
@@ -57,35 +60,38 @@ export class StreamMethods implements Methods {
   }
 
   filter(accept: OverRecord<boolean>): object {
-    return this.#follow(filterOperator(this.#node.operator, accept, true));
+    return this.#follow(filterOperator(this.#node.operator, requireFunction("filter", accept), true));
   }
 
   filterNot(accept: OverRecord<boolean>): object {
-    return this.#follow(filterOperator(this.#node.operator, accept, false));
+    return this.#follow(filterOperator(this.#node.operator, requireFunction("filterNot", accept), false));
   }
 
   map(map: OverRecord<Entry>): object {
+    requireFunction("map", map);
     return this.#follow(mapOperator(this.#node.operator, map), { ...newKey, ...newValue });
   }
 
   mapValues(map: OverRecord<unknown>): object {
-    return this.#follow(mapValuesOperator(this.#node.operator, map), newValue);
+    return this.#follow(mapValuesOperator(this.#node.operator, requireFunction("mapValues", map)), newValue);
   }
 
   selectKey(select: OverRecord<unknown>): object {
-    return this.#follow(selectKeyOperator(this.#node.operator, select), newKey);
+    return this.#follow(selectKeyOperator(this.#node.operator, requireFunction("selectKey", select)), newKey);
   }
 
   flatMap(map: OverRecord<Iterable<Entry>>): object {
+    requireFunction("flatMap", map);
     return this.#follow(flatMapOperator(this.#node.operator, map), { ...newKey, ...newValue });
   }
 
   flatMapValues(map: OverRecord<Iterable<unknown>>): object {
+    requireFunction("flatMapValues", map);
     return this.#follow(flatMapValuesOperator(this.#node.operator, map), newValue);
   }
 
-  peek(look: OverRecord<void>): object {
-    return this.#follow(peekOperator(this.#node.operator, look));
+  peek(action: OverRecord<void>): object {
+    return this.#follow(peekOperator(this.#node.operator, requireFunction("peek", action)));
   }
 
   mapAsync(map: OverRecord<Promise<Entry>>, options: AsyncCallOptions = {}): object {
@@ -93,7 +99,7 @@ export class StreamMethods implements Methods {
     const operator = asyncOperator(
       "mapAsync",
       this.#node.operator,
-      map,
+      requireFunction("mapAsync", map),
       settings,
       (next, result, _key, timestamp) => {
         const [key, value] = result as Entry;
@@ -108,7 +114,7 @@ export class StreamMethods implements Methods {
     const operator = asyncOperator(
       "mapValuesAsync",
       this.#node.operator,
-      map,
+      requireFunction("mapValuesAsync", map),
       settings,
       (next, result, key, timestamp) => next(key, result, timestamp),
     );
@@ -116,16 +122,18 @@ export class StreamMethods implements Methods {
   }
 
   forEach(run: OverRecord<void>): void {
+    requireFunction("forEach", run);
     this.#graph.topology.add({ ...peekOperator(this.#node.operator, run), kind: "forEach" });
   }
 
   forEachAsync(run: OverRecord<Promise<unknown>>, options: AsyncCallOptions = {}): void {
+    requireFunction("forEachAsync", run);
     const settings = readAsyncOptions("forEachAsync", options);
     this.#graph.topology.add(asyncOperator("forEachAsync", this.#node.operator, run, settings, () => {}));
   }
 
   merge(...others: readonly unknown[]): object {
-    const nodes = [this.#node, ...others.map((other) => streamNodeOf(other, "merge"))];
+    const nodes = [this.#node, ...others.map((other) => this.#otherStream("merge", other))];
     return this.#follow(mergeOperator(nodes.map(({ operator }) => operator)), {
       key: mixedCodec(nodes.map(({ key }) => key)),
       value: mixedCodec(nodes.map(({ value }) => value)),
@@ -134,29 +142,46 @@ export class StreamMethods implements Methods {
   }
 
   branch(...accepts: readonly OverRecord<boolean>[]): object[] {
-    const divided = this.#graph.topology.add(branchOperator(this.#node.operator, accepts));
+    for (const accept of accepts) requireFunction("branch", accept, "one of its arguments");
+    const branching = this.#graph.topology.add(branchOperator(this.#node.operator, accepts));
     return [...accepts.keys(), -1].map((branch) =>
-      this.#follow(branchOutputOperator(divided, accepts, branch)),
+      this.#follow(branchOutputOperator(branching, accepts, branch)),
     );
   }
 
-  codecs({ key = this.#node.key, value = this.#node.value }: Partial<StreamNode>): object {
-    return this.#stream({ ...this.#node, key, value });
+  codecs(given: GivenCodecs): object {
+    if (typeof given !== "object" || given === null || "encode" in given)
+      throw topologyError("codecs: its argument should be an object such as { key: string() }");
+    const { key, value } = given;
+    return this.#stream({
+      ...this.#node,
+      key: codecOr("codecs", key, this.#node.key),
+      value: codecOr("codecs", value, this.#node.value),
+    });
   }
 
   to(topic: AnyTopic | OverRecord<AnyTopic>): void {
+    if (typeof topic !== "function") requireTopic("to", topic);
     this.#graph.topology.add(sinkOperator(this.#node.operator, topic));
   }
 
   repartition(name: string, options: { readonly partitions?: number } = {}): object {
-    return this.#stream(this.#graph.repartition(this.#node, name, options));
+    return this.#stream(this.#graph.repartition(this.#node, name, readRepartitionOptions(options)));
+  }
+
+  /** True if records with the same key may be in different partitions. */
+  #needsRepartition(): boolean {
+    return this.#node.isKeyChanged || !isPartitionedByKey(this.#node.operator);
   }
 
   groupByKey(name?: string): object {
     let node = this.#node;
-    if (node.isKeyChanged) {
+    if (this.#needsRepartition()) {
       if (name === undefined) {
-        const text = `groupByKey after ${node.operator.origin}: the key has changed, so records go through`;
+        const reason = node.isKeyChanged
+          ? "the key has changed"
+          : "the merged streams have different key codecs";
+        const text = `groupByKey after ${node.operator.origin}: ${reason}, so records go through`;
         throw topologyError(`${text} an internal topic; name it: groupByKey("...")`);
       }
       node = this.#graph.repartition(node, name);
@@ -170,7 +195,9 @@ export class StreamMethods implements Methods {
     });
   }
 
-  groupBy(name: string, select: OverRecord<unknown>, key: NodeCodec = "json"): object {
+  groupBy(name: string, select: OverRecord<unknown>, codec?: unknown): object {
+    requireFunction("groupBy", select, "the second argument");
+    const key = readCodec("groupBy", codec);
     const operator = this.#graph.topology.add(selectKeyOperator(this.#node.operator, select));
     return new StreamMethods(this.#graph, { ...this.#node, operator, key, isKeyChanged: true }).groupByKey(
       name,
@@ -180,7 +207,7 @@ export class StreamMethods implements Methods {
   toTable(name: string): object {
     const graph = this.#graph;
     graph.topology.claimName(name, "the table");
-    const node = this.#node.isKeyChanged ? graph.repartition(this.#node, name) : this.#node;
+    const node = this.#needsRepartition() ? graph.repartition(this.#node, name) : this.#node;
     const table = addTable(graph, node, { name, isKept: true, historyMs: 0, topic: null });
     return graph.make.table(graph, table);
   }
@@ -194,14 +221,14 @@ export class StreamMethods implements Methods {
   }
 
   outerJoin(other: unknown, options: object): object {
-    const nodes = { left: this.#node, right: streamNodeOf(other, "outerJoin") };
+    const nodes = { left: this.#node, right: this.#otherStream("outerJoin", other) };
     return this.#stream(joinStreams(this.#graph, "outer", nodes, readStreamJoin(options)));
   }
 
   #join(kind: "inner" | "left", given: unknown, options: object): object {
     const graph = this.#graph;
     const left = this.#node;
-    const other = nodeOf(given);
+    const other = ownNodeOf(graph, "join", given);
     const keepsUnmatched = kind === "left";
     if (other?.kind === "stream") {
       const nodes = { left, right: other.node };
@@ -219,15 +246,25 @@ export class StreamMethods implements Methods {
     throw topologyError(`join after ${left.operator.origin}: the other side should be a stream or a table`);
   }
 
-  process(name: string, options: { readonly key?: NodeCodec; readonly value?: NodeCodec }): object {
+  process(name: string, options: GivenCodecs): object {
     const operator = addProcessor(this.#graph.topology, name, [this.#node.operator], options as never);
-    const { key = "json", value = "json" } = options;
+    const key = codecOr(name, options.key, "json");
+    const value = codecOr(name, options.value, "json");
     return this.#stream({ operator, key, value, isKeyChanged: true });
+  }
+
+  #otherStream(call: string, given: unknown): StreamNode {
+    const node = ownNodeOf(this.#graph, call, given);
+    if (node?.kind === "stream") return node.node;
+    throw topologyError(`${call}: the other side should be a stream`);
   }
 }
 
-function streamNodeOf(given: unknown, call: string): StreamNode {
-  const node = nodeOf(given);
-  if (node?.kind === "stream") return node.node;
-  throw topologyError(`${call}: the other side should be a stream`);
+interface GivenCodecs {
+  readonly key?: unknown;
+  readonly value?: unknown;
+}
+
+function codecOr(call: string, given: unknown, fallback: NodeCodec): NodeCodec {
+  return given === undefined || given === null ? fallback : readCodec(call, given);
 }

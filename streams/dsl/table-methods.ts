@@ -10,8 +10,9 @@ import {
   toStreamOperator,
 } from "../operators/table-operators.ts";
 import type { AnyCodec } from "../topology/operator.ts";
-import { codecFor, jsonCodec, type NodeCodec } from "./codec-types.ts";
-import { type Graph, nodeOf, register, type TableNode } from "./graph.ts";
+import { ownNodeOf, readCodec, requireFunction, requireTopic } from "./argument-checks.ts";
+import { codecFor, type NodeCodec } from "./codec-types.ts";
+import { type Graph, register, type TableNode } from "./graph.ts";
 import { joinByForeignKey, joinTables } from "./joins.ts";
 import { readForeignKeyJoin, readSuppressOptions, type SuppressOptions } from "./operator-options.ts";
 import type { Table } from "./streams-and-tables.ts";
@@ -40,15 +41,19 @@ export class TableMethods implements Methods {
 
   filter(accept: OverRecord<boolean>): object {
     const { operator, view, value } = this.#node;
-    return this.#follow(tableFilterOperator(operator, view, accept, true), value);
+    return this.#follow(tableFilterOperator(operator, view, requireFunction("filter", accept), true), value);
   }
 
   filterNot(accept: OverRecord<boolean>): object {
     const { operator, view, value } = this.#node;
-    return this.#follow(tableFilterOperator(operator, view, accept, false), value);
+    return this.#follow(
+      tableFilterOperator(operator, view, requireFunction("filterNot", accept), false),
+      value,
+    );
   }
 
   mapValues(map: OverRecord<unknown>): object {
+    requireFunction("mapValues", map);
     return this.#follow(tableMapValuesOperator(this.#node.operator, this.#node.view, map), "json");
   }
 
@@ -59,12 +64,15 @@ export class TableMethods implements Methods {
   }
 
   to(topic: AnyTopic): void {
+    requireTopic("to", topic);
     this.#graph.topology.add(
       sinkOperator(this.#graph.topology.add(toStreamOperator(this.#node.operator)), topic),
     );
   }
 
-  groupBy(name: string, select: (value: never, key: never) => unknown, key: AnyCodec = jsonCodec): object {
+  groupBy(name: string, select: (value: never, key: never) => unknown, codec?: AnyCodec): object {
+    requireFunction("groupBy", select, "the second argument");
+    const key = readCodec("groupBy", codec);
     const { topology } = this.#graph;
     this.#node.need();
     topology.claimName(`${name}-repartition`, "the internal topic");
@@ -84,20 +92,22 @@ export class TableMethods implements Methods {
   }
 
   outerJoin(other: unknown, combine: Combine): object {
+    requireFunction("outerJoin", combine, "the second argument");
     return this.#table(joinTables(this.#graph, "outer", this.#node, this.#other(other), combine));
   }
 
   #other(given: unknown): TableNode {
-    const node = nodeOf(given);
+    const node = ownNodeOf(this.#graph, "join", given);
     if (node?.kind === "table") return node.node;
     throw topologyError(`join after ${this.#node.operator.origin}: the other side should be a table`);
   }
 
-  #join(kind: "inner" | "left", given: unknown, options: object, value: AnyCodec = jsonCodec): object {
+  #join(kind: "inner" | "left", given: unknown, options: object, codec?: AnyCodec): object {
     const other = this.#other(given);
     if (typeof options === "function")
       return this.#table(joinTables(this.#graph, kind, this.#node, other, options as Combine));
     const { name, foreignKey, join: combine } = readForeignKeyJoin(options);
+    const value = readCodec(name, codec);
     const settings = { name, foreignKey, combine, value, keepsUnmatched: kind === "left" };
     return this.#table(joinByForeignKey(this.#graph, this.#node, other, settings));
   }

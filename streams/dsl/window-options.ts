@@ -44,6 +44,8 @@ export interface SessionOptions extends CommonOptions {
 
 type Given<Options, Required extends keyof Options> = Partial<Options> & Pick<Options, Required>;
 
+/** A record updates all of its windows in one unit of work, which must fit in memory. */
+const windowsPerRecordMax = 10_000;
 const longest = Number.MAX_SAFE_INTEGER;
 const required = (min: number) => ({ ...whole(min, longest, 1), defaultValue: undefined });
 const common: OptionRules<CommonOptions> = {
@@ -78,9 +80,18 @@ export function tumbling(options: Given<TumblingOptions, "sizeMs">): TimeWindows
  */
 export function hopping(options: Given<HoppingOptions, "sizeMs" | "advanceMs">): TimeWindows {
   const { emit, ...read } = readOptions<HoppingOptions>("hopping", hoppingRules, options);
-  if (read.advanceMs <= read.sizeMs) return { kind: "time", ...read, isFinal: emit === "final" };
-  const text = `hopping: advanceMs is ${read.advanceMs}; it should be at most sizeMs (${read.sizeMs})`;
-  throw new ClientError("INVALID_OPTION", `${text}, else records between two windows would be lost`);
+  const { sizeMs, advanceMs } = read;
+  if (advanceMs > sizeMs) {
+    const text = `hopping: advanceMs is ${advanceMs}; it should be at most sizeMs (${sizeMs})`;
+    throw new ClientError("INVALID_OPTION", `${text}, else records between two windows would be lost`);
+  }
+  const overlap = Math.ceil(sizeMs / advanceMs);
+  if (overlap > windowsPerRecordMax) {
+    const text = `hopping: each record would update ${overlap} windows, and the limit is ${windowsPerRecordMax}`;
+    const remedy = `raise advanceMs to at least ${Math.ceil(sizeMs / windowsPerRecordMax)}, or use sliding(...)`;
+    throw new ClientError("INVALID_OPTION", `${text}; ${remedy}`);
+  }
+  return { kind: "time", ...read, isFinal: emit === "final" };
 }
 
 /**

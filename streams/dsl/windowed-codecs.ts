@@ -1,5 +1,5 @@
 // core: codecs for the keys of windowed tables.
-import type { Codec } from "../../client/topics/codecs.ts";
+import { type Codec, withRecipe } from "../../client/topics/codecs.ts";
 import type { Windowed } from "../operators/windows.ts";
 import type { AnyCodec } from "../topology/operator.ts";
 
@@ -25,7 +25,7 @@ function withTimes(key: Uint8Array | null, times: readonly number[]): Uint8Array
  */
 export function timeWindowed<Key>(key: Codec<Key>, sizeMs: number): Codec<Windowed<Key>> {
   const name = `a window of ${key.name}`;
-  return {
+  const codec: Codec<Windowed<Key>> = {
     name,
     encode: (windowed) => withTimes(key.encode(windowed.key), [windowed.start]),
     decode: (given) => {
@@ -34,12 +34,14 @@ export function timeWindowed<Key>(key: Codec<Key>, sizeMs: number): Codec<Window
       return { key: key.decode(bytes.subarray(0, -8)), start, end: start + sizeMs };
     },
   };
+  const wrap = (inner: AnyCodec): AnyCodec => timeWindowed(inner, sizeMs);
+  return withRecipe(codec, { kind: "wrapper", id: `windows of ${sizeMs} ms`, inner: key, wrap });
 }
 
 /** Keys of sessions in a topic: the key, its end and its start, as Kafka's SessionWindowedSerializer. */
 export function sessionWindowed<Key>(key: Codec<Key>): Codec<Windowed<Key>> {
   const name = `a session of ${key.name}`;
-  return {
+  const codec: Codec<Windowed<Key>> = {
     name,
     encode: (windowed) => withTimes(key.encode(windowed.key), [windowed.end, windowed.start]),
     decode: (given) => {
@@ -49,6 +51,7 @@ export function sessionWindowed<Key>(key: Codec<Key>): Codec<Windowed<Key>> {
       return { key: key.decode(bytes.subarray(0, at)), start: Number(bytes.readBigInt64BE(at + 8)), end };
     },
   };
+  return withRecipe(codec, { kind: "wrapper", id: "sessions", inner: key, wrap: sessionWindowed });
 }
 
 /** For any windows, in internal topics and stores. */

@@ -1,0 +1,175 @@
+// core: JSON for stores and internal topics. Unlike `json()`, these codecs return from `decode` what `encode`
+// was given, and refuse a value for which they cannot guarantee that. The bytes are plain JSON.
+import type { StandardSchemaV1 } from "@standard-schema/spec";
+import {
+  type Codec,
+  formatProblem,
+  parseJson,
+  stringifyJson,
+  validate,
+  withRecipe,
+} from "../../client/topics/codecs.ts";
+
+/** A codec that lets a store keep some numbers without encoding them. */
+export interface NumberCodec extends Codec<unknown> {
+  /** True if the number survives encoding and decoding unchanged. */
+  holds(value: number): boolean;
+}
+
+const remedy = "use JSON values, or give it a codec with .codecs(...) or the operator's codec argument";
+
+/** The default codec for keys and values that user functions return. */
+export const jsonCodec: NumberCodec = withRecipe<NumberCodec>(
+  {
+    name: "json",
+    encode: (value) => {
+      // Serializing comes first because it detects cycles.
+      const bytes = serialize(value);
+      const loss = findLoss(value, false);
+      if (loss !== null) throw refusal(loss);
+      return bytes;
+    },
+    decode: parseJson,
+    holds: (value) => Number.isFinite(value) && !Object.is(value, -0),
+  },
+  { kind: "json", schemas: [null] },
+);
+
+/**
+ * JSON for values that have already passed one of these schemas; null stands for a stream without a schema.
+ * Running a schema again would repeat its transforms, so it only serves to revive objects such as dates.
+ */
+export function decodedJson(schemas: readonly (StandardSchemaV1 | null)[]): Codec<unknown> {
+  const revivers = schemas.filter((schema) => schema !== null);
+  if (revivers.length === 0) return jsonCodec;
+  const decode = (bytes: Uint8Array | null): unknown => {
+    let value = parseJson(bytes);
+    for (const schema of revivers) value = revive(value, outputOf(schema, bytes));
+    return value;
+  };
+  const encode = (value: unknown): Uint8Array => {
+    const bytes = serialize(value);
+    const loss = findLoss(value, true);
+    // After a merge, the schema of one stream might turn a string of another stream into a Date.
+    if (loss === null && schemas.length === 1) return bytes;
+    const changed = findChange(value, decode(bytes));
+    if (changed !== null) throw refusal(changed);
+    return bytes;
+  };
+  return withRecipe({ name: "json", encode, decode }, { kind: "json", schemas });
+}
+
+function serialize(value: unknown): Uint8Array {
+  try {
+    return stringifyJson(value);
+  } catch (error) {
+    throw formatProblem(`${(error as Error).message}; ${remedy}`, error);
+  }
+}
+
+/** Parses the bytes again, because a schema may modify its input. Undefined if the schema rejects them. */
+function outputOf(schema: StandardSchemaV1, bytes: Uint8Array | null): unknown {
+  try {
+    return validate(schema, parseJson(bytes));
+  } catch {
+    return undefined;
+  }
+}
+
+/** Replaces parts of `parsed` with the class instances in `output` that serialize to exactly those parts. */
+function revive(parsed: unknown, output: unknown): unknown {
+  if (!isObject(output)) return parsed;
+  if (!isPlain(output)) return serializesTo(output, parsed) ? output : parsed;
+  if (!isObject(parsed) || !isPlain(parsed)) return parsed;
+  for (const name of Object.keys(parsed))
+    if (Object.hasOwn(output, name)) parsed[name] = revive(parsed[name], output[name]);
+  return parsed;
+}
+
+function serializesTo(instance: object, parsed: unknown): boolean {
+  // An invalid Date serializes to null, and any Set or Map to {}.
+  if (parsed === null || instance instanceof Set || instance instanceof Map) return false;
+  try {
+    return JSON.stringify(instance) === JSON.stringify(parsed);
+  } catch {
+    return false;
+  }
+}
+
+/** A part of a value that would not survive JSON. The path is built only when one is found. */
+interface Loss {
+  readonly path: string;
+  readonly value: unknown;
+}
+
+/** `undefined` is tolerated: optional properties are too common to refuse. */
+function findLoss(value: unknown, needsMethods: boolean): Loss | null {
+  if (typeof value === "string" || typeof value === "boolean" || value === null || value === undefined)
+    return null;
+  if (typeof value === "number") return Number.isFinite(value) ? null : { path: "", value };
+  if (!isObject(value) || !(isPlain(value) || isDataInstance(value, needsMethods)))
+    return { path: "", value };
+  if (Array.isArray(value)) {
+    for (let index = 0; index < value.length; index++) {
+      const loss = findLoss(value[index], needsMethods);
+      if (loss !== null) return within(value, String(index), loss);
+    }
+    return null;
+  }
+  for (const name of Object.keys(value)) {
+    const loss = findLoss(value[name], needsMethods);
+    if (loss !== null) return within(value, name, loss);
+  }
+  return null;
+}
+
+/** Compares a value with what decoding its JSON returns. */
+function findChange(value: unknown, restored: unknown): Loss | null {
+  if (!isObject(value)) return value === restored || value === undefined ? null : { path: "", value };
+  if (!isObject(restored)) return { path: "", value };
+  const isRestored = isPlain(restored)
+    ? isPlain(value) || isDataInstance(value, true)
+    : Object.getPrototypeOf(restored) === Object.getPrototypeOf(value);
+  if (!isRestored) return { path: "", value };
+  // `revive` has compared the serialized forms.
+  if (!isPlain(value) && typeof value.toJSON === "function") return null;
+  for (const name of Object.keys(value)) {
+    const change = findChange(value[name], restored[name]);
+    if (change !== null) return within(value, name, change);
+  }
+  return null;
+}
+
+function within(parent: object, name: string, { path, value }: Loss): Loss {
+  return { path: `${Array.isArray(parent) ? `[${name}]` : `.${name}`}${path}`, value };
+}
+
+function isObject(value: unknown): value is Record<string, unknown> {
+  return typeof value === "object" && value !== null;
+}
+
+/** An array or an object literal, from any realm. */
+function isPlain(value: object): boolean {
+  const prototype = Object.getPrototypeOf(value);
+  if (prototype === Object.prototype || prototype === null || Array.isArray(value)) return true;
+  return Object.getPrototypeOf(prototype) === null;
+}
+
+/** An instance of a user's class that JSON writes field by field. */
+function isDataInstance(value: Record<string, unknown>, needsMethods: boolean): boolean {
+  if (typeof value.toJSON === "function" || Object.prototype.toString.call(value) !== "[object Object]")
+    return false;
+  if (!needsMethods) return true;
+  const prototype = Object.getPrototypeOf(value);
+  return isPlain(prototype) && Object.getOwnPropertyNames(prototype).length === 1;
+}
+
+function refusal({ path, value }: Loss): Error {
+  const place = path === "" ? "it" : `its field ${JSON.stringify(path.replace(/^\./, ""))}`;
+  return formatProblem(`${place} is ${describe(value)}, which would not survive JSON; ${remedy}`);
+}
+
+function describe(value: unknown): string {
+  if (isObject(value)) return `an instance of ${value.constructor?.name ?? "Object"}`;
+  return typeof value === "number" ? String(value) : `a ${typeof value}`;
+}
