@@ -1,9 +1,11 @@
-// core: the metadata that is committed with an offset. Brokers keep at most 4,096 bytes of it.
+// core: the metadata that is committed with an offset, as JSON. Brokers accept at most 4,096 bytes of it.
 //
-// - The time that the partition and the operators of its task had reached, so that a restart does not change
-//   which records are late.
-// - How far the task's changelogs reached, so that a restore does not depend on the end that a broker
-//   reports. In Apache Kafka, a leader that does not know of its successor reports an old one.
+//     t  the partition's time
+//     s  the stream times of the task, by name, so that a restart does not change which records are late
+//     h  the same, if `s` would be too large: by a hash of the name, and relative to the task's own time
+//     c  the ends of the task's changelogs, so that a restore does not depend on the end that a broker
+//        reports. In Apache Kafka, a leader that does not know it has been replaced reports an old one.
+import { StreamsError } from "../errors.ts";
 
 /**
  * The offset after the last committed change, by `StoreReplica.changelogId`. So it does not apply to a topic
@@ -14,50 +16,112 @@ export type ChangelogEnds = Readonly<Record<string, number>>;
 export interface CommittedTimes {
   /** Of the partition. */
   readonly time: number;
-  /** By operator, where it is another than that of the task, whose name is empty. */
+  /**
+   * By name; the task's own time has the empty name. A time that is missing equals the task's own, unless its
+   * name begins with "+". Read it with `get`: the keys may be hashes.
+   */
   readonly operators: ReadonlyMap<string, number>;
 }
 
 const bytesMax = 4_000;
 const ownTime = "";
+const hashModulus = 2 ** 41 - 21;
 
-export function encodeMetadata({ time, operators }: CommittedTimes, changelogEnds: ChangelogEnds): string {
-  const own = operators.get(ownTime) ?? -1;
-  const others = [...operators].filter(([name, value]) => name === ownTime || value !== own);
-  const ends = Object.keys(changelogEnds).length === 0 ? {} : { c: changelogEnds };
-  const least = { v: 1, t: time, s: { [ownTime]: own } };
-  for (const fields of [{ s: Object.fromEntries(others), ...ends }, ends]) {
-    const text = JSON.stringify({ ...least, ...fields });
-    if (Buffer.byteLength(text) <= bytesMax) return text;
+/** Stream times whose keys are hashes, looked up by name. */
+class HashedTimes extends Map<string, number> {
+  override get(name: string): number | undefined {
+    return super.get(hashOf(name));
   }
-  return JSON.stringify(least);
+}
+
+/** Keeps a leading "+". The task's own name, and a hash, stay as they are. */
+function hashOf(name: string): string {
+  if (name === ownTime || /^\+?#/.test(name)) return name;
+  let hash = 0;
+  for (const character of name) hash = (hash * 257 + character.codePointAt(0)!) % hashModulus;
+  return `${hasDefault(name) ? "" : "+"}#${hash.toString(36)}`;
+}
+
+function hasDefault(name: string): boolean {
+  return !name.startsWith("+");
+}
+
+/**
+ * Calls `onEndsOmitted` if only the times fit. Throws StreamsError INVALID_TOPOLOGY if they do not, which
+ * takes more than 150 of them.
+ */
+export function encodeMetadata(
+  { time, operators }: CommittedTimes,
+  changelogEnds: ChangelogEnds,
+  onEndsOmitted: () => void,
+): string {
+  const own = operators.get(ownTime) ?? -1;
+  const others = [...operators].filter(
+    ([name, value]) => name !== ownTime && (value !== own || !hasDefault(name)),
+  );
+  const ends = Object.keys(changelogEnds).length === 0 ? {} : { c: changelogEnds };
+  const encode = (fields: object): string | null => {
+    const text = JSON.stringify({ v: 1, t: time, s: { [ownTime]: own }, ...fields });
+    return Buffer.byteLength(text) <= bytesMax ? text : null;
+  };
+  const plain = encode({ s: Object.fromEntries([[ownTime, own], ...others]), ...ends });
+  if (plain !== null) return plain;
+  const h = Object.fromEntries(others.map(([name, value]) => [hashOf(name), value - own]));
+  const hashed = encode({ h, ...ends });
+  if (hashed !== null) return hashed;
+  const timesOnly = encode({ h });
+  if (timesOnly === null) {
+    const text = `a task has ${others.length} stream times, more than can be committed with an offset`;
+    throw new StreamsError("INVALID_TOPOLOGY", `${text}; split its sub-topology with repartition()`);
+  }
+  onEndsOmitted();
+  return timesOnly;
 }
 
 /** Returns 0 if the metadata does not mention the changelog. */
 export function decodeChangelogEnd(text: string, changelogId: string): number {
-  try {
-    const end = (JSON.parse(text) as { c?: Record<string, unknown> }).c?.[changelogId];
-    return typeof end === "number" ? end : 0;
-  } catch {
-    return 0;
-  }
+  return new Map(numbersOf(parse(text).c)).get(changelogId) ?? 0;
 }
 
-/** Text of another program means that no time is known. */
+/** Metadata that another program has committed has no times. */
 export function decodeTimes(text: string): CommittedTimes {
-  try {
-    const { t, s } = JSON.parse(text) as { t?: unknown; s?: Record<string, number> };
-    if (typeof t === "number") return { time: t, operators: new Map(Object.entries(s ?? {})) };
-  } catch {
-    // No JSON.
-  }
-  return { time: -1, operators: new Map() };
+  const { t, s, h } = parse(text);
+  if (typeof t !== "number") return { time: -1, operators: new Map() };
+  const plain = new Map(numbersOf(s));
+  if (h === undefined) return { time: t, operators: plain };
+  const own = plain.get(ownTime) ?? -1;
+  const hashed = numbersOf(h).map(([hash, delta]) => [hash, own + delta] as const);
+  return { time: t, operators: new HashedTimes([[ownTime, own], ...hashed]) };
 }
 
-/** The times of all operators of a task, from those that were committed with its partitions. */
+function parse(text: string): Readonly<Record<string, unknown>> {
+  try {
+    return Object(JSON.parse(text));
+  } catch {
+    return {};
+  }
+}
+
+function numbersOf(field: unknown): [string, number][] {
+  return Object.entries(Object(field)).filter(
+    (entry): entry is [string, number] => typeof entry[1] === "number",
+  );
+}
+
+/**
+ * The stream times of a task, from those of its partitions, which were committed at different moments. Times
+ * only advance, so the greatest is the latest.
+ */
 export function mergeTimes(all: readonly CommittedTimes[]): Map<string, number> {
-  const merged = new Map<string, number>();
-  for (const { operators } of all)
-    for (const [name, time] of operators) merged.set(name, Math.max(time, merged.get(name) ?? -1));
+  const isHashed = all.some(({ operators }) => operators instanceof HashedTimes);
+  const keyOf = isHashed ? hashOf : (name: string): string => name;
+  const commits = all.map(
+    ({ operators }) => new Map([...operators].map(([name, time]) => [keyOf(name), time])),
+  );
+  const merged = isHashed ? new HashedTimes() : new Map<string, number>();
+  for (const key of new Set(commits.flatMap((times) => [...times.keys()]))) {
+    const known = commits.map((times) => times.get(key) ?? (hasDefault(key) ? times.get(ownTime) : -1) ?? -1);
+    merged.set(key, Math.max(...known));
+  }
   return merged;
 }

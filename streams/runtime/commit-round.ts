@@ -107,14 +107,14 @@ export class CommitRound {
   }
 
   /** Rejects if anything since the last round was not written. */
-  async commit(writes: Writes): Promise<void> {
+  async commit(writes: Writes, onEndsOmitted: () => void): Promise<void> {
     await writes.commit(this.#stores.flatMap(changelogOutputOf), () => {
       const written = new Map(this.#stores.map(({ entries, nextOffset }) => [entries, nextOffset]));
       return this.offsets.map(({ times, stores, ...offset }) => {
         const ends: ChangelogEnds = Object.fromEntries(
           stores.map((store) => [store.changelogId, Math.max(store.offset, written.get(store) ?? -1)]),
         );
-        return { ...offset, metadata: encodeMetadata(times, ends) };
+        return { ...offset, metadata: encodeMetadata(times, ends, onEndsOmitted) };
       });
     });
   }

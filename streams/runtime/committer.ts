@@ -8,6 +8,7 @@ import type { ActiveTasks } from "./active-tasks.ts";
 import { CommitRound, type LastCommits } from "./commit-round.ts";
 import type { DropLog } from "./drop-log.ts";
 import type { Outbox } from "./outbox.ts";
+import type { Reporter } from "./reporter.ts";
 import { commitIntervalOf, type StreamsSettings } from "./run-options.ts";
 import type { TopicOutput, Writes } from "./writes.ts";
 
@@ -25,6 +26,7 @@ interface CommitterDeps {
   readonly outbox: Outbox;
   readonly writes: Writes;
   readonly drops: DropLog;
+  readonly reporter: Reporter;
   /** Throws if the work since the last commit must not be committed. */
   check(): void;
   /** Resolves when an async call or a retry may have made progress. */
@@ -130,8 +132,8 @@ export class Committer {
   }
 
   async #complete({ round, keepDrops }: TakenCommit): Promise<void> {
-    const { settings, disk, tasks, writes, onCommitted } = this.#deps;
-    await round.commit(writes);
+    const { settings, disk, tasks, writes, reporter, onCommitted } = this.#deps;
+    await round.commit(writes, () => reporter.changelogEndsOmitted());
     await round.save(disk);
     keepDrops();
     // Lookups fill the cache of a store that never changes, too.

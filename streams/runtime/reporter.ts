@@ -8,6 +8,7 @@ export class Reporter {
   readonly #log: ClientEnv["log"];
   readonly #application: string;
   readonly #onEvent: ((event: StreamsEvent) => void) | null;
+  #hasWarnedOfEnds = false;
 
   constructor(log: ClientEnv["log"], application: string, onEvent: ((event: StreamsEvent) => void) | null) {
     this.#log = log;
@@ -36,6 +37,15 @@ export class Reporter {
     const facts = { application: this.#application, reason: error.message };
     this.#log.warn(facts, "restarting from the last commit");
     this.emit({ kind: "restarted", error });
+  }
+
+  changelogEndsOmitted(): void {
+    if (this.#hasWarnedOfEnds) return;
+    this.#hasWarnedOfEnds = true;
+    const problem =
+      "a task has too many stores to commit the ends of their changelogs, so a restore cannot notice " +
+      "missing records; split its sub-topology with repartition()";
+    this.#log.warn({ application: this.#application }, problem);
   }
 
   lastCommitFailed(error: Error): void {

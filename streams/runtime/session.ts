@@ -94,6 +94,7 @@ export class Session {
       outbox,
       writes,
       drops: deps.drops,
+      reporter: deps.reporter,
       check: () => this.#check(),
       waitForTasks: () => this.#waitForTasks(),
       onCommitted: (round) => {
