@@ -203,7 +203,7 @@ export function joinTables(
   const sides = [keyed(left, label), keyed(right, label)] as const;
   if (!areCopartitioned(...sides))
     throw keyMismatch(label, ...sides, `pass that codec to groupBy, or ${moveTable}`);
-  const { operators, view } = tableJoinOperators(label, kind, left, right, combine);
+  const { operators, view } = tableJoinOperators({ label, kind, left, right, key, combine });
   return {
     operator: graph.addAll(operators, label),
     key,
@@ -261,7 +261,12 @@ export function joinByForeignKey(
     repartitionSource({ topic: join.subscriptions, key: rightEntries.key, value: subscriptionCodec }),
   );
   const answered = topology.add(
-    repartitionSource({ topic: join.answers, key: leftEntries.key, value: answerCodec(rightEntries.value) }),
+    repartitionSource({
+      topic: join.answers,
+      key: leftEntries.key,
+      value: answerCodec(rightEntries.value),
+      carriesUpdates: true,
+    }),
   );
   const subscribe = topology.add(subscribeOperator(join));
   topology.add(subscribedOperator(asked, join));

@@ -6,7 +6,7 @@ import {
   readOptions,
   whole,
 } from "../../client/options/read-options.ts";
-import type { AsyncOptions } from "../operators/stateless.ts";
+import type { AsyncOptions } from "../operators/async.ts";
 
 const longest = Number.MAX_SAFE_INTEGER;
 

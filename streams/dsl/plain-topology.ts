@@ -2,7 +2,7 @@
 import type { AnyTopic, KeyOf, ValueOf } from "../../client/topics/topic.ts";
 import { topologyError } from "../errors.ts";
 import { gateOperator } from "../operators/process.ts";
-import { sinkOperator } from "../operators/stateless.ts";
+import { sinkOperator } from "../operators/sink.ts";
 import type { Operator } from "../topology/operator.ts";
 import type { Graph } from "./graph.ts";
 import { readSourceOptions, type SourceOptions } from "./operator-options.ts";

@@ -1,8 +1,9 @@
 // core: implements `Stream`. Each method adds operators downstream of the stream.
 import type { AnyTopic } from "../../client/topics/topic.ts";
 import { topologyError } from "../errors.ts";
+import { asyncOperator } from "../operators/async.ts";
+import { sinkOperator } from "../operators/sink.ts";
 import {
-  asyncOperator,
   branchOperator,
   branchOutputOperator,
   filterOperator,
@@ -14,7 +15,6 @@ import {
   type OverRecord,
   peekOperator,
   selectKeyOperator,
-  sinkOperator,
 } from "../operators/stateless.ts";
 import type { OperatorDefinition } from "../topology/topology.ts";
 import { ownNodeOf, readCodec, requireFunction, requireTopic } from "./argument-checks.ts";
@@ -101,10 +101,6 @@ export class StreamMethods implements Methods {
       this.#node.operator,
       requireFunction("mapAsync", map),
       settings,
-      (next, result, _key, timestamp) => {
-        const [key, value] = result as Entry;
-        next(key, value, timestamp);
-      },
     );
     return this.#follow(operator, { ...newKey, ...newValue });
   }
@@ -116,7 +112,6 @@ export class StreamMethods implements Methods {
       this.#node.operator,
       requireFunction("mapValuesAsync", map),
       settings,
-      (next, result, key, timestamp) => next(key, result, timestamp),
     );
     return this.#follow(operator, newValue);
   }
@@ -129,7 +124,7 @@ export class StreamMethods implements Methods {
   forEachAsync(run: OverRecord<Promise<unknown>>, options: AsyncCallOptions = {}): void {
     requireFunction("forEachAsync", run);
     const settings = readAsyncOptions("forEachAsync", options);
-    this.#graph.topology.add(asyncOperator("forEachAsync", this.#node.operator, run, settings, () => {}));
+    this.#graph.topology.add(asyncOperator("forEachAsync", this.#node.operator, run, settings));
   }
 
   merge(...others: readonly unknown[]): object {

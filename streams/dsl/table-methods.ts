@@ -2,7 +2,8 @@
 import type { AnyTopic } from "../../client/topics/topic.ts";
 import { topologyError } from "../errors.ts";
 import { tableGroupSink, tableGroupSource } from "../operators/repartition.ts";
-import { type OverRecord, sinkOperator } from "../operators/stateless.ts";
+import { sinkOperator } from "../operators/sink.ts";
+import type { OverRecord } from "../operators/stateless.ts";
 import { suppressCodec, suppressOperator } from "../operators/suppress.ts";
 import {
   tableFilterOperator,
@@ -118,7 +119,7 @@ export class TableMethods implements Methods {
     const key = codecFor(this.#node.key, "key", name);
     const value = suppressCodec(codecFor(this.#node.value, "value", name));
     const store = { name, kind: "table", key, value, isResident: true, changelog: "own" } as const;
-    const operator = topology.add(suppressOperator(this.#node.operator, store, readSuppressOptions(options)));
-    return this.#table({ ...this.#node, operator });
+    const { definition, view } = suppressOperator(this.#node, store, readSuppressOptions(options));
+    return this.#table({ ...this.#node, operator: topology.add(definition), view });
   }
 }

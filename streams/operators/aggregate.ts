@@ -1,51 +1,60 @@
-// core: aggregations without windows, of grouped streams and of grouped tables; and what those with windows
+// core: aggregations without windows, of grouped streams and grouped tables, and what windowed aggregations
 // have in common with them.
+import type { AnyTopic } from "../../client/topics/topic.ts";
 import type { Entry } from "../state/entry.ts";
 import type { StoreSpec } from "../state/store-spec.ts";
 import type { Operator, Receive, TaskContext } from "../topology/operator.ts";
 import type { OperatorDefinition } from "../topology/topology.ts";
 import { type Aggregator, addTo } from "./aggregator.ts";
-import { tableResults } from "./table-results.ts";
+import { writeTo } from "./sink.ts";
+import { TableUpdates } from "./table-updates.ts";
 
-/** A grouped stream, and what its records do to the entries. */
+/** A grouped stream, and how its records change the aggregates. */
 export interface AggregateInput {
   readonly input: Operator;
   readonly aggregator: Aggregator;
+  /** Where records go that are too late for all their windows. */
+  readonly lateTo?: AnyTopic | null;
 }
 
-/** An aggregation: several streams can change the same entries. */
+/** With a cogroup, several streams update the same store. */
 export interface Aggregation {
   readonly store: StoreSpec;
   readonly inputs: readonly AggregateInput[];
 }
 
-/** Takes a record that has a key and a value. False: it is late. */
+/** Adds a record that has a key and a value. Returns false if it is late. */
 export type AddRecord = (key: unknown, value: unknown, timestamp: number) => boolean;
 
-/** Timestamp of an entry with one more record. */
+/** The timestamp of an aggregate after another record has been added. */
 export function laterOf(entry: Entry, timestamp: number): number {
-  return entry.value === null ? timestamp : Math.max(entry.timestamp, timestamp);
+  return entry.stored === null ? timestamp : Math.max(entry.timestamp, timestamp);
 }
 
-/** An operator for each input. `start` returns what adds its records to the entries. */
+/** Defines one operator per input. */
 export function operatorsOf(
   { store, inputs }: Aggregation,
   start: (task: TaskContext, next: Receive, aggregator: Aggregator) => AddRecord,
 ): OperatorDefinition[] {
-  return inputs.map(({ input, aggregator }) => {
+  return inputs.map(({ input, aggregator, lateTo = null }) => {
     const operator: OperatorDefinition = {
       kind: "aggregate",
       label: store.name,
       inputs: [input],
       stores: [store],
+      lateTopic: lateTo?.name ?? null,
       needsSamePartitions: inputs.length > 1,
-      ignoresValues: aggregator.ignoresValues === true,
+      ignoresValues: aggregator.ignoresValues === true && lateTo === null,
+      needsCopy: aggregator.ignoresValues !== true,
       start: (task, next) => {
         const add = start(task, next, aggregator);
+        const writeLate = lateTo === null ? null : writeTo(task, `to ${lateTo.name}`, lateTo);
         return (key, value, timestamp) => {
           if (key === null || key === undefined) return task.drop(operator, "no key");
           if (value === null || value === undefined) return task.drop(operator, "no value");
-          if (!add(key, value, timestamp)) task.drop(operator, "late");
+          if (add(key, value, timestamp)) return;
+          writeLate?.(key, value, timestamp);
+          task.drop(operator, "late");
         };
       },
     };
@@ -56,47 +65,46 @@ export function operatorsOf(
 export function aggregateOperators(aggregation: Aggregation): OperatorDefinition[] {
   return operatorsOf(aggregation, (task, next, aggregator) => {
     const store = task.tableStore(aggregation.store);
-    const emit = task.shared(aggregation, () => tableResults(task, next));
+    const updates = task.shared(aggregation, () => new TableUpdates(task, next));
     return (key, value, timestamp) => {
       const entry = store.find(key);
-      const before = entry.value;
-      store.set(entry, addTo(aggregator, before, value, key), laterOf(entry, timestamp));
-      emit(entry, before);
+      const before = entry.stored;
+      store.set(entry, addTo(aggregator, entry.value, value, key), laterOf(entry, timestamp));
+      updates.changed(entry, before);
       return true;
     };
   });
 }
 
-/** What a grouped table does to its groups. */
+/** How the entries of a grouped table change the aggregates. */
 export interface GroupAggregator extends Aggregator {
   /** Undoes `add`. */
   subtract(total: unknown, value: unknown, key: unknown): unknown;
 }
 
-/** The entries of a grouped table come as changes: the old value is taken out of its group first. */
+/** Receives the updates of a grouped table. The old value is subtracted before the new one is added. */
 export function groupAggregateOperator(
   input: Operator,
-  store: StoreSpec,
+  spec: StoreSpec,
   aggregator: GroupAggregator,
 ): OperatorDefinition {
   return {
     kind: "aggregate",
-    label: store.name,
+    label: spec.name,
     inputs: [input],
-    stores: [store],
+    stores: [spec],
     start: (task, next) => {
-      const entries = task.tableStore(store);
-      const emit = tableResults(task, next);
-      return (key, value, timestamp, old) => {
-        const entry = entries.find(key);
-        const before = entry.value;
-        let total = before;
-        if (old !== null && old !== undefined && total !== null)
-          total = aggregator.subtract(total, old, key) ?? null;
-        if (value !== null) total = addTo(aggregator, total, value, key);
-        if (total === null && before === null) return;
-        entries.set(entry, total, laterOf(entry, timestamp));
-        emit(entry, before);
+      const store = task.tableStore(spec);
+      const updates = new TableUpdates(task, next);
+      return (key, value, timestamp, old = null) => {
+        const entry = store.find(key);
+        const before = entry.stored;
+        const time = laterOf(entry, timestamp);
+        const subtract = (): void => store.set(entry, aggregator.subtract(entry.value, old, entry.key), time);
+        const add = (): void => store.set(entry, addTo(aggregator, entry.value, value, key), time);
+        if (old !== null && before !== null) task.tolerate("earlier", subtract);
+        if (value !== null) task.tolerate("new", add);
+        if (entry.stored !== null || before !== null) updates.changed(entry, before);
       };
     },
   };

@@ -1,13 +1,14 @@
-// core: what an aggregation does with its records.
+// core: the functions with which an aggregation folds its records.
+import { copyValue } from "../task/copy-value.ts";
 import { userFunction } from "./user-function.ts";
 
 export interface Aggregator {
-  /** Null: the first value is the result, as it is. */
+  /** Returns the initial aggregate. Null: the first value is the aggregate. */
   readonly create: (() => unknown) | null;
-  /** `add` does not look at the value. */
+  /** True if `add` does not read the value. */
   readonly ignoresValues?: boolean;
   add(total: unknown, value: unknown, key: unknown): unknown;
-  /** Of two sessions that become one. */
+  /** Combines the aggregates of two sessions that merge. */
   merge(one: unknown, other: unknown, key: unknown): unknown;
 }
 
@@ -31,7 +32,7 @@ export function reducing(label: string, reduce: Reduce): Aggregator {
   };
 }
 
-/** `number` gives what is added for a record. */
+/** `number` returns the amount to add for a record. */
 export function summing(label: string, number: (value: never, key: never) => number): Aggregator {
   const call = userFunction(label, (value: unknown, key: unknown, _none: null) => {
     const result = number(value as never, key as never);
@@ -56,16 +57,17 @@ type Three = (a: unknown, b: unknown, c: unknown) => unknown;
 export function aggregating(label: string, { initial, add, merge }: AggregateFunctions): Aggregator {
   const create = userFunction(label, initial as Three);
   const noMerge = (): never => {
-    throw new Error("sessions need `merge`, for those that become one");
+    throw new Error("an aggregate over sessions needs a `merge` function");
   };
   return {
-    create: () => create(null, null, null),
+    // `initial` may return the same object each time, which `add` would then mutate.
+    create: () => copyValue(create(null, null, null)),
     add: userFunction(label, add as Three),
     merge: userFunction(label, (merge ?? noMerge) as Three),
   };
 }
 
-/** For the groups of a table: `subtract` takes out the value that an entry had before. */
+/** For a grouped table: `subtract` removes the previous value of an entry. */
 export const countingEntries = { ...counting, subtract: (total: unknown) => (total as number) - 1 };
 
 export function summingEntries(label: string, number: (value: never, key: never) => number) {
@@ -82,9 +84,9 @@ export function reducingEntries(label: string, add: Reduce, subtract: Reduce) {
   };
 }
 
-/** The first value of an entry, or the next one. */
+/** Adds a value to an aggregate, which is null for a new key. */
 export function addTo(aggregator: Aggregator, total: unknown, value: unknown, key: unknown): unknown {
   const { create } = aggregator;
-  const result = aggregator.add(total ?? (create === null ? null : create()), value, key);
+  const result = aggregator.add(total ?? (create === null ? null : create()), value, copyValue(key));
   return result === undefined ? null : result;
 }

@@ -1,4 +1,4 @@
-// core: the bytes of a change of an entry, as it travels to the task of its group. As in Kafka:
+// core: the bytes of a table update on its way to the task of its group. As in Kafka:
 //
 //   new value only    new | 01
 //   old value only    old | 00
@@ -28,7 +28,7 @@ export function changeCodec(values: AnyCodec): AnyCodec {
     },
     decode: (bytes) => {
       const kind = bytes?.at(-1);
-      if (bytes === null || kind === undefined || kind > 2) throw new Error("it is no change of an entry");
+      if (bytes === null || kind === undefined || kind > 2) throw new Error("it is not a table update");
       const end = bytes.length - 1;
       if (kind === 1) return { value: values.decode(bytes.subarray(0, end)), old: null };
       if (kind === 0) return { value: null, old: values.decode(bytes.subarray(0, end)) };
@@ -49,5 +49,5 @@ function readVarint(bytes: Uint8Array): [number, number] {
     raw += (byte & 0x7f) * 2 ** (7 * at);
     if (byte < 128) return [raw / 2, at + 1];
   }
-  throw new Error("it is no change of an entry");
+  throw new Error("it is not a table update");
 }

@@ -1,12 +1,12 @@
-// core: the bytes that a join over a foreign key keeps and sends between the partitions of its two tables.
+// core: the bytes that a foreign-key join stores, and sends between the partitions of its two tables.
 import type { AnyCodec } from "../topology/operator.ts";
 
-/** An entry of the left table that wants to know about an entry of the right one. */
+/** The subscription of a left entry to a right one. */
 export interface ForeignKeySubscription {
   /** The key of the left entry, in bytes. */
   readonly leftKey: Uint8Array;
   readonly leftPartition: number;
-  /** Of the value that the left entry has. Null: it wants to know no more. */
+  /** A hash of the left value. Null ends the subscription. */
   readonly version: bigint | null;
 }
 
@@ -16,7 +16,7 @@ export interface Answer {
   readonly right: unknown;
 }
 
-/** FNV-1a with 64 bits: tells the values apart that an entry has one after the other. */
+/** FNV-1a with 64 bits: distinguishes the successive values of an entry. */
 export function versionOf(value: Uint8Array): bigint {
   let high = 0xcbf29ce4;
   let low = 0x84222325;
@@ -50,8 +50,7 @@ export const subscriptionCodec: AnyCodec = {
   decode: (given) => {
     const bytes = asBuffer(given, 13);
     const version = bytes[4] === 0 ? null : bytes.readBigUInt64BE(5);
-    // A copy: the entry would keep all records in memory that were read together.
-    return { leftPartition: bytes.readInt32BE(0), version, leftKey: Buffer.from(bytes.subarray(13)) };
+    return { leftPartition: bytes.readInt32BE(0), version, leftKey: bytes.subarray(13) };
   },
 };
 
@@ -77,7 +76,7 @@ export function answerCodec(values: AnyCodec): AnyCodec {
   };
 }
 
-/** Which entry of the right table, and which one of the left table wants to know about it. */
+/** The key of a right entry, and of a left entry that subscribes to it. */
 export interface SubscriberKey {
   readonly foreignKey: Uint8Array;
   readonly leftKey: Uint8Array;

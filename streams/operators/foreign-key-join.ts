@@ -1,12 +1,19 @@
-// core: joins two tables where a value of the left one has the key of an entry in the right one. The two
-// entries are usually in different partitions. So each left entry subscribes to its right entry: the task of
-// the right one answers at once, and again whenever that entry changes. An answer has the version of the left
-// entry that it was meant for. If the left entry has another one by then, another answer is on its way, and
-// this one is dropped.
-import type { Entry } from "../state/entry.ts";
+// core: joins two tables where the left value contains the key of the right entry. The two are usually in
+// different partitions, so each left entry subscribes to its right one, whose task answers at once and again
+// after each update. An answer carries a hash of the left value that it was meant for. If that value has
+// changed since, a newer answer is on its way, and this one is discarded.
+import { type Entry, textOf } from "../state/entry.ts";
 import type { EntryStore } from "../state/entry-store.ts";
 import type { StoreSpec } from "../state/store-spec.ts";
-import type { AnyCodec, Operator, OutputTopic, RepartitionSpec, TaskContext } from "../topology/operator.ts";
+import {
+  type AnyCodec,
+  type Operator,
+  type OutputTopic,
+  outOfOrder,
+  type Receive,
+  type RepartitionSpec,
+  type TaskContext,
+} from "../topology/operator.ts";
 import type { OperatorDefinition } from "../topology/topology.ts";
 import {
   type Answer,
@@ -17,12 +24,12 @@ import {
   versionOf,
 } from "./foreign-key-codecs.ts";
 import { topicNameOf } from "./repartition.ts";
-import { encoderOf } from "./stateless.ts";
-import { type EmitChange, tableResults } from "./table-results.ts";
+import { encoderOf } from "./sink.ts";
+import { TableUpdates } from "./table-updates.ts";
 import type { OpenView } from "./table-view.ts";
-import { userFunction } from "./user-function.ts";
+import { tableFunction } from "./user-function.ts";
 
-interface JoinedEntries {
+interface JoinedTable {
   readonly operator: Operator;
   readonly view: OpenView;
   readonly stores: readonly StoreSpec[];
@@ -32,43 +39,45 @@ interface JoinedEntries {
 
 export interface ForeignKeyJoin {
   readonly label: string;
-  readonly left: JoinedEntries;
-  readonly right: JoinedEntries;
-  /** Left entries without a right one have a result. */
+  readonly left: JoinedTable;
+  readonly right: JoinedTable;
+  /** True for a left join. */
   readonly keepsUnmatched: boolean;
   readonly foreignKey: (value: never, key: never) => unknown;
   readonly combine: (left: never, right: never, key: never) => unknown;
-  /** From the left entries to the right ones, and back. */
+  /** From the left table to the right one, and back. */
   readonly subscriptions: RepartitionSpec;
   readonly answers: RepartitionSpec;
   readonly subscribers: StoreSpec;
   readonly results: StoreSpec;
 }
 
-type Three = (a: unknown, b: unknown, c: unknown) => unknown;
-
 function outputOf(spec: RepartitionSpec): OutputTopic {
   return { name: topicNameOf(spec), isInternal: true };
 }
 
-/** Sets the result of a left entry. */
+/** Sets the result for a left entry. */
 type SetResult = (key: unknown, left: unknown, right: unknown, timestamp: number) => void;
 
-function resultsOf(task: TaskContext, join: ForeignKeyJoin, emit: EmitChange): SetResult {
+function resultsOf(task: TaskContext, join: ForeignKeyJoin, next: Receive): SetResult {
   const results = task.tableStore(join.results);
-  const combine = userFunction(join.label, join.combine as Three);
+  const updates = task.shared(join, () => new TableUpdates(task, next));
+  const combine = tableFunction(join.label, join.combine);
   return (key, left, right, timestamp) => {
-    const hasResult = left !== null && (right !== null || join.keepsUnmatched);
-    const result = hasResult ? (combine(left, right, key) ?? null) : null;
     const entry = results.find(key);
-    const before = entry.value;
-    if (result === null && before === null) return;
-    results.set(entry, result, timestamp);
-    emit(entry, before);
+    const before = entry.stored;
+    if (before !== null) results.set(entry, null, timestamp);
+    if (left !== null && (right !== null || join.keepsUnmatched)) {
+      task.tolerate("new", () => {
+        const result = combine(left, right, key);
+        if (result !== null) results.set(entry, result, timestamp);
+      });
+    }
+    if (entry.stored !== null || before !== null) updates.changed(entry, before);
   };
 }
 
-/** Takes the changes of the left table. */
+/** Receives the updates of the left table. */
 export function subscribeOperator(join: ForeignKeyJoin): OperatorDefinition {
   const { left, right, label, subscriptions } = join;
   return {
@@ -78,35 +87,32 @@ export function subscribeOperator(join: ForeignKeyJoin): OperatorDefinition {
     stores: [...left.stores, join.results],
     sink: { name: topicNameOf(subscriptions), repartition: subscriptions },
     start: (task, next) => {
-      const setResult = resultsOf(
-        task,
-        join,
-        task.shared(join, () => tableResults(task, next)),
-      );
-      const choose = userFunction(label, join.foreignKey as unknown as Three);
+      const setResult = resultsOf(task, join, next);
+      const foreignKeyOf = tableFunction(label, join.foreignKey);
       const write = task.writer(outputOf(subscriptions));
       const encode = encoderOf(label, right.key, subscriptionCodec);
-      const foreignKeyOf = (value: unknown, key: unknown): unknown =>
-        value === null || value === undefined ? null : (choose(value, key, null) ?? null);
-      const isSame = (one: unknown, other: unknown): boolean =>
-        one === other || Buffer.compare(right.key.encode(one)!, right.key.encode(other)!) === 0;
-      return (key, value, timestamp, old) => {
-        const before = foreignKeyOf(old, key);
-        const now = foreignKeyOf(value, key);
+      return (key, value, timestamp, old = null) => {
+        if (old === outOfOrder) return;
         const subscriber = { leftKey: left.key.encode(key)!, leftPartition: task.partition };
-        const send = (foreignKey: unknown, version: bigint | null): void => {
-          const subscription: ForeignKeySubscription = { ...subscriber, version };
-          write(encode(foreignKey, subscription, timestamp, task.record));
+        const recordOf = (of: unknown, isEnd: boolean) => {
+          const foreignKey = of === null ? null : foreignKeyOf(of, key);
+          if (foreignKey === null) return null;
+          const version = isEnd ? null : versionOf(left.value.encode(of)!);
+          return encode(foreignKey, { ...subscriber, version }, timestamp, task.record);
         };
-        if (before !== null && (now === null || !isSame(before, now))) send(before, null);
-        if (now !== null) send(now, versionOf(left.value.encode(value)!));
-        else setResult(key, value, null, timestamp);
+        const end = task.tolerate("earlier", () => recordOf(old, true));
+        // Wrapped, to tell a value without a foreign key from one for which the function has failed.
+        const found = task.tolerate("new", () => ({ start: recordOf(value, false) }));
+        const start = found?.start ?? null;
+        if (end !== null && (start === null || Buffer.compare(end.key!, start.key!) !== 0)) write(end);
+        if (start !== null) write(start);
+        else setResult(key, found === null ? null : value, null, timestamp);
       };
     },
   };
 }
 
-/** Takes the answers of the right table. */
+/** Receives the answers of the right table. */
 export function answeredOperator(input: Operator, join: ForeignKeyJoin): OperatorDefinition {
   const { left } = join;
   return {
@@ -115,91 +121,81 @@ export function answeredOperator(input: Operator, join: ForeignKeyJoin): Operato
     inputs: [input],
     stores: [...left.stores, join.results],
     start: (task, next) => {
-      const setResult = resultsOf(
-        task,
-        join,
-        task.shared(join, () => tableResults(task, next)),
-      );
-      const read = left.view(task, "current");
+      const setResult = resultsOf(task, join, next);
+      const read = left.view(task, "emitted");
       return (key, given, timestamp) => {
         const { version, right } = given as Answer;
         const entry = read(key, Number.POSITIVE_INFINITY);
-        if (entry === null || versionOf(left.value.encode(entry.value)!) !== version) return;
+        if (entry === null) return;
+        if (task.tolerate("earlier", () => versionOf(left.value.encode(entry.value)!)) !== version) return;
         setResult(key, entry.value, right, Math.max(timestamp, entry.timestamp));
       };
     },
   };
 }
 
-/** Who wants to know about the entries of the right table, by their keys. */
+/** The subscriptions to the entries of the right table. */
 class Subscribers {
   readonly #task: TaskContext;
   readonly #store: EntryStore;
+  /** By foreign key, then by the key of the left entry. */
   readonly #byKey = new Map<string, Map<string, Entry>>();
 
   constructor(task: TaskContext, store: EntryStore) {
     this.#task = task;
     this.#store = store;
-    for (const entry of store.takeLoaded()) this.#insert(entry);
+    for (const entry of store.takeLoaded()) this.#index(entry.key as SubscriberKey, entry);
   }
 
-  of(foreignKey: Uint8Array): Iterable<Entry> {
-    return this.#byKey.get(idOf(foreignKey))?.values() ?? [];
+  /** In the order of their keys, which a restore does not change. */
+  of(foreignKey: Uint8Array): ForeignKeySubscription[] {
+    return [...(this.#byKey.get(textOf(foreignKey)) ?? [])]
+      .sort(([one], [other]) => (one < other ? -1 : 1))
+      .map(([, entry]) => entry.value as ForeignKeySubscription);
   }
 
   set(key: SubscriberKey, subscription: ForeignKeySubscription, timestamp: number): void {
-    const known = this.#byKey.get(idOf(key.foreignKey))?.get(idOf(key.leftKey));
+    const known = this.#byKey.get(textOf(key.foreignKey))?.get(textOf(key.leftKey));
+    const isEnd = subscription.version === null;
+    if (isEnd && known === undefined) return;
     const entry = known ?? this.#store.create(key, 0, 0);
-    if (subscription.version === null) {
-      if (known === undefined) return;
-      this.#remove(entry);
-      this.#task.onFailure(() => this.#insert(entry));
-    } else if (known === undefined) {
-      this.#insert(entry);
-      this.#task.onFailure(() => this.#remove(entry));
-    }
-    this.#store.set(entry, subscription.version === null ? null : subscription, timestamp);
+    this.#store.set(entry, isEnd ? null : subscription, timestamp);
+    this.#index(key, isEnd ? undefined : entry);
+    this.#task.onRollback(() => this.#index(key, known));
   }
 
-  #insert(entry: Entry): void {
-    const { foreignKey, leftKey } = entry.key as SubscriberKey;
-    const id = idOf(foreignKey);
-    const entries = this.#byKey.get(id);
-    if (entries === undefined) this.#byKey.set(id, new Map([[idOf(leftKey), entry]]));
-    else entries.set(idOf(leftKey), entry);
+  #index({ foreignKey, leftKey }: SubscriberKey, entry: Entry | undefined): void {
+    const id = textOf(foreignKey);
+    const entries = this.#byKey.get(id) ?? new Map<string, Entry>();
+    if (entry === undefined) entries.delete(textOf(leftKey));
+    else entries.set(textOf(leftKey), entry);
+    if (entries.size === 0) this.#byKey.delete(id);
+    else this.#byKey.set(id, entries);
   }
-
-  #remove(entry: Entry): void {
-    const { foreignKey, leftKey } = entry.key as SubscriberKey;
-    const entries = this.#byKey.get(idOf(foreignKey));
-    entries?.delete(idOf(leftKey));
-    if (entries?.size === 0) this.#byKey.delete(idOf(foreignKey));
-  }
-}
-
-function idOf(bytes: Uint8Array): string {
-  return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength).toString("latin1");
-}
-
-/** Writes answers to the partition of the left entry. */
-function answerWriter(task: TaskContext, join: ForeignKeyJoin) {
-  const write = task.writer(outputOf(join.answers));
-  const codec = answerCodec(join.right.value);
-  return (
-    { leftKey, leftPartition, version }: ForeignKeySubscription,
-    right: unknown,
-    timestamp: number,
-  ): void => {
-    const value = codec.encode({ version: version!, right } satisfies Answer);
-    write({ key: leftKey, value, timestamp, partition: leftPartition });
-  };
 }
 
 function subscribersOf(task: TaskContext, { subscribers }: ForeignKeyJoin): Subscribers {
   return task.shared(subscribers, () => new Subscribers(task, task.entryStore(subscribers)));
 }
 
-/** Takes subscriptions, beside the right table. */
+type WriteAnswer = (to: ForeignKeySubscription, right: unknown, timestamp: number) => void;
+
+/** Writes to the partition of the left entry. A right value that cannot be sent counts as absent. */
+function answerWriter(task: TaskContext, join: ForeignKeyJoin, age: "new" | "earlier"): WriteAnswer {
+  const write = task.writer(outputOf(join.answers));
+  const encode = encoderOf(join.label, join.left.key, answerCodec(join.right.value));
+  return ({ leftKey, leftPartition, version }, right, timestamp) => {
+    const send = (value: unknown): true => {
+      const answer: Answer = { version: version!, right: value };
+      const encoded = encode(null, answer, timestamp, task.record).value;
+      write({ key: leftKey, value: encoded, timestamp, partition: leftPartition });
+      return true;
+    };
+    if (task.tolerate(age, () => send(right)) === null) send(null);
+  };
+}
+
+/** Receives the subscriptions, in the task of the right table. */
 export function subscribedOperator(input: Operator, join: ForeignKeyJoin): OperatorDefinition {
   const { right, answers, label } = join;
   return {
@@ -210,8 +206,8 @@ export function subscribedOperator(input: Operator, join: ForeignKeyJoin): Opera
     sink: { name: topicNameOf(answers), repartition: answers },
     start: (task) => {
       const subscribers = subscribersOf(task, join);
-      const answer = answerWriter(task, join);
-      const read = right.view(task, "told");
+      const answer = answerWriter(task, join, "earlier");
+      const read = right.view(task, "emitted");
       return (key, given, timestamp) => {
         const subscription = given as ForeignKeySubscription;
         const foreignKey = right.key.encode(key)!;
@@ -224,7 +220,7 @@ export function subscribedOperator(input: Operator, join: ForeignKeyJoin): Opera
   };
 }
 
-/** Takes the changes of the right table. */
+/** Receives the updates of the right table. */
 export function answerOperator(join: ForeignKeyJoin): OperatorDefinition {
   const { right, answers, label } = join;
   return {
@@ -235,10 +231,11 @@ export function answerOperator(join: ForeignKeyJoin): OperatorDefinition {
     sink: { name: topicNameOf(answers), repartition: answers },
     start: (task) => {
       const subscribers = subscribersOf(task, join);
-      const answer = answerWriter(task, join);
-      return (key, value, timestamp) => {
-        for (const entry of subscribers.of(right.key.encode(key)!))
-          answer(entry.value as ForeignKeySubscription, value, timestamp);
+      const answer = answerWriter(task, join, "new");
+      return (key, value, timestamp, old) => {
+        if (old === outOfOrder) return;
+        for (const subscription of subscribers.of(right.key.encode(key)!))
+          answer(subscription, value, timestamp);
       };
     },
   };

@@ -1,42 +1,74 @@
-// core: operators whose work the program writes itself, with stores and timers.
-import type { Entry } from "../state/entry.ts";
+// core: processors: operators that the user writes, with stores and timers.
+import { StepError } from "../errors.ts";
 import type { StoreSpec } from "../state/store-spec.ts";
 import type { TableStore } from "../state/table-store.ts";
+import { copyValue } from "../task/copy-value.ts";
 import type { RecordView } from "../task/record-view.ts";
 import type { Operator, Receive, Schedule, TaskContext } from "../topology/operator.ts";
 import type { OperatorDefinition } from "../topology/topology.ts";
 import { userFunction } from "./user-function.ts";
 
-/** The entries of a store that belong to the partition in work. */
+/**
+ * A processor's view of a store: the entries of its own partition. Values are copied in and out, so a change
+ * takes effect only with `set`.
+ */
 export class KeyValueStore<Key, Value> {
   readonly #store: TableStore;
   readonly #record: RecordView;
+  readonly #checkActive: (call: string) => void;
 
-  constructor(store: TableStore, record: RecordView) {
+  /** @internal */
+  constructor(store: TableStore, record: RecordView, checkActive: (call: string) => void) {
     this.#store = store;
     this.#record = record;
+    this.#checkActive = checkActive;
   }
 
-  /** Null: there is no such entry. */
+  /**
+   * Returns the value of a key, or null.
+   *
+   * @example
+   * const visits = stores.visits.get(user) ?? 0;
+   */
   get(key: Key): Value | null {
     return this.#store.find(key).value as Value | null;
   }
 
+  /**
+   * Sets the value of a key. Throws if a codec refuses the key or value, or if they are too large for the
+   * changelog.
+   *
+   * @example
+   * stores.visits.set(user, (stores.visits.get(user) ?? 0) + 1);
+   */
   set(key: Key, value: Value): void {
-    this.#store.set(this.#store.find(key), value ?? null, this.#record.timestamp);
+    this.#checkActive("set");
+    this.#store.set(this.#store.find(key), value, this.#record.timestamp);
   }
 
+  /**
+   * Deletes a key, if it exists.
+   *
+   * @example
+   * stores.visits.delete(user);
+   */
   delete(key: Key): void {
+    this.#checkActive("delete");
     const entry = this.#store.find(key);
-    if (entry.value !== null) this.#store.set(entry, null, this.#record.timestamp);
+    if (entry.stored !== null) this.#store.set(entry, null, this.#record.timestamp);
   }
 
-  /** All entries, in the order of their keys' bytes. Not for stores with `isCached`. */
+  /**
+   * Returns all entries, in the order of their encoded keys. Throws for a store with `isCached`.
+   *
+   * @example
+   * for (const [user, visits] of stores.visits.entries()) forward(user, visits);
+   */
   entries(): [Key, Value][] {
     const { spec } = this.#store;
     if (!spec.isResident)
-      throw new Error(`the store ${spec.name} is cached: not all of its entries are in memory`);
-    return this.#store.entriesOf().map(({ key, value }: Entry) => [key as Key, value as Value]);
+      throw new Error(`entries() needs all of the store ${spec.name} in memory; remove its option isCached`);
+    return this.#store.entriesOf().map(({ key, value }) => [key as Key, value as Value]);
   }
 }
 
@@ -46,19 +78,31 @@ export interface ForwardOptions {
    * @default that of the record, or of the timer
    */
   readonly timestamp?: number;
-  /** Only to the processor or sink of this name. */
+  /** Forwards only to the processor or sink with this name. */
   readonly to?: string;
 }
 
-/** What a processor can use. */
+/**
+ * What a processor can use. It may call these while it is opened, handles a record, or runs a timer, but not
+ * from a promise or `setTimeout`.
+ */
 export interface ProcessContext<Stores, Key, Value> {
   readonly stores: Stores;
   readonly partition: number;
-  /** Gives a record to the operators that follow. */
+  /**
+   * Sends a record downstream.
+   *
+   * @example
+   * forward(user, click, { timestamp: click.timeMs });
+   */
   forward(key: Key, value: Value, options?: ForwardOptions): void;
   /**
-   * Calls a function whenever so much time has passed: of the records (`clock: "stream"`), or of the clock.
-   * It gets the time in ms since 1970. Returns a function that ends it.
+   * Calls a function at an interval of stream time (`clock: "stream"`) or wall-clock time, with that time in
+   * ms since 1970. Returns a function that cancels the timer. Timers are not stored: one that has to survive
+   * a restart is started in `open`.
+   *
+   * @example
+   * every({ everyMs: 60_000, clock: "wall" }, () => forward("users", stores.visits.entries().length));
    */
   every(schedule: Schedule, run: (nowMs: number) => void): () => void;
 }
@@ -67,52 +111,64 @@ export type ProcessRecord = (value: never, key: never, record: RecordView) => vo
 
 export interface Processor {
   readonly label: string;
-  /** By the names that the program uses. */
+  /** By the names that the processor uses for them. */
   readonly stores: Readonly<Record<string, StoreSpec>>;
   readonly open: (context: ProcessContext<never, never, never>) => ProcessRecord;
 }
 
-/** To which of its followers a processor sends the record in work; null: to all. */
-interface Addressee {
-  name: string | null;
-}
-
-export function processOperator(
-  inputs: readonly Operator[],
-  { label, stores, open }: Processor,
-): OperatorDefinition {
-  const operator: OperatorDefinition = {
+export function processOperator(inputs: readonly Operator[], processor: Processor): OperatorDefinition {
+  return {
     kind: "process",
-    label,
+    label: processor.label,
     inputs,
-    stores: Object.values(stores),
-    start: (task, next) => startProcessor(task, next, { label, stores, open }),
+    stores: Object.values(processor.stores),
+    start: (task, next) => startProcessor(task, next, processor),
   };
-  return operator;
 }
 
 function startProcessor(task: TaskContext, next: Receive, { label, stores, open }: Processor): Receive {
   const { record } = task;
-  const addressee = addresseeOf(task, label);
-  const entries = Object.entries(stores).map(([name, spec]) => [
+  const routing = routingOf(task, label);
+  const refuse = (problem: string): never => {
+    throw new StepError(label, new Error(problem));
+  };
+  // Outside a unit of work, a change could be lost in a commit or rolled back with another record.
+  const checkActive = (call: string): void => {
+    if (!task.isInUnit)
+      refuse(`${call} was called after the processor had returned; use mapAsync or a timer`);
+  };
+  const forward = (key: unknown, value: unknown, { timestamp, to }: ForwardOptions = {}): void => {
+    checkActive("forward");
+    const own = record.timestamp;
+    const time = timestamp ?? own;
+    if (typeof time !== "number" || !(time >= 0 && time <= Number.MAX_SAFE_INTEGER))
+      refuse(`forward: the timestamp is ${time}; it should be milliseconds since 1970`);
+    if (to !== undefined && routing.names.size > 0 && !routing.names.has(to))
+      refuse(
+        `forward: no processor or sink named "${to}" follows; there are ${[...routing.names].join(", ")}`,
+      );
+    routing.to = to ?? null;
+    try {
+      task.atomically(() => next(copyValue(key), copyValue(value), Math.floor(time)));
+    } finally {
+      record.timestamp = own;
+    }
+  };
+  const every = (schedule: Schedule, run: (nowMs: number) => void): (() => void) => {
+    checkActive("every");
+    const { everyMs, clock } = schedule ?? {};
+    if (!(Number.isFinite(everyMs) && everyMs > 0))
+      refuse(`every: everyMs is ${everyMs}; it should be positive`);
+    if (clock !== "stream" && clock !== "wall")
+      refuse(`every: clock is ${clock}; it should be "stream" or "wall"`);
+    const call = userFunction(label, run as (nowMs: number, _b: null, _c: null) => void);
+    return task.every(label, schedule, (nowMs) => call(nowMs, null, null));
+  };
+  const opened = Object.entries(stores).map(([name, spec]) => [
     name,
-    new KeyValueStore(task.tableStore(spec), record),
+    new KeyValueStore(task.tableStore(spec), record, checkActive),
   ]);
-  const forward = (key: unknown, value: unknown, options: ForwardOptions = {}): void => {
-    const { timestamp } = record;
-    addressee.name = options.to ?? null;
-    next(key, value, options.timestamp ?? timestamp);
-    record.timestamp = timestamp;
-  };
-  const context = {
-    stores: Object.fromEntries(entries),
-    partition: task.partition,
-    forward,
-    every: (schedule: Schedule, run: (nowMs: number) => void) => {
-      const call = userFunction(label, run as (nowMs: number, _b: null, _c: null) => void);
-      return task.every(schedule, (nowMs) => call(nowMs, null, null));
-    },
-  };
+  const context = { stores: Object.fromEntries(opened), partition: task.partition, forward, every };
   const process = userFunction(label, open as (given: unknown, _b: null, _c: null) => ProcessRecord);
   const call = userFunction(
     label,
@@ -124,26 +180,30 @@ function startProcessor(task: TaskContext, next: Receive, { label, stores, open 
   };
 }
 
-function addresseeOf(task: TaskContext, label: string): Addressee {
-  return task.shared(task.record, () => new Map<string, Addressee>()).get(label) ?? addAddressee(task, label);
+interface Routing {
+  /** The named followers of a processor. */
+  readonly names: Set<string>;
+  /** The one for which the current record is meant; null: all. */
+  to: string | null;
 }
 
-function addAddressee(task: TaskContext, label: string): Addressee {
-  const addressee: Addressee = { name: null };
-  task.shared(task.record, () => new Map<string, Addressee>()).set(label, addressee);
-  return addressee;
+function routingOf(task: TaskContext, label: string): Routing {
+  const all = task.shared(routingOf, () => new Map<string, Routing>());
+  if (!all.has(label)) all.set(label, { names: new Set(), to: null });
+  return all.get(label)!;
 }
 
-/** Between a processor and a follower with a name: gives on only what is meant for it. */
+/** Sits between a processor and a named follower, and passes only the records that are meant for it. */
 export function gateOperator(processor: Operator, name: string): OperatorDefinition {
   return {
     kind: "gate",
     label: `${processor.label} to ${name}`,
     inputs: [processor],
     start: (task, next) => {
-      const addressee = addresseeOf(task, processor.label);
+      const routing = routingOf(task, processor.label);
+      routing.names.add(name);
       return (key, value, timestamp) => {
-        if (addressee.name === null || addressee.name === name) next(key, value, timestamp);
+        if (routing.to === null || routing.to === name) next(key, value, timestamp);
       };
     },
   };

@@ -1,24 +1,40 @@
-// core: internal topics between operators: they bring records with the same new key to one task.
-import type { AnyCodec, Operator, OutputTopic, RepartitionSpec } from "../topology/operator.ts";
+// core: repartition topics, which bring the records with the same new key to one task.
+import {
+  type AnyCodec,
+  type Operator,
+  type OutputRecord,
+  outOfOrder,
+  type RepartitionSpec,
+  type TaskContext,
+} from "../topology/operator.ts";
 import type { OperatorDefinition } from "../topology/topology.ts";
 import { type Change, changeCodec } from "./change-codec.ts";
-import { encoderOf } from "./stateless.ts";
-import { userFunction } from "./user-function.ts";
+import { encoderOf } from "./sink.ts";
+import { tableFunction } from "./user-function.ts";
 
 export interface RepartitionOptions {
   readonly topic: RepartitionSpec;
   readonly key: AnyCodec;
   readonly value: AnyCodec;
-  /** Records without a key go on: a left or outer join follows. */
+  /** True if records without a key pass, because a left or outer join follows. */
   readonly keepsNoKey?: boolean;
+  /** See `SourceSpec`. */
+  readonly carriesUpdates?: boolean;
 }
 
 export function topicNameOf({ name }: RepartitionSpec): string {
   return `${name}-repartition`;
 }
 
-function outputOf(topic: RepartitionSpec): OutputTopic {
-  return { name: topicNameOf(topic), isInternal: true };
+/** The writer keeps the highest timestamp written as a stream time, from which watermarks are derived. */
+function writerOf(task: TaskContext, topic: RepartitionSpec): (record: OutputRecord) => void {
+  const name = topicNameOf(topic);
+  const write = task.writer({ name, isInternal: true });
+  const progress = task.time(name);
+  return (record) => {
+    write(record);
+    if (record.timestamp > progress.highest) progress.reach(record.timestamp);
+  };
 }
 
 /** Writes a stream to the topic. */
@@ -30,8 +46,9 @@ export function repartitionSink(input: Operator, options: RepartitionOptions): O
     label,
     inputs: [input],
     sink: { name: topicNameOf(topic), repartition: topic },
+    needsCopy: false,
     start: (task) => {
-      const write = task.writer(outputOf(topic));
+      const write = writerOf(task, topic);
       const encode = encoderOf(label, keyCodec, valueCodec);
       return (key, value, timestamp) => {
         if ((key === null || key === undefined) && !keepsNoKey) return task.drop(definition, "no key");
@@ -42,9 +59,9 @@ export function repartitionSink(input: Operator, options: RepartitionOptions): O
   return definition;
 }
 
-/** Reads it again, in the tasks of the next part. */
+/** Reads the topic, in the tasks of the next sub-topology. */
 export function repartitionSource(options: RepartitionOptions): OperatorDefinition {
-  const { topic, key, value } = options;
+  const { topic, key, value, carriesUpdates = false } = options;
   const name = topicNameOf(topic);
   return {
     kind: "source",
@@ -57,6 +74,7 @@ export function repartitionSource(options: RepartitionOptions): OperatorDefiniti
       value: orNull(value),
       isTable: false,
       time: "record",
+      carriesUpdates,
     },
     start: (_task, next) => next,
   };
@@ -68,7 +86,7 @@ function orNull(codec: AnyCodec): AnyCodec {
 
 type GroupKey = (value: never, key: never) => unknown;
 
-/** Sends each change of a table to its group. If the entry changes groups, it first leaves the old one. */
+/** Sends each update of a table to its group. An entry that changes groups first leaves the old one. */
 export function tableGroupSink(
   input: Operator,
   select: GroupKey,
@@ -82,31 +100,39 @@ export function tableGroupSink(
     inputs: [input],
     sink: { name: topicNameOf(topic), repartition: topic },
     start: (task) => {
-      const write = task.writer(outputOf(topic));
+      const write = writerOf(task, topic);
       const encode = encoderOf(label, keyCodec, changeCodec(valueCodec));
-      const groupOf = userFunction(label, select as unknown as (a: unknown, b: unknown, c: null) => unknown);
-      const send = (key: unknown, change: Change, timestamp: number): void =>
-        write(encode(key, change, timestamp, task.record));
-      const isSame = (one: unknown, other: unknown): boolean =>
-        one === other || Buffer.compare(keyCodec.encode(one)!, keyCodec.encode(other)!) === 0;
+      const groupOf = tableFunction(label, select);
       return (key, value, timestamp, old = null) => {
-        const oldGroup = old === null ? null : (groupOf(old, key, null) ?? null);
-        const newGroup = value === null ? null : (groupOf(value, key, null) ?? null);
-        if (oldGroup !== null && newGroup !== null && isSame(oldGroup, newGroup)) {
-          send(newGroup, { value, old }, timestamp);
-          return;
+        if (old === outOfOrder) return;
+        const recordOf = (group: unknown, change: Change): OutputRecord | null =>
+          group === null ? null : encode(group, change, timestamp, task.record);
+        let group: unknown = null;
+        const removal = task.tolerate("earlier", () =>
+          old === null ? null : recordOf(groupOf(old, key), { value: null, old }),
+        );
+        const addition = task.tolerate("new", () => {
+          group = value === null ? null : groupOf(value, key);
+          return recordOf(group, { value, old: null });
+        });
+        if (removal !== null && addition !== null && Buffer.compare(removal.key!, addition.key!) === 0) {
+          const both = recordOf(group, { value, old })!;
+          // Two large values may not fit into one record.
+          if (both.value!.length <= combinedBytesMax) return write(both);
         }
-        if (oldGroup !== null) send(oldGroup, { value: null, old }, timestamp);
-        if (newGroup !== null) send(newGroup, { value, old: null }, timestamp);
+        if (removal !== null) task.tolerate("earlier", () => write(removal));
+        if (addition !== null) task.tolerate("new", () => write(addition));
       };
     },
   };
 }
 
-/** Reads the changes again. */
+const combinedBytesMax = 512 * 1024;
+
+/** Reads those updates. */
 export function tableGroupSource(options: RepartitionOptions): OperatorDefinition {
   return {
-    ...repartitionSource({ ...options, value: changeCodec(options.value) }),
+    ...repartitionSource({ ...options, value: changeCodec(options.value), carriesUpdates: true }),
     start: (_task, next) => (key, change, timestamp) => {
       const { value, old } = change as Change;
       next(key, value, timestamp, old);

@@ -1,16 +1,14 @@
-// core: aggregations over sessions: records of a key that follow each other within a gap.
-import type { Entry } from "../state/entry.ts";
+// core: aggregations over session windows: the records of a key that follow each other within a gap.
 import type { StoreSpec } from "../state/store-spec.ts";
+import { copyValue } from "../task/copy-value.ts";
 import type { Receive, TaskContext } from "../topology/operator.ts";
 import type { OperatorDefinition } from "../topology/topology.ts";
 import { type AddRecord, type Aggregation, operatorsOf } from "./aggregate.ts";
 import type { Aggregator } from "./aggregator.ts";
 import { EntriesByKey } from "./entries-by-key.ts";
-import { type EmitChange, tableResults } from "./table-results.ts";
-import type { OpenView } from "./table-view.ts";
+import { TableUpdates } from "./table-updates.ts";
+import { type OpenView, viewEntry } from "./table-view.ts";
 import { closeTimeOf, type SessionWindows, type Windowed } from "./windows.ts";
-
-const keyOf = ({ key, from, to }: Entry): Windowed<unknown> => ({ key, start: from, end: to });
 
 function sessionsOf(task: TaskContext, store: StoreSpec): EntriesByKey {
   return task.shared(store, () => new EntriesByKey(task, task.entryStore(store), ({ to }) => to));
@@ -22,13 +20,14 @@ export function sessionOperators(aggregation: Aggregation, windows: SessionWindo
   );
 }
 
-/** Reads sessions by their key and bounds. */
+/** Reads sessions by key and bounds. */
 export function sessionView({ store }: Aggregation): OpenView {
-  return (task) => {
+  return (task, of) => {
     const sessions = sessionsOf(task, store);
     return (given) => {
       const { key, start, end } = given as Windowed<unknown>;
-      return sessions.of(key).find(({ from, to }) => from === start && to === end) ?? null;
+      const session = sessions.of(key).find(({ from, to }) => from === start && to === end);
+      return viewEntry(session, of);
     };
   };
 }
@@ -40,50 +39,46 @@ function startSessions(
   aggregation: Aggregation,
   windows: SessionWindows,
 ): AddRecord {
-  const { name } = aggregation.store;
+  const { gapMs, isFinal } = windows;
   const sessions = sessionsOf(task, aggregation.store);
-  const emit: EmitChange = windows.isFinal
-    ? () => {}
-    : task.shared(aggregation, () => tableResults(task, next, keyOf));
-  const time = task.time(name, () => {
+  const updates = task.shared(
+    aggregation,
+    () => new TableUpdates(task, next, ({ from, to }) => ({ start: from, end: to })),
+  );
+  const time = task.time(aggregation.store.name, () => {
     const closeTime = closeTimeOf(windows, time.value);
     const closed = sessions.takeBefore(closeTime);
-    if (closed.length === 0) return;
-    sessions.store.expire(closeTime);
-    if (!windows.isFinal) return;
-    for (const entry of closed) next(keyOf(entry), entry.value, entry.timestamp, null);
+    if (closed.length > 0) sessions.store.expire(closeTime);
+    if (isFinal) for (const entry of closed) updates.emitFinal(entry);
   });
-  // What had closed before a restart.
+  // Sessions that were closed at the last commit have emitted their results.
   sessions.takeBefore(closeTimeOf(windows, time.value));
   return (key, value, timestamp) => {
     time.reach(timestamp);
     const near = sessions
       .of(key)
-      .filter(({ from, to }) => to >= timestamp - windows.gapMs && from <= timestamp + windows.gapMs);
-    const start = Math.min(timestamp, ...near.map(({ from }) => from));
-    const end = Math.max(timestamp, ...near.map(({ to }) => to));
+      .filter(({ from, to }) => to >= timestamp - gapMs && from <= timestamp + gapMs);
+    const start = Math.min(timestamp, near[0]?.from ?? timestamp);
+    const end = Math.max(timestamp, near.at(-1)?.to ?? timestamp);
     const closeTime = closeTimeOf(windows, time.value);
-    // As in Kafka, a session that is about to close takes no records that are late themselves.
+    // As in Kafka, a session that is about to close takes no record that would be late on its own.
     if (end < closeTime || (end === closeTime && timestamp < closeTime)) return false;
     let total: unknown = aggregator.create?.() ?? null;
-    for (const { value: one } of near) total = total === null ? one : aggregator.merge(total, one, key);
-    total = aggregator.add(total, value, key) ?? null;
-    const [only] = near;
-    if (only !== undefined && start === end) {
-      const before = only.value;
-      sessions.store.set(only, total, end);
-      emit(only, before);
-      return true;
+    for (const session of near)
+      total = total === null ? session.value : aggregator.merge(total, session.value, copyValue(key));
+    total = aggregator.add(total, value, copyValue(key)) ?? null;
+    // A session of a single instant is updated in place. All others are replaced, as in Kafka.
+    const same = start === end && total !== null ? near[0] : undefined;
+    for (const session of near) {
+      const before = session.stored;
+      if (session === same) sessions.store.set(session, total, end);
+      else sessions.delete(session, session.to);
+      if (!isFinal) updates.changed(session, before);
     }
-    for (const entry of near) {
-      const before = entry.value;
-      sessions.delete(entry, entry.to);
-      emit(entry, before);
-    }
-    if (total === null) return true;
-    const entry = sessions.store.create(key, start, end);
-    sessions.add(entry, total, end);
-    emit(entry, null);
+    if (total === null || same !== undefined) return true;
+    const merged = sessions.store.create(key, start, end);
+    sessions.add(merged, total, end);
+    if (!isFinal) updates.changed(merged, null);
     return true;
   };
 }

@@ -1,16 +1,14 @@
-// core: operators over streams that keep no state.
-
-import type { AnyTopic } from "../../client/topics/topic.ts";
+// core: stateless operators on streams.
 import { StepError } from "../errors.ts";
-import { copyIfBytes } from "../state/entry.ts";
-import { RecordView } from "../task/record-view.ts";
-import type { AnyCodec, Operator, OutputRecord, Receive, TaskContext } from "../topology/operator.ts";
+import { copyValue } from "../task/copy-value.ts";
+import type { RecordView } from "../task/record-view.ts";
+import type { Operator, Receive } from "../topology/operator.ts";
 import type { OperatorDefinition } from "../topology/topology.ts";
 import { userFunction } from "./user-function.ts";
 
-/** A function of the program over a record. */
+/** A user function of a record. */
 export type OverRecord<Result> = (value: never, key: never, record: RecordView) => Result;
-type Call<Result> = (value: unknown, key: unknown, record: RecordView) => Result;
+export type Call<Result> = (value: unknown, key: unknown, record: RecordView) => Result;
 
 function define(
   kind: string,
@@ -26,7 +24,7 @@ function define(
     start: ({ record }, next) => {
       const receive = start(label, next, record);
       return (key, value, timestamp) => {
-        // An operator before may have given the record another time.
+        // An upstream operator may have changed the timestamp.
         record.timestamp = timestamp;
         receive(key, value, timestamp);
       };
@@ -47,6 +45,23 @@ export function filterOperator(
   });
 }
 
+/** Checks what a user function has returned. */
+export function pairOf(label: string, result: unknown): readonly unknown[] {
+  if (Array.isArray(result)) return result;
+  throw new StepError(label, new Error("the function should return [key, value]"));
+}
+
+/** Runs a generator to its end here, so that its errors name this operator. */
+function itemsOf(label: string, result: Iterable<unknown>): readonly unknown[] {
+  if (Array.isArray(result)) return result;
+  try {
+    if (typeof result?.[Symbol.iterator] === "function") return Array.from(result, copyValue);
+    throw new Error("the function should return an array or another iterable");
+  } catch (error) {
+    throw new StepError(label, error);
+  }
+}
+
 export function mapOperator(
   input: Operator,
   map: OverRecord<readonly [unknown, unknown]>,
@@ -54,8 +69,7 @@ export function mapOperator(
   return define("map", input, (label, next, record) => {
     const call = userFunction(label, map as Call<readonly [unknown, unknown]>);
     return (key, value, timestamp) => {
-      const result = call(value, key, record);
-      if (!Array.isArray(result)) throw new StepError(label, new Error("it should return [key, value]"));
+      const result = pairOf(label, call(value, key, record));
       next(result[0], result[1], timestamp);
     };
   });
@@ -82,7 +96,10 @@ export function flatMapOperator(
   return define("flatMap", input, (label, next, record) => {
     const call = userFunction(label, map as Call<Iterable<readonly [unknown, unknown]>>);
     return (key, value, timestamp) => {
-      for (const [newKey, newValue] of call(value, key, record)) next(newKey, newValue, timestamp);
+      for (const pair of itemsOf(label, call(value, key, record))) {
+        const [newKey, newValue] = pairOf(label, pair);
+        next(copyValue(newKey), copyValue(newValue), timestamp);
+      }
     };
   });
 }
@@ -94,7 +111,8 @@ export function flatMapValuesOperator(
   return define("flatMapValues", input, (label, next, record) => {
     const call = userFunction(label, map as Call<Iterable<unknown>>);
     return (key, value, timestamp) => {
-      for (const newValue of call(value, key, record)) next(key, newValue, timestamp);
+      for (const newValue of itemsOf(label, call(value, key, record)))
+        next(copyValue(key), copyValue(newValue), timestamp);
     };
   });
 }
@@ -114,7 +132,7 @@ export function mergeOperator(inputs: readonly Operator[], kind = "merge"): Oper
   return { kind, label: `${kind} of ${origin}`, origin, inputs, start: (_task, next) => next };
 }
 
-/** Finds the first function that accepts a record. The outputs that follow it give the record on, or not. */
+/** Finds the first predicate that accepts a record. Only that branch's output forwards it. */
 export function branchOperator(input: Operator, accepts: readonly OverRecord<boolean>[]): OperatorDefinition {
   const label = `branch after ${input.origin}`;
   return {
@@ -135,7 +153,7 @@ export function branchOperator(input: Operator, accepts: readonly OverRecord<boo
   };
 }
 
-/** `branch` -1: what no function has accepted. */
+/** Branch -1 takes the records that no predicate has accepted. */
 export function branchOutputOperator(
   input: Operator,
   accepts: readonly OverRecord<boolean>[],
@@ -147,6 +165,7 @@ export function branchOutputOperator(
     label: `${name} after ${input.origin}`,
     origin: input.origin,
     inputs: [input],
+    needsCopy: false,
     start: (task, next) => {
       const chosen = task.shared(accepts, () => ({ branch: -1 }));
       return (key, value, timestamp) => {
@@ -154,89 +173,4 @@ export function branchOutputOperator(
       };
     },
   };
-}
-
-/** Writes records to a topic of the program, or to the one that a function returns for each of them. */
-export function sinkOperator(input: Operator, target: AnyTopic | OverRecord<AnyTopic>): OperatorDefinition {
-  const isFixed = typeof target !== "function";
-  const label = isFixed ? `to ${target.name}` : `to a topic for each record of ${input.origin}`;
-  return {
-    kind: "to",
-    label,
-    inputs: [input],
-    sink: { name: isFixed ? target.name : null, repartition: null },
-    start: (task) => {
-      const { record } = task;
-      if (isFixed) return writeTo(task, label, target);
-      const writers = new Map<string, Receive>();
-      const choose = userFunction(label, target as Call<AnyTopic>);
-      return (key, value, timestamp) => {
-        record.timestamp = timestamp;
-        const topic = choose(value, key, record);
-        if (typeof topic?.name !== "string")
-          throw new StepError(label, new Error("the function should return a topic, made with topic(...)"));
-        let write = writers.get(topic.name);
-        if (write === undefined) {
-          write = writeTo(task, label, topic);
-          writers.set(topic.name, write);
-        }
-        write(key, value, timestamp);
-      };
-    },
-  };
-}
-
-function writeTo(task: TaskContext, label: string, topic: AnyTopic): Receive {
-  const write = task.writer({ name: topic.name, isInternal: false });
-  const encode = encoderOf(label, topic.key, topic.value);
-  return (key, value, timestamp) => write(encode(key, value, timestamp, task.record));
-}
-
-/** Null keys and values need no codec: they are a record without a key, and a deletion. */
-export function encoderOf(label: string, keyCodec: AnyCodec, valueCodec: AnyCodec) {
-  return (key: unknown, value: unknown, timestamp: number, { headers }: RecordView): OutputRecord => {
-    try {
-      return {
-        key: key === null || key === undefined ? null : keyCodec.encode(copyIfBytes(key)),
-        value: value === null || value === undefined ? null : valueCodec.encode(copyIfBytes(value)),
-        timestamp,
-        headers,
-      };
-    } catch (error) {
-      throw new StepError(label, error);
-    }
-  };
-}
-
-export interface AsyncOptions {
-  readonly concurrency: number;
-  readonly order: "partition" | "key";
-  readonly timeoutMs: number;
-}
-
-/** Calls a function that takes a while. `give` passes its result on. */
-export function asyncOperator(
-  kind: string,
-  input: Operator,
-  run: OverRecord<Promise<unknown>>,
-  options: AsyncOptions,
-  give: (next: Receive, result: unknown, key: unknown, timestamp: number) => void,
-): OperatorDefinition {
-  const operator: OperatorDefinition = {
-    kind,
-    label: `${kind} after ${input.origin}`,
-    origin: input.origin,
-    inputs: [input],
-    start: (task, next) => (key, value, timestamp) => {
-      // The view is that of another record when the function reads it later.
-      const record = Object.assign(new RecordView(), task.record);
-      task.later(operator, {
-        ...options,
-        key,
-        start: () => (run as Call<Promise<unknown>>)(value, key, record),
-        done: (result) => give(next, result, key, timestamp),
-      });
-    },
-  };
-  return operator;
 }

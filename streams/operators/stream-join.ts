@@ -1,11 +1,11 @@
-// core: joins two streams: records with the same key whose times are near enough. Each record first meets
-// those of the other side that are there, and then waits for later ones.
+// core: joins two streams: records with the same key whose timestamps are close enough. A record is joined
+// with the stored records of the other side, and then stored itself for those that come later.
 //
-// A left or outer join also gives records that meet nobody, once their time is over: nothing can come any
-// more that they could meet. Those with a match are marked, and are not given again.
-
-import type { Entry } from "../state/entry.ts";
+// A left or outer join also emits unmatched records, once their window and its grace period have passed.
+import { decodeStored, type Entry, storedBytes } from "../state/entry.ts";
 import type { StoreSpec } from "../state/store-spec.ts";
+import { copyValue } from "../task/copy-value.ts";
+import type { StreamTime } from "../task/stream-time.ts";
 import type { AnyCodec, Operator, Receive, TaskContext } from "../topology/operator.ts";
 import type { OperatorDefinition } from "../topology/topology.ts";
 import { EntriesByKey, EntriesByTime } from "./entries-by-key.ts";
@@ -15,7 +15,7 @@ import { userFunction } from "./user-function.ts";
 export interface StreamJoinSpec {
   readonly label: string;
   readonly kind: JoinKind;
-  /** The right record may be so much older than the left one, or younger. */
+  /** How much older, and how much newer, the right record may be than the left one. */
   readonly beforeMs: number;
   readonly afterMs: number;
   readonly graceMs: number;
@@ -24,13 +24,14 @@ export interface StreamJoinSpec {
   readonly combine: (left: never, right: never, key: never) => unknown;
 }
 
-/** A record that waits. */
+/** A stored record. */
 interface Waiting {
   readonly value: unknown;
-  /** It has met another one, or need not. */
+  /** False if something remains to be done should it expire without a match. */
   readonly isMatched: boolean;
 }
 
+/** byte 1 if it is matched, else 0 | value */
 export function waitingCodec(values: AnyCodec): AnyCodec {
   return {
     name: values.name,
@@ -42,127 +43,197 @@ export function waitingCodec(values: AnyCodec): AnyCodec {
   };
 }
 
-/** The operators of both sides. Their results are one stream. */
+// The flag is read and set in the stored bytes, which saves decoding the value.
+const matchedFlag = "\u0001";
+
+function isUnmatched({ stored }: Entry): boolean {
+  return (stored as string)[0] !== matchedFlag;
+}
+
+/** Defines an operator for each side. Together their results are one stream. */
 export function streamJoinOperators(
   left: Operator,
   right: Operator,
-  options: StreamJoinSpec,
+  spec: StreamJoinSpec,
 ): OperatorDefinition[] {
-  const sideOf = (input: Operator, isLeft: boolean): OperatorDefinition => {
-    const definition: OperatorDefinition = {
-      kind: `${options.kind} join`,
-      label: options.label,
+  return [left, right].map(
+    (input, index): OperatorDefinition => ({
+      kind: `${spec.kind} join`,
+      label: spec.label,
       inputs: [input],
-      stores: [options.left, options.right],
+      stores: [spec.left, spec.right],
       needsSamePartitions: true,
       start: (task, next) => {
-        const join = task.shared(options, () => new StreamJoin(task, options, next));
-        return join.sideOf(isLeft, definition);
+        const join = task.shared(spec, () => new StreamJoin(task, spec, next));
+        return (key, value, timestamp) => join.receive(index === 0, key, value, timestamp);
       },
-    };
-    return definition;
-  };
-  return [sideOf(left, true), sideOf(right, false)];
+    }),
+  );
+}
+
+interface Side {
+  readonly isLeft: boolean;
+  readonly records: EntriesByKey;
+  /** Its records without a match, if `keepsUnmatched`. */
+  readonly unmatched: EntriesByTime;
+  readonly keepsUnmatched: boolean;
+  /** How much older, and how much newer, a partner may be. */
+  readonly olderMs: number;
+  readonly newerMs: number;
 }
 
 class StreamJoin {
   readonly #task: TaskContext;
-  readonly #options: StreamJoinSpec;
+  readonly #spec: StreamJoinSpec;
   readonly #next: Receive;
   readonly #combine: (left: unknown, right: unknown, key: unknown) => unknown;
-  readonly #left: EntriesByKey;
-  readonly #right: EntriesByKey;
-  /** Records without a match, by the time when they may leave alone. */
-  readonly #unmatched: { readonly left: EntriesByTime; readonly right: EntriesByTime };
-  readonly #time: { value: number; reach(timestamp: number): void };
-  #number = 0;
+  readonly #left: Side;
+  readonly #right: Side;
+  readonly #time: StreamTime;
+  /** The side whose record is advancing stream time; null if it advances without one. */
+  #advancing: Side | null = null;
+  #sequence = 0;
 
-  constructor(task: TaskContext, options: StreamJoinSpec, next: Receive) {
-    const { left, right, label, combine } = options;
+  constructor(task: TaskContext, spec: StreamJoinSpec, next: Receive) {
+    const { label, kind, beforeMs, afterMs } = spec;
     this.#task = task;
-    this.#options = options;
+    this.#spec = spec;
     this.#next = next;
-    this.#combine = userFunction(label, combine as (left: unknown, right: unknown, key: unknown) => unknown);
-    const byTime = (spec: StoreSpec): EntriesByTime => new EntriesByTime(task, spec, ({ from }) => from);
-    this.#left = new EntriesByKey(task, task.entryStore(left), ({ from }) => from);
-    this.#right = new EntriesByKey(task, task.entryStore(right), ({ from }) => from);
-    this.#unmatched = { left: byTime(left), right: byTime(right) };
-    this.#time = task.time(label);
-    for (const [entries, unmatched] of [
-      [this.#left, this.#unmatched.left],
-      [this.#right, this.#unmatched.right],
-    ] as const) {
-      for (const entry of entries.all()) {
-        this.#number = Math.max(this.#number, entry.to);
-        if (!(entry.value as Waiting).isMatched) unmatched.push(entry);
-      }
+    this.#combine = userFunction(label, spec.combine as (a: unknown, b: unknown, c: unknown) => unknown);
+    const sideOf = (isLeft: boolean): Side => ({
+      isLeft,
+      records: new EntriesByKey(task, task.entryStore(isLeft ? spec.left : spec.right), ({ from }) => from),
+      unmatched: new EntriesByTime(task, ({ from }) => from),
+      keepsUnmatched: kind === "outer" || (kind === "left" && isLeft),
+      olderMs: isLeft ? beforeMs : afterMs,
+      newerMs: isLeft ? afterMs : beforeMs,
+    });
+    this.#left = sideOf(true);
+    this.#right = sideOf(false);
+    this.#time = task.time(label, () => this.#timeAdvanced());
+    for (const side of [this.#left, this.#right]) {
+      for (const entry of side.records.all()) this.#sequence = Math.max(this.#sequence, entry.to);
+      // A changelog may still hold expired records, and not the note that they were emitted as unmatched.
+      side.records.takeBefore(this.#expiryTime);
+      if (!side.keepsUnmatched) continue;
+      for (const entry of side.records.all()) if (isUnmatched(entry)) side.unmatched.push(entry);
     }
   }
 
-  sideOf(isLeft: boolean, operator: OperatorDefinition): Receive {
-    const { kind, beforeMs, afterMs } = this.#options;
-    const [own, other] = isLeft ? [this.#left, this.#right] : [this.#right, this.#left];
-    const mayBeAlone = kind === "outer" || (kind === "left" && isLeft);
-    const [oldest, youngest] = isLeft ? [beforeMs, afterMs] : [afterMs, beforeMs];
-    return (key, value, timestamp) => {
-      if (value === null || value === undefined) return this.#task.drop(operator, "no value");
-      if (key === null || key === undefined) {
-        if (!mayBeAlone) return this.#task.drop(operator, "no key");
-        this.#give(null, value, null, timestamp, isLeft);
-        return;
-      }
-      this.#time.reach(timestamp);
-      if (kind !== "inner" && timestamp === this.#time.value)
-        this.#emitUnmatched(isLeft ? afterMs : beforeMs);
-      this.#forget();
-      let isMatched = false;
-      for (const entry of other.of(key)) {
-        if (entry.from < timestamp - oldest || entry.from > timestamp + youngest) continue;
-        isMatched = true;
-        const partner = entry.value as Waiting;
-        if (!partner.isMatched) other.store.set(entry, { ...partner, isMatched: true }, entry.timestamp);
-        this.#give(key, value, partner.value, Math.max(timestamp, entry.from), isLeft);
-      }
-      this.#number = (this.#number + 1) % 2 ** 31;
-      const entry = own.store.create(key, timestamp, this.#number);
-      own.add(entry, { value, isMatched: isMatched || !mayBeAlone }, timestamp);
-      if (mayBeAlone && !isMatched) this.#unmatched[isLeft ? "left" : "right"].push(entry);
-    };
+  /** Older records can no longer be matched. */
+  get #expiryTime(): number {
+    const { beforeMs, afterMs, graceMs } = this.#spec;
+    return this.#time.value - beforeMs - afterMs - graceMs;
   }
 
-  #give(key: unknown, own: unknown, partner: unknown, timestamp: number, isLeft: boolean): void {
-    const result = isLeft ? this.#combine(own, partner, key) : this.#combine(partner, own, key);
-    this.#next(key, result, timestamp);
+  receive(isLeft: boolean, key: unknown, value: unknown, timestamp: number): void {
+    const task = this.#task;
+    const [own, other] = isLeft ? [this.#left, this.#right] : [this.#right, this.#left];
+    if (value === null || value === undefined) task.drop(this.#spec, "no value");
+    else if (key !== null && key !== undefined) this.#join(own, other, key, value, timestamp);
+    else if (own.keepsUnmatched) this.#forward(own, null, value, null, timestamp);
+    else task.drop(this.#spec, "no key");
+  }
+
+  #join(own: Side, other: Side, key: unknown, value: unknown, timestamp: number): void {
+    const task = this.#task;
+    this.#advanceTo(own, timestamp);
+    const partners = other.records
+      .of(key)
+      .filter(({ from }) => from >= timestamp - own.olderMs && from <= timestamp + own.newerMs);
+    const entry = own.records.store.create(key, timestamp, (this.#sequence + 1) % 2 ** 31);
+    this.#sequence = entry.to;
+    // Only an inner join counts its unmatched records as dropped.
+    const isMatched = partners.length > 0 || (!own.keepsUnmatched && this.#spec.kind !== "inner");
+    own.records.add(entry, { value, isMatched }, timestamp);
+    for (const partner of partners) {
+      this.#markMatched(other, partner);
+      const time = Math.max(timestamp, partner.from);
+      // A match must not overtake unmatched records that are waiting for a retry.
+      if (task.hasBacklog) this.#emit(own, entry, partner, time);
+      else this.#forward(own, copyValue(key), copyValue(value), (partner.value as Waiting).value, time);
+    }
+    if (own.keepsUnmatched && !isMatched) {
+      if (timestamp + own.newerMs + this.#spec.graceMs < this.#time.value) this.#emitUnmatched(own, entry);
+      else own.unmatched.push(entry);
+    }
+    if (timestamp < this.#expiryTime) this.#expire();
+  }
+
+  #advanceTo(side: Side, timestamp: number): void {
+    this.#advancing = side;
+    try {
+      if (timestamp === this.#time.value) this.#timeAdvanced();
+      this.#time.reach(timestamp);
+    } finally {
+      this.#advancing = null;
+    }
+  }
+
+  #timeAdvanced(): void {
+    if (this.#spec.kind !== "inner") this.#emitAllUnmatched();
+    this.#expire();
   }
 
   /**
-   * Records whose time is over: by time, those of the right side first. As in Kafka, a record looks for them
-   * only when the oldest one is further back than its own side reaches (`reachMs`).
+   * Emits them by timestamp, the right side first. As in Kafka, a record triggers that only if the oldest of
+   * them is beyond the reach of its own side.
    */
-  #emitUnmatched(reachMs: number): void {
-    const { beforeMs, afterMs, graceMs } = this.#options;
-    const { left, right } = this.#unmatched;
+  #emitAllUnmatched(): void {
+    const { graceMs } = this.#spec;
+    const sides = [this.#right, this.#left];
     const now = this.#time.value;
-    if (Math.min(left.firstTime, right.firstTime) + reachMs + graceMs >= now) return;
-    const isAlone = (entry: Entry): boolean => !(entry.value as Waiting).isMatched;
-    const over = [
-      ...right.takeBefore(now - beforeMs - graceMs).map((entry) => ({ entry, isLeft: false })),
-      ...left.takeBefore(now - afterMs - graceMs).map((entry) => ({ entry, isLeft: true })),
-    ].filter(({ entry }) => isAlone(entry));
-    over.sort((one, other) => one.entry.from - other.entry.from);
-    for (const { entry, isLeft } of over) {
-      const waiting = entry.value as Waiting;
-      const store = isLeft ? this.#left.store : this.#right.store;
-      store.set(entry, { ...waiting, isMatched: true }, entry.timestamp);
-      this.#give(entry.key, waiting.value, null, entry.from, isLeft);
-    }
+    const oldest = Math.min(...sides.map(({ unmatched }) => unmatched.firstTime(isUnmatched)));
+    if (oldest + (this.#advancing?.newerMs ?? 0) + graceMs >= now) return;
+    const due = sides.flatMap((side) =>
+      side.unmatched
+        .takeBefore(now - side.newerMs - graceMs)
+        .flatMap((entry) => (isUnmatched(entry) ? [{ side, entry }] : [])),
+    );
+    due.sort((one, other) => one.entry.from - other.entry.from);
+    for (const { side, entry } of due) this.#emitUnmatched(side, entry);
   }
 
-  /** Records that nothing can meet any more. */
-  #forget(): void {
-    const { beforeMs, afterMs, graceMs } = this.#options;
-    const before = this.#time.value - beforeMs - afterMs - graceMs;
-    for (const entries of [this.#left, this.#right])
-      if (entries.takeBefore(before).length > 0) entries.store.expire(before);
+  #emitUnmatched(side: Side, entry: Entry): void {
+    this.#markMatched(side, entry);
+    this.#emit(side, entry, null, entry.from);
+  }
+
+  #markMatched({ records }: Side, entry: Entry): void {
+    if (!isUnmatched(entry)) return;
+    records.store.setStored(entry, matchedFlag + (entry.stored as string).slice(1), entry.timestamp);
+  }
+
+  /** Forwards a result as a unit of its own. Its dead letter holds the record of `side`. */
+  #emit(side: Side, entry: Entry, partner: Entry | null, timestamp: number): void {
+    const { spec, stored } = entry;
+    this.#task.emit({
+      name: this.#spec.label,
+      timestamp,
+      isTableUpdate: false,
+      run: () => {
+        const { value } = decodeStored(spec, stored) as Waiting;
+        this.#forward(side, entry.key, value, (partner?.value as Waiting | null)?.value ?? null, timestamp);
+      },
+      encode: () => ({ key: entry.keyBytes, value: storedBytes(spec, stored)!.subarray(1) }),
+    });
+  }
+
+  #forward({ isLeft }: Side, key: unknown, own: unknown, partner: unknown, timestamp: number): void {
+    const forJoiner = copyValue(key);
+    const result = isLeft ? this.#combine(own, partner, forJoiner) : this.#combine(partner, own, forJoiner);
+    this.#next(key, result, timestamp);
+  }
+
+  #expire(): void {
+    const before = this.#expiryTime;
+    for (const { records } of [this.#left, this.#right]) {
+      const expired = records.takeBefore(before);
+      if (expired.length === 0) continue;
+      records.store.expire(before);
+      if (this.#spec.kind !== "inner") continue;
+      for (const entry of expired)
+        if (isUnmatched(entry)) this.#task.drop(this.#spec, "no match", entry.from);
+    }
   }
 }

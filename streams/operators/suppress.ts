@@ -1,27 +1,47 @@
-// core: holds the changes of a table back for a while, and gives on only the last one of each entry.
-
-import type { Entry } from "../state/entry.ts";
+// core: buffers the updates of a table for a while, and emits only the last one of each key.
+import { MinHeap } from "../../base/min-heap.ts";
+import { decodeStored, type Entry, textOf } from "../state/entry.ts";
 import type { StoreSpec } from "../state/store-spec.ts";
-import type { AnyCodec, Operator } from "../topology/operator.ts";
+import type { TableStore } from "../state/table-store.ts";
+import type { StreamTime } from "../task/stream-time.ts";
+import {
+  type AnyCodec,
+  type Operator,
+  outOfOrder,
+  type Receive,
+  type TaskContext,
+} from "../topology/operator.ts";
 import type { OperatorDefinition } from "../topology/topology.ts";
 import { type Change, changeCodec } from "./change-codec.ts";
+import { propagate } from "./table-updates.ts";
+import type { OpenView } from "./table-view.ts";
 
 export interface SuppressSpec {
-  /** From the first change of an entry on, in stream time. */
+  /** In stream time, from the first buffered update of a key. */
   readonly waitMs: number;
-  /** With more entries than that, the oldest leaves early. */
+  /** With more keys in the buffer, the oldest is emitted early. */
   readonly rowsMax: number;
 }
 
-/** An entry that waits: its last value, and the one that following operators know. */
+/** The table in front of the buffer. */
+interface SuppressInput {
+  readonly operator: Operator;
+  readonly view: OpenView;
+  /** Empty if the table is not stored, so that its old values are unknown. */
+  readonly stores: readonly StoreSpec[];
+}
+
+/** A buffered key: its latest value, and the one that was emitted last. */
 interface Waiting extends Change {
   readonly sinceMs: number;
 }
 
-export function suppressCodec(values: AnyCodec): AnyCodec {
+/** int64 time of the first update | byte 1 if a change follows | change */
+export function suppressCodec(values: AnyCodec): AnyCodec & { readonly values: AnyCodec } {
   const changes = changeCodec(values);
   return {
     name: `a waiting ${values.name}`,
+    values,
     encode: (given) => {
       const { sinceMs, ...change } = given as Waiting;
       const since = Buffer.allocUnsafe(9);
@@ -30,7 +50,7 @@ export function suppressCodec(values: AnyCodec): AnyCodec {
       return since[8] === 0 ? since : Buffer.concat([since, changes.encode(change)!]);
     },
     decode: (given) => {
-      if (given === null) throw new Error("a waiting entry is missing");
+      if (given === null) throw new Error("a buffered update is missing");
       const bytes = Buffer.from(given.buffer, given.byteOffset, given.byteLength);
       const sinceMs = Number(bytes.readBigInt64BE(0));
       const change = bytes[8] === 0 ? { value: null, old: null } : changes.decode(bytes.subarray(9));
@@ -39,51 +59,154 @@ export function suppressCodec(values: AnyCodec): AnyCodec {
   };
 }
 
+type SuppressStore = StoreSpec & { readonly value: ReturnType<typeof suppressCodec> };
+
 export function suppressOperator(
-  input: Operator,
-  store: StoreSpec,
-  { waitMs, rowsMax }: SuppressSpec,
-): OperatorDefinition {
-  return {
+  input: SuppressInput,
+  store: SuppressStore,
+  spec: SuppressSpec,
+): { readonly definition: OperatorDefinition; readonly view: OpenView } {
+  const definition: OperatorDefinition = {
     kind: "suppress",
     label: store.name,
-    inputs: [input],
+    inputs: [input.operator],
     stores: [store],
     start: (task, next) => {
-      const entries = task.tableStore(store);
-      /** In the order of their first changes. */
-      const waiting = new Set<Entry>(
-        entries
-          .entriesOf()
-          .sort((one, other) => (one.value as Waiting).sinceMs - (other.value as Waiting).sinceMs),
-      );
-      const leave = (entry: Entry): void => {
-        const { value, old } = entry.value as Waiting;
-        waiting.delete(entry);
-        task.onFailure(() => void waiting.add(entry));
-        entries.set(entry, null, entry.timestamp);
-        next(entry.key, value, entry.timestamp, old);
-      };
-      const leaveDue = (now: number): void => {
-        for (const entry of waiting) {
-          if ((entry.value as Waiting).sinceMs + waitMs > now && waiting.size <= rowsMax) break;
-          leave(entry);
-        }
-      };
-      const time = task.time(store.name, () => leaveDue(time.value));
-      return (key, value, timestamp, old) => {
-        const entry = entries.find(key);
-        const before = entry.value as Waiting | null;
-        const sinceMs = before?.sinceMs ?? timestamp;
-        const known = before === null ? (old ?? null) : before.old;
-        entries.set(entry, { value, old: known, sinceMs }, timestamp);
-        if (before === null) {
-          waiting.add(entry);
-          task.onFailure(() => void waiting.delete(entry));
-        }
-        time.reach(timestamp);
-        leaveDue(time.value);
+      const buffer = new SuppressBuffer(task, next, store, { ...spec, knowsOld: input.stores.length > 0 });
+      return (key, value, timestamp, old = null) => {
+        if (old !== outOfOrder) task.tolerate("new", () => buffer.add(key, value, timestamp, old));
       };
     },
   };
+  const view: OpenView = (task, of) => {
+    const read = input.view(task, of);
+    if (of === "current") return read;
+    const buffer = task.tableStore(store);
+    const released = releasedOf(task, store);
+    return (key, timestamp) => {
+      const entry = buffer.find(key);
+      const waiting = released.get(entry.keyId)?.[0] ?? entry;
+      if (waiting.stored === null) return read(key, timestamp);
+      const { old } = decodeStored(store, waiting.stored) as Waiting;
+      return old === null ? null : { value: old, timestamp: waiting.timestamp };
+    };
+  };
+  return { definition, view };
+}
+
+/** By key, the updates that have left the buffer but are still waiting for their turn or for a retry. */
+type Released = Map<Entry["keyId"], Updates>;
+type Updates = readonly Pick<Entry, "stored" | "timestamp">[];
+
+function releasedOf(task: TaskContext, store: StoreSpec): Released {
+  return task.shared(store, (): Released => new Map());
+}
+
+interface Deadline {
+  readonly entry: Entry;
+  readonly sinceMs: number;
+  /** The encoded key, which breaks ties. */
+  readonly order: string;
+  isRolledBack: boolean;
+}
+
+class SuppressBuffer {
+  readonly #task: TaskContext;
+  readonly #next: Receive;
+  readonly #spec: SuppressStore;
+  readonly #settings: SuppressSpec & { readonly knowsOld: boolean };
+  readonly #store: TableStore;
+  readonly #time: StreamTime;
+  readonly #deadlines = new MinHeap<Deadline>(
+    (one, other) => one.sinceMs < other.sinceMs || (one.sinceMs === other.sinceMs && one.order < other.order),
+  );
+  #size = 0;
+
+  constructor(
+    task: TaskContext,
+    next: Receive,
+    spec: SuppressStore,
+    settings: SuppressSpec & { readonly knowsOld: boolean },
+  ) {
+    this.#task = task;
+    this.#next = propagate(task, next);
+    this.#spec = spec;
+    this.#settings = settings;
+    this.#store = task.tableStore(spec);
+    this.#time = task.time(spec.name, () => this.#releaseDue());
+    for (const entry of this.#store.entriesOf()) this.#addDeadline(entry, (entry.value as Waiting).sinceMs);
+  }
+
+  add(key: unknown, value: unknown, timestamp: number, old: unknown): void {
+    const entry = this.#store.find(key);
+    const before = entry.value as Waiting | null;
+    this.#store.set(
+      entry,
+      before === null ? { value, old, sinceMs: timestamp } : { ...before, value },
+      timestamp,
+    );
+    if (before === null) this.#addDeadline(entry, timestamp);
+    this.#time.reach(timestamp);
+    this.#releaseDue();
+  }
+
+  #addDeadline(entry: Entry, sinceMs: number): void {
+    const deadline = { entry, sinceMs, order: textOf(entry.keyBytes), isRolledBack: false };
+    this.#deadlines.push(deadline);
+    this.#size++;
+    this.#task.onRollback(() => {
+      deadline.isRolledBack = true;
+      this.#size--;
+    });
+  }
+
+  #releaseDue(): void {
+    const { waitMs, rowsMax } = this.#settings;
+    for (let first = this.#deadlines.peek(); first !== null; first = this.#deadlines.peek()) {
+      const deadline = first;
+      if (!deadline.isRolledBack && deadline.sinceMs + waitMs > this.#time.value && this.#size <= rowsMax)
+        return;
+      this.#deadlines.pop();
+      if (deadline.isRolledBack) continue;
+      this.#size--;
+      this.#task.onRollback(() => {
+        this.#deadlines.push(deadline);
+        this.#size++;
+      });
+      this.#release(deadline.entry);
+    }
+  }
+
+  #release(entry: Entry): void {
+    const spec = this.#spec;
+    const { knowsOld } = this.#settings;
+    const { stored, timestamp } = entry;
+    const read = (): Waiting => decodeStored(spec, stored) as Waiting;
+    this.#store.set(entry, null, timestamp);
+    this.#changeReleased(entry, (updates) => [...updates, { stored, timestamp }]);
+    this.#task.emit({
+      name: spec.name,
+      timestamp,
+      isTableUpdate: true,
+      run: () => {
+        this.#changeReleased(entry, (updates) => updates.slice(1));
+        const { value, old } = read();
+        if (knowsOld && value === null && old === null) return;
+        this.#task.tolerate("new", () => this.#next(entry.key, value, timestamp, knowsOld ? old : undefined));
+      },
+      encode: () => {
+        const { value } = read();
+        return { key: entry.keyBytes, value: value === null ? null : spec.value.values.encode(value) };
+      },
+    });
+  }
+
+  #changeReleased({ keyId }: Entry, change: (updates: Updates) => Updates): void {
+    const released = releasedOf(this.#task, this.#spec);
+    const set = (to: Updates): void =>
+      void (to.length > 0 ? released.set(keyId, to) : released.delete(keyId));
+    const before = released.get(keyId) ?? [];
+    set(change(before));
+    this.#task.onRollback(() => set(before));
+  }
 }

@@ -1,9 +1,18 @@
-// core: joins two tables by their keys. Each change of an entry on either side gives the joined entry anew.
+// core: joins two tables by key. An update on either side recomputes the joined entry.
+import { keyIdOf } from "../state/entry.ts";
 import type { StoreSpec } from "../state/store-spec.ts";
-import type { Operator, Receive } from "../topology/operator.ts";
-import type { OperatorDefinition } from "../topology/topology.ts";
-import type { OpenView } from "./table-view.ts";
-import { userFunction } from "./user-function.ts";
+import { copyValue } from "../task/copy-value.ts";
+import {
+  type AnyCodec,
+  type Operator,
+  outOfOrder,
+  type Receive,
+  type TaskContext,
+} from "../topology/operator.ts";
+import { type OperatorDefinition, upstreamOf } from "../topology/topology.ts";
+import { addDeferredJoin, type DeferredJoin } from "./table-updates.ts";
+import type { OpenView, TableView } from "./table-view.ts";
+import { tableFunction } from "./user-function.ts";
 
 export type JoinKind = "inner" | "left" | "outer";
 type Combine = (left: never, right: never, key: never) => unknown;
@@ -11,43 +20,47 @@ type Combine = (left: never, right: never, key: never) => unknown;
 interface JoinedTable {
   readonly operator: Operator;
   readonly view: OpenView;
-  /** What the view reads. */
+  /** The stores that the view reads. */
   readonly stores: readonly StoreSpec[];
 }
 
-/** Null: there is no joined entry. */
-function joinerOf(label: string, kind: JoinKind, combine: Combine) {
-  const call = userFunction(label, combine as (left: unknown, right: unknown, key: unknown) => unknown);
-  return (left: unknown, right: unknown, key: unknown): unknown => {
+interface TableJoinSpec {
+  readonly label: string;
+  readonly kind: JoinKind;
+  readonly left: JoinedTable;
+  readonly right: JoinedTable;
+  readonly key: AnyCodec;
+  readonly combine: Combine;
+}
+
+/** Returns null if there is no joined entry. */
+type Joiner = (left: unknown, right: unknown, key: unknown) => unknown;
+
+function joinerOf({ label, kind, combine }: TableJoinSpec): Joiner {
+  const call = tableFunction(label, combine);
+  return (left, right, key) => {
     if (left === null && (kind !== "outer" || right === null)) return null;
     if (right === null && kind === "inner") return null;
-    return call(left, right, key) ?? null;
+    return call(left, right, key);
   };
 }
 
-export function tableJoinOperators(
-  label: string,
-  kind: JoinKind,
-  left: JoinedTable,
-  right: JoinedTable,
-  combine: Combine,
-): { readonly operators: OperatorDefinition[]; readonly view: OpenView } {
-  const join = joinerOf(label, kind, combine);
-  const sideOf = (own: JoinedTable, other: JoinedTable, isLeft: boolean): OperatorDefinition => ({
+export function tableJoinOperators(spec: TableJoinSpec): {
+  readonly operators: OperatorDefinition[];
+  readonly view: OpenView;
+} {
+  const { label, kind, left, right } = spec;
+  const join = joinerOf(spec);
+  const sideOf = (side: Side, own: JoinedTable, other: JoinedTable): OperatorDefinition => ({
     kind: `${kind} join`,
     label,
     inputs: [own.operator],
     stores: [...own.stores, ...other.stores],
     needsSamePartitions: true,
     start: (task, next): Receive => {
-      const read = other.view(task, "told");
+      const running = task.shared(spec, () => new TableJoin(task, spec, next));
       return (key, value, timestamp, old = null) => {
-        const entry = read(key, Number.POSITIVE_INFINITY);
-        const partner = entry?.value ?? null;
-        const result = isLeft ? join(value, partner, key) : join(partner, value, key);
-        const before = isLeft ? join(old, partner, key) : join(partner, old, key);
-        if (result === null && before === null) return;
-        next(key, result, Math.max(timestamp, entry?.timestamp ?? -1), before);
+        if (old !== outOfOrder) running.update(side, key, { value, old, timestamp });
       };
     },
   });
@@ -57,10 +70,96 @@ export function tableJoinOperators(
     return (key, timestamp) => {
       const one = readLeft(key, timestamp);
       const other = readRight(key, timestamp);
-      const value = join(one?.value ?? null, other?.value ?? null, key);
+      const run = (): unknown => join(one?.value ?? null, other?.value ?? null, key);
+      const value = of === "emitted" ? task.tolerate("earlier", run) : run();
       if (value === null) return null;
       return { value, timestamp: Math.max(one?.timestamp ?? -1, other?.timestamp ?? -1) };
     };
   };
-  return { operators: [sideOf(left, right, true), sideOf(right, left, false)], view };
+  return { operators: [sideOf("left", left, right), sideOf("right", right, left)], view };
+}
+
+type Side = "left" | "right";
+
+interface SideUpdate {
+  readonly value: unknown;
+  readonly old: unknown;
+  readonly timestamp: number;
+}
+
+/** The updates of one key. A side without one is looked up. */
+type KeyUpdate = { readonly key: unknown } & { readonly [Each in Side]?: SideUpdate };
+
+/**
+ * If both sides derive from one table, an update reaches them one after the other, but is visible in both
+ * views at once. The join then waits for both before it emits; otherwise it would retract a result that it
+ * never emitted.
+ */
+class TableJoin implements DeferredJoin {
+  readonly rank: number;
+  readonly #task: TaskContext;
+  readonly #spec: TableJoinSpec;
+  readonly #next: Receive;
+  readonly #join: Joiner;
+  readonly #views: Record<Side, TableView>;
+  /** Null: the sides are independent. */
+  readonly #pending: Map<unknown, KeyUpdate> | null = null;
+
+  constructor(task: TaskContext, spec: TableJoinSpec, next: Receive) {
+    const { left, right } = spec;
+    this.rank = Math.max(left.operator.number, right.operator.number);
+    this.#task = task;
+    this.#spec = spec;
+    this.#next = next;
+    this.#join = joinerOf(spec);
+    this.#views = { left: left.view(task, "emitted"), right: right.view(task, "emitted") };
+    if (upstreamOf(left.operator).isDisjointFrom(upstreamOf(right.operator))) return;
+    this.#pending = new Map();
+    addDeferredJoin(task, this);
+  }
+
+  update(side: Side, key: unknown, update: SideUpdate): void {
+    if (this.#pending === null) {
+      this.#emit({ key, [side]: update });
+      return;
+    }
+    const id = keyIdOf({ name: this.#spec.label, key: this.#spec.key }, key);
+    const known = this.#pending.get(id);
+    const { old } = known?.[side] ?? update;
+    this.#setPending(id, { ...known, key, [side]: { ...update, old } });
+  }
+
+  #setPending(id: unknown, update: KeyUpdate | undefined): void {
+    const pending = this.#pending!;
+    const set = (to: KeyUpdate | undefined): void => void (to ? pending.set(id, to) : pending.delete(id));
+    const before = pending.get(id);
+    set(update);
+    this.#task.onRollback(() => set(before));
+  }
+
+  get isPending(): boolean {
+    return this.#pending!.size > 0;
+  }
+
+  emitPending(): void {
+    const [id, update] = this.#pending!.entries().next().value!;
+    this.#setPending(id, undefined);
+    this.#emit(update);
+  }
+
+  #emit(update: KeyUpdate): void {
+    const task = this.#task;
+    const { key } = update;
+    const left = update.left ?? this.#unchanged("left", key);
+    const right = update.right ?? this.#unchanged("right", key);
+    const result = task.tolerate("new", () => this.#join(left.value, right.value, key));
+    const before = task.tolerate("earlier", () => this.#join(left.old, right.old, key));
+    if (result === null && before === null) return;
+    this.#next(copyValue(key), result, Math.max(left.timestamp, right.timestamp), before);
+  }
+
+  #unchanged(side: Side, key: unknown): SideUpdate {
+    const { value = null, timestamp = -1 } = this.#views[side](key, Number.POSITIVE_INFINITY) ?? {};
+    return { value, old: value, timestamp };
+  }
 }

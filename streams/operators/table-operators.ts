@@ -1,18 +1,25 @@
-// core: tables: their entries, and operators that change each entry by itself.
+// core: tables, and the operators that transform each of their entries on its own.
+import { textOf } from "../state/entry.ts";
 import type { StoreSpec } from "../state/store-spec.ts";
 import type { RecordView } from "../task/record-view.ts";
-import type { Operator, Receive, SourceSpec, TaskContext } from "../topology/operator.ts";
+import {
+  type Operator,
+  outOfOrder,
+  type Receive,
+  type SourceSpec,
+  type TaskContext,
+} from "../topology/operator.ts";
 import type { OperatorDefinition } from "../topology/topology.ts";
-import { tableResults } from "./table-results.ts";
-import type { OpenView } from "./table-view.ts";
-import { userFunction } from "./user-function.ts";
+import { propagate, TableUpdates } from "./table-updates.ts";
+import { type OpenView, viewEntry } from "./table-view.ts";
+import { tableFunction } from "./user-function.ts";
 import { type Version, versionAt, withVersion } from "./versions.ts";
 
 export interface TableEntries {
   readonly spec: StoreSpec;
-  /** How far back versions are kept; null: only the last value. */
+  /** How far back versions are kept; null: only the latest value. */
   readonly historyMs: number | null;
-  /** Something needs the entries. Without that, changes only pass. */
+  /** True if something reads the table. Otherwise it is not stored, and updates just pass through. */
   isNeeded: boolean;
 }
 
@@ -21,84 +28,91 @@ interface TableInput {
   readonly inputs: readonly Operator[];
   readonly source: SourceSpec | null;
   readonly entries: TableEntries;
-  /** Grows when the entries are needed. */
+  /** Gets the table's store once that is needed. */
   readonly stores: StoreSpec[];
 }
 
-/** The last value of each key of a stream, or of a topic. */
+/** Applies an update. Returns false if it is late. */
+type Update = (key: unknown, value: unknown, timestamp: number) => boolean;
+
+/** The latest value of each key of a stream or topic. */
 export function tableOperator({ entries, ...given }: TableInput): OperatorDefinition {
   const definition: OperatorDefinition = {
     ...given,
     kind: "table",
     start: (task, next) => {
-      const receive = startTable(task, next, entries);
+      const update = startTable(task, next, entries);
       return (key, value, timestamp) => {
         if (key === null || key === undefined) return task.drop(definition, "no key");
-        if (!receive(key, value ?? null, timestamp)) task.drop(definition, "late");
+        if (!update(key, value ?? null, timestamp)) task.drop(definition, "late");
       };
     },
   };
   return definition;
 }
 
-function startTable(
-  task: TaskContext,
-  next: Receive,
-  { spec, historyMs, isNeeded }: TableEntries,
-): (key: unknown, value: unknown, timestamp: number) => boolean {
+function startTable(task: TaskContext, next: Receive, { spec, historyMs, isNeeded }: TableEntries): Update {
   if (!isNeeded) {
     return (key, value, timestamp) => {
       next(key, value, timestamp);
       return true;
     };
   }
+  if (historyMs !== null) return startVersionedTable(task, propagate(task, next), spec, historyMs);
   const store = task.tableStore(spec);
-  if (historyMs !== null) {
-    return (key, value, timestamp) => {
-      const entry = store.find(key);
-      const versions = (entry.value ?? []) as readonly Version[];
-      const latest = versions[0]?.timestamp ?? -1;
-      const newest = Math.max(latest, timestamp);
-      if (timestamp < latest - historyMs) return false;
-      store.set(entry, withVersion(versions, { value, timestamp }, newest - historyMs), newest);
-      const old = versions[0]?.value ?? null;
-      // An older change is history, and no news.
-      if (timestamp >= latest && (value !== null || old !== null)) next(key, value, timestamp, old);
-      return true;
-    };
-  }
-  const emit = tableResults(task, next);
+  const updates = new TableUpdates(task, next);
   return (key, value, timestamp) => {
     const entry = store.find(key);
-    const before = entry.value;
+    const before = entry.stored;
     if (before === null && value === null) return true;
-    store.set(entry, value, timestamp);
-    emit(entry, before);
+    if (value !== null && spec.holdsSourceBytes === true)
+      store.setStored(entry, textOf(task.sourceBytes ?? new Uint8Array(0)), timestamp);
+    else store.set(entry, value, timestamp);
+    updates.changed(entry, before);
     return true;
   };
 }
 
-/** Reads the entries of a table, or of an aggregation. */
+/** As in Kafka, history expires by the stream time of the whole store, and no update is cached. */
+function startVersionedTable(task: TaskContext, next: Receive, spec: StoreSpec, historyMs: number): Update {
+  const store = task.tableStore(spec);
+  const time = task.time(spec.name);
+  return (key, value, timestamp) => {
+    if (timestamp < time.value - historyMs) return false;
+    time.reach(timestamp);
+    const entry = store.find(key);
+    const versions = (entry.value ?? []) as readonly Version[];
+    const [latest] = versions;
+    const newest = Math.max(latest?.timestamp ?? -1, timestamp);
+    store.set(entry, withVersion(versions, { value, timestamp }, time.value - historyMs), newest);
+    const old = latest?.value ?? null;
+    if (timestamp < newest) next(key, value, timestamp, outOfOrder);
+    else if (value !== null || old !== null) next(key, value, timestamp, old);
+    return true;
+  };
+}
+
+/** Reads the store of a table or an aggregation. */
 export function storeView({ spec, historyMs }: Pick<TableEntries, "spec" | "historyMs">): OpenView {
   return (task, of) => {
     const store = task.tableStore(spec);
-    if (historyMs !== null) {
-      return (key, timestamp) => {
-        const version = versionAt((store.find(key).value ?? []) as readonly Version[], timestamp);
-        return version?.value === null ? null : version;
-      };
-    }
-    return (key) => {
-      const entry = store.find(key);
-      const value = of === "told" && entry.isHeld ? entry.known : entry.value;
-      return value === null ? null : { value, timestamp: entry.timestamp };
+    if (historyMs === null) return (key) => viewEntry(store.find(key), of);
+    return (key, timestamp) => {
+      const versions = (store.find(key).value ?? []) as readonly Version[];
+      // Before the history's start, only a key's latest version can be found.
+      const isExpired = Number.isFinite(timestamp) && timestamp < task.time(spec.name).value - historyMs;
+      const version = versionAt(isExpired ? versions.slice(0, 1) : versions, timestamp);
+      return version?.value === null ? null : version;
     };
   };
 }
 
 type OverEntry<Result> = (value: never, key: never, record: RecordView) => Result;
 
-/** A change of each entry by itself, and the same for entries that are read. */
+/** Maps a value to a new one, or to null to leave it out. */
+type Transform = (value: unknown, key: unknown, record: RecordView) => unknown;
+
+/** Transforms both the updates of a table and the entries that are looked up in it. */
 interface EntryOperator {
   readonly definition: OperatorDefinition;
   readonly view: OpenView;
@@ -108,29 +122,28 @@ function entryOperator(
   kind: string,
   input: Operator,
   inputView: OpenView,
-  change: (label: string) => (value: unknown, key: unknown, record: RecordView) => unknown,
+  make: (label: string) => Transform,
 ): EntryOperator {
   const label = `${kind} after ${input.origin}`;
   const start: OperatorDefinition["start"] = (task, next) => {
-    const call = change(label);
+    const transform = make(label);
     const { record } = task;
     return (key, value, timestamp, old) => {
-      const result = value === null ? null : call(value, key, record);
-      if (old === undefined) {
-        next(key, result, timestamp);
-        return;
-      }
-      const oldResult = old === null ? null : call(old, key, record);
+      const result = value === null ? null : task.tolerate("new", () => transform(value, key, record));
+      if (old === undefined || old === outOfOrder) return next(key, result, timestamp, old);
+      const oldResult = old === null ? null : task.tolerate("earlier", () => transform(old, key, record));
       if (result !== null || oldResult !== null) next(key, result, timestamp, oldResult);
     };
   };
   const view: OpenView = (task, of) => {
     const read = inputView(task, of);
-    const call = change(label);
+    const transform = make(label);
     return (key, timestamp) => {
       const entry = read(key, timestamp);
-      const value = entry === null ? null : call(entry.value, key, task.record);
-      return value === null ? null : { value, timestamp: entry!.timestamp };
+      if (entry === null) return null;
+      const run = (): unknown => transform(entry.value, key, task.record);
+      const value = of === "emitted" ? task.tolerate("earlier", run) : run();
+      return value === null ? null : { value, timestamp: entry.timestamp };
     };
   };
   return { definition: { kind, label, origin: input.origin, inputs: [input], start }, view };
@@ -143,7 +156,7 @@ export function tableFilterOperator(
   wanted: boolean,
 ): EntryOperator {
   return entryOperator(wanted ? "filter" : "filterNot", input, view, (label) => {
-    const accepts = userFunction(label, accept as OverEntry<boolean> & ((...given: unknown[]) => boolean));
+    const accepts = tableFunction(label, accept);
     return (value, key, record) => (Boolean(accepts(value, key, record)) === wanted ? value : null);
   });
 }
@@ -153,19 +166,18 @@ export function tableMapValuesOperator(
   view: OpenView,
   map: OverEntry<unknown>,
 ): EntryOperator {
-  return entryOperator("mapValues", input, view, (label) => {
-    const call = userFunction(label, map as OverEntry<unknown> & ((...given: unknown[]) => unknown));
-    return (value, key, record) => call(value, key, record) ?? null;
-  });
+  return entryOperator("mapValues", input, view, (label) => tableFunction(label, map));
 }
 
-/** The changes of a table as records. */
+/** The updates of a table as a stream. */
 export function toStreamOperator(input: Operator): OperatorDefinition {
   return {
     kind: "toStream",
     label: `changes of ${input.origin}`,
     origin: input.origin,
     inputs: [input],
-    start: (_task, next) => (key, value, timestamp) => next(key, value, timestamp),
+    start: (task, next) => (key, value, timestamp) => {
+      task.tolerate("new", () => next(key, value, timestamp));
+    },
   };
 }

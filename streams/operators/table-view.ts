@@ -1,4 +1,5 @@
-// core: how an operator reads the entries of a table that another operator keeps.
+// core: how an operator reads a table that another operator stores.
+import { decodeStored, type Entry } from "../state/entry.ts";
 import type { TaskContext } from "../topology/operator.ts";
 
 export interface ViewedEntry {
@@ -6,13 +7,19 @@ export interface ViewedEntry {
   readonly timestamp: number;
 }
 
-/** The entry of a key as of a time, which matters to versioned tables only. Null: there is none. */
+/** The entry of a key, or null. Only versioned tables use the timestamp; infinity asks for the latest. */
 export type TableView = (key: unknown, timestamp: number) => ViewedEntry | null;
 
 /**
- * "current": with every change. "told": without the changes that the table still holds back, so that what a
- * join takes back is what it has given before.
+ * "current" includes all updates. "emitted" leaves out those that the table has not emitted yet, so that a
+ * join retracts exactly what it emitted before.
  */
-export type ViewOf = "current" | "told";
+export type ViewOf = "current" | "emitted";
 
 export type OpenView = (task: TaskContext, of: ViewOf) => TableView;
+
+export function viewEntry(entry: Entry | undefined, of: ViewOf): ViewedEntry | null {
+  if (entry === undefined) return null;
+  const stored = of === "emitted" && entry.pendingUpdates > 0 ? entry.emitted : entry.stored;
+  return stored === null ? null : { value: decodeStored(entry.spec, stored), timestamp: entry.timestamp };
+}

@@ -1,7 +1,8 @@
-// core: calls functions of the program, so that an error names the operator.
+// core: wraps user functions, so that their errors name the operator.
 import { StepError, topologyError } from "../errors.ts";
+import { copyValue } from "../task/copy-value.ts";
 
-/** The same function. What it throws becomes a StepError, and so does a promise that it returns. */
+/** What the function throws becomes a StepError, and so does a promise that it returns. */
 export function userFunction<A, B, C, Result>(
   label: string,
   run: (a: A, b: B, c: C) => Result,
@@ -18,4 +19,15 @@ export function userFunction<A, B, C, Result>(
     result.catch(() => {});
     throw new StepError(label, new Error("the function is async; use mapAsync or forEachAsync for that"));
   };
+}
+
+export type TableFunction = (a: unknown, b: unknown, c?: unknown) => unknown;
+
+/**
+ * For a function of table entries, which is called again for old values and for lookups. It must see the same
+ * arguments each time, so it gets copies. Undefined is returned as null.
+ */
+export function tableFunction(label: string, run: (a: never, b: never, c: never) => unknown): TableFunction {
+  const call = userFunction(label, run as TableFunction);
+  return (a, b, c) => call(copyValue(a), copyValue(b), copyValue(c)) ?? null;
 }

@@ -3,7 +3,7 @@
 import type { ClientEnv } from "../../base/ports/env.ts";
 import type { ConsumerClient } from "../../client/consumer/consumer.ts";
 import { type TopicPartition, topicPartitionKey, topicPartitionKeys } from "../../client/topic-partition.ts";
-import type { Plan } from "../plan/plan.ts";
+import { changelogName, type Plan } from "../plan/plan.ts";
 import { Task } from "../task/task.ts";
 import type { ReaderDeps } from "./changelog-reader.ts";
 import type { DropLog } from "./drop-log.ts";
@@ -121,24 +121,34 @@ export class ActiveTasks {
   }
 
   #createTask(slot: TaskSlot, times: ReadonlyMap<string, number>): Task {
-    const { env, settings, globals, outbox, reporter, drops, wake } = this.#deps;
+    const { env, plan, settings, globals, outbox, reporter, drops, wake } = this.#deps;
     const { onError, idleWaitMs, closeIdleAfterMs, aheadMaxMs } = settings;
     const { number, operators } = slot.subTopology;
     const id = { subTopology: number, partition: slot.partition };
     const task = new Task(
-      { id, operators, holdsResults: true, onError, idleWaitMs, closeIdleAfterMs, aheadMaxMs, times },
+      {
+        applicationId: plan.applicationId,
+        id,
+        operators,
+        cachesUpdates: true,
+        onError,
+        idleWaitMs,
+        closeIdleAfterMs,
+        aheadMaxMs,
+        times,
+      },
       {
         wallMs: () => env.clock.wallMs(),
         random: () => env.random.float(),
         tableStore: (spec, undo) => slot.state.tableStore(spec, undo),
         entryStore: (spec, undo) => slot.state.entryStore(spec, undo),
         globalStore: (spec) => globals.storeOf(spec),
-        writer: (to) => outbox.writer(to),
-        markWrites: () => outbox.buffer.mark(),
-        dropWrites: () => outbox.buffer.drop(),
+        changelogBytesMax: (spec) => outbox.payloadBytesMax(changelogName(plan.applicationId, spec)!),
+        writer: (to, undo) => outbox.writer(to, undo),
+        onDropped: (step, reason, record) => drops.warn(step, reason, record),
         deadLetter: (failed) => outbox.deadLetter(failed),
         onFailed: (failure) => reporter.recordFailed(failure),
-        isRead: (topic, partition) => this.#isCaughtUp({ topic, partition }),
+        isCaughtUp: (topic, partition) => this.#isCaughtUp({ topic, partition }),
         wake,
       },
     );
@@ -234,21 +244,17 @@ export class ActiveTasks {
   /** Emits cached updates and continues pending work. True if no task has any left. */
   flush(): boolean {
     let isDone = true;
-    for (const { task } of this.running) {
-      task.finishLater();
-      task.flush();
-      if (task.hasLaterWork) isDone = false;
-    }
+    for (const { task } of this.running) if (!task.flush()) isDone = false;
     return isDone;
   }
 
   /** A commit would have to wait for async calls or retries. */
   get isBusy(): boolean {
-    return this.running.some(({ task }) => task.hasLaterWork);
+    return this.running.some(({ task }) => task.hasAsyncCalls || task.isRetrying);
   }
 
   get isRetrying(): boolean {
-    return false;
+    return this.running.some(({ task }) => task.isRetrying);
   }
 
   get changedEntries(): number {

@@ -3,11 +3,13 @@
 import type { ClientEnv } from "../../base/ports/env.ts";
 import type { AdminClient } from "../../client/admin/admin.ts";
 import { internalName, type Plan } from "../plan/plan.ts";
+import type { UndoLog } from "../state/undo-log.ts";
 import type { FailedRecord } from "../task/task.ts";
 import type { OutputRecord, OutputTopic } from "../topology/operator.ts";
 import { DeadLetters } from "./dead-letters.ts";
 import { DynamicTopics } from "./dynamic-topics.ts";
 import { OutputBuffer, type TopicLimits } from "./output-buffer.ts";
+import { payloadBytesMax } from "./record-limits.ts";
 import type { StreamsSettings } from "./run-options.ts";
 import type { TopicOutput } from "./writes.ts";
 
@@ -46,13 +48,18 @@ export class Outbox {
   }
 
   /** The function throws StepError for a record that the topic would refuse. */
-  writer(to: OutputTopic): (record: OutputRecord) => void {
-    const write = this.buffer.writer(to);
+  writer(to: OutputTopic, undo: UndoLog): (record: OutputRecord) => void {
+    const write = this.buffer.writer(to, undo);
     if (to.isInternal || this.#limits.has(to.name)) return write;
     return (record) => {
       this.#dynamic.check(to.name, record);
       write(record);
     };
+  }
+
+  /** How many bytes a key and value may have together. */
+  payloadBytesMax(topic: string): number {
+    return payloadBytesMax(this.#limits.get(topic) ?? unlimited);
   }
 
   deadLetter(failed: FailedRecord): void {

@@ -3,7 +3,13 @@
 import { recordBytes } from "../../proto/batch/build.ts";
 import { batchHeaderBytes } from "../../proto/batch/header.ts";
 import type { OutputRecord } from "../topology/operator.ts";
-import type { TopicLimits } from "./output-buffer.ts";
+
+/** What a topic accepts. */
+export interface TopicLimits {
+  readonly recordBytesMax: number;
+  /** True if it is compacted. */
+  readonly needsKey: boolean;
+}
 
 /** The largest record that the application's producer sends, whatever the topic accepts. */
 export const producerRecordBytesMax = 64 * 1024 * 1024;

@@ -1,23 +1,24 @@
-// core: entries that their operator finds by itself, such as the sessions of a key. All are in memory.
+// core: a store with any number of entries per key, such as sessions. Its operator keeps them all in memory,
+// in an index of its own.
 import { decodeEntryKey, Entry, readValue } from "./entry.ts";
 import { Store } from "./store.ts";
 
 export class EntryStore extends Store {
   #loaded: Entry[] = [];
 
-  /** A new entry. The store gets it with the first `set`. */
+  /** Returns a new entry, which becomes part of the store when it is first set. */
   create(key: unknown, from: number, to: number): Entry {
-    return new Entry(key, from, to);
+    return new Entry(this.spec, this.keyIdOf(key), from, to);
   }
 
-  /** Takes an entry from disk or from a changelog, before the task starts. */
+  /** Adds a restored entry, before the task starts. */
   load(key: Uint8Array, value: Uint8Array): void {
     const entry = decodeEntryKey(this.spec, key);
     readValue(this.spec, entry, value);
     this.#loaded.push(entry);
   }
 
-  /** What was loaded, for the operator that starts. */
+  /** Hands the restored entries to the operator. */
   takeLoaded(): Entry[] {
     const entries = this.#loaded;
     this.#loaded = [];

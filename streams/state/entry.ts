@@ -1,61 +1,125 @@
-// core: an entry of a store, and its bytes in a changelog and on disk.
+// core: an entry of a state store, and its bytes in the changelog and on disk.
 //
-//   kind       key in the changelog                       time, by which entries expire
+//   kind       key in the changelog                       time by which entries expire
 //   table      key                                        none
 //   windows    key | int64 start of the window | int32 0  start
 //   records    key | int64 timestamp | int32 number       timestamp
 //   sessions   key | int64 end | int64 start              end
 //
-// A changelog of a table has the plain values, with the timestamps of the entries, so that other programs can
-// read it. Everything else has an int64 timestamp before the value. On disk all entries have it, and the time
-// stands before the key, so that expired entries are next to each other.
+// A table's changelog holds plain values and carries their timestamps as record timestamps, so other programs
+// can read it. All other values are prefixed with an int64 timestamp. On disk every value has that prefix,
+// and the time precedes the key, so that expired entries are adjacent.
 import type { StoreSpec } from "./store-spec.ts";
 
-export class Entry {
-  readonly key: unknown;
-  readonly from: number;
-  /** End of a session, number of a record; else 0. */
-  readonly to: number;
-  /** Null: there is no entry. */
-  value: unknown = null;
-  timestamp = -1;
-  /** Since the last commit. */
-  isChanged = false;
-  /** The value that the following operators know, while its change is held back. */
-  known: unknown;
-  isHeld = false;
-  /** Orders the changes that are held back. */
-  heldNumber = 0;
+/**
+ * A value as a store holds it: its encoded bytes as a Latin-1 string, or a number that the codec is known to
+ * preserve. Null: there is no value. It is immutable, so user code never shares anything with a store, and
+ * live state equals restored state.
+ */
+export type Stored = string | number | null;
 
-  constructor(key: unknown, from = 0, to = 0) {
-    this.key = copyIfBytes(key);
+/** Identifies a key in a map. Strings and numbers stand for themselves. */
+export type KeyId = string | number;
+
+/** Distinguishes the ids of encoded keys from string keys. */
+const encodedMark = "\0";
+
+export function keyIdOf(spec: Pick<StoreSpec, "name" | "key">, key: unknown): KeyId {
+  if (typeof key === "number" || (typeof key === "string" && key[0] !== encodedMark)) return key;
+  const bytes = key === null || key === undefined ? null : spec.key.encode(key);
+  if (bytes === null) throw new Error(`the store ${spec.name} does not accept ${key} as a key`);
+  return encodedMark + textOf(bytes);
+}
+
+export class Entry {
+  readonly spec: StoreSpec;
+  readonly keyId: KeyId;
+  /** The start of a window, or the timestamp of a record; otherwise 0. */
+  readonly from: number;
+  /** The end of a session, or the sequence number of a record; otherwise 0. */
+  readonly to: number;
+  stored: Stored = null;
+  timestamp = -1;
+  /** The size of its key in the changelog; -1 until the entry is first set. */
+  keySize = -1;
+  /** True if it has changed since the last commit. */
+  isChanged = false;
+  /** How many of its updates have not been emitted yet. */
+  pendingUpdates = 0;
+  /** The value that was emitted last. Valid while updates are pending. */
+  emitted: Stored = null;
+  /** Its position in the table's cache of updates; 0 if it is not cached. */
+  cacheOrder = 0;
+
+  constructor(spec: StoreSpec, keyId: KeyId, from = 0, to = 0) {
+    this.spec = spec;
+    this.keyId = keyId;
     this.from = from;
     this.to = to;
   }
+
+  /** A new copy on each call. */
+  get key(): unknown {
+    const { keyId } = this;
+    return isEncoded(keyId) ? this.spec.key.decode(bytesOf(keyId.slice(1))) : keyId;
+  }
+
+  /** Throws what the codec throws. */
+  get keyBytes(): Uint8Array {
+    const { keyId, spec } = this;
+    const bytes = isEncoded(keyId) ? bytesOf(keyId.slice(1)) : spec.key.encode(keyId);
+    if (bytes === null) throw new Error(`the store ${spec.name} does not accept ${keyId} as a key`);
+    return bytes;
+  }
+
+  /** A new copy on each call. Null: the entry does not exist. */
+  get value(): unknown {
+    return decodeStored(this.spec, this.stored);
+  }
 }
 
-/**
- * For a key or value that is kept: bytes may be in a buffer that the program reuses, or be a part of what was
- * read together, which would stay in memory with them.
- */
-export function copyIfBytes(value: unknown): unknown {
-  // The `slice` of a Buffer does not copy.
-  return value instanceof Uint8Array ? Uint8Array.prototype.slice.call(value) : value;
+function isEncoded(keyId: KeyId): keyId is string {
+  return typeof keyId === "string" && keyId[0] === encodedMark;
 }
 
-/** The time by which an entry expires. Those of tables do not. */
+/** Throws what the codec throws. */
+export function encodeStored(spec: StoreSpec, value: unknown): Stored {
+  if (value === null || value === undefined) return null;
+  const codec: StoreSpec["value"] & { holds?(value: number): boolean } = spec.value;
+  if (typeof value === "number" && codec.holds?.(value) === true) return value;
+  const bytes = codec.encode(value);
+  return bytes === null ? null : textOf(bytes);
+}
+
+export function decodeStored(spec: StoreSpec, stored: Stored): unknown {
+  return typeof stored === "string" ? spec.value.decode(bytesOf(stored)) : stored;
+}
+
+export function storedBytes(spec: StoreSpec, stored: Stored): Uint8Array | null {
+  if (stored === null) return null;
+  return typeof stored === "string" ? bytesOf(stored) : spec.value.encode(stored);
+}
+
+export function textOf(bytes: Uint8Array): string {
+  return asBuffer(bytes).toString("latin1");
+}
+
+function bytesOf(text: string): Buffer {
+  return Buffer.from(text, "latin1");
+}
+
+/** The time by which an entry expires. Entries of tables never do. */
 export function timeOf({ kind }: StoreSpec, { from, to }: Entry): number {
   if (kind === "table") return Number.POSITIVE_INFINITY;
   return kind === "sessions" ? to : from;
 }
 
-/** The time of an entry, and what stands behind it, in bytes. */
+/** How many bytes follow the user's key in a changelog key. */
 const suffixBytes = { table: 0, windows: 12, records: 12, sessions: 16 } as const;
 
-/** Throws what the codec throws, and if the key is null. */
-export function encodeEntryKey(spec: StoreSpec, entry: Pick<Entry, "key" | "from" | "to">): Uint8Array {
-  const key = spec.key.encode(entry.key);
-  if (key === null) throw new Error(`the store ${spec.name} has no entry without a key`);
+/** The entry's key in the changelog. Throws what the codec throws. */
+export function encodeEntryKey(spec: StoreSpec, entry: Entry): Uint8Array {
+  const key = entry.keyBytes;
   const suffix = suffixBytes[spec.kind];
   if (suffix === 0) return key;
   const bytes = Buffer.allocUnsafe(key.length + suffix);
@@ -70,25 +134,26 @@ export function encodeEntryKey(spec: StoreSpec, entry: Pick<Entry, "key" | "from
   return bytes;
 }
 
+/** Returns an entry without a value for a key of the changelog. */
 export function decodeEntryKey(spec: StoreSpec, given: Uint8Array): Entry {
   const suffix = suffixBytes[spec.kind];
   const bytes = asBuffer(given);
   const at = bytes.length - suffix;
-  if (at < 0) throw new Error(`an entry of ${spec.name} has a key of ${bytes.length} bytes only`);
-  const key = spec.key.decode(bytes.subarray(0, at));
-  if (suffix === 0) return new Entry(key);
+  if (at < 0) throw new Error(`an entry of ${spec.name} has a key of only ${bytes.length} bytes`);
+  const keyId = keyIdOf(spec, spec.key.decode(bytes.subarray(0, at)));
+  if (suffix === 0) return new Entry(spec, keyId);
   const time = Number(bytes.readBigInt64BE(at));
-  if (spec.kind === "sessions") return new Entry(key, Number(bytes.readBigInt64BE(at + 8)), time);
-  return new Entry(key, time, bytes.readInt32BE(at + 8));
+  if (spec.kind === "sessions") return new Entry(spec, keyId, Number(bytes.readBigInt64BE(at + 8)), time);
+  return new Entry(spec, keyId, time, bytes.readInt32BE(at + 8));
 }
 
-/** The time by which the entry expires. */
+/** The time by which the entry with this changelog key expires. */
 export function timeOfEntryKey(spec: StoreSpec, key: Uint8Array): number {
   const suffix = suffixBytes[spec.kind];
   return suffix === 0 ? 0 : Number(asBuffer(key).readBigInt64BE(key.length - suffix));
 }
 
-/** From the key in the changelog to the one on disk. */
+/** Converts a key of the changelog to its form on disk. */
 export function diskKeyOf(spec: StoreSpec, key: Uint8Array): Uint8Array {
   const suffix = suffixBytes[spec.kind];
   if (suffix === 0) return key;
@@ -108,7 +173,7 @@ export function entryKeyOfDisk(spec: StoreSpec, key: Uint8Array): Uint8Array {
   return bytes;
 }
 
-/** The value as it is on disk: with its timestamp. */
+/** A value as it is on disk. */
 export function withTimestamp(timestamp: number, value: Uint8Array): Uint8Array {
   const bytes = Buffer.allocUnsafe(8 + value.length);
   bytes.writeBigInt64BE(BigInt(timestamp));
@@ -116,13 +181,15 @@ export function withTimestamp(timestamp: number, value: Uint8Array): Uint8Array 
   return bytes;
 }
 
-/** Reads what `withTimestamp` has written into an entry. */
+/** Reads a value from disk into an entry. Throws what the codec throws. */
 export function readValue(spec: StoreSpec, entry: Entry, given: Uint8Array): void {
   const bytes = asBuffer(given);
   entry.timestamp = Number(bytes.readBigInt64BE(0));
-  entry.value = spec.value.decode(bytes.subarray(8));
+  entry.stored = bytes.toString("latin1", 8);
+  // A value that the codec cannot read means that the program has changed. That should fail now.
+  decodeStored(spec, entry.stored);
 }
 
 function asBuffer(bytes: Uint8Array): Buffer {
-  return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength);
+  return Buffer.isBuffer(bytes) ? bytes : Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength);
 }

@@ -1,38 +1,97 @@
-// core: what all stores of a task have in common: entries that change, and are written at the next commit.
-import { copyIfBytes, type Entry, encodeEntryKey, timeOf, withTimestamp } from "./entry.ts";
+// core: what all state stores have in common: their changes are collected, and written at the next commit.
+import { StepError } from "../errors.ts";
+import {
+  type Entry,
+  encodeEntryKey,
+  encodeStored,
+  type KeyId,
+  keyIdOf,
+  type Stored,
+  storedBytes,
+  timeOf,
+  withTimestamp,
+} from "./entry.ts";
 import type { StoreSpec } from "./store-spec.ts";
 import type { UndoLog } from "./undo-log.ts";
 
-/** A changed entry, as its changelog gets it. */
+/** A changed entry, as it is written to the changelog. */
 export interface StoreChange {
   readonly key: Uint8Array;
-  /** Null: the entry is gone. */
+  /** Null: the entry was deleted. */
   readonly value: Uint8Array | null;
   readonly timestamp: number;
 }
 
+/** No codec that `holds` a number needs more bytes for it. */
+const numberBytesMax = 32;
+
 export abstract class Store {
   readonly spec: StoreSpec;
+  /** The largest key and value, together, that the changelog accepts. */
+  entryBytesMax = Number.POSITIVE_INFINITY;
+  protected readonly undo: UndoLog;
   #expiredBefore = Number.NEGATIVE_INFINITY;
-  readonly #undo: UndoLog;
   #changed: Entry[] = [];
 
   constructor(spec: StoreSpec, undo: UndoLog) {
     this.spec = spec;
-    this.#undo = undo;
+    this.undo = undo;
   }
 
-  /** `value` null deletes the entry. */
+  /** Throws StepError if the codec refuses the key. */
+  keyIdOf(key: unknown): KeyId {
+    try {
+      return keyIdOf(this.spec, key);
+    } catch (error) {
+      throw new StepError(this.spec.name, error);
+    }
+  }
+
+  /**
+   * A null value deletes the entry. Throws StepError for what could not be committed: a key or value that its
+   * codec refuses, or an entry that is too large for the changelog.
+   */
   set(entry: Entry, value: unknown, timestamp: number): void {
-    this.#undo.note(entry);
-    entry.value = copyIfBytes(value);
+    let stored: Stored;
+    try {
+      stored = encodeStored(this.spec, value);
+    } catch (error) {
+      throw new StepError(this.spec.name, error);
+    }
+    this.setStored(entry, stored, timestamp);
+  }
+
+  /** As `set`, for a value that is already encoded. */
+  setStored(entry: Entry, stored: Stored, timestamp: number): void {
+    this.#checkSize(entry, stored);
+    const { undo } = this;
+    undo.note(entry);
+    entry.stored = stored;
     entry.timestamp = timestamp;
     if (entry.isChanged) return;
     entry.isChanged = true;
-    this.#changed.push(entry);
+    undo.append(this.#changed, entry);
+    undo.add(() => {
+      entry.isChanged = false;
+    });
   }
 
-  /** Entries whose time is before are gone, on disk and in the changelog too. */
+  #checkSize(entry: Entry, stored: Stored): void {
+    const { spec } = this;
+    try {
+      if (entry.keySize < 0) entry.keySize = encodeEntryKey(spec, entry).length;
+    } catch (error) {
+      throw new StepError(spec.name, error);
+    }
+    const valueSize = typeof stored === "string" ? stored.length : numberBytesMax;
+    const size = entry.keySize + valueSize + (spec.kind === "table" ? 0 : 8);
+    if (size <= this.entryBytesMax) return;
+    const problem = `the entry has ${size} bytes, but the store's changelog accepts ${this.entryBytesMax}`;
+    const advice = "keep less per key, or raise maxRecordBytes and the changelog's max.message.bytes";
+    throw new StepError(spec.name, new Error(`${problem}; ${advice}`));
+  }
+
+  /** Entries with an earlier time have expired, and are removed from disk and changelog too. */
   get expiredBefore(): number {
     return this.#expiredBefore;
   }
@@ -40,36 +99,41 @@ export abstract class Store {
   expire(before: number): void {
     const last = this.#expiredBefore;
     if (before <= last) return;
-    this.#undo.add(() => {
+    this.undo.add(() => {
       this.#expiredBefore = last;
     });
     this.#expiredBefore = before;
-  }
-
-  /** Changes since the last call need not be written. */
-  dropChanges(): void {
-    for (const entry of this.#changed) entry.isChanged = false;
-    this.#changed = [];
   }
 
   get changedCount(): number {
     return this.#changed.length;
   }
 
-  /** Entries that have changed since the last call, as they are now. Throws what the codecs throw. */
+  /** Returns the entries that have changed since the last call. */
+  protected takeChangedEntries(): Entry[] {
+    const changed = this.#changed;
+    this.#changed = [];
+    for (const entry of changed) entry.isChanged = false;
+    return changed;
+  }
+
+  /** Forgets the changes without writing them. For stores that mirror a topic. */
+  dropChanges(): void {
+    this.takeChangedEntries();
+  }
+
+  /** Returns the changelog records for the changes since the last call. */
   takeChanges(): StoreChange[] {
     const { spec } = this;
     const changes: StoreChange[] = [];
-    for (const entry of this.#changed) {
-      entry.isChanged = false;
+    for (const entry of this.takeChangedEntries()) {
       if (timeOf(spec, entry) < this.#expiredBefore) continue;
       const { timestamp } = entry;
-      const value = entry.value === null ? null : spec.value.encode(entry.value);
+      const value = storedBytes(spec, entry.stored);
       const key = encodeEntryKey(spec, entry);
       if (value === null || spec.kind === "table") changes.push({ key, value, timestamp });
       else changes.push({ key, value: withTimestamp(timestamp, value), timestamp });
     }
-    this.#changed = [];
     return changes;
   }
 }

@@ -1,6 +1,15 @@
-// core: entries that are found by their key, and for windows by their start too. Those that were not used for
-// long leave the memory, and are read from the disk again.
-import { decodeEntryKey, diskKeyOf, Entry, encodeEntryKey, readValue } from "./entry.ts";
+// core: a store with one entry per key, or per key and window. It is either resident, or a cache in front of
+// the disk that evicts the entries that were used least recently.
+import {
+  decodeEntryKey,
+  diskKeyOf,
+  Entry,
+  encodeEntryKey,
+  type KeyId,
+  readValue,
+  type Stored,
+  textOf,
+} from "./entry.ts";
 import { Store, type StoreChange } from "./store.ts";
 import type { StoreSpec } from "./store-spec.ts";
 import type { UndoLog } from "./undo-log.ts";
@@ -10,36 +19,45 @@ export interface StoreDisk {
   get(key: Uint8Array): Uint8Array | null;
 }
 
-/** Entries with the same start. Those that are used are in `young`, or move there. */
+/** The entries of one window. An entry moves to `young` when it is used; `trim` evicts `old`. */
 interface Segment {
-  young: Map<unknown, Entry>;
-  old: Map<unknown, Entry>;
+  young: Map<KeyId, Entry>;
+  old: Map<KeyId, Entry>;
 }
 
 export class TableStore extends Store {
+  /** Null: all entries are in memory. */
   readonly #disk: StoreDisk | null;
   readonly #segments = new Map<number, Segment>();
-  /** Where the last entry was found. */
+  /** The segment that was used last. */
   #lastFrom = Number.NaN;
-  #last: Segment | null = null;
+  #last: Segment | undefined;
 
   constructor(spec: StoreSpec, undo: UndoLog, disk: StoreDisk | null) {
     super(spec, undo);
-    this.#disk = disk;
+    this.#disk = spec.isResident ? null : disk;
   }
 
-  /** The entry of a key. If there is none, its value is null. */
+  /** Returns the entry of a key, to read or set it. Its value is null if it does not exist. */
   find(key: unknown, from = 0): Entry {
-    const segment = from === this.#lastFrom ? this.#last! : this.#segment(from);
-    const id = typeof key === "string" || typeof key === "number" ? key : idOf(this.spec, key);
-    const young = segment.young.get(id);
+    const keyId = this.keyIdOf(key);
+    const segment = from === this.#lastFrom ? this.#last : this.#segments.get(from);
+    const young = segment?.young.get(keyId);
     if (young !== undefined) return young;
-    const entry = segment.old.get(id) ?? this.#read(key, from);
-    segment.young.set(id, entry);
+    const entry = segment?.old.get(keyId) ?? this.#read(keyId, from);
+    // A miss is worth caching only if it saves reading the disk.
+    if (this.#disk !== null) this.#segmentOf(from).young.set(keyId, entry);
     return entry;
   }
 
-  #segment(from: number): Segment {
+  /** As `find`, for queries: it leaves the cache as it is. */
+  peek(key: unknown, from = 0): Entry {
+    const keyId = this.keyIdOf(key);
+    const segment = this.#segments.get(from);
+    return segment?.young.get(keyId) ?? segment?.old.get(keyId) ?? this.#read(keyId, from);
+  }
+
+  #segmentOf(from: number): Segment {
     let segment = this.#segments.get(from);
     if (segment === undefined) {
       segment = { young: new Map(), old: new Map() };
@@ -50,71 +68,103 @@ export class TableStore extends Store {
     return segment;
   }
 
-  #read(key: unknown, from: number): Entry {
-    const entry = new Entry(key, from);
-    if (this.#disk === null || this.spec.isResident || from < this.expiredBefore) return entry;
-    const value = this.#disk.get(diskKeyOf(this.spec, encodeEntryKey(this.spec, entry)));
-    if (value === null) return entry;
-    try {
-      readValue(this.spec, entry, value);
-    } catch (error) {
-      // A topic that is read as a table may have values that cannot be decoded. They have failed when they
-      // came.
-      if (this.spec.changelog === "own") throw error;
-    }
+  #read(keyId: KeyId, from: number): Entry {
+    const { spec } = this;
+    const entry = new Entry(spec, keyId, from);
+    if (this.#disk === null || from < this.expiredBefore) return entry;
+    const value = this.#disk.get(diskKeyOf(spec, encodeEntryKey(spec, entry)));
+    if (value !== null) readValue(spec, entry, value);
     return entry;
   }
 
-  /** Takes an entry from disk or from a changelog, before the task starts. */
+  override setStored(entry: Entry, stored: Stored, timestamp: number): void {
+    const mayBeNew = this.#disk === null && entry.stored === null;
+    super.setStored(entry, stored, timestamp);
+    if (!mayBeNew) return;
+    const { young } = this.#segmentOf(entry.from);
+    if (young.has(entry.keyId)) return;
+    young.set(entry.keyId, entry);
+    this.undo.add(() => void young.delete(entry.keyId));
+  }
+
+  /** Adds a restored entry, before the task starts. */
   load(key: Uint8Array, value: Uint8Array): void {
     const entry = decodeEntryKey(this.spec, key);
     readValue(this.spec, entry, value);
-    const found = this.find(entry.key, entry.from);
-    found.value = entry.value;
-    found.timestamp = entry.timestamp;
+    this.#segmentOf(entry.from).young.set(entry.keyId, entry);
   }
 
-  /** The starts of all windows that have entries in memory, oldest first. */
+  /**
+   * Applies a record of a global table's topic. Returns the error if it cannot be decoded, and so has no
+   * effect.
+   */
+  mirror({
+    key,
+    value,
+    timestamp,
+  }: Pick<StoreChange, "value" | "timestamp"> & { key: Uint8Array | null }): Error | null {
+    if (key === null) return null;
+    try {
+      const { keyId } = decodeEntryKey(this.spec, key);
+      const { young } = this.#segmentOf(0);
+      if (value === null || this.spec.value.decode(value) === null) young.delete(keyId);
+      else young.set(keyId, Object.assign(new Entry(this.spec, keyId), { stored: textOf(value), timestamp }));
+      return null;
+    } catch (error) {
+      return error instanceof Error ? error : new Error(String(error));
+    }
+  }
+
+  /** The starts of the windows that have entries in memory, oldest first. */
   windowStarts(): number[] {
     return [...this.#segments.keys()].sort((one, other) => one - other);
   }
 
-  /** The entries of a window in the order of their keys. For resident stores: the others lack some. */
+  /** The entries of a window, in the order of their encoded keys. Complete for resident stores only. */
   entriesOf(from = 0): Entry[] {
     const segment = this.#segments.get(from);
     if (segment === undefined) return [];
-    const entries = [...segment.old.values(), ...segment.young.values()].filter(
-      ({ value }) => value !== null,
-    );
-    const keyed = [...new Set(entries)].map((entry) => ({ entry, key: this.spec.key.encode(entry.key)! }));
-    return keyed.sort((one, other) => Buffer.compare(one.key, other.key)).map(({ entry }) => entry);
+    return [...new Set([...segment.old.values(), ...segment.young.values()])]
+      .flatMap((entry) => (entry.stored === null ? [] : [{ entry, key: entry.keyBytes }]))
+      .sort((one, other) => Buffer.compare(one.key, other.key))
+      .map(({ entry }) => entry);
   }
 
-  override takeChanges(): StoreChange[] {
-    const changes = super.takeChanges();
-    if (this.spec.kind === "table") return changes;
+  /** How many entries are in memory, including deleted ones. */
+  get cachedCount(): number {
+    let count = 0;
+    for (const { young, old } of this.#segments.values()) count += young.size + old.size;
+    return count;
+  }
+
+  /** Also releases expired windows and, unless the disk could bring them back, deleted entries. */
+  protected override takeChangedEntries(): Entry[] {
+    const changed = super.takeChangedEntries();
+    if (this.#disk === null) {
+      for (const { stored, from, keyId } of changed)
+        if (stored === null) this.#segments.get(from)?.young.delete(keyId);
+    }
+    if (this.spec.kind === "table") return changed;
     for (const from of this.#segments.keys()) if (from < this.expiredBefore) this.#segments.delete(from);
     this.#lastFrom = Number.NaN;
-    return changes;
+    return changed;
   }
 
-  /** Call it when everything but later changes is on disk. Keeps between once and twice so many entries. */
-  trim(rowsMax: number): void {
-    if (this.#disk === null || this.spec.isResident) return;
+  /**
+   * Evicts entries, keeping between `entriesMax` and twice as many. All changes that have been taken must be
+   * on disk.
+   */
+  trim(entriesMax: number): void {
+    if (this.#disk === null) return;
+    let youngCount = 0;
+    for (const { young } of this.#segments.values()) youngCount += young.size;
+    if (youngCount < entriesMax) return;
     for (const [from, segment] of this.#segments) {
-      if (segment.young.size < rowsMax) continue;
       const kept = [...segment.old].filter(([id, entry]) => entry.isChanged && !segment.young.has(id));
       segment.old = segment.young;
       segment.young = new Map(kept);
-      if (from === this.#lastFrom) this.#last = segment;
+      if (segment.old.size + segment.young.size === 0) this.#segments.delete(from);
     }
+    this.#lastFrom = Number.NaN;
   }
-}
-
-/** What tells keys apart that are neither strings nor numbers. */
-export function idOf(spec: StoreSpec, key: unknown): string {
-  const bytes = spec.key.encode(key);
-  if (bytes === null) return "";
-  // The prefix keeps them apart from keys that are strings.
-  return `\0${Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength).toString("latin1")}`;
 }

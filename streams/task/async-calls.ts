@@ -1,136 +1,135 @@
-// core: work of a task that takes a while, such as a call of a service. Its results come back to the task in
-// the order of the records, or of the records with the same key.
-import type { AsyncCall, NamedOperator } from "../topology/operator.ts";
-import type { RawRecord } from "./input-queue.ts";
-import type { RecordHeader } from "./record-view.ts";
+// core: a task's async calls. Each operator has a queue, of which the first `concurrency` calls run. They
+// leave it in the order of their records, or only of the records with the same key.
+import type { AsyncCall } from "../topology/operator.ts";
 
-/** What is known of the record that has caused the work. */
-interface Origin {
-  readonly topic: string;
-  readonly partition: number;
-  readonly offset: number;
-  readonly timestamp: number;
-  readonly headers: readonly RecordHeader[];
-  readonly partitionTime: number;
-  /** As it was read; null: the work was not caused by a record. */
-  readonly raw: RawRecord | null;
-}
-
-export interface Asked {
-  readonly operator: NamedOperator;
-  readonly work: AsyncCall;
+export interface QueuedCall<Origin> {
+  readonly call: AsyncCall;
   readonly origin: Origin;
-}
-
-export interface PendingWork extends Asked {
-  /** How often it was started. */
+  /** How often it has been started. */
   attempts: number;
-  state: "running" | "done" | "failed" | "waits";
-  result: unknown;
-  /** When it is started again, or, while it runs, when it has taken too long. */
+  /** "failed" is final: the retries are used up. */
+  state: "waiting" | "running" | "done" | "failed";
+  /** The result, or what was thrown. */
+  outcome: unknown;
+  /** When it may start or, while it runs, when it times out. */
   dueMs: number;
 }
 
 interface AsyncCallsDeps {
   wallMs(): number;
-  /** There may be something to take. */
+  /** How long to wait after so many failed attempts; null: the call is not retried. */
+  retryDelayMs(attempts: number): number | null;
   onSettled(): void;
 }
 
-export class AsyncCalls {
-  readonly #pending: PendingWork[] = [];
-  /** How much each operator has under way, and may have. */
-  readonly #operators = new Map<NamedOperator, { count: number; readonly max: number }>();
-  readonly #ports: AsyncCallsDeps;
+export class AsyncCalls<Origin> {
+  readonly #queues = new Map<object, QueuedCall<Origin>[]>();
+  readonly #deps: AsyncCallsDeps;
+  #size = 0;
 
-  constructor(ports: AsyncCallsDeps) {
-    this.#ports = ports;
+  constructor(deps: AsyncCallsDeps) {
+    this.#deps = deps;
   }
 
   get isEmpty(): boolean {
-    return this.#pending.length === 0;
+    return this.#size === 0;
   }
 
-  /** An operator has as much under way as it may. */
+  /** True if an operator has as many calls as it may run. */
   get isFull(): boolean {
-    for (const { count, max } of this.#operators.values()) if (count >= max) return true;
+    if (this.#size === 0) return false;
+    for (const queue of this.#queues.values())
+      if (queue.length > 0 && queue.length >= queue[0]!.call.concurrency) return true;
     return false;
   }
 
-  add(asked: Asked): void {
-    const pending: PendingWork = { ...asked, attempts: 0, state: "waits", result: null, dueMs: 0 };
-    this.#pending.push(pending);
-    const known = this.#operators.get(asked.operator);
-    if (known === undefined) this.#operators.set(asked.operator, { count: 1, max: asked.work.concurrency });
-    else known.count++;
-    this.#start(pending);
-  }
-
-  #start(pending: PendingWork): void {
-    pending.attempts++;
-    pending.state = "running";
-    pending.dueMs = this.#ports.wallMs() + pending.work.timeoutMs;
-    const { attempts } = pending;
-    const settle = (state: "done" | "failed") => (result: unknown) => {
-      // It may have been given up, and started again.
-      if (pending.attempts !== attempts || pending.state !== "running") return;
-      pending.state = state;
-      pending.result = result;
-      this.#ports.onSettled();
+  add(call: AsyncCall, origin: Origin): void {
+    const queue = this.#queues.get(call.operator) ?? [];
+    this.#queues.set(call.operator, queue);
+    const queued: QueuedCall<Origin> = {
+      call,
+      origin,
+      attempts: 0,
+      state: "waiting",
+      outcome: null,
+      dueMs: 0,
     };
-    let running: Promise<unknown>;
-    try {
-      running = Promise.resolve(pending.work.start());
-    } catch (error) {
-      running = Promise.reject(error);
-    }
-    running.then(settle("done"), settle("failed"));
+    queue.push(queued);
+    this.#size++;
+    if (queue.length <= call.concurrency) this.#start(queued);
   }
 
-  /** The next result or failure that may go on. It stays in the queue until `finish` or `retry`. */
-  next(): PendingWork | null {
-    const nowMs = this.#ports.wallMs();
-    const before = new Map<NamedOperator, Set<unknown>>();
-    for (const pending of this.#pending) {
-      if (nowMs >= pending.dueMs) this.#due(pending);
-      const { operator, work, state } = pending;
-      const line = work.order === "key" ? idOf(work.key) : null;
-      let lines = before.get(operator);
-      if (lines === undefined) {
-        lines = new Set();
-        before.set(operator, lines);
+  #start(queued: QueuedCall<Origin>): void {
+    const attempt = ++queued.attempts;
+    queued.state = "running";
+    queued.dueMs = this.#deps.wallMs() + queued.call.timeoutMs;
+    const settle = (isDone: boolean) => (outcome: unknown) => {
+      // An attempt that has timed out no longer counts.
+      if (queued.attempts !== attempt || queued.state !== "running") return;
+      if (isDone) Object.assign(queued, { state: "done", outcome });
+      else this.#fail(queued, outcome);
+      this.#deps.onSettled();
+    };
+    new Promise((resolve) => resolve(queued.call.start())).then(settle(true), settle(false));
+  }
+
+  #fail(queued: QueuedCall<Origin>, thrown: unknown): void {
+    const delayMs = this.#deps.retryDelayMs(queued.attempts);
+    queued.state = delayMs === null ? "failed" : "waiting";
+    queued.outcome = thrown;
+    queued.dueMs = this.#deps.wallMs() + (delayMs ?? 0);
+  }
+
+  /** Removes and returns the calls that have ended and whose turn it is. Starts those that are due. */
+  takeEnded(): QueuedCall<Origin>[] {
+    const ended: QueuedCall<Origin>[] = [];
+    const nowMs = this.#deps.wallMs();
+    for (const queue of this.#queues.values()) {
+      const kept: QueuedCall<Origin>[] = [];
+      const blocked = new Set<unknown>();
+      let at = 0;
+      for (; at < queue.length && kept.length < queue[at]!.call.concurrency; at++) {
+        const queued = queue[at]!;
+        if (queued.state === "running" && nowMs >= queued.dueMs) {
+          const text = `the call took longer than timeoutMs (${queued.call.timeoutMs})`;
+          this.#fail(queued, new Error(text));
+        }
+        if (queued.state === "waiting" && nowMs >= queued.dueMs) this.#start(queued);
+        const hasEnded = queued.state === "done" || queued.state === "failed";
+        if (hasEnded && !blocked.has(queued.call.lane)) ended.push(queued);
+        else {
+          blocked.add(queued.call.lane);
+          kept.push(queued);
+        }
       }
-      if ((state === "done" || state === "failed") && !lines.has(line)) return pending;
-      lines.add(line);
+      if (kept.length < at) queue.splice(0, at, ...kept);
     }
-    return null;
+    this.#size -= ended.length;
+    return ended;
   }
 
-  #due(pending: PendingWork): void {
-    if (pending.state === "waits") this.#start(pending);
-    else if (pending.state === "running") {
-      pending.state = "failed";
-      pending.result = new Error(`the function took longer than timeoutMs (${pending.work.timeoutMs})`);
+  /** The calls that are running, or waiting for a retry. */
+  *#started(): Generator<QueuedCall<Origin>> {
+    for (const queue of this.#queues.values()) {
+      for (const queued of queue) {
+        if (queued.attempts === 0) break;
+        if (queued.state === "running" || queued.state === "waiting") yield queued;
+      }
     }
   }
 
-  finish(pending: PendingWork): void {
-    this.#pending.splice(this.#pending.indexOf(pending), 1);
-    this.#operators.get(pending.operator)!.count--;
+  get isRunning(): boolean {
+    return this.#started().some(({ state }) => state === "running");
   }
 
-  retry(pending: PendingWork, dueMs: number): void {
-    pending.state = "waits";
-    pending.dueMs = dueMs;
+  /** When the next failed call is retried; infinity if there is none. */
+  get retryAtMs(): number {
+    const waiting = this.#started().filter(({ state }) => state === "waiting");
+    return waiting.reduce((next, { dueMs }) => Math.min(next, dueMs), Number.POSITIVE_INFINITY);
   }
 
-  /** When `next` should look again without a result; infinity: never. */
+  /** When the next call is retried or times out; infinity if there is none. */
   get nextDueMs(): number {
-    const open = this.#pending.filter(({ state }) => state === "waits" || state === "running");
-    return Math.min(...open.map(({ dueMs }) => dueMs));
+    return this.#started().reduce((next, { dueMs }) => Math.min(next, dueMs), Number.POSITIVE_INFINITY);
   }
-}
-
-function idOf(key: unknown): unknown {
-  return typeof key === "object" && key !== null ? JSON.stringify(key) : key;
 }

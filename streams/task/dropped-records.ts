@@ -1,19 +1,18 @@
 // core: counts the records that had no effect, by operator and reason, with one example of each.
 import type { DropReason } from "../topology/operator.ts";
-import type { RecordView } from "./record-view.ts";
 
 export interface DroppedRecords {
-  /** Name of the operator. */
+  /** The name of the operator. */
   readonly step: string;
   readonly reason: DropReason;
   readonly count: number;
-  /** The last one. */
+  /** The most recent of them. */
   readonly example: {
     readonly topic: string;
     readonly partition: number;
     readonly offset: number;
     readonly timestamp: number;
-    /** Why it failed. */
+    /** The message of its failure; null if nothing failed. */
     readonly error: string | null;
   };
 }
@@ -21,7 +20,12 @@ export interface DroppedRecords {
 export class DropCounts {
   readonly #dropped = new Map<string, DroppedRecords>();
 
-  add(step: string, reason: DropReason, record: RecordView, error: unknown = null): void {
+  add(
+    step: string,
+    reason: DropReason,
+    record: Omit<DroppedRecords["example"], "error">,
+    error: unknown = null,
+  ): void {
     const id = `${reason} ${step}`;
     const { topic, partition, offset, timestamp } = record;
     const text = error === null ? null : error instanceof Error ? error.message : String(error);

@@ -1,5 +1,6 @@
-// core: the records of one partition that a task has not worked on yet. Only the first one is decoded.
+// core: the records of one partition that a task has not processed yet. Only the first one is decoded.
 import type { SourceSpec } from "../topology/operator.ts";
+import { copyBytes } from "./copy-value.ts";
 import { type RecordHeader, RecordView } from "./record-view.ts";
 
 /** A record as it was read. */
@@ -17,7 +18,7 @@ export interface HeadRecord {
   readonly key: unknown;
   readonly value: unknown;
   readonly timestamp: number;
-  /** Not null: the record has no effect. */
+  /** Why the record cannot be processed; null if it can. */
   readonly problem: "cannot be decoded" | "timestamp" | null;
   readonly error: unknown;
 }
@@ -26,12 +27,12 @@ export interface InputQueueSettings {
   readonly source: SourceSpec;
   readonly topic: string;
   readonly partition: number;
-  /** Of the next record; -1: not known yet. */
+  /** The offset of the next record; -1 if it is not known yet. */
   readonly position: number;
-  /** The operators behind it need no values, so they stay bytes. */
+  /** True if no operator reads the values, so that they stay bytes. */
   readonly skipsValues: boolean;
   wallMs(): number;
-  /** Timestamps that are so far ahead of the clock are in another unit than milliseconds, or wrong. */
+  /** A timestamp further ahead of the clock than this is wrong, or not in milliseconds. */
   readonly aheadMaxMs: number;
 }
 
@@ -39,25 +40,25 @@ export class InputQueue {
   readonly topic: string;
   readonly partition: number;
   readonly source: SourceSpec;
-  /** The greatest timestamp that left the queue; -1: none. */
+  /** The highest timestamp that has left the queue; -1 if there is none. */
   time = -1;
-  /** Of the next record to work on; -1: not known yet. */
+  /** The offset of the next record to process; -1 if it is not known yet. */
   position: number;
   /** How often the position went back, as it does when the topic is created again. */
   rewinds = 0;
-  /** Since when it is empty, by the clock; null: it is not. */
+  /** Since when it has been empty, by the wall clock; null if it is not. */
   emptySinceMs: number | null = null;
   readonly #batches: (readonly RawRecord[])[] = [];
   #at = 0;
   #size = 0;
-  /** Of the last batch, on average. */
+  /** The average size of a record in the last batch. */
   #recordBytes = 0;
-  /** After the records in the queue. */
+  /** The offset after the queued records. */
   #end: number;
   #head: HeadRecord | null = null;
   readonly #view = new RecordView();
   readonly #settings: InputQueueSettings;
-  /** Of a timestamp, when the clock was last read. */
+  /** The highest acceptable timestamp, as of the last reading of the clock. */
   #timeMax = -1;
 
   constructor(settings: InputQueueSettings) {
@@ -73,12 +74,12 @@ export class InputQueue {
     return this.#size;
   }
 
-  /** What its records need in memory, roughly. */
+  /** The approximate memory used by its records. */
   get bytes(): number {
     return this.#size * this.#recordBytes;
   }
 
-  /** `end`: the offset after the records, and after what is hidden behind them. */
+  /** `end` is the offset after the records and any transaction markers that follow them. */
   add(records: readonly RawRecord[], end: number): void {
     if (records.length === 0) {
       this.#end = Math.max(this.#end, end);
@@ -99,7 +100,7 @@ export class InputQueue {
     return this.#head;
   }
 
-  /** The first record has been worked on. */
+  /** Removes the first record. */
   shift(nowMs: number): void {
     const { timestamp, raw } = this.#head!;
     if (timestamp > this.time) this.time = timestamp;
@@ -122,33 +123,44 @@ export class InputQueue {
     this.rewinds++;
   }
 
+  /** A fresh copy of the first record's key and value. */
+  decodeAgain(): HeadRecord {
+    const head = this.#head!;
+    return { ...head, key: this.#keyOf(head.raw), value: this.#valueOf(head.raw) };
+  }
+
+  #keyOf({ key }: RawRecord): unknown {
+    return this.source.isTable && key === null ? null : detach(this.source.key.decode(key));
+  }
+
+  #valueOf({ value }: RawRecord): unknown {
+    if (this.#settings.skipsValues || (this.source.isTable && value === null)) return value;
+    return detach(this.source.value.decode(value));
+  }
+
+  /** A record with a problem gets the partition's time, so that it does not hold up the records behind it. */
   #decode(raw: RawRecord): HeadRecord {
-    const { source } = this;
-    const { key: keyBytes, value: valueBytes } = raw;
     let key: unknown = null;
     let value: unknown = null;
+    let problem: HeadRecord["problem"] = "cannot be decoded";
     try {
-      key = source.isTable && keyBytes === null ? null : source.key.decode(keyBytes);
-      const isPlain = this.#settings.skipsValues || (source.isTable && valueBytes === null);
-      value = isPlain ? valueBytes : source.value.decode(valueBytes);
+      key = this.#keyOf(raw);
+      value = this.#valueOf(raw);
+      problem = "timestamp";
+      const time = this.#timeOf(raw, key, value);
+      if (typeof time === "number" && time >= 0 && (time <= this.#timeMax || this.#isNear(time)))
+        return { raw, key, value, timestamp: Math.floor(time), problem: null, error: null };
+      const isAhead = typeof time === "number" && time > 0;
+      const advice = isAhead ? ", at most aheadMaxMs ahead of the clock" : "";
+      throw new Error(`its time is ${String(time)}; it should be milliseconds since 1970${advice}`);
     } catch (error) {
-      return { raw, key, value, timestamp: raw.timestamp, problem: "cannot be decoded", error };
+      return { raw, key, value, timestamp: this.time, problem, error };
     }
-    let timestamp: number | null;
-    try {
-      timestamp = this.#timeOf(raw, key, value);
-    } catch (error) {
-      return { raw, key, value, timestamp: raw.timestamp, problem: "timestamp", error };
-    }
-    if (timestamp !== null && timestamp >= 0 && (timestamp <= this.#timeMax || this.#isNear(timestamp)))
-      return { raw, key, value, timestamp, problem: null, error: null };
-    const error = new Error(`its time is ${timestamp}; it should be milliseconds since 1970`);
-    return { raw, key, value, timestamp: this.time, problem: "timestamp", error };
   }
 
   #isNear(timestamp: number): boolean {
     const { wallMs, aheadMaxMs } = this.#settings;
-    this.#timeMax = wallMs() + aheadMaxMs;
+    this.#timeMax = Math.min(wallMs() + aheadMaxMs, Number.MAX_SAFE_INTEGER);
     return timestamp <= this.#timeMax;
   }
 
@@ -167,7 +179,12 @@ export class InputQueue {
   }
 }
 
-/** What a record needs beside its key and value. */
+/** Decoded bytes are those of the raw record, which a retry or a dead letter needs unchanged. */
+function detach(decoded: unknown): unknown {
+  return decoded instanceof Uint8Array ? copyBytes(decoded) : decoded;
+}
+
+/** The memory that a record needs besides its key and value. */
 const overheadBytes = 200;
 
 function averageBytes(records: readonly RawRecord[]): number {

@@ -1,26 +1,26 @@
-// core: what functions of the program learn about the record in work, beside its key and value. One object
-// serves all records of a task, so it is valid during the call only.
+// core: what user functions learn about the current record besides its key and value. One object serves all
+// records of a task, so it is valid only during the call.
 
 export interface RecordHeader {
   readonly key: string;
   readonly value: Uint8Array | null;
 }
 
-const noHeaders: readonly RecordHeader[] = [];
+const noHeaders: readonly RecordHeader[] = Object.freeze([]);
 
 export class RecordView {
-  /** Where the record was read. Behind a repartition, that is the internal topic. */
+  /** The topic it was read from. Behind a repartition, that is the internal topic. */
   topic = "";
   partition = -1;
-  /** -1: the record is the result of a timer or of a held-back change. */
+  /** -1 for a record that was not read from a topic: a table update, a final result or a timer's output. */
   offset = -1;
   /** Event time, in ms since 1970. */
   timestamp = -1;
   headers: readonly RecordHeader[] = noHeaders;
-  /** The greatest timestamp that was read from the partition before; -1: none. */
+  /** The highest timestamp that was read from the partition before; -1 if there is none. */
   partitionTime = -1;
 
-  /** What follows is caused by no record. */
+  /** @internal Describes a record that was not read from a topic. */
   clear(timestamp: number): void {
     this.topic = "";
     this.partition = -1;
@@ -28,5 +28,16 @@ export class RecordView {
     this.timestamp = timestamp;
     this.headers = noHeaders;
     this.partitionTime = -1;
+  }
+
+  /** @internal */
+  copyFrom(other: RecordView): this {
+    this.topic = other.topic;
+    this.partition = other.partition;
+    this.offset = other.offset;
+    this.timestamp = other.timestamp;
+    this.headers = other.headers;
+    this.partitionTime = other.partitionTime;
+    return this;
   }
 }

@@ -1,24 +1,100 @@
-// core: the stream time of an operator: the greatest timestamp that has reached it. It decides what is late.
-// It is committed with the offsets, so a restart does not change it.
+// core: stream time: the highest timestamp that has reached an operator. It decides what is late and when
+// windows close. It is committed with the offsets, so a restart does not change it.
+//
+// Behind a repartition topic it is capped by the watermark, which is how far all upstream tasks have got.
+// Otherwise the fastest of them would make the records of the others late.
 import type { UndoLog } from "../state/undo-log.ts";
+
+/** The name of the task's own stream time. Operators use their names. */
+export const taskTime = "";
+
+/** Prefixes the name under which the highest timestamp is committed while it is above the stream time. */
+export const highestMark = "+";
 
 export class StreamTime {
   /** -1 before the first record. */
   value: number;
+  /** The highest timestamp seen. Stream time catches up with it as the watermark advances. */
+  highest: number;
+  readonly #times: StreamTimes;
   readonly #undo: UndoLog;
   readonly #onAdvance: (() => void) | undefined;
 
-  constructor(value: number, undo: UndoLog, onAdvance?: () => void) {
-    this.value = value;
+  constructor(times: StreamTimes, undo: UndoLog, value: number, highest: number, onAdvance?: () => void) {
+    this.#times = times;
     this.#undo = undo;
+    this.value = value;
+    this.highest = Math.max(value, highest);
     this.#onAdvance = onAdvance;
   }
 
-  /** Goes on to a timestamp, unless it is there already. */
+  /** Takes note of a timestamp, and advances as far as the watermark allows. */
   reach(timestamp: number): void {
-    if (timestamp <= this.value) return;
-    this.#undo.noteTime(this);
-    this.value = timestamp;
+    const { value, highest } = this;
+    const next = Math.min(Math.max(timestamp, highest), this.#times.watermark);
+    if (timestamp <= highest && next <= value) return;
+    this.#undo.add(() => {
+      this.value = value;
+      this.highest = highest;
+    });
+    if (timestamp > highest) this.highest = timestamp;
+    if (next <= value) return;
+    this.value = next;
     this.#onAdvance?.();
+  }
+}
+
+/** The stream times of a task and its operators. */
+export class StreamTimes {
+  /** No stream time advances beyond it. */
+  watermark: number;
+  readonly #times = new Map<string, StreamTime>();
+  readonly #committed: ReadonlyMap<string, number>;
+  readonly #undo: UndoLog;
+
+  /** Operators that `committed` does not mention start at the task's own time. */
+  constructor(committed: ReadonlyMap<string, number>, undo: UndoLog, watermark: number) {
+    this.#committed = committed;
+    this.#undo = undo;
+    this.watermark = watermark;
+  }
+
+  /** Operators that share a name share a time, and the first one's `onAdvance`. */
+  get(name: string, onAdvance?: () => void): StreamTime {
+    const known = this.#times.get(name);
+    if (known !== undefined) return known;
+    const value = this.#committed.get(name) ?? this.#committed.get(taskTime) ?? -1;
+    const highest = this.#committed.get(highestMark + name) ?? value;
+    const time = new StreamTime(this, this.#undo, value, highest, onAdvance);
+    this.#times.set(name, time);
+    return time;
+  }
+
+  /** Operators start from the sinks backwards, so this is the reverse of the order of creation. */
+  upstreamFirst(): StreamTime[] {
+    return [...this.#times.values()].reverse();
+  }
+
+  /** The highest timestamp that any operator has seen. */
+  get highest(): number {
+    let highest = -1;
+    for (const time of this.#times.values()) highest = Math.max(highest, time.highest);
+    return highest;
+  }
+
+  /** True if the watermark holds back some stream time. */
+  get isHeldBack(): boolean {
+    for (const { value, highest } of this.#times.values()) if (highest > value) return true;
+    return false;
+  }
+
+  /** The form in which they are committed. */
+  snapshot(): Map<string, number> {
+    const all = new Map<string, number>();
+    for (const [name, { value, highest }] of this.#times) {
+      all.set(name, value);
+      if (highest > value) all.set(highestMark + name, highest);
+    }
+    return all;
   }
 }

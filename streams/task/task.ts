@@ -1,8 +1,7 @@
-// core: one task: a sub-topology of the topology on one partition of its topics. It takes records in the
-// order of their times and passes each one through all its operators before the next. What a record does
-// takes effect as a whole, or not at all.
-import { type FailurePolicy, nextStep } from "../../client/run/failure-policy.ts";
-import { StepError, StreamsError } from "../errors.ts";
+// core: a task: one sub-topology on one partition of its topics. It takes input records in the order of their
+// timestamps, keeps stream time, and decides when timers fire and cached updates are emitted. All of that
+// runs through the executor.
+import type { FailurePolicy } from "../../client/run/failure-policy.ts";
 import type { EntryStore } from "../state/entry-store.ts";
 import type { Store } from "../state/store.ts";
 import type { StoreSpec } from "../state/store-spec.ts";
@@ -10,150 +9,142 @@ import type { TableStore } from "../state/table-store.ts";
 import { UndoLog } from "../state/undo-log.ts";
 import type {
   AsyncCall,
+  DerivedResult,
   DropReason,
-  HeldResults,
   NamedOperator,
   Operator,
   OutputRecord,
   OutputTopic,
-  Receive,
   Schedule,
   SourceSpec,
   TaskContext,
+  UpdateCache,
 } from "../topology/operator.ts";
-import { type Asked, AsyncCalls, type PendingWork } from "./async-calls.ts";
 import { DropCounts } from "./dropped-records.ts";
-import { type HeadRecord, InputQueue, type RawRecord } from "./input-queue.ts";
+import { createUnit, Executor, errorOf, type FailedRecord, type Failure, type Unit } from "./executor.ts";
+import { type HeadRecord, InputQueue } from "./input-queue.ts";
 import { RecordView } from "./record-view.ts";
-import { StreamTime } from "./stream-time.ts";
+import { type StreamTime, StreamTimes, taskTime } from "./stream-time.ts";
 import { Timers } from "./timers.ts";
+import { type WiredSource, wireOperators } from "./wiring.ts";
+
+export type { FailedRecord } from "./executor.ts";
 
 export interface TaskId {
-  /** Of the sub-topology of the topology. */
   readonly subTopology: number;
   readonly partition: number;
-}
-
-/** A record that is given up, for the dead-letter topic. */
-export interface FailedRecord {
-  readonly topic: string;
-  readonly partition: number;
-  readonly raw: RawRecord;
-  readonly attempts: number;
-  readonly error: Error;
 }
 
 export interface TaskFailure {
   readonly step: string;
   readonly reason: DropReason;
-  /** -1: no record has caused it. */
+  /** -1 for a result that was not read from a topic. */
   readonly offset: number;
   readonly topic: string;
   readonly partition: number;
   readonly error: Error;
 }
 
-/** What a task needs from outside. */
 export interface TaskPorts {
   wallMs(): number;
   /** Uniform in [0, 1). */
   random(): number;
-  /** Opens a store with what it has, for this task. */
+  /** Opens one of the task's stores, with its restored entries. */
   tableStore(spec: StoreSpec, undo: UndoLog): TableStore;
   entryStore(spec: StoreSpec, undo: UndoLog): EntryStore;
   globalStore(spec: StoreSpec): TableStore;
-  writer(to: OutputTopic): (record: OutputRecord) => void;
-  /** A record begins: `dropWrites` takes back what was written since. */
-  markWrites(): void;
-  dropWrites(): void;
+  /** The largest key and value, together, that the store's changelog accepts. */
+  changelogBytesMax(spec: StoreSpec): number;
+  /** The writer throws for a record that the topic would refuse. `undo` takes its records back. */
+  writer(to: OutputTopic, undo: UndoLog): (record: OutputRecord) => void;
   deadLetter(failed: FailedRecord): void;
-  /** A record, or a result without one, has no effect because something failed. */
+  /** A record or result was given up. */
   onFailed(failure: TaskFailure): void;
-  /** Nothing more can be read of this partition now. */
-  isRead(topic: string, partition: number): boolean;
-  /** Work that took a while has ended. */
+  /** A record was left out without a failure: it is late, or has no key, for instance. */
+  onDropped(step: string, reason: DropReason, record: RecordView): void;
+  /** True if the task has been given all records that can be read from the partition now. */
+  isCaughtUp(topic: string, partition: number): boolean;
+  /** An async call has ended. */
   wake(): void;
 }
 
 export interface TaskSettings {
+  readonly applicationId: string;
   readonly id: TaskId;
   readonly operators: readonly Operator[];
-  readonly holdsResults: boolean;
+  /** True: tables emit only the last update of each key, at a commit. */
+  readonly cachesUpdates: boolean;
   readonly onError: FailurePolicy;
-  /** How long an empty partition may hold up the others. */
+  /** How long to wait for an empty partition before processing the others. */
   readonly idleWaitMs: number;
-  /** Timestamps may be so far ahead of the clock. */
+  /** How far timestamps may be ahead of the wall clock. */
   readonly aheadMaxMs: number;
-  /** When no record has come for so long, stream time goes on with the clock. Null: it waits for records. */
+  /** After this long without records, stream time follows the wall clock. Null: it waits for records. */
   readonly closeIdleAfterMs: number | null;
-  /** By name: what `times` of an earlier task returned. Those that are left out are that of the task. */
+  /** The `times` of the last commit. */
   readonly times: ReadonlyMap<string, number>;
+  /** True if stream time has to wait for `advanceWatermark`. */
+  readonly hasWatermark?: boolean;
 }
 
-/** The stream time of the task itself. */
-const ownTime = "";
+/** How often stream time advances while the task is idle. */
 const idleStepMs = 500;
+const never = Number.POSITIVE_INFINITY;
 
 export class Task implements TaskContext {
   readonly partition: number;
-  readonly holdsResults: boolean;
-  readonly record = new RecordView();
+  readonly cachesUpdates: boolean;
+  readonly record: RecordView;
   readonly queues: InputQueue[] = [];
   readonly stores: Store[] = [];
   readonly dropped = new DropCounts();
-  /** Records that it has worked on. */
+  /** Input records that it has processed. */
   count = 0;
   readonly #settings: TaskSettings;
   readonly #ports: TaskPorts;
   readonly #undo = new UndoLog();
-  readonly #timers = new Timers();
-  readonly #later: AsyncCalls;
-  readonly #receivers = new Map<SourceSpec, Receive>();
-  /** Sources whose values nothing reads. */
-  readonly #ignored = new Set<SourceSpec>();
-  readonly #times = new Map<string, StreamTime>();
-  readonly #held: HeldResults[] = [];
-  readonly #stores = new Map<string, Store>();
-  readonly #shared = new Map<object, unknown>();
+  readonly #timers = new Timers(this.#undo);
+  readonly #executor: Executor;
+  readonly #times: StreamTimes;
   readonly #streamTime: StreamTime;
-  /** How often the first record has failed, and when it is tried again. */
-  #attempts = 0;
-  #retryAtMs = 0;
-  /** When stream time last went on without records. */
-  #timePassedAtMs = Number.NEGATIVE_INFINITY;
-  /** The record in work as it was read; null: there is none. */
-  #raw: RawRecord | null = null;
-  /** It starts when nothing of the record in work has failed. */
-  #asked: Asked[] = [];
+  readonly #sources: ReadonlyMap<SourceSpec, WiredSource>;
+  /** Upstream first. */
+  readonly #caches: UpdateCache[] = [];
+  readonly #shared = new Map<object, unknown>();
+  /** An input record that has failed. It stays in its queue, so it does not keep the task from committing. */
+  #failed: { readonly queue: InputQueue; readonly unit: Unit } | null = null;
+  /** When stream time last followed the wall clock. */
+  #idleStepAtMs = Number.NEGATIVE_INFINITY;
+  #isStarting = true;
 
-  /** Its stores must have their entries. */
+  /** Its stores must have been restored. */
   constructor(settings: TaskSettings, ports: TaskPorts) {
+    const { applicationId, id, onError } = settings;
     this.#settings = settings;
     this.#ports = ports;
-    this.partition = settings.id.partition;
-    this.holdsResults = settings.holdsResults;
-    this.#later = new AsyncCalls({ wallMs: () => ports.wallMs(), onSettled: () => ports.wake() });
-    this.#streamTime = this.time(ownTime);
-    this.#start();
-  }
-
-  /** Operators that follow others start first: each is given what comes next. */
-  #start(): void {
-    const { operators } = this.#settings;
-    const followers = new Map<Operator, Receive[]>(operators.map((operator) => [operator, []]));
-    const receivers = new Map<Operator, Receive>();
-    for (const operator of [...operators].sort((one, other) => other.number - one.number)) {
-      const receive = operator.start(this, inTurn(followers.get(operator)!));
-      receivers.set(operator, receive);
-      for (const input of operator.inputs) followers.get(input)?.unshift(receive);
-      if (operator.source === null) continue;
-      this.#receivers.set(operator.source, receive);
-      const next = operators.filter(({ inputs }) => inputs.includes(operator));
-      const isIgnored = next.length > 0 && next.every(({ ignoresValues }) => ignoresValues);
-      if (isIgnored && typeof operator.source.time !== "function") this.#ignored.add(operator.source);
-    }
-    this.#held.reverse();
-    this.#undo.clear();
+    this.partition = id.partition;
+    this.cachesUpdates = settings.cachesUpdates;
+    this.#executor = new Executor({
+      applicationId,
+      partition: id.partition,
+      onError,
+      undo: this.#undo,
+      wallMs: () => ports.wallMs(),
+      random: () => ports.random(),
+      deadLetter: (failed) => ports.deadLetter(failed),
+      onDropped: (step, reason, record, error) => this.#onDropped(step, reason, record, error),
+      wake: () => ports.wake(),
+    });
+    this.record = this.#executor.record;
+    this.#times = new StreamTimes(settings.times, this.#undo, settings.hasWatermark === true ? -1 : never);
+    this.#streamTime = this.#times.get(taskTime);
+    // A processor may already use its stores and forward records when it is opened.
+    const start = silentResult("start", Math.max(0, this.#streamTime.value), () => {});
+    this.record.clear(start.timestamp);
+    this.#executor.begin(start);
+    this.#sources = wireOperators(this, settings.operators);
+    this.#executor.succeed();
+    this.#isStarting = false;
   }
 
   get operators(): readonly Operator[] {
@@ -165,10 +156,10 @@ export class Task implements TaskContext {
     return `${subTopology}_${partition}`;
   }
 
-  // ---- What operators use ----
+  // ---- For operators: see TaskContext ----
 
-  wallMs(): number {
-    return this.#ports.wallMs();
+  get sourceBytes(): Uint8Array | null {
+    return this.#executor.sourceBytes;
   }
 
   tableStore(spec: StoreSpec): TableStore {
@@ -180,10 +171,10 @@ export class Task implements TaskContext {
   }
 
   #open<T extends Store>(spec: StoreSpec, open: () => T): T {
-    const known = this.#stores.get(spec.name);
+    const known = this.stores.find((store) => store.spec.name === spec.name);
     if (known !== undefined) return known as T;
     const store = open();
-    this.#stores.set(spec.name, store);
+    store.entryBytesMax = this.#ports.changelogBytesMax(spec);
     this.stores.push(store);
     return store;
   }
@@ -198,48 +189,73 @@ export class Task implements TaskContext {
   }
 
   time(name: string, onAdvance?: () => void): StreamTime {
-    const known = this.#times.get(name);
-    if (known !== undefined) return known;
-    const { times } = this.#settings;
-    const time = new StreamTime(times.get(name) ?? times.get(ownTime) ?? -1, this.#undo, onAdvance);
-    this.#times.set(name, time);
-    return time;
+    return this.#times.get(name, onAdvance);
   }
 
-  onFailure(revert: () => void): void {
-    this.#undo.add(revert);
+  onRollback(undo: () => void): void {
+    this.#undo.add(undo);
   }
 
-  onFlush(held: HeldResults): void {
-    this.#held.push(held);
+  addCache(cache: UpdateCache): void {
+    this.#caches.unshift(cache);
   }
 
-  every(schedule: Schedule, run: (nowMs: number) => void): () => void {
-    return this.#timers.add(schedule, this.#ports.wallMs(), run);
+  every(name: string, { clock, everyMs }: Schedule, run: (nowMs: number) => void): () => void {
+    const { value } = this.#streamTime;
+    // Before a restart it has fired for all times up to the committed one.
+    const streamDueMs = this.#isStarting ? (Math.floor(value / everyMs) + 1) * everyMs : 0;
+    const dueMs = clock === "stream" ? streamDueMs : this.#ports.wallMs() + everyMs;
+    return this.#timers.add(clock, { name, everyMs, run, dueMs });
   }
 
-  drop(operator: NamedOperator, reason: DropReason): void {
-    this.dropped.add(operator.label, reason, this.record);
+  drop(operator: NamedOperator, reason: DropReason, timestamp?: number): void {
+    this.#executor.drop(operator.label, reason, timestamp);
   }
 
   writer(to: OutputTopic): (record: OutputRecord) => void {
-    return this.#ports.writer(to);
+    return this.#ports.writer(to, this.#undo);
   }
 
-  later(operator: NamedOperator, work: AsyncCall): void {
-    this.#asked.push({ operator, work, origin: { ...this.record, raw: this.#raw } });
+  emit(result: DerivedResult): void {
+    this.#executor.emit(result);
   }
 
-  // ---- What the runtime does ----
+  get hasBacklog(): boolean {
+    return this.#executor.hasBacklog;
+  }
 
-  /** The task reads this partition from `position` on. `time`: as committed with it. */
+  get isInUnit(): boolean {
+    return this.#executor.isInUnit;
+  }
+
+  atomically(run: () => void): void {
+    const savepoint = this.#undo.savepoint();
+    try {
+      run();
+    } catch (error) {
+      this.#undo.rollBack(savepoint);
+      throw error;
+    }
+  }
+
+  call(call: AsyncCall): void {
+    this.#executor.call(call);
+  }
+
+  tolerate<T>(age: "new" | "earlier", run: () => T): T | null {
+    return this.#executor.tolerate(age, run);
+  }
+
+  // ---- For the runtime ----
+
+  /** The task reads this partition from `position` on. `time` is the partition's committed time. */
   addQueue(source: SourceSpec, topic: string, partition: number, position: number, time = -1): InputQueue {
     const queue = new InputQueue({
       source,
       topic,
       partition,
       position,
-      skipsValues: this.#ignored.has(source),
+      skipsValues: this.#sources.get(source)!.skipsValues,
       wallMs: () => this.#ports.wallMs(),
       aheadMaxMs: this.#settings.aheadMaxMs,
     });
@@ -249,280 +265,232 @@ export class Task implements TaskContext {
     return queue;
   }
 
-  /** The times of all operators, to be committed with the offsets. */
+  /** The stream times, to be committed with the offsets. */
   get times(): ReadonlyMap<string, number> {
-    return new Map([...this.#times].map(([name, { value }]) => [name, value]));
+    return this.#times.snapshot();
   }
 
   get changedEntries(): number {
     return this.stores.reduce((sum, store) => sum + store.changedCount, 0);
   }
 
-  /** Work that has to end before a commit. */
-  get hasLaterWork(): boolean {
-    return !this.#later.isEmpty;
+  /** Grows with each unit of work, whether or not an input record caused it. */
+  get unitCount(): number {
+    return this.#executor.unitCount;
   }
 
-  /** When there is something to do without further records; infinity: never. */
+  get hasAsyncCalls(): boolean {
+    return !this.#executor.calls.isEmpty;
+  }
+
+  get hasRunningCalls(): boolean {
+    return this.#executor.calls.isRunning;
+  }
+
+  /** When a derived result or an async call is retried next; infinity if none has failed. */
+  get retryAtMs(): number {
+    return this.#executor.retryAtMs;
+  }
+
+  get isRetrying(): boolean {
+    return this.retryAtMs !== never;
+  }
+
+  /** When `flush` can make progress without an async call ending; infinity: never. */
+  get flushDueMs(): number {
+    return this.#executor.dueMs;
+  }
+
+  /** When `tick` or `process` has something to do without further records; infinity: never. */
   get nextDueMs(): number {
-    const retryAtMs = this.#retryAtMs > 0 ? this.#retryAtMs : Number.POSITIVE_INFINITY;
-    const waits = [this.#timers.nextWallMs, this.#later.nextDueMs, retryAtMs, this.#idleUntilMs()];
-    return Math.min(...waits, this.#passesTimeAtMs());
+    if (this.#executor.hasQueuedUnits) return this.flushDueMs;
+    const dueMs = Math.min(this.flushDueMs, this.#timers.nextWallMs, this.#idleStepDueMs());
+    if (this.#executor.calls.isFull) return dueMs;
+    return Math.min(dueMs, this.#failed?.unit.retryAtMs ?? this.#idleWaitEndMs());
   }
 
-  /** Works on so many records at most. Returns how many it was. Throws StreamsError when it must stop. */
+  /** Processes up to so many input records, and returns their number. Throws StreamsError to stop. */
   process(recordsMax: number): number {
-    let count = 0;
+    const executor = this.#executor;
     const nowMs = this.#ports.wallMs();
-    this.finishLater();
-    while (count < recordsMax && nowMs >= this.#retryAtMs && !this.#later.isFull) {
-      const queue = this.queues.length === 1 ? this.queues[0]! : this.#nextQueue(nowMs);
+    let count = 0;
+    let canContinue = executor.runPending();
+    while (canContinue && count < recordsMax && !executor.calls.isFull) {
+      const queue = this.#failed?.queue ?? this.#nextQueue(nowMs);
       const head = queue?.head ?? null;
-      if (queue === null || head === null) break;
-      if (!this.#processHead(queue, head)) break;
+      if (queue === null || head === null || !this.#processHead(queue, head)) break;
       queue.shift(nowMs);
-      this.#attempts = 0;
       count++;
+      this.count++;
+      if (this.#timers.has("stream")) this.#scheduleTimers("stream", this.#streamTime.value);
+      if (executor.hasQueuedUnits) canContinue = executor.runPending();
     }
-    this.count += count;
     return count;
   }
 
-  /** That with the oldest first record; null: none, or an empty partition may still get an older one. */
+  /**
+   * The queue with the oldest record. Null if there is none, or an empty one may still get an older record.
+   */
   #nextQueue(nowMs: number): InputQueue | null {
+    if (this.queues.length === 1) return this.queues[0]!;
     const { idleWaitMs } = this.#settings;
     let next: InputQueue | null = null;
     for (const queue of this.queues) {
       const { head } = queue;
       if (head === null) {
-        const isOver = nowMs - (queue.emptySinceMs ?? nowMs) >= idleWaitMs;
-        if (!isOver || !this.#ports.isRead(queue.topic, queue.partition)) return null;
+        const hasWaited = nowMs - (queue.emptySinceMs ?? nowMs) >= idleWaitMs;
+        if (!hasWaited || !this.#ports.isCaughtUp(queue.topic, queue.partition)) return null;
       } else if (next === null || head.timestamp < next.head!.timestamp) next = queue;
     }
     return next;
   }
 
-  /** When the wait for an empty partition is over. */
-  #idleUntilMs(): number {
+  /** When the wait for an empty partition ends. */
+  #idleWaitEndMs(): number {
     const { idleWaitMs } = this.#settings;
-    if (idleWaitMs === 0 || this.queues.every(({ size }) => size === 0)) return Number.POSITIVE_INFINITY;
+    if (idleWaitMs === 0 || this.queues.every(({ size }) => size === 0)) return never;
     const nowMs = this.#ports.wallMs();
-    const ends = this.queues.map(
-      ({ emptySinceMs }) => (emptySinceMs ?? Number.NEGATIVE_INFINITY) + idleWaitMs,
-    );
-    return Math.min(...ends.filter((endMs) => endMs > nowMs));
+    return this.queues.reduce((next, { emptySinceMs }) => {
+      const endMs = (emptySinceMs ?? never) + idleWaitMs;
+      return endMs > nowMs ? Math.min(next, endMs) : next;
+    }, never);
   }
 
-  /** False: it is tried again later. */
+  /** Returns false if the record has to wait for a retry. */
   #processHead(queue: InputQueue, head: HeadRecord): boolean {
-    const { record } = this;
-    record.topic = queue.topic;
-    record.partition = queue.partition;
-    record.offset = head.raw.offset;
-    record.timestamp = head.timestamp;
-    record.headers = head.raw.headers;
-    record.partitionTime = queue.time;
-    this.#raw = head.raw;
-    if (head.problem !== null) return this.#failed(queue, head.raw, head.problem, head.error);
-    this.#ports.markWrites();
-    try {
-      this.#receivers.get(queue.source)!(head.key, head.value, head.timestamp);
-    } catch (error) {
-      this.#revert();
-      return this.#failed(queue, head.raw, "failed", error);
+    if (this.#failed === null) {
+      const failure = this.#attempt(queue, head);
+      if (failure === null) return true;
+      const record = new RecordView();
+      describe(record, queue, head);
+      if (head.problem !== null) record.timestamp = head.raw.timestamp;
+      // A function may have mutated the key or value, so each attempt decodes them again.
+      const run = (): void => this.#receive(queue, queue.decodeAgain());
+      const unit = createUnit({ record, cause: head.raw }, run, queue.source.carriesUpdates === true);
+      this.#failed = { queue, unit: { ...unit, failure } };
     }
-    this.#succeeded();
-    if (head.timestamp > this.#streamTime.value) {
-      this.#streamTime.value = head.timestamp;
-      if (this.#timers.has("stream")) this.#runTimers("stream", head.timestamp);
-    }
+    if (!this.#executor.finish(this.#failed.unit)) return false;
+    this.#failed = null;
     return true;
   }
 
-  #succeeded(): void {
-    this.#undo.clear();
-    if (this.#asked.length === 0) return;
-    const asked = this.#asked;
-    this.#asked = [];
-    for (const one of asked) this.#later.add(one);
-  }
-
-  #revert(): void {
-    this.#undo.revert();
-    this.#asked = [];
-    this.#ports.dropWrites();
-  }
-
-  #failed(queue: InputQueue, raw: RawRecord, reason: DropReason, thrown: unknown): boolean {
-    const { topic, partition } = queue;
-    this.#attempts++;
-    const canRetry = reason === "failed";
-    const operator = nextStep(this.#settings.onError, {
-      attempt: this.#attempts,
-      level: 0,
-      canRetry,
-      draw: this.#ports.random(),
-    });
-    if (operator.kind === "retry") {
-      this.#retryAtMs = this.#ports.wallMs() + operator.delayMs;
-      return false;
-    }
-    this.#retryAtMs = 0;
-    const error = thrown instanceof Error ? thrown : new Error(String(thrown));
-    const place = `${topic}-${partition} at offset ${raw.offset}`;
-    if (operator.kind === "stop") throw stopError(place, error);
-    const name = error instanceof StepError ? error.step : `read ${topic}`;
-    if (operator.kind === "deadLetter")
-      this.#ports.deadLetter({ topic, partition, raw, attempts: this.#attempts, error });
-    this.#noteFailure(name, reason, error);
-    return true;
-  }
-
-  #noteFailure(operator: string, reason: DropReason, error: Error): void {
-    const { topic, partition, offset } = this.record;
-    this.dropped.add(operator, reason, this.record, error);
-    this.#ports.onFailed({ step: operator, reason, topic, partition, offset, error });
-  }
-
-  #runTimers(clock: Schedule["clock"], nowMs: number): void {
-    this.#clearRecord(nowMs);
-    this.#ports.markWrites();
+  #attempt(queue: InputQueue, head: HeadRecord): Failure | null {
+    if (head.problem !== null)
+      return { error: errorOf(head.error), reason: head.problem, canRetry: false, isEarlier: false };
+    const executor = this.#executor;
+    describe(this.record, queue, head);
+    executor.begin(head.raw);
     try {
-      this.#timers.reach(clock, nowMs);
-      this.#succeeded();
+      this.#receive(queue, head);
     } catch (error) {
-      this.#revert();
-      this.#giveUp(error, clock === "stream" ? "a timer of stream time" : "a timer of the clock");
+      return executor.rollBack(error);
     }
+    executor.succeed();
+    return null;
   }
 
-  /** What follows is caused by no record. */
-  #clearRecord(timestamp: number): void {
-    this.record.clear(timestamp);
-    this.#raw = null;
+  #receive({ source }: InputQueue, { key, value, timestamp }: HeadRecord): void {
+    this.#sources.get(source)!.receive(key, value, timestamp);
+    if (timestamp > this.#streamTime.highest) this.#streamTime.reach(timestamp);
   }
 
-  /** Nothing can be tried again: it is counted, unless the program wants to stop. */
-  #giveUp(error: unknown, what: string): void {
-    const stages = this.#settings.onError.stages;
-    const asked = error instanceof Error ? error : new Error(String(error));
-    if (stages.length === 0 || stages.some(({ kind }) => kind === "stop")) throw stopError(what, asked);
-    this.#noteFailure(error instanceof StepError ? error.step : what, "failed", asked);
+  #onDropped(step: string, reason: DropReason, record: RecordView, error: Error | null): void {
+    this.dropped.add(step, reason, record, error);
+    const { topic, partition, offset } = record;
+    if (error === null) this.#ports.onDropped(step, reason, record);
+    else this.#ports.onFailed({ step, reason, topic, partition, offset, error });
   }
 
-  /** The clock has gone on. */
+  /**
+   * Emits the cached table updates, and runs all pending work. Returns true if nothing is left, so that the
+   * task can be committed. Otherwise call it again after `wake` or at `flushDueMs`. Throws StreamsError to
+   * stop.
+   */
+  flush(): boolean {
+    const executor = this.#executor;
+    while (executor.runPending()) {
+      const cache = this.#caches.find(({ isEmpty }) => !isEmpty);
+      if (cache === undefined) return executor.calls.isEmpty;
+      for (const update of cache.takeUpdates()) executor.schedule(update);
+    }
+    return false;
+  }
+
+  // ---- Time ----
+
+  /** Does what the wall clock has made due. Throws StreamsError to stop. */
   tick(): void {
+    if (!this.#executor.runPending()) return;
     const nowMs = this.#ports.wallMs();
-    if (this.#timers.has("wall")) this.#runTimers("wall", nowMs);
-    if (nowMs >= this.#passesTimeAtMs()) this.#passTime(nowMs);
+    if (this.#timers.has("wall")) this.#scheduleTimers("wall", nowMs);
+    // Updates that are still cached would be late once time has advanced.
+    if (nowMs >= this.#idleStepDueMs() && this.flush()) this.#followClock(nowMs);
+    this.#executor.runPending();
   }
 
-  /** When the records have stopped for long enough; infinity: never. */
-  #passesTimeAtMs(): number {
+  #scheduleTimers(clock: Schedule["clock"], nowMs: number): void {
+    for (const timer of this.#timers.takeDue(clock, nowMs)) {
+      const run = (): void => (timer.isCanceled ? undefined : timer.run(nowMs));
+      this.#executor.schedule(silentResult(timer.name, nowMs, run));
+    }
+  }
+
+  #idleSinceMs(): number {
+    return this.queues.reduce((since, { emptySinceMs }) => Math.max(since, emptySinceMs ?? 0), 0);
+  }
+
+  #idleStepDueMs(): number {
     const { closeIdleAfterMs } = this.#settings;
-    if (closeIdleAfterMs === null || this.#streamTime.value < 0) return Number.POSITIVE_INFINITY;
-    if (
-      !this.queues.every(({ size, topic, partition }) => size === 0 && this.#ports.isRead(topic, partition))
-    )
-      return Number.POSITIVE_INFINITY;
-    const sinceMs = Math.max(...this.queues.map(({ emptySinceMs }) => emptySinceMs ?? 0));
-    // After that, in operators.
-    return Math.max(sinceMs + closeIdleAfterMs, this.#timePassedAtMs + idleStepMs);
+    if (closeIdleAfterMs === null || this.#streamTime.value < 0) return never;
+    if (this.hasAsyncCalls || this.#times.isHeldBack) return never;
+    const isIdle = ({ size, topic, partition }: InputQueue): boolean =>
+      size === 0 && this.#ports.isCaughtUp(topic, partition);
+    if (!this.queues.every(isIdle)) return never;
+    return Math.max(this.#idleSinceMs() + closeIdleAfterMs, this.#idleStepAtMs + idleStepMs);
   }
 
-  /** The times of the operators go on with the clock, so that windows close. */
-  #passTime(nowMs: number): void {
-    const sinceMs = Math.max(
-      this.#timePassedAtMs,
-      ...this.queues.map(({ emptySinceMs }) => emptySinceMs ?? 0),
-    );
-    this.#timePassedAtMs = nowMs;
-    const reached = this.#streamTime.value + nowMs - sinceMs;
-    this.#clearRecord(reached);
-    this.#ports.markWrites();
-    try {
-      for (const time of this.#times.values()) if (time.value >= 0) time.reach(reached);
-      this.#succeeded();
-    } catch (error) {
-      this.#revert();
-      this.#giveUp(error, "the closing of windows");
-    }
+  #followClock(nowMs: number): void {
+    const elapsedMs = nowMs - Math.max(this.#idleStepAtMs, this.#idleSinceMs());
+    const target = Math.floor(this.#streamTime.value + elapsedMs);
+    this.#idleStepAtMs = nowMs;
+    this.#times.watermark = Math.max(this.#times.watermark, target);
+    this.#advanceTimes(target);
   }
 
-  /** Gives on the results of work that has ended. */
-  finishLater(): void {
-    for (;;) {
-      const pending = this.#later.next();
-      if (pending === null) return;
-      if (!this.#finish(pending)) return;
-    }
+  /** The highest timestamp that waits for the watermark; null if none does. */
+  get heldBackTime(): number | null {
+    return this.#times.isHeldBack ? this.#times.highest : null;
   }
 
-  #finish(pending: PendingWork): boolean {
-    const { work, origin, state, result } = pending;
-    const { raw, ...view } = origin;
-    Object.assign(this.record, view);
-    this.#raw = raw;
-    this.#ports.markWrites();
-    try {
-      if (state === "failed") throw new StepError(pending.operator.label, result);
-      work.done(result);
-      this.#succeeded();
-      this.#later.finish(pending);
-      return true;
-    } catch (error) {
-      this.#revert();
-      return this.#laterFailed(pending, error);
-    }
+  /** No upstream task will send an older record than this, unless it was out of order in its source. */
+  advanceWatermark(watermark: number): void {
+    if (watermark <= this.#times.watermark) return;
+    this.#times.watermark = watermark;
+    this.#advanceTimes(-1);
   }
 
-  #laterFailed(pending: PendingWork, error: unknown): boolean {
-    const failure = { attempt: pending.attempts, level: 0, canRetry: true, draw: this.#ports.random() };
-    const operator = nextStep(this.#settings.onError, failure);
-    if (operator.kind === "retry") {
-      this.#later.retry(pending, this.#ports.wallMs() + operator.delayMs);
-      return false;
-    }
-    const { topic, partition, offset, raw } = pending.origin;
-    const cause = error instanceof Error ? error : new Error(String(error));
-    if (operator.kind === "stop") throw stopError(`${topic}-${partition} at offset ${offset}`, cause);
-    if (operator.kind === "deadLetter" && raw !== null)
-      this.#ports.deadLetter({ topic, partition, raw, attempts: pending.attempts, error: cause });
-    this.#noteFailure(pending.operator.label, "failed", cause);
-    this.#later.finish(pending);
-    return true;
-  }
-
-  /** Before a commit: results that were held back go on, through all following operators. */
-  flush(): void {
-    for (const held of this.#held) {
-      const count = held.begin();
-      for (let index = 0; index < count; index++) {
-        this.#clearRecord(this.#streamTime.value);
-        this.#ports.markWrites();
-        try {
-          held.emit(index);
-          this.#succeeded();
-        } catch (error) {
-          this.#revert();
-          this.#giveUp(error, "a result of a table");
-        }
-      }
+  /** Upstream first, so that what one operator releases is not late for the next. */
+  #advanceTimes(target: number): void {
+    for (const time of this.#times.upstreamFirst()) {
+      const run = (): void => {
+        if (time.highest >= 0) time.reach(target);
+        if (time === this.#streamTime) this.#scheduleTimers("stream", time.value);
+      };
+      this.#executor.schedule(silentResult("stream-time", Math.max(0, target), run));
     }
   }
 }
 
-/** Gives a record to each of them. */
-function inTurn(receivers: readonly Receive[]): Receive {
-  const [first, second] = receivers;
-  if (first === undefined) return () => {};
-  if (second === undefined) return first;
-  return (key, value, timestamp, old) => {
-    for (const receive of receivers) receive(key, value, timestamp, old);
-  };
+function describe(record: RecordView, queue: InputQueue, { raw, timestamp }: HeadRecord): void {
+  record.topic = queue.topic;
+  record.partition = queue.partition;
+  record.offset = raw.offset;
+  record.timestamp = timestamp;
+  record.headers = raw.headers;
+  record.partitionTime = queue.time;
 }
 
-function stopError(place: string, error: Error): StreamsError {
-  const advice = "correct the function, or give `onError` another policy, such as skip() or deadLetter()";
-  return new StreamsError("STEP_FAILED", `${place}: ${error.message}; ${advice}`, error);
+/** Work that has no record of its own, so that its dead letter has neither key nor value. */
+function silentResult(name: string, timestamp: number, run: () => void): DerivedResult {
+  return { name, timestamp, isTableUpdate: false, run, encode: () => ({ key: null, value: null }) };
 }

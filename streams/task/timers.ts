@@ -1,43 +1,58 @@
-// core: what operators do whenever some time has passed: of the records, or of the clock.
+// core: the timers of a task's processors, which fire by stream time or by the wall clock.
+import type { UndoLog } from "../state/undo-log.ts";
 import type { Schedule } from "../topology/operator.ts";
 
-interface Timer {
-  readonly schedule: Schedule;
+export interface Timer {
+  /** The name of its processor. */
+  readonly name: string;
+  readonly everyMs: number;
   readonly run: (nowMs: number) => void;
   dueMs: number;
+  isCanceled: boolean;
 }
 
 export class Timers {
-  readonly #timers = new Map<Schedule["clock"], Set<Timer>>([
-    ["stream", new Set()],
-    ["wall", new Set()],
-  ]);
+  readonly #timers: Record<Schedule["clock"], Timer[]> = { stream: [], wall: [] };
+  readonly #undo: UndoLog;
 
-  /** For stream time the first call comes with the first record. Returns what ends it. */
-  add(schedule: Schedule, wallMs: number, run: (nowMs: number) => void): () => void {
-    const timers = this.#timers.get(schedule.clock)!;
-    const dueMs = schedule.clock === "stream" ? 0 : wallMs + schedule.everyMs;
-    const timer = { schedule, run, dueMs };
-    timers.add(timer);
-    return () => void timers.delete(timer);
+  constructor(undo: UndoLog) {
+    this.#undo = undo;
+  }
+
+  /** Returns a function that cancels the timer. A rollback undoes both adding and canceling. */
+  add(clock: Schedule["clock"], given: Omit<Timer, "isCanceled">): () => void {
+    const timer = { ...given, isCanceled: false };
+    this.#undo.append(this.#timers[clock], timer);
+    return () => {
+      if (timer.isCanceled) return;
+      timer.isCanceled = true;
+      this.#undo.add(() => {
+        timer.isCanceled = false;
+      });
+    };
   }
 
   has(clock: Schedule["clock"]): boolean {
-    return this.#timers.get(clock)!.size > 0;
+    return this.#timers[clock].length > 0;
   }
 
-  /** One call makes up for all that were missed. */
-  reach(clock: Schedule["clock"], nowMs: number): void {
-    for (const timer of this.#timers.get(clock)!) {
-      if (nowMs < timer.dueMs) continue;
-      const { everyMs } = timer.schedule;
-      timer.dueMs += (Math.floor((nowMs - timer.dueMs) / everyMs) + 1) * everyMs;
-      timer.run(nowMs);
-    }
+  /**
+   * Returns the timers that are due, and schedules their next call. One call makes up for all that were
+   * missed. Call it between units of work.
+   */
+  takeDue(clock: Schedule["clock"], nowMs: number): Timer[] {
+    const timers = this.#timers[clock].filter(({ isCanceled }) => !isCanceled);
+    this.#timers[clock] = timers;
+    const due = timers.filter(({ dueMs }) => dueMs <= nowMs);
+    for (const timer of due)
+      timer.dueMs += (Math.floor((nowMs - timer.dueMs) / timer.everyMs) + 1) * timer.everyMs;
+    return due;
   }
 
-  /** When the clock is due next; infinity: never. */
+  /** When the next wall-clock timer is due; infinity if there is none. */
   get nextWallMs(): number {
-    return Math.min(...[...this.#timers.get("wall")!].map(({ dueMs }) => dueMs));
+    let next = Number.POSITIVE_INFINITY;
+    for (const { dueMs, isCanceled } of this.#timers.wall) if (!isCanceled) next = Math.min(next, dueMs);
+    return next;
   }
 }

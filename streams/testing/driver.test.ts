@@ -56,10 +56,10 @@ describe("async operators", () => {
     open.get(3)!();
     await new Promise((resolve) => setTimeout(resolve));
     driver.commit();
-    expect(values(driver)).toEqual([]);
+    expect(values(driver)).toEqual([3]);
     open.get(1)!();
     await driver.settle();
-    expect(values(driver)).toEqual([3, 1, 2]);
+    expect(values(driver)).toEqual([1, 2]);
   });
 
   it("fail as others do", async () => {
@@ -142,23 +142,21 @@ describe("a record that fails", () => {
       numbers
         .groupByKey()
         .sum("sums", (value) => value)
-        .toStream()
-        .filter((sum) => {
-          if (sum === 7) throw new Error("not seven");
-          return true;
-        })
         .mapValues((sum) => `sum ${sum}`)
         .to(output);
+      numbers.forEach((value) => {
+        if (value === 4) throw new Error("not four");
+      });
     });
     const driver = new StreamsDriver(app, { onError: skip() });
     for (const value of [3, 4, 5]) driver.pipe(input, { key: "a", value });
     expect(values(driver)).toEqual([3, "sum 3", 5, "sum 8"]);
     expect(driver.dropped()).toMatchObject([
       {
-        step: "filter after sums",
+        step: "peek after in",
         reason: "failed",
         count: 1,
-        example: { offset: 1, error: "filter after sums: not seven" },
+        example: { offset: 1, error: "peek after in: not four" },
       },
     ]);
   });

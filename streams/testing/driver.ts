@@ -1,26 +1,30 @@
-// shell: runs an application without a cluster, for tests: one partition of each topic, a clock that the test
-// moves, and results at once.
+// shell: runs an application without a cluster, for tests. It drives the same tasks as a cluster does, with
+// one partition per topic and a clock that the test moves.
 import { type FailurePolicy, stop } from "../../client/run/failure-policy.ts";
 import type { AnyTopic, KeyOf, ValueOf } from "../../client/topics/topic.ts";
 import type { StreamsDefinition } from "../dsl/definition.ts";
 import { nodeOf } from "../dsl/graph.ts";
 import type { Table, TopicFor } from "../dsl/streams-and-tables.ts";
-import { StreamsError } from "../errors.ts";
-import { withTimestamp } from "../state/entry.ts";
+import { StepError, StreamsError } from "../errors.ts";
+import { payloadBytesMax, refusalOf } from "../runtime/record-limits.ts";
+import { textOf, withTimestamp } from "../state/entry.ts";
 import { EntryStore } from "../state/entry-store.ts";
 import type { Store } from "../state/store.ts";
 import type { StoreSpec } from "../state/store-spec.ts";
 import { TableStore } from "../state/table-store.ts";
 import { UndoLog } from "../state/undo-log.ts";
 import type { DroppedRecords } from "../task/dropped-records.ts";
+import type { RawRecord } from "../task/input-queue.ts";
 import type { RecordHeader } from "../task/record-view.ts";
 import { type FailedRecord, Task, type TaskPorts } from "../task/task.ts";
-import type { OutputRecord, OutputTopic } from "../topology/operator.ts";
+import type { OutputRecord, OutputTopic, SourceSpec } from "../topology/operator.ts";
+import { DriverTopics } from "./driver-topics.ts";
 
 /** A record for `driver.pipe`. */
 export interface DriverInput<Key, Value> {
   readonly key: Key;
-  readonly value: Value;
+  /** Null is a tombstone: it deletes the key from a table. */
+  readonly value: Value | null;
   /**
    * In ms since 1970.
    * @default the time of the driver's clock
@@ -40,34 +44,40 @@ export interface DriverOutput<Key, Value> {
 
 export interface DriverOptions {
   /**
-   * What the clock shows at the beginning, in ms since 1970.
+   * The initial time of the clock, in ms since 1970.
    * @default 0
    */
   readonly nowMs?: number;
   /**
-   * `"each"`: after each record. `"manual"`: when the test calls `commit()`. Until then tables hold their
-   * changes back, as they do in a cluster, and give on the last one of each entry.
+   * `"each"` commits after each record, and tables emit every update. `"manual"` commits when the test calls
+   * `commit()`; as on a cluster, tables then emit only the last update of each key.
    * @default "each"
    */
   readonly commits?: "each" | "manual";
   /**
-   * How long an empty topic holds up the others of its task, in ms.
+   * How long to wait for an empty input before processing the others, in ms.
    * @default 0
    */
   readonly idleWaitMs?: number;
   /**
-   * When no record has come for so long, windows close with the clock, in ms. Null: they wait for records.
+   * After this many ms without records, stream time follows the clock, so that windows close. Null: it waits
+   * for records.
    * @default null
    */
   readonly closeIdleAfterMs?: number | null;
   /**
-   * What happens to a record that fails.
+   * What happens to a record or result that fails.
    * @default stop(): `pipe` throws
    */
   readonly onError?: FailurePolicy;
+  /**
+   * The `max.message.bytes` of all topics, changelogs included.
+   * @default no limit
+   */
+  readonly maxRecordBytes?: number;
 }
 
-interface StoredEntry {
+interface CommittedEntry {
   readonly key: Uint8Array;
   readonly value: Uint8Array;
 }
@@ -77,7 +87,7 @@ interface StoredEntry {
  *
  * @example
  * const driver = new StreamsDriver(app);
- * driver.pipe(lines, { key: null, value: "to be or not to be" });
+ * driver.pipe(lines, { key: null, value: "to be" });
  * expect(driver.read(counts)).toMatchObject([{ key: "to", value: 1 }, { key: "be", value: 1 }]);
  */
 export class StreamsDriver {
@@ -85,197 +95,268 @@ export class StreamsDriver {
   readonly #options: Required<DriverOptions>;
   #nowMs: number;
   #tasks: Task[] = [];
-  /** By topic: the offset of its next record. */
-  readonly #ends = new Map<string, number>();
+  readonly #topics = new DriverTopics();
   readonly #outputs: { readonly to: OutputTopic; readonly record: OutputRecord }[] = [];
-  /** Before that, outputs stay if the record in work fails. */
-  #mark = 0;
-  readonly #written: { readonly topic: string; readonly record: OutputRecord }[] = [];
-  /** By store: what has been committed. */
-  readonly #entries = new Map<string, Map<string, StoredEntry>>();
-  readonly #times = new Map<string, ReadonlyMap<string, number>>();
-  /** By topic: the greatest time of its records. */
+  /** The committed entries, by store. */
+  readonly #entries = new Map<string, Map<string, CommittedEntry>>();
+  /** The committed stream times, by task and by topic. */
+  readonly #taskTimes = new Map<string, ReadonlyMap<string, number>>();
   readonly #topicTimes = new Map<string, number>();
-  readonly #globalStores = new Map<string, TableStore>();
-  readonly #failed: FailedRecord[] = [];
+  readonly #globalTables = new Map<string, TableStore>();
+  readonly #deadLetters: FailedRecord[] = [];
+  #committedLetters = 0;
+  /** A commit was requested, and waits for pending work. */
+  #isCommitDue = false;
   #onWake: () => void = () => {};
 
   /** Throws `StreamsError` if the topology cannot work. */
   constructor(app: StreamsDefinition, options: DriverOptions = {}) {
-    const defaults = { nowMs: 0, commits: "each", idleWaitMs: 0, closeIdleAfterMs: null } as const;
+    const { nowMs = 0, commits = "each", idleWaitMs = 0, closeIdleAfterMs = null } = options;
+    const { onError = stop(), maxRecordBytes = Number.POSITIVE_INFINITY } = options;
     this.#app = app;
-    this.#options = { ...defaults, onError: stop(), ...options };
-    this.#nowMs = this.#options.nowMs;
-    for (const { store } of app.graph.globalTables)
-      this.#globalStores.set(store.name, new TableStore(store, new UndoLog(), null));
+    this.#options = { nowMs, commits, idleWaitMs, closeIdleAfterMs, onError, maxRecordBytes };
+    this.#nowMs = nowMs;
+    for (const { topic, store } of app.graph.globalTables)
+      this.#globalTables.set(topic.name, new TableStore(store, new UndoLog(), null));
     this.#start();
   }
 
   #start(): void {
     const { commits, idleWaitMs, closeIdleAfterMs, onError } = this.#options;
+    const settings = { applicationId: this.#app.id, onError, idleWaitMs, closeIdleAfterMs };
     this.#tasks = this.#app.graph.topology.subTopologies().map(({ number, operators, sources }) => {
-      const id = { subTopology: number, partition: 0 };
-      const times = this.#times.get(`${number}`) ?? new Map();
-      const holdsResults = commits === "manual";
-      const settings = { id, operators, holdsResults, onError, idleWaitMs, closeIdleAfterMs, times };
-      const task = new Task({ ...settings, aheadMaxMs: Number.POSITIVE_INFINITY }, this.#ports());
-      for (const source of sources)
-        for (const topic of source.topics)
-          task.addQueue(source, topic, 0, this.#ends.get(topic) ?? 0, this.#topicTimes.get(topic));
+      const task = new Task(
+        {
+          ...settings,
+          id: { subTopology: number, partition: 0 },
+          operators,
+          cachesUpdates: commits === "manual",
+          aheadMaxMs: Number.POSITIVE_INFINITY,
+          times: this.#taskTimes.get(`${number}_0`) ?? new Map(),
+        },
+        this.#ports(),
+      );
+      for (const source of sources) for (const topic of source.topics) this.#addQueue(task, source, topic);
       return task;
     });
   }
 
+  #addQueue(task: Task, source: SourceSpec, topic: string): void {
+    const { position, records, end } = this.#topics.pending(topic);
+    task.addQueue(source, topic, 0, position, this.#topicTimes.get(topic)).add(records, end);
+  }
+
   #ports(): TaskPorts {
+    const limits = { recordBytesMax: this.#options.maxRecordBytes, needsKey: false };
     return {
       wallMs: () => this.#nowMs,
       random: () => 0.5,
-      tableStore: (spec, undo) => this.#load(spec, new TableStore(spec, undo, null)),
-      entryStore: (spec, undo) => this.#load(spec, new EntryStore(spec, undo)),
-      globalStore: (spec) => this.#globalStores.get(spec.name)!,
-      writer: (to) => (record) => void this.#outputs.push({ to, record }),
-      markWrites: () => {
-        this.#mark = this.#outputs.length;
+      tableStore: (spec, undo) => this.#restore(new TableStore(spec, undo, null)),
+      entryStore: (spec, undo) => this.#restore(new EntryStore(spec, undo)),
+      globalStore: (spec) => this.#globalStore(spec),
+      changelogBytesMax: () => payloadBytesMax(limits),
+      writer: (to, undo) => (record) => {
+        const refusal = refusalOf(limits, record);
+        if (refusal !== null) throw new StepError(`write to ${to.name}`, new Error(refusal));
+        undo.append(this.#outputs, { to, record });
       },
-      dropWrites: () => {
-        this.#outputs.length = this.#mark;
-      },
-      deadLetter: (failed) => void this.#failed.push(failed),
+      deadLetter: (failed) => void this.#deadLetters.push(failed),
       onFailed: () => {},
-      isRead: () => true,
+      onDropped: () => {},
+      isCaughtUp: () => true,
       wake: () => this.#onWake(),
     };
   }
 
-  #load<T extends TableStore | EntryStore>(spec: StoreSpec, store: T): T {
-    for (const { key, value } of this.#entries.get(spec.name)?.values() ?? []) store.load(key, value);
+  #restore<T extends TableStore | EntryStore>(store: T): T {
+    for (const { key, value } of this.#entries.get(store.spec.name)?.values() ?? []) store.load(key, value);
     return store;
   }
 
-  /** Gives a record to the application, and runs it until nothing is left to do. Throws `StreamsError`. */
+  #globalStore(spec: StoreSpec): TableStore {
+    return [...this.#globalTables.values()].find((store) => store.spec === spec)!;
+  }
+
+  /**
+   * Sends a record to a source topic, and runs the application until it has nothing left to do. Throws
+   * `StreamsError` if the application does not read the topic, or if `onError` stops it.
+   *
+   * @example
+   * driver.pipe(customers, { key: "ada", value: { city: "London" } });
+   * driver.pipe(customers, { key: "ada", value: null });
+   */
   pipe<Key, Value>(topic: TopicFor<Key, Value>, record: DriverInput<NoInfer<Key>, NoInfer<Value>>): void {
     this.add(topic, record);
     this.run();
   }
 
-  /** Puts a record into a topic and does not run the application: `run` does that. */
+  /**
+   * As `pipe`, but leaves the record in its topic until `run`. Use it to test a backlog in several topics.
+   *
+   * @example
+   * driver.add(orders, { key: "ada", value: order, timestamp: 20 });
+   * driver.add(customers, { key: "ada", value: customer, timestamp: 10 });
+   * driver.run();
+   */
   add<Key, Value>(topic: TopicFor<Key, Value>, input: DriverInput<NoInfer<Key>, NoInfer<Value>>): void {
     const { key, value, timestamp = this.#nowMs, headers = [] } = input;
+    if (!this.#isRead(topic.name))
+      throw new StreamsError("WRONG_TOPIC", `pipe: the application does not read the topic ${topic.name}`);
     const encoded = {
       key: key === null ? null : topic.key.encode(key),
       value: value === null ? null : topic.value.encode(value),
-      timestamp,
-      headers,
     };
-    if (this.#deliver(topic.name, encoded)) return;
-    throw new StreamsError("WRONG_TOPIC", `pipe: the application does not read the topic ${topic.name}`);
+    this.#deliver(topic.name, this.#topics.append(topic.name, { ...encoded, timestamp, headers }, "test"));
   }
 
-  /** False: nothing reads the topic. */
-  #deliver(topic: string, { key, value, timestamp, headers = [] }: OutputRecord): boolean {
-    const offset = this.#ends.get(topic) ?? 0;
-    this.#ends.set(topic, offset + 1);
-    let isRead = false;
-    for (const task of this.#tasks) {
-      for (const queue of task.queues) {
-        if (queue.topic !== topic) continue;
-        queue.add([{ offset, timestamp, key, value, headers }], offset + 1);
-        isRead = true;
-      }
-    }
-    for (const { topic: global, store } of this.#app.graph.globalTables) {
-      if (global.name !== topic || key === null) continue;
-      const entries = this.#globalStores.get(store.name)!;
-      entries.set(
-        entries.find(store.key.decode(key)),
-        value === null ? null : store.value.decode(value),
-        timestamp,
-      );
-      isRead = true;
-    }
-    return isRead;
+  #isRead(topic: string): boolean {
+    return (
+      this.#globalTables.has(topic) ||
+      this.#tasks.some(({ queues }) => queues.some((queue) => queue.topic === topic))
+    );
   }
 
-  /** Works on everything that waits in topics. */
+  #deliver(topic: string, record: RawRecord): void {
+    for (const { queues } of this.#tasks)
+      for (const queue of queues) if (queue.topic === topic) queue.add([record], record.offset + 1);
+    const global = this.#globalTables.get(topic);
+    if (global === undefined) return;
+    const error = global.mirror(record);
+    if (error === null) return;
+    const view = { ...record, topic, partition: 0 };
+    this.#tasks[0]?.dropped.add(`read ${topic}`, "cannot be decoded", view, error);
+  }
+
+  /**
+   * Processes everything that is waiting in topics.
+   *
+   * @example
+   * driver.add(orders, { key: "ada", value: order });
+   * driver.run();
+   */
   run(): void {
-    const { commits } = this.#options;
-    while (this.#tasks.some((task) => task.process(1) > 0 && this.#worked(commits === "each"))) {
-      // Records in internal topics follow.
+    for (let hasWorked = true; hasWorked; ) {
+      this.#isCommitDue ||= this.#options.commits === "each";
+      if (this.#isCommitDue) this.#tryCommit();
+      hasWorked = this.#deliverOutputs();
+      const before = this.#unitCount;
+      this.#tasks.some((task) => task.process(1) > 0);
+      hasWorked ||= this.#unitCount > before;
     }
   }
 
-  #worked(commits: boolean): true {
-    if (commits) this.#commitTasks();
-    this.#deliverOutputs();
-    return true;
+  get #unitCount(): number {
+    return this.#tasks.reduce((sum, { unitCount }) => sum + unitCount, 0);
   }
 
-  /** Writes what the application holds back, as a cluster does regularly. */
+  /**
+   * Emits the cached table updates and commits, as a cluster does at intervals. While async calls or retries
+   * are pending, the commit waits for them.
+   *
+   * @example
+   * const driver = new StreamsDriver(app, { commits: "manual" });
+   * driver.pipe(lines, { key: null, value: "to be or not to be" });
+   * driver.commit();
+   */
   commit(): void {
-    this.#worked(true);
+    this.#isCommitDue = true;
     this.run();
   }
 
-  #commitTasks(): void {
+  #tryCommit(): void {
+    if (!this.#tasks.map((task) => task.flush()).every(Boolean)) return;
+    this.#isCommitDue = false;
+    this.#deliverOutputs();
+    const positions = new Map<string, number>();
     for (const task of this.#tasks) {
-      task.flush();
-      for (const store of task.stores) this.#keep(store);
-      this.#times.set(task.name.split("_")[0]!, task.times);
-      for (const { topic, time } of task.queues) this.#topicTimes.set(topic, time);
+      for (const store of task.stores) this.#save(store);
+      this.#taskTimes.set(task.name, task.times);
+      for (const { topic, time, position } of task.queues) {
+        this.#topicTimes.set(topic, time);
+        positions.set(topic, position);
+      }
     }
+    this.#topics.commit(positions);
+    this.#committedLetters = this.#deadLetters.length;
   }
 
-  #keep(store: Store): void {
+  #save(store: Store): void {
     const { name, kind } = store.spec;
-    const entries = this.#entries.get(name) ?? new Map<string, StoredEntry>();
+    const entries = this.#entries.get(name) ?? new Map<string, CommittedEntry>();
     this.#entries.set(name, entries);
     for (const { key, value, timestamp } of store.takeChanges()) {
-      const id = Buffer.from(key).toString("hex");
-      if (value === null) entries.delete(id);
-      else entries.set(id, { key, value: kind === "table" ? withTimestamp(timestamp, value) : value });
+      if (value === null) entries.delete(textOf(key));
+      else
+        entries.set(textOf(key), { key, value: kind === "table" ? withTimestamp(timestamp, value) : value });
     }
   }
 
-  #deliverOutputs(): void {
+  /** Returns false if there were none. */
+  #deliverOutputs(): boolean {
     const outputs = this.#outputs.splice(0);
-    this.#mark = 0;
-    for (const { to, record } of outputs) {
-      if (!to.isInternal) this.#written.push({ topic: to.name, record });
-      this.#deliver(to.name, record);
-    }
+    for (const { to, record } of outputs)
+      this.#deliver(to.name, this.#topics.append(to.name, record, to.isInternal ? "repartition" : "sink"));
+    return outputs.length > 0;
   }
 
-  /** Moves the clock, and runs what is then due. */
+  /**
+   * Moves the clock, and runs the timers, retries and idle windows that are then due.
+   *
+   * @example
+   * driver.advance(60_000);
+   */
   advance(ms: number): void {
     this.#nowMs += ms;
     for (const task of this.#tasks) task.tick();
-    this.#worked(this.#options.commits === "each");
     this.run();
   }
 
-  /** Waits for the functions of `mapAsync`, `mapValuesAsync` and `forEachAsync`. */
+  /**
+   * Waits for the calls of `mapAsync`, `mapValuesAsync` and `forEachAsync`. If a call or a derived result has
+   * to be retried, it moves the clock past the backoff.
+   *
+   * @example
+   * driver.pipe(orders, { key: "ada", value: order });
+   * await driver.settle();
+   */
   async settle(): Promise<void> {
-    while (this.#tasks.some(({ hasLaterWork }) => hasLaterWork)) {
-      await new Promise<void>((resolve) => {
-        this.#onWake = resolve;
-      });
-      for (const task of this.#tasks) task.finishLater();
-      this.#worked(this.#options.commits === "each");
-      this.run();
+    for (this.run(); this.#tasks.some((task) => task.hasAsyncCalls || task.isRetrying); this.run()) {
+      if (this.#tasks.some(({ hasRunningCalls }) => hasRunningCalls)) {
+        await new Promise<void>((resolve) => {
+          this.#onWake = resolve;
+        });
+        continue;
+      }
+      const retryAtMs = Math.min(...this.#tasks.map(({ flushDueMs }) => flushDueMs));
+      if (retryAtMs === Number.POSITIVE_INFINITY) return;
+      this.advance(Math.max(0, Math.ceil(retryAtMs - this.#nowMs)));
     }
   }
 
-  /** Ends the application and starts it again, with what was committed. */
+  /**
+   * Simulates a crash under `exactlyOnce`. What was not committed is discarded, and the records since the
+   * last commit are processed again by the next `run` or `pipe`.
+   *
+   * @example
+   * driver.restart();
+   * expect(driver.get(counts, "be")).toBe(2);
+   */
   restart(): void {
+    this.#outputs.length = 0;
+    this.#deadLetters.length = this.#committedLetters;
+    this.#isCommitDue = false;
+    this.#topics.abort();
     this.#start();
   }
 
-  /** Returns the records that were written to a topic since the last call. */
+  /**
+   * Returns the records that the application has written to a topic since the last call.
+   *
+   * @example
+   * expect(driver.read(counts)).toMatchObject([{ key: "be", value: 1 }]);
+   */
   read<T extends AnyTopic>(topic: T): DriverOutput<KeyOf<T>, ValueOf<T>>[] {
-    const found = this.#written.filter((written) => written.topic === topic.name);
-    const others = this.#written.filter((written) => written.topic !== topic.name);
-    this.#written.splice(0, this.#written.length, ...others);
-    return found.map(({ record: { key, value, timestamp, headers = [] } }) => ({
+    return this.#topics.takeUnread(topic.name).map(({ key, value, timestamp, headers }) => ({
       topic: topic.name,
       key: (key === null ? null : topic.key.decode(key)) as KeyOf<T>,
       value: (value === null ? null : topic.value.decode(value)) as ValueOf<T>,
@@ -284,7 +365,7 @@ export class StreamsDriver {
     }));
   }
 
-  /** Returns the entry of a table; null: there is none. */
+  /** Returns the value of a key in a table, or null. */
   get<Key, Value>(table: Table<Key, Value>, key: Key): Value | null {
     const node = nodeOf(table);
     if (node?.kind !== "table") throw new StreamsError("STORE_UNAVAILABLE", "get: this is no table");
@@ -293,13 +374,23 @@ export class StreamsDriver {
     return (view(task, "current")(key, Number.POSITIVE_INFINITY)?.value ?? null) as Value | null;
   }
 
-  /** Records without an effect, by operator and reason. */
+  /**
+   * Counts the records that had no effect since the last restart, by operator and reason.
+   *
+   * @example
+   * expect(driver.dropped()).toMatchObject([{ step: "per-minute", reason: "late", count: 1 }]);
+   */
   dropped(): DroppedRecords[] {
     return this.#tasks.flatMap(({ dropped }) => dropped.all);
   }
 
-  /** Records that `deadLetter()` has given up. */
+  /**
+   * Returns the records and results that `deadLetter()` has given up.
+   *
+   * @example
+   * expect(driver.deadLetters()).toMatchObject([{ topic: "orders", raw: { offset: 3 } }]);
+   */
   deadLetters(): readonly FailedRecord[] {
-    return this.#failed;
+    return this.#deadLetters;
   }
 }

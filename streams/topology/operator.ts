@@ -1,4 +1,4 @@
-// core: an operator of a topology: what it reads, what it stores, and how it starts in a task.
+// core: an operator of a topology: what it reads, what it stores, and what it can use once it runs in a task.
 import type { Codec } from "../../client/topics/codecs.ts";
 import type { EntryStore } from "../state/entry-store.ts";
 import type { StoreSpec } from "../state/store-spec.ts";
@@ -9,50 +9,82 @@ import type { StreamTime } from "../task/stream-time.ts";
 export type AnyCodec = Codec<unknown, unknown>;
 
 /**
- * Gives a record to an operator. For a table it is a change of an entry: `value` null deletes it, and `old`
- * is the value before, null if there was none; undefined: it is not known, because the table is not stored.
+ * Passes a record to an operator. For a table it is an update: a null `value` deletes the key, and `old` is
+ * the previous value, or null. `old` is undefined if the table is not stored, and `outOfOrder` for an update
+ * of a versioned table that is not the key's latest.
  */
 export type Receive = (key: unknown, value: unknown, timestamp: number, old?: unknown) => void;
 
-/** Why a record has no effect. */
-export type DropReason = "no key" | "no value" | "late" | "timestamp" | "cannot be decoded" | "failed";
+export const outOfOrder: unique symbol = Symbol("out of order");
 
-/** What an operator can use in its task. */
+/** Why a record has no effect. */
+export type DropReason =
+  | "no key"
+  | "no value"
+  | "no match"
+  | "late"
+  | "timestamp"
+  | "cannot be decoded"
+  | "failed";
+
+/** What an operator can use in its task. If the current unit of work fails, all of it is rolled back. */
 export interface TaskContext {
   readonly partition: number;
-  /** The record in work, as functions of the program see it. */
+  /** The current record, as user functions see it. */
   readonly record: RecordView;
-  /** Results of tables leave at the next commit, only the last of each entry. */
-  readonly holdsResults: boolean;
-  wallMs(): number;
+  /** The value bytes of the input record, for an operator that directly follows a source. */
+  readonly sourceBytes: Uint8Array | null;
+  /** True if tables emit only the last update of each key, at a commit. */
+  readonly cachesUpdates: boolean;
+  /** True if derived results are waiting behind one that has failed. */
+  readonly hasBacklog: boolean;
+  /** False between units of work. */
+  readonly isInUnit: boolean;
   tableStore(spec: StoreSpec): TableStore;
   entryStore(spec: StoreSpec): EntryStore;
-  /** The entries of a global table. */
   globalStore(spec: StoreSpec): TableStore;
-  /** Something that several operators of the task have together. */
+  /** One instance of something for all operators of the task that name the same owner. */
   shared<T>(owner: object, make: () => T): T;
-  /**
-   * The stream time of an operator. It is kept over restarts. `onAdvance`: also when it goes on by itself.
-   */
+  /** An operator's stream time. `onAdvance` also runs when it advances without a record. */
   time(name: string, onAdvance?: () => void): StreamTime;
-  /** If the record in work fails, `revert` is called. */
-  onFailure(revert: () => void): void;
-  /** Called before each commit, for results that are held back. Operators before others come first. */
-  onFlush(held: HeldResults): void;
-  /** Calls `run` for the passing of stream time or of the clock, until it is stopped. */
-  every(schedule: Schedule, run: (nowMs: number) => void): () => void;
-  drop(operator: NamedOperator, reason: DropReason): void;
-  /** Returns what writes records to a topic. They are gone if the record in work fails. */
+  /** Registers how to undo a change to the operator's own data structures. */
+  onRollback(undo: () => void): void;
+  /** The cache is emptied before each commit. */
+  addCache(cache: UpdateCache): void;
+  /** Starts a timer for the processor `name`. Returns a function that cancels it. */
+  every(name: string, schedule: Schedule, run: (nowMs: number) => void): () => void;
+  /** Counts the current record as dropped or, with a timestamp, an earlier one from a store. */
+  drop(operator: NamedOperator, reason: DropReason, timestamp?: number): void;
   writer(to: OutputTopic): (record: OutputRecord) => void;
-  /** Starts work that the next commit waits for. */
-  later(operator: NamedOperator, work: AsyncCall): void;
+  /** Runs a result as a unit of its own. It never throws: a failure goes to the error policy. */
+  emit(result: DerivedResult): void;
+  /** Rolls back what `run` has done if it throws, for callers that may catch the error and carry on. */
+  atomically(run: () => void): void;
+  /** Starts an async call, which the next commit waits for. */
+  call(call: AsyncCall): void;
+  /**
+   * Runs a part of a table update. Normally its failure fails the update. Once the update has been given up,
+   * the part is rolled back instead and returns null, so that its value counts as absent. "earlier" marks a
+   * value from an earlier update, which may have been given up in its time.
+   */
+  tolerate<T>(age: "new" | "earlier", run: () => T): T | null;
 }
 
-/** Each result goes on by itself, so that one that fails does not take the others with it. */
-export interface HeldResults {
-  /** Returns how many there are. */
-  begin(): number;
-  emit(index: number): void;
+/** A record that an operator produces from its state, rather than directly from an input record. */
+export interface DerivedResult {
+  /** The name of its store or operator, after which its dead-letter topic is named. */
+  readonly name: string;
+  readonly timestamp: number;
+  readonly isTableUpdate: boolean;
+  /** Forwards it. Runs once per attempt, and must pass on a fresh copy each time. */
+  run(): void;
+  /** For its dead letter. */
+  encode(): Pick<OutputRecord, "key" | "value">;
+}
+
+export interface UpdateCache {
+  readonly isEmpty: boolean;
+  takeUpdates(): readonly DerivedResult[];
 }
 
 export interface Schedule {
@@ -61,18 +93,18 @@ export interface Schedule {
 }
 
 export interface AsyncCall {
-  /** Of the operator. Beyond it, the task takes no further records. */
+  readonly operator: NamedOperator;
+  /** How many calls of the operator may be in flight. The task takes no input while that many are. */
   readonly concurrency: number;
-  /** `done` is called in the order of the calls, or only among those with the same key. */
-  readonly order: "partition" | "key";
-  readonly key: unknown;
-  /** Work that takes longer has failed. */
+  /** Calls with the same lane resume in the order in which they were made. */
+  readonly lane: unknown;
   readonly timeoutMs: number;
   start(): Promise<unknown>;
-  done(result: unknown): void;
+  /** Forwards the result. */
+  resume(result: unknown): void;
 }
 
-/** A topic that an operator writes to; internal ones get the name of the application before theirs. */
+/** A topic that an operator writes to. Internal topics are prefixed with the name of the application. */
 export interface OutputTopic {
   readonly name: string;
   readonly isInternal: boolean;
@@ -93,9 +125,11 @@ export interface SourceSpec {
   readonly isInternal: boolean;
   readonly key: AnyCodec;
   readonly value: AnyCodec;
-  /** A table: null deletes an entry, and is not decoded. */
+  /** For a table a null value is a tombstone, and is not decoded. */
   readonly isTable: boolean;
   readonly time: RecordTime;
+  /** True for an internal topic whose records are table updates: see `TaskContext.tolerate`. */
+  readonly carriesUpdates?: boolean;
 }
 
 /**
@@ -107,7 +141,7 @@ export type RecordTime =
   | "clock"
   | ((value: never, key: never, record: RecordView) => number | null);
 
-/** An internal topic between two operators. */
+/** An internal topic between two sub-topologies. */
 export interface RepartitionSpec {
   readonly name: string;
   /** Null: as many as the widest topic that leads into it. */
@@ -115,26 +149,30 @@ export interface RepartitionSpec {
 }
 
 export interface NamedOperator {
-  /** For messages and pictures. */
+  /** For messages and diagrams. */
   readonly label: string;
 }
 
 export interface Operator extends NamedOperator {
   readonly number: number;
   readonly kind: string;
-  /**
-   * The label of the last operator before it, or of itself, that has a name. Labels of others are made of it.
-   */
+  /** The label of the nearest named operator upstream, or its own. Unnamed ones are labeled after it. */
   readonly origin: string;
   readonly inputs: readonly Operator[];
   readonly stores: readonly StoreSpec[];
   readonly source: SourceSpec | null;
   /** It writes to this topic, or chooses one for each record (`name` null). */
   readonly sink: { readonly name: string | null; readonly repartition: RepartitionSpec | null } | null;
-  /** Its inputs must have as many partitions as each other, and the same keys in them. */
+  /** The topic to which it writes late records. */
+  readonly lateTopic: string | null;
+  /** Its inputs must be co-partitioned. */
   readonly needsSamePartitions: boolean;
-  /** It looks at values only to see whether there is one. */
+  /** It only checks whether a value is null. */
   readonly ignoresValues: boolean;
-  /** Returns what gets the records of its inputs. `next` is what follows the operator. */
+  /**
+   * False if it can share a record with the other followers of its input: it only encodes it, for instance.
+   */
+  readonly needsCopy: boolean;
+  /** Returns the receiver of its inputs' records. `next` leads to the operators that follow it. */
   start(task: TaskContext, next: Receive): Receive;
 }

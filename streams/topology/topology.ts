@@ -1,13 +1,21 @@
-// core: the operators of an application, and the sub-topologies that they fall into. Operators that are
-// connected, or share a store, belong to one sub-topology, and run in the same task.
+// core: the operators of an application, and their sub-topologies. Operators that are connected or share a
+// store belong to one sub-topology, and run in the same task.
 import { topologyError } from "../errors.ts";
 import type { StoreSpec } from "../state/store-spec.ts";
 import type { Operator } from "./operator.ts";
 
-type Defaults = "stores" | "source" | "sink" | "needsSamePartitions" | "ignoresValues" | "origin";
+type Defaults =
+  | "stores"
+  | "source"
+  | "sink"
+  | "needsSamePartitions"
+  | "ignoresValues"
+  | "needsCopy"
+  | "lateTopic"
+  | "origin";
 export type OperatorDefinition = Omit<Operator, "number" | Defaults> & Partial<Pick<Operator, Defaults>>;
 
-/** Kafka's rule for topics, which the names of operators become a sub-topology of. */
+/** Kafka's rule for topic names, of which the names of operators become a part. */
 const namePattern = /^[A-Za-z0-9._-]{1,180}$/;
 
 export class Topology {
@@ -21,6 +29,8 @@ export class Topology {
       sink: null,
       needsSamePartitions: false,
       ignoresValues: false,
+      needsCopy: true,
+      lateTopic: null,
       origin: definition.label,
     };
     const operator = { ...defaults, ...definition, number: this.operators.length };
@@ -28,7 +38,7 @@ export class Topology {
     return operator;
   }
 
-  /** Topics and stores are named after operators, so each name must be there once. */
+  /** Topics and stores are named after operators, so each name must be unique. */
   claimName(name: string, what: string): void {
     if (typeof name !== "string" || !namePattern.test(name)) {
       const text = `${what}: its name is ${JSON.stringify(name)}; topics and stores are named after it`;
@@ -65,7 +75,7 @@ export class SubTopology {
     this.operators = operators;
   }
 
-  /** What it reads, global tables excepted. */
+  /** Its sources, which do not include global tables. */
   get sources() {
     return this.operators.flatMap(({ source }) => (source === null ? [] : [source]));
   }
@@ -75,7 +85,7 @@ export class SubTopology {
   }
 }
 
-/** Which operators belong together. */
+/** Union-find over the numbers of operators. */
 class Groups {
   readonly #parents: number[];
 
@@ -83,7 +93,7 @@ class Groups {
     this.#parents = Array.from({ length: count }, (_, index) => index);
   }
 
-  /** The first one of the group. */
+  /** The lowest number in its group. */
   rootOf(one: number): number {
     let root = one;
     while (this.#parents[root] !== root) root = this.#parents[root]!;
@@ -95,4 +105,12 @@ class Groups {
     const roots = [this.rootOf(one), this.rootOf(other)].sort((a, b) => a - b);
     this.#parents[roots[1]!] = roots[0]!;
   }
+}
+
+/** The operator itself and all that lead to it within its sub-topology. */
+export function upstreamOf(operator: Operator, found = new Set<Operator>()): Set<Operator> {
+  if (found.has(operator)) return found;
+  found.add(operator);
+  for (const input of operator.inputs) upstreamOf(input, found);
+  return found;
 }

@@ -120,8 +120,8 @@ const named: readonly Part[] = [
   },
   {
     name: "streams",
-    about: "an application of Streams whose instances and brokers are killed",
-    files: ["test/process/streams-*.test.ts"],
+    about: "Streams on clusters: restores, queries, generated programs, killed instances and brokers",
+    files: ["test/process/streams-*.test.ts", "test/streams/cluster/**/*.test.ts"],
     needs: [],
     covers: ["streams/", "client/"],
     seconds: 120,

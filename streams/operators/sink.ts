@@ -1,0 +1,60 @@
+// core: operators that write records to the program's topics.
+import type { AnyTopic } from "../../client/topics/topic.ts";
+import { StepError } from "../errors.ts";
+import { copyBytes } from "../task/copy-value.ts";
+import type { RecordView } from "../task/record-view.ts";
+import type { AnyCodec, Operator, OutputRecord, Receive, TaskContext } from "../topology/operator.ts";
+import type { OperatorDefinition } from "../topology/topology.ts";
+import type { Call, OverRecord } from "./stateless.ts";
+import { userFunction } from "./user-function.ts";
+
+/** Writes to a fixed topic, or to the one that a function returns for each record. */
+export function sinkOperator(input: Operator, target: AnyTopic | OverRecord<AnyTopic>): OperatorDefinition {
+  const isFixed = typeof target !== "function";
+  const label = isFixed ? `to ${target.name}` : `to a topic for each record of ${input.origin}`;
+  return {
+    kind: "to",
+    label,
+    inputs: [input],
+    sink: { name: isFixed ? target.name : null, repartition: null },
+    needsCopy: !isFixed,
+    start: (task) => {
+      if (isFixed) return writeTo(task, label, target);
+      const { record } = task;
+      const choose = userFunction(label, target as Call<AnyTopic>);
+      return (key, value, timestamp) => {
+        record.timestamp = timestamp;
+        const topic = choose(value, key, record);
+        if (typeof topic?.name !== "string")
+          throw new StepError(label, new Error("the function should return a topic, made with topic(...)"));
+        writeTo(task, label, topic)(key, value, timestamp);
+      };
+    },
+  };
+}
+
+export function writeTo(task: TaskContext, label: string, topic: AnyTopic): Receive {
+  const write = task.writer({ name: topic.name, isInternal: false });
+  const encode = encoderOf(label, topic.key, topic.value);
+  return (key, value, timestamp) => write(encode(key, value, timestamp, task.record));
+}
+
+type Encode = (key: unknown, value: unknown, timestamp: number, record: RecordView) => OutputRecord;
+
+/** Null bypasses the codecs: it is a record without a key, or a tombstone. */
+export function encoderOf(label: string, keyCodec: AnyCodec, valueCodec: AnyCodec): Encode {
+  return (key, value, timestamp, { headers }) => {
+    try {
+      return { key: encodePart(keyCodec, key), value: encodePart(valueCodec, value), timestamp, headers };
+    } catch (error) {
+      throw new StepError(label, error);
+    }
+  };
+}
+
+/** A codec may return bytes that belong to the object it was given, and that the program then reuses. */
+function encodePart(codec: AnyCodec, part: unknown): Uint8Array | null {
+  if (part === null || part === undefined) return null;
+  const bytes = codec.encode(part);
+  return bytes !== null && typeof part === "object" ? copyBytes(bytes) : bytes;
+}

@@ -1,0 +1,146 @@
+// core: how the updates of a stored table travel downstream. Each is a unit of work of its own: at once, or
+// only the last of each key at the next commit, in the order of those last updates.
+import { decodeStored, type Entry, type Stored, storedBytes } from "../state/entry.ts";
+import type { DerivedResult, Receive, TaskContext, UpdateCache } from "../topology/operator.ts";
+import type { Windowed } from "./windows.ts";
+
+/** The bounds of an entry's window; null for a table without windows. */
+export type BoundsOf = ((entry: Entry) => Omit<Windowed<unknown>, "key">) | null;
+
+export class TableUpdates implements UpdateCache {
+  readonly #task: TaskContext;
+  readonly #send: Receive;
+  readonly #boundsOf: BoundsOf;
+  #cached: Entry[] = [];
+  #updateCount = 0;
+
+  constructor(task: TaskContext, next: Receive, boundsOf: BoundsOf = null) {
+    this.#task = task;
+    this.#send = propagate(task, next);
+    this.#boundsOf = boundsOf;
+    if (task.cachesUpdates) task.addCache(this);
+  }
+
+  /** Call it after the entry has been set. `before` is what it held until then. */
+  changed(entry: Entry, before: Stored): void {
+    const task = this.#task;
+    const { cacheOrder, pendingUpdates } = entry;
+    if (cacheOrder > 0) {
+      entry.cacheOrder = ++this.#updateCount;
+      return;
+    }
+    if (pendingUpdates === 0) entry.emitted = before;
+    entry.pendingUpdates++;
+    task.onRollback(() => {
+      entry.pendingUpdates = pendingUpdates;
+      entry.cacheOrder = 0;
+      if (task.cachesUpdates) this.#cached.pop();
+    });
+    if (!task.cachesUpdates) {
+      task.emit(this.#updateOf(entry));
+      return;
+    }
+    entry.cacheOrder = ++this.#updateCount;
+    this.#cached.push(entry);
+  }
+
+  get isEmpty(): boolean {
+    return this.#cached.length === 0;
+  }
+
+  takeUpdates(): DerivedResult[] {
+    const entries = this.#cached.sort((one, other) => one.cacheOrder - other.cacheOrder);
+    this.#cached = [];
+    for (const entry of entries) entry.cacheOrder = 0;
+    return entries.map((entry) => this.#updateOf(entry));
+  }
+
+  #updateOf(entry: Entry): DerivedResult {
+    const { stored, timestamp } = entry;
+    return this.#resultOf(entry, () => {
+      const old = entry.emitted;
+      entry.emitted = stored;
+      entry.pendingUpdates--;
+      this.#task.onRollback(() => {
+        entry.emitted = old;
+        entry.pendingUpdates++;
+      });
+      // An entry that came and went again is not reported.
+      if (stored !== null || old !== null) this.#forward(entry, stored, timestamp, old);
+    });
+  }
+
+  /** Emits the one result of a window that has closed. */
+  emitFinal(entry: Entry): void {
+    const { stored, timestamp } = entry;
+    this.#task.emit(this.#resultOf(entry, () => this.#forward(entry, stored, timestamp, null)));
+  }
+
+  #forward(entry: Entry, stored: Stored, timestamp: number, old: Stored): void {
+    const { spec } = entry;
+    this.#task.tolerate("new", () => {
+      const key = this.#boundsOf === null ? entry.key : { key: entry.key, ...this.#boundsOf(entry) };
+      this.#send(key, decodeStored(spec, stored), timestamp, decodeStored(spec, old));
+    });
+  }
+
+  #resultOf(entry: Entry, run: () => void): DerivedResult {
+    const { spec, stored, timestamp } = entry;
+    const encode = () => ({ key: this.#keyBytesOf(entry), value: storedBytes(spec, stored) });
+    return { name: spec.name, timestamp, isTableUpdate: true, run, encode };
+  }
+
+  /** A windowed key has the layout of `sessionWindowed`. */
+  #keyBytesOf(entry: Entry): Uint8Array {
+    if (this.#boundsOf === null) return entry.keyBytes;
+    const { start, end } = this.#boundsOf(entry);
+    const times = Buffer.alloc(16);
+    times.writeBigInt64BE(BigInt(end));
+    times.writeBigInt64BE(BigInt(start), 8);
+    return Buffer.concat([entry.keyBytes, times]);
+  }
+}
+
+/** A join that waits until an update has reached both of its sides. */
+export interface DeferredJoin {
+  /** Upstream joins have lower ranks. */
+  readonly rank: number;
+  readonly isPending: boolean;
+  emitPending(): void;
+}
+
+interface Propagation {
+  /** True while a table update is travelling through the task. */
+  isActive: boolean;
+  readonly joins: DeferredJoin[];
+}
+
+function propagationOf(task: TaskContext): Propagation {
+  return task.shared(propagate, (): Propagation => ({ isActive: false, joins: [] }));
+}
+
+export function addDeferredJoin(task: TaskContext, join: DeferredJoin): void {
+  const { joins } = propagationOf(task);
+  joins.push(join);
+  joins.sort((one, other) => one.rank - other.rank);
+}
+
+/** Wraps the start of a table update. When the update has reached all operators, deferred joins emit. */
+export function propagate(task: TaskContext, next: Receive): Receive {
+  const propagation = propagationOf(task);
+  const { joins } = propagation;
+  return (key, value, timestamp, old) => {
+    if (joins.length === 0 || propagation.isActive) return next(key, value, timestamp, old);
+    propagation.isActive = true;
+    try {
+      next(key, value, timestamp, old);
+      for (;;) {
+        const join = joins.find(({ isPending }) => isPending);
+        if (join === undefined) return;
+        join.emitPending();
+      }
+    } finally {
+      propagation.isActive = false;
+    }
+  };
+}

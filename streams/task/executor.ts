@@ -1,0 +1,378 @@
+// core: the one path that all work of a task takes.
+//
+// A unit of work is an input record, or something derived from earlier ones: a table update, a final window
+// result, an unmatched record of a join, a timer, the continuation of an async call. It takes effect entirely
+// or not at all, and if it fails, `onError` decides.
+//
+// A derived result first runs where it arises, under a savepoint. If it fails there, it waits in the backlog
+// with all later ones, and the unit that produced it carries on. So one bad result takes no others with it.
+// Nothing may be committed while the executor has pending work.
+import { type FailurePolicy, nextStep } from "../../client/run/failure-policy.ts";
+import { StepError, StreamsError } from "../errors.ts";
+import type { UndoLog } from "../state/undo-log.ts";
+import type { AsyncCall, DerivedResult, DropReason } from "../topology/operator.ts";
+import { AsyncCalls, type QueuedCall } from "./async-calls.ts";
+import type { RawRecord } from "./input-queue.ts";
+import { RecordView } from "./record-view.ts";
+
+/** A record that was given up, for the dead-letter topic. */
+export interface FailedRecord {
+  /** For a derived result: the name of the application, a dash, and the name of its store or operator. */
+  readonly topic: string;
+  readonly partition: number;
+  /** For a derived result the offset is -1. */
+  readonly raw: RawRecord;
+  /** True if it was not read from `topic`: it is a table update, a final result or the like. */
+  readonly isDerived: boolean;
+  readonly attempts: number;
+  readonly error: Error;
+}
+
+export interface ExecutorDeps {
+  readonly applicationId: string;
+  readonly partition: number;
+  readonly onError: FailurePolicy;
+  readonly undo: UndoLog;
+  wallMs(): number;
+  random(): number;
+  deadLetter(failed: FailedRecord): void;
+  /** `error` is null if nothing has failed: the record is late, for instance. */
+  onDropped(step: string, reason: DropReason, record: RecordView, error: Error | null): void;
+  /** An async call has ended. */
+  wake(): void;
+}
+
+/** What a dead letter is made of. */
+type Cause = RawRecord | DerivedResult;
+
+interface Origin {
+  readonly record: RecordView;
+  readonly cause: Cause;
+}
+
+/**
+ * Which failures of table functions are ignored, so that the value counts as absent. "earlier": those for a
+ * value that was given up before. "all": the update itself was given up, and what is left of it is applied.
+ */
+type Tolerance = "none" | "earlier" | "all";
+
+export interface Unit extends Origin {
+  run(): void;
+  /** If it is given up, it runs once more with all failures ignored, to keep the tables behind it in step. */
+  readonly isTableUpdate: boolean;
+  attempts: number;
+  tolerance: Tolerance;
+  retryAtMs: number;
+  /** A failure that the error policy has not seen yet. */
+  failure: Failure | null;
+}
+
+export interface Failure {
+  readonly error: Error;
+  readonly reason: DropReason;
+  readonly canRetry: boolean;
+  /** A table function threw for a value from an earlier update. */
+  readonly isEarlier: boolean;
+}
+
+export class Executor {
+  /** The current record. */
+  readonly record = new RecordView();
+  /** Grows with each unit that has succeeded or was given up. */
+  unitCount = 0;
+  readonly #deps: ExecutorDeps;
+  readonly #undo: UndoLog;
+  readonly #calls: AsyncCalls<Origin>;
+  /** Derived results that could not run where they arose. They come before everything else. */
+  readonly #backlog = new UnitQueue();
+  /** Timers, continuations and other units that the task has scheduled. */
+  readonly #agenda = new UnitQueue();
+  /** What happens once the current unit has succeeded. */
+  readonly #afterwards: (() => void)[] = [];
+  #cause: Cause | null = null;
+  #tolerance: Tolerance = "none";
+  #earlierError: unknown = null;
+
+  constructor(deps: ExecutorDeps) {
+    this.#deps = deps;
+    this.#undo = deps.undo;
+    this.#calls = new AsyncCalls({
+      wallMs: () => deps.wallMs(),
+      retryDelayMs: (attempts) => {
+        const step = this.#nextStep(attempts, true);
+        return step.kind === "retry" ? step.delayMs : null;
+      },
+      onSettled: () => deps.wake(),
+    });
+  }
+
+  get calls(): Pick<AsyncCalls<Origin>, "isEmpty" | "isFull" | "isRunning"> {
+    return this.#calls;
+  }
+
+  get hasQueuedUnits(): boolean {
+    return !this.#backlog.isEmpty || !this.#agenda.isEmpty;
+  }
+
+  get hasBacklog(): boolean {
+    return !this.#backlog.isEmpty;
+  }
+
+  /** When `runPending` can make progress without an async call ending; infinity: never. */
+  get dueMs(): number {
+    return (this.#backlog.first ?? this.#agenda.first)?.retryAtMs ?? this.#calls.nextDueMs;
+  }
+
+  /** When a derived unit or an async call is retried next; infinity if none has failed. */
+  get retryAtMs(): number {
+    const unit = this.#backlog.first ?? this.#agenda.first;
+    return unit !== undefined && unit.attempts > 0 ? unit.retryAtMs : this.#calls.retryAtMs;
+  }
+
+  // ---- Within a unit ----
+
+  get isInUnit(): boolean {
+    return this.#cause !== null;
+  }
+
+  /** The value bytes of the input record in progress. */
+  get sourceBytes(): Uint8Array | null {
+    return (this.#cause as RawRecord).value;
+  }
+
+  emit(result: DerivedResult): void {
+    if (!this.#backlog.isEmpty) {
+      this.#undo.append(this.#backlog.units, unitOf(result));
+      return;
+    }
+    const { record } = this;
+    const outer = {
+      record: new RecordView().copyFrom(record),
+      cause: this.#cause,
+      tolerance: this.#tolerance,
+    };
+    const savepoint = this.#undo.savepoint();
+    record.clear(result.timestamp);
+    this.#cause = result;
+    this.#tolerance = "none";
+    try {
+      result.run();
+    } catch (error) {
+      this.#undo.rollBack(savepoint);
+      this.#undo.append(this.#backlog.units, { ...unitOf(result), failure: this.#failureOf(error) });
+    }
+    record.copyFrom(outer.record);
+    this.#cause = outer.cause;
+    this.#tolerance = outer.tolerance;
+  }
+
+  /** Starts the call once the current unit has succeeded. */
+  call(call: AsyncCall): void {
+    const origin = { record: new RecordView().copyFrom(this.record), cause: this.#cause! };
+    this.#undo.append(this.#afterwards, () => this.#calls.add(call, origin));
+  }
+
+  /** Counts a record as dropped, once the current unit has succeeded. */
+  drop(step: string, reason: DropReason, timestamp?: number): void {
+    const record = new RecordView().copyFrom(this.record);
+    if (timestamp !== undefined) record.clear(timestamp);
+    this.#undo.append(this.#afterwards, () => this.#deps.onDropped(step, reason, record, null));
+  }
+
+  /** See `TaskContext.tolerate`. */
+  tolerate<T>(age: "new" | "earlier", run: () => T): T | null {
+    const isIgnored = this.#tolerance === "all" || (this.#tolerance === "earlier" && age === "earlier");
+    if (!isIgnored && age === "new") return run();
+    const savepoint = isIgnored ? this.#undo.savepoint() : null;
+    try {
+      return run();
+    } catch (error) {
+      if (savepoint === null) {
+        this.#earlierError = error;
+        throw error;
+      }
+      this.#undo.rollBack(savepoint);
+      return null;
+    }
+  }
+
+  // ---- Running units ----
+
+  /** Begins the first attempt at an input record, which the task makes without allocating a unit. */
+  begin(cause: Cause): void {
+    this.#cause = cause;
+    this.#tolerance = "none";
+  }
+
+  succeed(): void {
+    this.#undo.clear();
+    this.#cause = null;
+    this.unitCount++;
+    if (this.#afterwards.length > 0) for (const action of this.#afterwards.splice(0)) action();
+  }
+
+  rollBack(thrown: unknown): Failure {
+    this.#undo.rollBack();
+    this.#cause = null;
+    return this.#failureOf(thrown);
+  }
+
+  #failureOf(thrown: unknown): Failure {
+    const isEarlier = thrown === this.#earlierError;
+    this.#earlierError = null;
+    return { error: errorOf(thrown), reason: "failed", canRetry: true, isEarlier };
+  }
+
+  /** Schedules a result to run on its own, after the current unit. */
+  schedule(result: DerivedResult): void {
+    this.#agenda.units.push(unitOf(result));
+  }
+
+  /**
+   * Runs the pending units and the continuations of async calls that have ended. Returns false if a unit is
+   * waiting for a retry. Throws StreamsError if `onError` stops the application, and again on each later
+   * call.
+   */
+  runPending(): boolean {
+    for (;;) {
+      if (!this.#calls.isEmpty && this.#agenda.isEmpty)
+        for (const ended of this.#calls.takeEnded()) this.#agenda.units.push(continuationOf(ended));
+      const queue = this.#backlog.isEmpty ? this.#agenda : this.#backlog;
+      if (queue.isEmpty) return true;
+      const unit = queue.shift();
+      let isFinished = false;
+      try {
+        isFinished = this.finish(unit);
+      } finally {
+        if (!isFinished) queue.unshift(unit);
+      }
+      if (!isFinished) return false;
+    }
+  }
+
+  /**
+   * Runs a unit until it has succeeded or was given up. Returns false if it has to wait for a retry. Throws
+   * StreamsError if `onError` stops the application.
+   */
+  finish(unit: Unit): boolean {
+    for (;;) {
+      if (unit.failure === null && this.#deps.wallMs() < unit.retryAtMs) return false;
+      unit.failure ??= this.#attempt(unit);
+      const { failure } = unit;
+      if (failure === null) return true;
+      const step = this.#nextStep(unit.attempts + 1, failure.canRetry);
+      if (step.kind === "stop") throw stopError(unit, failure.error);
+      unit.failure = null;
+      unit.attempts++;
+      if (step.kind === "retry") unit.retryAtMs = this.#deps.wallMs() + step.delayMs;
+      else if (failure.isEarlier && unit.tolerance === "none") {
+        // The earlier value was given up in its time, and this one deserves its own attempts.
+        unit.tolerance = "earlier";
+        unit.attempts = 0;
+      } else {
+        this.#giveUp(unit, failure, step.kind === "deadLetter");
+        return true;
+      }
+    }
+  }
+
+  #attempt(unit: Unit): Failure | null {
+    this.record.copyFrom(unit.record);
+    this.#cause = unit.cause;
+    this.#tolerance = unit.tolerance;
+    try {
+      unit.run();
+    } catch (error) {
+      return this.rollBack(error);
+    }
+    this.succeed();
+    return null;
+  }
+
+  #nextStep(attempt: number, canRetry: boolean): ReturnType<typeof nextStep> {
+    return nextStep(this.#deps.onError, { attempt, level: 0, canRetry, draw: this.#deps.random() });
+  }
+
+  #giveUp(unit: Unit, { error, reason }: Failure, isDeadLetter: boolean): void {
+    const { record, cause, attempts } = unit;
+    if (isDeadLetter) this.#deps.deadLetter({ ...this.#letterOf(unit), attempts, error });
+    const place = isDerived(cause) ? cause.name : `read ${record.topic}`;
+    this.#deps.onDropped(error instanceof StepError ? error.step : place, reason, record, error);
+    this.unitCount++;
+    if (!unit.isTableUpdate || reason !== "failed") return;
+    unit.tolerance = "all";
+    this.#attempt(unit);
+  }
+
+  #letterOf({ record, cause }: Origin): Omit<FailedRecord, "attempts" | "error"> {
+    if (!isDerived(cause))
+      return { topic: record.topic, partition: record.partition, raw: cause, isDerived: false };
+    const { applicationId, partition } = this.#deps;
+    const raw = { offset: -1, timestamp: cause.timestamp, headers: [], ...cause.encode() };
+    return { topic: `${applicationId}-${cause.name}`, partition, raw, isDerived: true };
+  }
+}
+
+/** A first-in, first-out queue whose `shift` takes constant time. */
+class UnitQueue {
+  /** Append to it. Those before `#at` have left the queue. */
+  readonly units: Unit[] = [];
+  #at = 0;
+
+  get isEmpty(): boolean {
+    return this.#at === this.units.length;
+  }
+
+  get first(): Unit | undefined {
+    return this.units[this.#at];
+  }
+
+  shift(): Unit {
+    const unit = this.units[this.#at++]!;
+    if (this.isEmpty) {
+      this.units.length = 0;
+      this.#at = 0;
+    }
+    return unit;
+  }
+
+  unshift(unit: Unit): void {
+    if (this.#at > 0) this.units[--this.#at] = unit;
+    else this.units.unshift(unit);
+  }
+}
+
+export function createUnit(origin: Origin, run: () => void, isTableUpdate: boolean): Unit {
+  const { record, cause } = origin;
+  return { record, cause, run, isTableUpdate, attempts: 0, tolerance: "none", retryAtMs: 0, failure: null };
+}
+
+function unitOf(result: DerivedResult): Unit {
+  const record = new RecordView();
+  record.clear(result.timestamp);
+  return createUnit({ record, cause: result }, () => result.run(), result.isTableUpdate);
+}
+
+function continuationOf({ call, origin, state, outcome, attempts }: QueuedCall<Origin>): Unit {
+  const unit = createUnit(origin, () => call.resume(outcome), false);
+  if (state === "done") return unit;
+  const error = new StepError(call.operator.label, outcome);
+  const failure = { error, reason: "failed", canRetry: false, isEarlier: false } as const;
+  return { ...unit, attempts: attempts - 1, failure };
+}
+
+function isDerived(cause: Cause): cause is DerivedResult {
+  return "run" in cause;
+}
+
+export function errorOf(thrown: unknown): Error {
+  return thrown instanceof Error ? thrown : new Error(String(thrown));
+}
+
+function stopError({ record, cause }: Origin, error: Error): StreamsError {
+  const place = isDerived(cause)
+    ? `a result of ${cause.name} at time ${cause.timestamp}`
+    : `${record.topic}-${record.partition} at offset ${record.offset}`;
+  const advice = "correct the function, or give `onError` another policy, such as skip() or deadLetter()";
+  return new StreamsError("STEP_FAILED", `${place}: ${error.message}; ${advice}`, error);
+}
