@@ -30,9 +30,15 @@ if (import.meta.main) {
     bootstrap: process.env.BOOTSTRAP ?? "127.0.0.1:9092",
     closeOnSignal: true,
   });
+  await running.ready();
   console.log("Type the name of a vehicle, and Enter.");
   process.stdin.setEncoding("utf8").on("data", (name) => {
-    console.log(running.get(vehicles, String(name).trim()) ?? "it is not here");
+    try {
+      console.log(running.get(vehicles, String(name).trim()) ?? "it is not here");
+    } catch (error) {
+      // Queries fail while a rebalance brings new tasks.
+      console.log((error as Error).message);
+    }
   });
   await running.ended;
   process.stdin.destroy();

@@ -18,9 +18,7 @@ import { WakeSignal } from "../../client/wake-signal.ts";
 import type { StreamsDefinition } from "../dsl/definition.ts";
 import { StreamsError } from "../errors.ts";
 import { outsideTopics, type Plan } from "../plan/plan.ts";
-import type { Entry } from "../state/entry.ts";
 import type { StateDisk, StateDisks } from "../state/state-disk.ts";
-import type { StoreSpec } from "../state/store-spec.ts";
 import type { DroppedRecords } from "../task/dropped-records.ts";
 import type { ReaderDeps } from "./changelog-reader.ts";
 import { createInternalTopics, findTopicLimits, planForCluster } from "./cluster-topics.ts";
@@ -105,11 +103,6 @@ export class StreamsInstance {
 
   get disk(): StateDisk {
     return this.#started.folder.disk;
-  }
-
-  /** The committed entries of one partition of a store. */
-  entriesOf(spec: StoreSpec, partition: number): AsyncIterable<Entry> {
-    return this.#started.folder.entriesOf(this.plan, spec, partition).all();
   }
 
   /** The records that this instance has dropped since it started, by operator and reason. */

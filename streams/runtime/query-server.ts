@@ -1,32 +1,34 @@
-// adapter: queries between the instances of an application, over HTTP. An entry is asked for by the number of
-// the operator that has it and by the bytes of its key:
-//
-//   POST /rows/STEP?topology=HASH     the key
-//   200 the value    204 no such entry here    409 another version of the application
-//   503 the instance still reads its entries
+// adapter: carries queries between the instances of an application over HTTP. queries/query-protocol.ts
+// describes the messages.
 import { createServer, type IncomingMessage, type ServerResponse } from "node:http";
 import { StreamsError } from "../errors.ts";
+import type { QueryHandler, QueryRequest, QueryResponse } from "../queries/query-protocol.ts";
 
-/** What an instance answers. Throws StreamsError STORE_UNAVAILABLE while its entries are being read. */
-export interface EntrySource {
-  readonly topology: string;
-  /** The value in bytes; null: there is no such entry. */
-  entryOf(operator: number, key: Uint8Array): Uint8Array | null;
-}
+const requestBytesMax = 4 * 1024 * 1024;
+/** For all requests that are being received or answered. */
+const bufferedBytesMax = 64 * 1024 * 1024;
+const responseBytesMax = 256 * 1024 * 1024;
+const connectionsMax = 4_096;
+const receiveWithinMs = 10_000;
 
-const keyBytesMax = 1024 * 1024;
-const answerWithinMs = 5_000;
-
-/** Resolves when it listens. Call the returned function to end it. */
-export async function serveQueries(address: string, source: EntrySource): Promise<() => Promise<void>> {
-  const server = createServer((request, response) => {
-    answer(request, response, source).catch(() => response.destroy());
+/** Resolves once it listens, with a function that stops it. */
+export async function serveQueries(address: string, handler: QueryHandler): Promise<() => Promise<void>> {
+  const buffered = { bytes: 0 };
+  const timeouts = {
+    headersTimeout: receiveWithinMs,
+    requestTimeout: receiveWithinMs,
+    connectionsCheckingInterval: receiveWithinMs / 2,
+  };
+  const server = createServer(timeouts, (request, response) => {
+    respond(request, response, handler, buffered).catch(() => response.destroy());
   });
+  server.maxConnections = connectionsMax;
   const at = address.lastIndexOf(":");
   const host = address.slice(0, at).replace(/^\[|\]$/g, "");
   await new Promise<void>((resolve, reject) => {
-    server.once("error", (error) => {
-      const text = `queryAddress ${address}: ${error.message}; choose a free port of this machine`;
+    // The listener stays: a later error, such as a failed accept, must not end the process.
+    server.on("error", (error) => {
+      const text = `queryAddress ${address}: ${error.message}; choose a free port on this machine`;
       reject(new StreamsError("STORE_UNAVAILABLE", text, error));
     });
     server.listen(Number(address.slice(at + 1)), host, resolve);
@@ -38,57 +40,76 @@ export async function serveQueries(address: string, source: EntrySource): Promis
     });
 }
 
-async function answer(
+async function respond(
   request: IncomingMessage,
   response: ServerResponse,
-  source: EntrySource,
+  handler: QueryHandler,
+  buffered: { bytes: number },
 ): Promise<void> {
-  const url = new URL(request.url ?? "", "http://instance");
-  const operator = /^\/rows\/(\d+)$/.exec(url.pathname)?.[1];
-  if (request.method !== "POST" || operator === undefined) {
-    response.writeHead(404).end("POST /rows/STEP\n");
+  if (request.method !== "POST") {
+    response.writeHead(404).end("queries use POST\n");
     return;
   }
-  if (url.searchParams.get("topology") !== source.topology) {
-    response.writeHead(409).end("another version of the application\n");
-    return;
-  }
-  const parts: Buffer[] = [];
+  const gone = new AbortController();
+  response.once("close", () => gone.abort());
+  const chunks: Buffer[] = [];
   let bytes = 0;
-  for await (const part of request) {
-    parts.push(part as Buffer);
-    bytes += (part as Buffer).length;
-    if (bytes <= keyBytesMax) continue;
-    response.writeHead(413).end();
-    return;
-  }
+  let refusal: readonly [number, string] | null = null;
   try {
-    const value = source.entryOf(Number(operator), Buffer.concat(parts));
-    if (value === null) response.writeHead(204).end();
-    else response.writeHead(200, { "content-type": "application/octet-stream" }).end(value);
-  } catch (error) {
-    const status = error instanceof StreamsError && error.code === "STORE_UNAVAILABLE" ? 503 : 400;
-    response.writeHead(status).end(`${(error as Error).message}\n`);
+    // A refused body is read to its end and discarded, so that the sender receives the response.
+    for await (const chunk of request as AsyncIterable<Buffer>) {
+      if (bytes + chunk.length > requestBytesMax)
+        refusal ??= [413, `a query may have at most ${requestBytesMax} bytes\n`];
+      if (buffered.bytes + chunk.length > bufferedBytesMax) refusal ??= [503, "too many queries at once\n"];
+      if (refusal !== null) continue;
+      chunks.push(chunk);
+      bytes += chunk.length;
+      buffered.bytes += chunk.length;
+    }
+    if (refusal !== null) {
+      response.writeHead(refusal[0]).end(refusal[1]);
+      return;
+    }
+    const { status, body } = await handler(
+      { path: request.url ?? "", body: Buffer.concat(chunks) },
+      gone.signal,
+    );
+    // Drops a caller that does not read its response.
+    response.setTimeout(receiveWithinMs, () => response.destroy());
+    response.writeHead(status, { "content-type": "application/octet-stream" }).end(body);
+  } finally {
+    buffered.bytes -= bytes;
   }
 }
 
-/** Null: it has no such entry. Throws StreamsError STORE_UNAVAILABLE if it does not answer. */
+/** Rejects with `StreamsError` STORE_UNAVAILABLE if there is no response in time. */
 export async function askInstance(
   address: string,
-  question: { readonly topology: string; readonly operator: number; readonly key: Uint8Array },
-): Promise<Uint8Array | null> {
-  const { topology, operator, key } = question;
+  { path, body }: QueryRequest,
+  timeoutMs: number,
+): Promise<QueryResponse> {
   try {
-    const response = await fetch(`http://${address}/rows/${operator}?topology=${topology}`, {
+    const response = await fetch(`http://${address}${path}`, {
       method: "POST",
-      body: Buffer.from(key),
-      signal: AbortSignal.timeout(answerWithinMs),
+      body: Buffer.from(body),
+      redirect: "error",
+      signal: AbortSignal.timeout(Math.ceil(timeoutMs)),
     });
-    if (response.status === 204) return null;
-    if (response.status === 200) return new Uint8Array(await response.arrayBuffer());
-    throw new Error((await response.text()).trim());
+    const chunks: Uint8Array[] = [];
+    let bytes = 0;
+    for await (const chunk of response.body ?? []) {
+      bytes += chunk.length;
+      if (bytes > responseBytesMax) throw new Error(`its response exceeds ${responseBytesMax} bytes`);
+      chunks.push(chunk);
+    }
+    return { status: response.status, body: Buffer.concat(chunks) };
   } catch (error) {
-    const text = `the instance at ${address} does not answer: ${(error as Error).message}`;
-    throw new StreamsError("STORE_UNAVAILABLE", text, error);
+    const { message, cause } = error as Error;
+    const reason = cause instanceof Error ? cause.message : message;
+    throw new StreamsError(
+      "STORE_UNAVAILABLE",
+      `the instance at ${address} did not respond: ${reason}`,
+      error,
+    );
   }
 }

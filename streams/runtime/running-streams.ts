@@ -1,63 +1,83 @@
-// shell: what a program can do with a running application: ask for entries, look at its tasks, and end it.
+// shell: the handle of a running application: queries, its tasks, and closing it.
 import type { Clock } from "../../base/ports/clock.ts";
 import type { ClientEnv } from "../../base/ports/env.ts";
-import { sleep } from "../../base/with-timeout.ts";
-import { codecFor } from "../dsl/codec-types.ts";
+import type { OptionRule } from "../../client/options/read-options.ts";
 import type { StreamsDefinition } from "../dsl/definition.ts";
-import { nodeOf, type TableNode } from "../dsl/graph.ts";
-import type { GlobalTable, Table } from "../dsl/streams-and-tables.ts";
+import type { Table } from "../dsl/streams-and-tables.ts";
 import { StreamsError } from "../errors.ts";
+import type { Windowed } from "../operators/windows.ts";
 import { draw, type PictureFormat } from "../plan/draw.ts";
-import { describeOperators, type TopicFacts } from "../plan/picture.ts";
+import { describeOperators } from "../plan/picture.ts";
+import { ClusterQueries } from "../queries/cluster-queries.ts";
+import { LocalQueries } from "../queries/local-queries.ts";
+import type { QueryPorts } from "../queries/query-protocol.ts";
+import { QueryResponder } from "../queries/query-responder.ts";
+import { encodeKey, type Queryable, type QueryTarget, resolveTarget } from "../queries/query-target.ts";
+import {
+  type RangeOptions,
+  RangeQuery,
+  readQueryOptions,
+  type WindowRangeOptions,
+} from "../queries/range-query.ts";
 import type { StateDisks } from "../state/state-disk.ts";
 import type { DroppedRecords } from "../task/dropped-records.ts";
-import type { Task } from "../task/task.ts";
 import { StreamsInstance } from "./instance.ts";
-import type { EntrySource } from "./query-server.ts";
 import type { StreamsSettings } from "./run-options.ts";
+import { TopicRates } from "./topic-rates.ts";
 
 /** A task of this instance. */
 export interface TaskDescription {
-  /** Number of its sub-topology, and partition: "0_3". */
+  /** Its sub-topology and partition, as in "0_3". */
   readonly name: string;
-  /** Its entries are still being read. */
+  /** True until its state stores are restored. */
   readonly isRestoring: boolean;
-  /** Records that it has worked on since it began. */
+  /** The number of records it has processed since it started. */
   readonly records: number;
-  /** Records in memory that wait for it. */
+  /** The number of records that are buffered for it. */
   readonly waiting: number;
   readonly topics: readonly string[];
   readonly stores: readonly string[];
 }
 
-/** What asks other instances. */
-export interface QueryPorts {
-  serve(address: string, source: EntrySource): Promise<() => Promise<void>>;
-  ask(
-    address: string,
-    question: { readonly topology: string; readonly operator: number; readonly key: Uint8Array },
-  ): Promise<Uint8Array | null>;
-}
-
 export interface FindOptions {
   /**
-   * How long to wait while the entries of a table move between instances, in ms.
+   * How long to wait for a task that is moving, restoring or unreachable, in ms. In a range query this limits
+   * each wait for further entries, not the whole iteration.
    * @default 10_000
    */
   readonly timeoutMs?: number;
 }
 
-const lookEveryMs = 50;
+export interface ReadyOptions {
+  /**
+   * How long to wait, in ms.
+   * @default no limit, because restoring a large store can take hours
+   */
+  readonly timeoutMs?: number;
+}
 
+type Entries<Key, Value> = AsyncGenerator<[Key, Value]>;
+
+const findTimeoutMs = 10_000;
+
+/**
+ * One instance of a running application, as `app.start` returns it.
+ *
+ * Queries accept a table, a global table or a processor's store, and see changes that are not committed yet.
+ * `get`, `entries`, `range` and `windows` read the tasks of this instance. `find`, `findRange` and
+ * `findWindows` read all instances, which then need the option `queryAddress`.
+ *
+ * An iteration is not a snapshot: it returns each key that exists throughout it exactly once, with a value
+ * that the key had in that time.
+ */
 export class RunningStreams implements AsyncDisposable {
-  /** Resolves when the application has ended, and rejects with what has ended it. */
+  /** Resolves when the application has been closed. Rejects with the error that stopped it. */
   readonly ended: Promise<void>;
-  readonly #env: ClientEnv;
-  readonly #instance: StreamsInstance;
-  readonly #topology: string;
-  readonly #queries: QueryPorts | null;
-  readonly #ownAddress: string | null;
+  readonly #clock: Clock;
   readonly #app: StreamsDefinition;
+  readonly #instance: StreamsInstance;
+  readonly #local: LocalQueries;
+  readonly #cluster: ClusterQueries;
   readonly #rates: TopicRates;
   readonly #started = Promise.withResolvers<void>();
 
@@ -66,164 +86,207 @@ export class RunningStreams implements AsyncDisposable {
     disks: StateDisks,
     app: StreamsDefinition,
     settings: StreamsSettings,
-    queries: QueryPorts | null = null,
+    ports: QueryPorts | null = null,
   ) {
-    this.#env = env;
+    const { clock } = env;
+    const { queryAddress: ownAddress } = settings;
+    const topology = describeOperators(app).hash;
+    const instance = new StreamsInstance(env, disks, app, settings);
+    const local = new LocalQueries(clock, instance);
+    this.#clock = clock;
     this.#app = app;
-    this.#rates = new TopicRates(env.clock);
-    this.#queries = queries;
-    this.#ownAddress = settings.queryAddress;
-    this.#topology = describeOperators(app).hash;
-    this.#instance = new StreamsInstance(env, disks, app, settings);
-    this.ended = this.#run(app);
+    this.#instance = instance;
+    this.#local = local;
+    this.#cluster = new ClusterQueries({ clock, instance, local, ports, ownAddress, topology });
+    this.#rates = new TopicRates(clock);
+    this.ended = this.#run(ports, ownAddress, new QueryResponder(app.graph, topology, local));
     this.ended.then(this.#started.resolve, this.#started.reject);
-    this.ended.catch(() => {});
     this.#started.promise.catch(() => {});
   }
 
-  async #run(app: StreamsDefinition): Promise<void> {
-    const source: EntrySource = {
-      topology: this.#topology,
-      entryOf: (operator, key) => this.#answer(app, operator, key),
-    };
-    const isServed = this.#ownAddress !== null && this.#queries !== null;
-    const end = isServed ? await this.#queries!.serve(this.#ownAddress!, source) : null;
+  async #run(ports: QueryPorts | null, address: string | null, responder: QueryResponder): Promise<void> {
+    let stopServing: (() => Promise<void>) | null = null;
     try {
-      await this.#instance.run(this.#started.resolve);
+      if (ports !== null && address !== null)
+        stopServing = await ports.serve(address, (request, signal) => responder.respond(request, signal));
+      await this.#instance.run(() => {
+        this.#local.start();
+        this.#started.resolve();
+      });
     } finally {
-      await end?.();
+      this.#local.end();
+      await stopServing?.();
     }
   }
 
-  /** Resolves when the application has joined its group. Rejects with `StreamsError` if it cannot begin. */
+  /**
+   * Resolves when the instance has subscribed to its topics, which `app.start` already waits for. It may not
+   * have any tasks yet: see `ready`. Rejects with `StreamsError` if the application cannot start.
+   *
+   * @example
+   * await running.started();
+   */
   started(): Promise<void> {
     return this.#started.promise;
   }
 
-  // ---- Entries ----
-
   /**
-   * Returns an entry of a table as this instance has it, with changes that are not committed yet. Null: it
-   * has no such entry; another instance may have it (see `find`). Throws `StreamsError` STORE_UNAVAILABLE
-   * while a task of the table reads its entries.
-   */
-  get<Key, Value>(table: Table<Key, Value> | GlobalTable<Key, Value>, key: Key): Value | null {
-    const found = nodeOf(table);
-    if (found?.kind === "globalTable")
-      return this.#instance.globals.storeOf(found.node.store).find(key).value as Value | null;
-    return this.#read(tableOf(table), key) as Value | null;
-  }
-
-  #read({ operator, view }: TableNode, key: unknown): unknown {
-    for (const task of this.#tasksOf(operator.number)) {
-      const entry = view(task, "current")(key, Number.POSITIVE_INFINITY);
-      if (entry !== null) return entry.value;
-    }
-    return null;
-  }
-
-  #tasksOf(operator: number): Task[] {
-    const slots = this.#instance.tasks.filter(({ subTopology }) =>
-      subTopology.operators.some((each) => each.number === operator),
-    );
-    return slots.map(({ task, name }) => {
-      if (task !== null) return task;
-      throw new StreamsError("STORE_UNAVAILABLE", `the task ${name} still reads its entries`);
-    });
-  }
-
-  /**
-   * Finds an entry of a table in any instance. The others need the option `queryAddress`. Waits while the
-   * entries move between instances. Null: there is no such entry.
+   * Resolves when the group has assigned this instance its tasks, possibly none, and all of them have
+   * restored their state. They may still have input to catch up on, and a later rebalance can bring new
+   * tasks.
    *
-   * Rejects with `StreamsError` STORE_UNAVAILABLE if an instance that may have the entry does not answer in
-   * time.
+   * Rejects with `StreamsError` STORE_UNAVAILABLE after `timeoutMs`. If the application ends first, rejects
+   * with the error that stopped it, or with CLOSED.
+   *
+   * @example
+   * const running = await app.start({ bootstrap });
+   * await running.ready({ timeoutMs: 60_000 });
+   * server.listen(8080);
+   */
+  async ready(options: ReadyOptions = {}): Promise<void> {
+    const timeoutMs = readTimeout("ready", options, Number.POSITIVE_INFINITY);
+    const deadline = this.#clock.monotonicMs() + timeoutMs;
+    while (!this.#local.hasEnded) {
+      const reason = this.#local.whyNotReady();
+      if (reason === null) return;
+      if (this.#clock.monotonicMs() >= deadline)
+        throw new StreamsError("STORE_UNAVAILABLE", `ready: timed out after ${timeoutMs} ms; ${reason}`);
+      await this.#local.pause();
+    }
+    await this.ended;
+    throw new StreamsError("CLOSED", "ready: the application has been closed");
+  }
+
+  // ---- Queries of this instance ----
+
+  /**
+   * Returns the value of a key, or null if no task of this instance has it. Another instance may: see `find`.
+   * If a processor has stored the key in several partitions, returns one of the values.
+   *
+   * Throws `StreamsError` STORE_UNAVAILABLE instead of returning null while the instance is not `ready`.
+   *
+   * @example
+   * const count = running.get(counts, "be");
+   * const perMinute = running.get(clicks, { key: "ann", start: 60_000, end: 120_000 });
+   */
+  get<Key, Value>(source: Queryable<Key, Value>, key: Key): Value | null {
+    const target = this.#target("get", source);
+    encodeKey("get", target.label, target.key, key);
+    return this.#local.get(target, key) as Value | null;
+  }
+
+  /**
+   * Iterates over all entries of this instance, in no particular order. Faster than `range` for a whole
+   * store.
+   *
+   * Throws `StreamsError` STORE_UNAVAILABLE if the instance is not `ready`, or loses a task meanwhile.
+   *
+   * @example
+   * for await (const [word, count] of running.entries(counts)) console.log(word, count);
+   */
+  async *entries<Key, Value>(source: Queryable<Key, Value>): Entries<Key, Value> {
+    yield* this.#local.entries(RangeQuery.all(this.#target("entries", source))) as Entries<Key, Value>;
+  }
+
+  /**
+   * Iterates over a key range of this instance, in ascending order of the decoded keys. A key that a
+   * processor has stored in several partitions appears once for each. Throws as `entries` does.
+   *
+   * With `string()`, `bytes()`, `int32()` and `int64()` keys, only the range is read. Other codecs, including
+   * JSON, do not preserve the order, so the query may read all keys of a task for every 10,000 results.
+   *
+   * @example
+   * for await (const [word, count] of running.range(counts, { prefix: "be", limit: 10 })) show(word, count);
+   */
+  async *range<Key, Value>(
+    source: Queryable<Key, Value>,
+    options: RangeOptions<NoInfer<Key>> = {},
+  ): Entries<Key, Value> {
+    const query = RangeQuery.ofKeys("range", this.#target("range", source), options);
+    yield* this.#local.range(query) as Entries<Key, Value>;
+  }
+
+  /**
+   * Iterates over the windows of this instance, ordered by start and then by key. Windows expire once they
+   * close; give tumbling and hopping windows `keepMs` to query them for longer. Throws as `entries` does.
+   *
+   * @example
+   * const lastHour = running.windows(clicks, { key: "ann", fromMs: Date.now() - 3_600_000 });
+   * for await (const [{ start, end }, count] of lastHour) console.log(start, end, count);
+   */
+  async *windows<Key, Value>(
+    table: Table<Windowed<Key>, Value>,
+    options: WindowRangeOptions<NoInfer<Key>> = {},
+  ): Entries<Windowed<Key>, Value> {
+    const query = RangeQuery.ofWindows("windows", this.#target("windows", table), options);
+    yield* this.#local.range(query) as Entries<Windowed<Key>, Value>;
+  }
+
+  // ---- Queries of all instances ----
+
+  /**
+   * Like `get`, but searches all instances, and waits for tasks that are moving or restoring. Resolves with
+   * null only when every task has reported that it does not have the key.
+   *
+   * Rejects with `StreamsError` STORE_UNAVAILABLE if a task that may have the key does not answer in time.
+   *
+   * @example
+   * const count = await running.find(counts, "be", { timeoutMs: 2_000 });
    */
   async find<Key, Value>(
-    table: Table<Key, Value>,
+    source: Queryable<Key, Value>,
     key: Key,
-    { timeoutMs = 10_000 }: FindOptions = {},
+    options: FindOptions = {},
   ): Promise<Value | null> {
-    const { clock } = this.#env;
-    const untilMs = clock.monotonicMs() + timeoutMs;
-    const node = tableOf(table);
-    for (;;) {
-      try {
-        return (await this.#findOnce(node, key)) as Value | null;
-      } catch (error) {
-        const canPass = error instanceof StreamsError && error.code === "STORE_UNAVAILABLE";
-        if (!canPass || clock.monotonicMs() >= untilMs) throw error;
-      }
-      await sleep(clock, lookEveryMs);
-    }
-  }
-
-  async #findOnce(node: TableNode, key: unknown): Promise<unknown> {
-    const own = this.#read(node, key);
-    if (own !== null) return own;
-    const { label, number: operator } = node.operator;
-    const subTopology = this.#instance.plan.subTopologies.find((each) =>
-      each.operators.some(({ number }) => number === operator),
-    )!;
-    const endpoints = new Map(Object.entries(this.#instance.orders?.endpoints ?? {}));
-    const addresses = new Set<string>();
-    for (let partition = 0; partition < subTopology.partitions; partition++) {
-      const task = `${subTopology.number}_${partition}`;
-      if (this.#instance.tasks.some(({ name }) => name === task)) continue;
-      const address = endpoints.get(task);
-      if (address === undefined || this.#queries === null) {
-        const text = `${label}: another instance has the task ${task}, and answers no queries`;
-        throw new StreamsError("STORE_UNAVAILABLE", `${text}; give all instances the option queryAddress`);
-      }
-      addresses.add(address);
-    }
-    const question = {
-      topology: this.#topology,
-      operator,
-      key: codecFor(node.key, "key", label).encode(key)!,
-    };
-    for (const address of addresses) {
-      const value = await this.#queries!.ask(address, question);
-      if (value !== null) return codecFor(node.value, "value", label).decode(value);
-    }
-    return null;
-  }
-
-  /** For another instance. */
-  #answer({ graph }: StreamsDefinition, operator: number, bytes: Uint8Array): Uint8Array | null {
-    const node = graph.tables.find((each) => each.operator.number === operator);
-    if (node === undefined)
-      throw new StreamsError("STORE_UNAVAILABLE", `there is no table with the operator ${operator}`);
-    const { label } = node.operator;
-    const value = this.#read(node, codecFor(node.key, "key", label).decode(bytes));
-    return value === null ? null : codecFor(node.value, "value", label).encode(value);
+    const target = this.#target("find", source);
+    encodeKey("find", target.label, target.key, key);
+    const timeoutMs = readTimeout("find", options, findTimeoutMs);
+    return (await this.#cluster.find(target, key, timeoutMs)) as Value | null;
   }
 
   /**
-   * Iterates over the entries of a table that this instance has and that are committed. Read it while the
-   * application runs: entries that change meanwhile are returned with their present values.
+   * Like `range`, but over all instances. It holds one page per task in memory, and continues where it left
+   * off when a task moves. Throws `StreamsError` STORE_UNAVAILABLE rather than leave out a task.
+   *
+   * @example
+   * const page = await Array.fromAsync(running.findRange(orders, { from: 1_000, to: 1_999, limit: 50 }));
    */
-  async *entries<Key, Value>(table: Table<Key, Value>): AsyncGenerator<[Key, Value]> {
-    const { operator, view, stores, keyOf } = tableOf(table);
-    const seen = new Set<string>();
-    for (const task of this.#tasksOf(operator.number)) {
-      const read = view(task, "current");
-      for (const spec of stores) {
-        for await (const entry of this.#instance.entriesOf(spec, task.partition)) {
-          const key = keyOf(entry);
-          const id = stores.length > 1 ? JSON.stringify(key) : "";
-          if (stores.length > 1 && seen.has(id)) continue;
-          seen.add(id);
-          const found = read(key, Number.POSITIVE_INFINITY);
-          if (found !== null) yield [key as Key, found.value as Value];
-        }
-      }
-    }
+  async *findRange<Key, Value>(
+    source: Queryable<Key, Value>,
+    { timeoutMs, ...options }: RangeOptions<NoInfer<Key>> & FindOptions = {},
+  ): Entries<Key, Value> {
+    const query = RangeQuery.ofKeys("findRange", this.#target("findRange", source), options);
+    const waitMs = readTimeout("findRange", { timeoutMs }, findTimeoutMs);
+    yield* this.#cluster.range(query, waitMs) as Entries<Key, Value>;
   }
 
-  // ---- Its life ----
+  /**
+   * Like `windows`, but over all instances, in the same way as `findRange`.
+   *
+   * @example
+   * for await (const [{ start }, count] of running.findWindows(clicks, { key: "ann" })) plot(start, count);
+   */
+  async *findWindows<Key, Value>(
+    table: Table<Windowed<Key>, Value>,
+    { timeoutMs, ...options }: WindowRangeOptions<NoInfer<Key>> & FindOptions = {},
+  ): Entries<Windowed<Key>, Value> {
+    const query = RangeQuery.ofWindows("findWindows", this.#target("findWindows", table), options);
+    const waitMs = readTimeout("findWindows", { timeoutMs }, findTimeoutMs);
+    yield* this.#cluster.range(query, waitMs) as Entries<Windowed<Key>, Value>;
+  }
 
-  /** The tasks that this instance has. */
+  #target(call: string, source: unknown): QueryTarget {
+    return resolveTarget(call, this.#app.graph, source);
+  }
+
+  // ---- Monitoring and closing ----
+
+  /**
+   * Returns the tasks that are assigned to this instance.
+   *
+   * @example
+   * const restoring = running.tasks().filter(({ isRestoring }) => isRestoring);
+   */
   tasks(): TaskDescription[] {
     return this.#instance.tasks.map(({ name, task, subTopology }) => ({
       name,
@@ -236,70 +299,54 @@ export class RunningStreams implements AsyncDisposable {
   }
 
   /**
-   * Returns a picture of the operators and topics, with how many records a second this instance has read from
-   * each topic since the last call, and how many wait.
+   * Draws the topology as text, Mermaid or SVG. Each topic shows this instance's lag, and the records per
+   * second that it has read since the previous call.
+   *
+   * @example
+   * console.log(running.describe());
    */
   describe(format: PictureFormat = "text"): string {
     const rates = this.#rates.next(this.#instance);
     return draw(this.#app, format, (topic) => rates.get(topic) ?? null);
   }
 
-  /** Records without an effect since the tasks began, by operator and reason. */
+  /**
+   * Counts the records that this instance has dropped since it started, by operator and reason.
+   *
+   * @example
+   * for (const { step, reason, count } of running.dropped()) console.log(step, reason, count);
+   */
   dropped(): DroppedRecords[] {
-    return this.#instance.tasks.flatMap(({ task }) => task?.dropped.all ?? []);
+    return this.#instance.dropped();
   }
 
-  /** Commits what is processed, gives the tasks to other instances, and ends. Never rejects: see `ended`. */
+  /**
+   * Commits what has been processed, hands the tasks over to the other instances, and stops. Never rejects:
+   * `ended` reports errors. Later queries throw `StreamsError` CLOSED.
+   *
+   * @example
+   * await running.close();
+   */
   async close(): Promise<void> {
     this.#instance.stop();
     await this.ended.catch(() => {});
   }
 
+  /**
+   * Closes the application at the end of the scope.
+   *
+   * @example
+   * await using running = await app.start({ bootstrap });
+   */
   async [Symbol.asyncDispose](): Promise<void> {
     await this.close();
   }
 }
 
-/** Reads how fast topics are read, from one call to the next. */
-class TopicRates {
-  readonly #clock: Clock;
-  #positions = new Map<string, number>();
-  #atMs: number;
-
-  constructor(clock: Clock) {
-    this.#clock = clock;
-    this.#atMs = clock.monotonicMs();
-  }
-
-  next({ tasks, consumer, plan }: StreamsInstance): Map<string, TopicFacts> {
-    const nowMs = this.#clock.monotonicMs();
-    const seconds = Math.max(0.001, (nowMs - this.#atMs) / 1_000);
-    const positions = new Map<string, number>();
-    const waiting = new Map<string, number>();
-    const add = (to: Map<string, number>, topic: string, count: number): void =>
-      void to.set(topic, (to.get(topic) ?? 0) + count);
-    for (const { task } of tasks) {
-      for (const { topic, position, size } of task?.queues ?? []) {
-        add(positions, topic, Math.max(0, position));
-        add(waiting, topic, size);
-      }
-    }
-    for (const { topic, lag } of consumer.lag()) add(waiting, topic, lag ?? 0);
-    const facts = [...positions].map(([topic, position]): [string, TopicFacts] => {
-      const before = this.#positions.get(topic) ?? position;
-      const recordsPerSecond = Math.max(0, position - before) / seconds;
-      const prefix = `${plan.applicationId}-`;
-      const name = topic.startsWith(prefix) ? topic.slice(prefix.length) : topic;
-      return [name, { recordsPerSecond, lag: waiting.get(topic) ?? null }];
-    });
-    this.#positions = positions;
-    this.#atMs = nowMs;
-    return new Map(facts);
-  }
-}
-
-function tableOf(table: object): TableNode {
-  const node = nodeOf(table);
-  if (node?.kind === "table") return node.node;
-  throw new StreamsError("STORE_UNAVAILABLE", "this is no table");
+function readTimeout(call: string, options: unknown, defaultValue: number): number {
+  const timeoutMs: OptionRule<number> = {
+    defaultValue,
+    problem: (value) => (typeof value === "number" && value >= 0 ? null : "a duration in ms, at least 0"),
+  };
+  return readQueryOptions(call, { timeoutMs }, options).timeoutMs;
 }

@@ -32,6 +32,8 @@ export abstract class Store {
   protected readonly undo: UndoLog;
   #expiredBefore = Number.NEGATIVE_INFINITY;
   #changed: Entry[] = [];
+  /** The changes of the latest commit, which may still be on their way to the disk. */
+  #taken: readonly Entry[] = [];
 
   constructor(spec: StoreSpec, undo: UndoLog) {
     this.spec = spec;
@@ -109,10 +111,16 @@ export abstract class Store {
     return this.#changed.length;
   }
 
+  /** The entries that the disk may lack. A commit is saved before the next one takes its changes. */
+  unsaved(): Entry[] {
+    return this.#taken.concat(this.#changed);
+  }
+
   /** Returns the entries that have changed since the last call. */
   protected takeChangedEntries(): Entry[] {
     const changed = this.#changed;
     this.#changed = [];
+    this.#taken = changed;
     for (const entry of changed) entry.isChanged = false;
     return changed;
   }

@@ -130,6 +130,14 @@ export class TableStore extends Store {
       .map(({ entry }) => entry);
   }
 
+  /** The entries in memory, in no order. Some may be deleted or expired, or appear twice. */
+  *inMemory(): IterableIterator<Entry> {
+    for (const { young, old } of this.#segments.values()) {
+      yield* young.values();
+      yield* old.values();
+    }
+  }
+
   /** How many entries are in memory, including deleted ones. */
   get cachedCount(): number {
     let count = 0;

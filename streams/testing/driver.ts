@@ -3,9 +3,12 @@
 import { type FailurePolicy, stop } from "../../client/run/failure-policy.ts";
 import type { AnyTopic, KeyOf, ValueOf } from "../../client/topics/topic.ts";
 import type { StreamsDefinition } from "../dsl/definition.ts";
-import { nodeOf } from "../dsl/graph.ts";
 import type { Table, TopicFor } from "../dsl/streams-and-tables.ts";
 import { StepError, StreamsError } from "../errors.ts";
+import type { Windowed } from "../operators/windows.ts";
+import { encodeKey, type Queryable, type QueryTarget, resolveTarget } from "../queries/query-target.ts";
+import { type RangeOptions, RangeQuery, type WindowRangeOptions } from "../queries/range-query.ts";
+import { globalStores, TaskReader } from "../queries/task-reader.ts";
 import { payloadBytesMax, refusalOf } from "../runtime/record-limits.ts";
 import { textOf, withTimestamp } from "../state/entry.ts";
 import { EntryStore } from "../state/entry-store.ts";
@@ -365,13 +368,60 @@ export class StreamsDriver {
     }));
   }
 
-  /** Returns the value of a key in a table, or null. */
-  get<Key, Value>(table: Table<Key, Value>, key: Key): Value | null {
-    const node = nodeOf(table);
-    if (node?.kind !== "table") throw new StreamsError("STORE_UNAVAILABLE", "get: this is no table");
-    const { operator, view } = node.node;
-    const task = this.#tasks.find((one) => one.operators.includes(operator))!;
-    return (view(task, "current")(key, Number.POSITIVE_INFINITY)?.value ?? null) as Value | null;
+  /**
+   * Returns the value of a key in a table, a global table or a processor's store; null if there is none. As
+   * on a cluster, all queries see uncommitted changes. Throws `StreamsError` if the table is not stored.
+   *
+   * @example
+   * expect(driver.get(counts, "be")).toBe(2);
+   */
+  get<Key, Value>(source: Queryable<Key, Value>, key: Key): Value | null {
+    const target = resolveTarget("get", this.#app.graph, source);
+    encodeKey("get", target.label, target.key, key);
+    return this.#readerOf(target).get(key) as Value | null;
+  }
+
+  /**
+   * Returns all entries, in no particular order.
+   *
+   * @example
+   * expect(Object.fromEntries(driver.entries(counts))).toEqual({ to: 2, be: 2, or: 1, not: 1 });
+   */
+  entries<Key, Value>(source: Queryable<Key, Value>): [Key, Value][] {
+    const target = resolveTarget("entries", this.#app.graph, source);
+    return this.#readerOf(target).readAll(RangeQuery.all(target)) as [Key, Value][];
+  }
+
+  /**
+   * Returns the entries of a key range, in ascending order of the decoded keys.
+   *
+   * @example
+   * expect(driver.range(counts, { from: "n", to: "p" })).toEqual([["not", 1], ["or", 1]]);
+   */
+  range<Key, Value>(source: Queryable<Key, Value>, options: RangeOptions<NoInfer<Key>> = {}): [Key, Value][] {
+    const target = resolveTarget("range", this.#app.graph, source);
+    return this.#readerOf(target).readAll(RangeQuery.ofKeys("range", target, options)) as [Key, Value][];
+  }
+
+  /**
+   * Returns the windows that have not expired, ordered by start and then by key.
+   *
+   * @example
+   * expect(driver.windows(clicks, { key: "ann" })).toEqual([[{ key: "ann", start: 0, end: 60_000 }, 2]]);
+   */
+  windows<Key, Value>(
+    table: Table<Windowed<Key>, Value>,
+    options: WindowRangeOptions<NoInfer<Key>> = {},
+  ): [Windowed<Key>, Value][] {
+    const target = resolveTarget("windows", this.#app.graph, table);
+    const query = RangeQuery.ofWindows("windows", target, options);
+    return this.#readerOf(target).readAll(query) as [Windowed<Key>, Value][];
+  }
+
+  #readerOf(target: QueryTarget): TaskReader {
+    const { operator, stores } = target;
+    if (operator === null) return new TaskReader(globalStores(this.#globalStore(stores[0]!.spec)), target);
+    return new TaskReader(this.#tasks.find(({ operators }) => operators.includes(operator))!, target);
   }
 
   /**

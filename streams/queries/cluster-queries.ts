@@ -1,0 +1,259 @@
+// shell: queries over all instances. The group's assignment only suggests whom to ask: a task counts as read
+// when an instance reports that it has read it, and the query retries until that is true of every task.
+import type { Clock } from "../../base/ports/clock.ts";
+import { codecFor } from "../dsl/codec-types.ts";
+import { StreamsError } from "../errors.ts";
+import { Position } from "./key-order.ts";
+import { type LocalQueries, type Lookup, type QueriedInstance, unavailable } from "./local-queries.ts";
+import {
+  decodeValue,
+  fromBase64,
+  type QueryPorts,
+  type QueryResponse,
+  readLookupResponse,
+  readScanResponse,
+  toBase64,
+  toTagged,
+  writeMessage,
+} from "./query-protocol.ts";
+import { encodeKey, type QueryTarget } from "./query-target.ts";
+import type { RangeQuery } from "./range-query.ts";
+import { mergeScans, type ScannedEntry } from "./task-scan.ts";
+
+export interface ClusterQueriesDeps {
+  readonly clock: Clock;
+  readonly instance: Pick<QueriedInstance, "orders" | "isAssigned">;
+  readonly local: LocalQueries;
+  /** Null: other instances cannot be reached. */
+  readonly ports: QueryPorts | null;
+  readonly ownAddress: string | null;
+  readonly topology: string;
+}
+
+/** A request gets at least this long, even if the query has less time left. */
+const requestMinMs = 1_000;
+/** A lookup is quick, so a silent instance is given up early: its tasks may have moved. */
+const lookupMaxMs = 5_000;
+/** How long the assignment must stay the same before a miss from version 0.1 is believed. */
+const settleMs = 250;
+
+export class ClusterQueries {
+  readonly #deps: ClusterQueriesDeps;
+
+  constructor(deps: ClusterQueriesDeps) {
+    this.#deps = deps;
+  }
+
+  // ---- One key ----
+
+  async find(target: QueryTarget, key: unknown, timeoutMs: number): Promise<unknown> {
+    const deadline = this.#deps.clock.monotonicMs() + timeoutMs;
+    const covered = new Set<number>();
+    for (;;) {
+      try {
+        return await this.#findOnce(target, key, covered, deadline);
+      } catch (error) {
+        await this.#pauseOrThrow(error, deadline, timeoutMs);
+      }
+    }
+  }
+
+  /** Adds the partitions without the key to `covered`. Returns null only if that makes it complete. */
+  async #findOnce(
+    target: QueryTarget,
+    key: unknown,
+    covered: Set<number>,
+    deadline: number,
+  ): Promise<unknown> {
+    const own = this.#deps.local.lookUp(target, key);
+    if (own.value !== null || target.operator === null) return own.value;
+    for (const partition of own.covered) covered.add(partition);
+    const missing = (): number[] => this.#partitionsOf(target).filter((each) => !covered.has(each));
+    const owners = Map.groupBy(missing(), (partition) => this.#addressOf(target, partition));
+    const failures = new Map<number, unknown>();
+    const found = Promise.withResolvers<unknown>();
+    const requests = [...owners].map(async ([address, partitions]) => {
+      if (address === null) return;
+      try {
+        const answer = await this.#lookUpAt(address, target, key, partitions, deadline);
+        // An instance that is slow or down does not hold up a key that another one has.
+        if (answer.value !== null) found.resolve(answer.value);
+        for (const partition of answer.covered) covered.add(partition);
+      } catch (error) {
+        for (const partition of partitions) failures.set(partition, error);
+      }
+    });
+    const value = await Promise.race([found.promise, Promise.all(requests).then(() => null)]);
+    const left = missing();
+    if (value !== null || left.length === 0) return value;
+    const errors = left.map((partition) => failures.get(partition) ?? this.#unreachable(target, partition));
+    throw errors.find((error) => !isTransient(error)) ?? errors[0];
+  }
+
+  async #lookUpAt(
+    address: string,
+    target: QueryTarget,
+    key: unknown,
+    partitions: readonly number[],
+    deadline: number,
+  ): Promise<Lookup> {
+    const bytes = encodeKey("find", target.label, target.key, key);
+    const request = writeMessage({ kind: "lookup", target: target.id, key: toBase64(bytes) });
+    const until = Math.min(deadline, this.#deps.clock.monotonicMs() + lookupMaxMs);
+    const response = await this.#ask(address, "/query", request, until);
+    if (response.status === 404 && typeof target.id === "number")
+      return this.#lookUpRow(address, target, bytes, partitions, until);
+    const { value, covered } = readResponse(address, response, readLookupResponse);
+    return { value: value === null ? null : decodeValue(target, value), covered };
+  }
+
+  /**
+   * Asks an instance of version 0.1, which also reports a miss for tasks that it has not received yet or has
+   * just given up. So a miss counts only if it is repeated later, under the same assignment.
+   */
+  async #lookUpRow(
+    address: string,
+    target: QueryTarget,
+    key: Uint8Array,
+    partitions: readonly number[],
+    deadline: number,
+  ): Promise<Lookup> {
+    const { instance, local } = this.#deps;
+    const { endpoints } = instance.orders!;
+    for (const delayMs of [0, settleMs]) {
+      if (delayMs > 0) await local.pause(delayMs);
+      const response = await this.#ask(address, `/rows/${target.id}`, key, deadline);
+      if (response.status === 204) continue;
+      const codec = codecFor(target.value, "value", target.label);
+      return { value: readResponse(address, response, (body) => codec.decode(body)), covered: [] };
+    }
+    const isSettled = instance.isAssigned && instance.orders?.endpoints === endpoints;
+    const covered = partitions.filter((each) => isSettled && this.#addressOf(target, each) === address);
+    return { value: null, covered };
+  }
+
+  // ---- Ranges ----
+
+  async *range(query: RangeQuery, timeoutMs: number): AsyncGenerator<[unknown, unknown]> {
+    const { clock, local } = this.#deps;
+    const deadline = clock.monotonicMs() + timeoutMs;
+    while (local.isStarting)
+      await this.#pauseOrThrow(unavailable("the instance is still starting"), deadline, timeoutMs);
+    if (query.target.operator === null) return yield* local.range(query);
+    const scans = this.#partitionsOf(query.target).map((each) => this.#scan(query, each, timeoutMs));
+    yield* mergeScans(query, scans);
+  }
+
+  /** Follows a task from owner to owner, and continues after the last key that it has returned. */
+  async *#scan(query: RangeQuery, partition: number, timeoutMs: number): AsyncGenerator<ScannedEntry> {
+    const { clock, local } = this.#deps;
+    let after: Position | null = null;
+    let deadline = clock.monotonicMs() + timeoutMs;
+    for (;;) {
+      try {
+        const page: Page = local.owns(query.target, partition)
+          ? { entries: local.scan(query, partition, after), isLast: true }
+          : await this.#fetchPage(query, partition, after, deadline);
+        for await (const entry of page.entries) {
+          after = entry.position;
+          yield entry;
+          deadline = clock.monotonicMs() + timeoutMs;
+        }
+        if (page.isLast) return;
+      } catch (error) {
+        await this.#pauseOrThrow(error, deadline, timeoutMs);
+      }
+    }
+  }
+
+  async #fetchPage(
+    query: RangeQuery,
+    partition: number,
+    after: Position | null,
+    deadline: number,
+  ): Promise<Page> {
+    const { target, onlyKey } = query;
+    const address = this.#addressOf(target, partition);
+    if (address === null) throw this.#unreachable(target, partition);
+    const options = Object.entries(query.bounds).filter(([name, value]) => name !== "key" && value !== null);
+    const request = writeMessage({
+      kind: "scan",
+      target: target.id,
+      partition,
+      options: toTagged(Object.fromEntries(options)),
+      key: onlyKey === null ? null : toBase64(onlyKey),
+      after: after === null ? null : [toBase64(after.bytes), after.start, after.end],
+    });
+    const response = await this.#ask(address, "/query", request, deadline);
+    const { entries, isLast } = readResponse(address, response, readScanResponse);
+    const codec = target.plainKey;
+    const decoded = entries.map(([[key, start, end], value]) => ({
+      position: new Position(codec, codec.decode(fromBase64(key)), start, end),
+      value: decodeValue(target, value),
+    }));
+    return { entries: decoded, isLast };
+  }
+
+  // ---- Reaching a task ----
+
+  #partitionsOf(target: QueryTarget): number[] {
+    return Array.from({ length: this.#deps.local.subTopologyOf(target).partitions }, (_, each) => each);
+  }
+
+  #taskOf(target: QueryTarget, partition: number): string {
+    return `${this.#deps.local.subTopologyOf(target).number}_${partition}`;
+  }
+
+  /** Null if no other instance is known to answer for the task. */
+  #addressOf(target: QueryTarget, partition: number): string | null {
+    const { instance, ports, ownAddress } = this.#deps;
+    const address = instance.orders?.endpoints[this.#taskOf(target, partition)] ?? null;
+    return ports === null || address === ownAddress ? null : address;
+  }
+
+  /** Explains why no instance has answered for a task. */
+  #unreachable(target: QueryTarget, partition: number): StreamsError {
+    const { instance, local } = this.#deps;
+    const task = this.#taskOf(target, partition);
+    const subject = `task ${task} of "${target.label}"`;
+    if (local.owns(target, partition)) return unavailable(`${subject} is still restoring its state`);
+    if (!instance.isAssigned) return unavailable("the instance is waiting for its task assignment");
+    if (instance.orders?.endpoints[task] !== undefined)
+      return unavailable(`${subject} is moving between instances or restoring its state`);
+    const remedy = "give all instances the option queryAddress";
+    return unavailable(`${subject} belongs to an instance that does not answer queries; ${remedy}`);
+  }
+
+  #ask(address: string, route: string, body: Uint8Array, deadline: number): Promise<QueryResponse> {
+    const { clock, ports, topology } = this.#deps;
+    const timeoutMs = Math.max(requestMinMs, Math.min(2 ** 31 - 1, deadline - clock.monotonicMs()));
+    return ports!.ask(address, { path: `${route}?topology=${topology}`, body }, timeoutMs);
+  }
+
+  async #pauseOrThrow(error: unknown, deadline: number, timeoutMs: number): Promise<void> {
+    if (!isTransient(error)) throw error;
+    if (this.#deps.clock.monotonicMs() < deadline) return this.#deps.local.pause();
+    throw new StreamsError("STORE_UNAVAILABLE", `no answer within ${timeoutMs} ms: ${error.message}`, error);
+  }
+}
+
+interface Page {
+  readonly entries: Iterable<ScannedEntry> | AsyncIterable<ScannedEntry>;
+  readonly isLast: boolean;
+}
+
+function isTransient(error: unknown): error is StreamsError {
+  return error instanceof StreamsError && error.code === "STORE_UNAVAILABLE";
+}
+
+function readResponse<T>(address: string, response: QueryResponse, read: (body: Uint8Array) => T | null): T {
+  const { status, body } = response;
+  const message = status === 200 ? read(body) : null;
+  if (message !== null) return message;
+  const subject = `the instance at ${address}`;
+  if (status === 200) throw unavailable(`${subject} sent a malformed response`);
+  if (status === 404) throw unavailable(`${subject} does not support this query; upgrade Ottla there`);
+  const text = `${subject} cannot answer: ${Buffer.from(body.subarray(0, 1_000)).toString().trim()}`;
+  if (status === 422) throw new StreamsError("STEP_FAILED", text);
+  throw status === 400 || status === 413 ? new StreamsError("INVALID_OPTION", text) : unavailable(text);
+}

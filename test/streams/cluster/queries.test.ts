@@ -1,0 +1,147 @@
+// test: queries of running instances, with a real group, LevelDB and HTTP.
+import { mkdtemp, rm } from "node:fs/promises";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { afterAll, beforeAll, describe, expect, it } from "vitest";
+import { freeFirstPort } from "../../../cli/launch/ports.ts";
+import { int32, int64, topic } from "../../../client/index.ts";
+import { Streams, type StreamsOptions, store, tumbling } from "../../../streams/index.ts";
+import { Cluster } from "../../../testing/index.ts";
+
+const within = { timeout: 60_000 };
+const keys = Array.from({ length: 24 }, (_, at) => at - 12);
+
+let cluster: Cluster;
+let folder: string;
+
+beforeAll(async () => {
+  cluster = await Cluster.start({ brokers: 1 });
+  folder = await mkdtemp(join(tmpdir(), "ottla-queries-"));
+});
+
+afterAll(async () => {
+  await cluster[Symbol.asyncDispose]();
+  await rm(folder, { recursive: true, force: true });
+});
+
+/** Defines an application and writes one record per key to its input. */
+async function prepare(id: string) {
+  const input = topic(`${id}-in`, { key: int32(), value: int64() });
+  const names = topic(`${id}-names`, { key: int32(), value: int64() });
+  await cluster.admin().createTopics([input, names].map(({ name }) => ({ name, partitions: 4 })));
+  const producer = cluster.producer();
+  for (const to of [input, names])
+    await Promise.all(keys.map((key) => producer.send({ topic: to, key, value: key, timestamp: 1_500 })));
+  const app = new Streams(id);
+  const stream = app.stream(input);
+  const counts = stream.groupByKey().count("counts");
+  const windowed = stream
+    .groupByKey()
+    .window(tumbling({ sizeMs: 1_000 }))
+    .count("windowed");
+  const byValue = store("by-value", { key: int64(), value: int64() });
+  stream.process("index", {
+    stores: { byValue },
+    open:
+      ({ stores, partition }) =>
+      (value) => {
+        // Neither key belongs to this partition by its hash, and the second is stored in all of them.
+        stores.byValue.set(100 + value, value);
+        stores.byValue.set(0, partition);
+      },
+  });
+  const global = app.globalTable(names);
+  const start = async (options: Partial<StreamsOptions> = {}) => {
+    const queryAddress = `127.0.0.1:${await freeFirstPort("127.0.0.1", 1)}`;
+    const own = { bootstrap: cluster.bootstrap, stateFolder: folder, queryAddress, sessionTimeoutMs: 6_000 };
+    return Object.assign(await app.start({ ...own, ...options }), { queryAddress });
+  };
+  const committed = async (): Promise<number> =>
+    (await cluster.admin().listGroupOffsets(id)).reduce((sum, { offset }) => sum + offset, 0);
+  return { counts, windowed, byValue, global, start, committed };
+}
+
+describe("queries of a running application", { timeout: 120_000 }, () => {
+  it("never miss a key while instances join and leave", async () => {
+    const { counts, windowed, byValue, global, start, committed } = await prepare("moving");
+    await using first = await start();
+    await expect.poll(committed, within).toBe(keys.length);
+    const patient = { timeoutMs: 60_000 };
+    const expectEverything = async (running: typeof first): Promise<void> => {
+      const [found, stored, range, windows, partitions] = await Promise.all([
+        Promise.all(keys.map((key) => running.find(counts, key, patient))),
+        Promise.all(keys.map((key) => running.find(byValue, 100 + key, patient))),
+        Array.fromAsync(running.findRange(counts, patient)),
+        Array.fromAsync(running.findWindows(windowed, { from: -1, to: 1, ...patient })),
+        Array.fromAsync(running.findRange(byValue, { to: 0, ...patient })),
+      ]);
+      expect(found).toEqual(keys.map(() => 1));
+      expect(stored).toEqual(keys);
+      expect(range).toEqual(keys.map((key) => [key, 1]));
+      expect(windows).toEqual([-1, 0, 1].map((key) => [{ key, start: 1_000, end: 2_000 }, 1]));
+      expect(partitions).toEqual([0, 1, 2, 3].map((partition) => [0, partition]));
+      expect(await running.find(counts, 999, patient)).toBeNull();
+      expect(await running.find(global, -3)).toBe(-3);
+    };
+    const restoredOf = (running: typeof first): number =>
+      running.tasks().filter(({ isRestoring }) => !isRestoring).length;
+    const joinAndLeave = async (): Promise<void> => {
+      await using second = await start();
+      do await expectEverything(second);
+      while (restoredOf(second) < 2);
+    };
+    let hasLeft = false;
+    const watch = async (): Promise<void> => {
+      while (!hasLeft || restoredOf(first) < 4) await expectEverything(first);
+    };
+    const change = joinAndLeave().finally(() => {
+      hasLeft = true;
+    });
+    await Promise.all([watch(), change]);
+  });
+
+  it("fail or wait until a restarted instance is ready, and fail once it is closed", async () => {
+    const { counts, global, start, committed } = await prepare("restarting");
+    {
+      await using _first = await start();
+      await expect.poll(committed, within).toBe(keys.length);
+    }
+    await using running = await start();
+    const isUnavailable = expect.objectContaining({ code: "STORE_UNAVAILABLE" });
+    expect(() => running.get(counts, 3)).toThrow(isUnavailable);
+    await expect(running.entries(counts).next()).rejects.toEqual(isUnavailable);
+    await expect(running.ready({ timeoutMs: 0 })).rejects.toEqual(isUnavailable);
+    expect(await Array.fromAsync(running.range(global, { limit: 1 }))).toEqual([[-12, -12]]);
+    const found = running.find(counts, 3, { timeoutMs: 60_000 });
+    await running.ready();
+    expect([running.get(counts, 3), running.get(counts, 999), await found]).toEqual([1, null, 1]);
+    expect(await Array.fromAsync(running.entries(counts))).toHaveLength(keys.length);
+    await running.close();
+    const isClosed = expect.objectContaining({ code: "CLOSED" });
+    expect(() => running.get(counts, 3)).toThrow(isClosed);
+    await expect(running.find(counts, 3)).rejects.toEqual(isClosed);
+    await expect(running.ready()).rejects.toEqual(isClosed);
+  });
+
+  it("stop waiting for readiness when the application is closed", async () => {
+    const { start } = await prepare("closing");
+    const running = await start();
+    const outcome = running.ready().catch((error: unknown) => error);
+    await running.close();
+    expect(await outcome).toMatchObject({ code: "CLOSED" });
+  });
+
+  it("survive oversized and malformed requests", async () => {
+    const { counts, start } = await prepare("bad-requests");
+    await using running = await start();
+    const statusOf = async (path: string, init: RequestInit): Promise<number> => {
+      const response = await fetch(`http://${running.queryAddress}${path}`, init);
+      await response.arrayBuffer();
+      return response.status;
+    };
+    expect(await statusOf("/query", {})).toBe(404);
+    expect(await statusOf("/query?topology=%", { method: "POST", body: "{" })).toBe(409);
+    expect(await statusOf("/query", { method: "POST", body: Buffer.alloc(5 * 1024 * 1024) })).toBe(413);
+    await expect.poll(() => running.find(counts, 3), within).toBe(1);
+  });
+});
