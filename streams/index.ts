@@ -29,9 +29,16 @@ export { StepError, StreamsError, type StreamsErrorCode } from "./errors.ts";
 export type { PlannedTopic, PlanReport } from "./inspect/plan-report.ts";
 export type { Windowed, Windows } from "./operators/windows.ts";
 export type { PictureFormat } from "./plan/draw.ts";
+export type { Queryable } from "./queries/query-target.ts";
+export type { RangeOptions, WindowRangeOptions } from "./queries/range-query.ts";
 export type { StreamsEvent } from "./runtime/events.ts";
 export type { StreamsOptions } from "./runtime/run-options.ts";
-export type { FindOptions, RunningStreams, TaskDescription } from "./runtime/running-streams.ts";
+export type {
+  FindOptions,
+  ReadyOptions,
+  RunningStreams,
+  TaskDescription,
+} from "./runtime/running-streams.ts";
 export type { DroppedRecords } from "./task/dropped-records.ts";
 export {
   type DriverInput,
