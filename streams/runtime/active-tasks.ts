@@ -111,6 +111,7 @@ export class ActiveTasks {
     const ports = {
       reader,
       consumer,
+      aheadMaxMs: this.#deps.settings.aheadMaxMs,
       createTask: (slot: TaskSlot, times: ReadonlyMap<string, number>) => this.#createTask(slot, times),
       onStarted: (slot: TaskSlot) => this.#started(slot),
       onEvent: (event: StreamsEvent) => reporter.emit(event),

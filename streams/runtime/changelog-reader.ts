@@ -1,150 +1,151 @@
-// shell: brings the entries of stores up to date from their changelogs, all at the same time.
-import type { ClientEnv } from "../../base/ports/env.ts";
-import { zeroUuid } from "../../base/uuid.ts";
-import { sleep } from "../../base/with-timeout.ts";
-import type { AdminClient } from "../../client/admin/admin.ts";
+// shell: copies changelogs into local replicas: up to their current ends before a task starts, or continuously
+// for standby replicas.
 import { ConsumerClient } from "../../client/consumer/consumer.ts";
-import type { ConnectionOptions } from "../../client/options/connection-options.ts";
-import { topicPartitionKey } from "../../client/topic-partition.ts";
-import { StreamsError } from "../errors.ts";
-import type { StoreReplica } from "./task-state.ts";
+import type { ConsumerBatch } from "../../client/consumer/consumer-record.ts";
+import { hasClientCode } from "../../client/errors.ts";
+import { type TopicPartition, topicPartitionKey } from "../../client/topic-partition.ts";
+import type { RawTopic } from "../../client/topics/topic.ts";
+import {
+  type CommittedEndOf,
+  findMissingRanges,
+  type MissingRange,
+  type ReaderDeps,
+} from "./changelog-position.ts";
+import type { Lease, StoreReplica } from "./task-state.ts";
 
-/** How long a changelog may seem shorter than it was at the last commit, and how often it is checked. */
-const staleEndTimeoutMs = 60_000;
-const staleEndRetryMs = 250;
+export type { ReaderDeps };
 
-export interface ReaderDeps {
-  readonly env: ClientEnv;
-  readonly connection: Partial<ConnectionOptions> & Pick<ConnectionOptions, "bootstrap">;
-  readonly isolation: "readCommitted" | "readUncommitted";
-  readonly admin: AdminClient;
+export interface RestoreCalls {
+  readonly committedEndOf: CommittedEndOf;
+  onProgress(replica: StoreReplica, done: number, left: number): void;
+  /** The replica is caught up. Not called once its lease is invalid. */
+  onRestored(lease: Lease): void;
 }
 
-interface KnownEnds {
-  /** Of a topic that is both source and changelog: the task reads on from there. Null: up to its end. */
-  endOf(entries: StoreReplica): number | null;
-  /** How far the changelog reached at the task's last commit; 0: unknown. */
-  committedEndOf(entries: StoreReplica): number;
+/** True if a topic no longer has the position that was being read: it was truncated, trimmed or replaced. */
+export function isPositionLost(error: unknown): boolean {
+  return hasClientCode(error, "OFFSET_OUT_OF_RANGE", "LOG_TRUNCATED", "TOPIC_REPLACED");
 }
 
-interface RestoreCalls extends KnownEnds {
-  /** The entries are complete. */
-  onRestored(entries: StoreReplica): void;
-  onProgress(entries: StoreReplica, done: number, left: number): void;
-}
-
-interface Restoring {
-  readonly entries: StoreReplica;
-  /** For `entries.restore`. */
-  readonly reader: number;
-  readonly end: number;
-  readonly first: number;
-}
-
-/** Aborting `signal` ends it early. Rejects with what reading rejects with. */
+/** Restores the replicas concurrently. Aborting `signal` ends it early. */
 export async function restoreStores(
   deps: ReaderDeps,
-  stores: readonly StoreReplica[],
+  leases: readonly Lease[],
   calls: RestoreCalls,
   signal: AbortSignal,
 ): Promise<void> {
-  const open = new Map<string, Restoring>();
-  for (const restoring of await findEnds(deps, stores, calls, signal)) {
-    const { entries, end, first } = restoring;
-    if (first >= end) calls.onRestored(entries);
-    else open.set(topicPartitionKey({ topic: entries.changelog!, partition: entries.partition }), restoring);
-  }
-  if (open.size === 0 || signal.aborted) return;
-  const { env, connection, isolation } = deps;
-  await using consumer = new ConsumerClient(env, {
-    ...connection,
-    isolation,
-    offsetReset: "earliest",
-    signal,
-  });
-  await consumer.assign(
-    [...open.values()].map(({ entries, first, end }) => ({
-      topic: entries.changelog!,
-      partition: entries.partition,
-      from: { offset: first },
-      to: { offset: end },
-    })),
-  );
-  for await (const { topic, partition, records, nextOffset } of consumer.batches()) {
-    const key = topicPartitionKey({ topic, partition });
-    const { entries, reader, end, first } = open.get(key)!;
-    await entries.restore(reader, records, nextOffset);
-    calls.onProgress(entries, nextOffset - first, Math.max(0, end - nextOffset));
-    if (nextOffset < end) continue;
-    open.delete(key);
-    calls.onRestored(entries);
-  }
-  if (signal.aborted) return;
-  // What follows their last changes are markers of transactions.
-  for (const { entries, reader, end } of open.values()) {
-    await entries.restore(reader, [], end);
-    calls.onRestored(entries);
-  }
-}
-
-/** Where the entries of each store go on in its changelog, and where that ends. */
-export async function findEnds(
-  deps: ReaderDeps,
-  stores: readonly StoreReplica[],
-  known: KnownEnds,
-  signal: AbortSignal,
-): Promise<Restoring[]> {
-  const byTopic = Map.groupBy(stores, ({ changelog }) => changelog!);
-  const found = await Promise.all(
-    [...byTopic].map(async ([topic, all]) => {
-      const starts = await deps.admin.listOffsets({ topic, at: "earliest" });
-      const ends = await listEnds(deps, all, known, signal);
-      if (signal.aborted) return [];
-      return await Promise.all(
-        all.map(async (entries) => {
-          const reader = entries.newReader();
-          const start = starts.find(({ partition }) => partition === entries.partition)!.offset;
-          const end = known.endOf(entries) ?? ends.get(entries.partition)!;
-          // The topic was made anew, or its deletions may be gone.
-          const isOutdated = entries.offset > end || (entries.isTooOld && entries.offset < end);
-          if (isOutdated && !signal.aborted) await entries.clear();
-          return { entries, reader, end, first: Math.max(start, entries.offset) };
-        }),
-      );
-    }),
-  );
-  return found.flat();
-}
-
-/**
- * The ends of one changelog, by partition. An end before the committed one comes from a deposed leader, so it
- * is requested again with fresh metadata. If it stays there, the changelog has lost records.
- */
-async function listEnds(
-  { env, admin }: ReaderDeps,
-  stores: readonly StoreReplica[],
-  known: KnownEnds,
-  signal: AbortSignal,
-): Promise<Map<number, number>> {
-  const topic = stores[0]!.changelog!;
-  for (let attempt = 0; ; attempt++) {
-    const { topicId } = (await admin.describeTopics([topic]))[0]!;
-    const listed = await admin.listOffsets({ topic, at: "latest" });
-    const ends = new Map(listed.map(({ partition, offset }) => [partition, offset]));
-    if (signal.aborted) return ends;
-    for (const entries of stores) entries.changelogId = topicId === zeroUuid ? topic : topicId;
-    const short = stores.find((entries) => ends.get(entries.partition)! < known.committedEndOf(entries));
-    if (short === undefined) return ends;
-    const problem =
-      `the changelog ${topic}-${short.partition} ends at offset ${ends.get(short.partition)}, ` +
-      `but changes up to offset ${known.committedEndOf(short)} were committed`;
-    if (attempt === 0) env.log.warn({ topic }, `${problem}; waiting for its current leader`);
-    if (attempt * staleEndRetryMs >= staleEndTimeoutMs) {
-      const advice =
-        "check that its leader can reach the other brokers; if the records are lost, " +
-        "rebuild the state with: ottla streams reset";
-      throw new StreamsError("STATE_UNUSABLE", `${problem}; ${advice}`);
+  const pending = new Set(leases);
+  const finish = async (cursor: Cursor): Promise<void> => {
+    await cursor.skipToEnd();
+    pending.delete(cursor.lease);
+    if (cursor.lease.isValid && !signal.aborted) calls.onRestored(cursor.lease);
+  };
+  await repeatIfPositionLost(deps, async () => {
+    const ranges = await findMissingRanges(deps, [...pending], calls.committedEndOf, signal);
+    if (signal.aborted) return;
+    for (const range of ranges) if (range.first >= range.end) await finish(new Cursor(deps, range));
+    const open = cursorsOf(
+      deps,
+      ranges.filter(({ lease }) => pending.has(lease)),
+    );
+    if (open.size === 0) return;
+    await using consumer = changelogConsumer(deps, signal);
+    await consumer.assign(
+      [...open.values()].map(({ place, first, end }) => ({
+        ...place,
+        from: { offset: first },
+        to: { offset: end },
+      })),
+    );
+    for await (const batch of consumer.batches()) {
+      const cursor = open.get(topicPartitionKey(batch))!;
+      const { nextOffset } = batch;
+      await cursor.apply(batch);
+      calls.onProgress(cursor.lease.replica, nextOffset - cursor.first, Math.max(0, cursor.end - nextOffset));
+      // The position also passes transaction markers and aborted records, which arrive in no batch.
+      for (const [key, each] of open) {
+        if (signal.aborted || consumer.position(each.place) < each.end) continue;
+        open.delete(key);
+        await finish(each);
+      }
+      if (![...pending].some(({ isValid }) => isValid)) return;
     }
-    await sleep(env.clock, staleEndRetryMs);
+    if (!signal.aborted) for (const cursor of open.values()) await finish(cursor);
+  });
+}
+
+/** Keeps the replicas up to date until `signal` is aborted. `onReading` gets each consumer that it uses. */
+export async function followChangelogs(
+  deps: ReaderDeps,
+  leases: readonly Lease[],
+  onReading: (consumer: ConsumerClient) => void,
+  signal: AbortSignal,
+): Promise<void> {
+  await repeatIfPositionLost(deps, async () => {
+    const cursors = cursorsOf(deps, await findMissingRanges(deps, leases, () => 0, signal));
+    if (signal.aborted || cursors.size === 0) return;
+    await using consumer = changelogConsumer(deps, signal);
+    onReading(consumer);
+    await consumer.assign(
+      [...cursors.values()].map(({ place, first }) => ({ ...place, from: { offset: first } })),
+    );
+    for await (const batch of consumer.batches()) await cursors.get(topicPartitionKey(batch))!.apply(batch);
+  });
+}
+
+/** Aborted changes are never state, not even for an application that has switched to `atLeastOnce`. */
+function changelogConsumer({ env, connection }: ReaderDeps, signal: AbortSignal): ConsumerClient {
+  return new ConsumerClient(env, { ...connection, isolation: "readCommitted", offsetReset: "error", signal });
+}
+
+async function repeatIfPositionLost({ env }: ReaderDeps, read: () => Promise<void>): Promise<void> {
+  for (;;) {
+    try {
+      return await read();
+    } catch (error) {
+      if (!isPositionLost(error)) throw error;
+      env.log.info({ reason: (error as Error).message }, "a changelog has changed while it was being read");
+    }
+  }
+}
+
+function cursorsOf(deps: ReaderDeps, ranges: readonly MissingRange[]): Map<string, Cursor> {
+  const cursors = ranges.map((range) => new Cursor(deps, range));
+  return new Map(cursors.map((cursor) => [topicPartitionKey(cursor.place), cursor]));
+}
+
+/** Applies batches to one replica, and tracks when it was last caught up. */
+class Cursor {
+  readonly lease: Lease;
+  readonly place: TopicPartition;
+  readonly first: number;
+  readonly end: number;
+  readonly #deps: ReaderDeps;
+  /** Once the replica reaches `offset`, it has everything that was written before `atMs`. */
+  #goal: { readonly offset: number; readonly atMs: number };
+
+  constructor(deps: ReaderDeps, { lease, first, end, listedMs }: MissingRange) {
+    this.lease = lease;
+    this.place = { topic: lease.replica.changelog, partition: lease.replica.partition };
+    this.first = first;
+    this.end = end;
+    this.#deps = deps;
+    this.#goal = { offset: end, atMs: listedMs };
+  }
+
+  async apply({ records, nextOffset, highWatermark }: ConsumerBatch<RawTopic>): Promise<void> {
+    const { replica } = this.lease;
+    let { caughtUpMs } = replica;
+    if (nextOffset >= this.#goal.offset) {
+      caughtUpMs = this.#goal.atMs;
+      this.#goal = { offset: highWatermark, atMs: this.#deps.env.clock.wallMs() };
+    }
+    await replica.restore(this.lease, records, nextOffset, caughtUpMs);
+  }
+
+  /** Call it when no records are left before `end`. */
+  async skipToEnd(): Promise<void> {
+    const { replica } = this.lease;
+    if (this.#goal.offset <= this.end) await replica.restore(this.lease, [], this.end, this.#goal.atMs);
   }
 }

@@ -1,5 +1,5 @@
-// shell: the folder of an instance, with the entries of all its tasks. Instances on one machine take one
-// each.
+// shell: the state folder of an instance, which holds the stores of all its tasks. Instances that share a
+// `stateFolder` each lock a numbered subfolder.
 import type { ClientEnv } from "../../base/ports/env.ts";
 import { randomUuid } from "../../base/uuid.ts";
 import { StreamsError } from "../errors.ts";
@@ -7,6 +7,7 @@ import { changelogName, type Plan, type PlannedSubTopology } from "../plan/plan.
 import type { StateDisk, StateDisks } from "../state/state-disk.ts";
 import {
   decodeJson,
+  diskNameOf,
   encodeJson,
   instanceKey,
   progressRange,
@@ -16,7 +17,7 @@ import {
 import type { StoreSpec } from "../state/store-spec.ts";
 import { StoreReplica } from "./task-state.ts";
 
-/** Version of the layout on disk: see docs/UPGRADE.md. */
+/** Version of the on-disk layout; see docs/UPGRADE.md. */
 const format = 1;
 const instancesMax = 1_000;
 
@@ -31,8 +32,8 @@ export class StateFolder {
   readonly instance: string;
   readonly #disk: StateDisk;
   readonly #wallMs: () => number;
-  readonly #entries = new Map<string, StoreReplica>();
-  /** Of entries that were not used since the start. */
+  readonly #replicas = new Map<string, StoreReplica>();
+  /** The checkpointed offsets when the folder was opened, by disk name and partition. */
   readonly #offsets: ReadonlyMap<string, number>;
 
   private constructor(
@@ -48,7 +49,7 @@ export class StateFolder {
     this.#offsets = offsets;
   }
 
-  /** Opens the first folder that no other instance has. Throws StreamsError STATE_UNUSABLE. */
+  /** Opens the first subfolder that is not locked. Throws StreamsError STATE_UNUSABLE. */
   static async open(
     env: ClientEnv,
     disks: StateDisks,
@@ -79,20 +80,18 @@ export class StateFolder {
     return this.#disk;
   }
 
-  /** The same object for each call. */
+  /** The local replica of a store partition. Tasks and standby replicas share one object. */
   entriesOf({ applicationId }: Plan, spec: StoreSpec, partition: number): StoreReplica {
     const key = `${spec.name} ${partition}`;
-    const known = this.#entries.get(key);
+    const known = this.#replicas.get(key);
     if (known !== undefined) return known;
     const ports = { disk: this.#disk, wallMs: this.#wallMs };
-    const entries = new StoreReplica(ports, spec, partition, changelogName(applicationId, spec));
-    this.#entries.set(key, entries);
-    return entries;
+    const replica = new StoreReplica(ports, spec, partition, changelogName(applicationId, spec)!);
+    this.#replicas.set(key, replica);
+    return replica;
   }
 
-  /**
-   * How far the entries of each task are: the sum of its offsets. Tasks without entries here are left out.
-   */
+  /** The sum of the checkpointed offsets of each task that has state here, for the assignor. */
   storedTasks({ subTopologies }: Plan): Record<string, number> {
     const stored: Record<string, number> = {};
     for (const subTopology of subTopologies) {
@@ -105,9 +104,11 @@ export class StateFolder {
   }
 
   #offsetsOf({ stores }: PlannedSubTopology, partition: number): number {
-    return stores.reduce((sum, { name }) => {
-      const key = `${name} ${partition}`;
-      return sum + (this.#entries.get(key)?.offset ?? this.#offsets.get(key) ?? 0);
+    const atOpen = (name: string): number | undefined => this.#offsets.get(`${name} ${partition}`);
+    return stores.reduce((sum, spec) => {
+      const current = this.#replicas.get(`${spec.name} ${partition}`)?.offset;
+      // The entries of an earlier release count too, since they help to seed the table.
+      return sum + (current ?? atOpen(diskNameOf(spec)) ?? atOpen(spec.name) ?? 0);
     }, 0);
   }
 
@@ -116,7 +117,7 @@ export class StateFolder {
   }
 }
 
-/** Null: another instance has the folder. */
+/** Returns null if another instance has locked the folder. */
 async function openUnlocked(disks: StateDisks, path: string): Promise<StateDisk | null> {
   try {
     return await disks.open(path);
@@ -138,7 +139,7 @@ async function readInstance(
     await disk.close();
     const what =
       known.application === application
-        ? `was written by a newer version (format ${known.format}, this one knows ${format})`
+        ? `was written by a newer version (format ${known.format}, this version supports ${format})`
         : `belongs to the application ${known.application}`;
     throw new StreamsError("STATE_UNUSABLE", `the state folder ${path} ${what}; give the option stateFolder`);
   }

@@ -1,24 +1,27 @@
-// shell: the tasks that the group has given to this instance. Each one starts when its entries are complete.
+// shell: a task that is assigned to this instance, and how it starts: its stores are restored, tables without
+// a current changelog are seeded, and then the task is created at its committed offsets.
 import type { ConsumerClient } from "../../client/consumer/consumer.ts";
 import type { CommittedOffset } from "../../client/group/offset-commit.ts";
 import { type TopicPartition, topicPartitionKey } from "../../client/topic-partition.ts";
 import type { PlannedSubTopology } from "../plan/plan.ts";
 import type { Task } from "../task/task.ts";
-import { type ReaderDeps, restoreStores } from "./changelog-reader.ts";
+import { type ReaderDeps, type RestoreCalls, restoreStores } from "./changelog-reader.ts";
 import { type CommittedTimes, decodeChangelogEnd, decodeTimes, mergeTimes } from "./commit-metadata.ts";
 import type { StreamsEvent } from "./events.ts";
-import { type StoreReplica, TaskState } from "./task-state.ts";
+import { needsSeed, seedTable } from "./seed-writer.ts";
+import { discardSeedData } from "./table-seed.ts";
+import { type Lease, type StoreReplica, TaskState } from "./task-state.ts";
 
 export class TaskSlot {
-  /** Number of the sub-topology, and partition: "0_3". */
+  /** The sub-topology's number and the partition, such as "0_3". */
   readonly name: string;
   readonly subTopology: PlannedSubTopology;
   readonly partition: number;
   readonly partitions: readonly TopicPartition[];
   readonly state: TaskState;
-  /** Null while its entries are restored. */
+  /** Null while the stores are being restored. */
   task: Task | null = null;
-  /** It was given up, or begins anew. */
+  /** True once the task has been revoked, lost or replaced by a restart. */
   isClosed = false;
 
   constructor(subTopology: PlannedSubTopology, partition: number, stores: readonly StoreReplica[]) {
@@ -35,64 +38,83 @@ export class TaskSlot {
 interface OpenerPorts {
   readonly reader: ReaderDeps;
   readonly consumer: ConsumerClient;
+  /** How far timestamps may be ahead of the clock. */
+  readonly aheadMaxMs: number;
   createTask(slot: TaskSlot, times: ReadonlyMap<string, number>): Task;
-  /** It may get records from here on. */
+  /** The task is ready for records. */
   onStarted(slot: TaskSlot): void;
   onEvent(event: StreamsEvent): void;
 }
 
-/** Opens tasks together. Resolves when all have started, or when `signal` is aborted. */
+/** A task that is being opened. */
+interface Opening {
+  readonly slot: TaskSlot;
+  readonly leases: readonly Lease[];
+  readonly restoring: Set<Lease>;
+  /** In the order of `slot.partitions`. */
+  readonly offsets: readonly (CommittedOffset | null)[];
+}
+
+/** Starts each task as soon as its own stores are ready. Resolves when all have, or `signal` is aborted. */
 export async function openTasks(
   ports: OpenerPorts,
   slots: readonly TaskSlot[],
   signal: AbortSignal,
 ): Promise<void> {
-  const partitions = slots.flatMap((slot) => slot.partitions);
+  // Claimed before the first await, so that the leases are in the order of the assignments.
+  const claimed = slots
+    .filter(({ isClosed }) => !isClosed)
+    .map((slot) => ({ slot, leases: slot.state.stores.map((replica) => replica.claim()) }));
+  const partitions = claimed.flatMap(({ slot }) => slot.partitions);
+  if (partitions.length === 0) return;
+  // This waits for transactions that commit offsets, so the changelog ends listed later include their writes.
   const found = await ports.consumer.committed(partitions);
   const committed = new Map(partitions.map((each, index) => [topicPartitionKey(each), found[index] ?? null]));
-  const missing = new Map(slots.map((slot) => [slot, new Set(slot.state.stores)]));
+  const openings = claimed.map(({ slot, leases }): Opening => {
+    const offsets = slot.partitions.map((each) => committed.get(topicPartitionKey(each)) ?? null);
+    return { slot, leases, offsets, restoring: new Set(leases) };
+  });
+  const owners = new Map(openings.flatMap((each) => each.leases.map(({ replica }) => [replica, each])));
   const starts: Promise<void>[] = [];
-  const startIfComplete = (slot: TaskSlot): void => {
-    if (missing.get(slot)!.size === 0) starts.push(startTask(ports, slot, committed));
+  const failure = Promise.withResolvers<never>();
+  const startIfRestored = (opening: Opening): void => {
+    if (opening.restoring.size === 0) starts.push(startTask(ports, opening, signal).catch(failure.reject));
   };
-  const owners = new Map(slots.flatMap((slot) => slot.state.stores.map((entries) => [entries, slot])));
-  for (const slot of slots) startIfComplete(slot);
-  const offsetOf = (topic: string, partition: number): number =>
-    committed.get(topicPartitionKey({ topic, partition }))?.offset ?? 0;
-  await restoreStores(
-    ports.reader,
-    [...owners.keys()],
-    {
-      endOf: ({ spec, changelog, partition }) =>
-        spec.changelog === "own" ? null : offsetOf(changelog!, partition),
-      committedEndOf: (entries) => {
-        const offsets = owners.get(entries)!.partitions.map((each) => committed.get(topicPartitionKey(each)));
-        return Math.max(
+  const calls: RestoreCalls = {
+    committedEndOf: (replica, changelogId) =>
+      owners
+        .get(replica)!
+        .offsets.reduce(
+          (end, each) => Math.max(end, decodeChangelogEnd(each?.metadata ?? "", changelogId)),
           0,
-          ...offsets.map((one) => decodeChangelogEnd(one?.metadata ?? "", entries.changelogId)),
-        );
-      },
-      onProgress: ({ changelog, partition }, done, left) =>
-        ports.onEvent({ kind: "restoring", topic: changelog!, partition, done, left }),
-      onRestored: (entries) => {
-        const slot = owners.get(entries)!;
-        missing.get(slot)!.delete(entries);
-        startIfComplete(slot);
-      },
+        ),
+    onProgress: ({ changelog, partition }, done, left) =>
+      ports.onEvent({ kind: "restoring", topic: changelog, partition, done, left }),
+    onRestored: (lease) => {
+      const opening = owners.get(lease.replica)!;
+      opening.restoring.delete(lease);
+      startIfRestored(opening);
     },
-    signal,
-  );
-  await Promise.all(starts);
+  };
+  for (const opening of openings) startIfRestored(opening);
+  const leases = openings.flatMap((each) => each.leases);
+  const restored = restoreStores(ports.reader, leases, calls, signal);
+  await Promise.race([restored.then(() => Promise.all(starts)), failure.promise]);
 }
 
-async function startTask(
-  ports: OpenerPorts,
-  slot: TaskSlot,
-  committed: ReadonlyMap<string, CommittedOffset | null>,
-): Promise<void> {
-  await slot.state.load();
-  if (slot.isClosed) return;
-  const offsets = slot.partitions.map((each) => committed.get(topicPartitionKey(each)) ?? null);
+async function startTask(ports: OpenerPorts, opening: Opening, signal: AbortSignal): Promise<void> {
+  const { slot, leases, offsets } = opening;
+  const isCancelled = (): boolean => slot.isClosed || signal.aborted;
+  try {
+    for (const lease of leases) {
+      if (isCancelled()) return;
+      await seedIfNeeded(ports, opening, lease, signal);
+      await lease.replica.load(lease);
+    }
+  } catch (error) {
+    if (!isCancelled()) throw error;
+  }
+  if (isCancelled()) return;
   const times = offsets.map((offset): CommittedTimes => decodeTimes(offset?.metadata ?? ""));
   const task = ports.createTask(slot, mergeTimes(times));
   for (const [index, { topic, partition }] of slot.partitions.entries()) {
@@ -101,4 +123,34 @@ async function startTask(
   }
   slot.task = task;
   ports.onStarted(slot);
+}
+
+async function seedIfNeeded(
+  { reader, consumer, aheadMaxMs, onEvent }: OpenerPorts,
+  { slot, offsets }: Opening,
+  lease: Lease,
+  signal: AbortSignal,
+): Promise<void> {
+  const { replica } = lease;
+  const { sourceTopic: topic } = replica.spec;
+  if (topic === undefined) return;
+  const committed = offsets.find((each) => each?.topic === topic) ?? null;
+  if (committed !== null && needsSeed(replica, committed)) {
+    const { partition } = replica;
+    await seedTable(consumer, {
+      reader,
+      replica,
+      committed,
+      source: slot.subTopology.topics.get(topic)!.source,
+      aheadMaxMs,
+      signal,
+      isCancelled: () => slot.isClosed || signal.aborted || !lease.isValid,
+      onProgress: (done, left) => onEvent({ kind: "restoring", topic, partition, done, left }),
+      catchUp: (end) => {
+        const calls = { committedEndOf: () => end, onProgress: () => {}, onRestored: () => {} };
+        return restoreStores(reader, [lease], calls, signal);
+      },
+    });
+  }
+  if (lease.isValid && !slot.isClosed && !signal.aborted) await discardSeedData(replica);
 }

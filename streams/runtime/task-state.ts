@@ -1,5 +1,5 @@
-// shell: the stores of one task: opens them with their entries from the disk, and writes there what a commit
-// has made valid.
+// shell: the local state of a task. A replica holds one partition of one store on disk, with a checkpoint that
+// says which changelog it mirrors and how far. Only data that is in the changelog ever reaches the disk.
 import { StreamsError } from "../errors.ts";
 import {
   decodeEntryKey,
@@ -14,6 +14,7 @@ import { EntryStore } from "../state/entry-store.ts";
 import type { DiskChange, StateDisk } from "../state/state-disk.ts";
 import {
   decodeJson,
+  diskNameOf,
   encodeJson,
   endOf,
   entriesPrefix,
@@ -28,109 +29,144 @@ import type { StoreSpec } from "../state/store-spec.ts";
 import { TableStore } from "../state/table-store.ts";
 import type { UndoLog } from "../state/undo-log.ts";
 
-/** More are put together, so that a changelog is deleted in larger operators. */
+/** Beyond this number, neighboring stretches are merged, and the changelog is deleted in larger steps. */
 const stretchesMax = 64;
 
-const nothing: StoreProgress = { offset: 0, expiredBefore: null, savedMs: 0, stretches: [] };
-
-const deletionsKeptMs = 24 * 60 * 60 * 1_000;
+const noProgress: StoreProgress = { offset: 0, expiredBefore: null, savedMs: 0, stretches: [] };
 
 export interface StorePorts {
   readonly disk: StateDisk;
   wallMs(): number;
 }
 
-/** A change as a changelog has it. */
 export interface ChangelogRecord {
   readonly key: Uint8Array | null;
   readonly value: Uint8Array | null;
   readonly timestamp: number;
 }
 
-/** The entries of one store and partition on disk. */
+/**
+ * The right to write a replica. A task or standby replica takes it with `claim`, which fences the previous
+ * holder: its restore or commit may still be in flight, but no longer reaches the disk.
+ */
+export interface Lease {
+  readonly replica: StoreReplica;
+  readonly isValid: boolean;
+}
+
 export class StoreReplica {
   readonly spec: StoreSpec;
   readonly partition: number;
-  /** Null: the entries are nowhere else. */
-  readonly changelog: string | null;
-  /** The changelog's topic id, or its name where brokers have no ids. Set when a restore begins. */
-  changelogId = "";
-  readonly #disk: StateDisk;
+  readonly changelog: string;
+  readonly disk: StateDisk;
   readonly #wallMs: () => number;
   readonly #prefix: Uint8Array;
+  readonly #progressKey: Uint8Array;
   #progress: StoreProgress;
   #loaded: (readonly [Uint8Array, Uint8Array])[] = [];
   #store: Store | null = null;
-  #reader = 0;
+  #lease: Lease | null = null;
 
-  constructor(ports: StorePorts, spec: StoreSpec, partition: number, changelog: string | null) {
-    const { disk } = ports;
-    this.#disk = disk;
+  constructor(ports: StorePorts, spec: StoreSpec, partition: number, changelog: string) {
+    this.disk = ports.disk;
     this.#wallMs = () => ports.wallMs();
     this.spec = spec;
     this.partition = partition;
     this.changelog = changelog;
-    this.#prefix = entriesPrefix(spec, partition);
-    this.#progress = decodeJson<StoreProgress>(disk.get(progressKey(spec, partition))) ?? nothing;
+    this.#prefix = entriesPrefix(diskNameOf(spec), partition);
+    this.#progressKey = progressKey(diskNameOf(spec), partition);
+    this.#progress = decodeJson<StoreProgress>(this.disk.get(this.#progressKey)) ?? noProgress;
   }
 
-  /** Changes before it are in the entries. */
+  /** The changelog's topic id, or its name if the brokers have no ids. Empty if unknown. */
+  get changelogId(): string {
+    return this.#progress.changelogId ?? "";
+  }
+
+  /** The replica includes all changes before this offset. */
   get offset(): number {
     return this.#progress.offset;
   }
 
-  /**
-   * The changelog may have forgotten deletions that the entries lack: compaction keeps them for a day
-   * (delete.retention.ms).
-   */
-  get isTooOld(): boolean {
-    const { savedMs, offset } = this.#progress;
-    return offset > 0 && this.#wallMs() - savedMs > deletionsKeptMs / 2;
+  /** The wall-clock time at which the replica was last known to be caught up. */
+  get caughtUpMs(): number {
+    return this.#progress.savedMs;
   }
 
-  /** One reader of the changelog at a time may change the entries: others are ignored from here on. */
-  newReader(): number {
-    return ++this.#reader;
-  }
+  // ---- Restoring ----
 
-  /** Takes changes that `reader` has read from the changelog, up to `nextOffset`. */
-  async restore(reader: number, records: readonly ChangelogRecord[], nextOffset: number): Promise<void> {
-    if (reader !== this.#reader) return;
-    const { spec } = this;
-    let latestTime = -1;
-    const changes: DiskChange[] = [];
-    for (const { key, value, timestamp } of records) {
-      if (key === null) continue;
-      if (spec.kind !== "table") latestTime = Math.max(latestTime, timeOfEntryKey(spec, key));
-      const entry = value === null || spec.kind !== "table" ? value : withTimestamp(timestamp, value);
-      changes.push({ key: withPrefix(this.#prefix, diskKeyOf(spec, key)), value: entry });
-    }
-    const stretches = this.#withStretch(latestTime, this.offset);
-    this.#progress = { ...this.#progress, offset: nextOffset, savedMs: this.#wallMs(), stretches };
-    changes.push(this.#progressChange());
-    await this.#disk.write(changes);
-  }
-
-  /** The entries do not belong to the changelog. */
-  async clear(): Promise<void> {
-    await this.#disk.deleteRange(this.#prefix, endOf(this.#prefix));
-    this.#progress = nothing;
-    await this.#disk.write([this.#progressChange()]);
-  }
-
-  /** Reads the entries that have to be in memory before the task starts. */
-  async load(): Promise<void> {
-    const { expiredBefore } = this.#progress;
-    if (!this.spec.isResident) return;
-    const first = expiredBefore === null ? this.#prefix : expiredRange(this.#prefix, expiredBefore)[1];
+  claim(): Lease {
+    const current = (): Lease | null => this.#lease;
+    const lease: Lease = {
+      replica: this,
+      get isValid(): boolean {
+        return current() === lease;
+      },
+    };
+    this.#lease = lease;
+    this.#store = null;
     this.#loaded = [];
-    for await (const entries of this.#disk.entries(first, endOf(this.#prefix))) this.#loaded.push(...entries);
+    return lease;
+  }
+
+  /** Resolves when all earlier writes are on disk, including those of a fenced holder. */
+  async settle(): Promise<void> {
+    await this.disk.write([]);
+  }
+
+  /** Applies the changelog records that precede `nextOffset`. */
+  async restore(
+    lease: Lease,
+    records: readonly ChangelogRecord[],
+    nextOffset: number,
+    caughtUpMs: number,
+  ): Promise<void> {
+    if (lease.isValid)
+      await this.disk.write(this.#advance(records, { offset: nextOffset, savedMs: caughtUpMs }));
+  }
+
+  /** Discards all entries, and ties the empty replica to a changelog. */
+  async reset(lease: Lease, changelogId: string): Promise<void> {
+    if (!lease.isValid) return;
+    // Without a checkpoint the entries are never trusted, so an interrupted reset is repeated.
+    this.#progress = noProgress;
+    await this.disk.write([{ key: this.#progressKey, value: null }]);
+    if (lease.isValid) await this.disk.deleteRange(this.#prefix, endOf(this.#prefix));
+    if (lease.isValid) await this.disk.write(this.#advance([], { changelogId, savedMs: this.#wallMs() }));
+  }
+
+  /** Ties entries whose checkpoint names no changelog to the one they were verified against. */
+  async adopt(lease: Lease, changelogId: string): Promise<void> {
+    if (lease.isValid) await this.disk.write(this.#advance([], { changelogId }));
+  }
+
+  /** True if applying the record would not change the replica. Null if its entry has expired. */
+  reflects(record: ChangelogRecord): boolean | null {
+    const { expiredBefore } = this.#progress;
+    if (record.key === null) return null;
+    if (expiredBefore !== null && timeOfEntryKey(this.spec, record.key) < expiredBefore) return null;
+    const { key, value } = this.#diskChange(record.key, record);
+    const stored = this.disk.get(key);
+    return stored === null || value === null ? stored === value : Buffer.compare(stored, value) === 0;
+  }
+
+  // ---- Reading ----
+
+  /** Reads the entries of a resident store, which `open` then puts into memory. */
+  async load(lease: Lease): Promise<void> {
+    if (!this.spec.isResident) return;
+    const { expiredBefore } = this.#progress;
+    const first = expiredBefore === null ? this.#prefix : expiredRange(this.#prefix, expiredBefore)[1];
+    const loaded: (readonly [Uint8Array, Uint8Array])[] = [];
+    for await (const chunk of this.disk.entries(first, endOf(this.#prefix)))
+      for (const entry of chunk) loaded.push(entry);
+    if (lease.isValid) this.#loaded = loaded;
   }
 
   open<T extends TableStore | EntryStore>(
     create: (disk: { get(key: Uint8Array): Uint8Array | null }) => T,
   ): T {
-    const store = create({ get: (key) => this.#disk.get(withPrefix(this.#prefix, key)) });
+    const store = create({ get: (key) => this.disk.get(withPrefix(this.#prefix, key)) });
     const entries = this.#loaded;
     this.#loaded = [];
     this.#store = store;
@@ -138,19 +174,19 @@ export class StoreReplica {
       for (const [key, value] of entries)
         store.load(entryKeyOfDisk(this.spec, key.subarray(this.#prefix.length)), value);
     } catch (error) {
-      const text = `the store ${this.spec.name} has entries of another form: ${(error as Error).message}`;
-      const advice = "give the operator another name, or begin anew with: ottla streams reset";
+      const text = `the entries of the store ${this.spec.name} cannot be decoded: ${(error as Error).message}`;
+      const advice = "rename the operator, or start from scratch with: ottla streams reset";
       throw new StreamsError("CHANGED_TOPOLOGY", `${text}; ${advice}`, error);
     }
     if (this.#progress.expiredBefore !== null) store.expire(this.#progress.expiredBefore);
     return store;
   }
 
-  /** The entries that are on disk, without those that have expired. */
+  /** The keys of the entries on disk that have not expired. */
   async *all(): AsyncGenerator<Entry> {
     const { spec } = this;
     const before = this.#progress.expiredBefore ?? Number.NEGATIVE_INFINITY;
-    for await (const entries of this.#disk.entries(this.#prefix, endOf(this.#prefix))) {
+    for await (const entries of this.disk.entries(this.#prefix, endOf(this.#prefix))) {
       for (const [key] of entries) {
         const entry = decodeEntryKey(spec, entryKeyOfDisk(spec, key.subarray(this.#prefix.length)));
         if (timeOf(spec, entry) >= before) yield entry;
@@ -158,59 +194,59 @@ export class StoreReplica {
     }
   }
 
-  /** What the task has changed since the last call; null: nothing. */
+  // ---- Committing ----
+
+  /** Takes the task's changes since the previous call. Returns null if there are none. */
   take(): StoreCommit | null {
     const store = this.#store;
     if (store === null) return null;
     const { expiredBefore } = store;
     const changes = store.takeChanges();
-    const hasExpired = expiredBefore > (this.#progress.expiredBefore ?? Number.NEGATIVE_INFINITY);
-    if (changes.length === 0 && !hasExpired && this.changelog !== null && this.spec.changelog === "own")
-      return null;
-    return new StoreCommit(this, changes, hasExpired && expiredBefore > 0 ? expiredBefore : null);
+    const hasExpired = expiredBefore > Math.max(0, this.#progress.expiredBefore ?? 0);
+    if (changes.length === 0 && !hasExpired) return null;
+    return new StoreCommit(this.#lease!, changes, hasExpired ? expiredBefore : null);
   }
 
-  /** What stands for a commit on disk. */
-  changesFor({ changes, expiredBefore, nextOffset }: StoreCommit): DiskChange[] {
-    const { spec } = this;
-    const written = changes.map(({ key, value, timestamp }) => {
-      const entry = value === null || spec.kind !== "table" ? value : withTimestamp(timestamp, value);
-      return { key: withPrefix(this.#prefix, diskKeyOf(spec, key)), value: entry };
-    });
-    const latestTime =
-      spec.kind === "table" ? -1 : Math.max(-1, ...changes.map(({ key }) => timeOfEntryKey(spec, key)));
-    const firstOffset = this.offset;
-    this.#progress = {
-      offset: Math.max(firstOffset, nextOffset),
+  /** Advances the checkpoint past a successful commit. The caller must write the result at once. */
+  changesFor({ lease, changes, expiredBefore, nextOffset }: StoreCommit): DiskChange[] {
+    if (!lease.isValid) return [];
+    return this.#advance(changes, {
+      offset: Math.max(this.offset, nextOffset),
       expiredBefore: expiredBefore ?? this.#progress.expiredBefore,
       savedMs: this.#wallMs(),
-      stretches: this.#withStretch(latestTime, firstOffset),
-    };
-    return [...written, this.#progressChange()];
-  }
-
-  #progressChange(): DiskChange {
-    return { key: progressKey(this.spec, this.partition), value: encodeJson(this.#progress) };
-  }
-
-  #withStretch(latestTime: number, offset: number): readonly Stretch[] {
-    const { stretches } = this.#progress;
-    if (latestTime < 0) return stretches;
-    const all = [...stretches, { offset, latestTime }];
-    if (all.length <= stretchesMax) return all;
-    return all.flatMap((stretch, index) => {
-      const next = all[index + 1];
-      if (index % 2 === 1) return [];
-      return [{ offset: stretch.offset, latestTime: Math.max(stretch.latestTime, next?.latestTime ?? -1) }];
     });
   }
 
-  /** Windows that have expired leave the disk, too. */
-  async deleteExpired(before: number): Promise<void> {
-    await this.#disk.deleteRange(...expiredRange(this.#prefix, before));
+  /** Updates the checkpoint, and returns the batch that stores it together with the records. */
+  #advance(records: readonly ChangelogRecord[], progress: Partial<StoreProgress>): DiskChange[] {
+    const { spec } = this;
+    const batch: DiskChange[] = [];
+    let latestTime = -1;
+    for (const record of records) {
+      if (record.key === null) continue;
+      if (spec.kind !== "table") latestTime = Math.max(latestTime, timeOfEntryKey(spec, record.key));
+      batch.push(this.#diskChange(record.key, record));
+    }
+    const { stretches, offset } = this.#progress;
+    const extended = latestTime < 0 ? stretches : withStretch(stretches, { offset, latestTime });
+    this.#progress = { ...this.#progress, ...progress, stretches: extended };
+    batch.push({ key: this.#progressKey, value: encodeJson(this.#progress) });
+    return batch;
   }
 
-  /** All entries of the changelog before this offset have expired. Null: there is nothing to delete. */
+  #diskChange(key: Uint8Array, { value, timestamp }: ChangelogRecord): DiskChange {
+    const { spec } = this;
+    return {
+      key: withPrefix(this.#prefix, diskKeyOf(spec, key)),
+      value: value === null || spec.kind !== "table" ? value : withTimestamp(timestamp, value),
+    };
+  }
+
+  async deleteExpired(before: number): Promise<void> {
+    await this.disk.deleteRange(...expiredRange(this.#prefix, before));
+  }
+
+  /** The offset before which the changelog has only expired entries. Null if it has not advanced. */
   takeDeletable(): number | null {
     const { stretches, expiredBefore } = this.#progress;
     if (expiredBefore === null) return null;
@@ -221,36 +257,43 @@ export class StoreReplica {
     return stretches[count]!.offset;
   }
 
-  trim(rowsMax: number): void {
-    if (this.#store instanceof TableStore) this.#store.trim(rowsMax);
+  /** Evicts the least recently used entries from the store's cache. */
+  trim(entriesMax: number): void {
+    if (this.#store instanceof TableStore) this.#store.trim(entriesMax);
   }
 }
 
-/** The changes of a store in one commit. */
+function withStretch(stretches: readonly Stretch[], added: Stretch): readonly Stretch[] {
+  const all = [...stretches, added];
+  if (all.length <= stretchesMax) return all;
+  return all.flatMap(({ offset, latestTime }, index) =>
+    index % 2 === 1 ? [] : [{ offset, latestTime: Math.max(latestTime, all[index + 1]?.latestTime ?? -1) }],
+  );
+}
+
+/** The changes of one store in one commit. */
 export class StoreCommit {
+  readonly lease: Lease;
   readonly entries: StoreReplica;
   readonly changes: readonly StoreChange[];
   readonly expiredBefore: number | null;
-  /** In the changelog, after the changes; -1: not known. */
+  /** The changelog offset after the changes, or -1 until they are written. */
   nextOffset = -1;
 
-  constructor(entries: StoreReplica, changes: readonly StoreChange[], expiredBefore: number | null) {
-    this.entries = entries;
+  constructor(lease: Lease, changes: readonly StoreChange[], expiredBefore: number | null) {
+    this.lease = lease;
+    this.entries = lease.replica;
     this.changes = changes;
     this.expiredBefore = expiredBefore;
   }
 }
 
-/** All stores of a task. */
+/** The replicas of all stores of a task. */
 export class TaskState {
   readonly stores: readonly StoreReplica[];
 
   constructor(stores: readonly StoreReplica[]) {
     this.stores = stores;
-  }
-
-  async load(): Promise<void> {
-    for (const store of this.stores) await store.load();
   }
 
   #find(spec: StoreSpec): StoreReplica {

@@ -1,5 +1,5 @@
-// adapter: state disks in LevelDB. Batches are not synced: after a loss of power the last ones may be
-// missing, and are read from the changelogs again.
+// adapter: state disks in LevelDB. Batches are not synced. Those that a power failure loses are restored
+// from the changelogs.
 import { mkdir } from "node:fs/promises";
 import { Level } from "level";
 import { StreamsError } from "../errors.ts";
@@ -9,11 +9,11 @@ type Database = Level<Uint8Array, Uint8Array>;
 
 const cacheBytes = 32 * 1024 * 1024;
 const writeBufferBytes = 16 * 1024 * 1024;
-const entriesAtATime = 1_000;
+const chunkSize = 1_000;
 
 class LevelDisk implements StateDisk {
   readonly #database: Database;
-  /** LevelDB may carry out calls in another order: each one waits for the one before. */
+  /** LevelDB may reorder concurrent writes, so each one waits for the previous one. */
   #writing: Promise<void> = Promise.resolve();
 
   constructor(database: Database) {
@@ -24,7 +24,7 @@ class LevelDisk implements StateDisk {
     return this.#database.getSync(key) ?? null;
   }
 
-  #inTurn(write: () => Promise<void>): Promise<void> {
+  #enqueue(write: () => Promise<void>): Promise<void> {
     const written = this.#writing.then(write);
     this.#writing = written.catch(() => {});
     return written;
@@ -34,7 +34,7 @@ class LevelDisk implements StateDisk {
     const batch = changes.map(({ key, value }) =>
       value === null ? { type: "del" as const, key } : { type: "put" as const, key, value },
     );
-    await this.#inTurn(() => this.#database.batch(batch));
+    await this.#enqueue(() => this.#database.batch(batch));
   }
 
   async *entries(
@@ -44,7 +44,7 @@ class LevelDisk implements StateDisk {
     const iterator = this.#database.iterator({ gte: from, lt: to });
     try {
       for (;;) {
-        const entries = await iterator.nextv(entriesAtATime);
+        const entries = await iterator.nextv(chunkSize);
         if (entries.length === 0) return;
         yield entries;
       }
@@ -54,7 +54,7 @@ class LevelDisk implements StateDisk {
   }
 
   async deleteRange(from: Uint8Array, to: Uint8Array): Promise<void> {
-    await this.#inTurn(() => this.#database.clear({ gte: from, lt: to }));
+    await this.#enqueue(() => this.#database.clear({ gte: from, lt: to }));
   }
 
   async close(): Promise<void> {

@@ -1,10 +1,10 @@
-// core: state disks without files, for tests and simulations. What was written stays when a disk is closed.
+// core: in-memory state disks for tests and simulations. Their contents survive closing and reopening.
 import { StreamsError } from "../errors.ts";
 import type { DiskChange, StateDisk, StateDisks } from "./state-disk.ts";
 
 type Entry = readonly [Uint8Array, Uint8Array];
 
-/** Latin-1 text sorts as its bytes do. */
+/** Latin-1 strings sort in the same order as their bytes. */
 function textOf(bytes: Uint8Array): string {
   return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength).toString("latin1");
 }
@@ -12,9 +12,9 @@ function textOf(bytes: Uint8Array): string {
 class Folder {
   readonly entries = new Map<string, Entry>();
   isOpen = false;
-  /** Changes each time it is opened: a process that has died writes no more. */
-  life = 0;
-  /** For each of the last batches, what takes it back. */
+  /** Incremented on each open and crash, which fences the writes of the previous owner. */
+  epoch = 0;
+  /** Reverts the latest batches, one function per batch. */
   readonly #undo: (() => void)[] = [];
 
   write(changes: readonly DiskChange[]): void {
@@ -29,7 +29,7 @@ class Folder {
         else this.entries.set(key, entry);
       }
     });
-    if (this.#undo.length > batchesLostMax) this.#undo.shift();
+    if (this.#undo.length > lostBatchesMax) this.#undo.shift();
   }
 
   lose(batches: number): void {
@@ -38,19 +38,19 @@ class Folder {
   }
 }
 
-const batchesLostMax = 10;
+const lostBatchesMax = 10;
 
 class MemoryDisk implements StateDisk {
   readonly #folder: Folder;
-  readonly #life: number;
+  readonly #epoch: number;
 
   constructor(folder: Folder) {
     this.#folder = folder;
-    this.#life = folder.life;
+    this.#epoch = folder.epoch;
   }
 
   get #isAlive(): boolean {
-    return this.#folder.life === this.#life;
+    return this.#folder.epoch === this.#epoch;
   }
 
   get(key: Uint8Array): Uint8Array | null {
@@ -91,7 +91,7 @@ class MemoryDisk implements StateDisk {
   }
 }
 
-/** `crash`: the process has died. `batches`: the last ones, which were not on disk yet. */
+/** `crash(batches)` simulates the death of the process, losing that many of the latest batches. */
 export function memoryDisks(): StateDisks & { crash(batches: number): void } {
   const folders = new Map<string, Folder>();
   return {
@@ -101,14 +101,14 @@ export function memoryDisks(): StateDisks & { crash(batches: number): void } {
       if (folder.isOpen)
         return Promise.reject(new StreamsError("STATE_UNUSABLE", `the state folder ${path} is in use`));
       folder.isOpen = true;
-      folder.life++;
+      folder.epoch++;
       return Promise.resolve(new MemoryDisk(folder));
     },
     crash: (batches) => {
       for (const folder of folders.values()) {
         folder.lose(folder.isOpen ? batches : 0);
         folder.isOpen = false;
-        folder.life++;
+        folder.epoch++;
       }
     },
   };

@@ -1,5 +1,5 @@
-// port: an ordered store of bytes in a folder, for the entries of all tasks of an instance. A batch is
-// written as a whole or not at all. After a crash, the last batches may be missing, but none in between.
+// port: the ordered key-value store that holds the state of an instance. Writes take effect in the order of
+// the calls, and each batch is atomic. A crash may lose the latest batches, but never leaves a gap.
 
 export interface DiskChange {
   readonly key: Uint8Array;
@@ -8,19 +8,20 @@ export interface DiskChange {
 }
 
 export interface StateDisk {
-  /** Synchronous: a task asks in the middle of its work. */
+  /** Synchronous, because operators read while they process a record. */
   get(key: Uint8Array): Uint8Array | null;
   write(changes: readonly DiskChange[]): Promise<void>;
-  /** The entries with keys in [from, to), in order, some at a time. */
+  /** Iterates in key order over the entries in [from, to), in chunks. */
   entries(from: Uint8Array, to: Uint8Array): AsyncIterable<readonly (readonly [Uint8Array, Uint8Array])[]>;
+  /** Not atomic: a crash may leave part of the range. */
   deleteRange(from: Uint8Array, to: Uint8Array): Promise<void>;
   close(): Promise<void>;
 }
 
 export interface StateDisks {
   /**
-   * Opens a folder for this process alone, or makes it. Rejects with StreamsError STATE_UNUSABLE if another
-   * process has it, or if it is damaged.
+   * Opens and locks a folder, creating it if needed. Rejects with StreamsError STATE_UNUSABLE if it is in use
+   * or damaged.
    */
   open(folder: string): Promise<StateDisk>;
 }

@@ -1,33 +1,44 @@
-// core: where the entries of an instance are on its disk.
+// core: the layout of keys in a state folder.
 //
-//   00 | "instance"                                  JSON: application and instance
-//   01 | store | 00 | int32 partition                JSON: how far the entries are (StoreProgress)
-//   02 | store | 00 | int32 partition | entry          the entries
+//   00 | "instance"                              JSON: application id and instance id
+//   01 | name | 00 | int32 partition             JSON: StoreProgress
+//   02 | name | 00 | int32 partition | entry     an entry of a store
+//   03 | name | 00 | int32 partition | key       scratch space while a table is seeded
 import type { StoreSpec } from "./store-spec.ts";
 
-const kinds = { instance: 0, progress: 1, entries: 2 } as const;
+const kinds = { instance: 0, progress: 1, entries: 2, seed: 3 } as const;
 
 export const instanceKey: Uint8Array = Buffer.concat([Buffer.of(kinds.instance), Buffer.from("instance")]);
 
-/** What the entries of a store and a partition stand for. */
+/** The checkpoint of one partition of a store. It is written in the same batch as the entries. */
 export interface StoreProgress {
-  /** Of the changelog: changes before it are in the entries. */
+  /** The changelog that `offset` refers to. Absent in folders of earlier releases. */
+  readonly changelogId?: string;
+  /** The entries include all changes before this offset. */
   readonly offset: number;
-  /** Entries whose time is before have expired. Null: none. */
+  /** Entries with an earlier time have expired. Null if none has. */
   readonly expiredBefore: number | null;
-  /** When the entries were last changed, by the clock. */
+  /** Wall-clock time at which the entries were last known to be caught up with the changelog. */
   readonly savedMs: number;
-  /** Parts of the changelog, to delete those whose entries have expired. */
+  /** Ranges of the changelog, kept so that they can be deleted once all their entries have expired. */
   readonly stretches: readonly Stretch[];
 }
 
-/** Changes from an offset on, with the latest time of their entries. */
+/** The changes from `offset` up to the next stretch, and the latest time of their entries. */
 export interface Stretch {
   readonly offset: number;
   readonly latestTime: number;
 }
 
-function placeOf(kind: number, store: string, partition: number): Buffer {
+/**
+ * The name of a store on disk. Earlier releases keep a table that is read from a topic under its plain name,
+ * with an offset of that topic. A separate name keeps either release from misreading the other's offset.
+ */
+export function diskNameOf({ name, holdsSourceBytes }: StoreSpec): string {
+  return holdsSourceBytes === true ? `${name}/logged` : name;
+}
+
+function prefixOf(kind: number, store: string, partition: number): Buffer {
   const name = Buffer.from(store, "utf8");
   const bytes = Buffer.alloc(name.length + 6);
   bytes[0] = kind;
@@ -36,11 +47,11 @@ function placeOf(kind: number, store: string, partition: number): Buffer {
   return bytes;
 }
 
-export function progressKey(store: StoreSpec, partition: number): Uint8Array {
-  return placeOf(kinds.progress, store.name, partition);
+export function progressKey(name: string, partition: number): Uint8Array {
+  return prefixOf(kinds.progress, name, partition);
 }
 
-/** All keys of progress, with the store and the partition of each. */
+/** The range that holds the checkpoints of all stores. */
 export const progressRange = [Buffer.of(kinds.progress), Buffer.of(kinds.progress + 1)] as const;
 
 export function readProgressKey(key: Uint8Array): { readonly store: string; readonly partition: number } {
@@ -51,9 +62,12 @@ export function readProgressKey(key: Uint8Array): { readonly store: string; read
   };
 }
 
-/** What the keys of the entries begin with. */
-export function entriesPrefix(store: StoreSpec, partition: number): Uint8Array {
-  return placeOf(kinds.entries, store.name, partition);
+export function entriesPrefix(name: string, partition: number): Uint8Array {
+  return prefixOf(kinds.entries, name, partition);
+}
+
+export function seedPrefix(name: string, partition: number): Uint8Array {
+  return prefixOf(kinds.seed, name, partition);
 }
 
 export function withPrefix(prefix: Uint8Array, key: Uint8Array): Uint8Array {
@@ -63,7 +77,7 @@ export function withPrefix(prefix: Uint8Array, key: Uint8Array): Uint8Array {
   return bytes;
 }
 
-/** The first key after all that begin with the prefix. */
+/** The exclusive upper bound of the keys that start with `prefix`. */
 export function endOf(prefix: Uint8Array): Uint8Array {
   const bytes = Buffer.from(prefix);
   let at = bytes.length - 1;
@@ -72,7 +86,7 @@ export function endOf(prefix: Uint8Array): Uint8Array {
   return bytes.subarray(0, at + 1);
 }
 
-/** Entries of windows that start before a time: they have the time first. */
+/** The range of the entries whose time is less than `before`. On disk, their keys start with the time. */
 export function expiredRange(prefix: Uint8Array, before: number): readonly [Uint8Array, Uint8Array] {
   const time = Buffer.alloc(8);
   time.writeBigInt64BE(BigInt(Math.max(0, Math.floor(before))));

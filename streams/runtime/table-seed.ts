@@ -1,0 +1,218 @@
+// shell: reconstructs what a table held at the committed offset of its source topic, for a table whose
+// changelog was not written up to there. That is the case after an upgrade from a release that kept no
+// changelog for such tables, and when a program starts to store a table that it only passed through.
+//
+// The source decides wherever it still has a valid record of a key before the committed offset. For keys that
+// compaction or retention has removed, the state folder of the earlier release and the existing changelog
+// fill in. The result is collected on disk, because a table may be larger than the heap.
+import { ConsumerClient } from "../../client/consumer/consumer.ts";
+import type { CommittedOffset } from "../../client/group/offset-commit.ts";
+import { withTimestamp } from "../state/entry.ts";
+import type { DiskChange } from "../state/state-disk.ts";
+import {
+  decodeJson,
+  diskNameOf,
+  endOf,
+  entriesPrefix,
+  progressKey,
+  type StoreProgress,
+  seedPrefix,
+  withPrefix,
+} from "../state/state-keys.ts";
+import type { StoreChange } from "../state/store.ts";
+import { InputQueue, type RawRecord } from "../task/input-queue.ts";
+import type { AnyCodec, SourceSpec } from "../topology/operator.ts";
+import type { ReaderDeps } from "./changelog-reader.ts";
+import type { StoreReplica } from "./task-state.ts";
+
+export interface SeedInput {
+  readonly reader: ReaderDeps;
+  /** Caught up with its changelog. */
+  readonly replica: StoreReplica;
+  readonly source: SourceSpec;
+  readonly committed: CommittedOffset;
+  readonly aheadMaxMs: number;
+  readonly signal: AbortSignal;
+  /** True once the task is no longer this seed's to write. */
+  isCancelled(): boolean;
+  onProgress(done: number, left: number): void;
+}
+
+// In the scratch space, a key has either an entry, which starts with an 8-byte timestamp, or one of these.
+const deleted = Buffer.of(0);
+/** The source has the key, but only in records that are invalid or not yet consumed. */
+const unknown = Buffer.of(1);
+
+const isEntry = (value: Uint8Array): boolean => value.length >= 8;
+const isKnown = (value: Uint8Array | null): boolean => value !== null && !isSame(value, unknown);
+const isSame = (one: Uint8Array, other: Uint8Array): boolean => Buffer.compare(one, other) === 0;
+
+export class TableSeed {
+  readonly #input: SeedInput;
+  readonly #scratch: Uint8Array;
+  readonly #stored: Uint8Array;
+  /** True if a key that the scratch space lacks is known not to be in the table. */
+  #isComplete = false;
+
+  constructor(input: SeedInput) {
+    const { spec, partition } = input.replica;
+    this.#input = input;
+    this.#scratch = seedPrefix(spec.name, partition);
+    this.#stored = entriesPrefix(diskNameOf(spec), partition);
+  }
+
+  /** The result is incomplete if the seed is cancelled meanwhile. */
+  async collect(): Promise<void> {
+    await this.#input.replica.disk.deleteRange(this.#scratch, endOf(this.#scratch));
+    await this.#readSource();
+    await this.#readEarlierFolder();
+  }
+
+  /** The changelog records that turn the replica into the collected table. */
+  async *changes(): AsyncGenerator<StoreChange> {
+    const { disk } = this.#input.replica;
+    for await (const [key, value] of this.#entries(this.#scratch)) {
+      if (!isKnown(value)) continue;
+      const stored = disk.get(withPrefix(this.#stored, key));
+      if (!isEntry(value)) {
+        if (stored !== null) yield { ...changeOf(key, stored), value: null };
+      } else if (stored === null || !isSame(stored, value)) yield changeOf(key, value);
+    }
+    if (!this.#isComplete) return;
+    for await (const [key, stored] of this.#entries(this.#stored))
+      if (disk.get(withPrefix(this.#scratch, key)) === null) yield { ...changeOf(key, stored), value: null };
+  }
+
+  async *#entries(prefix: Uint8Array): AsyncGenerator<readonly [Uint8Array, Uint8Array]> {
+    for await (const chunk of this.#input.replica.disk.entries(prefix, endOf(prefix)))
+      for (const [key, value] of chunk) yield [key.subarray(prefix.length), value];
+  }
+
+  async #readSource(): Promise<void> {
+    const { reader, replica, committed, signal, isCancelled, onProgress } = this.#input;
+    const { env, connection, isolation, admin } = reader;
+    const { topic, partition } = committed;
+    const [earliest] = await admin.listOffsets({ topic, partition, at: "earliest" });
+    const [latest] = await admin.listOffsets({ topic, partition, at: "latest", isolation });
+    const start = earliest!.offset;
+    this.#isComplete = start === 0;
+    // Later records matter only to tell a key that compaction has moved from one that was deleted.
+    const end = replica.offset > 0 ? Math.max(committed.offset, latest!.offset) : committed.offset;
+    if (start >= end) return;
+    await using consumer = new ConsumerClient(env, {
+      ...connection,
+      isolation,
+      offsetReset: "earliest",
+      signal,
+    });
+    await consumer.assign([{ topic, partition, from: { offset: start }, to: { offset: end } }]);
+    const queue = this.#createQueue();
+    for await (const { records, nextOffset } of consumer.batches()) {
+      if (isCancelled()) return;
+      queue.add(records, nextOffset);
+      await replica.disk.write(this.#drain(queue));
+      onProgress(nextOffset - start, Math.max(0, end - nextOffset));
+    }
+  }
+
+  /** The queue of a task, so that the same records are rejected. */
+  #createQueue(): InputQueue {
+    const { reader, source, committed, aheadMaxMs } = this.#input;
+    const { topic, partition } = committed;
+    const wallMs = (): number => reader.env.clock.wallMs();
+    return new InputQueue({ source, topic, partition, position: -1, skipsValues: false, wallMs, aheadMaxMs });
+  }
+
+  #drain(queue: InputQueue): DiskChange[] {
+    const { replica, committed } = this.#input;
+    const batch = new Map<string, DiskChange>();
+    for (let head = queue.head; head !== null; head = queue.head) {
+      queue.shift(0);
+      const encoded = head.key === null ? null : tryEncode(replica.spec.key, head.key);
+      if (encoded === null) continue;
+      const key = Buffer.concat([this.#scratch, encoded]);
+      const id = key.toString("latin1");
+      const isApplied = head.problem === null && head.raw.offset < committed.offset;
+      const value = isApplied ? this.#entryOf(head.raw, head.value, head.timestamp) : null;
+      if (value !== null) batch.set(id, { key, value });
+      else if (!batch.has(id) && replica.disk.get(key) === null) batch.set(id, { key, value: unknown });
+    }
+    return [...batch.values()];
+  }
+
+  /** Null if the store's codec refuses the value. */
+  #entryOf(raw: RawRecord, value: unknown, timestamp: number): Uint8Array | null {
+    const { spec } = this.#input.replica;
+    if (value === null || value === undefined) return deleted;
+    const bytes = spec.holdsSourceBytes === true ? raw.value : tryEncode(spec.value, value);
+    return bytes === null ? null : withTimestamp(timestamp, bytes);
+  }
+
+  /** Adds the keys that the source has lost, if an earlier release left the table at the committed offset. */
+  async #readEarlierFolder(): Promise<void> {
+    const { reader, replica, source, committed, isCancelled } = this.#input;
+    const { spec, partition, disk } = replica;
+    if (spec.holdsSourceBytes !== true) return;
+    const progress = decodeJson<StoreProgress>(disk.get(progressKey(spec.name, partition)));
+    if (progress?.offset !== committed.offset || progress.changelogId !== undefined) return;
+    const prefix = entriesPrefix(spec.name, partition);
+    let unusable = 0;
+    for await (const chunk of disk.entries(prefix, endOf(prefix))) {
+      if (isCancelled()) return;
+      const batch: DiskChange[] = [];
+      for (const [diskKey, entry] of chunk) {
+        const decoded = decodeIfStable(source.key, diskKey.subarray(prefix.length));
+        const encoded = decoded === null ? null : tryEncode(spec.key, decoded);
+        if (encoded === null) continue;
+        const key = withPrefix(this.#scratch, encoded);
+        if (isKnown(disk.get(key))) continue;
+        const isUsable = decodeIfStable(source.value, entry.subarray(8)) !== null;
+        if (!isUsable) unusable++;
+        batch.push({ key, value: isUsable ? entry : unknown });
+      }
+      await disk.write(batch);
+    }
+    this.#isComplete = true;
+    if (unusable === 0) return;
+    const text =
+      "entries that are no longer in the table's topic could not be recovered from the state folder";
+    reader.env.log.warn({ topic: committed.topic, partition, entries: unusable }, text);
+  }
+}
+
+/** Deletes the scratch space, and the copy of the table that an earlier release has left. */
+export async function discardSeedData({ spec, partition, disk }: StoreReplica): Promise<void> {
+  const scratch = seedPrefix(spec.name, partition);
+  await disk.deleteRange(scratch, endOf(scratch));
+  if (spec.holdsSourceBytes !== true) return;
+  const earlier = entriesPrefix(spec.name, partition);
+  await disk.write([{ key: progressKey(spec.name, partition), value: null }]);
+  await disk.deleteRange(earlier, endOf(earlier));
+}
+
+function changeOf(key: Uint8Array, entry: Uint8Array): StoreChange {
+  const timestamp = Number(new DataView(entry.buffer, entry.byteOffset).getBigInt64(0));
+  return { key, value: entry.subarray(8), timestamp };
+}
+
+function tryEncode(codec: AnyCodec, value: unknown): Uint8Array | null {
+  try {
+    return codec.encode(value);
+  } catch {
+    return null;
+  }
+}
+
+/**
+ * Earlier releases stored decoded values by encoding them again. Decoding those bytes applies a schema's
+ * transform a second time, so they are usable only if a further round trip changes nothing. Otherwise null.
+ */
+function decodeIfStable(codec: AnyCodec, bytes: Uint8Array): unknown {
+  try {
+    const value = codec.decode(bytes);
+    const once = codec.encode(value)!;
+    return isSame(once, codec.encode(codec.decode(once))!) ? value : null;
+  } catch {
+    return null;
+  }
+}
