@@ -1,5 +1,5 @@
-// shell: copies changelogs into local replicas: up to their current ends before a task starts, or continuously
-// for standby replicas.
+// shell: copies changelogs into local replicas: up to their current ends before a task starts, or
+// continuously for standby replicas.
 import { ConsumerClient } from "../../client/consumer/consumer.ts";
 import type { ConsumerBatch } from "../../client/consumer/consumer-record.ts";
 import { hasClientCode } from "../../client/errors.ts";

@@ -1,81 +1,117 @@
-// shell: tables that an instance has as a whole. It reads their topics to the end before it starts, and then
-// follows them.
+// shell: global tables, which every instance holds completely in memory. They are loaded up to the ends of
+// their topics before any task starts, and then follow those topics.
 import { ConsumerClient } from "../../client/consumer/consumer.ts";
+import { asError } from "../../client/errors.ts";
+import type { TopicPartition } from "../../client/topic-partition.ts";
 import type { GlobalTableSpec } from "../dsl/graph.ts";
 import type { StoreSpec } from "../state/store-spec.ts";
 import { TableStore } from "../state/table-store.ts";
 import { UndoLog } from "../state/undo-log.ts";
-import type { ReaderDeps } from "./changelog-reader.ts";
+import { isPositionLost, type ReaderDeps } from "./changelog-reader.ts";
+import type { ChangelogRecord } from "./task-state.ts";
+
+interface RecordPlace extends TopicPartition {
+  readonly offset: number;
+}
 
 interface GlobalTablesPorts {
-  /** A value cannot be decoded, so its entry stays as it was. */
-  onInvalid(topic: string, offset: number, error: Error): void;
+  /** A record cannot be decoded, and has left its entry unchanged. */
+  onInvalid(place: RecordPlace, error: Error): void;
   onFailure(error: Error): void;
 }
 
 export class GlobalTables {
-  readonly #deps: ReaderDeps;
-  readonly #ports: GlobalTablesPorts;
-  readonly #tables: ReadonlyMap<string, { readonly entries: TableStore; readonly undo: UndoLog }>;
-  #consumer: ConsumerClient | null = null;
-  #following: Promise<void> = Promise.resolve();
+  readonly #tables: readonly GlobalTable[];
 
   constructor(deps: ReaderDeps, tables: readonly GlobalTableSpec[], ports: GlobalTablesPorts) {
-    this.#deps = deps;
-    this.#ports = ports;
-    this.#tables = new Map(
-      tables.map(({ topic, store }) => {
-        const undo = new UndoLog();
-        return [topic.name, { entries: new TableStore(store, undo, null), undo }];
-      }),
-    );
+    this.#tables = tables.map((table) => new GlobalTable(deps, table, ports));
   }
 
-  /** Resolves when the tables have all entries that are in their topics. */
+  /** Resolves when all tables are loaded. */
   async start(): Promise<void> {
-    if (this.#tables.size === 0) return;
-    const { env, connection, isolation } = this.#deps;
-    const consumer = new ConsumerClient(env, { ...connection, isolation, offsetReset: "earliest" });
-    this.#consumer = consumer;
-    await consumer.assign([...this.#tables.keys()].map((topic) => ({ topic })));
-    for await (const record of consumer.readToEnd()) this.#set(record);
-    this.#following = this.#follow(consumer).catch((error: Error) => this.#ports.onFailure(error));
-  }
-
-  async #follow(consumer: ConsumerClient): Promise<void> {
-    for await (const { topic, records } of consumer.batches())
-      for (const record of records) this.#set({ ...record, topic });
-  }
-
-  #set(record: {
-    readonly topic: string;
-    readonly offset: number;
-    readonly timestamp: number;
-    readonly key: Uint8Array | null;
-    readonly value: Uint8Array | null;
-  }): void {
-    const { topic, offset, timestamp, key, value } = record;
-    const { entries, undo } = this.#tables.get(topic)!;
-    if (key === null) return;
-    try {
-      const { spec } = entries;
-      entries.set(
-        entries.find(spec.key.decode(key)),
-        value === null ? null : spec.value.decode(value),
-        timestamp,
-      );
-    } catch (error) {
-      this.#ports.onInvalid(topic, offset, error as Error);
-    }
-    undo.clear();
-    entries.dropChanges();
+    await Promise.all(this.#tables.map((table) => table.start()));
   }
 
   storeOf(spec: StoreSpec): TableStore {
-    return [...this.#tables.values()].find(({ entries }) => entries.spec === spec)!.entries;
+    return this.#tables.find(({ store }) => store.spec === spec)!.store;
   }
 
   async close(): Promise<void> {
+    await Promise.all(this.#tables.map((table) => table.close()));
+  }
+}
+
+class GlobalTable {
+  readonly store: TableStore;
+  readonly #undo = new UndoLog();
+  readonly #deps: ReaderDeps;
+  readonly #topic: string;
+  readonly #ports: GlobalTablesPorts;
+  #consumer: ConsumerClient | null = null;
+  #following: Promise<void> = Promise.resolve();
+  #isClosed = false;
+
+  constructor(deps: ReaderDeps, { topic, store }: GlobalTableSpec, ports: GlobalTablesPorts) {
+    this.store = new TableStore(store, this.#undo, null);
+    this.#deps = deps;
+    this.#topic = topic.name;
+    this.#ports = ports;
+  }
+
+  async start(): Promise<void> {
+    await this.#load();
+    this.#following = this.#follow().catch((error: unknown) => {
+      if (!this.#isClosed) this.#ports.onFailure(asError(error));
+    });
+  }
+
+  /** Reads the topic from its start. Earlier entries stay readable until it is known that they are gone. */
+  async #load(): Promise<void> {
+    const { env, connection, isolation } = this.#deps;
+    for (;;) {
+      await this.#consumer?.close();
+      if (this.#isClosed) return;
+      const earlier = new Set(this.store.entriesOf());
+      const consumer = new ConsumerClient(env, { ...connection, isolation, offsetReset: "error" });
+      this.#consumer = consumer;
+      try {
+        await consumer.assign([{ topic: this.#topic }]);
+        for await (const record of consumer.readToEnd()) this.#apply(record);
+      } catch (error) {
+        if (isPositionLost(error)) continue;
+        throw error;
+      }
+      if (earlier.size === 0 || this.#isClosed) return;
+      // A record replaces the entry object of its key.
+      for (const entry of this.store.entriesOf()) if (earlier.has(entry)) this.store.set(entry, null, -1);
+      this.#undo.clear();
+      this.store.dropChanges();
+      return;
+    }
+  }
+
+  async #follow(): Promise<void> {
+    while (!this.#isClosed) {
+      try {
+        for await (const record of this.#consumer!) this.#apply(record);
+        return;
+      } catch (error) {
+        if (!isPositionLost(error)) throw error;
+        const facts = { topic: this.#topic, reason: asError(error).message };
+        this.#deps.env.log.warn(facts, "reloading a global table from the start of its topic");
+        await this.#load();
+      }
+    }
+  }
+
+  #apply(record: ChangelogRecord & RecordPlace): void {
+    const error = this.store.mirror(record);
+    const { topic, partition, offset } = record;
+    if (error !== null) this.#ports.onInvalid({ topic, partition, offset }, error);
+  }
+
+  async close(): Promise<void> {
+    this.#isClosed = true;
     await this.#consumer?.close();
     await this.#following;
   }

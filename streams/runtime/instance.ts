@@ -66,9 +66,13 @@ export class StreamsInstance {
     this.#reporter = new Reporter(env.log, app.id, settings.onEvent);
     this.#drops = new DropLog(env, app.id);
     this.globals = new GlobalTables(this.#reader, app.graph.globalTables, {
-      onInvalid: (topic, offset, error) => {
-        const place = { topic, partition: -1, offset };
-        this.#reporter.recordFailed({ step: `read ${topic}`, reason: "cannot be decoded", ...place, error });
+      onInvalid: (place, error) => {
+        this.#reporter.recordFailed({
+          step: `read ${place.topic}`,
+          reason: "cannot be decoded",
+          ...place,
+          error,
+        });
       },
       onFailure: (error) => {
         this.#failure ??= error;

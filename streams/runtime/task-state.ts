@@ -1,5 +1,5 @@
-// shell: the local state of a task. A replica holds one partition of one store on disk, with a checkpoint that
-// says which changelog it mirrors and how far. Only data that is in the changelog ever reaches the disk.
+// shell: the local state of a task. A replica holds one partition of one store on disk, with a checkpoint
+// that says which changelog it mirrors and how far. Only data that is in the changelog ever reaches the disk.
 import { StreamsError } from "../errors.ts";
 import {
   decodeEntryKey,
