@@ -14,15 +14,8 @@ import { levelDisks } from "./state/level-disk.ts";
 export type { StreamsDefinition } from "./dsl/definition.ts";
 export type { SourceOptions, TableOptions } from "./dsl/operator-options.ts";
 export { type StoreDefinition, type StoreOptions, store } from "./dsl/stores.ts";
-export type {
-  Cogroup,
-  GlobalTable,
-  RecordInfo,
-  Stream,
-  StreamGroup,
-  Table,
-  TableGroup,
-} from "./dsl/streams-and-tables.ts";
+export type { GlobalTable, RecordInfo, Stream, Table } from "./dsl/streams-and-tables.ts";
+export type { Cogroup, StreamGroup, TableGroup } from "./dsl/groups.ts";
 export { hopping, session, sliding, tumbling } from "./dsl/window-options.ts";
 export { sessionWindowed, timeWindowed } from "./dsl/windowed-codecs.ts";
 export { StepError, StreamsError, type StreamsErrorCode } from "./errors.ts";

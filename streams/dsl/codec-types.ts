@@ -1,30 +1,11 @@
 // core: chooses the codecs of stores and internal topics. They hold decoded keys and values, so they cannot
 // simply reuse the codec of a source topic: its schema would transform a value a second time.
-import { type Codec, int64, nullable, recipeOf, withRecipe } from "../../client/topics/codecs.ts";
+import { int64, nullable, recipeOf, withRecipe } from "../../client/topics/codecs.ts";
 import { topologyError } from "../errors.ts";
 import type { AnyCodec } from "../topology/operator.ts";
 import { decodedJson, jsonCodec, type NumberCodec } from "./internal-json.ts";
 
 export { jsonCodec };
-
-/** What is left of a type after JSON. Functions, methods and bigints do not survive it. */
-type AfterJson<T> = T extends string | number | boolean | null | undefined
-  ? T
-  : T extends bigint | symbol | ((...given: never[]) => unknown)
-    ? never
-    : { [Name in keyof T]: AfterJson<T[Name]> };
-
-type IsJson<T> = [T] extends [AfterJson<T>] ? true : false;
-
-/** These texts appear in the messages of the compiler. */
-export type KeyLacksCodec = "its keys need a codec: .codecs({ key: ... })";
-export type ValueLacksCodec = "its values need a codec: .codecs({ value: ... })";
-
-export type KeyLack<T> = IsJson<T> extends true ? never : KeyLacksCodec;
-export type ValueLack<T> = IsJson<T> extends true ? never : ValueLacksCodec;
-
-/** The last argument of a function that stores values of this type: required if JSON would change them. */
-export type CodecArgument<T> = IsJson<T> extends true ? [codec?: Codec<T, T>] : [codec: Codec<T, T>];
 
 /**
  * What is known about the codec of a stream's keys or values. "json": a user function returned them, and no

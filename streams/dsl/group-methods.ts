@@ -19,7 +19,7 @@ import { aggregateStreams, aggregateTable } from "./aggregations.ts";
 import { ownNodeOf, readCodec, requireFunction } from "./argument-checks.ts";
 import { countCodec, jsonCodec } from "./codec-types.ts";
 import { type Graph, type GroupNode, register } from "./graph.ts";
-import type { Cogroup, StreamGroup, TableGroup } from "./streams-and-tables.ts";
+import type { Cogroup, StreamGroup, TableGroup } from "./groups.ts";
 
 type Methods<T> = { readonly [Name in keyof T]: unknown };
 type Amount = (value: never, key: never) => number;

@@ -1,4 +1,4 @@
-// core: the options of joins and of other operators.
+// core: the options of joins and other operators, and the rules that validate them.
 import {
   type OptionRule,
   type OptionRules,
@@ -7,6 +7,7 @@ import {
   whole,
 } from "../../client/options/read-options.ts";
 import type { AsyncOptions } from "../operators/async.ts";
+import type { NotAsync, ReturnsJson } from "./type-checks.ts";
 
 const longest = Number.MAX_SAFE_INTEGER;
 
@@ -17,28 +18,33 @@ const anyFunction: OptionRule<never> = {
 
 const nameOrNull: OptionRule<string | null> = {
   defaultValue: null,
-  problem: (value) => (value === null || typeof value === "string" ? null : "a text"),
+  problem: (value) => (value === null || typeof value === "string" ? null : "a string"),
 };
 
 const requiredName: OptionRule<string> = {
   defaultValue: undefined,
-  problem: (value) => (typeof value === "string" ? null : "a text"),
+  problem: (value) => (typeof value === "string" ? null : "a string"),
 };
 
-/** How two streams are joined. */
-export interface StreamJoinOptions<Left, Right, Key, Result> {
-  /** Of the join: the topics that keep waiting records are named after it. */
+/** Combines the two sides of a join into the value of the result. */
+export type Joiner<Left, Right, Key, Result, Then = never> = ((left: Left, right: Right, key: Key) => Result) &
+  NotAsync<Then>;
+
+/** Options for joining two streams. */
+export interface StreamJoinOptions<Left, Right, Key, Result, Then = never> {
+  /** Names the join's stores and internal topics. */
   readonly name: string;
-  /** Records meet if the one on the right is at most so much older, in ms. */
+  /** How much earlier than the left record the right one may be, in milliseconds (inclusive). */
   readonly beforeMs: number;
-  /** Records meet if the one on the right is at most so much younger, in ms. */
+  /** How much later than the left record the right one may be, in milliseconds (inclusive). */
   readonly afterMs: number;
   /**
-   * How much longer records wait for late ones, in ms.
+   * How long the join window stays open for out-of-order records, in milliseconds of stream time.
    * @default 0
    */
   readonly graceMs?: number;
-  readonly join: (left: Left, right: Right, key: Key) => Result;
+  /** Returns the value of the result. */
+  readonly join: Joiner<Left, Right, Key, Result, Then>;
 }
 
 const streamJoinRules: OptionRules<Required<StreamJoinOptions<never, never, never, unknown>>> = {
@@ -54,16 +60,21 @@ export function readStreamJoin(given: object) {
   return { ...rest, combine };
 }
 
-/** How a stream is joined with a table. */
-export interface TableJoinOptions<Left, Right, Key, Result> {
-  /** Needed if the key of the stream has changed: the records go through an internal topic of this name. */
+/** Options for joining a stream with a table. */
+export interface TableJoinOptions<Left, Right, Key, Result, Then = never> {
+  /**
+   * Names the repartition topic and the grace buffer. Required with `graceMs`, and if the stream's keys have
+   * changed or are encoded differently from the table's.
+   */
   readonly name?: string;
   /**
-   * Records wait so long for older changes of the table, in ms. The table needs a history.
+   * Delays each record by this many milliseconds of stream time, so that out-of-order table updates can arrive
+   * first. Requires a versioned table (`historyMs`).
    * @default 0
    */
   readonly graceMs?: number;
-  readonly join: (left: Left, right: Right, key: Key) => Result;
+  /** Returns the value of the result. */
+  readonly join: Joiner<Left, Right, Key, Result, Then>;
 }
 
 const tableJoinRules: OptionRules<{
@@ -78,21 +89,30 @@ export function readTableJoin(given: object | ((...values: never[]) => unknown))
   return { ...rest, combine };
 }
 
-/** How a stream is joined with a global table. */
-export interface GlobalJoinOptions<Left, Right, Key, TableKey, Result> {
-  /** Returns the key of the entry; null: there is none. */
+/** Options for joining a stream with a global table. */
+export interface GlobalJoinOptions<Left, Right, Key, TableKey, Result, Then = never> {
+  /** Returns the key to look up in the table, or null if the record has none. */
   readonly key: (value: Left, key: Key) => TableKey | null;
-  readonly join: (left: Left, right: Right, key: Key) => Result;
+  /** Returns the value of the result. */
+  readonly join: Joiner<Left, Right, Key, Result, Then>;
 }
 
-/** How two tables are joined where the left one has keys of the right one in its values. */
-export interface ForeignKeyOptions<Left, Right, Key, RightKey, Result> {
-  /** Of the join: its topics and its store are named after it. */
+/** Options for joining two tables where values of the left one refer to keys of the right one. */
+export interface ForeignKeyOptions<Left, Right, Key, RightKey, Result, Then = never> {
+  /** Names the join's stores and internal topics. */
   readonly name: string;
-  /** Returns the key of the right entry; null: there is none. */
+  /** Returns the key of the right entry, or null if the left entry refers to none. */
   readonly foreignKey: (value: Left, key: Key) => RightKey | null;
-  readonly join: (left: Left, right: Right, key: Key) => Result;
+  /** Returns the value of the result, or null to leave the entry out. */
+  readonly join: Joiner<Left, Right, Key, Result, Then>;
 }
+
+type SameKeys<Key, Other> = [Key, Other] extends [Other, Key] ? unknown : "the keys of the tables have different types: join them with a foreignKey";
+
+/** The second argument of a join of two tables that is given no codec. */
+export type TableJoinArgument<Left, Right, Key, RightKey, Result, Then> =
+  | (Joiner<Left, Right, Key, Result, Then> & SameKeys<Key, RightKey>)
+  | (ForeignKeyOptions<Left, Right, Key, RightKey, Result, Then> & { readonly join: ReturnsJson<Result> });
 
 const functionRules = { join: anyFunction, key: anyFunction, foreignKey: anyFunction, name: requiredName };
 
@@ -109,18 +129,18 @@ export function readForeignKeyJoin(given: object) {
 
 export interface AsyncCallOptions {
   /**
-   * How many calls may be under way in a partition.
+   * Maximum number of calls in flight per partition.
    * @default 16
    */
   readonly concurrency?: number;
   /**
-   * `"partition"`: results leave in the order of the records. `"key"`: only among records with the same key,
-   * so that a slow call holds up no others.
+   * `"partition"` emits results in the order of their records. `"key"` keeps that order only per key, so a
+   * slow call does not delay other keys.
    * @default "partition"
    */
   readonly order?: "partition" | "key";
   /**
-   * A call that takes longer has failed, in ms.
+   * A call fails if it takes longer than this many milliseconds.
    * @default 60_000
    */
   readonly timeoutMs?: number;
@@ -153,10 +173,10 @@ export function readRepartitionOptions(given: RepartitionOptions): RepartitionOp
 }
 
 export interface SuppressOptions {
-  /** A change waits so long for later ones of the same entry, in ms. Time is that of the records. */
+  /** How long to hold back the updates of a key after its first one, in milliseconds of stream time. */
   readonly waitMs: number;
   /**
-   * With more entries that wait, the oldest one leaves early.
+   * Maximum number of buffered keys per partition. Beyond it, the oldest update is emitted early.
    * @default no limit
    */
   readonly rowsMax?: number;

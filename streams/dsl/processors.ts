@@ -7,21 +7,31 @@ import type { RecordView } from "../task/record-view.ts";
 import type { Operator } from "../topology/operator.ts";
 import type { Topology } from "../topology/topology.ts";
 import type { OpenStores, StoreDefinition } from "./stores.ts";
+import type { NotAsync } from "./type-checks.ts";
 
 // biome-ignore lint/suspicious/noExplicitAny: `never` would not accept the stores of a program.
 export type AnyStores = Readonly<Record<string, StoreDefinition<any, any>>>;
 
-export interface ProcessOptions<KeyIn, ValueIn, Key, Value, Stores extends AnyStores> {
-  /** What the processor keeps, by names of your choice. Made with `store(...)`. */
+export interface ProcessOptions<KeyIn, ValueIn, Key, Value, Stores extends AnyStores, Then = never> {
+  /** The processor's stores, created with `store(...)`. `open` receives them under the same property names. */
   readonly stores?: Stores;
-  /** The codec, and so the type, of the keys that it gives on. Without it: as those it gets. */
+  /**
+   * The codec of the forwarded keys, which also determines their type.
+   * @default JSON, with the type of the input keys
+   */
   readonly key?: Codec<Key, Key>;
-  /** The same for the values. */
+  /**
+   * The codec of the forwarded values, which also determines their type.
+   * @default JSON, with the type of the input values
+   */
   readonly value?: Codec<Value, Value>;
-  /** Called once for each partition. Returns what is called for each record. */
+  /**
+   * Called whenever a task starts on this instance, and returns the function that processes each record. Keep
+   * state in stores: variables are neither restored after a restart nor rolled back after a failure.
+   */
   readonly open: (
     context: ProcessContext<OpenStores<Stores>, Key, Value>,
-  ) => (value: ValueIn, key: KeyIn, record: Readonly<RecordView>) => void;
+  ) => ((value: ValueIn, key: KeyIn, record: Readonly<RecordView>) => void) & NotAsync<Then>;
 }
 
 export function addProcessor(

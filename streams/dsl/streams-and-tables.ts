@@ -1,114 +1,175 @@
-// core: what a program can do with streams, tables and groups. These types lead to each other, so they are in
-// one file. stream-methods.ts, table-methods.ts and group-methods.ts carry them out.
+// core: the public types of streams and tables. groups.ts adds the methods that group them, and
+// stream-methods.ts and table-methods.ts implement them. test/streams/types.test.ts compiles every example.
 import type { Codec } from "../../client/topics/codecs.ts";
 import type { Topic } from "../../client/topics/topic.ts";
-import type { Windowed, Windows } from "../operators/windows.ts";
 import type { RecordView } from "../task/record-view.ts";
-import type { CodecArgument, KeyLack, KeyLacksCodec, ValueLack, ValueLacksCodec } from "./codec-types.ts";
 import type {
   AsyncCallOptions,
   ForeignKeyOptions,
   GlobalJoinOptions,
+  Joiner,
+  RepartitionOptions,
   StreamJoinOptions,
   SuppressOptions,
+  TableJoinArgument,
   TableJoinOptions,
 } from "./operator-options.ts";
 import type { AnyStores, ProcessOptions } from "./processors.ts";
+import type { CodecArgument, IsAny, KeyLack, KeyLacksCodec, NotAsync, NothingLacking, Unchecked, ValueLack, ValueLacksCodec } from "./type-checks.ts";
 
-/** What a function learns about a record, beside its value and key. Valid during the call only. */
+/** The topic, partition, offset, timestamp and headers of the current record. Valid only during the call. */
 export type RecordInfo = Readonly<RecordView>;
 
-type Over<Key, Value, Result> = (value: Value, key: Key, record: RecordInfo) => Result;
+export type RecordFunction<Key, Value, Result> = (value: Value, key: Key, record: RecordInfo) => Result;
 
-/** A topic that takes such keys and values. */
-// biome-ignore lint/suspicious/noExplicitAny: what readers of the topic get does not matter.
-export type TopicFor<Key, Value> = Topic<any, any, Key, Value>;
+/** A topic to which such keys and values can be written. */
+export type TopicFor<Key, Value> = Topic<Unchecked, Unchecked, Key, Value>;
 
-/** With other keys, other values, or both. */
-type WithKeys<Key, Value, Lacks extends string> = Stream<
-  Key,
-  Value,
-  Exclude<Lacks, KeyLacksCodec> | KeyLack<Key>
->;
-type WithValues<Key, Value, Lacks extends string> = Stream<
-  Key,
-  Value,
-  Exclude<Lacks, ValueLacksCodec> | ValueLack<Value>
->;
-type Made<Key, Value> = Stream<Key, Value, KeyLack<Key> | ValueLack<Value>>;
+/** A stream or table that has the codecs it needs to be stored or repartitioned. */
+export type StorableStream<Key, Value> = Stream<Key, Value, never, NothingLacking>;
+export type StorableTable<Key, Value> = Table<Key, Value, NothingLacking>;
+
+type WithValues<Key, Value, Lacks extends string> = Stream<Key, Value, Exclude<Lacks, ValueLacksCodec> | ValueLack<Value>>;
+type WithRecords<Key, Value> = Stream<Key, Value, KeyLack<Key> | ValueLack<Value>>;
+type JoinedStream<Key, Value> = Stream<Key, Value, ValueLack<Value>>;
+type ComputedTable<Key, Value> = Table<Key, NonNullable<Value>, ValueLack<Value>>;
+type Known<Lacks> = IsAny<Lacks> extends true ? never : Lacks;
 
 /**
- * Records that pass one after the other. Each method adds an operator behind the stream and leaves the stream
- * as it is, so several operators can follow it. Functions get the value first, then the key, then the rest of
- * the record. Only those of `mapAsync`, `mapValuesAsync` and `forEachAsync` may be async.
+ * An unbounded sequence of records. A method adds an operator and returns its output without changing the
+ * stream, so one stream can feed several operators. Functions receive the value, the key and a `RecordInfo`,
+ * and must be synchronous except in `mapAsync`, `mapValuesAsync` and `forEachAsync`.
  *
- * `Lacks` is for the compiler: which codecs are missing for operators that store the records.
+ * `Lacks` and `TableLacks` let the compiler track missing codecs. Leave them out when you write the type.
  */
-export interface Stream<Key, Value, Lacks extends string = never> {
-  /** For types only. */
+export interface Stream<Key, Value, Lacks extends string = never, TableLacks = Unchecked> {
+  /** For the compiler only. */
   readonly lacks?: Lacks;
+  /** For the compiler only. Separate from `lacks`, so that `Stream<Key, Value>` accepts any table's stream. */
+  readonly tableLacks?: TableLacks;
 
-  /** Records for which the function returns true. */
+  /**
+   * Keeps the records for which the function returns true. A type guard narrows the type of the values.
+   * @example
+   * const large = orders.filter((order) => order.price > 100);
+   */
   filter<Kept extends Value>(
     accept: (value: Value, key: Key, record: RecordInfo) => value is Kept,
-  ): Stream<Key, Kept, Lacks>;
-  filter(accept: Over<Key, Value, boolean>): Stream<Key, Value, Lacks>;
-
-  /** Records for which the function returns false. */
-  filterNot(accept: Over<Key, Value, boolean>): Stream<Key, Value, Lacks>;
-
-  /** Another key and value for each record: the function returns `[key, value]`. */
-  map<K, V>(map: Over<Key, Value, readonly [K, V]>): Made<K, V>;
-
-  /** Another value for each record. */
-  mapValues<V>(map: Over<Key, Value, V>): WithValues<Key, V, Lacks>;
-
-  /** Another key for each record. */
-  selectKey<K>(select: Over<Key, Value, K>): WithKeys<K, Value, Lacks>;
-
-  /** Any number of `[key, value]` for each record. */
-  flatMap<K, V>(map: Over<Key, Value, Iterable<readonly [K, V]>>): Made<K, V>;
-
-  /** Any number of values for each record. */
-  flatMapValues<V>(map: Over<Key, Value, Iterable<V>>): WithValues<Key, V, Lacks>;
-
-  /** Calls a function for each record and changes nothing: for logs and counters. */
-  peek(look: Over<Key, Value, void>): Stream<Key, Value, Lacks>;
+  ): Stream<Key, Kept, Lacks, TableLacks>;
+  filter(accept: RecordFunction<Key, Value, boolean>): Stream<Key, Value, Lacks, TableLacks>;
 
   /**
-   * As `map`, with an async function: to ask a service or a database. Several calls run at the same time.
-   * They end before their records are committed. If one fails, `onError` decides.
-   */
-  mapAsync<K, V>(map: Over<Key, Value, Promise<readonly [K, V]>>, options?: AsyncCallOptions): Made<K, V>;
-
-  /** As `mapValues`, with an async function. */
-  mapValuesAsync<V>(map: Over<Key, Value, Promise<V>>, options?: AsyncCallOptions): WithValues<Key, V, Lacks>;
-
-  /** Ends the stream: calls a function for each record. */
-  forEach(run: Over<Key, Value, void>): void;
-
-  /**
-   * Ends the stream in another system. A record is committed after its call has ended. So a crash may repeat
-   * calls, but loses none.
-   */
-  forEachAsync(run: Over<Key, Value, Promise<unknown>>, options?: AsyncCallOptions): void;
-
-  /** The records of all these streams. */
-  merge<K, V, L extends string>(...others: readonly Stream<K, V, L>[]): Stream<Key | K, Value | V, Lacks | L>;
-
-  /**
-   * Divides the stream: each record goes to the stream of the first function that accepts it. The last stream
-   * has the rest.
-   *
+   * Drops the records for which the function returns true.
    * @example
-   * const [large, small, rest] = orders.branch((order) => order.sum > 1000, (order) => order.sum > 0);
+   * const paid = orders.filterNot((order) => order.price === 0);
    */
-  branch<Accepts extends readonly Over<Key, Value, boolean>[]>(
-    ...accepts: Accepts
-  ): [...{ [Index in keyof Accepts]: Stream<Key, Value, Lacks> }, Stream<Key, Value, Lacks>];
+  filterNot(accept: RecordFunction<Key, Value, boolean>): Stream<Key, Value, Lacks, TableLacks>;
 
   /**
-   * Sets codecs for keys and values that the program has made, where JSON would change them or is too long.
+   * Replaces each record with the `[key, value]` that the function returns. A later aggregation or join has to
+   * repartition the stream, so prefer `mapValues` if the key stays the same.
+   * @example
+   * const prices = orders.map((order) => [order.product, order.price]);
+   */
+  map<K, V>(map: RecordFunction<Key, Value, readonly [K, V]>): WithRecords<K, V>;
+
+  /**
+   * Replaces the value of each record.
+   * @example
+   * const prices = orders.mapValues((order) => order.price);
+   */
+  mapValues<V, Then = never>(map: RecordFunction<Key, Value, V> & NotAsync<Then>): WithValues<Key, V, Lacks>;
+
+  /**
+   * Replaces the key of each record. A later aggregation or join repartitions the stream.
+   * @example
+   * const byProduct = orders.selectKey((order) => order.product);
+   */
+  selectKey<K, Then = never>(
+    select: RecordFunction<Key, Value, K> & NotAsync<Then>,
+  ): Stream<K, Value, Exclude<Lacks, KeyLacksCodec> | KeyLack<K>, TableLacks>;
+
+  /**
+   * Replaces each record with any number of `[key, value]` pairs.
+   * @example
+   * const byTag = orders.flatMap((order) => order.tags.map((tag) => [tag, order.price] as const));
+   */
+  flatMap<K, V>(map: RecordFunction<Key, Value, Iterable<readonly [K, V]>>): WithRecords<K, V>;
+
+  /**
+   * Replaces each record with any number of records that have the same key.
+   * @example
+   * const tags = orders.flatMapValues((order) => order.tags);
+   */
+  flatMapValues<V>(map: RecordFunction<Key, Value, Iterable<V>>): WithValues<Key, V, Lacks>;
+
+  /**
+   * Calls a function for each record and forwards the record. After a retry or a crash the function may see
+   * a record again, even with `exactlyOnce`.
+   * @example
+   * orders.peek((order, customer) => console.log(customer, order)).to(orderTopic);
+   */
+  peek<Then = never>(action: RecordFunction<Key, Value, void> & NotAsync<Then>): Stream<Key, Value, Lacks, TableLacks>;
+
+  /**
+   * Like `map`, with an async function. See `mapValuesAsync`.
+   * @example
+   * const byCountry = orders.mapAsync(async (order, id) => [(await fetchCustomer(id)).country, order]);
+   */
+  mapAsync<K, V>(
+    map: RecordFunction<Key, Value, Promise<readonly [K, V]>>,
+    options?: AsyncCallOptions,
+  ): WithRecords<K, V>;
+
+  /**
+   * Like `mapValues`, with an async function such as a call to a service. Calls run concurrently, and their
+   * results are emitted in order. A record is committed only after its call has finished; a rejection or a
+   * timeout goes to `onError`.
+   * @example
+   * const buyers = orders.mapValuesAsync((_order, id) => fetchCustomer(id), { concurrency: 32 });
+   */
+  mapValuesAsync<V>(map: RecordFunction<Key, Value, Promise<V>>, options?: AsyncCallOptions): WithValues<Key, V, Lacks>;
+
+  /**
+   * Calls a function for each record and forwards nothing. As with `peek`, it may see a record again.
+   * @example
+   * orders.forEach((order) => console.log(order));
+   */
+  forEach<Then = never>(action: RecordFunction<Key, Value, void> & NotAsync<Then>): void;
+
+  /**
+   * Calls an async function for each record, for example to write it to a database. A record is committed
+   * only after its call has finished, so the function runs at least once and should be idempotent.
+   * @example
+   * orders.forEachAsync((order) => saveOrder(order), { order: "key" });
+   */
+  forEachAsync(action: RecordFunction<Key, Value, Promise<unknown>>, options?: AsyncCallOptions): void;
+
+  /**
+   * Combines streams of this application into one. If their codecs differ, choose one with `codecs` before
+   * the result is stored or repartitioned.
+   * @example
+   * const all = orders.merge(refunds);
+   */
+  merge<K, V, L extends string, T = Unchecked>(
+    ...others: readonly Stream<K, V, L, T>[]
+  ): Stream<Key | K, Value | V, Lacks | L, Known<TableLacks> | Known<T>>;
+
+  /**
+   * Splits the stream. Each record goes to the stream of the first function that accepts it, or else to an
+   * additional last stream.
+   * @example
+   * const [large, small, rest] = orders.branch((order) => order.price > 100, (order) => order.price > 0);
+   */
+  branch<Accepts extends readonly RecordFunction<Key, Value, boolean>[]>(
+    ...accepts: Accepts
+  ): [...{ [Index in keyof Accepts]: Stream<Key, Value, Lacks, TableLacks> }, Stream<Key, Value, Lacks, TableLacks>];
+
+  /**
+   * Sets the codecs with which later operators store or repartition the records. Keys and values that your
+   * functions return are stored as JSON by default, so a Date, Set, Map or bigint needs a codec.
+   * @example
+   * orders.mapValues((order) => new Date(order.at)).codecs({ value: dateCodec }).toTable("last-order");
    */
   codecs<K extends Codec<Key, Key> | undefined, V extends Codec<Value, Value> | undefined>(given: {
     readonly key?: K;
@@ -116,273 +177,301 @@ export interface Stream<Key, Value, Lacks extends string = never> {
   }): Stream<
     Key,
     Value,
-    Exclude<
-      Lacks,
-      | (K extends Codec<Key, Key> ? KeyLacksCodec : never)
-      | (V extends Codec<Value, Value> ? ValueLacksCodec : never)
-    >
+    Exclude<Lacks, Supplied<K, KeyLacksCodec> | Supplied<V, ValueLacksCodec>>,
+    V extends undefined ? TableLacks : never
   >;
 
-  /** Writes the records to a topic, or to the one that a function returns for each of them. */
-  to(topic: TopicFor<Key, Value> | Over<Key, Value, TopicFor<Key, Value>>): void;
+  /**
+   * Writes the records to a topic, or to the topic that a function returns for each record. The topic must
+   * exist. A null value is written as a tombstone.
+   * @example
+   * orders.to(orderTopic);
+   */
+  to(topic: TopicFor<Key, Value> | RecordFunction<Key, Value, TopicFor<Key, Value>>): void;
 
   /**
-   * Sends the records through an internal topic of this name: after it, records with the same key are in one
-   * partition. Grouping and joining do that themselves where it is needed.
+   * Sends the records through the topic `<application>-<name>-repartition`, so that equal keys end up in the
+   * same partition. Records without a key are dropped. Aggregations and joins repartition automatically; use
+   * this before `process`, or to change the number of partitions.
+   * @example
+   * const byProduct = orders.selectKey((order) => order.product).repartition("products", { partitions: 8 });
    */
-  repartition(
-    this: Stream<Key, Value>,
-    name: string,
-    options?: { readonly partitions?: number },
-  ): Stream<Key, Value>;
+  repartition(this: StorableStream<Key, Value>, name: string, options?: RepartitionOptions): Stream<Key, Value>;
 
   /**
-   * Groups the records by their key. If the key has changed since the records were read, they first go
-   * through an internal topic, which needs a name.
+   * Keeps the latest value of each key in a store with this name. A null value deletes the key. The stream is
+   * repartitioned first if its keys have changed.
+   * @example
+   * const lastOrders = orders.toTable("last-orders");
    */
-  groupByKey(this: Stream<Key, Value>, name?: string): StreamGroup<Key, Value>;
+  toTable(this: StorableStream<Key, Value>, name: string): Table<Key, NonNullable<Value>>;
 
   /**
-   * Groups the records by what a function returns. They go through an internal topic of this name. Records
-   * for which it returns null are left out.
+   * Joins two streams: emits a result for each pair of records that have the same key and are close enough in
+   * time, with the later of their timestamps. Source topics must have the same number of partitions.
+   * @example
+   * orders.join(payments, {
+   *   name: "paid", beforeMs: 0, afterMs: 60_000,
+   *   join: (order, payment) => ({ ...order, paid: payment.amount }),
+   * });
    */
-  groupBy<K>(
-    this: Stream<Key, Value>,
-    name: string,
-    select: Over<Key, Value, K>,
-    ...codec: CodecArgument<NonNullable<K>>
-  ): StreamGroup<NonNullable<K>, Value>;
-
-  /** The last value of each key, kept under this name. */
-  toTable(this: Stream<Key, Value>, name: string): Table<Key, NonNullable<Value>>;
-
+  join<Right, Result, Then = never>(
+    this: StorableStream<Key, Value>,
+    other: StorableStream<Key, Right>,
+    options: StreamJoinOptions<Value, Right, Key, Result, Then>,
+  ): JoinedStream<Key, Result>;
   /**
-   * Joins records that have the same key.
-   *
-   * - With a stream: those whose times are near enough. Each pair gives a record, with the later time.
-   * - With a table: each record meets the entry of its key. Changes of the table give no records.
-   * - With a global table: the same, for a key that a function returns.
-   *
-   * Records that meet nothing are left out.
+   * Looks up each record's key in a table, and drops the record if there is no entry. Updates of the table
+   * emit nothing. Source topics must have the same number of partitions.
+   * @example
+   * orders.join(customers, (order, customer) => ({ ...order, country: customer.country }));
    */
-  join<Right, Result>(
-    this: Stream<Key, Value>,
-    other: Stream<Key, Right>,
-    options: StreamJoinOptions<Value, Right, Key, Result>,
-  ): Stream<Key, Result, ValueLack<Result>>;
-  join<Right, Result>(
-    this: Stream<Key, Value>,
+  join<Right, Result, Then = never>(
+    this: StorableStream<Key, Value>,
     other: Table<Key, Right>,
-    join: JoinFunction<Value, Right, Key, Result> | TableJoinOptions<Value, Right, Key, Result>,
-  ): Stream<Key, Result, ValueLack<Result>>;
-  join<RightKey, Right, Result>(
+    join: Joiner<Value, Right, Key, Result, Then> | TableJoinOptions<Value, Right, Key, Result, Then>,
+  ): JoinedStream<Key, Result>;
+  /**
+   * Looks up any key in a global table, and drops the record if there is no entry. Needs no repartitioning.
+   * @example
+   * orders.join(products, { key: (order) => order.product, join: (_order, product) => product.name });
+   */
+  join<RightKey, Right, Result, Then = never>(
     other: GlobalTable<RightKey, Right>,
-    options: GlobalJoinOptions<Value, Right, Key, RightKey, Result>,
-  ): Stream<Key, Result, ValueLack<Result>>;
-
-  /** As `join`. Records of this stream that meet nothing give a result too, with null for the other side. */
-  leftJoin<Right, Result>(
-    this: Stream<Key, Value>,
-    other: Stream<Key, Right>,
-    options: StreamJoinOptions<Value, Right | null, Key, Result>,
-  ): Stream<Key, Result, ValueLack<Result>>;
-  leftJoin<Right, Result>(
-    this: Stream<Key, Value>,
-    other: Table<Key, Right>,
-    join: JoinFunction<Value, Right | null, Key, Result> | TableJoinOptions<Value, Right | null, Key, Result>,
-  ): Stream<Key, Result, ValueLack<Result>>;
-  leftJoin<RightKey, Right, Result>(
-    other: GlobalTable<RightKey, Right>,
-    options: GlobalJoinOptions<Value, Right | null, Key, RightKey, Result>,
-  ): Stream<Key, Result, ValueLack<Result>>;
-
-  /** As `join` with a stream. Records of both sides that meet nothing give a result too. */
-  outerJoin<Right, Result>(
-    this: Stream<Key, Value>,
-    other: Stream<Key, Right>,
-    options: StreamJoinOptions<Value | null, Right | null, Key, Result>,
-  ): Stream<Key, Result, ValueLack<Result>>;
+    options: GlobalJoinOptions<Value, Right, Key, RightKey, Result, Then>,
+  ): WithValues<Key, Result, Lacks>;
+  /** Any of the above. The compiler reports errors against the last overload, so this one covers all. */
+  join<Other extends JoinSide<Key>, Result, Then = never>(
+    this: StorableStream<Key, Value>,
+    other: Other,
+    options: JoinOptionsFor<Other, Value, never, Key, Result, Then>,
+  ): WithValues<Key, Result, Lacks>;
 
   /**
-   * Calls your own code for each record. It can keep entries in stores, give on any number of records, and be
-   * called again after a time.
-   *
+   * Like `join` with a stream, but also emits this stream's unmatched records, with null for the other side,
+   * when their join window closes.
+   * @example
+   * orders.leftJoin(payments, { name: "due", beforeMs: 0, afterMs: 60_000, join: (_, paid) => paid === null });
+   */
+  leftJoin<Right, Result, Then = never>(
+    this: StorableStream<Key, Value>,
+    other: StorableStream<Key, Right>,
+    options: StreamJoinOptions<Value, Right | null, Key, Result, Then>,
+  ): JoinedStream<Key, Result>;
+  /**
+   * Like `join` with a table, but passes null to the function if there is no entry.
+   * @example
+   * orders.leftJoin(customers, (order, customer) => ({ ...order, country: customer?.country ?? "unknown" }));
+   */
+  leftJoin<Right, Result, Then = never>(
+    this: StorableStream<Key, Value>,
+    other: Table<Key, Right>,
+    join: Joiner<Value, Right | null, Key, Result, Then> | TableJoinOptions<Value, Right | null, Key, Result, Then>,
+  ): JoinedStream<Key, Result>;
+  /**
+   * Like `join` with a global table, but passes null to the function if there is no entry.
+   * @example
+   * orders.leftJoin(products, { key: (order) => order.product, join: (_order, product) => product?.name });
+   */
+  leftJoin<RightKey, Right, Result, Then = never>(
+    other: GlobalTable<RightKey, Right>,
+    options: GlobalJoinOptions<Value, Right | null, Key, RightKey, Result, Then>,
+  ): WithValues<Key, Result, Lacks>;
+  /** Any of the above. The compiler reports errors against the last overload, so this one covers all. */
+  leftJoin<Other extends JoinSide<Key>, Result, Then = never>(
+    this: StorableStream<Key, Value>,
+    other: Other,
+    options: JoinOptionsFor<Other, Value, null, Key, Result, Then>,
+  ): WithValues<Key, Result, Lacks>;
+
+  /**
+   * Like `join` with a stream, but also emits the unmatched records of both sides when their window closes.
+   * @example
+   * orders.outerJoin(payments, {
+   *   name: "balances", beforeMs: 0, afterMs: 60_000,
+   *   join: (order, payment) => (payment?.amount ?? 0) - (order?.price ?? 0),
+   * });
+   */
+  outerJoin<Right, Result, Then = never>(
+    this: StorableStream<Key, Value>,
+    other: StorableStream<Key, Right>,
+    options: StreamJoinOptions<Value | null, Right | null, Key, Result, Then>,
+  ): JoinedStream<Key, Result>;
+
+  /**
+   * Runs your own processor, which can use stores, set timers and forward any number of records. Each
+   * partition has its own part of a store, so call `repartition` first if the keys have changed.
    * @example
    * const seen = store("seen", { key: string(), value: int64() });
-   * clicks.process("first-clicks", {
+   * const firstOrders = orders.process("first-orders", {
    *   stores: { seen },
-   *   open: ({ stores, forward }) => (click, user, { timestamp }) => {
-   *     if (stores.seen.get(user) === null) forward(user, click);
-   *     stores.seen.set(user, timestamp);
+   *   open: ({ stores, forward }) => (order, customer, { timestamp }) => {
+   *     if (stores.seen.get(customer) === null) forward(customer, order);
+   *     stores.seen.set(customer, timestamp);
    *   },
    * });
    */
-  process<K = Key, V = Value, Stores extends AnyStores = Readonly<Record<never, never>>>(
+  process<K = Key, V = Value, Stores extends AnyStores = Readonly<Record<never, never>>, Then = never, Given extends PropertyKey = never>(
     name: string,
-    options: ProcessOptions<Key, Value, K, V, Stores>,
-  ): Made<K, V>;
+    options: ProcessOptions<Key, Value, K, V, Stores, Then> & { readonly [Name in Given]?: unknown },
+  ): Stream<K, V, ("key" extends Given ? never : KeyLack<K>) | ("value" extends Given ? never : ValueLack<V>)>;
 }
 
-type JoinFunction<Left, Right, Key, Result> = (left: Left, right: Right, key: Key) => Result;
+type JoinSide<Key> = StorableStream<Key, Unchecked> | Table<Key, Unchecked> | GlobalTable<Unchecked, Unchecked>;
 
-interface TotalFunctions<Key, Value, Total> {
-  readonly initial: () => Total;
-  /** Null deletes the total. */
-  readonly add: (total: NoInfer<Total>, value: Value, key: Key) => NoInfer<Total> | null;
-}
+/** `Absent` is what the joiner receives for an unmatched record. */
+type JoinOptionsFor<Other, Left, Absent, Key, Result, Then> =
+  Other extends GlobalTable<infer RightKey, infer Right>
+    ? GlobalJoinOptions<Left, Right | Absent, Key, RightKey, Result, Then>
+    : Other extends Table<Unchecked, infer Right>
+      ? Joiner<Left, Right | Absent, Key, Result, Then> | TableJoinOptions<Left, Right | Absent, Key, Result, Then>
+      : Other extends Stream<Unchecked, infer Right>
+        ? StreamJoinOptions<Left, Right | Absent, Key, Result, Then>
+        : never;
 
-/** Makes one total of two, for sessions that become one. */
-interface MergeFunction<Key, Total> {
-  readonly merge?: (one: NoInfer<Total>, other: NoInfer<Total>, key: Key) => NoInfer<Total>;
-}
-
-/** Records with the same key. `Out` are the keys of the results: with windows, `{ key, start, end }`. */
-export interface StreamGroup<Key, Value, Out = Key> {
-  /** One result for each key and window: see `tumbling`, `hopping`, `sliding` and `session`. */
-  window(windows: Windows): StreamGroup<Key, Value, Windowed<Key>>;
-
-  /** How many records there are of each key. */
-  count(name: string): Table<Out, number>;
-
-  /** Sums up what a function returns for each record. */
-  sum(name: string, number: (value: Value, key: Key) => number): Table<Out, number>;
-
-  /** Makes one value out of two, beginning with the first record of a key. */
-  reduce(name: string, reduce: (total: Value, value: Value, key: Key) => Value): Table<Out, Value>;
-
-  /**
-   * Adds each record to a total. Sessions need `merge`, too. For totals that JSON would change, a codec is
-   * the last argument.
-   *
-   * @example
-   * orders.groupByKey().aggregate("baskets", {
-   *   initial: () => ({ items: 0, sum: 0 }),
-   *   add: (total, order) => ({ items: total.items + 1, sum: total.sum + order.price }),
-   * });
-   */
-  aggregate<Total>(
-    name: string,
-    functions: TotalFunctions<Key, Value, Total> & MergeFunction<Key, Total>,
-    ...codec: CodecArgument<Total>
-  ): Table<Out, NonNullable<Total>>;
-
-  /** Begins a total to which records of several groups are added. */
-  cogroup<Total>(add: (total: Total, value: Value, key: Key) => Total | null): Cogroup<Key, Total, Out>;
-}
-
-/** Groups whose records are added to the same totals. */
-export interface Cogroup<Key, Total, Out = Key> {
-  cogroup<Value>(
-    group: StreamGroup<Key, Value, Out>,
-    add: (total: Total, value: Value, key: Key) => Total | null,
-  ): Cogroup<Key, Total, Out>;
-
-  /** As `aggregate` of a group. */
-  aggregate(
-    name: string,
-    functions: { readonly initial: () => Total } & MergeFunction<Key, Total>,
-    ...codec: CodecArgument<Total>
-  ): Table<Out, NonNullable<Total>>;
-}
+type Supplied<Given, Lack> = Given extends undefined ? never : Lack;
 
 /**
- * The last value of each key. What follows it gets each change. A null deletes an entry; functions are not
- * called for it.
+ * The latest value of each key. Operators downstream receive its updates; a stored table emits only the last
+ * update per key at each commit. Null deletes an entry, and functions are not called for it. Functions may be
+ * called more than once for a value, so they should have no side effects.
+ *
+ * `Lacks` lets the compiler track a missing codec. Leave it out when you write the type.
  */
-export interface Table<Key, Value> {
-  /** Entries for which the function returns true. */
-  filter(accept: Over<Key, Value, boolean>): Table<Key, Value>;
+export interface Table<Key, Value, Lacks = Unchecked> {
+  /** For the compiler only. */
+  readonly lacks?: Lacks;
 
-  /** Entries for which the function returns false. */
-  filterNot(accept: Over<Key, Value, boolean>): Table<Key, Value>;
+  /**
+   * Keeps the entries for which the function returns true. An entry that stops matching is deleted.
+   * @example
+   * const german = customers.filter((customer) => customer.country === "DE");
+   */
+  filter(accept: RecordFunction<Key, Value, boolean>): Table<Key, Value, Lacks>;
 
-  /** Another value for each entry. If it is null, the entry is left out. */
-  mapValues<V>(map: Over<Key, Value, V>): Table<Key, NonNullable<V>>;
+  /**
+   * Keeps the entries for which the function returns false.
+   * @example
+   * const abroad = customers.filterNot((customer) => customer.country === "DE");
+   */
+  filterNot(accept: RecordFunction<Key, Value, boolean>): Table<Key, Value, Lacks>;
 
-  /** The changes as records: a deletion has the value null. */
-  toStream(): Stream<Key, Value | null>;
+  /**
+   * Replaces the value of each entry. Returning null leaves the entry out.
+   * @example
+   * const names = customers.mapValues((customer) => customer.name);
+   */
+  mapValues<V, Then = never>(map: RecordFunction<Key, Value, V> & NotAsync<Then>): ComputedTable<Key, V>;
 
-  /** Writes the changes to a topic. */
+  /**
+   * Sets the codec with which `groupBy`, `suppress` and foreign-key joins store the values. Needed after
+   * `mapValues` or a join that returns something JSON would change, such as a Date.
+   * @example
+   * const joined = customers.mapValues((customer) => new Date(customer.since)).codecs({ value: dateCodec });
+   */
+  codecs(given: { readonly value: Codec<Value, Value> }): Table<Key, Value>;
+
+  /**
+   * Returns the updates as a stream. A deletion has the value null.
+   * @example
+   * const deletions = customers.toStream().filter((customer) => customer === null);
+   */
+  toStream(): Stream<Key, Value | null, never, Lacks>;
+
+  /**
+   * Writes the updates to a topic, and deletions as tombstones. The topic must exist.
+   * @example
+   * customers.to(customerTopic);
+   */
   to(topic: TopicFor<Key, Value>): void;
 
   /**
-   * Groups the entries by what a function returns: for totals that follow each change of an entry. Changes go
-   * through an internal topic of this name. Entries for which it returns null are left out.
+   * Joins the entries that have the same key. An update of either table updates the result. Both tables must
+   * have the same key codec and the same number of partitions.
+   * @example
+   * customers.join(balances, (customer, balance) => ({ ...customer, balance }));
    */
-  groupBy<K>(
-    name: string,
-    select: (value: Value, key: Key) => K,
-    ...codec: CodecArgument<NonNullable<K>>
-  ): TableGroup<NonNullable<K>, Value>;
-
-  /**
-   * Joins entries that have the same key; or, with `foreignKey`, entries of which the left one has the key of
-   * the right one in its value. The result changes with the entries of both tables.
-   */
-  join<Right, Result>(
+  join<Right, Result, Then = never>(
     other: Table<Key, Right>,
-    join: JoinFunction<Value, Right, Key, Result>,
-  ): Table<Key, NonNullable<Result>>;
-  join<RightKey, Right, Result>(
-    other: Table<RightKey, Right>,
-    options: ForeignKeyOptions<Value, Right, Key, RightKey, Result>,
+    join: Joiner<Value, Right, Key, Result, Then>,
+  ): ComputedTable<Key, Result>;
+  /**
+   * Joins each entry with the entry of the other table that its value refers to. An update of either table
+   * updates the result, which keeps this table's keys. The tables need not be co-partitioned. Pass a codec
+   * last if JSON would change the results.
+   * @example
+   * customers.join(countries, {
+   *   name: "customer-countries",
+   *   foreignKey: (customer) => customer.country,
+   *   join: (customer, country) => `${customer.name}, ${country.name}`,
+   * });
+   */
+  join<RightKey, Right, Result, Then = never>(
+    this: StorableTable<Key, Value>,
+    other: StorableTable<RightKey, Right>,
+    options: ForeignKeyOptions<Value, Right, Key, RightKey, Result, Then>,
     ...codec: CodecArgument<NonNullable<Result>>
   ): Table<Key, NonNullable<Result>>;
+  /** Any of the above. The compiler reports errors against the last overload, so this one covers all. */
+  join<RightKey, Right, Result, Then = never>(
+    this: StorableTable<Key, Value>,
+    other: StorableTable<RightKey, Right>,
+    join: TableJoinArgument<Value, Right, Key, RightKey, Result, Then>,
+  ): ComputedTable<Key, Result>;
 
   /**
-   * As `join`. Entries of this table without an entry on the other side have a result too, with null for it.
+   * Like `join`, but keeps this table's unmatched entries and passes null for the other side.
+   * @example
+   * customers.leftJoin(balances, (customer, balance) => ({ ...customer, balance: balance ?? 0 }));
    */
-  leftJoin<Right, Result>(
+  leftJoin<Right, Result, Then = never>(
     other: Table<Key, Right>,
-    join: JoinFunction<Value, Right | null, Key, Result>,
-  ): Table<Key, NonNullable<Result>>;
-  leftJoin<RightKey, Right, Result>(
-    other: Table<RightKey, Right>,
-    options: ForeignKeyOptions<Value, Right | null, Key, RightKey, Result>,
+    join: Joiner<Value, Right | null, Key, Result, Then>,
+  ): ComputedTable<Key, Result>;
+  /**
+   * Like `join` with a foreign key, but keeps this table's unmatched entries and passes null for the other side.
+   * @example
+   * customers.leftJoin(countries, {
+   *   name: "customer-countries",
+   *   foreignKey: (customer) => customer.country,
+   *   join: (customer, country) => `${customer.name}, ${country?.name ?? "unknown"}`,
+   * });
+   */
+  leftJoin<RightKey, Right, Result, Then = never>(
+    this: StorableTable<Key, Value>,
+    other: StorableTable<RightKey, Right>,
+    options: ForeignKeyOptions<Value, Right | null, Key, RightKey, Result, Then>,
     ...codec: CodecArgument<NonNullable<Result>>
   ): Table<Key, NonNullable<Result>>;
-
-  /** As `join` by key. Entries of both tables without a partner have a result too. */
-  outerJoin<Right, Result>(
-    other: Table<Key, Right>,
-    join: JoinFunction<Value | null, Right | null, Key, Result>,
-  ): Table<Key, NonNullable<Result>>;
+  /** Any of the above. The compiler reports errors against the last overload, so this one covers all. */
+  leftJoin<RightKey, Right, Result, Then = never>(
+    this: StorableTable<Key, Value>,
+    other: StorableTable<RightKey, Right>,
+    join: TableJoinArgument<Value, Right | null, Key, RightKey, Result, Then>,
+  ): ComputedTable<Key, Result>;
 
   /**
-   * Holds changes back for a while, and gives on only the last one of each entry. For one result of each
-   * window, use the window's option `emit: "final"` instead.
+   * Like `join` by key, but keeps the unmatched entries of both tables.
+   * @example
+   * customers.outerJoin(balances, (customer, balance) => ({ name: customer?.name, balance: balance ?? 0 }));
    */
-  suppress(name: string, options: SuppressOptions): Table<Key, Value>;
+  outerJoin<Right, Result, Then = never>(
+    other: Table<Key, Right>,
+    join: Joiner<Value | null, Right | null, Key, Result, Then>,
+  ): ComputedTable<Key, Result>;
+
+  /**
+   * Limits the rate of updates: buffers them in a store with this name, and emits the latest one per key when
+   * stream time has advanced by `waitMs`. For one result per window, use the window's `emit: "final"` instead.
+   * @example
+   * balances.suppress("calm-balances", { waitMs: 60_000 });
+   */
+  suppress(this: StorableTable<Key, Value>, name: string, options: SuppressOptions): Table<Key, Value>;
 }
 
-/** Entries of a table that belong together. */
-export interface TableGroup<Key, Value> {
-  /** How many entries there are in each group. */
-  count(name: string): Table<Key, number>;
-
-  /** Sums up what a function returns for each entry. */
-  sum(name: string, number: (value: Value, key: Key) => number): Table<Key, number>;
-
-  /** Makes one value out of two. `subtract` undoes `add`, for the value that an entry had before. */
-  reduce(
-    name: string,
-    add: (total: Value, value: Value, key: Key) => Value,
-    subtract: (total: Value, value: Value, key: Key) => Value,
-  ): Table<Key, Value>;
-
-  /** Adds each entry to a total. `subtract` undoes `add`, for the value that an entry had before. */
-  aggregate<Total>(
-    name: string,
-    functions: TotalFunctions<Key, Value, Total> & {
-      readonly subtract: (total: NoInfer<Total>, value: Value, key: Key) => NoInfer<Total> | null;
-    },
-    ...codec: CodecArgument<Total>
-  ): Table<Key, NonNullable<Total>>;
-}
-
-/** A table that each instance has as a whole, so that any record can be joined with any of its entries. */
+/** A table that every instance holds in full, so that a record can be joined with any of its entries. */
 export interface GlobalTable<Key, Value> {
-  /** For types only. */
+  /** For the compiler only. */
   readonly entry?: readonly [Key, Value];
   /** The name of its topic. */
   readonly name: string;

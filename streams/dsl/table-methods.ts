@@ -58,6 +58,12 @@ export class TableMethods implements Methods {
     return this.#follow(tableMapValuesOperator(this.#node.operator, this.#node.view, map), "json");
   }
 
+  codecs(given: { readonly value: unknown }): object {
+    if (given?.value === undefined || "key" in given)
+      throw topologyError("codecs: a table takes only a codec for its values, as in { value: string() }");
+    return this.#table({ ...this.#node, value: readCodec("codecs", given.value) });
+  }
+
   toStream(): object {
     const { operator: input, key, value } = this.#node;
     const operator = this.#graph.topology.add(toStreamOperator(input));

@@ -87,8 +87,9 @@ export function hopping(options: Given<HoppingOptions, "sizeMs" | "advanceMs">):
   }
   const overlap = Math.ceil(sizeMs / advanceMs);
   if (overlap > windowsPerRecordMax) {
-    const text = `hopping: each record would update ${overlap} windows, and the limit is ${windowsPerRecordMax}`;
-    const remedy = `raise advanceMs to at least ${Math.ceil(sizeMs / windowsPerRecordMax)}, or use sliding(...)`;
+    const text = `hopping: each record would update ${overlap} windows (limit: ${windowsPerRecordMax})`;
+    const least = Math.ceil(sizeMs / windowsPerRecordMax);
+    const remedy = `raise advanceMs to at least ${least}, or use sliding(...)`;
     throw new ClientError("INVALID_OPTION", `${text}; ${remedy}`);
   }
   return { kind: "time", ...read, isFinal: emit === "final" };
