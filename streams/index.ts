@@ -12,10 +12,10 @@ import { RunningStreams } from "./runtime/running-streams.ts";
 import { levelDisks } from "./state/level-disk.ts";
 
 export type { StreamsDefinition } from "./dsl/definition.ts";
+export type { Cogroup, StreamGroup, TableGroup, WindowOptions } from "./dsl/groups.ts";
 export type { SourceOptions, TableOptions } from "./dsl/operator-options.ts";
 export { type StoreDefinition, type StoreOptions, store } from "./dsl/stores.ts";
 export type { GlobalTable, RecordInfo, Stream, Table } from "./dsl/streams-and-tables.ts";
-export type { Cogroup, StreamGroup, TableGroup } from "./dsl/groups.ts";
 export { hopping, session, sliding, tumbling } from "./dsl/window-options.ts";
 export { sessionWindowed, timeWindowed } from "./dsl/windowed-codecs.ts";
 export { StepError, StreamsError, type StreamsErrorCode } from "./errors.ts";

@@ -1,5 +1,5 @@
 // core: adds aggregations to a topology, with and without windows.
-
+import type { AnyTopic } from "../../client/topics/topic.ts";
 import {
   type Aggregation,
   aggregateOperators,
@@ -21,12 +21,17 @@ import type { Graph, GroupNode, TableNode } from "./graph.ts";
 import { areCopartitioned, isPartitionedByCodec } from "./partitioning.ts";
 import { anyWindowed } from "./windowed-codecs.ts";
 
+export interface StreamGroupNode extends GroupNode {
+  /** The topic for records that are too late for all of their windows. */
+  readonly lateTo?: AnyTopic | null;
+}
+
 interface Contribution {
-  readonly group: GroupNode;
+  readonly group: StreamGroupNode;
   readonly aggregator: Aggregator;
 }
 
-/** The groups have the same keys and windows. `value`: of the results. */
+/** All groups must have the same windows. `value` is the codec of the aggregates. */
 export function aggregateStreams(
   graph: Graph,
   name: string,
@@ -34,7 +39,7 @@ export function aggregateStreams(
   value: AnyCodec,
 ): TableNode {
   graph.topology.claimName(name, "the store");
-  const groups = copartition(
+  const inputs = copartition(
     graph,
     name,
     contributions.map(({ group }) => group),
@@ -42,7 +47,11 @@ export function aggregateStreams(
   const { key, windows } = contributions[0]!.group;
   const aggregation: Aggregation = {
     store: storeOf(name, windows, key, value),
-    inputs: contributions.map(({ aggregator }, index) => ({ input: groups[index]!, aggregator })),
+    inputs: contributions.map(({ group, aggregator }, index) => ({
+      input: inputs[index]!,
+      aggregator,
+      lateTo: group.lateTo ?? null,
+    })),
   };
   const { operators, view } = planOperators(aggregation, windows);
   return {
@@ -80,7 +89,7 @@ function storeOf(name: string, windows: Windows | null, key: AnyCodec, value: An
   if (windows === null) return { ...plain, kind: "table", isResident: false };
   if (windows.kind === "session") return { ...plain, kind: "sessions", isResident: true };
   if (windows.kind === "sliding") return { ...plain, kind: "records", isResident: true };
-  // Final results need all entries of a window.
+  // Emitting final results scans all entries of a window, so they must be in memory.
   return { ...plain, kind: "windows", isResident: windows.isFinal };
 }
 
@@ -99,7 +108,7 @@ function planOperators(
   return { operators: timeWindowOperators(aggregation, windows), view: timeWindowView(aggregation) };
 }
 
-/** `group`: changes of a table, which was grouped anew. */
+/** `group` carries the updates of a table, repartitioned by their new keys. */
 export function aggregateTable(
   graph: Graph,
   name: string,

@@ -1,5 +1,6 @@
 // core: implements `StreamGroup`, `Cogroup` and `TableGroup`. Their methods add aggregations.
-import { quote } from "../../client/options/read-options.ts";
+import { type OptionRules, quote, readOptions } from "../../client/options/read-options.ts";
+import type { AnyTopic } from "../../client/topics/topic.ts";
 import { topologyError } from "../errors.ts";
 import type { GroupAggregator } from "../operators/aggregate.ts";
 import {
@@ -15,8 +16,8 @@ import {
 } from "../operators/aggregator.ts";
 import type { Windows } from "../operators/windows.ts";
 import type { AnyCodec } from "../topology/operator.ts";
-import { aggregateStreams, aggregateTable } from "./aggregations.ts";
-import { ownNodeOf, readCodec, requireFunction } from "./argument-checks.ts";
+import { aggregateStreams, aggregateTable, type StreamGroupNode } from "./aggregations.ts";
+import { isTopic, ownNodeOf, readCodec, requireFunction } from "./argument-checks.ts";
 import { countCodec, jsonCodec } from "./codec-types.ts";
 import { type Graph, type GroupNode, register } from "./graph.ts";
 import type { Cogroup, StreamGroup, TableGroup } from "./groups.ts";
@@ -24,6 +25,13 @@ import type { Cogroup, StreamGroup, TableGroup } from "./groups.ts";
 type Methods<T> = { readonly [Name in keyof T]: unknown };
 type Amount = (value: never, key: never) => number;
 type Reduce = (total: never, value: never, key: never) => unknown;
+
+const windowRules: OptionRules<{ lateTo: AnyTopic | null }> = {
+  lateTo: {
+    defaultValue: null,
+    problem: (value) => (isTopic(value) ? null : "a topic created with topic(...)"),
+  },
+};
 
 /**
  * Checks the functions of `aggregate`. `others` are those that this kind of group needs besides `initial`.
@@ -43,20 +51,21 @@ function isSameWindows(one: Windows | null, other: Windows | null): boolean {
 
 export class StreamGroupMethods implements Methods<StreamGroup<unknown, unknown>> {
   readonly #graph: Graph;
-  readonly #node: GroupNode;
+  readonly #node: StreamGroupNode;
 
-  constructor(graph: Graph, node: GroupNode) {
+  constructor(graph: Graph, node: StreamGroupNode) {
     this.#graph = graph;
     this.#node = node;
     register(this, { kind: "group", graph, node });
   }
 
-  window(windows: Windows): object {
+  window(windows: Windows, options: object = {}): object {
     if (!["time", "sliding", "session"].includes(windows?.kind)) {
       const text = `window: its argument is ${quote(windows)}`;
       throw topologyError(`${text}; it should be tumbling(...), hopping(...), sliding(...) or session(...)`);
     }
-    return new StreamGroupMethods(this.#graph, { ...this.#node, windows });
+    const { lateTo } = readOptions<{ lateTo: AnyTopic | null }>("window", windowRules, options);
+    return new StreamGroupMethods(this.#graph, { ...this.#node, windows, lateTo });
   }
 
   #table(name: string, aggregator: Aggregator, codec: AnyCodec): object {
@@ -88,7 +97,7 @@ export class StreamGroupMethods implements Methods<StreamGroup<unknown, unknown>
 }
 
 interface Member {
-  readonly group: GroupNode;
+  readonly group: StreamGroupNode;
   readonly add: Reduce;
 }
 

@@ -3,7 +3,8 @@ import type { Windowed, Windows } from "../operators/windows.ts";
 import type { RecordFunction, StorableStream, StorableTable, Table, TopicFor } from "./streams-and-tables.ts";
 import type { CodecArgument, IsAny, NotAsync, ReturnsJson, Unchecked } from "./type-checks.ts";
 
-// Groups return tables, so declaring these methods with the others would make the two files import each other.
+// Groups return tables, so declaring these methods with the others would make the two files import each
+// other.
 declare module "./streams-and-tables.ts" {
   interface Stream<Key, Value, Lacks, TableLacks> {
     /**
@@ -15,9 +16,9 @@ declare module "./streams-and-tables.ts" {
     groupByKey(this: StorableStream<Key, Value>, name?: string): StreamGroup<Key, Value>;
 
     /**
-     * Groups the records by a new key, through the topic `<application>-<name>-repartition`. Records whose new
-     * key is null are dropped. The keys are JSON unless you pass a codec last; to join the result with a table,
-     * pass that table's key codec.
+     * Groups the records by a new key, through the topic `<application>-<name>-repartition`. Records whose
+     * new key is null are dropped. The keys are JSON unless you pass a codec last; to join the result with a
+     * table, pass that table's key codec.
      * @example
      * const sold = orders.groupBy("by-product", (order) => order.product, string()).count("sold");
      */
@@ -40,7 +41,8 @@ declare module "./streams-and-tables.ts" {
      * changes, its old value is subtracted from its group and the new one is added. Entries whose new key is
      * null are left out. The keys are JSON unless you pass a codec last.
      * @example
-     * const perCountry = customers.groupBy("by-country", (customer) => customer.country).count("per-country");
+     * const perCountry = customers.groupBy("by-country", (customer) =>
+     * customer.country).count("per-country");
      */
     groupBy<K, Then = never>(
       this: StorableTable<Key, Value>,
@@ -87,7 +89,8 @@ interface SessionWindowsNeedMerge {
   readonly merge: unknown;
 }
 
-type MergeFor<Kind> = IsAny<Kind> extends true ? unknown : [Kind] extends ["session"] ? SessionWindowsNeedMerge : unknown;
+type MergeFor<Kind> =
+  IsAny<Kind> extends true ? unknown : [Kind] extends ["session"] ? SessionWindowsNeedMerge : unknown;
 
 export interface WindowOptions<Key, Value> {
   /**
@@ -102,7 +105,8 @@ export interface WindowOptions<Key, Value> {
  * A stream that is grouped by key. Each aggregation keeps its results in a store with the given name and
  * returns them as a table. Records with a null key or value are dropped.
  *
- * `Out` is the key of the results, which is `{ key, start, end }` after `window`. `Kind` is the kind of window.
+ * `Out` is the key of the results, which is `{ key, start, end }` after `window`. `Kind` is the kind of
+ * window.
  */
 export interface StreamGroup<Key, Value, Out = Key, Kind = Unchecked> {
   /**
@@ -203,7 +207,9 @@ export interface Cogroup<Key, Total, Out = Key, Kind = Unchecked> {
   ): Table<Out, NonNullable<Total>>;
 }
 
-/** A table that is grouped by a new key. Each aggregation keeps its results in a store with the given name. */
+/**
+ * A table that is grouped by a new key. Each aggregation keeps its results in a store with the given name.
+ */
 export interface TableGroup<Key, Value> {
   /**
    * Counts the entries of each group. A group that becomes empty has the count 0.

@@ -1,5 +1,5 @@
-// core: adds joins to a topology. Records that meet must be in one partition, so streams whose keys have
-// changed first go through an internal topic.
+// core: adds joins to a topology. Matching records must be in the same partition, so a side that is
+// partitioned differently goes through a repartition topic first.
 import { topologyError } from "../errors.ts";
 import { answerCodec, subscriberKeyCodec, subscriptionCodec } from "../operators/foreign-key-codecs.ts";
 import {
@@ -154,11 +154,11 @@ export function joinStreamWithTable(
   let grace: LookupOptions["grace"] = null;
   if (graceMs > 0) {
     if (!table.isVersioned) {
-      const text = `${label}: graceMs needs a table with a history`;
+      const text = `${label}: graceMs needs a versioned table`;
       throw topologyError(`${text}; give the table the option historyMs`);
     }
     if (name === null)
-      throw topologyError(`${label}: with graceMs records wait in a store; give it a "name"`);
+      throw topologyError(`${label}: with graceMs, records are buffered in a store; give it a "name"`);
     graph.topology.claimName(name, "the store");
     const value = codecFor(stream.value, "value", label);
     const store: StoreSpec = { name, kind: "records", key, value, isResident: true, changelog: "own" };
@@ -230,7 +230,7 @@ export function joinByForeignKey(
   left.need();
   right.need();
   topology.claimName(name, "the store");
-  const entriesOf = (table: TableNode) => ({
+  const sideOf = (table: TableNode) => ({
     operator: table.operator,
     view: table.view,
     stores: table.stores,
@@ -238,14 +238,14 @@ export function joinByForeignKey(
     value: codecFor(table.value, "value", name),
   });
   const store = { kind: "table", changelog: "own" } as const;
-  const leftEntries = entriesOf(left);
-  const rightEntries = entriesOf(right);
-  requireReachable(name, rightEntries);
+  const leftSide = sideOf(left);
+  const rightSide = sideOf(right);
+  requireReachable(name, rightSide);
   const join: ForeignKeyJoin = {
     ...rest,
     label: name,
-    left: leftEntries,
-    right: rightEntries,
+    left: leftSide,
+    right: rightSide,
     subscriptions: { name: `${name}-subscriptions`, partitions: null },
     answers: { name: `${name}-answers`, partitions: null },
     subscribers: {
@@ -255,29 +255,29 @@ export function joinByForeignKey(
       value: subscriptionCodec,
       isResident: true,
     },
-    results: { ...store, name, key: leftEntries.key, value, isResident: false },
+    results: { ...store, name, key: leftSide.key, value, isResident: false },
   };
-  const asked = topology.add(
-    repartitionSource({ topic: join.subscriptions, key: rightEntries.key, value: subscriptionCodec }),
+  const subscriptions = topology.add(
+    repartitionSource({ topic: join.subscriptions, key: rightSide.key, value: subscriptionCodec }),
   );
-  const answered = topology.add(
+  const responses = topology.add(
     repartitionSource({
       topic: join.answers,
-      key: leftEntries.key,
-      value: answerCodec(rightEntries.value),
+      key: leftSide.key,
+      value: answerCodec(rightSide.value),
       carriesUpdates: true,
     }),
   );
   const subscribe = topology.add(subscribeOperator(join));
-  topology.add(subscribedOperator(asked, join));
+  topology.add(subscribedOperator(subscriptions, join));
   topology.add(answerOperator(join));
-  const results = topology.add(answeredOperator(answered, join));
+  const results = topology.add(answeredOperator(responses, join));
   const operator = topology.add({ ...mergeOperator([subscribe, results]), label: name });
   // Responses are addressed to the partition of the left entry, whatever the bytes of its key.
   setPartitionedLike(operator, left.operator);
   return {
     operator,
-    key: leftEntries.key,
+    key: leftSide.key,
     value,
     view: storeView({ spec: join.results, historyMs: null }),
     keyOf: (entry) => entry.key,

@@ -27,7 +27,11 @@ const requiredName: OptionRule<string> = {
 };
 
 /** Combines the two sides of a join into the value of the result. */
-export type Joiner<Left, Right, Key, Result, Then = never> = ((left: Left, right: Right, key: Key) => Result) &
+export type Joiner<Left, Right, Key, Result, Then = never> = ((
+  left: Left,
+  right: Right,
+  key: Key,
+) => Result) &
   NotAsync<Then>;
 
 /** Options for joining two streams. */
@@ -68,8 +72,8 @@ export interface TableJoinOptions<Left, Right, Key, Result, Then = never> {
    */
   readonly name?: string;
   /**
-   * Delays each record by this many milliseconds of stream time, so that out-of-order table updates can arrive
-   * first. Requires a versioned table (`historyMs`).
+   * Delays each record by this many milliseconds of stream time, so that out-of-order table updates can
+   * arrive first. Requires a versioned table (`historyMs`).
    * @default 0
    */
   readonly graceMs?: number;
@@ -107,7 +111,9 @@ export interface ForeignKeyOptions<Left, Right, Key, RightKey, Result, Then = ne
   readonly join: Joiner<Left, Right, Key, Result, Then>;
 }
 
-type SameKeys<Key, Other> = [Key, Other] extends [Other, Key] ? unknown : "the keys of the tables have different types: join them with a foreignKey";
+type SameKeys<Key, Other> = [Key, Other] extends [Other, Key]
+  ? unknown
+  : "the keys of the tables have different types: join them with a foreignKey";
 
 /** The second argument of a join of two tables that is given no codec. */
 export type TableJoinArgument<Left, Right, Key, RightKey, Result, Then> =

@@ -1,28 +1,26 @@
-// core: a topology of sources, processors and sinks that a program connects by their names.
+// core: the Processor API: sources, processors and sinks that are connected by name.
 import type { AnyTopic, KeyOf, ValueOf } from "../../client/topics/topic.ts";
 import { topologyError } from "../errors.ts";
 import { gateOperator } from "../operators/process.ts";
 import { sinkOperator } from "../operators/sink.ts";
 import type { Operator } from "../topology/operator.ts";
+import { requireTopic } from "./argument-checks.ts";
 import type { Graph } from "./graph.ts";
 import { readSourceOptions, type SourceOptions } from "./operator-options.ts";
 import { type AnyStores, addProcessor, type ProcessOptions } from "./processors.ts";
 
 /**
- * Sources, processors and sinks with names, for programs that need another shape than streams and tables
- * have.
+ * Connects sources, processors and sinks by name, for topologies that streams and tables cannot express.
  *
  * @example
  * app.topology
- *   .addSource("orders", orders)
+ *   .addSource("orders", orderTopic)
  *   .addProcessor("check", ["orders"], {
- *     open:
- *       ({ forward }) =>
- *       (order: Order, key) =>
- *         forward(key, order, { to: order.sum > 0 ? "good" : "bad" }),
+ *     open: ({ forward }) => (order: Order, key) =>
+ *       forward(key, order, { to: order.price > 0 ? "ok" : "bad" }),
  *   })
- *   .addSink("good", goodOrders, ["check"])
- *   .addSink("bad", badOrders, ["check"]);
+ *   .addSink("ok", topic("valid-orders", orderTopic), ["check"])
+ *   .addSink("bad", topic("invalid-orders", orderTopic), ["check"]);
  */
 export class PlainTopology {
   readonly #graph: Graph;
@@ -32,6 +30,11 @@ export class PlainTopology {
     this.#graph = graph;
   }
 
+  /**
+   * Reads a topic. Processors and sinks refer to the source by `name`.
+   * @example
+   * app.topology.addSource("orders", orderTopic, { time: (order) => order.at });
+   */
   addSource<T extends AnyTopic>(
     name: string,
     topic: T,
@@ -42,17 +45,27 @@ export class PlainTopology {
     return this.#add(name, operator, false);
   }
 
-  /** `inputs` are the names of sources and of other processors. */
-  addProcessor<Stores extends AnyStores = Readonly<Record<never, never>>>(
+  /**
+   * Adds a processor, as `Stream.process` does. `inputs` names sources and processors that were added before.
+   * @example
+   * app.topology.addProcessor("log", ["orders"], { open: () => (order: Order) => console.log(order) });
+   */
+  addProcessor<Stores extends AnyStores = Readonly<Record<never, never>>, Then = never>(
     name: string,
     inputs: readonly string[],
-    options: ProcessOptions<never, never, unknown, unknown, Stores>,
+    options: ProcessOptions<never, never, unknown, unknown, Stores, Then>,
   ): this {
     const operators = this.#inputsOf(name, inputs);
     return this.#add(name, addProcessor(this.#graph.topology, name, operators, options as never), true);
   }
 
+  /**
+   * Writes the records of the named sources and processors to a topic, which must exist.
+   * @example
+   * app.topology.addSink("archive", lateOrders, ["orders"]);
+   */
   addSink(name: string, topic: AnyTopic, inputs: readonly string[]): this {
+    requireTopic(name, topic);
     for (const operator of this.#inputsOf(name, inputs))
       this.#graph.topology.add(sinkOperator(operator, topic));
     return this;
@@ -60,17 +73,19 @@ export class PlainTopology {
 
   #add(name: string, operator: Operator, isProcessor: boolean): this {
     if (this.#nodes.has(name))
-      throw topologyError(`${name}: there is a source or processor with this name already`);
+      throw topologyError(`${name}: another source or processor already has this name`);
     this.#nodes.set(name, { operator, isProcessor });
     return this;
   }
 
   #inputsOf(name: string, inputs: readonly string[]): Operator[] {
+    if (!Array.isArray(inputs))
+      throw topologyError(`${name}: its inputs should be an array with names of sources and processors`);
     return inputs.map((input) => {
       const node = this.#nodes.get(input);
       if (node === undefined) {
         const known = [...this.#nodes.keys()].join(", ");
-        throw topologyError(`${name}: it follows "${input}", which is not there; there are ${known}`);
+        throw topologyError(`${name}: its input "${input}" has not been added; known are ${known || "none"}`);
       }
       return node.isProcessor ? this.#graph.topology.add(gateOperator(node.operator, name)) : node.operator;
     });

@@ -1,4 +1,4 @@
-// core: adds operators to a topology whose work the program writes itself.
+// core: adds processors, the operators that users write themselves, to a topology.
 import type { Codec } from "../../client/topics/codecs.ts";
 import { topologyError } from "../errors.ts";
 import { type ProcessContext, type ProcessRecord, processOperator } from "../operators/process.ts";
@@ -7,13 +7,14 @@ import type { RecordView } from "../task/record-view.ts";
 import type { Operator } from "../topology/operator.ts";
 import type { Topology } from "../topology/topology.ts";
 import type { OpenStores, StoreDefinition } from "./stores.ts";
-import type { NotAsync } from "./type-checks.ts";
+import type { NotAsync, Unchecked } from "./type-checks.ts";
 
-// biome-ignore lint/suspicious/noExplicitAny: `never` would not accept the stores of a program.
-export type AnyStores = Readonly<Record<string, StoreDefinition<any, any>>>;
+export type AnyStores = Readonly<Record<string, StoreDefinition<Unchecked, Unchecked>>>;
 
 export interface ProcessOptions<KeyIn, ValueIn, Key, Value, Stores extends AnyStores, Then = never> {
-  /** The processor's stores, created with `store(...)`. `open` receives them under the same property names. */
+  /**
+   * The processor's stores, created with `store(...)`. `open` receives them under the same property names.
+   */
   readonly stores?: Stores;
   /**
    * The codec of the forwarded keys, which also determines their type.
@@ -38,14 +39,15 @@ export function addProcessor(
   topology: Topology,
   name: string,
   inputs: readonly Operator[],
-  { stores = {}, open }: Pick<ProcessOptions<never, never, never, never, AnyStores>, "stores" | "open">,
+  options: Pick<ProcessOptions<never, never, never, never, AnyStores>, "stores" | "open">,
 ): Operator {
   topology.claimName(name, "the processor");
+  const { stores = {}, open } = options ?? {};
   if (typeof open !== "function") throw topologyError(`${name}: it needs the function "open"`);
   const specs: Record<string, StoreSpec> = {};
   for (const [key, definition] of Object.entries(stores)) {
     if (definition?.spec === undefined) {
-      throw topologyError(`${name}: the store "${key}" should be made with store(...)`);
+      throw topologyError(`${name}: the store "${key}" should be created with store(...)`);
     }
     specs[key] = definition.spec;
     claimStore(topology, definition.spec);
@@ -54,7 +56,7 @@ export function addProcessor(
   return topology.add(processOperator(inputs, { label: name, stores: specs, open: process }));
 }
 
-/** Several processors may have the same store. */
+/** Several processors may share a store, which then claims its name only once. */
 function claimStore(topology: Topology, spec: StoreSpec): void {
   if (topology.operators.some(({ stores }) => stores.includes(spec))) return;
   topology.claimName(spec.name, "the store");

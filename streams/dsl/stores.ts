@@ -1,51 +1,41 @@
-// core: stores that the processors of a program use.
-import {
-  flag,
-  type OptionRule,
-  type OptionRules,
-  quote,
-  readOptions,
-} from "../../client/options/read-options.ts";
+// core: defines the key-value stores of processors.
+import { flag, quote, readOptions } from "../../client/options/read-options.ts";
 import type { Codec } from "../../client/topics/codecs.ts";
+import { topologyError } from "../errors.ts";
 import type { KeyValueStore } from "../operators/process.ts";
 import type { StoreSpec } from "../state/store-spec.ts";
 import { readCodec } from "./argument-checks.ts";
 
 export interface StoreOptions<Key, Value> {
+  /** Two keys are the same if this codec gives them the same bytes. */
   readonly key: Codec<Key, Key>;
+  /** Must return from `decode` what `encode` was given. The schema of `json(schema)` is not enforced here. */
   readonly value: Codec<Value, Value>;
   /**
-   * Keeps only entries in memory that were used not long ago, and reads others from disk. `entries()` is then
-   * not possible.
+   * Keeps only recently used entries in memory and reads the others from disk, for stores that are larger
+   * than the heap. Such a store does not support `entries()`.
    * @default false
    */
   readonly isCached?: boolean;
 }
 
-/** A store for `process`. Operators with the same one share its entries. */
+/** A store for `process`. Processors that use the same definition share its entries. */
 export interface StoreDefinition<Key, Value> {
   readonly spec: StoreSpec;
-  /** For types only. */
+  /** For the compiler only. */
   readonly entries?: KeyValueStore<Key, Value>;
 }
 
-/** The same stores as a processor sees them. */
+/** The stores as `open` receives them. */
 export type OpenStores<Stores> = {
   readonly [Name in keyof Stores]: Stores[Name] extends StoreDefinition<infer Key, infer Value>
     ? KeyValueStore<Key, Value>
     : never;
 };
 
-const required: OptionRule<unknown> = { defaultValue: undefined, problem: () => null };
-const storeRules: OptionRules<{ key: unknown; value: unknown; isCached: boolean }> = {
-  key: required,
-  value: required,
-  isCached: flag(false),
-};
-
 /**
- * Defines a store of entries with a key. It survives restarts: each change is written to a changelog topic,
- * too.
+ * Defines a key-value store for `process`. Its changes are written to the topic
+ * `<application>-<name>-changelog`, from which it is restored after a restart or when its task moves.
  *
  * @example
  * const seen = store("seen", { key: string(), value: int64() });
@@ -55,13 +45,14 @@ export function store<Key, Value>(
   options: StoreOptions<Key, Value>,
 ): StoreDefinition<Key, Value> {
   const call = `store ${quote(name)}`;
+  if (options?.key === undefined || options.value === undefined)
+    throw topologyError(`${call}: it needs two codecs, as in { key: string(), value: json() }`);
   // Other properties are allowed, so that a topic can supply the codecs.
-  const given = { key: options?.key, value: options?.value, isCached: options?.isCached };
-  const { key, value, isCached } = readOptions<{ key: unknown; value: unknown; isCached: boolean }>(
+  const { isCached } = readOptions<{ isCached: boolean }>(
     call,
-    storeRules,
-    given,
+    { isCached: flag(false) },
+    { isCached: options.isCached },
   );
-  const codecs = { key: readCodec(call, key), value: readCodec(call, value) };
+  const codecs = { key: readCodec(call, options.key), value: readCodec(call, options.value) };
   return { spec: { name, kind: "table", ...codecs, isResident: !isCached, changelog: "own" } };
 }

@@ -36,7 +36,7 @@ import { addTable } from "./tables.ts";
 
 const newKey = { key: "json", isKeyChanged: true } as const;
 const newValue = { value: "json" } as const;
-type Entry = readonly [unknown, unknown];
+type KeyValue = readonly [unknown, unknown];
 type Methods = { readonly [Name in keyof Stream<unknown, unknown>]: unknown };
 
 export class StreamMethods implements Methods {
@@ -67,7 +67,7 @@ export class StreamMethods implements Methods {
     return this.#follow(filterOperator(this.#node.operator, requireFunction("filterNot", accept), false));
   }
 
-  map(map: OverRecord<Entry>): object {
+  map(map: OverRecord<KeyValue>): object {
     requireFunction("map", map);
     return this.#follow(mapOperator(this.#node.operator, map), { ...newKey, ...newValue });
   }
@@ -80,7 +80,7 @@ export class StreamMethods implements Methods {
     return this.#follow(selectKeyOperator(this.#node.operator, requireFunction("selectKey", select)), newKey);
   }
 
-  flatMap(map: OverRecord<Iterable<Entry>>): object {
+  flatMap(map: OverRecord<Iterable<KeyValue>>): object {
     requireFunction("flatMap", map);
     return this.#follow(flatMapOperator(this.#node.operator, map), { ...newKey, ...newValue });
   }
@@ -94,7 +94,7 @@ export class StreamMethods implements Methods {
     return this.#follow(peekOperator(this.#node.operator, requireFunction("peek", action)));
   }
 
-  mapAsync(map: OverRecord<Promise<Entry>>, options: AsyncCallOptions = {}): object {
+  mapAsync(map: OverRecord<Promise<KeyValue>>, options: AsyncCallOptions = {}): object {
     const settings = readAsyncOptions("mapAsync", options);
     const operator = asyncOperator(
       "mapAsync",

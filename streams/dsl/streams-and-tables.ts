@@ -15,7 +15,17 @@ import type {
   TableJoinOptions,
 } from "./operator-options.ts";
 import type { AnyStores, ProcessOptions } from "./processors.ts";
-import type { CodecArgument, IsAny, KeyLack, KeyLacksCodec, NotAsync, NothingLacking, Unchecked, ValueLack, ValueLacksCodec } from "./type-checks.ts";
+import type {
+  CodecArgument,
+  IsAny,
+  KeyLack,
+  KeyLacksCodec,
+  NotAsync,
+  NothingLacking,
+  Unchecked,
+  ValueLack,
+  ValueLacksCodec,
+} from "./type-checks.ts";
 
 /** The topic, partition, offset, timestamp and headers of the current record. Valid only during the call. */
 export type RecordInfo = Readonly<RecordView>;
@@ -29,7 +39,11 @@ export type TopicFor<Key, Value> = Topic<Unchecked, Unchecked, Key, Value>;
 export type StorableStream<Key, Value> = Stream<Key, Value, never, NothingLacking>;
 export type StorableTable<Key, Value> = Table<Key, Value, NothingLacking>;
 
-type WithValues<Key, Value, Lacks extends string> = Stream<Key, Value, Exclude<Lacks, ValueLacksCodec> | ValueLack<Value>>;
+type WithValues<Key, Value, Lacks extends string> = Stream<
+  Key,
+  Value,
+  Exclude<Lacks, ValueLacksCodec> | ValueLack<Value>
+>;
 type WithRecords<Key, Value> = Stream<Key, Value, KeyLack<Key> | ValueLack<Value>>;
 type JoinedStream<Key, Value> = Stream<Key, Value, ValueLack<Value>>;
 type ComputedTable<Key, Value> = Table<Key, NonNullable<Value>, ValueLack<Value>>;
@@ -45,7 +59,9 @@ type Known<Lacks> = IsAny<Lacks> extends true ? never : Lacks;
 export interface Stream<Key, Value, Lacks extends string = never, TableLacks = Unchecked> {
   /** For the compiler only. */
   readonly lacks?: Lacks;
-  /** For the compiler only. Separate from `lacks`, so that `Stream<Key, Value>` accepts any table's stream. */
+  /**
+   * For the compiler only. Separate from `lacks`, so that `Stream<Key, Value>` accepts any table's stream.
+   */
   readonly tableLacks?: TableLacks;
 
   /**
@@ -66,8 +82,8 @@ export interface Stream<Key, Value, Lacks extends string = never, TableLacks = U
   filterNot(accept: RecordFunction<Key, Value, boolean>): Stream<Key, Value, Lacks, TableLacks>;
 
   /**
-   * Replaces each record with the `[key, value]` that the function returns. A later aggregation or join has to
-   * repartition the stream, so prefer `mapValues` if the key stays the same.
+   * Replaces each record with the `[key, value]` that the function returns. A later aggregation or join has
+   * to repartition the stream, so prefer `mapValues` if the key stays the same.
    * @example
    * const prices = orders.map((order) => [order.product, order.price]);
    */
@@ -109,7 +125,9 @@ export interface Stream<Key, Value, Lacks extends string = never, TableLacks = U
    * @example
    * orders.peek((order, customer) => console.log(customer, order)).to(orderTopic);
    */
-  peek<Then = never>(action: RecordFunction<Key, Value, void> & NotAsync<Then>): Stream<Key, Value, Lacks, TableLacks>;
+  peek<Then = never>(
+    action: RecordFunction<Key, Value, void> & NotAsync<Then>,
+  ): Stream<Key, Value, Lacks, TableLacks>;
 
   /**
    * Like `map`, with an async function. See `mapValuesAsync`.
@@ -128,7 +146,10 @@ export interface Stream<Key, Value, Lacks extends string = never, TableLacks = U
    * @example
    * const buyers = orders.mapValuesAsync((_order, id) => fetchCustomer(id), { concurrency: 32 });
    */
-  mapValuesAsync<V>(map: RecordFunction<Key, Value, Promise<V>>, options?: AsyncCallOptions): WithValues<Key, V, Lacks>;
+  mapValuesAsync<V>(
+    map: RecordFunction<Key, Value, Promise<V>>,
+    options?: AsyncCallOptions,
+  ): WithValues<Key, V, Lacks>;
 
   /**
    * Calls a function for each record and forwards nothing. As with `peek`, it may see a record again.
@@ -163,7 +184,10 @@ export interface Stream<Key, Value, Lacks extends string = never, TableLacks = U
    */
   branch<Accepts extends readonly RecordFunction<Key, Value, boolean>[]>(
     ...accepts: Accepts
-  ): [...{ [Index in keyof Accepts]: Stream<Key, Value, Lacks, TableLacks> }, Stream<Key, Value, Lacks, TableLacks>];
+  ): [
+    ...{ [Index in keyof Accepts]: Stream<Key, Value, Lacks, TableLacks> },
+    Stream<Key, Value, Lacks, TableLacks>,
+  ];
 
   /**
    * Sets the codecs with which later operators store or repartition the records. Keys and values that your
@@ -196,7 +220,11 @@ export interface Stream<Key, Value, Lacks extends string = never, TableLacks = U
    * @example
    * const byProduct = orders.selectKey((order) => order.product).repartition("products", { partitions: 8 });
    */
-  repartition(this: StorableStream<Key, Value>, name: string, options?: RepartitionOptions): Stream<Key, Value>;
+  repartition(
+    this: StorableStream<Key, Value>,
+    name: string,
+    options?: RepartitionOptions,
+  ): Stream<Key, Value>;
 
   /**
    * Keeps the latest value of each key in a store with this name. A null value deletes the key. The stream is
@@ -251,7 +279,8 @@ export interface Stream<Key, Value, Lacks extends string = never, TableLacks = U
    * Like `join` with a stream, but also emits this stream's unmatched records, with null for the other side,
    * when their join window closes.
    * @example
-   * orders.leftJoin(payments, { name: "due", beforeMs: 0, afterMs: 60_000, join: (_, paid) => paid === null });
+   * orders.leftJoin(payments, { name: "due", beforeMs: 0, afterMs: 60_000, join: (_, paid) => paid === null
+   * });
    */
   leftJoin<Right, Result, Then = never>(
     this: StorableStream<Key, Value>,
@@ -266,7 +295,9 @@ export interface Stream<Key, Value, Lacks extends string = never, TableLacks = U
   leftJoin<Right, Result, Then = never>(
     this: StorableStream<Key, Value>,
     other: Table<Key, Right>,
-    join: Joiner<Value, Right | null, Key, Result, Then> | TableJoinOptions<Value, Right | null, Key, Result, Then>,
+    join:
+      | Joiner<Value, Right | null, Key, Result, Then>
+      | TableJoinOptions<Value, Right | null, Key, Result, Then>,
   ): JoinedStream<Key, Result>;
   /**
    * Like `join` with a global table, but passes null to the function if there is no entry.
@@ -311,20 +342,35 @@ export interface Stream<Key, Value, Lacks extends string = never, TableLacks = U
    *   },
    * });
    */
-  process<K = Key, V = Value, Stores extends AnyStores = Readonly<Record<never, never>>, Then = never, Given extends PropertyKey = never>(
+  process<
+    K = Key,
+    V = Value,
+    Stores extends AnyStores = Readonly<Record<never, never>>,
+    Then = never,
+    Given extends PropertyKey = never,
+  >(
     name: string,
     options: ProcessOptions<Key, Value, K, V, Stores, Then> & { readonly [Name in Given]?: unknown },
-  ): Stream<K, V, ("key" extends Given ? never : KeyLack<K>) | ("value" extends Given ? never : ValueLack<V>)>;
+  ): Stream<
+    K,
+    V,
+    ("key" extends Given ? never : KeyLack<K>) | ("value" extends Given ? never : ValueLack<V>)
+  >;
 }
 
-type JoinSide<Key> = StorableStream<Key, Unchecked> | Table<Key, Unchecked> | GlobalTable<Unchecked, Unchecked>;
+type JoinSide<Key> =
+  | StorableStream<Key, Unchecked>
+  | Table<Key, Unchecked>
+  | GlobalTable<Unchecked, Unchecked>;
 
 /** `Absent` is what the joiner receives for an unmatched record. */
 type JoinOptionsFor<Other, Left, Absent, Key, Result, Then> =
   Other extends GlobalTable<infer RightKey, infer Right>
     ? GlobalJoinOptions<Left, Right | Absent, Key, RightKey, Result, Then>
     : Other extends Table<Unchecked, infer Right>
-      ? Joiner<Left, Right | Absent, Key, Result, Then> | TableJoinOptions<Left, Right | Absent, Key, Result, Then>
+      ?
+          | Joiner<Left, Right | Absent, Key, Result, Then>
+          | TableJoinOptions<Left, Right | Absent, Key, Result, Then>
       : Other extends Stream<Unchecked, infer Right>
         ? StreamJoinOptions<Left, Right | Absent, Key, Result, Then>
         : never;
@@ -429,7 +475,8 @@ export interface Table<Key, Value, Lacks = Unchecked> {
     join: Joiner<Value, Right | null, Key, Result, Then>,
   ): ComputedTable<Key, Result>;
   /**
-   * Like `join` with a foreign key, but keeps this table's unmatched entries and passes null for the other side.
+   * Like `join` with a foreign key, but keeps this table's unmatched entries and passes null for the other
+   * side.
    * @example
    * customers.leftJoin(countries, {
    *   name: "customer-countries",
@@ -462,7 +509,8 @@ export interface Table<Key, Value, Lacks = Unchecked> {
 
   /**
    * Limits the rate of updates: buffers them in a store with this name, and emits the latest one per key when
-   * stream time has advanced by `waitMs`. For one result per window, use the window's `emit: "final"` instead.
+   * stream time has advanced by `waitMs`. For one result per window, use the window's `emit: "final"`
+   * instead. Out-of-order updates of a versioned table are not emitted.
    * @example
    * balances.suppress("calm-balances", { waitMs: 60_000 });
    */

@@ -1,4 +1,4 @@
-// core: the methods of a table, which add operators behind it.
+// core: implements `Table`. Each method adds operators downstream of the table.
 import type { AnyTopic } from "../../client/topics/topic.ts";
 import { topologyError } from "../errors.ts";
 import { tableGroupSink, tableGroupSource } from "../operators/repartition.ts";

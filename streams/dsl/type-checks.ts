@@ -1,6 +1,6 @@
-// core: types that make the compiler reject async functions, and values that cannot be stored without a codec.
-// Their string literals are the compiler's messages. When in doubt (`any`, `unknown`, type parameters) they
-// accept the program, because the same mistakes are also caught at run time.
+// core: types that make the compiler reject async functions, and values that cannot be stored without a
+// codec. Their string literals are the compiler's messages. When in doubt (`any`, `unknown`, type parameters)
+// they accept the program, because the same mistakes are also caught at run time.
 import type { Codec } from "../../client/topics/codecs.ts";
 
 // biome-ignore lint/suspicious/noExplicitAny: only `any` is compatible with every outcome of a check.
@@ -40,12 +40,16 @@ type Lack<T, Message> = { readonly [other: string]: Message; readonly json: neve
 export type KeyLack<T> = Lack<T, KeyLacksCodec>;
 export type ValueLack<T> = Lack<T, ValueLacksCodec>;
 
-/** The last argument of an operator that stores values of type T. It is required if JSON would change them. */
-export type CodecArgument<T> =
-  IsJson<T> extends true ? [codec?: Codec<T, T>] : [codec: Codec<T, T>];
+/**
+ * The last argument of an operator that stores values of type T. It is required if JSON would change them.
+ */
+export type CodecArgument<T> = IsJson<T> extends true ? [codec?: Codec<T, T>] : [codec: Codec<T, T>];
 
 /** For an overload without `CodecArgument`, whose own message would only be "Expected 3 arguments". */
-export type ReturnsJson<T> = IsJson<Exclude<T, PromiseLike<unknown>>> extends true ? unknown : "JSON would change what this returns (a Date, Set, Map, ...): pass a codec as the last argument";
+export type ReturnsJson<T> =
+  IsJson<Exclude<T, PromiseLike<unknown>>> extends true
+    ? unknown
+    : "JSON would change what this returns (a Date, Set, Map, ...): pass a codec as the last argument";
 
 type AsyncMessage = "this function must not be async: use mapValuesAsync, mapAsync or forEachAsync";
 
@@ -59,8 +63,8 @@ type RejectAsync<Then> =
         : unknown;
 
 /**
- * Rejects a function that returns a promise. The second branch is never taken; it is where the compiler infers
- * `Then`, the `then` method of the result. Testing the result type itself would reject generic code.
+ * Rejects a function that returns a promise. The second branch is never taken; it is where the compiler
+ * infers `Then`, the `then` method of the result. Testing the result type itself would reject generic code.
  */
 export type NotAsync<Then> = [Then] extends [unknown]
   ? RejectAsync<Then>

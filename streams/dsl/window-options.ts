@@ -1,44 +1,44 @@
-// core: the windows that a program chooses, with their options.
+// core: the four kinds of windows and their options.
 import { ClientError } from "../../client/errors.ts";
 import { type OptionRules, oneOf, readOptions, whole } from "../../client/options/read-options.ts";
 import type { SessionWindows, SlidingWindows, TimeWindows } from "../operators/windows.ts";
 
 interface CommonOptions {
   /**
-   * How long a window accepts late records after its end, in ms. Time is that of the records: it goes on when
-   * younger records come.
+   * How long a window accepts out-of-order records after its end, in milliseconds of stream time. Stream time
+   * advances with the timestamps of the records, not with the clock.
    * @default 0
    */
   readonly graceMs: number;
   /**
-   * `"changes"`: each change of a window's result. `"final"`: one result, when the window is closed.
+   * `"changes"` emits updates while a window is open. `"final"` emits one result when it closes.
    * @default "changes"
    */
   readonly emit: "changes" | "final";
 }
 
 export interface TumblingOptions extends CommonOptions {
-  /** Length of a window, in ms. */
+  /** Length of a window in milliseconds. */
   readonly sizeMs: number;
   /**
-   * How long results can be queried after the window has closed, in ms.
+   * How long a closed window can still be queried, in milliseconds of stream time.
    * @default 0
    */
   readonly keepMs: number;
 }
 
 export interface HoppingOptions extends TumblingOptions {
-  /** A window begins so long after the one before it, in ms. */
+  /** Interval between the starts of two windows in milliseconds. At most `sizeMs`. */
   readonly advanceMs: number;
 }
 
 export interface SlidingOptions extends CommonOptions {
-  /** Records of a window are at most so far apart, in ms. */
+  /** Maximum time between two records of a window, in milliseconds. */
   readonly differenceMs: number;
 }
 
 export interface SessionOptions extends CommonOptions {
-  /** A session ends when no record comes for longer than this, in ms. */
+  /** A session ends when its key has no record for longer than this many milliseconds. */
   readonly gapMs: number;
 }
 
@@ -62,10 +62,8 @@ const slidingRules: OptionRules<SlidingOptions> = { ...common, differenceMs: req
 const sessionRules: OptionRules<SessionOptions> = { ...common, gapMs: required(0) };
 
 /**
- * Windows of a fixed length that follow each other. They begin at multiples of `sizeMs` since 1970 (UTC). The
- * end does not belong to a window.
- *
- * Throws `ClientError` INVALID_OPTION.
+ * Fixed-size windows that do not overlap. They start at multiples of `sizeMs` since the Unix epoch, and
+ * include their start but not their end. Throws `ClientError` INVALID_OPTION.
  *
  * @example
  * orders.groupByKey().window(tumbling({ sizeMs: 60_000, graceMs: 5_000 })).count("orders-per-minute");
@@ -76,7 +74,11 @@ export function tumbling(options: Given<TumblingOptions, "sizeMs">): TimeWindows
 }
 
 /**
- * Windows of a fixed length that overlap: a record belongs to several. Throws `ClientError` INVALID_OPTION.
+ * Fixed-size windows that overlap: a new one starts every `advanceMs`. Each record updates
+ * `sizeMs / advanceMs` windows, which may be at most 10,000. Throws `ClientError` INVALID_OPTION.
+ *
+ * @example
+ * orders.groupByKey().window(hopping({ sizeMs: 3_600_000, advanceMs: 60_000 })).count("last-hour");
  */
 export function hopping(options: Given<HoppingOptions, "sizeMs" | "advanceMs">): TimeWindows {
   const { emit, ...read } = readOptions<HoppingOptions>("hopping", hoppingRules, options);
@@ -96,15 +98,24 @@ export function hopping(options: Given<HoppingOptions, "sizeMs" | "advanceMs">):
 }
 
 /**
- * A window for each distinct set of records that are at most `differenceMs` apart. Both ends belong to it.
- * Throws `ClientError` INVALID_OPTION.
+ * A window for each distinct set of records that are at most `differenceMs` apart. It includes both its start
+ * and its end. Throws `ClientError` INVALID_OPTION.
+ *
+ * @example
+ * orders.groupByKey().window(sliding({ differenceMs: 10_000 })).count("bursts");
  */
 export function sliding(options: Given<SlidingOptions, "differenceMs">): SlidingWindows {
   const { emit, ...read } = readOptions<SlidingOptions>("sliding", slidingRules, options);
   return { kind: "sliding", ...read, isFinal: emit === "final" };
 }
 
-/** A window for records of a key that follow each other closely. Throws `ClientError` INVALID_OPTION. */
+/**
+ * A window for each period of activity of a key. An out-of-order record can merge two sessions, so
+ * `aggregate` requires `merge`. Throws `ClientError` INVALID_OPTION.
+ *
+ * @example
+ * orders.groupByKey().window(session({ gapMs: 1_800_000, emit: "final" })).count("orders-per-visit");
+ */
 export function session(options: Given<SessionOptions, "gapMs">): SessionWindows {
   const { emit, ...read } = readOptions<SessionOptions>("session", sessionRules, options);
   return { kind: "session", ...read, isFinal: emit === "final" };

@@ -3,8 +3,8 @@ import { type Codec, withRecipe } from "../../client/topics/codecs.ts";
 import type { Windowed } from "../operators/windows.ts";
 import type { AnyCodec } from "../topology/operator.ts";
 
-function asBuffer(bytes: Uint8Array | null, least: number, name: string): Buffer {
-  if (bytes === null || bytes.length < least) throw new Error(`it is not ${name}`);
+function asBuffer(bytes: Uint8Array | null, minLength: number, name: string): Buffer {
+  if (bytes === null || bytes.length < minLength) throw new Error(`it is not ${name}`);
   return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength);
 }
 
@@ -17,8 +17,8 @@ function withTimes(key: Uint8Array | null, times: readonly number[]): Uint8Array
 }
 
 /**
- * Keys of tumbling and hopping windows in a topic: the key, then the start of the window, as Kafka's
- * TimeWindowedSerializer writes them. `sizeMs` is the size of the windows, which the bytes do not have.
+ * Writes the keys of tumbling and hopping windows as Kafka's TimeWindowedSerializer does: the key, then the
+ * start of the window. The end is not written; it is restored from `sizeMs`.
  *
  * @example
  * const perMinute = topic("per-minute", { key: timeWindowed(string(), 60_000), value: int64() });
@@ -38,7 +38,13 @@ export function timeWindowed<Key>(key: Codec<Key>, sizeMs: number): Codec<Window
   return withRecipe(codec, { kind: "wrapper", id: `windows of ${sizeMs} ms`, inner: key, wrap });
 }
 
-/** Keys of sessions in a topic: the key, its end and its start, as Kafka's SessionWindowedSerializer. */
+/**
+ * Writes windowed keys as Kafka's SessionWindowedSerializer does: the key, then the end and the start of the
+ * window. It works for every kind of window.
+ *
+ * @example
+ * const visits = topic("visits", { key: sessionWindowed(string()), value: int64() });
+ */
 export function sessionWindowed<Key>(key: Codec<Key>): Codec<Windowed<Key>> {
   const name = `a session of ${key.name}`;
   const codec: Codec<Windowed<Key>> = {
@@ -54,7 +60,7 @@ export function sessionWindowed<Key>(key: Codec<Key>): Codec<Windowed<Key>> {
   return withRecipe(codec, { kind: "wrapper", id: "sessions", inner: key, wrap: sessionWindowed });
 }
 
-/** For any windows, in internal topics and stores. */
+/** The codec of windowed keys in stores and internal topics. */
 export function anyWindowed(key: AnyCodec): AnyCodec {
   return sessionWindowed(key) as AnyCodec;
 }

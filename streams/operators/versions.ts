@@ -1,13 +1,13 @@
-// core: entries with a history: the values of a key with the times from which they were valid, newest first.
+// core: the entry of a versioned table: the values of a key, newest first, each valid from its timestamp.
 import type { AnyCodec } from "../topology/operator.ts";
 
 export interface Version {
-  /** Null: the entry was deleted. */
+  /** Null for a tombstone. */
   readonly value: unknown;
   readonly timestamp: number;
 }
 
-/** The history with one more version, without those that ended before `oldest`. */
+/** Inserts a version, replacing one with the same timestamp, and drops those superseded by `oldest`. */
 export function withVersion(versions: readonly Version[], version: Version, oldest: number): Version[] {
   const rest = versions.filter(({ timestamp }) => timestamp !== version.timestamp);
   const at = rest.findIndex(({ timestamp }) => timestamp < version.timestamp);
@@ -16,12 +16,12 @@ export function withVersion(versions: readonly Version[], version: Version, olde
   return last < 0 ? all : all.slice(0, last + 1);
 }
 
-/** The version that was valid then. */
+/** Returns the version that was valid at the timestamp. */
 export function versionAt(versions: readonly Version[], timestamp: number): Version | null {
   return versions.find((version) => version.timestamp <= timestamp) ?? null;
 }
 
-/** One after the other: int64 timestamp | int32 length, -1 for a deletion | value. */
+/** Each version is: int64 timestamp | int32 length, -1 for a tombstone | value. */
 export function versionsCodec(values: AnyCodec): AnyCodec {
   return {
     name: `versions of ${values.name}`,
@@ -36,7 +36,7 @@ export function versionsCodec(values: AnyCodec): AnyCodec {
       return Buffer.concat(parts);
     },
     decode: (given) => {
-      if (given === null) throw new Error("an entry with a history is missing");
+      if (given === null) throw new Error("an entry of a versioned table cannot be null");
       const bytes = Buffer.from(given.buffer, given.byteOffset, given.byteLength);
       const versions: Version[] = [];
       for (let at = 0; at < bytes.length; ) {
