@@ -1,0 +1,330 @@
+// test: which results of a program are defined. Streams promises no order among records that took different
+// ways through topics or async calls, nor which updates a table emits. A program whose results would depend
+// on that is rejected; for the others, this file says how each output can be compared with the model.
+import {
+  allows,
+  foreverMs,
+  functionsOf,
+  hasLastingFaults,
+  type Node,
+  type NodeOf,
+  outputOf,
+  type Program,
+  Structure,
+  typeOf,
+} from "./program.ts";
+
+/**
+ * How much of a stream is defined: its sequence, its sequence for each key, its records in any order, the
+ * last value of each key, or the sum of the values of each key.
+ */
+const orders = ["total", "key", "bag", "last", "sum"] as const;
+export type Order = (typeof orders)[number];
+
+interface Shape {
+  readonly order: Order;
+  /** For each cause of records (a topic or the clock): the last queue that they passed. */
+  readonly lanes: ReadonlyMap<string, string>;
+  /** If a function fails here, it is defined which work is undone. */
+  readonly mayFail: boolean;
+  /** It may carry values that codecs refuse. */
+  readonly isSpoiled: boolean;
+  /** It comes from one topic whose timestamps never decrease, so no record is late. */
+  readonly isInOrder: boolean;
+  /** Of a table: when its entries are defined. "preloaded": always; "steps": between two inputs. */
+  readonly entries: "preloaded" | "steps" | "end";
+}
+
+export interface Analysis {
+  /** By output topic. */
+  readonly orders: ReadonlyMap<string, Order>;
+  /** If not, only the dead letters of source topics are defined. */
+  readonly hasDefinedLetters: boolean;
+}
+
+class Undefined extends Error {}
+
+function need(condition: boolean): void {
+  if (!condition) throw rejection;
+}
+
+const rejection = new Undefined();
+const atLeast = ({ order }: Shape, level: Order): boolean => orders.indexOf(order) <= orders.indexOf(level);
+const weaken = (shape: Shape, order: Order): Shape => (atLeast(shape, order) ? { ...shape, order } : shape);
+const overlap = (one: Shape, other: Shape): string[] =>
+  [...one.lanes.keys()].filter((at) => other.lanes.has(at));
+const queued = (shape: Shape, lane: string): Shape => ({
+  ...shape,
+  lanes: new Map([...shape.lanes.keys()].map((cause) => [cause, lane])),
+});
+
+function combine(shapes: readonly Shape[], id: string): Shape {
+  return shapes.reduce((one, other) => {
+    const both: Shape = {
+      ...weaken(one, other.order),
+      lanes: new Map([...one.lanes, ...other.lanes]),
+      mayFail: one.mayFail && other.mayFail,
+      isSpoiled: one.isSpoiled || other.isSpoiled,
+      isInOrder: false,
+      entries: one.entries === other.entries ? one.entries : "end",
+    };
+    const races = overlap(one, other).some((cause) => one.lanes.get(cause) !== other.lanes.get(cause));
+    return races ? queued(weaken(both, "bag"), id) : both;
+  });
+}
+
+/** Null: the results of the program are not defined. */
+export function analyze(program: Program): Analysis | null {
+  try {
+    return new Analyzer(program);
+  } catch (error) {
+    if (error instanceof Undefined) return null;
+    throw error;
+  }
+}
+
+class Analyzer implements Analysis {
+  readonly orders = new Map<string, Order>();
+  hasDefinedLetters = true;
+  readonly #program: Program;
+  readonly #structure: Structure;
+  readonly #shapes = new Map<Node, Shape>();
+
+  constructor(program: Program) {
+    this.#program = program;
+    this.#structure = new Structure(program.nodes);
+    for (const node of program.nodes) {
+      const inputs = node.from.map((_, side) => this.#input(node, side));
+      const shape = this.#shapeOf(node, inputs);
+      this.#shapes.set(node, { ...shape, isSpoiled: this.#checkFaults(node, inputs, shape) });
+    }
+  }
+
+  #input(node: Node, side: number): Shape {
+    const from = this.#structure.input(node, side);
+    let shape = this.#shapes.get(from)!;
+    need(shape.order !== "sum" || node.op === "to");
+    need(!shape.isSpoiled || shape.mayFail);
+    if (typeOf(from) === "table" && typeOf(node) !== "table" && node.op !== "lookupJoin")
+      shape = this.#derived(shape, this.#structure.base(from));
+    if (node.op === "aggregate" && node.by !== null) shape = this.#rekeyed(shape);
+    if (!this.#structure.isRepartitioned(node, side) || node.op === "regroup") return shape;
+    if (node.op === "aggregate" && node.by !== null) this.#checkCall(node.by.fault !== undefined, shape);
+    return { ...queued(shape, `${node.id} ${side}`), mayFail: atLeast(shape, "bag"), isSpoiled: false };
+  }
+
+  /** While a derived unit waits for a retry, the results of its input record overtake it. */
+  #derived(shape: Shape, { id }: Node): Shape {
+    const { policy, nodes } = this.#program;
+    const retries = policy !== "skip" && nodes.some((node) => functionsOf(node).some(({ fault }) => fault));
+    return retries ? queued(shape, `${id} derived`) : shape;
+  }
+
+  #rekeyed(shape: Shape): Shape {
+    need(atLeast(shape, "bag"));
+    return shape.order === "key" ? weaken(shape, "bag") : shape;
+  }
+
+  /** The updates of a table that is cached until the next commit. */
+  #cached(input: Shape): Shape {
+    const isExact = atLeast(input, "key") && !allows(this.#program, "commits");
+    const isCurrent = atLeast(input, "bag") || !allows(this.#program, "commits");
+    const entries = isCurrent ? (input.entries === "preloaded" ? "preloaded" : "steps") : "end";
+    return { ...(isExact ? input : weaken(input, "last")), mayFail: true, isInOrder: false, entries };
+  }
+
+  #checkCall(isFaulty: boolean, { mayFail, order }: Shape): void {
+    if (isFaulty && hasLastingFaults(this.#program)) need(mayFail && order !== "last");
+  }
+
+  /** Returns whether the node's results may be refused by a codec. */
+  #checkFaults(node: Node, inputs: readonly Shape[], shape: Shape): boolean {
+    const faults = hasLastingFaults(this.#program)
+      ? functionsOf(node).flatMap(({ fault }) => fault ?? [])
+      : [];
+    const isOverTables = typeOf(node) === "table" && node.op !== "aggregate";
+    if (faults.length > 0 && isOverTables) {
+      need(inputs.every(({ mayFail }) => mayFail) && shape.mayFail);
+      if (shape.order === "last") this.hasDefinedLetters = false;
+    } else if (faults.length > 0) {
+      this.#checkCall(true, inputs[0]!);
+      for (const input of node.op === "aggregate" ? inputs : [shape]) this.#checkCall(true, input);
+    }
+    if (typeOf(node) === "table") return false;
+    return faults.includes("refused") || inputs.some(({ isSpoiled }) => isSpoiled);
+  }
+
+  #source(topics: readonly string[], id: string): Shape {
+    const program = this.#program;
+    const shapeOf = (topic: string): Shape => {
+      const times = program.inputs.flatMap((one) =>
+        "topic" in one && one.topic === topic ? one.timestamp : [],
+      );
+      return {
+        order: allows(program, "partitions") ? "key" : "total",
+        lanes: new Map([[allows(program, "timing") ? "any" : topic, topic]]),
+        mayFail: true,
+        isSpoiled: false,
+        isInOrder: times.every((time, at) => at === 0 || times[at - 1]! <= time),
+        entries: program.topics.find(({ name }) => name === topic)!.isPreloaded ? "preloaded" : "steps",
+      };
+    };
+    return combine(topics.map(shapeOf), id);
+  }
+
+  #shapeOf(node: Node, inputs: readonly Shape[]): Shape {
+    const input = inputs[0]!;
+    const { id } = node;
+    switch (node.op) {
+      case "stream":
+        return this.#source(node.topics, id);
+      case "globalTable":
+        return this.#source([node.topic], id);
+      case "table": {
+        const source = this.#source([node.topic], id);
+        if (node.historyMs === 0) return this.#structure.isStored(node) ? this.#cached(source) : source;
+        need(source.order === "total" || node.historyMs === foreverMs);
+        return { ...source, isInOrder: false };
+      }
+      case "to":
+        this.orders.set(outputOf(node), input.order);
+        return input;
+      case "mapValues":
+      case "peek":
+      case "forEach":
+      case "arm":
+      case "repartition":
+      case "tableFilter":
+      case "tableFilterNot":
+      case "tableMapValues":
+        return input;
+      case "toStream":
+        // The last update of a versioned table need not be its latest version.
+        return input;
+      case "filter":
+      case "filterNot":
+      case "flatMapValues":
+      case "branch":
+        need(atLeast(input, "bag"));
+        return input;
+      case "map":
+      case "selectKey":
+      case "flatMap":
+        return this.#rekeyed(input);
+      case "mapAsync":
+      case "mapValuesAsync":
+      case "forEachAsync": {
+        const called = node.order === "key" ? { ...weaken(input, "key"), isInOrder: false } : input;
+        return queued(node.op === "mapAsync" ? this.#rekeyed(called) : called, id);
+      }
+      case "merge":
+        need(inputs.every((one) => atLeast(one, "bag")));
+        return combine(inputs, id);
+      case "toTable":
+        need(input.order !== "bag");
+        return this.#cached(input);
+      case "process":
+        return this.#process(node, input);
+      case "aggregate":
+        return this.#aggregate(node, inputs);
+      case "regroup": {
+        need(node.fold !== "reduce" || node.hidesZero || input.order === "total");
+        need(node.hidesZero || input.order !== "last");
+        const shape = queued(input.order === "total" ? input : weaken(input, "last"), id);
+        return { ...this.#cached(shape), entries: allows(this.#program, "commits") ? "end" : "steps" };
+      }
+      case "suppress":
+        need(node.waitMs === 0 || this.#hasDefinedTime(node, input));
+        return { ...this.#timed(node, input), entries: "end" };
+      default:
+        return this.#join(node, input, inputs[1]!);
+    }
+  }
+
+  /** Whether the stream time of the node's task is defined at each record. */
+  #hasDefinedTaskTime(node: Node): boolean {
+    const structure = this.#structure;
+    const task = structure.taskOf(node);
+    if (task.some(({ op }) => op === "foreignKeyJoin" || /Async/.test(op))) return false;
+    const isRead = (one: Node): boolean =>
+      structure.input(one, 1) !== undefined && one.op === "foreignKeyJoin";
+    if (structure.nodes.some((one) => isRead(one) && task.includes(structure.input(one, 1)))) return false;
+    const internal = task.flatMap((one) =>
+      one.from.filter((_, side) => structure.isRepartitioned(one, side)),
+    );
+    return internal.length === 0 || (internal.length === 1 && task.every(({ from }) => from.length > 0));
+  }
+
+  /** Whether the stream time of the node is defined at each record. */
+  #hasDefinedTime(node: Node, input: Shape): boolean {
+    if (input.order !== "total") return false;
+    if (this.#program.closeIdleAfterMs === null) return true;
+    return !input.lanes.has("clock") && this.#hasDefinedTaskTime(node);
+  }
+
+  /** For an operator that emits when stream time advances. */
+  #timed(node: Node, shape: Shape): Shape {
+    const derived = { ...this.#derived(shape, node), isInOrder: false };
+    if (this.#program.closeIdleAfterMs === null) return derived;
+    return { ...derived, lanes: new Map([...derived.lanes, ["clock", node.id]]) };
+  }
+
+  #process(node: NodeOf<"process">, input: Shape): Shape {
+    const { timer, isOrdered, id } = node;
+    // A store is local to a partition, so records with the same key must be in the same one.
+    need(!allows(this.#program, "partitions") || !this.#structure.isKeyChanged(this.#structure.input(node)));
+    need(atLeast(input, "key") || (input.order === "bag" && !isOrdered));
+    const shape = { ...(atLeast(input, "key") ? input : weaken(input, "last")), isInOrder: false };
+    if (timer === null) return shape;
+    if (allows(this.#program, "timing")) {
+      need(!timer.drains || (timer.clock === "wall" && !isOrdered));
+      need(node.fn.fault === undefined || !hasLastingFaults(this.#program));
+      return { ...weaken(shape, timer.drains ? "sum" : "last"), mayFail: false };
+    }
+    need(input.order === "total" && !input.lanes.has("clock"));
+    if (timer.clock === "wall") return { ...shape, lanes: new Map([...shape.lanes, ["clock", id]]) };
+    need(this.#hasDefinedTaskTime(node) && this.#derived(input, node) === input);
+    const topics = this.#program.topics.map(({ name }) => name);
+    return { ...shape, lanes: new Map([...topics, "clock"].map((cause) => [cause, id])) };
+  }
+
+  #aggregate(node: NodeOf<"aggregate">, inputs: readonly Shape[]): Shape {
+    const { window, isOrdered } = node;
+    const input = combine(inputs, node.id);
+    need(atLeast(input, isOrdered ? "key" : "bag"));
+    if (window === null) return this.#cached(input);
+    const hasTime = this.#hasDefinedTime(node, input);
+    const isNeverLate = window.graceMs === foreverMs || (input.isInOrder && !this.#program.closeIdleAfterMs);
+    need(hasTime || (isNeverLate && !window.isFinal));
+    // When a sliding window stores a record or calls the aggregator again is not specified.
+    need(window.kind !== "sliding" || (!input.isSpoiled && node.fn.fault !== "refused"));
+    if (window.isFinal) return { ...this.#timed(node, input), mayFail: true };
+    return this.#cached(window.kind === "sliding" ? weaken(input, "key") : input);
+  }
+
+  #join(node: Node, left: Shape, right: Shape): Shape {
+    const structure = this.#structure;
+    const both = combine([left, right], node.id);
+    if (node.op === "streamJoin") {
+      need(atLeast(both, "bag"));
+      if (this.#hasDefinedTime(node, both)) return node.kind === "inner" ? both : this.#timed(node, both);
+      need(node.graceMs === foreverMs);
+      return { ...weaken(both, "bag"), mayFail: false };
+    }
+    if (node.op === "lookupJoin" || node.op === "globalJoin") {
+      const isApart = overlap(left, right).length === 0 && right.entries === "steps";
+      const isInStep = both.order === "total" && right.entries === "steps";
+      need(atLeast(left, "bag") && (isApart || isInStep || right.entries === "preloaded"));
+      if (node.op === "globalJoin" || node.graceMs === 0) return left;
+      need(isApart && this.#hasDefinedTime(node, left));
+      return this.#timed(node, left);
+    }
+    const isCached = (side: number): boolean => !structure.isVersioned(structure.input(node, side));
+    if (node.op === "tableJoin" && overlap(left, right).length === 0 && both.order !== "last") return both;
+    const mayFail = both.mayFail && isCached(0) && isCached(1);
+    const shape = { ...queued(weaken(both, "last"), node.id), mayFail };
+    return node.op === "tableJoin" || !allows(this.#program, "commits")
+      ? shape
+      : { ...shape, entries: "end" };
+  }
+}
