@@ -109,6 +109,7 @@ const correct = [
     .window(anything).aggregate('a', { initial: () => 0, add: (n) => n })`,
   "orders.mapValues((order) => ({ if: order.price, then: 'discount' })).groupByKey()",
   "orders.mapValues<number>((order) => order.price).peek((price) => [price].push(1)).forEach(console.log)",
+  "orders.mapValues(<T,>(value: T) => value).forEach((order) => order.price)",
   "orders.mapValues(() => { throw new Error(); }).groupByKey()",
   "const kinds: Stream<string, 'a' | 'b'> = orders.mapValues((order) => (order.price ? 'a' : 'b'))",
   `const pairs: Stream<string, [string, number]> =
