@@ -114,7 +114,7 @@ async function findProblem(
   if (offset > end) return "it is ahead of the changelog";
   if (offset < start) return "the changes that it lacks have been deleted";
   if (offset === 0) return "it is empty";
-  const lacksOnlyMarker = isolation === "readCommitted" && offset === committedEnd && offset + 1 === end;
+  const lacksOnlyMarker = isolation === "readCommitted" && offset >= committedEnd && offset + 1 === end;
   if (offset === end || lacksOnlyMarker) return null;
   // The other half of the retention is left for reading the changelog, and for clock differences.
   const isStale = Math.abs(env.clock.wallMs() - caughtUpMs) >= (await tombstoneRetentionMs()) / 2;
@@ -123,17 +123,17 @@ async function findProblem(
 
 /**
  * A checkpoint of an earlier release does not name its changelog, so it may predate a reset. It is trusted
- * only if it has reached the end that was committed for this very topic, and the entries agree with the last
- * records before it.
+ * only if it is at the end of the changelog, apart from a transaction marker, and its entries agree with the
+ * last records there.
  */
 async function matchesChangelog(
   { env, connection }: ReaderDeps,
   replica: StoreReplica,
-  { start, end, committedEnd }: ChangelogFacts,
+  { start, end }: ChangelogFacts,
   signal: AbortSignal,
 ): Promise<boolean> {
   const { changelog: topic, partition, offset } = replica;
-  if (committedEnd === 0 || offset < committedEnd || offset > end || offset <= start) return false;
+  if (offset < end - 1 || offset > end || offset <= start) return false;
   const options = { ...connection, isolation: "readCommitted", offsetReset: "earliest", signal } as const;
   await using consumer = new ConsumerClient(env, options);
   const from = { offset: Math.max(start, offset - verifiedOffsets) };

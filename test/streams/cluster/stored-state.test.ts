@@ -1,0 +1,94 @@
+// test: this release continues an application from the topics and the state folder that an earlier one has
+// left. test/upgrade/make-streams-data.ts creates the archives.
+import { globSync } from "node:fs";
+import { join } from "node:path";
+import { fileURLToPath } from "node:url";
+import { describe, expect, it } from "vitest";
+import * as client from "../../../client/index.ts";
+import * as library from "../../../streams/index.ts";
+import { runCluster, temporaryFolder } from "../../process/running-cluster.ts";
+import { storedSettings } from "../../upgrade/contents.ts";
+import { run } from "../../upgrade/earlier-release.ts";
+import {
+  applicationId,
+  firstHalf,
+  secondHalf,
+  sendInputs,
+  storedProgram,
+  streamOutputs,
+  tableOutputs,
+} from "../../upgrade/streams-program.ts";
+
+const { Consumer, json, Producer, string, topic } = client;
+const api = { ...client, ...library };
+const archives = fileURLToPath(new URL("../../upgrade", import.meta.url));
+const outputs = [...tableOutputs, ...streamOutputs];
+
+interface Output {
+  readonly key: unknown;
+  readonly value: unknown;
+}
+
+/** The contents of each table, and the records of each stream. */
+function resultsOf(recordsOf: (name: string) => readonly Output[]): Record<string, string[]> {
+  return Object.fromEntries(
+    outputs.map((name) => {
+      const all = recordsOf(name).map(({ key, value }) => [JSON.stringify(key), value] as const);
+      const kept = tableOutputs.includes(name)
+        ? [...new Map(all)].filter(([, value]) => value !== null)
+        : all;
+      return [name, kept.map(([key, value]) => `${key} ${JSON.stringify(value)}`).sort()];
+    }),
+  );
+}
+
+function uninterruptedResults(): Record<string, string[]> {
+  const driver = new library.StreamsDriver(storedProgram(api));
+  for (const { topic: name, ...record } of [...firstHalf, ...secondHalf])
+    driver.pipe(topic(name, { key: string(), value: json<unknown>() }), record);
+  return resultsOf((name) => driver.read(topic(name, { key: json<unknown>(), value: json<unknown>() })));
+}
+
+async function committedResults(bootstrap: string): Promise<Record<string, string[]>> {
+  await using consumer = new Consumer({ bootstrap, isolation: "readCommitted" });
+  await consumer.assign(outputs.map((name) => ({ topic: name })));
+  const parse = (bytes: Uint8Array | null): unknown => bytes && JSON.parse(Buffer.from(bytes).toString());
+  const records = await Array.fromAsync(consumer.readToEnd());
+  return resultsOf((name) =>
+    records.flatMap(({ topic: from, key, value }) =>
+      from === name ? [{ key: parse(key), value: parse(value) }] : [],
+    ),
+  );
+}
+
+describe.each(globSync("streams-*.tar.gz", { cwd: archives }))("the application in %s", (archive) => {
+  it.for(["with", "without"])("continues %s its state folder", { timeout: 120_000 }, async (mode) => {
+    const expected = uninterruptedResults();
+    for (const name of outputs) expect(expected[name], name).not.toEqual([]);
+    using folder = temporaryFolder("ottla-streams-data-");
+    const { path } = folder;
+    run("tar", ["-xzf", join(archives, archive), "-C", path]);
+    const settings = storedSettings;
+    await using running = await runCluster({ brokers: 1, path, settings });
+    const { bootstrap } = running.cluster;
+    await using producer = new Producer({ bootstrap });
+    await sendInputs(producer, secondHalf);
+
+    const restored = new Set<string>();
+    await using application = await storedProgram(api).start({
+      bootstrap,
+      stateFolder: join(path, mode === "with" ? "state" : "empty"),
+      guarantee: "exactlyOnce",
+      onEvent: (event) => void (event.kind === "restoring" && restored.add(event.topic)),
+    });
+    await expect
+      .poll(() => committedResults(bootstrap), { interval: 300, timeout: 40_000 })
+      .toEqual(expected);
+    await application.close();
+    await application.ended;
+    expect(await committedResults(bootstrap)).toEqual(expected);
+    const changelogs = [...restored].filter((name) => name.startsWith(`${applicationId}-`));
+    if (mode === "with") expect(changelogs).toEqual([]);
+    else expect(changelogs).toContain("stored-counts-changelog");
+  });
+});
