@@ -11,7 +11,6 @@ import { withTimestamp } from "../state/entry.ts";
 import type { DiskChange } from "../state/state-disk.ts";
 import {
   decodeJson,
-  diskNameOf,
   endOf,
   entriesPrefix,
   progressKey,
@@ -58,7 +57,7 @@ export class TableSeed {
     const { spec, partition } = input.replica;
     this.#input = input;
     this.#scratch = seedPrefix(spec.name, partition);
-    this.#stored = entriesPrefix(diskNameOf(spec), partition);
+    this.#stored = entriesPrefix(spec, partition);
   }
 
   /** The result is incomplete if the seed is cancelled meanwhile. */
@@ -153,9 +152,9 @@ export class TableSeed {
     const { reader, replica, source, committed, isCancelled } = this.#input;
     const { spec, partition, disk } = replica;
     if (spec.holdsSourceBytes !== true) return;
-    const progress = decodeJson<StoreProgress>(disk.get(progressKey(spec.name, partition)));
+    const progress = decodeJson<StoreProgress>(disk.get(progressKey({ name: spec.name }, partition)));
     if (progress?.offset !== committed.offset || progress.changelogId !== undefined) return;
-    const prefix = entriesPrefix(spec.name, partition);
+    const prefix = entriesPrefix({ name: spec.name }, partition);
     let unusable = 0;
     for await (const chunk of disk.entries(prefix, endOf(prefix))) {
       if (isCancelled()) return;
@@ -185,8 +184,8 @@ export async function discardSeedData({ spec, partition, disk }: StoreReplica): 
   const scratch = seedPrefix(spec.name, partition);
   await disk.deleteRange(scratch, endOf(scratch));
   if (spec.holdsSourceBytes !== true) return;
-  const earlier = entriesPrefix(spec.name, partition);
-  await disk.write([{ key: progressKey(spec.name, partition), value: null }]);
+  const earlier = entriesPrefix({ name: spec.name }, partition);
+  await disk.write([{ key: progressKey({ name: spec.name }, partition), value: null }]);
   await disk.deleteRange(earlier, endOf(earlier));
 }
 

@@ -1,20 +1,11 @@
 // shell: the local state of a task. A replica holds one partition of one store on disk, with a checkpoint
 // that says which changelog it mirrors and how far. Only data that is in the changelog ever reaches the disk.
 import { StreamsError } from "../errors.ts";
-import {
-  decodeEntryKey,
-  diskKeyOf,
-  type Entry,
-  entryKeyOfDisk,
-  timeOf,
-  timeOfEntryKey,
-  withTimestamp,
-} from "../state/entry.ts";
+import { diskKeyOf, entryKeyOfDisk, timeOfEntryKey, withTimestamp } from "../state/entry.ts";
 import { EntryStore } from "../state/entry-store.ts";
 import type { DiskChange, StateDisk } from "../state/state-disk.ts";
 import {
   decodeJson,
-  diskNameOf,
   encodeJson,
   endOf,
   entriesPrefix,
@@ -73,8 +64,8 @@ export class StoreReplica {
     this.spec = spec;
     this.partition = partition;
     this.changelog = changelog;
-    this.#prefix = entriesPrefix(diskNameOf(spec), partition);
-    this.#progressKey = progressKey(diskNameOf(spec), partition);
+    this.#prefix = entriesPrefix(spec, partition);
+    this.#progressKey = progressKey(spec, partition);
     this.#progress = decodeJson<StoreProgress>(this.disk.get(this.#progressKey)) ?? noProgress;
   }
 
@@ -180,18 +171,6 @@ export class StoreReplica {
     }
     if (this.#progress.expiredBefore !== null) store.expire(this.#progress.expiredBefore);
     return store;
-  }
-
-  /** The keys of the entries on disk that have not expired. */
-  async *all(): AsyncGenerator<Entry> {
-    const { spec } = this;
-    const before = this.#progress.expiredBefore ?? Number.NEGATIVE_INFINITY;
-    for await (const entries of this.disk.entries(this.#prefix, endOf(this.#prefix))) {
-      for (const [key] of entries) {
-        const entry = decodeEntryKey(spec, entryKeyOfDisk(spec, key.subarray(this.#prefix.length)));
-        if (timeOf(spec, entry) >= before) yield entry;
-      }
-    }
   }
 
   // ---- Committing ----

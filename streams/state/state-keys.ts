@@ -30,11 +30,13 @@ export interface Stretch {
   readonly latestTime: number;
 }
 
+type NamedStore = Pick<StoreSpec, "name" | "holdsSourceBytes">;
+
 /**
  * The name of a store on disk. Earlier releases keep a table that is read from a topic under its plain name,
  * with an offset of that topic. A separate name keeps either release from misreading the other's offset.
  */
-export function diskNameOf({ name, holdsSourceBytes }: StoreSpec): string {
+export function diskNameOf({ name, holdsSourceBytes }: NamedStore): string {
   return holdsSourceBytes === true ? `${name}/logged` : name;
 }
 
@@ -47,8 +49,8 @@ function prefixOf(kind: number, store: string, partition: number): Buffer {
   return bytes;
 }
 
-export function progressKey(name: string, partition: number): Uint8Array {
-  return prefixOf(kinds.progress, name, partition);
+export function progressKey(store: NamedStore, partition: number): Uint8Array {
+  return prefixOf(kinds.progress, diskNameOf(store), partition);
 }
 
 /** The range that holds the checkpoints of all stores. */
@@ -62,8 +64,8 @@ export function readProgressKey(key: Uint8Array): { readonly store: string; read
   };
 }
 
-export function entriesPrefix(name: string, partition: number): Uint8Array {
-  return prefixOf(kinds.entries, name, partition);
+export function entriesPrefix(store: NamedStore, partition: number): Uint8Array {
+  return prefixOf(kinds.entries, diskNameOf(store), partition);
 }
 
 export function seedPrefix(name: string, partition: number): Uint8Array {
