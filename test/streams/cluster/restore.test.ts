@@ -31,7 +31,7 @@ async function reset({ admin }: Stage): Promise<void> {
 /** Makes the checkpoint look like one of an earlier release. */
 async function forgetChangelogId({ disks }: Stage, folder: string): Promise<void> {
   const disk = await disks.open(`${folder}/app/0`);
-  const key = progressKey("sums", 0);
+  const key = progressKey({ name: "sums" }, 0);
   await disk.write([
     { key, value: encodeJson({ ...decodeJson<object>(disk.get(key)), changelogId: undefined }) },
   ]);

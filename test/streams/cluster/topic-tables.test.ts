@@ -57,11 +57,11 @@ async function writeEarlierFolder(
   const disk = await stage.disks.open("earlier/app/0");
   await disk.write([
     {
-      key: progressKey("table", 0),
+      key: progressKey({ name: "table" }, 0),
       value: encodeJson({ offset, expiredBefore: null, savedMs: 0, stretches: [] }),
     },
     ...Object.entries(entries).map(([key, value]) => ({
-      key: withPrefix(entriesPrefix("table", 0), Buffer.from(key)),
+      key: withPrefix(entriesPrefix({ name: "table" }, 0), Buffer.from(key)),
       value: withTimestamp(1_000, Buffer.from(value)),
     })),
   ]);
