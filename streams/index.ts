@@ -5,7 +5,7 @@ import { onStopSignal } from "../base/real/stop-signals.ts";
 import { AdminClient } from "../client/admin/admin.ts";
 import { StreamsDefinition } from "./dsl/definition.ts";
 import { type PlanReport, planReport } from "./inspect/plan-report.ts";
-import { draw, type PictureFormat } from "./plan/draw.ts";
+import { draw, type PictureFormat } from "./plan/picture.ts";
 import { askInstance, serveQueries } from "./runtime/query-server.ts";
 import { readStreamsOptions, type StreamsOptions } from "./runtime/run-options.ts";
 import { RunningStreams } from "./runtime/running-streams.ts";
@@ -13,7 +13,7 @@ import { levelDisks } from "./state/level-disk.ts";
 
 export type { StreamsDefinition } from "./dsl/definition.ts";
 export type { Cogroup, StreamGroup, TableGroup, WindowOptions } from "./dsl/groups.ts";
-export type { SourceOptions, TableOptions } from "./dsl/operator-options.ts";
+export type { SourceOptions, TableOptions, TopicPattern } from "./dsl/source-options.ts";
 export { type StoreDefinition, type StoreOptions, store } from "./dsl/stores.ts";
 export type { GlobalTable, RecordInfo, Stream, Table } from "./dsl/streams-and-tables.ts";
 export { hopping, session, sliding, tumbling } from "./dsl/window-options.ts";
@@ -21,9 +21,9 @@ export { sessionWindowed, timeWindowed } from "./dsl/windowed-codecs.ts";
 export { StepError, StreamsError, type StreamsErrorCode } from "./errors.ts";
 export type { PlannedTopic, PlanReport } from "./inspect/plan-report.ts";
 export type { Windowed, Windows } from "./operators/windows.ts";
-export type { PictureFormat } from "./plan/draw.ts";
 export type { Queryable } from "./queries/query-target.ts";
 export type { RangeOptions, WindowRangeOptions } from "./queries/range-query.ts";
+export type { PictureFormat } from "./plan/picture.ts";
 export type { StreamsEvent } from "./runtime/events.ts";
 export type { StreamsOptions } from "./runtime/run-options.ts";
 export type {
@@ -84,9 +84,11 @@ export class Streams extends StreamsDefinition {
    * would lose. Changes nothing.
    */
   async plan(options: Pick<StreamsOptions, "bootstrap">): Promise<PlanReport> {
-    const admin = new AdminClient(realClientEnv(), { bootstrap: options.bootstrap });
+    const env = realClientEnv();
+    const connection = { bootstrap: options.bootstrap };
+    const admin = new AdminClient(env, connection);
     try {
-      return await planReport(admin, this);
+      return await planReport({ env, admin, connection }, this);
     } finally {
       await admin.close();
     }

@@ -1,15 +1,11 @@
-// adapter: `ottla streams describe | top | reset`: applications of Streams, seen from outside.
-import { rmSync } from "node:fs";
+// adapter: `ottla streams describe | top | reset`: inspects and resets Streams applications.
+import { existsSync, readdirSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import type { Command } from "commander";
-import {
-  type ApplicationSummary,
-  describeApplication,
-  planApplicationReset,
-  resetApplication,
-} from "../../streams/inspect/application.ts";
+import { type ApplicationSummary, describeApplication } from "../../streams/inspect/application.ts";
+import type { KeptTopic } from "../../streams/inspect/reset.ts";
 import { print, printJson, progress, table } from "../output/print.ts";
-import { jsonText, visible } from "../output/visible.ts";
+import { jsonText, typedCommand, visible, visibleText } from "../output/visible.ts";
 import {
   type ConnectionFlags,
   type ExecuteOptions,
@@ -22,20 +18,20 @@ import {
 } from "./options.ts";
 
 export function addStreamsCommands(program: Command): void {
-  const streams = program.command("streams").description("applications of Ottla Streams");
+  const streams = program.command("streams").description("inspect and reset Streams applications");
   withCluster(streams.command("describe"))
-    .argument("<application>", "the name that the program gives to `new Streams(...)`")
-    .description("steps, instances and tasks, and how far behind they are")
+    .argument("<application>", "the id that the program passes to `new Streams(...)`")
+    .description("show the sub-topologies, operators, instances and tasks, with their lag")
     .action(describe);
   withCluster(streams.command("top"))
-    .argument("<application>", "the name of the application")
-    .description("rates and lag of the tasks, again and again until Ctrl-C")
-    .option("--every <seconds>", "time between two looks", wholeNumber(1, 3_600), 2)
+    .argument("<application>", "the application id")
+    .description("show the rate and lag of each task until Ctrl-C")
+    .option("--every <seconds>", "refresh interval", wholeNumber(1, 3_600), 2)
     .action(top);
   withExecute(streams.command("reset"))
-    .argument("<application>", "the name of the application; none of its instances may run")
-    .description("begin anew: delete the internal topics, the rows and the offsets")
-    .option("--state <dir>", "the state folder of the instances on this machine, which is deleted too")
+    .argument("<application>", "the application id; stop all its instances first")
+    .description("start from scratch: delete the internal topics, the state and the committed offsets")
+    .option("--state <dir>", "the `stateFolder` on this machine; the application's part of it is deleted too")
     .action(reset);
 }
 
@@ -47,7 +43,7 @@ function instanceTable({ instances }: ApplicationSummary): string {
     stored,
     endpoint,
   ]);
-  return table(["instance", "host", "tasks", "on disk", "answers queries at"], rows);
+  return table(["instance", "host", "tasks", "on disk", "query address"], rows);
 }
 
 async function describe(application: string, options: ConnectionFlags): Promise<void> {
@@ -61,13 +57,13 @@ async function describe(application: string, options: ConnectionFlags): Promise<
       committed,
       lag,
     ]);
-    const parts = [
+    const sections = [
       `application ${visible(application)}  ${found.state}`,
-      ...(found.picture === null ? [] : [found.picture.trimEnd()]),
+      ...(found.picture === null ? [] : [visibleText(found.picture.trimEnd())]),
       ...(found.instances.length === 0 ? ["no instance is running"] : [instanceTable(found)]),
       table(["task", "topics", "instance", "processed", "lag"], rows),
     ];
-    print(parts.join("\n\n"));
+    print(sections.join("\n\n"));
   });
 }
 
@@ -149,22 +145,43 @@ interface ResetOptions extends ExecuteOptions {
 
 async function reset(application: string, options: ResetOptions): Promise<void> {
   const execute = isExecuted(options);
+  // Loaded only when needed, because `ottla start` should not load the client.
+  const { realClientEnv } = await import("../../base/real/client-env.ts");
+  const { checkResetName, planApplicationReset, resetApplication, storesIn } = await import("../../streams/inspect/reset.ts");
+  checkResetName(application, options.state !== undefined);
+  const folder = options.state === undefined ? null : join(options.state, application);
+  const readStores = async (): Promise<string[]> => {
+    if (folder === null || !existsSync(folder)) return [];
+    const { levelDisks } = await import("../../streams/state/level-disk.ts");
+    const paths = readdirSync(folder).map((name) => join(folder, name));
+    return await storesIn(levelDisks, paths.filter((path) => existsSync(join(path, "CURRENT"))));
+  };
   await withAdmin(options, async (admin) => {
-    const plan = await planApplicationReset(admin, application);
-    const folder = options.state === undefined ? null : join(options.state, application);
+    const access = { env: realClientEnv(), admin, connection: { bootstrap: options.bootstrap } };
+    const plan = await planApplicationReset(access, application, readStores);
     if (execute) {
-      await resetApplication(admin, plan);
-      if (folder !== null) rmSync(folder, { recursive: true, force: true });
+      await resetApplication(access, plan, () => {
+        if (folder !== null) rmSync(folder, { recursive: true, force: true });
+      });
     }
-    if (options.json) return printJson({ ...plan, folder, executed: execute });
+    const { topics, kept, readAgain } = plan;
+    if (options.json) return printJson({ application, topics, kept, readAgain, folder, executed: execute });
     const rows = [
-      ...plan.topics.map((name) => ["delete the topic", name]),
+      ...topics.map((name) => ["delete the topic", name]),
       ["delete the offsets of the group", application],
       ...(folder === null ? [] : [["delete the folder", folder]]),
-      ...plan.readAgain.map((name) => ["read again from the beginning", name]),
+      ...readAgain.map((name) => ["read again from the beginning", name]),
+      ...kept.map(({ name }) => ["keep the topic", name]),
     ];
     print(table(["what", "name"], rows));
-    if (folder === null) progress("the state folders of the instances have to be deleted, too: see --state");
+    for (const topic of kept) progress(whyKept(application, topic, options.bootstrap));
+    if (folder === null) progress("the state folders of the instances have to be deleted too: see --state");
     if (!execute) progress(notExecuted);
   });
+}
+
+function whyKept(application: string, { name, usedBy }: KeptTopic, bootstrap: string): string {
+  if (usedBy.length > 0) return `${name} is kept: the application ${usedBy.join(", ")} uses it`;
+  const command = typedCommand(["ottla", "topic", "delete", name, "--bootstrap", bootstrap]);
+  return `${name} is kept: nothing proves that it belongs to ${application}; if it does, delete it with: ${command}`;
 }

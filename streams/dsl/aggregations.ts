@@ -53,6 +53,7 @@ export function aggregateStreams(
       lateTo: group.lateTo ?? null,
     })),
   };
+  if (windows !== null) graph.storeWindows.set(aggregation.store, windows);
   const { operators, view } = planOperators(aggregation, windows);
   return {
     operator: graph.addAll(operators, name),

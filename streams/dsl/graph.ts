@@ -1,5 +1,6 @@
-// core: the operators of an application while it is being defined. Streams and tables are nodes in it: an
-// operator with what is known of its keys and values.
+// core: the topology under construction. Each stream, table and group of the DSL is a node: an operator
+// together with the codecs of the keys and values that it emits.
+import { quote } from "../../client/options/read-options.ts";
 import type { AnyTopic } from "../../client/topics/topic.ts";
 import { topologyError } from "../errors.ts";
 import { repartitionSink, repartitionSource } from "../operators/repartition.ts";
@@ -11,12 +12,13 @@ import type { StoreSpec } from "../state/store-spec.ts";
 import type { AnyCodec, Operator, RecordTime, SourceSpec } from "../topology/operator.ts";
 import { type OperatorDefinition, Topology } from "../topology/topology.ts";
 import { codecFor, type NodeCodec } from "./codec-types.ts";
+import type { OffsetReset } from "./source-options.ts";
 
 export interface StreamNode {
   readonly operator: Operator;
   readonly key: NodeCodec;
   readonly value: NodeCodec;
-  /** Records with one key may be in several partitions. */
+  /** True if the key may have changed, so that equal keys can be in different partitions. */
   readonly isKeyChanged: boolean;
 }
 
@@ -24,41 +26,39 @@ export interface TableNode {
   readonly operator: Operator;
   readonly key: NodeCodec;
   readonly value: NodeCodec;
-  /** How other operators read its entries. */
+  /** Looks up entries for joins and queries. */
   readonly view: OpenView;
-  /** What the view reads. */
+  /** The stores behind the view. */
   readonly stores: readonly StoreSpec[];
-  /** The key of an entry, as the program sees it: with windows, `{ key, start, end }`. */
+  /** The key of an entry as user code sees it. For a windowed table that is `{ key, start, end }`. */
   keyOf(entry: Pick<Entry, "key" | "from" | "to">): unknown;
-  /** Its entries have a history. */
+  /** True if the table keeps earlier versions of its entries. */
   readonly isVersioned: boolean;
-  /** Its entries must be stored: something reads them. */
+  /** Materializes the table, because an operator reads it. */
   need(): void;
 }
 
-/** Records with the same key, in one partition. */
+/** A grouped stream or table: equal keys are in the same partition. */
 export interface GroupNode {
   readonly operator: Operator;
   readonly key: AnyCodec;
   readonly value: AnyCodec;
-  /** Null: one result for each key. */
+  /** Null if the aggregation is not windowed. */
   readonly windows: Windows | null;
 }
 
-/** A table that each instance has as a whole. */
+/** A table that every instance holds in full. */
 export interface GlobalTableSpec {
   readonly topic: AnyTopic;
   readonly store: StoreSpec;
 }
 
 interface Source {
-  readonly topic: AnyTopic;
-  readonly isTable: boolean;
-  readonly time: RecordTime;
+  readonly spec: SourceSpec;
   readonly node: StreamNode;
 }
 
-/** Makes the objects that a program uses. They are in several files, and lead to each other. */
+/** Factories for the DSL objects, whose classes would otherwise import each other. */
 export interface Makers {
   stream(graph: Graph, node: StreamNode): object;
   table(graph: Graph, node: TableNode): object;
@@ -74,12 +74,12 @@ type AnyNode =
 
 const nodes = new WeakMap<object, AnyNode>();
 
-/** Notes what an object of the program stands for. */
+/** Associates a DSL object with its node. */
 export function register(object: object, node: AnyNode): void {
   nodes.set(object, node);
 }
 
-/** Null: the object is no stream, table or group. */
+/** Returns null if the object is not a stream, table or group. */
 export function nodeOf(object: unknown): AnyNode | null {
   return typeof object === "object" && object !== null ? (nodes.get(object) ?? null) : null;
 }
@@ -88,52 +88,64 @@ export class Graph {
   readonly make: Makers;
   readonly topology = new Topology();
   readonly globalTables: GlobalTableSpec[] = [];
-  /** All tables of the program. */
+  /** Every table, for queries. */
   readonly tables: TableNode[] = [];
+  /** The windows of the stores of windowed aggregations. */
+  readonly storeWindows = new Map<StoreSpec, Windows>();
   readonly #sources = new Map<string, Source>();
 
   constructor(make: Makers) {
     this.make = make;
   }
 
-  /** Each topic is read once, whatever follows. */
-  source(topic: AnyTopic, isTable: boolean, time: RecordTime): StreamNode {
-    const { name } = topic;
+  /** Returns the source of a topic. A topic has only one source, however often the program asks for it. */
+  source(topic: AnyTopic, isTable: boolean, time: RecordTime, offsetReset: OffsetReset = null): StreamNode {
+    const name: unknown = topic?.name;
     if (typeof name !== "string" || name === "") {
-      throw topologyError(`a source: its topic is ${String(topic)}; it should be made with topic(...)`);
+      throw topologyError(`a source needs a topic made with topic(...), but got ${quote(topic)}`);
     }
-    const known = this.#sources.get(name);
+    const { key, value } = topic;
+    return this.#addSource(
+      name,
+      { topics: [name], isInternal: false, key, value, isTable, time },
+      offsetReset,
+    );
+  }
+
+  /** Returns the source of all topics that match a pattern. */
+  patternSource(
+    { pattern, key, value }: { readonly pattern: RegExp; readonly key: AnyCodec; readonly value: AnyCodec },
+    time: RecordTime,
+    offsetReset: OffsetReset,
+  ): StreamNode {
+    const spec = { topics: [], pattern, isInternal: false, key, value, isTable: false, time };
+    return this.#addSource(String(pattern), spec, offsetReset);
+  }
+
+  #addSource(label: string, given: SourceSpec, offsetReset: OffsetReset): StreamNode {
+    const spec = offsetReset === null ? given : { ...given, offsetReset };
+    const known = this.#sources.get(label);
     if (known !== undefined) {
-      if (known.isTable !== isTable) {
-        const text = `the topic ${name} is read as a stream and as a table`;
-        throw topologyError(`${text}; read it once, and use table.toStream() for its changes`);
-      }
-      const isSame = known.topic.key === topic.key && known.topic.value === topic.value;
-      if (isSame && known.time === time) return known.node;
-      const text = `the topic ${name} is read twice, with different codecs or times`;
-      throw topologyError(`${text}; define it once with topic(...), or use the same stream twice`);
+      checkSameSource(label, known.spec, spec);
+      return known.node;
     }
-    const source: SourceSpec = {
-      topics: [name],
-      isInternal: false,
-      key: topic.key as AnyCodec,
-      value: topic.value as AnyCodec,
-      isTable,
-      time,
-    };
+    for (const other of this.#sources.values()) {
+      checkNoOverlap(spec, other.spec);
+      checkNoOverlap(other.spec, spec);
+    }
     const operator = this.topology.add({
       kind: "source",
-      label: name,
+      label,
       inputs: [],
-      source,
+      source: spec,
       start: (_task, next) => next,
     });
-    const node = { operator, key: source.key, value: source.value, isKeyChanged: false };
-    this.#sources.set(name, { topic, isTable, time, node });
+    const node = { operator, key: spec.key, value: spec.value, isKeyChanged: false };
+    this.#sources.set(label, { spec, node });
     return node;
   }
 
-  /** Several operators whose results are one stream or table. */
+  /** Adds operators whose outputs form one stream or table, and returns the operator that emits it. */
   addAll(definitions: readonly OperatorDefinition[], label: string): Operator {
     const operators = definitions.map((definition) => this.topology.add(definition));
     const [only] = operators;
@@ -142,7 +154,7 @@ export class Graph {
       : this.topology.add({ ...mergeOperator(operators, "merge"), label });
   }
 
-  /** Sends a stream through an internal topic, so that records with one key are in one partition. */
+  /** Sends a stream through an internal topic, so that equal keys end up in the same partition. */
   repartition(
     node: StreamNode,
     name: string,
@@ -160,9 +172,31 @@ export class Graph {
 }
 
 interface RepartitionSettings {
-  /** The keys of a topic to join with. */
+  /** The key codec of the other side of a join. */
   readonly key?: AnyCodec | undefined;
   readonly partitions?: number | undefined;
-  /** Records without a key go on: a left join follows. */
+  /** Forward records without a key, as a left or outer join needs them. */
   readonly keepsNoKey?: boolean;
+}
+
+function checkSameSource(label: string, first: SourceSpec, second: SourceSpec): void {
+  if (first.isTable !== second.isTable) {
+    const text = `the topic ${label} is read as a stream and as a table`;
+    throw topologyError(`${text}; read it as a table, and use table.toStream() for its changes`);
+  }
+  const differences = [
+    first.key === second.key && first.value === second.value ? null : "codecs",
+    first.time === second.time ? null : "time options",
+    (second.offsetReset ?? first.offsetReset) === first.offsetReset ? null : "offsetReset options",
+  ].filter((difference) => difference !== null);
+  if (differences.length === 0) return;
+  const text = `the topic ${label} is read twice, with different ${differences.join(" and ")}`;
+  throw topologyError(`${text}; read it once, and use that stream in both places`);
+}
+
+function checkNoOverlap({ pattern }: SourceSpec, { topics }: SourceSpec): void {
+  const name = topics.find((topic) => pattern?.test(topic) === true);
+  if (name === undefined) return;
+  const text = `the topic ${name} is read by name and also matches the pattern ${pattern}`;
+  throw topologyError(`${text}; a topic can have only one source, so narrow the pattern`);
 }

@@ -6,8 +6,8 @@ import { sinkOperator } from "../operators/sink.ts";
 import type { Operator } from "../topology/operator.ts";
 import { requireTopic } from "./argument-checks.ts";
 import type { Graph } from "./graph.ts";
-import { readSourceOptions, type SourceOptions } from "./operator-options.ts";
 import { type AnyStores, addProcessor, type ProcessOptions } from "./processors.ts";
+import { readSourceOptions, type SourceOptions } from "./source-options.ts";
 
 /**
  * Connects sources, processors and sinks by name, for topologies that streams and tables cannot express.
@@ -40,8 +40,8 @@ export class PlainTopology {
     topic: T,
     options: SourceOptions<KeyOf<T>, ValueOf<T>> = {},
   ): this {
-    const { time } = readSourceOptions(`source ${name}`, options);
-    const { operator } = this.#graph.source(topic, false, time);
+    const { time, offsetReset } = readSourceOptions(`source ${name}`, options);
+    const { operator } = this.#graph.source(topic, false, time, offsetReset);
     return this.#add(name, operator, false);
   }
 

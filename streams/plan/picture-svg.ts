@@ -1,13 +1,26 @@
-// core: draws an application as SVG: topics and operators from left to right, in the order in which records
-// pass them.
+// core: lays out topics and operators as SVG, with records flowing from left to right.
 import { element, svgText } from "../../base/svg.ts";
-import type { Drawing } from "./picture.ts";
+
+export interface Box {
+  readonly id: string;
+  readonly text: string;
+  readonly isTopic: boolean;
+}
+
+export interface Arrow {
+  readonly from: string;
+  readonly to: string;
+  readonly text: string;
+}
+
+export interface Drawing {
+  readonly boxes: readonly Box[];
+  readonly arrows: readonly Arrow[];
+}
 
 const box = { width: 230, height: 34, gapX: 70, gapY: 18, margin: 20 } as const;
 const charactersMax = 36;
 const colors = { topic: "#dbeafe", operator: "#f3f4f6", line: "#64748b", text: "#0f172a" } as const;
-
-type Box = Drawing["boxes"][number];
 
 interface Placed {
   readonly box: Box;
@@ -30,7 +43,7 @@ export function svgOf({ boxes, arrows }: Drawing): string {
   return `${element("svg", { ...root, "font-family": "system-ui, sans-serif", "font-size": 12 }, inside)}\n`;
 }
 
-/** Each box stands to the right of all that lead to it. */
+/** Places each box to the right of all its inputs. */
 function place({ boxes, arrows }: Drawing): Map<string, Placed> {
   const columns = new Map(boxes.map(({ id }) => [id, 0]));
   for (const _ of boxes) {

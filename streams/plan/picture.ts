@@ -1,139 +1,121 @@
-// core: pictures of an application: its sub-topologies with their operators and topics, as text, as Mermaid,
-// or as SVG.
+// core: pictures of a topology as text, Mermaid or SVG, and the hash that identifies it.
 import type { StreamsDefinition } from "../dsl/definition.ts";
 import type { Operator } from "../topology/operator.ts";
-import type { SubTopology } from "../topology/topology.ts";
+import { type Arrow, type Box, type Drawing, svgOf } from "./picture-svg.ts";
 
-/** What is known of a running application, by the name of a topic. */
+export type PictureFormat = "text" | "mermaid" | "svg";
+
+/** Live figures of a source topic. */
 export interface TopicFacts {
   readonly recordsPerSecond: number;
-  /** Records that wait; null: not known. */
+  /** Null if unknown. */
   readonly lag: number | null;
 }
 
-/** Internal topics by their names without that of the application. */
+/** Internal topics are named without the application's prefix. */
 export type FactsOf = (topic: string) => TopicFacts | null;
 
 const noFacts: FactsOf = () => null;
 
-function describeFacts(facts: TopicFacts | null): string {
-  if (facts === null) return "";
-  const lag = facts.lag === null ? "" : `, ${facts.lag} waiting`;
-  return ` (${Math.round(facts.recordsPerSecond)} records/s${lag})`;
+export function draw(app: StreamsDefinition, format: PictureFormat = "text", factsOf = noFacts): string {
+  if (format === "text") return outline(app, "sub-topology", factsOf);
+  const drawing = drawOperators(app, factsOf);
+  return format === "svg" ? svgOf(drawing) : mermaidOf(drawing);
 }
 
-/** What an operator does, in a few words. */
-function describeOperator({ kind, label, source, sink }: Operator): string {
-  if (source !== null) return `read ${source.topics.join(", ")}`;
-  if (sink !== null && sink.name !== null) return `write ${sink.name}`;
-  if (kind === "to") return "write to a topic of its own for each record";
-  const isNamed = !label.startsWith(`${kind} `);
-  return isNamed ? `${kind} ${label}` : kind;
+/**
+ * Only members with the same `hash` share tasks. It must therefore stay the same across releases for an
+ * unchanged program, and so must the outline that it is computed from, down to the heading "part".
+ */
+export function describeOperators(app: StreamsDefinition): { readonly text: string; readonly hash: string } {
+  return { text: draw(app), hash: hashOf(outline(app, "part", noFacts)) };
 }
 
-function storesOf({ stores }: Operator): string {
-  return stores.length === 0 ? "" : ` [${stores.map(({ name }) => name).join(", ")}]`;
-}
-
-/** A line for each operator, below the one that it follows. `hash` tells different applications apart. */
-export function describeOperators(
-  { id, graph }: StreamsDefinition,
-  factsOf: FactsOf = noFacts,
-): { readonly text: string; readonly hash: string } {
-  const lines = [id];
-  for (const subTopology of graph.topology.subTopologies()) {
-    lines.push("", `part ${subTopology.number}`);
-    const told = new Set<Operator>();
-    const tell = (operator: Operator, depth: number): void => {
-      const isKnown = told.has(operator);
-      const name = operator.source?.topics[0] ?? null;
-      const facts = name === null ? "" : describeFacts(factsOf(name));
-      const text = `${"  ".repeat(depth)}${describeOperator(operator)}${storesOf(operator)}${facts}`;
-      lines.push(isKnown ? `${text} (see above)` : text);
-      if (isKnown) return;
-      told.add(operator);
-      for (const next of followersOf(operator, subTopology)) tell(next, depth + 1);
-    };
-    for (const operator of subTopology.operators) if (operator.inputs.length === 0) tell(operator, 1);
-  }
-  for (const { topic } of graph.globalTables) lines.push("", `global table: read ${topic.name}`);
-  const text = `${lines.join("\n")}\n`;
-  return { text, hash: hashOf(text) };
-}
-
-function followersOf(operator: Operator, { operators }: SubTopology): Operator[] {
-  return operators.filter(({ inputs }) => inputs.includes(operator));
-}
-
-/** FNV-1a, as 8 digits. */
-function hashOf(text: string): string {
+/** FNV-1a, as 8 hexadecimal digits. */
+export function hashOf(text: string): string {
   let hash = 0x811c9dc5;
   for (const byte of Buffer.from(text)) hash = Math.imul(hash ^ byte, 0x01000193) >>> 0;
   return hash.toString(16).padStart(8, "0");
 }
 
-interface Box {
-  readonly id: string;
-  readonly text: string;
-  readonly isTopic: boolean;
-  /** Of the sub-topology; null for topics. */
-  readonly subTopology: number | null;
-}
-
-interface Arrow {
-  readonly from: string;
-  readonly to: string;
-  readonly text: string;
-}
-
-export interface Drawing {
-  readonly boxes: readonly Box[];
-  readonly arrows: readonly Arrow[];
-}
-
-/** Topics and operators as boxes. Operators that only pass records on are left out. */
-export function drawOperators({ graph }: StreamsDefinition, factsOf: FactsOf = noFacts): Drawing {
-  const boxes = new Map<string, Box>();
-  const arrows: Arrow[] = [];
-  const topicBox = (name: string): string => {
-    const id = `t${[...boxes.values()].filter(({ isTopic }) => isTopic).length}`;
-    const known = [...boxes.values()].find(({ isTopic, text }) => isTopic && text === name);
-    if (known !== undefined) return known.id;
-    boxes.set(id, { id, text: name, isTopic: true, subTopology: null });
-    return id;
-  };
-  for (const subTopology of graph.topology.subTopologies()) {
-    /** Where the records of an operator come from, as they are drawn. */
-    const boxOf = (operator: Operator): string[] => {
-      if (operator.source !== null) return operator.source.topics.map(topicBox);
-      return isPlain(operator) ? operator.inputs.flatMap(boxOf) : [`s${operator.number}`];
+/** One line per operator, indented below its input. */
+function outline({ id, graph }: StreamsDefinition, heading: string, factsOf: FactsOf): string {
+  const lines = [id];
+  for (const { number, operators } of graph.topology.subTopologies()) {
+    lines.push("", `${heading} ${number}`);
+    const visited = new Set<Operator>();
+    const visit = (operator: Operator, depth: number): void => {
+      const topic = operator.source?.topics[0];
+      const facts = topic === undefined ? "" : describeFacts(factsOf(topic));
+      const text = `${"  ".repeat(depth)}${describeOperator(operator)}${facts === "" ? "" : ` (${facts})`}`;
+      lines.push(visited.has(operator) ? `${text} (see above)` : text);
+      if (visited.has(operator)) return;
+      visited.add(operator);
+      for (const next of operators) if (next.inputs.includes(operator)) visit(next, depth + 1);
     };
-    for (const operator of subTopology.operators) {
-      if (operator.source !== null) continue;
-      const isEnd = operator.sink !== null && operator.sink.name !== null;
-      if (!isEnd && isPlain(operator)) continue;
-      const to = isEnd ? topicBox(operator.sink!.name!) : `s${operator.number}`;
-      if (!isEnd) {
-        const text = `${describeOperator(operator)}${storesOf(operator)}`;
-        boxes.set(to, { id: to, text, isTopic: false, subTopology: subTopology.number });
-      }
-      for (const from of new Set(operator.inputs.flatMap(boxOf))) {
-        const box = boxes.get(from);
-        const facts = box?.isTopic === true ? describeFacts(factsOf(box.text)).trim() : "";
-        arrows.push({ from, to, text: facts.replace(/^\(|\)$/g, "") });
-      }
-    }
+    for (const operator of operators) if (operator.inputs.length === 0) visit(operator, 1);
   }
-  return { boxes: [...boxes.values()], arrows };
+  for (const { topic } of graph.globalTables) lines.push("", `global table: read ${topic.name}`);
+  return `${lines.join("\n")}\n`;
 }
 
-const plainKinds = new Set(["merge", "toStream", "gate", "source"]);
-
-function isPlain({ kind }: Operator): boolean {
-  return plainKinds.has(kind);
+function describeFacts(facts: TopicFacts | null): string {
+  if (facts === null) return "";
+  return `${Math.round(facts.recordsPerSecond)} records/s${facts.lag === null ? "" : `, ${facts.lag} waiting`}`;
 }
 
-export function mermaidOf({ boxes, arrows }: Drawing): string {
+function describeOperator(operator: Operator): string {
+  const stores = operator.stores.map(({ name }) => name).join(", ");
+  return stores === "" ? actionOf(operator) : `${actionOf(operator)} [${stores}]`;
+}
+
+function actionOf({ kind, label, source, sink }: Operator): string {
+  if (source !== null) return `read ${source.pattern ?? source.topics.join(", ")}`;
+  if (sink !== null && sink.name !== null) return `write ${sink.name}`;
+  if (kind === "to") return "write to a topic of its own for each record";
+  return label.startsWith(`${kind} `) ? kind : `${kind} ${label}`;
+}
+
+/** These operators only forward records, so they get no box. */
+const passThroughKinds = new Set(["merge", "toStream", "gate", "source"]);
+
+function drawOperators({ graph }: StreamsDefinition, factsOf: FactsOf): Drawing {
+  const boxes: Box[] = [];
+  const arrows: Arrow[] = [];
+  const topicBoxes = new Map<string, Box>();
+  const topicBox = (name: string): Box => {
+    const known = topicBoxes.get(name);
+    if (known !== undefined) return known;
+    const box = { id: `t${topicBoxes.size}`, text: name, isTopic: true };
+    topicBoxes.set(name, box);
+    boxes.push(box);
+    return box;
+  };
+  const operatorBoxes = new Map<Operator, Box>();
+  /** The boxes from which the output of an operator is drawn. */
+  const originsOf = (operator: Operator): Box[] => {
+    const { source, inputs } = operator;
+    if (source !== null) return (source.pattern ? [String(source.pattern)] : source.topics).map(topicBox);
+    const box = operatorBoxes.get(operator);
+    return box === undefined ? inputs.flatMap(originsOf) : [box];
+  };
+  for (const operator of graph.topology.subTopologies().flatMap(({ operators }) => operators)) {
+    if (passThroughKinds.has(operator.kind)) continue;
+    const written = operator.sink?.name ?? null;
+    const id = `s${operator.number}`;
+    const to =
+      written === null ? { id, text: describeOperator(operator), isTopic: false } : topicBox(written);
+    if (written === null) {
+      operatorBoxes.set(operator, to);
+      boxes.push(to);
+    }
+    for (const from of new Set(operator.inputs.flatMap(originsOf)))
+      arrows.push({ from: from.id, to: to.id, text: from.isTopic ? describeFacts(factsOf(from.text)) : "" });
+  }
+  return { boxes, arrows };
+}
+
+function mermaidOf({ boxes, arrows }: Drawing): string {
   const quote = (text: string): string => `"${text.replaceAll("&", "&amp;").replaceAll('"', "&quot;")}"`;
   const lines = ["flowchart LR"];
   for (const { id, text, isTopic } of boxes) {

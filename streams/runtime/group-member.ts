@@ -1,4 +1,4 @@
-// shell: the consumer of an instance: a member of the application's group, which divides the tasks.
+// shell: creates the consumer with which an instance joins its application's group.
 import type { ClientEnv } from "../../base/ports/env.ts";
 import { ConsumerClient } from "../../client/consumer/consumer.ts";
 import type { ConnectionOptions } from "../../client/options/connection-options.ts";
@@ -6,12 +6,14 @@ import type { TopicPartition } from "../../client/topic-partition.ts";
 import type { StreamsDefinition } from "../dsl/definition.ts";
 import { describeOperators } from "../plan/picture.ts";
 import type { Plan } from "../plan/plan.ts";
-import type { MemberOrders } from "./member-data.ts";
+import { type MemberOrders, viewOf } from "./member-data.ts";
+import type { ConsumerOptions } from "../../client/consumer/consumer-options.ts";
+import type { RawTopic } from "../../client/topics/topic.ts";
 import type { StreamsSettings } from "./run-options.ts";
 import type { StateFolder } from "./state-folder.ts";
 import { tasksAssignor } from "./tasks-assignor.ts";
 
-/** What the group does with partitions. For "revoked" it waits until `done` is called. */
+/** A change of the assignment. For "revoked", the rebalance waits until `done` is called. */
 export type GroupChange =
   | { readonly kind: "assigned" | "lost"; readonly partitions: readonly TopicPartition[] }
   | { readonly kind: "revoked"; readonly partitions: readonly TopicPartition[]; done(): void };
@@ -24,8 +26,10 @@ interface MemberDeps {
   readonly plan: Plan;
   readonly folder: StateFolder;
   readonly settings: StreamsSettings;
-  onOrders(orders: MemberOrders): void;
-  /** New partitions are paused. */
+  /** A rebalance begins. */
+  onJoin(): void;
+  onOrders(orders: MemberOrders, partitions: readonly TopicPartition[]): void;
+  /** Newly assigned partitions are paused. */
   onChange(change: GroupChange): void;
 }
 
@@ -33,44 +37,59 @@ export function createMember(deps: MemberDeps): ConsumerClient {
   const { env, connection, isolation, app, plan, folder, settings, onChange } = deps;
   const { copies, sessionTimeoutMs, offsetReset, queryAddress } = settings;
   const { hash, text } = describeOperators(app);
+  const inputs = new Map(plan.subTopologies.flatMap(({ topics }) => [...topics]));
+  const view = {
+    topology: hash,
+    parts: plan.subTopologies.map(({ topics }) => [...topics.keys()]),
+    partitions: Object.fromEntries([...inputs].map(([name, { partitions }]) => [name, partitions])),
+  };
   const assignor = tasksAssignor(plan, {
     copies,
     info: () => ({
+      ...view,
       instance: folder.instance,
-      topology: hash,
       endpoint: queryAddress,
       tasks: folder.storedTasks(plan),
       picture: text,
-      parts: plan.subTopologies.map(({ topics }) => [...topics.keys()]),
     }),
-    onOrders: (orders) => {
-      deps.onOrders(orders);
-      if (orders.topology === hash || orders.topology === "") return;
-      const problem = "another version of the application is running, and does all the work until it ends";
-      env.log.warn({ application: app.id }, problem);
+    onJoin: () => deps.onJoin(),
+    onOrders: (orders, partitions) => {
+      deps.onOrders(orders, partitions);
+      // A static member that restarts gets its previous assignment back, without a rebalance.
+      if (orders.view !== null && orders.view !== viewOf(view)) consumer.rejoin("its topics have changed");
+      else if (orders.topology !== hash && orders.topology !== "") {
+        const problem = "another version of the application is running, and does all the work until it ends";
+        env.log.warn({ application: app.id }, problem);
+      }
     },
   });
-  const consumer: ConsumerClient = new ConsumerClient(env, {
+  const options: ConsumerOptions<RawTopic> = {
     ...connection,
     groupId: app.id,
-    // A restarted instance gets its tasks back at once.
+    // Static membership gives a restarted instance its tasks back at once.
     groupInstanceId: folder.instance,
     groupProtocol: "classic",
     assignors: [assignor],
     sessionTimeoutMs,
-    // So long others wait for its last commit.
+    // Leaves time for the commit that precedes a revocation.
     rebalanceTimeoutMs: 3 * sessionTimeoutMs,
     offsetReset,
     autoCommit: false,
     isolation,
     onAssigned: (partitions) => {
-      // Nothing is to be read before the task is there.
+      // Reading begins when the task has restored its state.
       consumer.pause(partitions);
       onChange({ kind: "assigned", partitions });
     },
     onLost: (partitions) => onChange({ kind: "lost", partitions }),
     onRevoked: (partitions) =>
       new Promise((resolve) => onChange({ kind: "revoked", partitions, done: resolve })),
-  });
+  };
+  const offsetResetOf = (topic: string): "earliest" | "latest" => {
+    const source = inputs.get(topic)?.source;
+    // Skipping records of a repartition topic would lose input that has already been committed.
+    return source?.isInternal === true ? "earliest" : (source?.offsetReset ?? offsetReset);
+  };
+  const consumer: ConsumerClient = new ConsumerClient(env, options, { offsetResetOf });
   return consumer;
 }

@@ -1,36 +1,44 @@
-// core: what the members of an application's group tell each other while they divide its tasks: JSON, so that
-// a later version can add to it.
+// core: what the members of an application's group exchange during a rebalance. It is JSON, so that later
+// releases can add fields. Existing fields must keep their names and meanings.
+import { hashOf } from "../plan/picture.ts";
 
-/** What a member tells the leader about itself. */
+/** What a member sends to the leader. */
 export interface MemberInfo {
   readonly version: number;
-  /** Kept in its state folder. */
+  /** The instance id, which is kept in the state folder. */
   readonly instance: string;
-  /** Members with different topologies do not get the same tasks. */
+  /** The topology hash. Only members with the leader's hash get tasks. */
   readonly topology: string;
-  /** Where it answers queries; null: nowhere. */
+  /** The address of its query server, if it has one. */
   readonly endpoint: string | null;
-  /** Tasks whose entries it has on disk, with the sum of its offsets in their changelogs. */
+  /** The tasks whose state it has on disk, each with the sum of its changelog offsets. */
   readonly tasks: Readonly<Record<string, number>>;
-  /** The operators, for `ottla streams describe`. */
+  /** The topology as text, for `ottla streams describe`. */
   readonly picture?: string;
-  /** The topics of each part: a task has one partition of each of them. */
+  /** The input topics of each sub-topology. A task has one partition of each. */
   readonly parts?: readonly (readonly string[])[];
+  /** The partition counts of these topics, as far as the member has noticed them. */
+  readonly partitions?: Readonly<Record<string, number>>;
 }
 
-/** What the leader tells a member beside its partitions. */
+/** What the leader sends to a member along with its partitions. */
 export interface MemberOrders {
   readonly version: number;
-  /** Of the leader. Members with another one get no tasks. */
+  /** The leader's topology hash. */
   readonly topology: string;
-  /** Tasks whose entries it should keep, too, in case their owner ends. */
+  /** The tasks for which it keeps a standby replica. */
   readonly copies: readonly string[];
-  /**
-   * Tasks that it is to get as soon as it has their entries: then it asks the group to divide the tasks anew.
-   */
+  /** The tasks for which it keeps a warm-up replica. It requests a rebalance once one has caught up. */
   readonly moves: readonly string[];
-  /** By task: where queries about its entries are answered. */
+  /** The query server of each task's owner. */
   readonly endpoints: Readonly<Record<string, string>>;
+  /** The `viewOf` the member that this assignment was made for; null if the leader does not send it. */
+  readonly view: string | null;
+}
+
+/** A hash of the topology and the partitions that a member knows. */
+export function viewOf({ topology, partitions }: Pick<MemberInfo, "topology" | "partitions">): string {
+  return hashOf(JSON.stringify([topology, partitions]));
 }
 
 const version = 1;
@@ -39,7 +47,7 @@ export function encodeInfo(info: Omit<MemberInfo, "version">): Uint8Array {
   return Buffer.from(JSON.stringify({ version, ...info }));
 }
 
-/** Null: it was written by something else. */
+/** Returns null if the member is not a Streams instance. */
 export function decodeInfo(bytes: Uint8Array | null): MemberInfo | null {
   const read = parse(bytes) as Partial<MemberInfo> | null;
   if (typeof read?.instance !== "string" || typeof read.topology !== "string") return null;
@@ -59,6 +67,7 @@ export function decodeOrders(bytes: Uint8Array | null): MemberOrders {
     copies: read?.copies ?? [],
     moves: read?.moves ?? [],
     endpoints: read?.endpoints ?? {},
+    view: read?.view ?? null,
   };
 }
 

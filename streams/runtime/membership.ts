@@ -35,8 +35,7 @@ export class Membership {
   #isClosed = false;
 
   constructor({ env, app, settings, connection, folder, plan }: MembershipDeps, wake: () => void) {
-    const sources = new Map(plan.subTopologies.flatMap(({ topics }) => [...topics]));
-    this.#topics = [...sources.keys()];
+    this.#topics = plan.subTopologies.flatMap(({ topics }) => [...topics.keys()]);
     this.#wake = wake;
     const deps = {
       env,
@@ -46,8 +45,6 @@ export class Membership {
       folder,
       plan,
       isolation: isolationOf(settings),
-      offsetResetOf: (topic: string) =>
-        sources.get(topic)?.source.isInternal ? "earliest" : settings.offsetReset,
       onJoin: () => {
         this.#target = null;
       },
@@ -62,7 +59,8 @@ export class Membership {
   }
 
   async join(): Promise<void> {
-    await this.consumer.subscribe(this.#topics);
+    // A group cannot be joined without topics, but a pattern need not have a match yet.
+    await this.consumer.subscribe(this.#topics.length > 0 ? this.#topics : /$^/);
   }
 
   #enqueue(change: GroupChange): void {

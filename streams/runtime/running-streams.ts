@@ -6,7 +6,7 @@ import type { StreamsDefinition } from "../dsl/definition.ts";
 import type { Table } from "../dsl/streams-and-tables.ts";
 import { StreamsError } from "../errors.ts";
 import type { Windowed } from "../operators/windows.ts";
-import { draw, type PictureFormat } from "../plan/draw.ts";
+import { draw, type PictureFormat } from "../plan/picture.ts";
 import { describeOperators } from "../plan/picture.ts";
 import { ClusterQueries } from "../queries/cluster-queries.ts";
 import { LocalQueries } from "../queries/local-queries.ts";

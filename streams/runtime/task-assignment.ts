@@ -1,10 +1,10 @@
-// core: divides the tasks of an application among its instances. A task stays where it is, or goes to an
-// instance that has its entries on disk. One that has none first gets a copy, while the task goes on at its
-// old place; then it asks for another division.
+// core: assigns the tasks of an application to its instances. A task stays where it is, or moves to an
+// instance that has its state on disk. An instance without that state first gets a warm-up replica while the
+// task keeps running on its current owner, and requests another rebalance when it has caught up.
 import type { TopicPartition } from "../../client/topic-partition.ts";
 
 export interface TaskToAssign {
-  /** SubTopology and partition: "0_3". */
+  /** Sub-topology and partition: "0_3". */
   readonly name: string;
   readonly subTopology: number;
   readonly partitions: readonly TopicPartition[];
@@ -13,82 +13,80 @@ export interface TaskToAssign {
 
 export interface Instance {
   readonly id: string;
-  /** Tasks that it works on. */
+  /** Its active tasks. */
   readonly owned: ReadonlySet<string>;
-  /** Tasks whose entries it has, with the sum of its offsets in their changelogs. */
+  /** The tasks whose state it has on disk, each with the sum of its changelog offsets. */
   readonly stored: Readonly<Record<string, number>>;
 }
 
 export interface Assignment {
-  /** By instance. */
+  /** Active tasks, by instance id. */
   readonly tasks: ReadonlyMap<string, readonly TaskToAssign[]>;
-  /** Tasks whose entries an instance should keep, too. */
+  /** Standby replicas. */
   readonly copies: ReadonlyMap<string, readonly string[]>;
-  /** Tasks that an instance is to get once it has their entries. */
+  /** Warm-up replicas: the tasks move there once these have caught up. */
   readonly moves: ReadonlyMap<string, readonly string[]>;
 }
 
-/** An instance has caught up if it lacks at most so many changes. */
+/** An instance counts as caught up if it is at most this many changelog records behind. */
 const lagMax = 10_000;
-/** So many copies are made at a time for tasks that should move. */
-const movesMax = 2;
+/** The maximum number of warm-up replicas in the group. */
+const warmUpsMax = 2;
 
 export function assignTasks(
   tasks: readonly TaskToAssign[],
   instances: readonly Instance[],
   copies: number,
 ): Assignment {
-  const division = new TaskAssignment(tasks, instances);
-  return division.divide(copies);
+  return new TaskAssignment(tasks, instances).assign(copies);
 }
 
 class TaskAssignment {
   readonly #tasks: readonly TaskToAssign[];
   readonly #instances: readonly Instance[];
   readonly #assigned: ReadonlyMap<Instance, TaskToAssign[]>;
-  readonly #copies: ReadonlyMap<Instance, string[]>;
-  readonly #moves: ReadonlyMap<Instance, string[]>;
+  readonly #standbys: ReadonlyMap<Instance, string[]>;
+  readonly #warmUps: ReadonlyMap<Instance, string[]>;
 
   constructor(tasks: readonly TaskToAssign[], instances: readonly Instance[]) {
     this.#tasks = tasks;
     this.#instances = [...instances].sort((one, other) => (one.id < other.id ? -1 : 1));
     this.#assigned = new Map(this.#instances.map((instance) => [instance, []]));
-    this.#copies = new Map(this.#instances.map((instance) => [instance, []]));
-    this.#moves = new Map(this.#instances.map((instance) => [instance, []]));
+    this.#standbys = new Map(this.#instances.map((instance) => [instance, []]));
+    this.#warmUps = new Map(this.#instances.map((instance) => [instance, []]));
   }
 
-  divide(copies: number): Assignment {
+  assign(copies: number): Assignment {
     const wanted = this.#chooseOwners();
-    let moves = 0;
+    let warmUps = 0;
     for (const [task, instance] of wanted) {
       const owner = this.#ownerOf(task);
-      const mustMove = owner === null || owner === instance || !task.hasStores;
-      if (mustMove || this.#lagOf(instance, task) <= lagMax) {
+      const needsNoWarmUp = owner === null || owner === instance || !task.hasStores;
+      if (needsNoWarmUp || this.#lagOf(instance, task) <= lagMax) {
         this.#assigned.get(instance)!.push(task);
         continue;
       }
       this.#assigned.get(owner)!.push(task);
-      if (moves++ < movesMax) this.#moves.get(instance)!.push(task.name);
+      if (warmUps++ < warmUpsMax) this.#warmUps.get(instance)!.push(task.name);
     }
-    for (const [task] of wanted) if (task.hasStores) this.#addCopies(task, copies);
+    for (const [task] of wanted) if (task.hasStores) this.#addStandbys(task, copies);
     const byId = <T>(given: ReadonlyMap<Instance, T>): Map<string, T> =>
       new Map([...given].map(([{ id }, value]) => [id, value]));
-    return { tasks: byId(this.#assigned), copies: byId(this.#copies), moves: byId(this.#moves) };
+    return { tasks: byId(this.#assigned), copies: byId(this.#standbys), moves: byId(this.#warmUps) };
   }
 
   #ownerOf({ name }: TaskToAssign): Instance | null {
     return this.#instances.find(({ owned }) => owned.has(name)) ?? null;
   }
 
-  /** Changes of its entries that the instance lacks, as far as the group knows. */
+  /** How many changelog records the instance is behind the task's most advanced replica. */
   #lagOf(instance: Instance, { name }: TaskToAssign): number {
     const newest = Math.max(0, ...this.#instances.map(({ stored }) => stored[name] ?? 0));
     return newest - (instance.stored[name] ?? 0);
   }
 
   /**
-   * Who should have each task in the end: equally many, of each sub-topology too, and as few moves as
-   * possible.
+   * The eventual owner of each task: balanced overall and per sub-topology, with as few moves as possible.
    */
   #chooseOwners(): Map<TaskToAssign, Instance> {
     const chosen = new Map<TaskToAssign, Instance>();
@@ -133,18 +131,18 @@ class TaskAssignment {
     return chosen;
   }
 
-  #addCopies(task: TaskToAssign, count: number): void {
-    const hasIt = (instance: Instance): boolean => this.#assigned.get(instance)!.includes(task);
+  #addStandbys(task: TaskToAssign, count: number): void {
+    const isActiveOn = (instance: Instance): boolean => this.#assigned.get(instance)!.includes(task);
     const order = (instance: Instance): readonly number[] => [
       this.#lagOf(instance, task),
-      this.#copies.get(instance)!.length,
+      this.#standbys.get(instance)!.length,
       this.#assigned.get(instance)!.length,
     ];
     const others = this.#instances
-      .filter((instance) => !hasIt(instance))
+      .filter((instance) => !isActiveOn(instance))
       .sort((one, other) => (isBefore(order(one), order(other)) ? -1 : 1));
     for (const instance of others.slice(0, count)) {
-      if (!this.#moves.get(instance)!.includes(task.name)) this.#copies.get(instance)!.push(task.name);
+      if (!this.#warmUps.get(instance)!.includes(task.name)) this.#standbys.get(instance)!.push(task.name);
     }
   }
 }

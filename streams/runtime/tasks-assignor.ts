@@ -1,6 +1,10 @@
-// core: the assignor of an application's group. It gives out tasks: all their partitions go to one member.
+// core: the partition assignor of an application's group. It assigns whole tasks: all partitions of a task go
+// to one member.
+//
+// Members notice new partitions and topics at different times. Each is given only what it knows of, since it
+// would ignore anything else, and rejoins when it learns more.
 import type { Assignor, AssignorMember, AssignorQuestion } from "../../client/group/assignors/assignor.ts";
-import { type TopicPartition, topicPartitionKey } from "../../client/topic-partition.ts";
+import { type TopicPartition, topicPartitionKey, topicPartitionKeys } from "../../client/topic-partition.ts";
 import type { Plan } from "../plan/plan.ts";
 import {
   decodeInfo,
@@ -9,105 +13,133 @@ import {
   encodeOrders,
   type MemberInfo,
   type MemberOrders,
+  viewOf,
 } from "./member-data.ts";
-import { type Assignment, assignTasks, type Instance, type TaskToAssign } from "./task-assignment.ts";
+import { type Assignment, assignTasks, type TaskToAssign } from "./task-assignment.ts";
 
 interface AssignorPorts {
   info(): Omit<MemberInfo, "version">;
-  /** How many copies of its entries each task has beside its own. */
+  /** The number of standby replicas per task. */
   readonly copies: number;
-  onOrders(orders: MemberOrders): void;
+  onJoin(): void;
+  onOrders(orders: MemberOrders, partitions: readonly TopicPartition[]): void;
 }
 
-export function tasksOf({ subTopologies }: Plan): TaskToAssign[] {
-  return subTopologies.flatMap(({ number, partitions, topics, stores }) =>
-    Array.from({ length: partitions }, (_, partition) => ({
-      name: `${number}_${partition}`,
-      subTopology: number,
-      partitions: [...topics]
-        .filter(([, topic]) => partition < topic.partitions)
-        .map(([topic]) => ({ topic, partition })),
-      hasStores: stores.length > 0,
-    })),
-  );
+/** A member that runs the leader's topology. */
+interface Candidate {
+  readonly id: string;
+  readonly info: MemberInfo;
+  readonly ownedPartitions: ReadonlySet<string>;
+  /** The tasks that it can run, with the partitions that it expects for them. */
+  readonly known: ReadonlyMap<string, TaskToAssign>;
 }
 
-/** Members with another one cannot be in the group: "ottla-streams" of the first release. */
+/** Every release uses this name, so that a rolling upgrade stays in one group. */
 const name = "ottla-streams";
 
 export function tasksAssignor(plan: Plan, ports: AssignorPorts): Assignor {
-  const tasks = tasksOf(plan);
   let last: Assignment | null = null;
   let endpoints: Record<string, string> = {};
+  let infos = new Map<string, MemberInfo | null>();
   return {
     name,
     rebalance: "cooperative",
-    userData: () => encodeInfo(ports.info()),
+    userData: () => {
+      ports.onJoin();
+      return encodeInfo(ports.info());
+    },
     assign: (question) => {
-      // During an upgrade, the members with the leader's topology do all the work.
       const { topology } = ports.info();
-      const isLikeLeader = ({ userData }: AssignorMember): boolean =>
-        decodeInfo(userData)?.topology === topology;
-      const members = question.members.filter(isLikeLeader);
-      const infos = new Map(members.map((member) => [member.memberId, decodeInfo(member.userData)]));
-      const instances = members.map((member) => instanceOf(member, infos.get(member.memberId)!, tasks));
-      const division = assignTasks(availableOf(tasks, question), instances, ports.copies);
-      last = division;
+      infos = new Map(question.members.map(({ memberId, userData }) => [memberId, decodeInfo(userData)]));
+      const candidates = question.members.flatMap((member) => {
+        const info = infos.get(member.memberId);
+        // While the program is being replaced, the members with the leader's topology do all the work.
+        return info?.topology === topology ? [candidateOf(plan, member, info, question)] : [];
+      });
+      const { active, assignment } = assignKnownTasks(candidates, ports.copies);
+      last = assignment;
       endpoints = {};
       const assigned = new Map<string, readonly TopicPartition[]>();
-      for (const [memberId, given] of division.tasks) {
-        const endpoint = infos.get(memberId)?.endpoint ?? null;
-        if (endpoint !== null) for (const task of given) endpoints[task.name] = endpoint;
-        const free = given.filter((task) => !isHeldByOthers(task, memberId, question.members));
-        assigned.set(
-          memberId,
-          free.flatMap(({ partitions }) => partitions),
-        );
+      for (const [{ id, info }, tasks] of active) {
+        if (info.endpoint !== null) for (const task of tasks) endpoints[task.name] = info.endpoint;
+        const free = tasks.filter((task) => !mustBeRevokedFirst(task, id, question.members));
+        assigned.set(id, free.flatMap(({ partitions }) => partitions));
       }
       return assigned;
     },
-    assignmentData: (memberId) =>
-      encodeOrders({
+    assignmentData: (memberId) => {
+      const info = infos.get(memberId) ?? null;
+      return encodeOrders({
         topology: ports.info().topology,
         copies: last?.copies.get(memberId) ?? [],
         moves: last?.moves.get(memberId) ?? [],
         endpoints,
-      }),
-    onAssignment: (_partitions, data) => ports.onOrders(decodeOrders(data)),
+        view: info === null ? null : viewOf(info),
+      });
+    },
+    onAssignment: (partitions, data) => ports.onOrders(decodeOrders(data), partitions),
   };
 }
 
-function instanceOf(
+/** A member that does not send partition counts is assumed to have the leader's. */
+function candidateOf(
+  { subTopologies }: Plan,
   member: AssignorMember,
-  info: MemberInfo | null,
-  tasks: readonly TaskToAssign[],
-): Instance {
-  const owned = new Set(member.ownedPartitions.map(topicPartitionKey));
-  const isOwned = ({ partitions }: TaskToAssign): boolean =>
-    partitions.some((partition) => owned.has(topicPartitionKey(partition)));
-  return {
-    id: member.memberId,
-    owned: new Set(tasks.filter(isOwned).map((task) => task.name)),
-    stored: info?.tasks ?? {},
-  };
+  info: MemberInfo,
+  { partitionCounts }: AssignorQuestion,
+): Candidate {
+  const known = new Map<string, TaskToAssign>();
+  for (const { number, topics, stores } of subTopologies) {
+    const names = info.parts?.[number] ?? [...topics.keys()];
+    const countOf = (topic: string): number => info.partitions?.[topic] ?? topics.get(topic)?.partitions ?? 0;
+    const width = Math.max(0, ...names.map(countOf));
+    for (let partition = 0; partition < width; partition++) {
+      const partitions = names.filter((topic) => partition < countOf(topic)).map((topic) => ({ topic, partition }));
+      // A task waits until all its topics exist.
+      if (partitions.some(({ topic }) => partition >= (partitionCounts.get(topic) ?? 0))) continue;
+      const task = { name: `${number}_${partition}`, subTopology: number, partitions, hasStores: stores.length > 0 };
+      known.set(task.name, task);
+    }
+  }
+  return { id: member.memberId, info, ownedPartitions: topicPartitionKeys(member.ownedPartitions), known };
 }
 
-/** Tasks whose topics exist. */
-function availableOf(
-  tasks: readonly TaskToAssign[],
-  { partitionCounts }: Pick<AssignorQuestion, "partitionCounts">,
-): TaskToAssign[] {
-  return tasks.filter(({ partitions }) =>
-    partitions.every(({ topic, partition }) => partition < (partitionCounts.get(topic) ?? 0)),
+/** Balances the tasks that all members know. Each other task goes to a member that knows it. */
+function assignKnownTasks(
+  candidates: readonly Candidate[],
+  copies: number,
+): { readonly active: ReadonlyMap<Candidate, readonly TaskToAssign[]>; readonly assignment: Assignment } {
+  const all = [...new Map(candidates.flatMap(({ known }) => [...known])).values()];
+  const common = new Set(all.filter((task) => candidates.every(({ known }) => known.has(task.name))));
+  const owns = ({ known, ownedPartitions }: Candidate, task: TaskToAssign): boolean =>
+    known.get(task.name)?.partitions.some((each) => ownedPartitions.has(topicPartitionKey(each))) === true;
+  const instances = candidates.map((candidate) => ({
+    id: candidate.id,
+    owned: new Set(all.filter((task) => owns(candidate, task)).map((task) => task.name)),
+    stored: candidate.info.tasks,
+  }));
+  const assignment = assignTasks([...common], instances, copies);
+  const active = new Map(
+    candidates.map((each) => [each, assignment.tasks.get(each.id)!.map((task) => each.known.get(task.name)!)]),
   );
+  for (const task of all.filter((each) => !common.has(each))) {
+    const able = candidates
+      .filter(({ known }) => known.has(task.name))
+      .sort((one, other) => active.get(one)!.length - active.get(other)!.length);
+    const chosen = able.find((candidate) => owns(candidate, task)) ?? able[0]!;
+    active.get(chosen)!.push(chosen.known.get(task.name)!);
+  }
+  return { active, assignment };
 }
 
-/** Its owner first has to give it up. The group then divides the tasks again. */
-function isHeldByOthers(task: TaskToAssign, memberId: string, members: readonly AssignorMember[]): boolean {
-  const keys = new Set(task.partitions.map(topicPartitionKey));
-  return members.some(
-    (member) =>
-      member.memberId !== memberId &&
-      member.ownedPartitions.some((partition) => keys.has(topicPartitionKey(partition))),
-  );
+/**
+ * True if another member has one of the task's partitions, or its new owner has only some of them. Leaving
+ * the task out revokes them, which triggers another rebalance.
+ */
+function mustBeRevokedFirst(task: TaskToAssign, ownerId: string, members: readonly AssignorMember[]): boolean {
+  const keys = topicPartitionKeys(task.partitions);
+  return members.some(({ memberId, ownedPartitions }) => {
+    const held = ownedPartitions.filter((partition) => keys.has(topicPartitionKey(partition))).length;
+    return held > 0 && (memberId !== ownerId || held < keys.size);
+  });
 }

@@ -121,7 +121,12 @@ export interface OutputRecord {
 
 /** How a source reads a topic. */
 export interface SourceSpec {
+  /** Empty if the source has a pattern. */
   readonly topics: readonly string[];
+  /** Selects the topics by name. It has neither the `g` nor the `y` flag. */
+  readonly pattern?: RegExp;
+  /** Overrides the application's `offsetReset` for this source. */
+  readonly offsetReset?: "earliest" | "latest";
   readonly isInternal: boolean;
   readonly key: AnyCodec;
   readonly value: AnyCodec;
