@@ -147,14 +147,19 @@ async function reset(application: string, options: ResetOptions): Promise<void> 
   const execute = isExecuted(options);
   // Loaded only when needed, because `ottla start` should not load the client.
   const { realClientEnv } = await import("../../base/real/client-env.ts");
-  const { checkResetName, planApplicationReset, resetApplication, storesIn } = await import("../../streams/inspect/reset.ts");
+  const { checkResetName, planApplicationReset, resetApplication, storesIn } = await import(
+    "../../streams/inspect/reset.ts"
+  );
   checkResetName(application, options.state !== undefined);
   const folder = options.state === undefined ? null : join(options.state, application);
   const readStores = async (): Promise<string[]> => {
     if (folder === null || !existsSync(folder)) return [];
     const { levelDisks } = await import("../../streams/state/level-disk.ts");
     const paths = readdirSync(folder).map((name) => join(folder, name));
-    return await storesIn(levelDisks, paths.filter((path) => existsSync(join(path, "CURRENT"))));
+    return await storesIn(
+      levelDisks,
+      paths.filter((path) => existsSync(join(path, "CURRENT"))),
+    );
   };
   await withAdmin(options, async (admin) => {
     const access = { env: realClientEnv(), admin, connection: { bootstrap: options.bootstrap } };

@@ -1,6 +1,7 @@
 // core: the topology under construction. Each stream, table and group of the DSL is a node: an operator
 // together with the codecs of the keys and values that it emits.
 import { quote } from "../../client/options/read-options.ts";
+import { recipeOf } from "../../client/topics/codecs.ts";
 import type { AnyTopic } from "../../client/topics/topic.ts";
 import { topologyError } from "../errors.ts";
 import { repartitionSink, repartitionSource } from "../operators/repartition.ts";
@@ -185,13 +186,24 @@ function checkSameSource(label: string, first: SourceSpec, second: SourceSpec): 
     throw topologyError(`${text}; read it as a table, and use table.toStream() for its changes`);
   }
   const differences = [
-    first.key === second.key && first.value === second.value ? null : "codecs",
+    isSameCodec(first.key, second.key) && isSameCodec(first.value, second.value) ? null : "codecs",
     first.time === second.time ? null : "time options",
     (second.offsetReset ?? first.offsetReset) === first.offsetReset ? null : "offsetReset options",
   ].filter((difference) => difference !== null);
   if (differences.length === 0) return;
   const text = `the topic ${label} is read twice, with different ${differences.join(" and ")}`;
   throw topologyError(`${text}; read it once, and use that stream in both places`);
+}
+
+/** True if both decode in the same way, as two calls of `string()` do. Custom codecs must be identical. */
+function isSameCodec(one: AnyCodec, other: AnyCodec): boolean {
+  if (one === other) return true;
+  const [left, right] = [recipeOf(one), recipeOf(other)];
+  if (left?.kind === "wrapper" && right?.kind === "wrapper")
+    return left.id === right.id && isSameCodec(left.inner, right.inner);
+  if (left?.kind === "json" && right?.kind === "json")
+    return new Set(left.schemas).symmetricDifference(new Set(right.schemas)).size === 0;
+  return left?.kind === "primitive" && right?.kind === "primitive" && one.name === other.name;
 }
 
 function checkNoOverlap({ pattern }: SourceSpec, { topics }: SourceSpec): void {

@@ -1,16 +1,23 @@
-// shell: says before an application runs which topics and stores it needs, and what a change of its operators
-// would do to those that are there.
-import type { AdminClient } from "../../client/admin/admin.ts";
+// shell: reports, before an application runs, which topics it needs, what would prevent its start, and which
+// state a changed program would lose.
 import type { StreamsDefinition } from "../dsl/definition.ts";
-import { StreamsError } from "../errors.ts";
-import { describeOperators } from "../plan/picture.ts";
-import { type InternalTopic, outsideTopics, planFor } from "../plan/plan.ts";
+import { manifestName } from "../plan/manifest.ts";
+import { draw } from "../plan/picture.ts";
+import { outsideTopics, type Plan } from "../plan/plan.ts";
+import {
+  checkTopics,
+  readConfigs,
+  sourceTopicsOf,
+  type TopicCheck,
+  warningsFor,
+} from "../runtime/topic-checks.ts";
+import { type ClusterAccess, findOwnership, isUnrecorded } from "../runtime/topic-owners.ts";
 
 export interface PlannedTopic {
   readonly name: string;
   readonly kind: "source" | "result" | "repartition" | "changelog";
   readonly partitions: number;
-  /** Why an internal topic is there. */
+  /** What an internal topic is for. */
   readonly reason: string;
   readonly exists: boolean;
 }
@@ -18,92 +25,93 @@ export interface PlannedTopic {
 export interface PlanReport {
   readonly topics: readonly PlannedTopic[];
   readonly tasks: number;
-  /** What keeps the application from running. */
+  /** What would prevent the application from starting. */
   readonly problems: readonly string[];
-  /** What is lost when it runs: entries of stores and records in topics that no operator uses. */
+  /** State and records that the application would no longer use, and stores that would start empty. */
   readonly losses: readonly string[];
-  /** All of it, for people. */
+  /** Risks that do not prevent a start, such as a table on a topic that is not compacted. */
+  readonly warnings: readonly string[];
+  /** The whole report, formatted for a terminal. */
   readonly text: string;
 }
 
-export async function planReport(admin: AdminClient, app: StreamsDefinition): Promise<PlanReport> {
-  const found = await admin.listTopics({ internal: true });
-  const counts = new Map(found.map(({ name, partitions }) => [name, partitions]));
-  const problems: string[] = [];
-  let internalTopics: readonly InternalTopic[] = [];
-  let tasks = 0;
-  try {
-    const plan = planFor(app, counts);
-    internalTopics = plan.internalTopics;
-    tasks = plan.subTopologies.reduce((sum, { partitions }) => sum + partitions, 0);
-  } catch (error) {
-    if (!(error instanceof StreamsError)) throw error;
-    problems.push(error.message);
-  }
-  const { read, written } = outsideTopics(app);
-  const outside = (name: string, kind: "source" | "result"): PlannedTopic => ({
-    name,
-    kind,
-    partitions: counts.get(name) ?? 0,
-    reason: "",
-    exists: counts.has(name),
-  });
+export async function planReport(access: ClusterAccess, app: StreamsDefinition): Promise<PlanReport> {
+  const check = await checkTopics(access, app, null);
+  const { plan, topics: existing } = check;
+  const external = (name: string, kind: "source" | "result"): PlannedTopic => {
+    const partitions = existing.get(name)?.partitions ?? 0;
+    return { name, kind, partitions, reason: "", exists: existing.has(name) };
+  };
   const topics = [
-    ...read.map((name) => outside(name, "source")),
-    ...written.map((name) => outside(name, "result")),
-    ...internalTopics.map((topic) => ({ ...topic, exists: counts.has(topic.name) })),
+    ...sourceTopicsOf(app, plan).map((name) => external(name, "source")),
+    ...outsideTopics(app).written.map((name) => external(name, "result")),
+    ...(plan?.internalTopics ?? []).map(({ name, kind, partitions, reason }) => ({
+      name,
+      kind,
+      partitions,
+      reason,
+      exists: existing.has(name),
+    })),
   ];
-  for (const name of written) if (!counts.has(name)) problems.push(`the topic ${name} does not exist`);
-  for (const { name, partitions } of internalTopics) {
-    const count = counts.get(name) ?? partitions;
-    if (count !== partitions) problems.push(`${name} has ${count} partitions, and ${partitions} are needed`);
-  }
-  const losses = problems.length > 0 ? [] : await findLosses(admin, app.id, internalTopics, counts);
-  return { topics, tasks, problems, losses, text: textOf(app, { topics, tasks, problems, losses }) };
+  const configs = await readConfigs(
+    access.admin,
+    topics.flatMap(({ name, exists }) => (exists ? [name] : [])),
+  );
+  const { losses, doubts } =
+    plan === null ? { losses: [], doubts: [] } : await findLosses(access, plan, check);
+  const report = {
+    topics,
+    tasks: plan?.subTopologies.reduce((sum, { partitions }) => sum + partitions, 0) ?? 0,
+    problems: check.problems.map(({ message }) => message),
+    losses,
+    warnings: plan === null ? [] : [...warningsFor(app, plan, configs), ...doubts],
+  };
+  return { ...report, text: format(app, report) };
 }
 
 async function findLosses(
-  admin: AdminClient,
-  application: string,
-  internalTopics: readonly InternalTopic[],
-  counts: ReadonlyMap<string, number>,
-): Promise<string[]> {
-  const offsets = await admin.listGroupOffsets(application);
-  if (offsets.length === 0) return [];
-  const needed = new Set(internalTopics.map(({ name }) => name));
-  const isOwn = (name: string): boolean =>
-    name.startsWith(`${application}-`) && /-(repartition|changelog)$/.test(name);
-  const unused = [...counts.keys()].filter((name) => isOwn(name) && !needed.has(name));
-  const isNew = internalTopics.filter(({ name, kind }) => kind === "changelog" && !counts.has(name));
-  return [
-    ...unused.map(
-      (name) => `no operator uses ${name}: its content is lost, unless an operator gets its old name back`,
-    ),
-    ...isNew.map(
-      ({ name }) => `${name} is new: its store begins empty, though records were processed before`,
-    ),
-  ];
+  access: ClusterAccess,
+  { applicationId, internalTopics }: Plan,
+  { topics, traces }: TopicCheck,
+): Promise<{ readonly losses: string[]; readonly doubts: string[] }> {
+  const losses: string[] = [];
+  const doubts: string[] = [];
+  if (traces.offsets.length === 0) return { losses, doubts };
+  for (const { topic, isOwn, others } of await findOwnership(access, traces, topics)) {
+    if (internalTopics.some(({ name }) => name === topic.name)) continue;
+    const text = `no operator uses ${topic.name}`;
+    if (isOwn) losses.push(`${text}: its content is lost, unless an operator gets its old name back`);
+    else if (others.length === 0 && isUnrecorded(traces))
+      doubts.push(`${text}: if it belongs to ${applicationId}, its content is lost`);
+  }
+  for (const { name, store } of internalTopics) {
+    // A table is seeded from its source topic, and a deleted changelog is reported as a problem.
+    const isNew = !topics.has(name) && !traces.manifest.topics.has(name);
+    if (!isNew || store === null || store.sourceTopic !== undefined) continue;
+    losses.push(`${name} is new: its store starts empty, although records have been processed before`);
+  }
+  return { losses, doubts };
 }
 
-function textOf(
-  app: StreamsDefinition,
-  { topics, tasks, problems, losses }: Omit<PlanReport, "text">,
-): string {
-  const width = Math.max(...topics.map(({ name }) => name.length));
+function format(app: StreamsDefinition, report: Omit<PlanReport, "text">): string {
+  const { topics, tasks, problems, losses, warnings } = report;
+  const width = Math.max(0, ...topics.map(({ name }) => name.length));
   const lines = topics.map(({ name, kind, partitions, reason, exists }) => {
     const state = exists ? "" : kind === "source" || kind === "result" ? ", missing" : ", will be created";
-    const why = reason === "" ? "" : `: ${reason}`;
-    return `  ${name.padEnd(width)}  ${kind}, ${partitions} partitions${state}${why}`;
+    return `  ${name.padEnd(width)}  ${kind}, ${partitions} partitions${state}${reason === "" ? "" : `: ${reason}`}`;
   });
-  const list = (title: string, texts: readonly string[]): string[] =>
+  if (topics.some(({ reason }) => reason !== ""))
+    lines.push(`  The internal topics are recorded in the topic ${manifestName(app.id)}.`);
+  const section = (title: string, texts: readonly string[]): string[] =>
     texts.length === 0 ? [] : ["", title, ...texts.map((text) => `  ${text}`)];
   return [
-    describeOperators(app).text.trimEnd(),
+    draw(app).trimEnd(),
     "",
     `topics (${tasks} tasks)`,
     ...lines,
-    ...list("it cannot run:", problems),
-    ...list("what is lost:", losses),
+    ...section("it cannot run:", problems),
+    ...section("what is lost:", losses),
+    ...section("warnings:", warnings),
     "",
   ].join("\n");
 }

@@ -1,30 +1,33 @@
-// core: what an application needs from a cluster: how many tasks it has, and which internal topics with how
-// many partitions.
-
+// core: what an application needs from a cluster: the topics that each sub-topology reads, the number of its
+// tasks, and the internal topics.
+import type { FailurePolicy } from "../../client/run/failure-policy.ts";
 import type { StreamsDefinition } from "../dsl/definition.ts";
 import { StreamsError } from "../errors.ts";
-import { topicNameOf } from "../operators/repartition.ts";
 import type { StoreSpec } from "../state/store-spec.ts";
 import type { Operator, SourceSpec } from "../topology/operator.ts";
 import type { SubTopology } from "../topology/topology.ts";
+import { isManifestName, layoutOf, type StoreLayout } from "./manifest.ts";
+import { type PartitionFacts, type Partitioning, planPartitions } from "./partitions.ts";
 
 export interface InternalTopic {
   readonly name: string;
   readonly kind: "repartition" | "changelog";
   readonly partitions: number;
-  /** Topic settings, by Kafka's names. */
-  readonly configs: Readonly<Record<string, string>>;
-  /** Why it is there. */
+  /** What the topic is for. */
   readonly reason: string;
+  /** Null for a repartition topic. */
+  readonly store: StoreSpec | null;
+  readonly layout: StoreLayout | null;
 }
 
-/** Operators that run together: a task for each partition. */
+/** Operators that run together, in one task per partition. */
 export interface PlannedSubTopology {
   readonly number: number;
   readonly operators: readonly Operator[];
   readonly sources: readonly SourceSpec[];
+  /** The number of tasks: the partition count of its widest topic. */
   readonly partitions: number;
-  /** With the names that they have in the cluster, and the partitions that each of them has. */
+  /** The topics that it reads, by their names in the cluster. */
   readonly topics: ReadonlyMap<string, { readonly source: SourceSpec; readonly partitions: number }>;
   readonly stores: readonly StoreSpec[];
 }
@@ -33,51 +36,128 @@ export interface Plan {
   readonly applicationId: string;
   readonly subTopologies: readonly PlannedSubTopology[];
   readonly internalTopics: readonly InternalTopic[];
+  readonly warnings: readonly string[];
 }
 
 export function internalName(applicationId: string, name: string): string {
   return `${applicationId}-${name}`;
 }
 
-export function changelogName(applicationId: string, store: StoreSpec): string | null {
-  if (store.changelog === null) return null;
+export function changelogName(applicationId: string, store: StoreSpec): string {
   return store.changelog === "own"
     ? internalName(applicationId, `${store.name}-changelog`)
     : store.changelog.topic;
 }
 
-/** The topics of the program that it reads, and those that it writes. */
+/** True if the application could have an internal topic of this name. That does not make it the owner. */
+export function isNamedLikeInternal(applicationId: string, topic: string): boolean {
+  const prefix = internalName(applicationId, "");
+  return topic.startsWith(prefix) && /.-(repartition|changelog)$/.test(topic.slice(prefix.length));
+}
+
+/** The external topics that the program names. */
 export function outsideTopics({ graph }: StreamsDefinition): {
   readonly read: string[];
   readonly written: string[];
 } {
   const { operators } = graph.topology;
   const read = operators.flatMap(({ source }) => (source === null || source.isInternal ? [] : source.topics));
-  const written = operators.flatMap(({ sink }) =>
-    sink === null || sink.name === null || sink.repartition !== null ? [] : [sink.name],
-  );
+  const written = operators
+    .flatMap(({ sink, lateTopic }) => [sink?.repartition === null ? sink.name : null, lateTopic])
+    .filter((name) => name !== null);
   const globals = graph.globalTables.map(({ topic }) => topic.name);
   return { read: [...new Set([...read, ...globals])], written: [...new Set(written)] };
 }
 
 /**
- * `partitionCounts`: of the topics that exist. Throws StreamsError WRONG_TOPIC if one that is read is
- * missing, or topics that are joined have different numbers of partitions.
+ * Returns the topics that each pattern selects. The application's own topics are left out, as it would
+ * otherwise process what it writes without end. Throws StreamsError WRONG_TOPIC if patterns overlap.
  */
-export function planFor(app: StreamsDefinition, partitionCounts: ReadonlyMap<string, number>): Plan {
+export function matchPatterns(
+  app: StreamsDefinition,
+  topics: readonly string[],
+  onError: FailurePolicy | null,
+): Map<SourceSpec, string[]> {
+  const sources = app.graph.topology.operators.flatMap(({ source }) => (source?.pattern ? [source] : []));
+  if (sources.length === 0) return new Map();
+  const written = new Set([...outsideTopics(app).written, ...deadLetterTopics(app, topics, onError)]);
+  const matches = new Map(sources.map((source): [SourceSpec, string[]] => [source, []]));
+  for (const name of topics) {
+    const isReserved = name.startsWith("__") || name.endsWith("-dlq") || isManifestName(name);
+    if (isReserved || written.has(name) || isNamedLikeInternal(app.id, name)) continue;
+    const [first, second] = sources.filter(({ pattern }) => pattern!.test(name));
+    if (first === undefined) continue;
+    if (second !== undefined) {
+      const text = `the topic ${name} matches both ${first.pattern} and ${second.pattern}`;
+      throw new StreamsError("WRONG_TOPIC", `${text}; a topic can have only one source, so narrow a pattern`);
+    }
+    matches.get(first)!.push(name);
+  }
+  return matches;
+}
+
+/** The dead-letter topics that the policy would choose for the cluster's topics and for the operators. */
+function deadLetterTopics(
+  { id, graph }: StreamsDefinition,
+  topics: readonly string[],
+  onError: FailurePolicy | null,
+): string[] {
+  const stage = onError?.stages.find((each) => each.kind === "deadLetter");
+  if (stage === undefined) return [];
+  const names = graph.topology.operators.flatMap(({ label, stores }) => [
+    label,
+    ...stores.map(({ name }) => name),
+  ]);
+  return [...topics, ...names.map((name) => internalName(id, name))].flatMap((origin) => {
+    try {
+      const name = stage.topic(origin);
+      return name === origin ? [] : [name];
+    } catch {
+      // The function need not know topics that the application does not read.
+      return [];
+    }
+  });
+}
+
+/**
+ * `partitionCounts` has the topics that exist. Throws StreamsError WRONG_TOPIC if a source topic is missing,
+ * or if topics that must be co-partitioned are not.
+ */
+export function planFor(
+  app: StreamsDefinition,
+  partitionCounts: ReadonlyMap<string, number>,
+  onError: FailurePolicy | null = null,
+): Plan {
   const subTopologies = app.graph.topology.subTopologies();
   if (subTopologies.length === 0)
     throw new StreamsError("INVALID_TOPOLOGY", `${app.id}: nothing is read; call stream()`);
-  checkSources(app, partitionCounts);
-  const counts = countPartitions(subTopologies, partitionCounts);
-  for (const subTopology of subTopologies) checkSamePartitions(subTopology, partitionCounts);
-  const planned = subTopologies.map((subTopology) =>
-    planSubTopology(app.id, subTopology, counts, partitionCounts),
+  checkSourcesExist(app, partitionCounts);
+  const matches = matchPatterns(app, [...partitionCounts.keys()].sort(), onError);
+  const facts: PartitionFacts = {
+    topicsOf: (source) =>
+      new Map((matches.get(source) ?? source.topics).map((name) => [name, partitionCounts.get(name)!])),
+    existing: (name) => partitionCounts.get(internalName(app.id, name)),
+  };
+  const partitioning = planPartitions(subTopologies, facts);
+  const planned = subTopologies.map((each) => planSubTopology(app.id, each, facts, partitioning));
+  const internalTopics = planInternalTopics(app, planned, partitioning);
+  const unmatched = [...matches].flatMap(([{ pattern }, names]) => (names.length === 0 ? [pattern] : []));
+  const unsized = internalTopics.find(
+    ({ partitions, layout }) => partitions === 0 || layout?.partitions === 0,
   );
-  return { applicationId: app.id, subTopologies: planned, internalTopics: planTopics(app.id, planned) };
+  if (unsized !== undefined) {
+    const text = `no topic matches ${unmatched.join(" or ")}, so the partition count of ${unsized.name} is unknown`;
+    const advice = 'create a matching topic, or set the count with .repartition("...", { partitions })';
+    throw new StreamsError("WRONG_TOPIC", `${text}; ${advice}`);
+  }
+  const warnings = [
+    ...partitioning.warnings,
+    ...unmatched.map((pattern) => `no topic matches ${pattern} yet`),
+  ];
+  return { applicationId: app.id, subTopologies: planned, internalTopics, warnings };
 }
 
-function checkSources(app: StreamsDefinition, partitionCounts: ReadonlyMap<string, number>): void {
+function checkSourcesExist(app: StreamsDefinition, partitionCounts: ReadonlyMap<string, number>): void {
   const missing = outsideTopics(app).read.filter((name) => !partitionCounts.has(name));
   if (missing.length === 0) return;
   const what = missing.length === 1 ? `the topic ${missing[0]}` : `the topics ${missing.join(", ")}`;
@@ -88,114 +168,45 @@ function checkSources(app: StreamsDefinition, partitionCounts: ReadonlyMap<strin
   );
 }
 
-/** The number of tasks of each sub-topology. */
-function countPartitions(
-  subTopologies: readonly SubTopology[],
-  partitionCounts: ReadonlyMap<string, number>,
-): ReadonlyMap<SubTopology, number> {
-  const fixed = new Map<SubTopology, number>();
-  for (const subTopology of subTopologies) {
-    const outside = subTopology.sources.filter(({ isInternal }) => !isInternal);
-    const found = outside.flatMap(({ topics }) => topics.map((name) => partitionCounts.get(name)!));
-    if (found.length > 0) fixed.set(subTopology, Math.max(...found));
-  }
-  const counts = new Map(subTopologies.map((subTopology) => [subTopology, fixed.get(subTopology) ?? 1]));
-  const givenTo = (subTopology: SubTopology): number => {
-    const names = new Set(subTopology.sources.flatMap(({ topics }) => topics));
-    const leading = subTopologies.flatMap((from) =>
-      from.operators.flatMap(({ sink }) => {
-        if (sink === null || sink.repartition === null || !names.has(sink.name!)) return [];
-        return [sink.repartition.partitions ?? counts.get(from)!];
-      }),
-    );
-    return Math.max(1, ...leading);
-  };
-  // Each round carries the numbers one sub-topology further.
-  for (let round = 0; round < subTopologies.length; round++)
-    for (const subTopology of subTopologies)
-      if (!fixed.has(subTopology)) counts.set(subTopology, givenTo(subTopology));
-  return counts;
-}
-
-/** Topics that lead to an operator within its sub-topology. */
-function topicsBefore(operator: Operator, found = new Set<SourceSpec>()): Set<SourceSpec> {
-  if (operator.source !== null) found.add(operator.source);
-  for (const input of operator.inputs) topicsBefore(input, found);
-  return found;
-}
-
-function checkSamePartitions({ operators }: SubTopology, partitionCounts: ReadonlyMap<string, number>): void {
-  for (const operator of operators) {
-    if (!operator.needsSamePartitions) continue;
-    const partners = operators.filter((other) =>
-      other.stores.some((store) => operator.stores.includes(store)),
-    );
-    const sources = new Set([operator, ...partners].flatMap((each) => [...topicsBefore(each)]));
-    const names = [...sources].filter(({ isInternal }) => !isInternal).flatMap(({ topics }) => topics);
-    const counts = names.map((name) => partitionCounts.get(name)!);
-    if (new Set(counts).size <= 1) continue;
-    const list = names.map((name, index) => `${name} has ${counts[index]}`).join(", ");
-    const text = `${operator.label}: its topics need equal numbers of partitions, but ${list}`;
-    const advice = `send one of them through .repartition("...", { partitions: ${Math.max(...counts)} })`;
-    throw new StreamsError("WRONG_TOPIC", `${text}; ${advice}`);
-  }
-}
-
 function planSubTopology(
   applicationId: string,
-  subTopology: SubTopology,
-  counts: ReadonlyMap<SubTopology, number>,
-  partitionCounts: ReadonlyMap<string, number>,
+  { number, operators, sources, stores }: SubTopology,
+  facts: PartitionFacts,
+  partitioning: Partitioning,
 ): PlannedSubTopology {
-  const partitions = counts.get(subTopology)!;
   const topics = new Map<string, { source: SourceSpec; partitions: number }>();
-  for (const source of subTopology.sources) {
-    for (const name of source.topics) {
-      if (source.isInternal) topics.set(internalName(applicationId, name), { source, partitions });
-      else topics.set(name, { source, partitions: partitionCounts.get(name)! });
-    }
+  for (const source of sources) {
+    const counts: Iterable<[string, number]> = source.isInternal
+      ? [[internalName(applicationId, source.topics[0]!), partitioning.sources.get(source)!]]
+      : facts.topicsOf(source);
+    for (const [name, partitions] of counts) topics.set(name, { source, partitions });
   }
-  const { number, operators, sources, stores } = subTopology;
+  const partitions = Math.max(0, ...[...topics.values()].map((topic) => topic.partitions));
   return { number, operators, sources, partitions, topics, stores };
 }
 
-function planTopics(applicationId: string, subTopologies: readonly PlannedSubTopology[]): InternalTopic[] {
-  const topics: InternalTopic[] = [];
-  const readers = new Map(
-    subTopologies.flatMap((subTopology) =>
-      subTopology.sources.flatMap(({ topics: names }) => names.map((name) => [name, subTopology])),
-    ),
-  );
+function planInternalTopics(
+  { id, graph }: StreamsDefinition,
+  subTopologies: readonly PlannedSubTopology[],
+  partitioning: Partitioning,
+): InternalTopic[] {
+  const topics = new Map<string, InternalTopic>();
+  const read = new Map(subTopologies.flatMap((subTopology) => [...subTopology.topics]));
   for (const { operators, partitions, stores } of subTopologies) {
     for (const { sink, label } of operators) {
       if (sink === null || sink.repartition === null) continue;
-      topics.push({
-        name: internalName(applicationId, topicNameOf(sink.repartition)),
-        kind: "repartition",
-        partitions: readers.get(sink.name!)!.partitions,
-        configs: { "cleanup.policy": "delete", "retention.ms": "-1", "segment.bytes": "52428800" },
-        reason: `${label}: brings records with the same key together`,
-      });
+      const name = internalName(id, sink.name!);
+      const reason = `${label}: brings records with the same key together`;
+      const count = read.get(name)!.partitions;
+      topics.set(name, { name, kind: "repartition", partitions: count, reason, store: null, layout: null });
     }
     for (const store of stores) {
       if (store.changelog !== "own") continue;
-      topics.push({
-        name: changelogName(applicationId, store)!,
-        kind: "changelog",
-        partitions,
-        configs: changelogConfigs(store),
-        reason: `keeps the entries of the store ${store.name}`,
-      });
+      const name = changelogName(id, store);
+      const layout = layoutOf(store, graph.storeWindows.get(store), partitioning.stores.get(store)!);
+      const reason = `backs up the store ${store.name}`;
+      topics.set(name, { name, kind: "changelog", partitions, reason, store, layout });
     }
   }
-  return [...new Map(topics.map((topic) => [topic.name, topic])).values()];
-}
-
-/**
- * Retention would go by the times of the records, and delete the windows of old data at once. So Streams
- * deletes what has expired by itself, which the policy "delete" allows.
- */
-function changelogConfigs({ kind }: StoreSpec): Record<string, string> {
-  if (kind === "table") return { "cleanup.policy": "compact" };
-  return { "cleanup.policy": "compact,delete", "retention.ms": "-1" };
+  return [...topics.values()];
 }

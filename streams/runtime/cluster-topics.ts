@@ -1,75 +1,157 @@
-// shell: the topics of an application in the cluster: checks those of the program, and creates and tidies up
-// the internal ones.
+// shell: prepares the cluster for an application: creates and configures its internal topics, and records
+// them in its manifest before any task runs.
 import type { AdminClient } from "../../client/admin/admin.ts";
-import { hasBrokerCode } from "../../client/errors.ts";
+import { asError } from "../../client/errors.ts";
 import type { StreamsDefinition } from "../dsl/definition.ts";
-import { StreamsError } from "../errors.ts";
-import { outsideTopics, type Plan, planFor } from "../plan/plan.ts";
+import { type ManifestEntry, manifestName } from "../plan/manifest.ts";
+import { outsideTopics, type Plan } from "../plan/plan.ts";
+import {
+  checkTopicSettings,
+  configsForCreation,
+  configsToChange,
+  defaultMessageBytes,
+  type InternalTopicSettings,
+  isCompacted,
+  messageBytesOf,
+  type TopicConfigs,
+} from "../plan/topic-configs.ts";
 import type { TopicLimits } from "./output-buffer.ts";
+import type { StreamsSettings } from "./run-options.ts";
+import { checkTopics, readConfigs, sourceTopicsOf, type TopicCheck, warningsFor } from "./topic-checks.ts";
+import {
+  type ClusterAccess,
+  createManifest,
+  ensureTopic,
+  isRefusal,
+  type TopicListings,
+  writeManifest,
+} from "./topic-owners.ts";
 
-/**
- * Plans the application for this cluster. Throws StreamsError WRONG_TOPIC if topics of the program do not
- * fit.
- */
-export async function planForCluster(admin: AdminClient, app: StreamsDefinition): Promise<Plan> {
-  const topics = await admin.listTopics({ internal: true });
-  const counts = new Map(topics.map(({ name, partitions }) => [name, partitions]));
-  const plan = planFor(app, counts);
-  const missing = outsideTopics(app).written.filter((name) => !counts.has(name));
-  if (missing.length > 0) {
-    const text = `${app.id} writes to ${missing.join(", ")}, which the cluster does not have`;
-    throw new StreamsError("WRONG_TOPIC", `${text}; create it with: ottla topic create ${missing[0]}`);
-  }
-  for (const { name, partitions } of plan.internalTopics) {
-    const count = counts.get(name);
-    if (count === undefined || count === partitions) continue;
-    const text = `the internal topic ${name} has ${count} partitions, not ${partitions} as needed`;
-    const advice = "since its topics or operators have changed; begin anew with: ottla streams reset";
-    throw new StreamsError("CHANGED_TOPOLOGY", `${text} ${advice} ${app.id}`);
-  }
-  return plan;
+export interface TopicDeps extends ClusterAccess {
+  readonly app: StreamsDefinition;
+  readonly settings: InternalTopicSettings &
+    Pick<StreamsSettings, "replicationFactor" | "onError" | "metadataMaxAgeMs">;
 }
 
-export async function createInternalTopics(
-  admin: AdminClient,
-  { internalTopics }: Plan,
-  replicationFactor: number,
-): Promise<void> {
-  const known = new Set((await admin.listTopics({ internal: true })).map(({ name }) => name));
-  const missing = internalTopics.filter(({ name }) => !known.has(name));
+export interface PreparedTopics {
+  readonly plan: Plan;
+  /** The topics of the cluster as the plan assumes them. */
+  readonly topics: TopicListings;
+  /** Of the output topics that the topology names, and of the internal topics. */
+  readonly limits: ReadonlyMap<string, TopicLimits>;
+}
+
+type PassedCheck = TopicCheck & { readonly plan: Plan };
+
+/** Throws a StreamsError if the application cannot run on this cluster. Instances may call it concurrently. */
+export async function prepareTopics(deps: TopicDeps): Promise<PreparedTopics> {
+  const { env, admin, app, settings } = deps;
+  checkTopicSettings(settings);
+  let check = await checkOrThrow(deps);
+  const sources = sourceTopicsOf(app, check.plan);
+  const external = await readConfigs(admin, [...sources, ...outsideTopics(app).written]);
+  const sourceBytes = Math.max(
+    defaultMessageBytes,
+    ...sources.map((name) => messageBytesOf(external.get(name))),
+  );
+  // Another instance may have created a topic first, with another partition count.
+  while (await createMissing(deps, check, sourceBytes)) check = await checkOrThrow(deps);
+  await updateManifest(deps, check);
+  const { plan, topics } = check;
+  const configs = new Map([...external, ...(await updateConfigs(deps, plan, sourceBytes))]);
+  for (const warning of warningsFor(app, plan, configs)) env.log.warn({ application: app.id }, warning);
+  const written = [...outsideTopics(app).written, ...plan.internalTopics.map(({ name }) => name)];
+  return { plan, topics, limits: new Map(written.map((name) => [name, limitsFrom(configs.get(name))])) };
+}
+
+async function checkOrThrow(deps: TopicDeps): Promise<PassedCheck> {
+  const check = await checkTopics(deps, deps.app, deps.settings.onError);
+  if (check.problems.length > 0) throw check.problems[0];
+  return { ...check, plan: check.plan! };
+}
+
+/** Returns false if no topic was missing. */
+async function createMissing(
+  { admin, settings }: TopicDeps,
+  { plan, topics }: PassedCheck,
+  sourceBytes: number,
+): Promise<boolean> {
+  const { replicationFactor } = settings;
+  const missing = plan.internalTopics.filter(({ name }) => !topics.has(name));
   await Promise.all(
-    missing.map(async ({ name, partitions, configs }) => {
-      try {
-        await admin.createTopics([{ name, partitions, configs, replicationFactor }]);
-      } catch (error) {
-        // Another instance was faster.
-        if (!hasBrokerCode(error, "TOPIC_ALREADY_EXISTS")) throw error;
-      }
-      await admin.waitForTopic(name);
+    missing.map((topic) => {
+      const configs = configsForCreation(topic, settings, sourceBytes);
+      return ensureTopic(admin, {
+        name: topic.name,
+        partitions: topic.partitions,
+        replicationFactor,
+        configs,
+      });
     }),
   );
+  return missing.length > 0;
 }
 
-const defaults: TopicLimits = { recordBytesMax: 1_000_000, needsKey: false };
+/** Entries of unused topics stay for as long as the topics exist, so that a reset can delete them. */
+async function updateManifest(deps: TopicDeps, { plan, topics, traces }: PassedCheck): Promise<void> {
+  const { env, admin, app, settings } = deps;
+  const recorded = traces.manifest.topics;
+  const changes = new Map<string, ManifestEntry | null>();
+  for (const [name, { topicId }] of recorded)
+    if (topics.get(name)?.topicId !== topicId) changes.set(name, null);
+  for (const { name, layout } of plan.internalTopics) {
+    const entry = { topicId: topics.get(name)!.topicId, layout };
+    if (JSON.stringify(entry) !== JSON.stringify(recorded.get(name))) changes.set(name, entry);
+  }
+  if (changes.size === 0) return;
+  try {
+    if (!topics.has(manifestName(app.id))) await createManifest(admin, app.id, settings.replicationFactor);
+    await writeManifest(deps, app.id, [...changes]);
+  } catch (error) {
+    if (!isRefusal(error)) throw error;
+    const text = `${manifestName(app.id)} cannot be written, so changed stores and deleted topics go unnoticed at start`;
+    env.log.warn({ application: app.id, reason: asError(error).message }, text);
+  }
+}
 
-/** What the topics accept that it writes to. Where the cluster does not say it, Kafka's defaults. */
+/** Returns the resulting configuration of each internal topic. */
+async function updateConfigs(
+  { env, admin, settings }: TopicDeps,
+  { internalTopics }: Plan,
+  sourceBytes: number,
+): Promise<Map<string, TopicConfigs>> {
+  const configs = await readConfigs(
+    admin,
+    internalTopics.map(({ name }) => name),
+  );
+  await Promise.all(
+    internalTopics.map(async (topic) => {
+      const { name } = topic;
+      const current = configs.get(name) ?? {};
+      const set = configsToChange(topic, settings, sourceBytes, current);
+      if (Object.keys(set).length === 0) return;
+      try {
+        await admin.alterConfigs([{ subject: { type: "topic", name }, set }]);
+        configs.set(name, { ...current, ...set });
+      } catch (error) {
+        if (!isRefusal(error)) throw error;
+        const facts = { topic: name, configs: JSON.stringify(set), reason: asError(error).message };
+        env.log.warn(facts, "the configuration of an internal topic cannot be updated");
+      }
+    }),
+  );
+  return configs;
+}
+
+function limitsFrom(configs: TopicConfigs | undefined): TopicLimits {
+  return { recordBytesMax: messageBytesOf(configs), needsKey: isCompacted(configs) };
+}
+
+/** What these topics accept. Kafka's defaults apply where the cluster does not report it. */
 export async function findTopicLimits(
   admin: AdminClient,
   topics: readonly string[],
 ): Promise<(topic: string) => TopicLimits> {
-  const found = new Map<string, TopicLimits>();
-  await Promise.all(
-    topics.map(async (name) => {
-      const described = await admin.describeConfigs([{ type: "topic", name }]).catch(() => []);
-      const configs = new Map(
-        described.flatMap(({ configs: all }) => all.map((one) => [one.name, one.value])),
-      );
-      const bytes = Number(configs.get("max.message.bytes") ?? Number.NaN);
-      found.set(name, {
-        recordBytesMax: bytes > 0 ? Math.min(bytes, defaults.recordBytesMax) : defaults.recordBytesMax,
-        needsKey: (configs.get("cleanup.policy") ?? "").includes("compact"),
-      });
-    }),
-  );
-  return (topic) => found.get(topic) ?? defaults;
+  const configs = await readConfigs(admin, topics);
+  return (topic) => limitsFrom(configs.get(topic));
 }

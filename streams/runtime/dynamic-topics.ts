@@ -26,12 +26,14 @@ export class RefusedOutputError extends Error {
 export class DynamicTopics {
   readonly #clock: Clock;
   readonly #admin: AdminClient;
+  readonly #matchesPattern: (topic: string) => boolean;
   readonly #limits = new Map<string, TopicLimits>();
   readonly #missing = new Set<string>();
   readonly #unverified = new Set<string>();
   #refreshAtMs = 0;
 
-  constructor(clock: Clock, admin: AdminClient) {
+  constructor(clock: Clock, admin: AdminClient, matchesPattern: (topic: string) => boolean) {
+    this.#matchesPattern = matchesPattern;
     this.#clock = clock;
     this.#admin = admin;
   }
@@ -50,6 +52,8 @@ export class DynamicTopics {
   #refusalOf(topic: string, record: OutputRecord): string | null {
     const limits = this.#limits.get(topic);
     if (limits !== undefined) return refusalOf(limits, record);
+    if (this.#matchesPattern(topic))
+      return "the application reads this topic by pattern and would process its own output; narrow it";
     if (!this.#missing.has(topic)) return null;
     return `the topic ${quote(topic)} does not exist; create it, or correct the function given to to()`;
   }

@@ -1,14 +1,14 @@
 // shell: creates the consumer with which an instance joins its application's group.
 import type { ClientEnv } from "../../base/ports/env.ts";
 import { ConsumerClient } from "../../client/consumer/consumer.ts";
+import type { ConsumerOptions } from "../../client/consumer/consumer-options.ts";
 import type { ConnectionOptions } from "../../client/options/connection-options.ts";
 import type { TopicPartition } from "../../client/topic-partition.ts";
+import type { RawTopic } from "../../client/topics/topic.ts";
 import type { StreamsDefinition } from "../dsl/definition.ts";
 import { describeOperators } from "../plan/picture.ts";
 import type { Plan } from "../plan/plan.ts";
 import { type MemberOrders, viewOf } from "./member-data.ts";
-import type { ConsumerOptions } from "../../client/consumer/consumer-options.ts";
-import type { RawTopic } from "../../client/topics/topic.ts";
 import type { StreamsSettings } from "./run-options.ts";
 import type { StateFolder } from "./state-folder.ts";
 import { tasksAssignor } from "./tasks-assignor.ts";

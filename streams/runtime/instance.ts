@@ -17,22 +17,25 @@ import type { ConnectionOptions } from "../../client/options/connection-options.
 import { WakeSignal } from "../../client/wake-signal.ts";
 import type { StreamsDefinition } from "../dsl/definition.ts";
 import { StreamsError } from "../errors.ts";
-import { outsideTopics, type Plan } from "../plan/plan.ts";
+import type { Plan } from "../plan/plan.ts";
 import type { StateDisk, StateDisks } from "../state/state-disk.ts";
 import type { DroppedRecords } from "../task/dropped-records.ts";
 import type { ReaderDeps } from "./changelog-reader.ts";
 import { type PreparedTopics, prepareTopics, type TopicDeps } from "./cluster-topics.ts";
-import { watchTopics } from "./topic-watcher.ts";
 import { DropLog } from "./drop-log.ts";
 import { GlobalTables } from "./global-tables.ts";
 import type { MemberOrders } from "./member-data.ts";
 import { Reporter } from "./reporter.ts";
 import { isolationOf, type StreamsSettings } from "./run-options.ts";
-import { Session, type SessionDeps } from "./session.ts";
+import { Session } from "./session.ts";
 import { StateFolder } from "./state-folder.ts";
 import type { TaskSlot } from "./task-slot.ts";
+import { watchTopics } from "./topic-watcher.ts";
 
-type PlannedTopics = Pick<SessionDeps, "plan" | "limits">;
+interface StartedSession {
+  readonly session: Session;
+  readonly topics: PreparedTopics;
+}
 
 export class StreamsInstance {
   readonly globals: GlobalTables;
@@ -145,26 +148,35 @@ export class StreamsInstance {
   }
 
   async #runSessions(folder: StateFolder, onStarted: () => void): Promise<void> {
-    const topics = await this.#prepareTopics();
+    const topics = await prepareTopics(this.#topicDeps);
     await this.globals.start();
-    let session: Session | null = await this.#startSession(folder, topics);
+    let session: StartedSession | null = await this.#startSession(folder, topics);
     onStarted();
     while (session !== null) {
-      await session.run();
+      await this.#runSession(session);
       session = await this.#nextSession(folder);
     }
   }
 
-  async #prepareTopics(): Promise<PlannedTopics> {
-    const { admin } = this.#reader;
-    const plan = await planForCluster(admin, this.#app);
-    await createInternalTopics(admin, plan, this.#settings.replicationFactor);
-    const names = [...outsideTopics(this.#app).written, ...plan.internalTopics.map(({ name }) => name)];
-    const limitsOf = await findTopicLimits(admin, names);
-    return { plan, limits: new Map(names.map((name) => [name, limitsOf(name)])) };
+  get #topicDeps(): TopicDeps {
+    const { env, admin, connection } = this.#reader;
+    return { env, admin, connection, app: this.#app, settings: this.#settings };
   }
 
-  async #startSession(folder: StateFolder, topics: PlannedTopics): Promise<Session> {
+  async #runSession({ session, topics }: StartedSession): Promise<void> {
+    const watching = new AbortController();
+    watchTopics(this.#topicDeps, topics, watching.signal).then(
+      () => watching.signal.aborted || session.replan(),
+      (error: unknown) => session.fail(asError(error)),
+    );
+    try {
+      await session.run();
+    } finally {
+      watching.abort();
+    }
+  }
+
+  async #startSession(folder: StateFolder, topics: PreparedTopics): Promise<StartedSession> {
     const session = new Session({
       env: this.#env,
       app: this.#app,
@@ -175,24 +187,25 @@ export class StreamsInstance {
       drops: this.#drops,
       globals: this.globals,
       folder,
-      ...topics,
+      plan: topics.plan,
+      limits: topics.limits,
     });
     this.#session = session;
     if (this.#failure !== null) session.fail(this.#failure);
     if (this.#isStopping) session.stop();
     await session.start();
-    return session;
+    return { session, topics };
   }
 
   /**
    * Null once the instance is stopped. Unlike the first start, it waits for a cluster that is unavailable.
    */
-  async #nextSession(folder: StateFolder): Promise<Session | null> {
+  async #nextSession(folder: StateFolder): Promise<StartedSession | null> {
     const { clock, log, random } = this.#env;
     const backoff = new Backoff({ baseMs: 100, maxMs: 5_000 }, random);
     while (!this.#isStopping) {
       try {
-        return await this.#startSession(folder, await this.#prepareTopics());
+        return await this.#startSession(folder, await prepareTopics(this.#topicDeps));
       } catch (error) {
         if (!isRetriable(error)) throw error;
         const facts = { application: this.#app.id, reason: asError(error).message };

@@ -48,7 +48,7 @@ export class Membership {
       onJoin: () => {
         this.#target = null;
       },
-      onOrders: (orders: MemberOrders, partitions: readonly TopicPartition[] = []) => {
+      onOrders: (orders: MemberOrders, partitions: readonly TopicPartition[]) => {
         this.orders = orders;
         this.#target = topicPartitionKeys(partitions);
         wake();
@@ -59,8 +59,8 @@ export class Membership {
   }
 
   async join(): Promise<void> {
-    // A group cannot be joined without topics, but a pattern need not have a match yet.
-    await this.consumer.subscribe(this.#topics.length > 0 ? this.#topics : /$^/);
+    // A pattern source need not have a match yet. An empty list is refused, so this matches no name.
+    await this.consumer.subscribe(this.#topics.length > 0 ? this.#topics : /^$/);
   }
 
   #enqueue(change: GroupChange): void {

@@ -2,7 +2,8 @@
 // Some of it can be sent only after a request to the cluster, which `prepare` makes.
 import type { ClientEnv } from "../../base/ports/env.ts";
 import type { AdminClient } from "../../client/admin/admin.ts";
-import { internalName, type Plan } from "../plan/plan.ts";
+import type { StreamsDefinition } from "../dsl/definition.ts";
+import { internalName, matchPatterns, type Plan } from "../plan/plan.ts";
 import type { UndoLog } from "../state/undo-log.ts";
 import type { FailedRecord } from "../task/task.ts";
 import type { OutputRecord, OutputTopic } from "../topology/operator.ts";
@@ -23,6 +24,7 @@ const unlimited: TopicLimits = { recordBytesMax: Number.POSITIVE_INFINITY, needs
 interface OutboxDeps {
   readonly env: ClientEnv;
   readonly admin: AdminClient;
+  readonly app: StreamsDefinition;
   readonly settings: StreamsSettings;
   readonly plan: Plan;
   /** Of all topics but those that are chosen per record. */
@@ -37,10 +39,14 @@ export class Outbox {
   #ready: TopicOutput[] = [];
   #bytes = 0;
 
-  constructor({ env, admin, settings, plan, limits }: OutboxDeps) {
+  constructor({ env, admin, app, settings, plan, limits }: OutboxDeps) {
     this.#limits = limits;
     this.#letters = new DeadLetters({ clock: env.clock, admin, settings });
-    this.#dynamic = new DynamicTopics(env.clock, admin);
+    this.#dynamic = new DynamicTopics(
+      env.clock,
+      admin,
+      (topic) => [...matchPatterns(app, [topic], settings.onError).values()].flat().length > 0,
+    );
     this.buffer = new OutputBuffer({
       nameOf: ({ name, isInternal }) => (isInternal ? internalName(plan.applicationId, name) : name),
       limitsOf: (topic) => limits.get(topic) ?? unlimited,

@@ -63,7 +63,10 @@ export function tasksAssignor(plan: Plan, ports: AssignorPorts): Assignor {
       for (const [{ id, info }, tasks] of active) {
         if (info.endpoint !== null) for (const task of tasks) endpoints[task.name] = info.endpoint;
         const free = tasks.filter((task) => !mustBeRevokedFirst(task, id, question.members));
-        assigned.set(id, free.flatMap(({ partitions }) => partitions));
+        assigned.set(
+          id,
+          free.flatMap(({ partitions }) => partitions),
+        );
       }
       return assigned;
     },
@@ -94,10 +97,17 @@ function candidateOf(
     const countOf = (topic: string): number => info.partitions?.[topic] ?? topics.get(topic)?.partitions ?? 0;
     const width = Math.max(0, ...names.map(countOf));
     for (let partition = 0; partition < width; partition++) {
-      const partitions = names.filter((topic) => partition < countOf(topic)).map((topic) => ({ topic, partition }));
+      const partitions = names
+        .filter((topic) => partition < countOf(topic))
+        .map((topic) => ({ topic, partition }));
       // A task waits until all its topics exist.
       if (partitions.some(({ topic }) => partition >= (partitionCounts.get(topic) ?? 0))) continue;
-      const task = { name: `${number}_${partition}`, subTopology: number, partitions, hasStores: stores.length > 0 };
+      const task = {
+        name: `${number}_${partition}`,
+        subTopology: number,
+        partitions,
+        hasStores: stores.length > 0,
+      };
       known.set(task.name, task);
     }
   }
@@ -120,7 +130,10 @@ function assignKnownTasks(
   }));
   const assignment = assignTasks([...common], instances, copies);
   const active = new Map(
-    candidates.map((each) => [each, assignment.tasks.get(each.id)!.map((task) => each.known.get(task.name)!)]),
+    candidates.map((each) => [
+      each,
+      assignment.tasks.get(each.id)!.map((task) => each.known.get(task.name)!),
+    ]),
   );
   for (const task of all.filter((each) => !common.has(each))) {
     const able = candidates
@@ -136,7 +149,11 @@ function assignKnownTasks(
  * True if another member has one of the task's partitions, or its new owner has only some of them. Leaving
  * the task out revokes them, which triggers another rebalance.
  */
-function mustBeRevokedFirst(task: TaskToAssign, ownerId: string, members: readonly AssignorMember[]): boolean {
+function mustBeRevokedFirst(
+  task: TaskToAssign,
+  ownerId: string,
+  members: readonly AssignorMember[],
+): boolean {
   const keys = topicPartitionKeys(task.partitions);
   return members.some(({ memberId, ownedPartitions }) => {
     const held = ownedPartitions.filter((partition) => keys.has(topicPartitionKey(partition))).length;

@@ -6,6 +6,7 @@ import type { StreamsDefinition } from "../dsl/definition.ts";
 import type { Table, TopicFor } from "../dsl/streams-and-tables.ts";
 import { StepError, StreamsError } from "../errors.ts";
 import type { Windowed } from "../operators/windows.ts";
+import { matchPatterns } from "../plan/plan.ts";
 import { encodeKey, type Queryable, type QueryTarget, resolveTarget } from "../queries/query-target.ts";
 import { type RangeOptions, RangeQuery, type WindowRangeOptions } from "../queries/range-query.ts";
 import { globalStores, TaskReader } from "../queries/task-reader.ts";
@@ -105,6 +106,8 @@ export class StreamsDriver {
   /** The committed stream times, by task and by topic. */
   readonly #taskTimes = new Map<string, ReadonlyMap<string, number>>();
   readonly #topicTimes = new Map<string, number>();
+  /** The topics that tests have sent records to, by the source whose pattern they match. */
+  readonly #matches = new Map<SourceSpec, string[]>();
   readonly #globalTables = new Map<string, TableStore>();
   readonly #deadLetters: FailedRecord[] = [];
   #committedLetters = 0;
@@ -139,7 +142,8 @@ export class StreamsDriver {
         },
         this.#ports(),
       );
-      for (const source of sources) for (const topic of source.topics) this.#addQueue(task, source, topic);
+      for (const source of sources)
+        for (const topic of this.#matches.get(source) ?? source.topics) this.#addQueue(task, source, topic);
       return task;
     });
   }
@@ -203,6 +207,7 @@ export class StreamsDriver {
    */
   add<Key, Value>(topic: TopicFor<Key, Value>, input: DriverInput<NoInfer<Key>, NoInfer<Value>>): void {
     const { key, value, timestamp = this.#nowMs, headers = [] } = input;
+    this.#subscribeIfMatched(topic.name);
     if (!this.#isRead(topic.name))
       throw new StreamsError("WRONG_TOPIC", `pipe: the application does not read the topic ${topic.name}`);
     const encoded = {
@@ -210,6 +215,18 @@ export class StreamsDriver {
       value: value === null ? null : topic.value.encode(value),
     };
     this.#deliver(topic.name, this.#topics.append(topic.name, { ...encoded, timestamp, headers }, "test"));
+  }
+
+  #subscribeIfMatched(topic: string): void {
+    for (const [source, names] of matchPatterns(this.#app, [topic], this.#options.onError)) {
+      const known = this.#matches.get(source) ?? [];
+      if (names.length === 0 || known.includes(topic)) continue;
+      this.#matches.set(source, [...known, topic]);
+      const index = this.#app.graph.topology
+        .subTopologies()
+        .findIndex(({ sources }) => sources.includes(source));
+      this.#addQueue(this.#tasks[index]!, source, topic);
+    }
   }
 
   #isRead(topic: string): boolean {

@@ -1,0 +1,180 @@
+// shell: resets an application: deletes its committed offsets and the internal topics that provably belong to
+// it. The manifest is marked first and deleted last, so an interrupted reset can be repeated, and no instance
+// starts on what is left in between.
+import type { AdminClient } from "../../client/admin/admin.ts";
+import { hasBrokerCode, hasClientCode } from "../../client/errors.ts";
+import { isApplicationId } from "../dsl/definition.ts";
+import { StreamsError } from "../errors.ts";
+import { type ManifestEntry, manifestName, resetKey } from "../plan/manifest.ts";
+import { internalName } from "../plan/plan.ts";
+import {
+  type ClusterAccess,
+  createManifest,
+  findOwnership,
+  isRecorded,
+  listTopics,
+  readTraces,
+  writeManifest,
+} from "../runtime/topic-owners.ts";
+import type { StateDisks } from "../state/state-disk.ts";
+import { progressRange, readProgressKey } from "../state/state-keys.ts";
+
+export interface KeptTopic {
+  readonly name: string;
+  /** The other applications that use it. Empty if its owner is unknown. */
+  readonly usedBy: readonly string[];
+}
+
+export interface ResetPlan {
+  readonly application: string;
+  /** The internal topics to delete. */
+  readonly topics: readonly string[];
+  /** Topics that are named like internal topics of the application, but are not provably its alone. */
+  readonly kept: readonly KeptTopic[];
+  /** Source topics whose committed offsets are deleted. */
+  readonly readAgain: readonly string[];
+  /** What the manifest holds during the reset. Null if the application needs none. */
+  readonly manifest: {
+    readonly entries: ReadonlyMap<string, ManifestEntry>;
+    /** Null if the topic exists. */
+    readonly replicationFactor: number | null;
+  } | null;
+}
+
+/** Throws StreamsError INVALID_OPTION. With a state folder, the name becomes part of a path to delete. */
+export function checkResetName(application: string, hasFolder: boolean): void {
+  if (!isApplicationId(application)) {
+    const text = `reset: ${JSON.stringify(application)} is not an application id`;
+    const advice = "an id has 1 to 120 letters, digits, dots, dashes or underscores";
+    throw new StreamsError("INVALID_OPTION", `${text}; ${advice}`);
+  }
+  if (!hasFolder || (application !== "." && application !== "..")) return;
+  const text = `reset: the application "${application}" has no folder of its own inside the state folder`;
+  throw new StreamsError("INVALID_OPTION", `${text}; leave out --state, and delete its state yourself`);
+}
+
+/** The names of the stores in the folders of stopped instances. Folders that cannot be opened are skipped. */
+export async function storesIn(disks: StateDisks, folders: readonly string[]): Promise<string[]> {
+  const stores: string[] = [];
+  for (const folder of folders) {
+    const disk = await disks.open(folder).catch(() => null);
+    if (disk === null) continue;
+    try {
+      for await (const entries of disk.entries(...progressRange))
+        for (const [key] of entries) stores.push(readProgressKey(key).store);
+    } finally {
+      await disk.close();
+    }
+  }
+  return stores;
+}
+
+/**
+ * `readLocalStores` returns the stores in the application's state folder. They prove the ownership of
+ * changelogs for an application without a manifest. Throws StreamsError STATE_UNUSABLE while instances run.
+ */
+export async function planApplicationReset(
+  access: ClusterAccess,
+  application: string,
+  readLocalStores: () => Promise<readonly string[]> = () => Promise.resolve([]),
+): Promise<ResetPlan> {
+  await checkStopped(access.admin, application);
+  const listed = await listTopics(access.admin);
+  const traces = await readTraces(access, application, listed);
+  const recorded = traces.manifest.topics;
+  const isIncomplete =
+    traces.offsets.length > 0 && [...recorded.values()].every(({ isLeftover }) => isLeftover);
+  const hasLeftovers = [...recorded.values()].some(({ isLeftover }) => isLeftover);
+  const localStores = isIncomplete || hasLeftovers ? await readLocalStores() : [];
+  const localChangelogs = new Set(
+    localStores.map((store) => internalName(application, `${store}-changelog`)),
+  );
+  const topics: string[] = [];
+  const kept: KeptTopic[] = [];
+  const entries = new Map<string, ManifestEntry>();
+  for (const { topic, isOwn, others } of await findOwnership(access, traces, listed)) {
+    const { name, topicId } = topic;
+    const mayBeOwn = isIncomplete || recorded.get(name)?.topicId === topicId;
+    if (others.length === 0 && (isOwn || (mayBeOwn && localChangelogs.has(name)))) {
+      topics.push(name);
+      entries.set(name, isRecorded(traces, topic) ? recorded.get(name)! : { topicId, layout: null });
+      continue;
+    }
+    kept.push({ name, usedBy: others });
+    // Reprocessing the input on top of its old state would count everything twice.
+    if (others.length === 0 && mayBeOwn) entries.set(name, { topicId, layout: null, isLeftover: true });
+  }
+  const read = new Set(traces.offsets.map(({ topic }) => topic));
+  const exists = listed.has(manifestName(application));
+  const replicationFactor = exists
+    ? null
+    : Math.max(1, ...[...entries.keys()].map((name) => listed.get(name)!.replicationFactor));
+  return {
+    application,
+    topics,
+    kept,
+    readAgain: [...read].filter((name) => !topics.includes(name)).sort(),
+    manifest: exists || entries.size > 0 ? { entries, replicationFactor } : null,
+  };
+}
+
+async function checkStopped(admin: AdminClient, application: string): Promise<void> {
+  const groups = await admin.describeGroups([application]).catch((error: unknown) => {
+    if (hasBrokerCode(error, "GROUP_ID_NOT_FOUND")) return [];
+    throw error;
+  });
+  const count = groups[0]?.members.length ?? 0;
+  if (count === 0) return;
+  const text = `${application}: ${count === 1 ? "1 instance is" : `${count} instances are`} running`;
+  throw new StreamsError(
+    "STATE_UNUSABLE",
+    `${text}; stop all instances, or wait until their sessions expire`,
+  );
+}
+
+/** `deleteLocalState` is called once the offsets are gone, before the reset counts as complete. */
+export async function resetApplication(
+  access: ClusterAccess,
+  { application, topics, manifest }: ResetPlan,
+  deleteLocalState: () => void = () => {},
+): Promise<void> {
+  const { admin } = access;
+  if (manifest === null) {
+    await deleteGroup(admin, application);
+    return deleteLocalState();
+  }
+  const { entries, replicationFactor } = manifest;
+  await checkStopped(admin, application);
+  if (replicationFactor !== null) await createManifest(admin, application, replicationFactor);
+  // The entries preserve the proof of ownership that is about to be deleted with the group.
+  await writeManifest(access, application, [[resetKey, {}], ...entries]);
+  await deleteGroup(admin, application);
+  await Promise.all(topics.map((name) => deleteTopic(admin, name)));
+  deleteLocalState();
+  // This fails, and the mark stays, if an instance that was already starting has joined in the meantime.
+  await deleteGroup(admin, application);
+  if (entries.size === topics.length) return await deleteTopic(admin, manifestName(application));
+  const recorded = (await readTraces(access, application, await listTopics(admin))).manifest.topics;
+  const obsolete = [...recorded.keys()].filter((name) => entries.get(name)?.isLeftover !== true);
+  await writeManifest(
+    access,
+    application,
+    [...obsolete, resetKey].map((key) => [key, null]),
+  );
+}
+
+async function deleteGroup(admin: AdminClient, application: string): Promise<void> {
+  try {
+    await admin.deleteGroups([application]);
+  } catch (error) {
+    if (!hasBrokerCode(error, "GROUP_ID_NOT_FOUND")) throw error;
+  }
+}
+
+async function deleteTopic(admin: AdminClient, name: string): Promise<void> {
+  try {
+    await admin.deleteTopics([name]);
+  } catch (error) {
+    if (!hasClientCode(error, "UNKNOWN_TOPIC")) throw error;
+  }
+}

@@ -1,0 +1,117 @@
+// core: the configuration of internal topics, and the settings with which they would lose data.
+import { StreamsError } from "../errors.ts";
+import type { InternalTopic } from "./plan.ts";
+
+export type TopicConfigs = Readonly<Record<string, string>>;
+
+export interface InternalTopicSettings {
+  readonly maxRecordBytes: number | null;
+  readonly changelogConfigs: TopicConfigs;
+  readonly repartitionConfigs: TopicConfigs;
+}
+
+/** Kafka's default for `max.message.bytes`. */
+export const defaultMessageBytes = 1_048_588;
+/** A record can grow on its way into an internal topic: it gets a new key, headers or a timestamp. */
+const headroomBytes = 65_536;
+
+/** The only values with which nothing is lost, and what any other value would do. */
+const requiredValues: Readonly<Record<string, readonly [value: string, otherwise: string]>> = {
+  "retention.ms": ["-1", "the broker would delete records that are still needed"],
+  "retention.bytes": ["-1", "the broker would delete records that are still needed"],
+  "message.timestamp.type": ["CreateTime", "the broker would overwrite the event time of each record"],
+  "unclean.leader.election.enable": ["false", "a failover could lose committed records"],
+};
+
+/** Throws StreamsError INVALID_OPTION. */
+export function checkTopicSettings(settings: InternalTopicSettings): void {
+  for (const option of ["changelogConfigs", "repartitionConfigs"] as const) {
+    for (const [name, value] of Object.entries(settings[option])) {
+      const text = `${option}: ${name} is ${JSON.stringify(value)}`;
+      if (name === "cleanup.policy") {
+        const reason = "Streams sets the policy that each internal topic needs";
+        throw new StreamsError("INVALID_OPTION", `${text}; leave it out: ${reason}`);
+      }
+      if (!Object.hasOwn(requiredValues, name)) continue;
+      const [required, otherwise] = requiredValues[name]!;
+      if (String(value) === required) continue;
+      throw new StreamsError("INVALID_OPTION", `${text}; it must be ${required}, or ${otherwise}`);
+    }
+  }
+}
+
+/**
+ * Streams deletes processed records and expired windows itself, which needs the policy "delete". Retention is
+ * off: it goes by record timestamps, so it would delete historical data at once.
+ */
+function cleanupPolicyOf({ store }: InternalTopic): string {
+  if (store === null) return "delete";
+  return store.kind === "table" ? "compact" : "compact,delete";
+}
+
+/**
+ * The settings that Streams maintains on an internal topic for as long as it is in use. `neededBytes` is the
+ * largest `max.message.bytes` among the source topics and the topic itself.
+ */
+function maintainedConfigs(
+  topic: InternalTopic,
+  settings: InternalTopicSettings,
+  neededBytes: number,
+): TopicConfigs {
+  const given = topic.kind === "changelog" ? settings.changelogConfigs : settings.repartitionConfigs;
+  return {
+    "message.timestamp.type": "CreateTime",
+    "max.message.bytes": String(settings.maxRecordBytes ?? neededBytes),
+    ...Object.fromEntries(Object.entries(given).map(([name, value]) => [name, String(value)])),
+  };
+}
+
+/** `sourceBytes` is the largest `max.message.bytes` among the source topics. */
+export function configsForCreation(
+  topic: InternalTopic,
+  settings: InternalTopicSettings,
+  sourceBytes: number,
+): TopicConfigs {
+  const policy = cleanupPolicyOf(topic);
+  return {
+    "cleanup.policy": policy,
+    ...(policy === "compact" ? {} : { "retention.ms": "-1", "retention.bytes": "-1" }),
+    ...(topic.kind === "repartition" ? { "segment.bytes": repartitionSegmentBytes } : {}),
+    ...maintainedConfigs(topic, settings, sourceBytes + headroomBytes),
+  };
+}
+
+/** Small segments free the space of processed records soon. */
+export const repartitionSegmentBytes = "52428800";
+
+/** The settings to change on an existing topic. `max.message.bytes` is lowered only on request. */
+export function configsToChange(
+  topic: InternalTopic,
+  settings: InternalTopicSettings,
+  sourceBytes: number,
+  current: TopicConfigs,
+): TopicConfigs {
+  const neededBytes = Math.max(sourceBytes + headroomBytes, messageBytesOf(current));
+  const wanted = Object.entries(maintainedConfigs(topic, settings, neededBytes));
+  return Object.fromEntries(wanted.filter(([name, value]) => current[name] !== value));
+}
+
+export function messageBytesOf(configs: TopicConfigs | undefined): number {
+  const bytes = Number(configs?.["max.message.bytes"]);
+  return bytes > 0 ? bytes : defaultMessageBytes;
+}
+
+export function isCompacted(configs: TopicConfigs | undefined): boolean {
+  return configs?.["cleanup.policy"]?.includes("compact") === true;
+}
+
+/** Returns a warning if an existing internal topic has been configured so that it can lose data. */
+export function retentionWarning(topic: InternalTopic, current: TopicConfigs): string | null {
+  const policy = current["cleanup.policy"] ?? "";
+  const fixes = ["retention.ms", "retention.bytes"].flatMap((name) =>
+    policy.includes("delete") && (current[name] ?? "-1") !== "-1" ? [`${name}=-1`] : [],
+  );
+  if (topic.kind === "repartition" && isCompacted(current)) fixes.push("cleanup.policy=delete");
+  if (fixes.length === 0) return null;
+  return `the broker can delete records of ${topic.name} that are still needed; set ${fixes.join(" and ")} on it`;
+}

@@ -1,0 +1,223 @@
+// shell: compares what an application needs with what the cluster has. It changes nothing, so `plan` reports
+// exactly the problems that would prevent a start.
+import type { AdminClient } from "../../client/admin/admin.ts";
+import { hasClientCode, isRetriable } from "../../client/errors.ts";
+import type { FailurePolicy } from "../../client/run/failure-policy.ts";
+import type { StreamsDefinition } from "../dsl/definition.ts";
+import { StreamsError } from "../errors.ts";
+import { layoutChanges } from "../plan/manifest.ts";
+import { type InternalTopic, outsideTopics, type Plan, planFor } from "../plan/plan.ts";
+import { isCompacted, retentionWarning, type TopicConfigs } from "../plan/topic-configs.ts";
+import {
+  type ClusterAccess,
+  claims,
+  isDeleted,
+  isRecorded,
+  isUnrecorded,
+  listTopics,
+  readRivals,
+  readTraces,
+  rivalsFor,
+  type TopicListings,
+  type Traces,
+} from "./topic-owners.ts";
+
+export interface TopicCheck {
+  /** Null if the problems leave no plan. */
+  readonly plan: Plan | null;
+  readonly topics: TopicListings;
+  readonly traces: Traces;
+  readonly problems: readonly StreamsError[];
+}
+
+export async function checkTopics(
+  access: ClusterAccess,
+  app: StreamsDefinition,
+  onError: FailurePolicy | null,
+): Promise<TopicCheck> {
+  const listed = await listTopics(access.admin);
+  const traces = await readTraces(access, app.id, listed);
+  const topics = await refreshIfStale(access.admin, listed, traces);
+  const problems: StreamsError[] = [];
+  let plan: Plan | null = null;
+  try {
+    plan = planFor(app, partitionCountsOf(topics), onError);
+  } catch (error) {
+    if (!(error instanceof StreamsError)) throw error;
+    problems.push(error);
+  }
+  for (const name of outsideTopics(app).written.filter((each) => !topics.has(each))) {
+    const text = `${app.id} writes to ${name}, which the cluster does not have`;
+    problems.push(new StreamsError("WRONG_TOPIC", `${text}; create it with: ottla topic create ${name}`));
+  }
+  if (traces.manifest.isResetting) {
+    const text = `${app.id} is being reset, or its reset was interrupted`;
+    problems.push(new StreamsError("STATE_UNUSABLE", `${text}; finish it with: ${resetCommand(app.id)}`));
+  } else if (plan !== null) {
+    const collisions = await findCollisions(access, plan, topics, traces);
+    for (const topic of plan.internalTopics) {
+      const problem = collisions.get(topic.name) ?? problemOf(topic, topics, traces);
+      if (problem !== null) problems.push(problem);
+    }
+  }
+  return { plan, topics, traces, problems };
+}
+
+export function partitionCountsOf(
+  topics: ReadonlyMap<string, { readonly partitions: number }>,
+): Map<string, number> {
+  return new Map([...topics].map(([name, { partitions }]) => [name, partitions]));
+}
+
+/** The manifest may be newer than the listing: another instance may just have created its topics. */
+async function refreshIfStale(
+  admin: AdminClient,
+  topics: TopicListings,
+  { manifest }: Traces,
+): Promise<TopicListings> {
+  let isStale = false;
+  for (const [name, { topicId }] of manifest.topics) {
+    if (topics.get(name)?.topicId === topicId || (await isDeleted(admin, name))) continue;
+    await admin.waitForTopic(name);
+    isStale = true;
+  }
+  return isStale ? await listTopics(admin) : topics;
+}
+
+function resetCommand(application: string): string {
+  return `ottla streams reset ${application} --execute`;
+}
+
+function remedyFor(application: string, { store }: InternalTopic): string {
+  const rename =
+    store === null
+      ? "rename the repartition to continue with a new topic"
+      : "rename the store to continue with an empty one";
+  return `${rename}, or reprocess the input from scratch after: ${resetCommand(application)}`;
+}
+
+export function lostTopicError(application: string, topic: InternalTopic): StreamsError {
+  const content =
+    topic.store === null ? "its unprocessed records" : `the state of the store ${topic.store.name}`;
+  const text = `the internal topic ${topic.name} was deleted, and ${content} with it`;
+  return new StreamsError("STATE_UNUSABLE", `${text}; ${remedyFor(application, topic)}`);
+}
+
+/** Returns an error if the plan needs other partition counts than the topic and its store have had. */
+export function partitionsError(
+  application: string,
+  topic: InternalTopic,
+  before: { readonly partitions: number; readonly keyPartitions: number | undefined },
+): StreamsError | null {
+  const { name, partitions, store, layout } = topic;
+  const { keyPartitions = layout?.partitions } = before;
+  let text: string;
+  if (layout !== null && keyPartitions !== layout.partitions) {
+    text = `the input of the store ${store!.name} had ${keyPartitions} partitions and now has ${layout.partitions}`;
+    text += ", so keys would be separated from their state";
+  } else if (before.partitions !== partitions) {
+    text = `the internal topic ${name} has ${before.partitions} partitions, but ${partitions} are needed`;
+    text += ", because a source topic or the topology has changed";
+  } else return null;
+  return new StreamsError("CHANGED_TOPOLOGY", `${text}; ${remedyFor(application, topic)}`);
+}
+
+function problemOf(topic: InternalTopic, topics: TopicListings, traces: Traces): StreamsError | null {
+  const { application, manifest, offsets } = traces;
+  const found = topics.get(topic.name);
+  const recorded = manifest.topics.get(topic.name);
+  const entry = recorded?.topicId === found?.topicId ? recorded : undefined;
+  // Without committed offsets the input is processed from scratch, which rebuilds what was lost.
+  const isLost = recorded !== undefined && entry === undefined && recorded.isLeftover !== true;
+  if (isLost && offsets.length > 0) return lostTopicError(application, topic);
+  if (found === undefined) return null;
+  if (entry?.isLeftover === true) {
+    const text = `${topic.name} dates from before the last reset, which could not tell who owns it`;
+    const advice = `if it belongs to ${application}, delete it with: ottla topic delete ${topic.name}`;
+    return new StreamsError("STATE_UNUSABLE", `${text}; ${advice}`);
+  }
+  const changes = entry?.layout && topic.layout ? layoutChanges(entry.layout, topic.layout) : [];
+  if (changes.length > 0) {
+    const text = `the store ${topic.store!.name} does not fit its existing state: ${changes.join(", ")}`;
+    return new StreamsError("CHANGED_TOPOLOGY", `${text}; undo the change, ${remedyFor(application, topic)}`);
+  }
+  const before = { partitions: found.partitions, keyPartitions: entry?.layout?.partitions };
+  return partitionsError(application, topic, before);
+}
+
+/** Internal topics that another application already uses: "a" with the store "b-c", and "a-b" with "c". */
+async function findCollisions(
+  access: ClusterAccess,
+  { applicationId, internalTopics }: Plan,
+  topics: TopicListings,
+  own: Traces,
+): Promise<Map<string, StreamsError>> {
+  const existing = internalTopics.flatMap(({ name }) => topics.get(name) ?? []);
+  const ids = existing.flatMap(({ name }) => rivalsFor(applicationId, name));
+  const rivals = await readRivals(access, ids, topics);
+  const collisions = new Map<string, StreamsError>();
+  for (const topic of existing) {
+    let owner = rivals.find((rival) => claims(rival, topic));
+    if (owner === undefined && own.offsets.length === 0 && !isRecorded(own, topic)) {
+      // This application has never run, so any records in the topic are from someone else.
+      const possible = rivalsFor(applicationId, topic.name);
+      const suspect = rivals.find((rival) => possible.includes(rival.application) && isUnrecorded(rival));
+      if (suspect !== undefined && (await hasRecords(access.admin, topic.name))) owner = suspect;
+    }
+    if (owner === undefined) continue;
+    const text = `${applicationId} needs the internal topic ${topic.name}, but the application ${owner.application} uses it`;
+    const advice = "rename the application, or the store or repartition that the topic is named after";
+    collisions.set(topic.name, new StreamsError("WRONG_TOPIC", `${text}; ${advice}`));
+  }
+  return collisions;
+}
+
+async function hasRecords(admin: AdminClient, topic: string): Promise<boolean> {
+  return (await admin.listOffsets({ topic, at: "latest" })).some(({ offset }) => offset > 0);
+}
+
+/** Leaves out topics that do not exist, and those whose configuration this client may not read. */
+export async function readConfigs(
+  admin: AdminClient,
+  topics: Iterable<string>,
+): Promise<Map<string, TopicConfigs>> {
+  const found = new Map<string, TopicConfigs>();
+  await Promise.all(
+    [...new Set(topics)].map(async (name) => {
+      try {
+        const [described] = await admin.describeConfigs([{ type: "topic", name }]);
+        found.set(name, Object.fromEntries(described!.configs.map((each) => [each.name, each.value ?? ""])));
+      } catch (error) {
+        if (isRetriable(error) && !hasClientCode(error, "UNKNOWN_TOPIC")) throw error;
+      }
+    }),
+  );
+  return found;
+}
+
+/** The external topics that the plan reads, including pattern matches and global tables. */
+export function sourceTopicsOf(app: StreamsDefinition, plan: Plan | null): string[] {
+  const planned = (plan?.subTopologies ?? []).flatMap(({ topics }) => [...topics]);
+  const external = planned.flatMap(([name, { source }]) => (source.isInternal ? [] : [name]));
+  return [...new Set([...outsideTopics(app).read, ...external])];
+}
+
+export function warningsFor(
+  { graph }: StreamsDefinition,
+  plan: Plan,
+  configs: ReadonlyMap<string, TopicConfigs>,
+): string[] {
+  const tables = new Set([
+    ...graph.topology.operators.flatMap(({ source }) => (source?.isTable === true ? source.topics : [])),
+    ...graph.globalTables.map(({ topic }) => topic.name),
+  ]);
+  const uncompacted = [...tables].filter((name) => configs.has(name) && !isCompacted(configs.get(name)));
+  return [
+    ...plan.warnings,
+    ...uncompacted.map((name) => {
+      const text = `${name} is read as a table but is not compacted, so retention can delete current values`;
+      return `${text}; set cleanup.policy=compact on it`;
+    }),
+    ...plan.internalTopics.flatMap((topic) => retentionWarning(topic, configs.get(topic.name) ?? {}) ?? []),
+  ];
+}

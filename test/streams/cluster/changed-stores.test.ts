@@ -1,0 +1,115 @@
+// test: `plan` and `start` notice a store that no longer fits its state, and configure the internal topics.
+import { describe, expect, it } from "vitest";
+import { topic } from "../../../client/index.ts";
+import { hopping, type StreamGroup, Streams, session, sliding, tumbling } from "../../../streams/index.ts";
+import { planApplicationReset, resetApplication } from "../../../streams/inspect/reset.ts";
+import { findTopicLimits } from "../../../streams/runtime/cluster-topics.ts";
+import { readConfigs } from "../../../streams/runtime/topic-checks.ts";
+import { codecs, counter, input, setUp } from "./topics-setup.ts";
+
+type Aggregate = (group: StreamGroup<string, number>, name: string) => unknown;
+
+function define(aggregate: Aggregate, name = "totals"): Streams {
+  const app = new Streams("shop");
+  aggregate(app.stream(input).groupByKey(), name);
+  return app;
+}
+
+const count: Aggregate = (group, name) => group.count(name);
+const windowed =
+  (windows: Parameters<StreamGroup<string, number>["window"]>[0]): Aggregate =>
+  (group, name) =>
+    group.window(windows).count(name);
+const minute = windowed(tumbling({ sizeMs: 60_000, graceMs: 0 }));
+
+const changes: [string, Aggregate, Aggregate][] = [
+  ['value codec was "json" and is now "an int64"', (group, name) => group.sum(name, (value) => value), count],
+  ["was a key-value store and is now a window store", count, minute],
+  ["sizeMs was 60000 and is now 1000", minute, windowed(tumbling({ sizeMs: 1_000, graceMs: 0 }))],
+  [
+    "advanceMs was 60000 and is now 30000",
+    minute,
+    windowed(hopping({ sizeMs: 60_000, advanceMs: 30_000, graceMs: 0 })),
+  ],
+  [
+    "gapMs was 5 and is now 6",
+    windowed(session({ gapMs: 5, graceMs: 0 })),
+    windowed(session({ gapMs: 6, graceMs: 0 })),
+  ],
+  [
+    "differenceMs was 5 and is now 6",
+    windowed(sliding({ differenceMs: 5, graceMs: 0 })),
+    windowed(sliding({ differenceMs: 6, graceMs: 0 })),
+  ],
+];
+
+describe("a store that has changed under the same name", { timeout: 60_000 }, () => {
+  it.for(changes)("is refused until it is renamed or reset: %s", async ([text, before, after]) => {
+    await using test = await setUp();
+    await test.runOnce(define(before));
+    expect((await define(after).plan(test)).problems).toEqual([expect.stringContaining(text)]);
+    await expect(test.start(define(after))).rejects.toMatchObject({ code: "CHANGED_TOPOLOGY" });
+    await test.runOnce(define(after, "renamed"));
+    await resetApplication(test.access, await planApplicationReset(test.access, "shop"));
+    await test.runOnce(define(after));
+  });
+
+  it("is accepted if only the grace period differs", async () => {
+    await using test = await setUp();
+    await test.runOnce(define(minute));
+    const changed = define(windowed(tumbling({ sizeMs: 60_000, graceMs: 5_000 })));
+    expect(await changed.plan(test)).toMatchObject({ problems: [], losses: [], warnings: [] });
+  });
+});
+
+describe("the configuration of topics", { timeout: 60_000 }, () => {
+  const names = ["shop-counts-changelog", "shop-keys-repartition"] as const;
+
+  it("internal topics accept what the sources accept, and follow the options", async () => {
+    await using test = await setUp();
+    const set = (name: string, configs: Record<string, string>) =>
+      test.admin.alterConfigs([{ subject: { type: "topic", name }, set: configs }]);
+    await set(input.name, { "max.message.bytes": "3000000" });
+    const app = counter("shop", "counts", "keys");
+    await (await test.start(app, { changelogConfigs: { "segment.ms": "600000" } })).close();
+    const limitsOf = await findTopicLimits(test.admin, names);
+    for (const name of names) expect(limitsOf(name).recordBytesMax).toBeGreaterThan(3_000_000);
+
+    await set(names[1], { "message.timestamp.type": "LogAppendTime", "retention.ms": "86400000" });
+    await test.start(app, { maxRecordBytes: 5_000_000, repartitionConfigs: { "segment.ms": "700000" } });
+    const configs = await readConfigs(test.admin, names);
+    const common = { "max.message.bytes": "5000000", "message.timestamp.type": "CreateTime" };
+    expect(configs.get(names[0])).toMatchObject({ ...common, "segment.ms": "600000" });
+    expect(configs.get(names[1])).toMatchObject({ ...common, "segment.ms": "700000" });
+    expect(test.warnings).toEqual([expect.stringContaining("set retention.ms=-1")]);
+  });
+
+  it("refuses settings that would lose state", async () => {
+    await using test = await setUp();
+    const harmful = {
+      "cleanup.policy": "delete",
+      "retention.ms": "1000",
+      "message.timestamp.type": "LogAppendTime",
+    };
+    for (const [name, value] of Object.entries(harmful)) {
+      const started = test.start(counter("shop"), { changelogConfigs: { [name]: value } });
+      await expect(started).rejects.toThrow(`changelogConfigs: ${name} is "${value}"`);
+    }
+    expect(await test.topicNames()).toEqual(["in", "out"]);
+  });
+
+  it("warns of tables on topics that are not compacted", async () => {
+    await using test = await setUp();
+    await test.admin.createTopics([{ name: "compacted", configs: { "cleanup.policy": "compact" } }]);
+    const app = new Streams("shop");
+    app.table(input);
+    app.table(topic("compacted", codecs));
+    app.globalTable(topic("out", codecs));
+    const expected = ["in", "out"].map((name) =>
+      expect.stringMatching(`^${name} is read as a table but is not compacted`),
+    );
+    expect((await app.plan(test)).warnings).toEqual(expected);
+    await test.start(app);
+    expect(test.warnings).toEqual(expected);
+  });
+});
