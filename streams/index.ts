@@ -21,9 +21,9 @@ export { sessionWindowed, timeWindowed } from "./dsl/windowed-codecs.ts";
 export { StepError, StreamsError, type StreamsErrorCode } from "./errors.ts";
 export type { PlannedTopic, PlanReport } from "./inspect/plan-report.ts";
 export type { Windowed, Windows } from "./operators/windows.ts";
+export type { PictureFormat } from "./plan/picture.ts";
 export type { Queryable } from "./queries/query-target.ts";
 export type { RangeOptions, WindowRangeOptions } from "./queries/range-query.ts";
-export type { PictureFormat } from "./plan/picture.ts";
 export type { StreamsEvent } from "./runtime/events.ts";
 export type { StreamsOptions } from "./runtime/run-options.ts";
 export type {

@@ -198,7 +198,8 @@ function checkSameSource(label: string, first: SourceSpec, second: SourceSpec): 
 /** True if both decode in the same way, as two calls of `string()` do. Custom codecs must be identical. */
 function isSameCodec(one: AnyCodec, other: AnyCodec): boolean {
   if (one === other) return true;
-  const [left, right] = [recipeOf(one), recipeOf(other)];
+  const left = recipeOf(one);
+  const right = recipeOf(other);
   if (left?.kind === "wrapper" && right?.kind === "wrapper")
     return left.id === right.id && isSameCodec(left.inner, right.inner);
   if (left?.kind === "json" && right?.kind === "json")

@@ -6,7 +6,9 @@ import { describeOperators } from "./picture.ts";
 import { matchPatterns, planFor } from "./plan.ts";
 
 const codecs = { key: string(), value: json<number>() };
-const [narrow, wide, out] = [topic("narrow", codecs), topic("wide", codecs), topic("out", codecs)];
+const narrow = topic("narrow", codecs);
+const wide = topic("wide", codecs);
+const out = topic("out", codecs);
 const counts = new Map(Object.entries({ narrow: 2, wide: 4, out: 1 }));
 const add = (one: number, other: number): number => one + other;
 
