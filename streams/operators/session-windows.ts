@@ -52,7 +52,8 @@ function startSessions(
     if (isFinal) for (const entry of closed) updates.emitFinal(entry);
   });
   // Sessions that were closed at the last commit have emitted their results.
-  sessions.takeBefore(closeTimeOf(windows, time.value));
+  const closedBefore = closeTimeOf(windows, time.value);
+  if (sessions.takeBefore(closedBefore).length > 0) sessions.store.expire(closedBefore);
   return (key, value, timestamp) => {
     time.reach(timestamp);
     const near = sessions

@@ -114,7 +114,7 @@ class StreamJoin {
     for (const side of [this.#left, this.#right]) {
       for (const entry of side.records.all()) this.#sequence = Math.max(this.#sequence, entry.to);
       // A changelog may still hold expired records, and not the note that they were emitted as unmatched.
-      side.records.takeBefore(this.#expiryTime);
+      if (side.records.takeBefore(this.#expiryTime).length > 0) side.records.store.expire(this.#expiryTime);
       if (!side.keepsUnmatched) continue;
       for (const entry of side.records.all()) if (isUnmatched(entry)) side.unmatched.push(entry);
     }

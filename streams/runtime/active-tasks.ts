@@ -17,6 +17,7 @@ import { StandbyReplicas } from "./standby-replicas.ts";
 import type { StateFolder } from "./state-folder.ts";
 import { openTasks, TaskSlot } from "./task-slot.ts";
 import type { StoreReplica } from "./task-state.ts";
+import { WatermarkPoller } from "./watermark-poller.ts";
 
 /** How many records a task processes at a time, and how long all tasks may block the event loop. */
 const recordsAtATime = 1_000;
@@ -46,6 +47,7 @@ export class ActiveTasks {
   readonly #deps: ActiveTasksDeps;
   readonly #intake: RecordIntake;
   readonly #standbys: StandbyReplicas;
+  readonly #watermarks: WatermarkPoller;
   /** In the order of their next turn. */
   readonly #slots = new Map<string, TaskSlot>();
   /** The partitions for which the slots were made. */
@@ -58,6 +60,14 @@ export class ActiveTasks {
     this.#deps = deps;
     this.#intake = new RecordIntake(deps.consumer);
     this.#standbys = new StandbyReplicas(deps.reader, (task) => this.#storesOf(task), deps.fail);
+    this.#watermarks = new WatermarkPoller({
+      ...deps.reader,
+      plan: deps.plan,
+      idleWaitMs: deps.settings.idleWaitMs,
+      tasksOf: (number) =>
+        this.running.flatMap(({ subTopology, task }) => (subTopology.number === number ? [task] : [])),
+      wake: deps.wake,
+    });
   }
 
   get all(): TaskSlot[] {
@@ -70,6 +80,7 @@ export class ActiveTasks {
 
   startReading(): void {
     this.#intake.read(this.#deps.wake).catch(this.#deps.fail);
+    void this.#watermarks.run();
   }
 
   // ---- Assignment ----
@@ -132,6 +143,7 @@ export class ActiveTasks {
         id,
         operators,
         cachesUpdates: true,
+        hasWatermark: this.#watermarks.covers(number),
         onError,
         idleWaitMs,
         closeIdleAfterMs,
@@ -198,6 +210,7 @@ export class ActiveTasks {
     this.#restoring.abort();
     for (const slot of this.all) this.#end(slot);
     this.#intake.close();
+    this.#watermarks.stop();
     await this.#standbys.stop();
   }
 
