@@ -228,7 +228,9 @@ class Analyzer implements Analysis {
       case "aggregate":
         return this.#aggregate(node, inputs);
       case "regroup": {
-        need(node.fold !== "reduce" || node.hidesZero || input.order === "total");
+        // A reduce starts with its first value as it is, padding included.
+        const hasLarge = this.#program.inputs.some((one) => "padBytes" in one);
+        need(node.fold !== "reduce" || input.order === "total" || (node.hidesZero && !hasLarge));
         need(node.hidesZero || input.order !== "last");
         const shape = queued(input.order === "total" ? input : weaken(input, "last"), id);
         return { ...this.#cached(shape), entries: allows(this.#program, "commits") ? "end" : "steps" };
@@ -302,6 +304,12 @@ class Analyzer implements Analysis {
     return this.#cached(window.kind === "sliding" ? weaken(input, "key") : input);
   }
 
+  #mayThrowOnRead(table: Node): boolean {
+    if (!/^table[FMJ]/.test(table.op) || !hasLastingFaults(this.#program)) return false;
+    const inputs = table.from.map((_, side) => this.#structure.input(table, side));
+    return functionsOf(table).some(({ fault }) => fault) || inputs.some((one) => this.#mayThrowOnRead(one));
+  }
+
   #join(node: Node, left: Shape, right: Shape): Shape {
     const structure = this.#structure;
     const both = combine([left, right], node.id);
@@ -315,6 +323,7 @@ class Analyzer implements Analysis {
       const isApart = overlap(left, right).length === 0 && right.entries === "steps";
       const isInStep = both.order === "total" && right.entries === "steps";
       need(atLeast(left, "bag") && (isApart || isInStep || right.entries === "preloaded"));
+      need(!this.#mayThrowOnRead(structure.input(node, 1)));
       if (node.op === "globalJoin" || node.graceMs === 0) return left;
       need(isApart && this.#hasDefinedTime(node, left));
       return this.#timed(node, left);

@@ -39,7 +39,8 @@ export function differences(program: Program, expected: Results, actual: Results
   const { orders, hasDefinedLetters } = analyze(program)!;
   const found: string[] = [];
   const compare = (what: string, view: (results: Results) => readonly string[]): void => {
-    const [wanted, got] = [view(expected).join(", "), view(actual).join(", ")];
+    const wanted = view(expected).join(", ");
+    const got = view(actual).join(", ");
     if (wanted !== got) found.push(`${what}\n  model:   ${wanted}\n  product: ${got}`);
   };
   for (const [name, order] of orders)

@@ -180,7 +180,8 @@ class Builder {
   }
 
   #build(node: Node, ...inputs: Any[]): unknown {
-    const [stream, table]: [AnyStream, AnyTable] = [inputs[0], inputs[0]];
+    const stream: AnyStream = inputs[0];
+    const table: AnyTable = inputs[0];
     const user = this.#functions;
     const keyed = (made: AnyStream): AnyStream => made.codecs({ key: keyCodec });
     switch (node.op) {
@@ -322,7 +323,8 @@ class Builder {
     const group = table.groupBy(`${id}-0`, user.key(by), keyCodec as Any);
     if (fold === "count") return group.count(id);
     if (fold === "sum") return group.sum(id, user.number(fn));
-    const [add, subtract] = [user.adder(fn, {}), user.adder(fn, { sign: -1 })];
+    const add = user.adder(fn, {});
+    const subtract = user.adder(fn, { sign: -1 });
     if (fold === "reduce") return group.reduce(id, add, subtract);
     return group.aggregate<Any>(id, { initial: initialTotal, add, subtract });
   }
@@ -331,7 +333,8 @@ class Builder {
     if (!("kind" in node)) throw new Error(`${node.id}: ${node.op} is not a join`);
     const user = this.#functions;
     const call = (options: unknown): unknown => left[joinMethods[node.kind]](right, options);
-    const [name, join] = [node.id, user.joiner(node.fn)];
+    const name = node.id;
+    const join = user.joiner(node.fn);
     if (node.op === "streamJoin") {
       const { beforeMs, afterMs, graceMs } = node;
       return call({ name, join, beforeMs, afterMs, graceMs });

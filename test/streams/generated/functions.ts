@@ -105,9 +105,11 @@ export class UserFunctions {
     return (total, value) => {
       const n = isOrdered ? (weight(total) * 3 + weight(value)) % 1009 : weight(total) + sign * weight(value);
       const inPlace = fn.mutates && typeof total === "object" && total !== null;
-      if (inPlace) total.n = n;
+      if (inPlace) Object.assign(total, { n, pad: undefined });
       const result = this.#call(fn, null, value).box(n);
       if (isOrdered && mayDelete && n % 7 === 0) return null;
+      // The codec of a count's values accepts only numbers.
+      if (typeof total === "number" && typeof value === "number") return n;
       return inPlace ? Object.assign(total, result, { n }) : result;
     };
   }

@@ -163,11 +163,13 @@ class Generator {
 
   #inputs(): Input[] {
     const { inputsMax = 40, largeBytes = 1_010_000 } = this.#options;
-    const [lateOdds, oddOdds] = [this.#pick([0, 0.1, 0.3]), this.#pick([0, 0.05, 0.15])];
+    const lateOdds = this.#pick([0, 0.1, 0.3]);
+    const oddOdds = this.#pick([0, 0.05, 0.15]);
     const events = { none: ["restart"], commits: ["restart", "commit", "commit"] } as const;
     const kinds = events[this.#options.freedom as "none"] ?? ["restart", "commit", "commit", "crash"];
     const hasLarge = largeBytes > 0 && this.#chance(0.005);
-    const [preloaded, inputs]: [Input[], Input[]] = [[], []];
+    const preloaded: Input[] = [];
+    const inputs: Input[] = [];
     let nowMs = this.#pick([1, 30]);
     for (let count = this.#int(Math.min(5, inputsMax), inputsMax); count > 0; count--) {
       if (this.#chance(0.12)) inputs.push({ kind: this.#pick(kinds) });
@@ -223,11 +225,15 @@ class Generator {
   #operator(op: Node["op"], structure: Structure): Node[] {
     const isPlain = (node: Node): boolean =>
       node.op !== "suppress" && (!isView(node) || isPlain(structure.input(node)));
+    const hasHistory = (table: Node): boolean => {
+      const base = structure.base(table);
+      return base.op === "table" && base.historyMs > 0;
+    };
     const tables = structure.nodes.filter((node) => typeOf(node) === "table");
     const candidates = {
       stream: structure.nodes.filter((node) => typeOf(node) === "stream"),
       table: tables,
-      unversioned: tables.filter((node) => !structure.isVersioned(node)),
+      unversioned: tables.filter((node) => !hasHistory(node)),
       joinable: tables.filter((node) => structure.windowOf(node) === null && isPlain(node)),
       global: structure.nodes.filter((node) => node.op === "globalTable"),
     };
@@ -240,7 +246,8 @@ class Generator {
       ];
     };
     const streams = (most: number) => Array<"stream">(this.#int(2, most)).fill("stream");
-    const [anyKind, leftKind] = [this.#pick(["inner", "left", "outer"]), this.#pick(["inner", "left"])];
+    const anyKind = this.#pick(["inner", "left", "outer"]);
+    const leftKind = this.#pick(["inner", "left"]);
     const fold = this.#pick(["count", "sum", "reduce", "aggregate", "aggregate"]);
     const isOrdered = this.#chance(0.4);
     switch (op) {
@@ -258,7 +265,8 @@ class Generator {
       case "mapAsync":
       case "mapValuesAsync":
       case "forEachAsync": {
-        const [order, concurrency] = [this.#pick(["partition", "key"]), this.#pick([1, 2, 16])];
+        const order = this.#pick(["partition", "key"]);
+        const concurrency = this.#pick([1, 2, 16]);
         return add({ op, fn: this.#fn(true), order, concurrency }, "stream");
       }
       case "branch":
@@ -281,10 +289,8 @@ class Generator {
         return add({ op, fn: this.#fn(true), isOrdered, timer: this.#chance(0.7) ? timer : null }, "stream");
       }
       case "aggregate": {
-        const [by, window] = [
-          this.#chance(0.35) ? this.#fn() : null,
-          this.#chance(0.6) ? this.#window() : null,
-        ];
+        const by = this.#chance(0.35) ? this.#fn() : null;
+        const window = this.#chance(0.6) ? this.#window() : null;
         const fn = fold === "count" ? { salt: 0 } : this.#fn(true);
         const inputs = fold === "aggregate" && this.#chance(0.4) ? streams(3) : (["stream"] as const);
         return add(
@@ -314,9 +320,7 @@ class Generator {
       case "lookupJoin":
         return add({ op, kind: leftKind, fn: this.#fn(true), graceMs: 0 }, "stream", "joinable").map(
           (node) =>
-            structure.isVersioned(structure.input(node, 1))
-              ? { ...node, graceMs: this.#pick([0, 2, 4]) }
-              : node,
+            hasHistory(structure.input(node, 1)) ? { ...node, graceMs: this.#pick([0, 2, 4]) } : node,
         );
       case "globalJoin":
         return add({ op, kind: leftKind, by: this.#fn(), fn: this.#fn(true) }, "stream", "global");

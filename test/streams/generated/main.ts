@@ -32,7 +32,8 @@ async function shrink(program: Program): Promise<Program> {
 /** Program number `i` has the seed `firstSeed + i`. Returns whether all agreed with the model. */
 async function hunt(firstSeed: number, programs: number, failuresMax: number): Promise<boolean> {
   const features = new Map<string, number>();
-  let [done, failures] = [0, 0];
+  let done = 0;
+  let failures = 0;
   console.log(`Running ${programs} programs in the driver, from seed ${firstSeed}`);
   while (done < programs && failures < failuresMax) {
     const seed = firstSeed + done++;

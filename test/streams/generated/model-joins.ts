@@ -35,7 +35,7 @@ export function streamJoin(run: Run, node: NodeOf<"streamJoin">): Receive {
     if (key === null) return keepsUnmatched(side) ? emit(item, side, null) : undefined;
     run.advance(node, timestamp);
     const others = run.list<Waiting>(id).filter((other) => other.side !== side);
-    const oldest = Math.max(...others.map((other) => other.timestamp)) - beforeMs - afterMs - graceMs;
+    const oldest = run.time(id) - beforeMs - afterMs - graceMs;
     const [back, ahead] = side === 0 ? [beforeMs, afterMs] : [afterMs, beforeMs];
     const partners = others
       .filter((other) => other.key === key && other.timestamp >= oldest)

@@ -66,7 +66,9 @@ export function lookUp(run: Run, node: Node, key: TableKey, atMs = Number.POSITI
     }
     default: {
       const row =
-        node.op === "table" && node.historyMs > 0 ? version(run, node, key, atMs) : run.row(node.id, key);
+        node.op === "table" && run.structure.isVersioned(node)
+          ? version(run, node, key, atMs)
+          : run.row(node.id, key);
       const isHidden = node.op === "regroup" && node.hidesZero && weight(row?.value ?? null) === 0;
       return row === undefined || isHidden ? null : entry(row.timestamp, () => copy(row.value));
     }
@@ -96,7 +98,7 @@ export function tableOperator(run: Run, node: Node): Receive {
     case "toTable":
       return (item) => {
         if (item.key === null) return;
-        if (node.op === "table" && node.historyMs > 0) return addVersion(run, node, item, emit);
+        if (node.op === "table" && run.structure.isVersioned(node)) return addVersion(run, node, item, emit);
         run.setRow(id, item);
         if (run.structure.isStored(node)) emit(item, () => run.update(node, item));
         else run.forward(node, item);
@@ -174,7 +176,7 @@ function suppress(run: Run, node: NodeOf<"suppress">, emit: Emit): Receive {
 function regroup(run: Run, node: NodeOf<"regroup">, emit: Emit): Receive {
   const { id, fold, fn } = node;
   const change = (total: Value, value: Value, sign: number): Value => {
-    if (value === null || (total === null && sign < 0)) return total;
+    if (total === null && sign < 0) return null;
     if (fold === "count") return weight(total) + sign;
     if (fold === "sum") return weight(total) + sign * run.user.number(fn)(copy(value));
     if (fold === "reduce" && total === null) return value;
@@ -185,10 +187,11 @@ function regroup(run: Run, node: NodeOf<"regroup">, emit: Emit): Receive {
     const apply = (): void => {
       const row = run.row(id, key);
       const before = row?.value ?? null;
-      const rest = orAbsent(true, () => change(before, old, -1)) ?? before;
-      const total = orAbsent(run.isLenient, () => change(rest, added, 1)) ?? rest;
+      const rest = old === null ? null : orAbsent(true, () => change(before, old, -1));
+      const sum = added === null ? null : orAbsent(run.isLenient, () => change(rest ?? before, added, 1));
+      const total = sum ?? rest ?? before;
       if (total === null) return;
-      const timestamp = Math.max(sentMs, row?.timestamp ?? 0);
+      const timestamp = Math.max((sum ?? rest) === null ? 0 : sentMs, row?.timestamp ?? 0);
       run.setRow(id, { key, value: total, timestamp });
       const update = { key, value: node.hidesZero && weight(total) === 0 ? null : total, timestamp };
       emit(update, () => run.update(node, update));
@@ -200,7 +203,8 @@ function regroup(run: Run, node: NodeOf<"regroup">, emit: Emit): Receive {
     const groupOf = (one: Value, isLenient: boolean): TableKey =>
       one === null ? null : orAbsent(isLenient, () => run.user.key(node.by)(copy(one), key));
     const old = run.row(`${id} members`, key)?.value ?? null;
-    const [oldGroup, newGroup] = [groupOf(old, true), groupOf(value, run.isLenient)];
+    const oldGroup = groupOf(old, true);
+    const newGroup = groupOf(value, run.isLenient);
     run.setRow(`${id} members`, { key, value, timestamp });
     if (oldGroup === newGroup) return send(newGroup, old, value, timestamp);
     send(oldGroup, old, null, timestamp);

@@ -239,7 +239,8 @@ class Clock {
   /** Stream time advances by the time without records, at most every 500 ms. */
   #closeIdle(first: Node, task: readonly Node[]): void {
     const run = this.#run;
-    const [name, activeMs] = [`task ${first.id}`, this.#activeMs.get(first)!];
+    const name = `task ${first.id}`;
+    const activeMs = this.#activeMs.get(first)!;
     const passedMs = this.#passedMs.get(first) ?? Number.NEGATIVE_INFINITY;
     if (this.#idleMs === null || run.time(name) < 0) return;
     if (this.#nowMs < Math.max(activeMs + this.#idleMs, passedMs + 500)) return;

@@ -210,7 +210,7 @@ export class Structure {
 
   isVersioned(table: Node): boolean {
     const base = this.base(table);
-    return base.op === "table" && base.historyMs > 0;
+    return base.op === "table" && base.historyMs > 0 && this.isStored(base);
   }
 
   /** The table of a topic is stored only if it has a name or an operator reads it. */
