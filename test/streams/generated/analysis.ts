@@ -31,6 +31,8 @@ interface Shape {
   readonly isSpoiled: boolean;
   /** It comes from one topic whose timestamps never decrease, so no record is late. */
   readonly isInOrder: boolean;
+  /** It may come from a preloaded topic. */
+  readonly isEarly: boolean;
   /** Of a table: when its entries are defined. "preloaded": always; "steps": between two inputs. */
   readonly entries: "preloaded" | "steps" | "end";
 }
@@ -65,6 +67,7 @@ function combine(shapes: readonly Shape[], id: string): Shape {
       lanes: new Map([...one.lanes, ...other.lanes]),
       mayFail: one.mayFail && other.mayFail,
       isSpoiled: one.isSpoiled || other.isSpoiled,
+      isEarly: one.isEarly || other.isEarly,
       isInOrder: false,
       entries: one.entries === other.entries ? one.entries : "end",
     };
@@ -113,11 +116,10 @@ class Analyzer implements Analysis {
     return { ...queued(shape, `${node.id} ${side}`), mayFail: atLeast(shape, "bag"), isSpoiled: false };
   }
 
-  /** While a derived unit waits for a retry, the results of its input record overtake it. */
+  /** Once a derived unit has failed, later ones queue behind it, and their input record overtakes them. */
   #derived(shape: Shape, { id }: Node): Shape {
-    const { policy, nodes } = this.#program;
-    const retries = policy !== "skip" && nodes.some((node) => functionsOf(node).some(({ fault }) => fault));
-    return retries ? queued(shape, `${id} derived`) : shape;
+    const hasFaults = this.#program.nodes.some((node) => functionsOf(node).some(({ fault }) => fault));
+    return hasFaults ? queued(shape, `${id} derived`) : shape;
   }
 
   #rekeyed(shape: Shape): Shape {
@@ -129,7 +131,7 @@ class Analyzer implements Analysis {
   #cached(input: Shape): Shape {
     const isExact = atLeast(input, "key") && !allows(this.#program, "commits");
     const isCurrent = atLeast(input, "bag") || !allows(this.#program, "commits");
-    const entries = isCurrent ? (input.entries === "preloaded" ? "preloaded" : "steps") : "end";
+    const entries = isCurrent ? "steps" : "end";
     return { ...(isExact ? input : weaken(input, "last")), mayFail: true, isInOrder: false, entries };
   }
 
@@ -157,6 +159,7 @@ class Analyzer implements Analysis {
   #source(topics: readonly string[], id: string): Shape {
     const program = this.#program;
     const shapeOf = (topic: string): Shape => {
+      const { isPreloaded } = program.topics.find(({ name }) => name === topic)!;
       const times = program.inputs.flatMap((one) =>
         "topic" in one && one.topic === topic ? one.timestamp : [],
       );
@@ -166,7 +169,8 @@ class Analyzer implements Analysis {
         mayFail: true,
         isSpoiled: false,
         isInOrder: times.every((time, at) => at === 0 || times[at - 1]! <= time),
-        entries: program.topics.find(({ name }) => name === topic)!.isPreloaded ? "preloaded" : "steps",
+        isEarly: isPreloaded,
+        entries: isPreloaded ? "preloaded" : "steps",
       };
     };
     return combine(topics.map(shapeOf), id);
@@ -182,7 +186,10 @@ class Analyzer implements Analysis {
         return this.#source([node.topic], id);
       case "table": {
         const source = this.#source([node.topic], id);
-        if (node.historyMs === 0) return this.#structure.isStored(node) ? this.#cached(source) : source;
+        if (node.historyMs === 0)
+          return this.#structure.isStored(node)
+            ? { ...this.#cached(source), entries: source.entries }
+            : source;
         need(source.order === "total" || node.historyMs === foreverMs);
         return { ...source, isInOrder: false };
       }
@@ -232,6 +239,7 @@ class Analyzer implements Analysis {
         const hasLarge = this.#program.inputs.some((one) => "padBytes" in one);
         need(node.fold !== "reduce" || input.order === "total" || (node.hidesZero && !hasLarge));
         need(node.hidesZero || input.order !== "last");
+        need(node.fold !== "reduce" || input.order === "total" || node.fn.fault === undefined);
         const shape = queued(input.order === "total" ? input : weaken(input, "last"), id);
         return { ...this.#cached(shape), entries: allows(this.#program, "commits") ? "end" : "steps" };
       }
@@ -315,18 +323,29 @@ class Analyzer implements Analysis {
     const both = combine([left, right], node.id);
     if (node.op === "streamJoin") {
       need(atLeast(both, "bag"));
-      if (this.#hasDefinedTime(node, both)) return node.kind === "inner" ? both : this.#timed(node, both);
+      // Behind a unit that waits for a retry, each match is a unit of its own.
+      const hasUnits = (one: Node): boolean =>
+        typeOf(one) === "table" ||
+        /process|Async/.test(one.op) ||
+        (one.op === "streamJoin" && one.kind !== "inner");
+      const mayQueue = this.#derived(both, node) !== both && structure.taskOf(node).some(hasUnits);
+      if (this.#hasDefinedTime(node, both)) {
+        const shape = node.kind === "inner" && !mayQueue ? both : this.#timed(node, both);
+        return { ...shape, mayFail: both.mayFail && !mayQueue };
+      }
       need(node.graceMs === foreverMs);
       return { ...weaken(both, "bag"), mayFail: false };
     }
     if (node.op === "lookupJoin" || node.op === "globalJoin") {
       const isApart = overlap(left, right).length === 0 && right.entries === "steps";
       const isInStep = both.order === "total" && right.entries === "steps";
-      need(atLeast(left, "bag") && (isApart || isInStep || right.entries === "preloaded"));
+      const isLoaded = right.entries === "preloaded" && (node.op === "globalJoin" || !left.isEarly);
+      need(atLeast(left, "bag") && (isApart || isInStep || isLoaded));
       need(!this.#mayThrowOnRead(structure.input(node, 1)));
       if (node.op === "globalJoin" || node.graceMs === 0) return left;
       need(isApart && this.#hasDefinedTime(node, left));
-      return this.#timed(node, left);
+      // Records with the same timestamp leave the buffer in any order.
+      return weaken(this.#timed(node, left), "key");
     }
     const isCached = (side: number): boolean => !structure.isVersioned(structure.input(node, side));
     if (node.op === "tableJoin" && overlap(left, right).length === 0 && both.order !== "last") return both;

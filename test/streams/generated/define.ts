@@ -25,8 +25,7 @@ import {
   type Window,
 } from "./program.ts";
 
-// biome-ignore lint/suspicious/noExplicitAny: the generator checks what the compiler checks in written
-// programs.
+// biome-ignore lint/suspicious/noExplicitAny: the generator has checked the types.
 type Any = any;
 type AnyStream = Stream<Any, Any>;
 type AnyTable = Table<Any, Any>;

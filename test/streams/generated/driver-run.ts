@@ -73,11 +73,11 @@ async function runInDriver(program: Program): Promise<Results> {
   if (wasUncorrected && !mayStop) await step(() => driver.advance(600)).then(commitAll);
   correct();
   /** A query calls the functions of a derived table, and fails if they do. */
-  const entryOf = (table: Table<string, Value>, key: string): Value => {
+  const entryOf = (table: Table<string, Value>, key: string): [string, Value][] => {
     try {
-      return driver.get(table, key);
+      return [[key, driver.get(table, key)]];
     } catch (error) {
-      if (error instanceof StepError) return null;
+      if (error instanceof StepError) return [];
       throw error;
     }
   };
@@ -85,7 +85,7 @@ async function runInDriver(program: Program): Promise<Results> {
     outputs: new Map([...outputs].map(([name, output]) => [name, driver.read(output)])),
     deadLetters: driver.deadLetters().map((letter) => letterOf(letter.topic, letter.raw.key)),
     tables: new Map(
-      [...tables].map(([id, table]) => [id, new Map(keys.map((key) => [key, entryOf(table, key)]))]),
+      [...tables].map(([id, table]) => [id, new Map(keys.flatMap((key) => entryOf(table, key)))]),
     ),
   };
 }

@@ -168,6 +168,7 @@ class Generator {
     const events = { none: ["restart"], commits: ["restart", "commit", "commit"] } as const;
     const kinds = events[this.#options.freedom as "none"] ?? ["restart", "commit", "commit", "crash"];
     const hasLarge = largeBytes > 0 && this.#chance(0.005);
+    const global: Input[] = [];
     const preloaded: Input[] = [];
     const inputs: Input[] = [];
     let nowMs = this.#pick([1, 30]);
@@ -181,7 +182,7 @@ class Generator {
       const n = this.#int(0, mayBeBad || !hasSchema ? 12 : 8);
       const isNull = this.#chance(source.op === "stream" ? oddOdds : 0.2);
       const lateMs = this.#chance(lateOdds) ? this.#int(1, 25) : 0;
-      (isPreloaded ? preloaded : inputs).push({
+      (isPreloaded ? (source.op === "globalTable" ? global : preloaded) : inputs).push({
         kind: "record",
         topic,
         key: this.#chance(oddOdds) ? null : this.#pick(keys),
@@ -190,7 +191,7 @@ class Generator {
         ...(hasLarge && this.#chance(0.1) && { padBytes: largeBytes }),
       });
     }
-    return [...preloaded, ...inputs, { kind: "advance", ms: 600 }];
+    return [...global, ...preloaded, ...inputs, { kind: "advance", ms: 600 }];
   }
 
   /** `makesValues`: it returns values, which a codec could refuse. */

@@ -19,21 +19,26 @@ export function streamJoin(run: Run, node: NodeOf<"streamJoin">): Receive {
       id,
       run.list<Waiting>(id).map((one) => (done.includes(one) ? { ...one, isDone: true } : one)),
     );
-  const emitUnmatched = (): void => {
-    const due = run
-      .list<Waiting>(id)
-      .filter(({ side, isDone }) => !isDone && keepsUnmatched(side))
-      .filter(({ side, timestamp }) => timestamp + (side === 0 ? afterMs : beforeMs) + graceMs < run.time(id))
+  const isOver = ({ timestamp }: Item, side: number): boolean =>
+    timestamp + (side === 0 ? afterMs : beforeMs) + graceMs < run.time(id);
+  const unmatched = (): Waiting[] =>
+    run.list<Waiting>(id).filter(({ side, isDone }) => !isDone && keepsUnmatched(side));
+  const emitUnmatched = (records: readonly Waiting[]): void => {
+    const due = records
+      .filter((one) => isOver(one, one.side))
       .sort((one, other) => byTime(one, other) || other.side - one.side || byKey(one, other));
     finish(due);
     for (const one of due) run.derived(node, one.key, () => emit(one, one.side, null));
   };
-  run.onAdvance.set(node, emitUnmatched);
+  run.onAdvance.set(node, () => emitUnmatched(unmatched()));
   return (item, side) => {
     const { key, value, timestamp } = item;
     if (value === null) return;
     if (key === null) return keepsUnmatched(side) ? emit(item, side, null) : undefined;
-    run.advance(node, timestamp);
+    run.setTime(id, timestamp);
+    // As in Kafka, it takes a record at stream time, for whose own side the oldest window is over.
+    if (timestamp === run.time(id) && unmatched().some((one) => isOver(one, side)))
+      emitUnmatched(unmatched());
     const others = run.list<Waiting>(id).filter((other) => other.side !== side);
     const oldest = run.time(id) - beforeMs - afterMs - graceMs;
     const [back, ahead] = side === 0 ? [beforeMs, afterMs] : [afterMs, beforeMs];
@@ -45,7 +50,7 @@ export function streamJoin(run: Run, node: NodeOf<"streamJoin">): Receive {
     run.append(id, { key, value: encode(value), timestamp, side, isDone: partners.length > 0 });
     for (const other of partners)
       emit({ key, value, timestamp: Math.max(timestamp, other.timestamp) }, side, other.value);
-    emitUnmatched();
+    emitUnmatched(unmatched().filter((one) => one === run.list(id).at(-1)));
   };
 }
 
