@@ -42,9 +42,9 @@ export function mixedCodec(codecs: readonly NodeCodec[]): NodeCodec {
     if (merged === next) return merged;
     if (merged === "mixed" || next === "mixed") return "mixed";
     const first = merged === "json" ? jsonCodec : merged;
-    if (next !== "json") return commonCodec(first, next) ?? "mixed";
-    // A stream without a codec adopts that of the stream it is merged into.
-    return commonCodec(first, jsonCodec) ?? first;
+    const other = next === "json" ? jsonCodec : next;
+    // A stream of JSON adopts the codec of the stream it is merged into. What that refuses fails its record.
+    return commonCodec(first, other) ?? (other.name === "json" ? first : "mixed");
   });
 }
 

@@ -184,7 +184,6 @@ describe("merged streams", () => {
 
   it("need a choice if their codecs differ", () => {
     const pairs = [
-      [string(), json()],
       [json(), custom()],
       [custom(), custom()],
       [timeWindowed(string(), 1), timeWindowed(string(), 2)],

@@ -194,7 +194,7 @@ describe("mistakes are found before anything runs", () => {
     ],
     "a topic as stream and table": [
       (_numbers, app) => app.table(input),
-      "the topic in is read as a stream and as a table; read it once, and use table.toStream()",
+      "the topic in is read as a stream and as a table; read it as a table, and use table.toStream()",
     ],
     "keys with other bytes": [
       (numbers, app) =>
