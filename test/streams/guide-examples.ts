@@ -32,7 +32,7 @@ export function readPage(page: string): string {
 
 export const examples: readonly Example[] = pages.flatMap((page) =>
   [...readPage(page).matchAll(/^```ts\n(.*?)^```\n(?:\n```text\n(.*?)^```$)?/gms)].map((match, index) => ({
-    name: `${basename(page, ".md")}-${index + 1}`,
+    name: `${page === pages[0] ? "entry" : basename(page, ".md")}-${index + 1}`,
     code: match[1]!,
     output: match[2] ?? null,
     needsCluster: match[1]!.includes("bootstrap"),
