@@ -39,7 +39,7 @@ export const examples: readonly Example[] = pages.flatMap((page) =>
   })),
 );
 
-/** A temporary project in which only "ottla" and "ottla/streams" can be imported, from this tree's sources. */
+/** A temporary project that can import only "ottla" and "ottla/streams", from the sources of this tree. */
 export class GuideProject {
   readonly path: string = mkdtempSync(join(tmpdir(), "ottla-guide-"));
 
