@@ -271,6 +271,11 @@ export class ActiveTasks {
     return this.running.some(({ task }) => task.isRetrying);
   }
 
+  /** The wall-clock time at which `flush` can make progress even if no async call ends. */
+  get flushDueMs(): number {
+    return Math.min(...this.running.map(({ task }) => task.flushDueMs));
+  }
+
   get changedEntries(): number {
     return this.running.reduce((sum, { task }) => sum + task.changedEntries, 0);
   }

@@ -105,8 +105,8 @@ export class DeadLetters {
    */
   async #create(name: string, failed: FailedRecord): Promise<void> {
     const { admin, settings } = this.#deps;
-    // A result of an operator has no source topic to take after.
-    const shape = (await this.#shapeOf(failed.topic)) ?? {
+    const source = failed.isDerived ? null : await this.#shapeOf(failed.topic);
+    const shape = source ?? {
       partitions: 1,
       replicationFactor: settings.replicationFactor,
     };
@@ -125,11 +125,11 @@ export class DeadLetters {
 }
 
 function unwritable(
-  { topic, partition, raw, error }: FailedRecord,
+  { topic, partition, raw, isDerived, error }: FailedRecord,
   to: string,
   problem: string,
 ): StreamsError {
-  const place = raw.offset < 0 ? topic : `${topic}-${partition} at offset ${raw.offset}`;
+  const place = isDerived ? `a result of ${topic}` : `${topic}-${partition} at offset ${raw.offset}`;
   const text = `${place} failed (${error.message}), and its dead letter cannot be written to ${to}`;
   return new StreamsError("WRONG_TOPIC", `${text}: ${problem}, and start again; nothing is lost`, error);
 }

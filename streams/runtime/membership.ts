@@ -4,7 +4,7 @@ import type { ClientEnv } from "../../base/ports/env.ts";
 import type { CloseOptions, ConsumerClient } from "../../client/consumer/consumer.ts";
 import { ClientError } from "../../client/errors.ts";
 import type { ConnectionOptions } from "../../client/options/connection-options.ts";
-import { type TopicPartition, topicPartitionKey, topicPartitionKeys } from "../../client/topic-partition.ts";
+import { topicPartitionKey, topicPartitionKeys } from "../../client/topic-partition.ts";
 import type { StreamsDefinition } from "../dsl/definition.ts";
 import type { Plan } from "../plan/plan.ts";
 import { createMember, type GroupChange } from "./group-member.ts";
@@ -37,7 +37,7 @@ export class Membership {
   constructor({ env, app, settings, connection, folder, plan }: MembershipDeps, wake: () => void) {
     this.#topics = plan.subTopologies.flatMap(({ topics }) => [...topics.keys()]);
     this.#wake = wake;
-    const deps = {
+    this.consumer = createMember({
       env,
       app,
       settings,
@@ -48,14 +48,13 @@ export class Membership {
       onJoin: () => {
         this.#target = null;
       },
-      onOrders: (orders: MemberOrders, partitions: readonly TopicPartition[]) => {
+      onOrders: (orders, partitions) => {
         this.orders = orders;
         this.#target = topicPartitionKeys(partitions);
         wake();
       },
-      onChange: (change: GroupChange) => this.#enqueue(change),
-    };
-    this.consumer = createMember(deps);
+      onChange: (change) => this.#enqueue(change),
+    });
   }
 
   async join(): Promise<void> {

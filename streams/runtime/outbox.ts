@@ -32,7 +32,7 @@ interface OutboxDeps {
 }
 
 export class Outbox {
-  readonly buffer: OutputBuffer;
+  readonly #buffer: OutputBuffer;
   readonly #limits: ReadonlyMap<string, TopicLimits>;
   readonly #letters: DeadLetters;
   readonly #dynamic: DynamicTopics;
@@ -47,7 +47,7 @@ export class Outbox {
       admin,
       (topic) => [...matchPatterns(app, [topic], settings.onError).values()].flat().length > 0,
     );
-    this.buffer = new OutputBuffer({
+    this.#buffer = new OutputBuffer({
       nameOf: ({ name, isInternal }) => (isInternal ? internalName(plan.applicationId, name) : name),
       limitsOf: (topic) => limits.get(topic) ?? unlimited,
     });
@@ -55,7 +55,7 @@ export class Outbox {
 
   /** The function throws StepError for a record that the topic would refuse. */
   writer(to: OutputTopic, undo: UndoLog): (record: OutputRecord) => void {
-    const write = this.buffer.writer(to, undo);
+    const write = this.#buffer.writer(to, undo);
     if (to.isInternal || this.#limits.has(to.name)) return write;
     return (record) => {
       this.#dynamic.check(to.name, record);
@@ -97,7 +97,7 @@ export class Outbox {
   }
 
   #collect(): void {
-    for (const output of this.buffer.take()) this.#add(output);
+    for (const output of this.#buffer.take()) this.#add(output);
   }
 
   #add(output: TopicOutput): void {
@@ -117,7 +117,7 @@ export class Outbox {
   }
 
   clear(): void {
-    this.buffer.clear();
+    this.#buffer.clear();
     this.#letters.clear();
     this.take();
   }

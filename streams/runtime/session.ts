@@ -205,8 +205,7 @@ export class Session {
     if (closingMs >= closeRetryMs && this.tasks.isRetrying)
       throw new ClientError("TIMED_OUT", "a record is still being retried", { retriable: true });
     this.tasks.holdInput();
-    // A commit runs no timers, so one that is overdue must not turn this wait into a busy loop.
-    await this.#wait(Math.max(10, this.#dueInMs));
+    await this.#wait(this.tasks.flushDueMs - this.#deps.env.clock.wallMs());
   }
 
   async #applyChanges(): Promise<void> {

@@ -1,5 +1,5 @@
-// test: an application of Streams, exactly once, on machines that crash, stall and start again. Its results
-// must equal what one program makes of the same records.
+// test: an exactly-once Streams application on machines that crash, stall and restart. Its results must equal
+// those that a sequential program computes from the same records.
 import type { ClientEnv } from "../../base/ports/env.ts";
 import { SeededRandom } from "../../base/virtual/seeded-random.ts";
 import type { VirtualWorld } from "../../base/virtual/world.ts";
@@ -30,7 +30,7 @@ import {
 } from "./sales-application.ts";
 import { isCausedByFaults } from "./workload.ts";
 
-const lookEveryMs = 100;
+const pollMs = 100;
 
 export interface StreamsLoadOptions {
   readonly seed: string;
@@ -72,7 +72,7 @@ export class StreamsLoad {
       clock: env.clock,
       random,
       run: async (own, stop) => {
-        // What the life before has not written safely is gone.
+        // The previous process loses what it had not synced.
         disks.crash(random.below(4));
         await this.#runInstance(own, stop, disks);
       },
@@ -124,7 +124,7 @@ export class StreamsLoad {
     this.#running = Promise.all(this.#programs.map((program) => program.keepRunning(until)));
   }
 
-  /** One producer, whose records have later and later times. */
+  /** A single producer, so that timestamps never decrease. */
   async #write(): Promise<void> {
     const { env, bootstrap, plan } = this.#options;
     const producer = new ProducerClient(env, { bootstrap, requestTimeoutMs: 2_000 });
@@ -155,7 +155,7 @@ export class StreamsLoad {
     const ends = new Map((await this.#readAll(name)).map(({ partition, offset }) => [partition, offset + 1]));
     const isProcessed = (): boolean =>
       [...ends].every(([partition, end]) => check.committedOffset(applicationId, name, partition) >= end);
-    while (!isProcessed()) await sleep(env.clock, lookEveryMs);
+    while (!isProcessed()) await sleep(env.clock, pollMs);
   }
 
   async #readAll(name: string): Promise<ReadRecord[]> {
@@ -172,12 +172,12 @@ export class StreamsLoad {
     return found.sort((a, b) => a.partition - b.partition || a.offset - b.offset);
   }
 
-  /** Compares the results with those of one program over the same records. */
+  /** Compares the results with those of the sequential program. */
   async verify(): Promise<void> {
     const input = await this.#readAll(sales.name);
     const expected = resultsOf(input);
     this.#compare("totals", expected.totals, lastValues(await this.#readAll(totals.name)));
-    // A group that has had a row only between two commits may not be there.
+    // A group that had an entry only between two commits may be missing.
     const found = [...lastValues(await this.#readAll(lastGroups.name))].filter(([, count]) => count !== "0");
     this.#compare("last groups", expected.lastGroups, new Map(found));
     const amounts = lastValues(await this.#readAll(lastAmounts.name));
@@ -195,7 +195,7 @@ export class StreamsLoad {
     const differences = [...new Set([...expected.keys(), ...found.keys()])].flatMap((key) =>
       expected.get(key) === found.get(key)
         ? []
-        : [`${key}: ${found.get(key)} in place of ${expected.get(key)}`],
+        : [`${key}: ${found.get(key)} instead of ${expected.get(key)}`],
     );
     this.#options.checks.hold(
       "streams: results equal those of one program",
