@@ -188,5 +188,6 @@ async function reset(application: string, options: ResetOptions): Promise<void> 
 function whyKept(application: string, { name, usedBy }: KeptTopic, bootstrap: string): string {
   if (usedBy.length > 0) return `${name} is kept: the application ${usedBy.join(", ")} uses it`;
   const command = typedCommand(["ottla", "topic", "delete", name, "--bootstrap", bootstrap]);
-  return `${name} is kept: nothing proves that it belongs to ${application}; if it does, delete it with: ${command}`;
+  const text = `${name} is kept: nothing proves that it belongs to ${application}`;
+  return `${text}; if it does, delete it with: ${command}`;
 }

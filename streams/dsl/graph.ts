@@ -183,7 +183,7 @@ interface RepartitionSettings {
 function checkSameSource(label: string, first: SourceSpec, second: SourceSpec): void {
   if (first.isTable !== second.isTable) {
     const text = `the topic ${label} is read as a stream and as a table`;
-    throw topologyError(`${text}; read it as a table, and use table.toStream() for its changes`);
+    throw topologyError(`${text}; read it once, and use table.toStream() for its changes`);
   }
   const differences = [
     isSameCodec(first.key, second.key) && isSameCodec(first.value, second.value) ? null : "codecs",

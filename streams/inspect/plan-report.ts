@@ -98,7 +98,8 @@ function format(app: StreamsDefinition, report: Omit<PlanReport, "text">): strin
   const width = Math.max(0, ...topics.map(({ name }) => name.length));
   const lines = topics.map(({ name, kind, partitions, reason, exists }) => {
     const state = exists ? "" : kind === "source" || kind === "result" ? ", missing" : ", will be created";
-    return `  ${name.padEnd(width)}  ${kind}, ${partitions} partitions${state}${reason === "" ? "" : `: ${reason}`}`;
+    const purpose = reason === "" ? "" : `: ${reason}`;
+    return `  ${name.padEnd(width)}  ${kind}, ${partitions} partitions${state}${purpose}`;
   });
   if (topics.some(({ reason }) => reason !== ""))
     lines.push(`  The internal topics are recorded in the topic ${manifestName(app.id)}.`);

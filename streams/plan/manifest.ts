@@ -14,8 +14,8 @@ export interface StoreLayout {
   readonly value: string;
   /** The options that determine the window boundaries; empty without windows. */
   readonly windows: Readonly<Record<string, number>>;
-  /** The number of partitions over which its keys are spread. */
-  readonly partitions: number;
+  /** The distinct partition counts of the topics that feed it. Normally there is one. */
+  readonly partitions: readonly number[];
 }
 
 export interface ManifestEntry {
@@ -57,7 +57,11 @@ export function decodeManifest(records: ReadonlyMap<string, string>): Manifest {
   return { topics, isResetting: records.has(resetKey) };
 }
 
-export function layoutOf(store: StoreSpec, windows: Windows | undefined, partitions: number): StoreLayout {
+export function layoutOf(
+  store: StoreSpec,
+  windows: Windows | undefined,
+  partitions: readonly number[],
+): StoreLayout {
   // `nullable` does not change how a value is encoded.
   const nameOf = ({ name }: StoreSpec["key"]): string => name.replaceAll(" or null", "");
   const { kind, key, value } = store;

@@ -15,8 +15,8 @@ export interface PartitionFacts {
 export interface Partitioning {
   /** For a source with several topics, the largest count. 0 if it depends on a pattern without a match. */
   readonly sources: ReadonlyMap<SourceSpec, number>;
-  /** The number of partitions over which the keys of each store are spread. */
-  readonly stores: ReadonlyMap<StoreSpec, number>;
+  /** The distinct partition counts of the topics that feed each store, in ascending order. */
+  readonly stores: ReadonlyMap<StoreSpec, readonly number[]>;
   readonly warnings: readonly string[];
 }
 
@@ -46,14 +46,15 @@ export function planPartitions(subTopologies: readonly SubTopology[], facts: Par
     );
   const widths = widthsOf(subTopologies, facts, writersOf);
   const sources = new Map<SourceSpec, number>();
-  const stores = new Map<StoreSpec, number>();
+  const stores = new Map<StoreSpec, readonly number[]>();
   const warnings: string[] = [];
   for (const subTopology of subTopologies) {
     const hasExternal = subTopology.sources.some(({ isInternal }) => !isInternal);
     for (const group of groupsOf(subTopology)) {
       const kept = hasExternal ? existingCount([...group.sources], facts) : undefined;
-      const count = externalCount(group, facts) ?? kept ?? widths.get(subTopology)!;
-      for (const store of group.operators.flatMap(({ stores: own }) => own)) stores.set(store, count);
+      const counts = externalCounts(group, facts, warnings) ?? [kept ?? widths.get(subTopology)!];
+      const count = counts.at(-1)!;
+      for (const store of group.operators.flatMap(({ stores: own }) => own)) stores.set(store, counts);
       for (const source of group.sources) {
         sources.set(source, count);
         const requested = source.isInternal ? (writersOf(source)[0]?.requested ?? count) : count;
@@ -128,14 +129,24 @@ function groupsOf({ sources, operators }: SubTopology): CoPartitionGroup[] {
   return groups;
 }
 
-/** Undefined if the group has no external source. */
-function externalCount({ sources, operators }: CoPartitionGroup, facts: PartitionFacts): number | undefined {
+/** The distinct partition counts in ascending order; undefined if the group has no external source. */
+function externalCounts(
+  { sources, operators }: CoPartitionGroup,
+  facts: PartitionFacts,
+  warnings: string[],
+): number[] | undefined {
   const external = [...sources].filter(({ isInternal }) => !isInternal);
   if (external.length === 0) return undefined;
   const topics = external.flatMap((source) => [...facts.topicsOf(source)]);
-  const most = Math.max(0, ...topics.map(([, count]) => count));
-  if (operators.length === 0 || topics.every(([, count]) => count === most)) return most;
+  const counts = [...new Set(topics.map(([, count]) => count))].sort((one, other) => one - other);
+  if (counts.length === 0) return [0];
+  if (counts.length === 1 || operators.length === 0) return counts;
   const list = topics.map(([name, count]) => `${name} has ${count}`).join(", ");
   const text = `${operators[0]!.label}: its topics need equal numbers of partitions, but ${list}`;
-  throw new StreamsError("WRONG_TOPIC", `${text}; send the records through .repartition("...") first`);
+  // Merged topics that share no key are aggregated correctly, so a store that is already in use continues.
+  const isInUse = ({ name }: StoreSpec): boolean => facts.existing(`${name}-changelog`) !== undefined;
+  if (operators.some(({ needsSamePartitions }) => needsSamePartitions) || !operators[0]!.stores.some(isInUse))
+    throw new StreamsError("WRONG_TOPIC", `${text}; send the records through .repartition("...") first`);
+  warnings.push(`${text}; results are wrong for any key that occurs in more than one of them`);
+  return counts;
 }

@@ -61,7 +61,8 @@ function outline({ id, graph }: StreamsDefinition, heading: string, factsOf: Fac
 
 function describeFacts(facts: TopicFacts | null): string {
   if (facts === null) return "";
-  return `${Math.round(facts.recordsPerSecond)} records/s${facts.lag === null ? "" : `, ${facts.lag} waiting`}`;
+  const lag = facts.lag === null ? "" : `, ${facts.lag} waiting`;
+  return `${Math.round(facts.recordsPerSecond)} records/s${lag}`;
 }
 
 function describeOperator(operator: Operator): string {

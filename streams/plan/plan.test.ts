@@ -47,6 +47,12 @@ describe("co-partitioning", () => {
     );
   });
 
+  it("only warns if the store of merged topics is already in use", () => {
+    const app = define(mismatches["merge, then groupByKey"]!);
+    const { warnings } = planFor(app, new Map([...counts, ["app-n-changelog", 4]]));
+    expect(warnings).toEqual([expect.stringContaining("any key that occurs in more than one")]);
+  });
+
   it("accepts them without state, or behind a repartition", () => {
     const app = define((each) => each.stream([narrow, wide]).repartition("keys").groupByKey().count("n"));
     expect(partitionsOf(app)).toEqual({ "app-keys-repartition": 4, "app-n-changelog": 4 });

@@ -143,10 +143,10 @@ export function planFor(
   const internalTopics = planInternalTopics(app, planned, partitioning);
   const unmatched = [...matches].flatMap(([{ pattern }, names]) => (names.length === 0 ? [pattern] : []));
   const unsized = internalTopics.find(
-    ({ partitions, layout }) => partitions === 0 || layout?.partitions === 0,
+    ({ partitions, layout }) => partitions === 0 || layout?.partitions[0] === 0,
   );
   if (unsized !== undefined) {
-    const text = `no topic matches ${unmatched.join(" or ")}, so the partition count of ${unsized.name} is unknown`;
+    const text = `no topic matches ${unmatched.join(" or ")}, so ${unsized.name} cannot be sized`;
     const advice = 'create a matching topic, or set the count with .repartition("...", { partitions })';
     throw new StreamsError("WRONG_TOPIC", `${text}; ${advice}`);
   }

@@ -113,5 +113,6 @@ export function retentionWarning(topic: InternalTopic, current: TopicConfigs): s
   );
   if (topic.kind === "repartition" && isCompacted(current)) fixes.push("cleanup.policy=delete");
   if (fixes.length === 0) return null;
-  return `the broker can delete records of ${topic.name} that are still needed; set ${fixes.join(" and ")} on it`;
+  const text = `the broker can delete records of ${topic.name} that are still needed`;
+  return `${text}; set ${fixes.join(" and ")} on it`;
 }

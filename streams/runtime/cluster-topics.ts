@@ -43,7 +43,7 @@ export interface PreparedTopics {
 
 type PassedCheck = TopicCheck & { readonly plan: Plan };
 
-/** Throws a StreamsError if the application cannot run on this cluster. Instances may call it concurrently. */
+/** Throws a StreamsError if the application cannot run here. Instances may call it concurrently. */
 export async function prepareTopics(deps: TopicDeps): Promise<PreparedTopics> {
   const { env, admin, app, settings } = deps;
   checkTopicSettings(settings);
@@ -109,7 +109,7 @@ async function updateManifest(deps: TopicDeps, { plan, topics, traces }: PassedC
     await writeManifest(deps, app.id, [...changes]);
   } catch (error) {
     if (!isRefusal(error)) throw error;
-    const text = `${manifestName(app.id)} cannot be written, so changed stores and deleted topics go unnoticed at start`;
+    const text = `${manifestName(app.id)} cannot be written, so a start cannot detect changed or lost stores`;
     env.log.warn({ application: app.id, reason: asError(error).message }, text);
   }
 }

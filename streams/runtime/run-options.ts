@@ -89,18 +89,18 @@ export interface StreamsSettings extends Omit<ConnectionOptions, "onEvent"> {
    */
   readonly replicationFactor: number;
   /**
-   * The `max.message.bytes` with which internal topics are created. It limits the size of a store entry and
+   * The `max.message.bytes` of the internal topics. It limits the size of a store entry and
    * of a repartitioned record. With null, they accept at least what the source topics accept.
    * @default null
    */
   readonly maxRecordBytes: number | null;
   /**
-   * Settings with which changelog topics are created, by Kafka's names: `{ "min.insync.replicas": "2" }`.
+   * Configuration of the changelog topics, by Kafka's names: `{ "min.insync.replicas": "2" }`.
    * @default {}
    */
   readonly changelogConfigs: TopicConfigs;
   /**
-   * Settings with which repartition topics are created, by Kafka's names.
+   * Configuration of the repartition topics, by Kafka's names.
    * @default {}
    */
   readonly repartitionConfigs: TopicConfigs;

@@ -1,4 +1,4 @@
-// test: who gets which task.
+// test: which instance gets which task.
 import { describe, expect, it } from "vitest";
 import { assignTasks, type Instance, type TaskToAssign } from "./task-assignment.ts";
 
@@ -13,30 +13,30 @@ function instance(id: string, owned: readonly string[] = [], stored: Record<stri
   return { id, owned: new Set(owned), stored };
 }
 
-const names = (division: ReturnType<typeof assignTasks>): Record<string, string[]> =>
-  Object.fromEntries([...division.tasks].map(([id, given]) => [id, given.map(({ name }) => name).sort()]));
+const names = (assignment: ReturnType<typeof assignTasks>): Record<string, string[]> =>
+  Object.fromEntries([...assignment.tasks].map(([id, given]) => [id, given.map(({ name }) => name).sort()]));
 
-describe("the division of tasks", () => {
-  it("gives each instance equally many, of each sub-topology too", () => {
-    const division = assignTasks(tasks(2, 4), [instance("a"), instance("b")], 0);
-    expect([...division.tasks.values()].map((given) => given.length)).toEqual([4, 4]);
-    for (const given of division.tasks.values())
+describe("task assignment", () => {
+  it("balances the tasks, overall and per sub-topology", () => {
+    const assignment = assignTasks(tasks(2, 4), [instance("a"), instance("b")], 0);
+    expect([...assignment.tasks.values()].map((given) => given.length)).toEqual([4, 4]);
+    for (const given of assignment.tasks.values())
       expect(given.filter(({ subTopology }) => subTopology === 0)).toHaveLength(2);
   });
 
   it("leaves tasks where they are", () => {
     const before = { a: ["0_0", "0_3"], b: ["0_1", "0_2"] };
-    const division = assignTasks(tasks(1, 4), [instance("a", before.a), instance("b", before.b)], 0);
-    expect(names(division)).toEqual(before);
+    const assignment = assignTasks(tasks(1, 4), [instance("a", before.a), instance("b", before.b)], 0);
+    expect(names(assignment)).toEqual(before);
   });
 
-  it("gives tasks of an instance that has ended to those that have their entries", () => {
+  it("assigns unowned tasks to the instances that have their state", () => {
     const stored = { "0_0": 500_000, "0_1": 500_000 };
-    const division = assignTasks(tasks(1, 4), [instance("a"), instance("b", [], stored)], 0);
-    expect(names(division)).toEqual({ a: ["0_2", "0_3"], b: ["0_0", "0_1"] });
+    const assignment = assignTasks(tasks(1, 4), [instance("a"), instance("b", [], stored)], 0);
+    expect(names(assignment)).toEqual({ a: ["0_2", "0_3"], b: ["0_0", "0_1"] });
   });
 
-  it("a new instance first gets the entries, and then the task", () => {
+  it("a new instance first gets a warm-up replica, and then the task", () => {
     const stored = Object.fromEntries(["0_0", "0_1", "0_2", "0_3"].map((name) => [name, 100_000]));
     const old = instance("a", Object.keys(stored), stored);
     const first = assignTasks(tasks(1, 4), [old, instance("b")], 0);
@@ -49,7 +49,7 @@ describe("the division of tasks", () => {
     expect(second.moves.get("b")).toEqual([]);
   });
 
-  it("tasks without entries move at once", () => {
+  it("stateless tasks move at once", () => {
     const all = tasks(1, 4, false);
     const old = instance(
       "a",
@@ -60,10 +60,10 @@ describe("the division of tasks", () => {
     );
   });
 
-  it("keeps copies in other instances", () => {
-    const division = assignTasks(tasks(1, 3), [instance("a"), instance("b"), instance("c")], 1);
-    for (const [id, given] of division.tasks)
-      for (const { name } of given) expect(division.copies.get(id)).not.toContain(name);
-    expect([...division.copies.values()].flat().sort()).toEqual(["0_0", "0_1", "0_2"]);
+  it("places standby replicas on other instances", () => {
+    const assignment = assignTasks(tasks(1, 3), [instance("a"), instance("b"), instance("c")], 1);
+    for (const [id, given] of assignment.tasks)
+      for (const { name } of given) expect(assignment.copies.get(id)).not.toContain(name);
+    expect([...assignment.copies.values()].flat().sort()).toEqual(["0_0", "0_1", "0_2"]);
   });
 });

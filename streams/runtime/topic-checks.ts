@@ -107,13 +107,14 @@ export function lostTopicError(application: string, topic: InternalTopic): Strea
 export function partitionsError(
   application: string,
   topic: InternalTopic,
-  before: { readonly partitions: number; readonly keyPartitions: number | undefined },
+  before: { readonly partitions: number; readonly keyPartitions: readonly number[] | undefined },
 ): StreamsError | null {
   const { name, partitions, store, layout } = topic;
-  const { keyPartitions = layout?.partitions } = before;
+  const now = layout?.partitions.join(" and ");
+  const earlier = before.keyPartitions?.join(" and ") ?? now;
   let text: string;
-  if (layout !== null && keyPartitions !== layout.partitions) {
-    text = `the input of the store ${store!.name} had ${keyPartitions} partitions and now has ${layout.partitions}`;
+  if (layout !== null && earlier !== now) {
+    text = `the input of the store ${store!.name} had ${earlier} partitions and now has ${now}`;
     text += ", so keys would be separated from their state";
   } else if (before.partitions !== partitions) {
     text = `the internal topic ${name} has ${before.partitions} partitions, but ${partitions} are needed`;
@@ -165,7 +166,8 @@ async function findCollisions(
       if (suspect !== undefined && (await hasRecords(access.admin, topic.name))) owner = suspect;
     }
     if (owner === undefined) continue;
-    const text = `${applicationId} needs the internal topic ${topic.name}, but the application ${owner.application} uses it`;
+    const other = `the application ${owner.application}`;
+    const text = `${applicationId} needs the internal topic ${topic.name}, but ${other} uses it`;
     const advice = "rename the application, or the store or repartition that the topic is named after";
     collisions.set(topic.name, new StreamsError("WRONG_TOPIC", `${text}; ${advice}`));
   }

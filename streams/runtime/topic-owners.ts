@@ -166,7 +166,7 @@ export function isRecorded({ manifest }: Traces, { name, topicId }: TopicListing
   return entry?.topicId === topicId && entry.isLeftover !== true;
 }
 
-/** True if the manifest or, for an application without one, the committed offsets show that it uses the topic. */
+/** True if the application's manifest shows that it uses the topic or, without one, its offsets do. */
 export function claims(traces: Traces, topic: TopicListing): boolean {
   if (!isNamedLikeInternal(traces.application, topic.name)) return false;
   if (!isUnrecorded(traces)) return isRecorded(traces, topic);

@@ -54,6 +54,18 @@ describe("a store that has changed under the same name", { timeout: 60_000 }, ()
     await test.runOnce(define(after));
   });
 
+  it("is refused if a topic with fewer partitions is merged into its input", async () => {
+    await using test = await setUp(2);
+    await test.admin.createTopics([{ name: "narrow", partitions: 1 }]);
+    await test.runOnce(define(count));
+    const app = new Streams("shop");
+    app
+      .stream([input, topic("narrow", codecs)])
+      .groupByKey()
+      .count("totals");
+    await expect(test.start(app)).rejects.toThrow("had 2 partitions and now has 1 and 2");
+  });
+
   it("is accepted if only the grace period differs", async () => {
     await using test = await setUp();
     await test.runOnce(define(minute));
