@@ -165,7 +165,7 @@ export class StoreReplica {
       for (const [key, value] of entries)
         store.load(entryKeyOfDisk(this.spec, key.subarray(this.#prefix.length)), value);
     } catch (error) {
-      const text = `the entries of the store ${this.spec.name} cannot be decoded: ${(error as Error).message}`;
+      const text = `the store ${this.spec.name} has undecodable entries: ${(error as Error).message}`;
       const advice = "rename the operator, or start from scratch with: ottla streams reset";
       throw new StreamsError("CHANGED_TOPOLOGY", `${text}; ${advice}`, error);
     }
