@@ -135,20 +135,22 @@ describe.concurrent("an application", { timeout: 30_000 }, () => {
     });
   });
 
-  it("starts from scratch if its changelog was deleted", async () => {
+  it("refuses to start if its changelog was deleted", async () => {
     await using stage = await Stage.open();
     await stage.countOneClick();
     await stage.cluster.admin().deleteTopics([changelog]);
-    await using _running = stage.start(realClientEnv(), {});
-    await stage.click();
-    expect(await stage.totals(2)).toEqual([1, 1]);
+    await expect(stage.start(realClientEnv(), {}).ended).rejects.toMatchObject({
+      code: "STATE_UNUSABLE",
+      message: expect.stringContaining(changelog),
+    });
   });
 
   it("aborts a commit that was waiting for its writes when the group took its tasks", async () => {
     await using stage = await Stage.open();
     const leaders = new DeposedLeaders();
+    await using running = stage.start(leaders.env, { guarantee: "exactlyOnce" });
+    await running.started();
     leaders.hold("Produce");
-    await using _running = stage.start(leaders.env, { guarantee: "exactlyOnce" });
     await stage.click();
     await vi.waitFor(() => expect(leaders.isHolding("Produce")).toBe(true), patience);
     const admin = stage.cluster.admin();

@@ -153,8 +153,9 @@ describe.concurrent("a table whose topic was consumed without a changelog", () =
     // As an offset reset leaves it.
     await commitWithoutChangelog(stage, "");
     const leaders = new DeposedLeaders();
-    leaders.hold("Produce");
     const first = stage.start(stored().app, "one", { guarantee, env: leaders.env });
+    await first.started();
+    leaders.hold("Produce");
     await eventually(() => leaders.isHolding("Produce"), true);
     await first.close();
     // Part of the seed has arrived, and a key that the table no longer has.
