@@ -130,7 +130,7 @@ class SlidingAggregation {
       else if (entry.timestamp < timestamp) previous = entry.timestamp;
       this.#put(record, entry.from, total);
     }
-    if (previous !== null && !starts.has(previous + 1) && previous + 1 + difference >= timestamp)
+    if (previous !== null && !starts.has(previous + 1) && previous + difference >= timestamp)
       this.#put(record, previous + 1, null);
     if (!starts.has(timestamp - difference)) {
       const fits = previous !== null && previous >= timestamp - difference;
@@ -164,14 +164,13 @@ class SlidingAggregation {
 
   /** Sets a window to the records of `total` and this one. */
   #put({ aggregator, key, value, timestamp }: Addition, start: number, total: Total | null): void {
-    if (this.#isClosed(start)) return;
     const sum = addTo(aggregator, decodeStored(this.#spec, total?.stored ?? null), copyValue(value), key);
     this.#set(key, start, sum, Math.max(total?.timestamp ?? -1, timestamp));
   }
 
   /** The window right after a record holds the later records that have already arrived. */
   #putAfter({ key, timestamp }: Addition, after: Total | null): void {
-    if (after === null || after.timestamp <= timestamp || this.#isClosed(timestamp + 1)) return;
+    if (after === null || after.timestamp <= timestamp) return;
     this.#set(key, timestamp + 1, decodeStored(this.#spec, after.stored), after.timestamp);
   }
 
@@ -184,6 +183,8 @@ class SlidingAggregation {
     if (known === undefined) entries.add(entry, value, timestamp);
     else if (value === null) entries.delete(entry, timestamp);
     else entries.store.set(entry, value, timestamp);
+    // A closed window emits nothing, but it is kept up to date, because open ones are built from it.
+    if (this.#isClosed(start)) return;
     if (!this.#windows.isFinal) this.#updates.changed(entry, before);
     else if (known === undefined) this.#open.push(entry);
   }

@@ -67,9 +67,10 @@ export function tableJoinOperators(spec: TableJoinSpec): {
   const view: OpenView = (task, of) => {
     const readLeft = left.view(task, of);
     const readRight = right.view(task, of);
-    return (key, timestamp) => {
-      const one = readLeft(key, timestamp);
-      const other = readRight(key, timestamp);
+    // The result of a join has no history, even if its sides have.
+    return (key) => {
+      const one = readLeft(key, Number.POSITIVE_INFINITY);
+      const other = readRight(key, Number.POSITIVE_INFINITY);
       const run = (): unknown => join(one?.value ?? null, other?.value ?? null, key);
       const value = of === "emitted" ? task.tolerate("earlier", run) : run();
       if (value === null) return null;

@@ -77,6 +77,8 @@ function startTable(task: TaskContext, next: Receive, { spec, historyMs, isNeede
 function startVersionedTable(task: TaskContext, next: Receive, spec: StoreSpec, historyMs: number): Update {
   const store = task.tableStore(spec);
   const time = task.time(spec.name);
+  // Otherwise a pause in the input would make the next updates late, and the table would lose them.
+  time.followsClock = false;
   return (key, value, timestamp) => {
     if (timestamp < time.value - historyMs) return false;
     time.reach(timestamp);

@@ -16,6 +16,8 @@ export class StreamTime {
   value: number;
   /** The highest timestamp seen. Stream time catches up with it as the watermark advances. */
   highest: number;
+  /** Whether `closeIdleAfterMs` advances it. */
+  followsClock = true;
   readonly #times: StreamTimes;
   readonly #undo: UndoLog;
   readonly #onAdvance: (() => void) | undefined;

@@ -473,7 +473,7 @@ export class Task implements TaskContext {
   #advanceTimes(target: number): void {
     for (const time of this.#times.upstreamFirst()) {
       const run = (): void => {
-        if (time.highest >= 0) time.reach(target);
+        if (time.highest >= 0) time.reach(time.followsClock ? target : -1);
         if (time === this.#streamTime) this.#scheduleTimers("stream", time.value);
       };
       this.#executor.schedule(silentResult("stream-time", Math.max(0, target), run));
