@@ -161,7 +161,7 @@ describe("the default JSON codec", () => {
 });
 
 describe("merged streams", () => {
-  const custom = (): Codec<string> => ({ ...string(), name: "json" });
+  const custom = (): Codec<string> => ({ ...string(), name: "custom" });
 
   it("keep a codec that was created once for each topic", () => {
     const app = new StreamsDefinition("test");
@@ -184,7 +184,7 @@ describe("merged streams", () => {
 
   it("need a choice if their codecs differ", () => {
     const pairs = [
-      [json(), custom()],
+      [string(), int32()],
       [custom(), custom()],
       [timeWindowed(string(), 1), timeWindowed(string(), 2)],
     ];

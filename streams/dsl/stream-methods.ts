@@ -118,7 +118,7 @@ export class StreamMethods implements Methods {
 
   forEach(run: OverRecord<void>): void {
     requireFunction("forEach", run);
-    this.#graph.topology.add({ ...peekOperator(this.#node.operator, run), kind: "forEach" });
+    this.#graph.topology.add(peekOperator(this.#node.operator, run, "forEach"));
   }
 
   forEachAsync(run: OverRecord<Promise<unknown>>, options: AsyncCallOptions = {}): void {

@@ -1,4 +1,5 @@
 // core: aggregations over session windows: the records of a key that follow each other within a gap.
+import type { Entry } from "../state/entry.ts";
 import type { StoreSpec } from "../state/store-spec.ts";
 import { copyValue } from "../task/copy-value.ts";
 import type { Receive, TaskContext } from "../topology/operator.ts";
@@ -8,7 +9,8 @@ import type { Aggregator } from "./aggregator.ts";
 import { EntriesByKey } from "./entries-by-key.ts";
 import { TableUpdates } from "./table-updates.ts";
 import { type OpenView, viewEntry } from "./table-view.ts";
-import { closeTimeOf, type SessionWindows, type Windowed } from "./windows.ts";
+import { WindowClock } from "./window-clock.ts";
+import type { SessionWindows, Windowed } from "./windows.ts";
 
 function sessionsOf(task: TaskContext, store: StoreSpec): EntriesByKey {
   return task.shared(store, () => new EntriesByKey(task, task.entryStore(store), ({ to }) => to));
@@ -45,23 +47,28 @@ function startSessions(
     aggregation,
     () => new TableUpdates(task, next, ({ from, to }) => ({ start: from, end: to })),
   );
-  const time = task.time(aggregation.store.name, () => {
-    const closeTime = closeTimeOf(windows, time.value);
-    const closed = sessions.takeBefore(closeTime);
-    if (closed.length > 0) sessions.store.expire(closeTime);
-    if (isFinal) for (const entry of closed) updates.emitFinal(entry);
-  });
+  const expire = (): Entry[] => {
+    const closed = sessions.takeBefore(clock.closeTime);
+    if (closed.length > 0) sessions.store.expire(clock.closeTime);
+    return closed;
+  };
+  const onClose = (): void => {
+    for (const entry of expire()) if (isFinal) updates.emitFinal(entry);
+  };
+  const clock: WindowClock = task.shared(
+    aggregation.inputs,
+    () => new WindowClock(task, aggregation.store.name, windows, onClose),
+  );
   // Sessions that were closed at the last commit have emitted their results.
-  const closedBefore = closeTimeOf(windows, time.value);
-  if (sessions.takeBefore(closedBefore).length > 0) sessions.store.expire(closedBefore);
+  expire();
   return (key, value, timestamp) => {
-    time.reach(timestamp);
+    clock.reach(timestamp);
     const near = sessions
       .of(key)
       .filter(({ from, to }) => to >= timestamp - gapMs && from <= timestamp + gapMs);
     const start = Math.min(timestamp, near[0]?.from ?? timestamp);
     const end = Math.max(timestamp, near.at(-1)?.to ?? timestamp);
-    const closeTime = closeTimeOf(windows, time.value);
+    const { closeTime } = clock;
     // As in Kafka, a session that is about to close takes no record that would be late on its own.
     if (end < closeTime || (end === closeTime && timestamp < closeTime)) return false;
     let total: unknown = aggregator.create?.() ?? null;

@@ -4,7 +4,6 @@
 import { decodeStored, type Entry } from "../state/entry.ts";
 import type { StoreSpec } from "../state/store-spec.ts";
 import { copyValue } from "../task/copy-value.ts";
-import type { StreamTime } from "../task/stream-time.ts";
 import type { Receive, TaskContext } from "../topology/operator.ts";
 import type { OperatorDefinition } from "../topology/topology.ts";
 import { type Aggregation, operatorsOf } from "./aggregate.ts";
@@ -12,7 +11,8 @@ import { type Aggregator, addTo } from "./aggregator.ts";
 import { EntriesByKey, EntriesByTime } from "./entries-by-key.ts";
 import { TableUpdates } from "./table-updates.ts";
 import { type OpenView, viewEntry } from "./table-view.ts";
-import { closeTimeOf, type SlidingWindows, type Windowed } from "./windows.ts";
+import { WindowClock } from "./window-clock.ts";
+import type { SlidingWindows, Windowed } from "./windows.ts";
 
 export function slidingWindowOperators(
   aggregation: Aggregation,
@@ -65,7 +65,7 @@ class SlidingAggregation {
    */
   readonly #open: EntriesByTime;
   readonly #updates: TableUpdates;
-  readonly #time: StreamTime;
+  readonly #clock: WindowClock;
 
   constructor(task: TaskContext, next: Receive, { store }: Aggregation, windows: SlidingWindows) {
     const difference = windows.differenceMs;
@@ -75,7 +75,7 @@ class SlidingAggregation {
     this.#entries = windowsOf(task, store);
     this.#updates = new TableUpdates(task, next, ({ from }) => ({ start: from, end: from + difference }));
     this.#open = new EntriesByTime(task, ({ from }) => from + difference);
-    this.#time = task.time(store.name, () => {
+    this.#clock = new WindowClock(task, store.name, windows, () => {
       for (const entry of this.#open.takeBefore(this.#closeTime)) this.#updates.emitFinal(entry);
       this.#expire();
     });
@@ -87,7 +87,7 @@ class SlidingAggregation {
 
   /** Windows that end before it are closed. */
   get #closeTime(): number {
-    return closeTimeOf(this.#windows, this.#time.value);
+    return this.#clock.closeTime;
   }
 
   #expire(): void {
@@ -98,7 +98,7 @@ class SlidingAggregation {
   /** Returns false if the record is late. */
   add(record: Addition): boolean {
     const { timestamp } = record;
-    this.#time.reach(timestamp);
+    this.#clock.reach(timestamp);
     if (timestamp + this.#difference < this.#closeTime) return false;
     if (timestamp < this.#difference) this.#addEarly(record);
     else this.#add(record);

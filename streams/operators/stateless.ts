@@ -117,8 +117,8 @@ export function flatMapValuesOperator(
   });
 }
 
-export function peekOperator(input: Operator, look: OverRecord<void>): OperatorDefinition {
-  return define("peek", input, (label, next, record) => {
+export function peekOperator(input: Operator, look: OverRecord<void>, kind = "peek"): OperatorDefinition {
+  return define(kind, input, (label, next, record) => {
     const call = userFunction(label, look as Call<void>);
     return (key, value, timestamp) => {
       call(value, key, record);

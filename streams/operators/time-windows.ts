@@ -1,14 +1,14 @@
 // core: aggregations over tumbling and hopping windows.
 import type { TableStore } from "../state/table-store.ts";
 import { copyValue } from "../task/copy-value.ts";
-import type { StreamTime } from "../task/stream-time.ts";
 import type { Receive, TaskContext } from "../topology/operator.ts";
 import type { OperatorDefinition } from "../topology/topology.ts";
 import { type Aggregation, laterOf, operatorsOf } from "./aggregate.ts";
 import { type Aggregator, addTo } from "./aggregator.ts";
 import { TableUpdates } from "./table-updates.ts";
 import { type OpenView, viewEntry } from "./table-view.ts";
-import { closeTimeOf, firstStart, type TimeWindows, type Windowed } from "./windows.ts";
+import { WindowClock } from "./window-clock.ts";
+import { firstStart, type TimeWindows, type Windowed } from "./windows.ts";
 
 export function timeWindowOperators(aggregation: Aggregation, windows: TimeWindows): OperatorDefinition[] {
   return operatorsOf(aggregation, (task, next, aggregator) => {
@@ -36,7 +36,7 @@ class TimeWindowAggregation {
   readonly #windows: TimeWindows;
   readonly #store: TableStore;
   readonly #updates: TableUpdates;
-  readonly #time: StreamTime;
+  readonly #clock: WindowClock;
   /** The start of the oldest window that is still open. */
   #firstOpen: number;
 
@@ -45,7 +45,7 @@ class TimeWindowAggregation {
     this.#windows = windows;
     this.#store = task.tableStore(store);
     this.#updates = new TableUpdates(task, next, ({ from }) => ({ start: from, end: from + windows.sizeMs }));
-    this.#time = task.time(store.name, () => this.#closeWindows());
+    this.#clock = new WindowClock(task, store.name, windows, () => this.#closeWindows());
     // Windows that were closed at the last commit have emitted their results.
     this.#firstOpen = this.#firstOpenNow();
     this.#store.expire(this.#firstOpen - windows.keepMs);
@@ -54,7 +54,7 @@ class TimeWindowAggregation {
   /** Returns false if all of the record's windows are closed. */
   add(aggregator: Aggregator, key: unknown, value: unknown, timestamp: number): boolean {
     const { advanceMs, isFinal } = this.#windows;
-    this.#time.reach(timestamp);
+    this.#clock.reach(timestamp);
     const first = Math.max(firstStart(this.#windows, timestamp), this.#firstOpen);
     for (let start = first; start <= timestamp; start += advanceMs) {
       const entry = this.#store.find(key, start);
@@ -68,7 +68,7 @@ class TimeWindowAggregation {
 
   #firstOpenNow(): number {
     const { sizeMs, advanceMs } = this.#windows;
-    return Math.ceil((closeTimeOf(this.#windows, this.#time.value) - sizeMs) / advanceMs) * advanceMs;
+    return Math.ceil((this.#clock.closeTime - sizeMs) / advanceMs) * advanceMs;
   }
 
   /** Emits the final results of the windows that have closed, and expires old ones. */

@@ -143,10 +143,10 @@ function externalCounts(
   if (counts.length === 1 || operators.length === 0) return counts;
   const list = topics.map(([name, count]) => `${name} has ${count}`).join(", ");
   const text = `${operators[0]!.label}: its topics need equal numbers of partitions, but ${list}`;
-  // Merged topics that share no key are aggregated correctly, so a store that is already in use continues.
-  const isInUse = ({ name }: StoreSpec): boolean => facts.existing(`${name}-changelog`) !== undefined;
-  if (operators.some(({ needsSamePartitions }) => needsSamePartitions) || !operators[0]!.stores.some(isInUse))
-    throw new StreamsError("WRONG_TOPIC", `${text}; send the records through .repartition("...") first`);
-  warnings.push(`${text}; results are wrong for any key that occurs in more than one of them`);
+  // Merged topics that share no key are aggregated correctly, so only joins and cogroups are refused.
+  const advice = 'send the records through .repartition("...") first';
+  if (operators.some(({ needsSamePartitions }) => needsSamePartitions))
+    throw new StreamsError("WRONG_TOPIC", `${text}; ${advice}`);
+  warnings.push(`${text}; results are wrong for any key that occurs in more than one of them: ${advice}`);
   return counts;
 }

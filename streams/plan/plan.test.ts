@@ -34,23 +34,20 @@ describe("co-partitioning", () => {
         .stream({ pattern: /narrow|wide/, ...codecs })
         .groupByKey()
         .count("n"),
-    "a stream-table join": (app) => app.stream(narrow).join(app.table(wide), add),
     "a shared store": (app) =>
       [narrow, wide].map((each) =>
         app.stream(each).process(each.name, { stores: { seen }, open: () => () => {} }),
       ),
   };
 
-  it.each(Object.keys(mismatches))("refuses unequal partition counts: %s", (name) => {
-    expect(() => partitionsOf(define(mismatches[name]!))).toThrow(
-      /equal numbers of partitions.*narrow has 2/,
-    );
+  it("refuses a join of topics with unequal partition counts", () => {
+    const app = define((each) => each.stream(narrow).join(each.table(wide), add));
+    expect(() => partitionsOf(app)).toThrow(/equal numbers of partitions.*narrow has 2/);
   });
 
-  it("only warns if the store of merged topics is already in use", () => {
-    const app = define(mismatches["merge, then groupByKey"]!);
-    const { warnings } = planFor(app, new Map([...counts, ["app-n-changelog", 4]]));
-    expect(warnings).toEqual([expect.stringContaining("any key that occurs in more than one")]);
+  it.each(Object.keys(mismatches))("warns about unequal partition counts: %s", (name) => {
+    const { warnings } = planFor(define(mismatches[name]!), counts);
+    expect(warnings).toEqual([expect.stringMatching(/narrow has 2.*any key that occurs in more than one/)]);
   });
 
   it("accepts them without state, or behind a repartition", () => {

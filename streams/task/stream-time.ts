@@ -51,6 +51,7 @@ export class StreamTimes {
   /** No stream time advances beyond it. */
   watermark: number;
   readonly #times = new Map<string, StreamTime>();
+  readonly #checkpoints = new Map<string, () => number>();
   readonly #committed: ReadonlyMap<string, number>;
   readonly #undo: UndoLog;
 
@@ -70,6 +71,12 @@ export class StreamTimes {
     const time = new StreamTime(this, this.#undo, value, highest, onAdvance);
     this.#times.set(name, time);
     return time;
+  }
+
+  /** See `TaskContext.checkpoint`. The mark keeps it from defaulting to the task's own time. */
+  checkpoint(name: string, read: () => number): number | null {
+    this.#checkpoints.set(highestMark + name, read);
+    return this.#committed.get(highestMark + name) ?? null;
   }
 
   /** Operators start from the sinks backwards, so this is the reverse of the order of creation. */
@@ -97,6 +104,7 @@ export class StreamTimes {
       all.set(name, value);
       if (highest > value) all.set(highestMark + name, highest);
     }
+    for (const [name, read] of this.#checkpoints) all.set(name, read());
     return all;
   }
 }

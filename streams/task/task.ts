@@ -192,6 +192,10 @@ export class Task implements TaskContext {
     return this.#times.get(name, onAdvance);
   }
 
+  checkpoint(name: string, read: () => number): number | null {
+    return this.#times.checkpoint(name, read);
+  }
+
   onRollback(undo: () => void): void {
     this.#undo.add(undo);
   }

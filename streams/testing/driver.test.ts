@@ -153,10 +153,10 @@ describe("a record that fails", () => {
     expect(values(driver)).toEqual([3, "sum 3", 5, "sum 8"]);
     expect(driver.dropped()).toMatchObject([
       {
-        step: "peek after in",
+        step: "forEach after in",
         reason: "failed",
         count: 1,
-        example: { offset: 1, error: "peek after in: not four" },
+        example: { offset: 1, error: "forEach after in: not four" },
       },
     ]);
   });
@@ -194,7 +194,7 @@ describe("mistakes are found before anything runs", () => {
     ],
     "a topic as stream and table": [
       (_numbers, app) => app.table(input),
-      "the topic in is read as a stream and as a table; read it as a table, and use table.toStream()",
+      "the topic in is read as a stream and as a table; read it once, and use table.toStream()",
     ],
     "keys with other bytes": [
       (numbers, app) =>

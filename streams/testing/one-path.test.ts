@@ -271,6 +271,28 @@ it("a versioned table emits out-of-order updates, and its history expires by str
   expect(driver.dropped().map(({ reason }) => reason)).toEqual(["late", "no match"]);
 });
 
+it.each([
+  [100, 0],
+  [0, 100],
+])("a final window has one result when its grace period changes from %i to %i", (...graces) => {
+  const windows = { ...tumbling({ sizeMs: 10, graceMs: graces[0], emit: "final" }) };
+  const { driver, send, read } = drive((app) =>
+    app
+      .stream(input)
+      .groupByKey()
+      .window(windows)
+      .count("counts")
+      .toStream()
+      .selectKey((_, { start }) => `${start}`)
+      .to(output),
+  );
+  for (const timestamp of [1, 50]) send("a", 0, timestamp);
+  windows.graceMs = graces[1];
+  driver.restart();
+  send("a", 0, 500);
+  expect(read()).toEqual(["0=1", "50=1"]);
+});
+
 it("deleted and missing keys take no memory in a resident store", () => {
   const spec = { name: "seen", kind: "table", key: string(), value: int64(), isResident: true } as StoreSpec;
   const entries = new TableStore(spec, new UndoLog(), null);

@@ -47,6 +47,11 @@ export interface TaskContext {
   shared<T>(owner: object, make: () => T): T;
   /** An operator's stream time. `onAdvance` also runs when it advances without a record. */
   time(name: string, onAdvance?: () => void): StreamTime;
+  /**
+   * Commits a time that only advances, along with the stream times. Returns its value at the last commit, or
+   * null.
+   */
+  checkpoint(name: string, read: () => number): number | null;
   /** Registers how to undo a change to the operator's own data structures. */
   onRollback(undo: () => void): void;
   /** The cache is emptied before each commit. */
