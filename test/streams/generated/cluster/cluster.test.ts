@@ -1,0 +1,19 @@
+// test: a few generated programs on simulated clusters. test/streams/cluster/generated.test.ts runs more.
+import { describe, expect, it } from "vitest";
+import { testSeed } from "../../../parts/seed.ts";
+import { describeFailure } from "./hunt.ts";
+import { clusterProgramOf, runOnCluster } from "./run.ts";
+
+describe("generated programs on a cluster with faults", () => {
+  it("agree with the model", async () => {
+    for (let seed = testSeed; seed < testSeed + 5; seed++) {
+      const outcome = await runOnCluster(clusterProgramOf(seed), seed);
+      expect(outcome.problems, describeFailure(seed, outcome)).toEqual([]);
+    }
+  });
+
+  it("run the same way again from their seed", async () => {
+    const run = () => runOnCluster(clusterProgramOf(testSeed), testSeed);
+    expect(await run()).toEqual(await run());
+  });
+});

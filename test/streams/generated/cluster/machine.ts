@@ -1,0 +1,131 @@
+// test: a simulated machine that runs one instance of the application, and restarts it whenever it has
+// crashed or closed.
+import { RevokedError } from "../../../../base/virtual/life.ts";
+import type { VirtualNode } from "../../../../base/virtual/node.ts";
+import type { SeededRandom } from "../../../../base/virtual/seeded-random.ts";
+import type { VirtualWorld } from "../../../../base/virtual/world.ts";
+import { sleep } from "../../../../base/with-timeout.ts";
+import { StreamsDefinition } from "../../../../streams/dsl/definition.ts";
+import type { StreamsEvent } from "../../../../streams/runtime/events.ts";
+import { readStreamsOptions, type StreamsOptions } from "../../../../streams/runtime/run-options.ts";
+import { RunningStreams } from "../../../../streams/runtime/running-streams.ts";
+import { JournaledFolder } from "./journaled-folder.ts";
+
+export interface MachineOptions {
+  readonly world: VirtualWorld;
+  readonly name: string;
+  readonly applicationId: string;
+  /** Called at each start; returns further options. `call` is the slow part of an async function. */
+  define(app: StreamsDefinition, call: () => Promise<void>): Partial<StreamsOptions>;
+  readonly options: StreamsOptions;
+  /** The longest duration of an async call. */
+  readonly callMs: number;
+  /** The chance that a restart finds its state folder lost or stale. */
+  readonly folderFaults: number;
+  count(fault: string): void;
+  onEvent(event: StreamsEvent): void;
+  /** The instance has ended although nobody closed it, or with an error. */
+  onEnded(error: unknown): void;
+}
+
+export class Machine {
+  readonly name: string;
+  readonly folder: JournaledFolder;
+  /** Null while no process runs. */
+  running: RunningStreams | null = null;
+  isClosing = false;
+  callsInFlight = 0;
+  /** In virtual time. */
+  pausedUntilMs = 0;
+  readonly #options: MachineOptions;
+  readonly #node: VirtualNode;
+  readonly #random: SeededRandom;
+  #isRetired = false;
+
+  constructor(options: MachineOptions) {
+    this.#options = options;
+    this.name = options.name;
+    this.#node = options.world.addNode(options.name);
+    this.#random = options.world.random.fork(`machine ${options.name}`);
+    this.folder = new JournaledFolder(this.#random.fork("folder"));
+  }
+
+  get isRestoring(): boolean {
+    return this.running?.tasks().some(({ isRestoring }) => isRestoring) ?? false;
+  }
+
+  startAfter(delayMs: number): void {
+    const run = (): void => {
+      if (!this.#isRetired) this.#start();
+    };
+    this.#options.world.scheduler.after(delayMs, { label: "instance.start", life: null, run });
+  }
+
+  #start(): void {
+    const { applicationId, define, options, callMs, onEvent, onEnded } = this.#options;
+    const env = this.#node.start();
+    const app = new StreamsDefinition(applicationId);
+    const own = define(app, async () => {
+      this.callsInFlight++;
+      await sleep(env.clock, this.#random.between(callMs / 2, callMs));
+      this.callsInFlight--;
+    });
+    const settings = readStreamsOptions("start", { ...options, ...own, onEvent });
+    const running = new RunningStreams(env, this.folder.mount(env.clock), app, settings);
+    this.running = running;
+    const end = (error: unknown): void => {
+      if (this.running !== running || error instanceof RevokedError) return;
+      if (error !== null || !this.isClosing) onEnded(error);
+      this.#exit(false);
+    };
+    running.ended.then(() => end(null), end);
+  }
+
+  crash(losesPower = false): void {
+    this.#exit(true, losesPower);
+  }
+
+  close(): void {
+    this.isClosing = true;
+    this.#node.inTurn(0, () => void this.running!.close());
+  }
+
+  /** Closes the instance for good. */
+  retire(): void {
+    this.#isRetired = true;
+    if (this.running !== null) this.close();
+  }
+
+  pause(durationMs: number): void {
+    this.#node.pause(durationMs);
+    this.pausedUntilMs = Math.max(this.pausedUntilMs, this.#options.world.scheduler.nowMs + durationMs);
+  }
+
+  #exit(isCrash: boolean, losesPower = false): void {
+    // Losing power also loses the requests that are still on their way.
+    this.#node.crash({ kind: losesPower ? "power" : "process" });
+    this.running = null;
+    this.isClosing = false;
+    this.callsInFlight = 0;
+    this.pausedUntilMs = 0;
+    if (this.#isRetired) return;
+    this.#damageFolder(isCrash);
+    this.startAfter(this.#random.between(1, this.#random.pick([20, 400, 2_000])));
+  }
+
+  #damageFolder(isCrash: boolean): void {
+    const { folder } = this;
+    const random = this.#random;
+    // The first write only identifies the instance.
+    if (folder.writes < 2 || !random.chance(this.#options.folderFaults)) return;
+    const [fault, writes] = random.pick<readonly [string, number]>([
+      ["state folder lost", 0],
+      ["state folder replaced by an earlier copy", 1 + random.below(folder.writes - 1)],
+      isCrash
+        ? ["last writes of a state folder lost", folder.writes - 1 - random.below(3)]
+        : ["state folder lost", 0],
+    ]);
+    folder.rollBackTo(writes);
+    this.#options.count(fault);
+  }
+}
