@@ -76,6 +76,16 @@ describe("a consumer's fetch sessions", () => {
     expect(changes).toEqual([" +0 -1", " +1 -0"]);
   });
 
+  it("report the end of an idle partition that was assigned again between two fetches", async () => {
+    const { cluster, consumer } = setUp({ partitions: 2 });
+    await cluster.world.run(consumer.assign([{ topic: "t" }]));
+    await cluster.world.runFor(200);
+    await cluster.world.run(consumer.assign([{ topic: "t", from: { offset: 0 } }]));
+    await cluster.world.runFor(2_000);
+    expect(consumer.lag().map(({ lag }) => lag)).toEqual([0, 0]);
+    expect(consumer.caughtUp()).toHaveLength(2);
+  });
+
   it("start again when the broker has lost them, and after a lost connection", async () => {
     const { cluster, consumer, write } = setUp();
     await cluster.world.run(consumer.assign([{ topic: "t" }]));

@@ -225,8 +225,11 @@ export class RecordFetcher {
       if (!reader.endFetch(version)) continue;
       const answer = answers?.of(reader.topic, reader.partition) ?? "missing";
       if (answer === "missing") this.#backOff(reader);
-      else if (answer === "unchanged") reader.fetched(null, isEmptyAnswer);
-      else if (answer.errorCode !== ErrorCode.NONE) this.#partitionRefused(id, reader, answer, response);
+      else if (answer === "unchanged") {
+        // The session has sent the partition's end to an earlier reader. Only a full request repeats it.
+        if (reader.highWatermark < 0) plan.session.failed();
+        reader.fetched(null, isEmptyAnswer);
+      } else if (answer.errorCode !== ErrorCode.NONE) this.#partitionRefused(id, reader, answer, response);
       else {
         this.#followPreferredReplica(reader, answer.preferredReadReplica);
         reader.fetched(answer, isEmptyAnswer);
