@@ -280,7 +280,7 @@ class Builder {
         const onTimer = (): void => {
           for (const [key, total] of totals.entries()) {
             if (timer!.drains) totals.delete(key);
-            forward(key, weight(total));
+            forward(key, { n: weight(total) });
             check(total);
           }
         };

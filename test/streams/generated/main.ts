@@ -1,7 +1,8 @@
 // entry: hunts for generated programs whose results differ from the model's.
-//   node test/streams/generated/main.ts [--programs 1000] [--seed S] [--failures 1]
+//   node test/streams/generated/main.ts [--programs 1000] [--seed S] [--failures 1] [--cluster]
 import { parseArgs } from "node:util";
 import { readSeed } from "../../parts/seed.ts";
+import { huntOnClusters } from "./cluster/hunt.ts";
 import { checkInDriver, driverFreedoms } from "./driver-run.ts";
 import { programOf } from "./generator.ts";
 import { runModel } from "./model.ts";
@@ -14,6 +15,7 @@ const { values: flags } = parseArgs({
     programs: { type: "string", default: "1000" },
     seed: { type: "string", default: "fresh" },
     failures: { type: "string", default: "1" },
+    cluster: { type: "boolean", default: false },
   },
 });
 
@@ -57,4 +59,5 @@ async function hunt(firstSeed: number, programs: number, failuresMax: number): P
   return failures === 0;
 }
 
-process.exitCode = (await hunt(readSeed(flags.seed), countOf("programs"), countOf("failures"))) ? 0 : 1;
+const run = flags.cluster ? huntOnClusters : hunt;
+process.exitCode = (await run(readSeed(flags.seed), countOf("programs"), countOf("failures"))) ? 0 : 1;

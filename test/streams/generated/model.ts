@@ -231,7 +231,7 @@ class Clock {
     const run = this.#run;
     for (const { key, value } of run.list(node.id).toSorted(byKey)) {
       if (node.timer!.drains) run.setRow(node.id, { key, value: null, timestamp });
-      run.forward(node, { key, value: weight(value), timestamp });
+      run.forward(node, { key, value: { n: weight(value) }, timestamp });
       run.user.number({ ...node.fn, salt: node.fn.salt + 1 })(copy(value));
     }
   }

@@ -3,32 +3,39 @@
 import { printProgram } from "../print.ts";
 import { type ClusterOutcome, clusterProgramOf, runOnCluster } from "./run.ts";
 
-const replayCommand = (seed: number): string =>
-  `node test/streams/generated/main.ts --cluster --seed ${seed} --programs 1`;
-
 export function describeFailure(seed: number, { problems }: ClusterOutcome): string {
-  return [`seed ${seed} fails; replay it with: ${replayCommand(seed)}`, ...problems.slice(0, 6)].join("\n  ");
+  const replay = `node test/streams/generated/main.ts --cluster --seed ${seed} --programs 1`;
+  return [`FAILED: ${replay}`, ...problems].join("\n");
 }
 
-/** Returns the number of failed seeds. A single seed that fails is shown with its program, faults and log. */
+/**
+ * Program number `i` has the seed `firstSeed + i`. Returns whether all agreed with the model. A replay of one
+ * program also shows its operators, settings and faults.
+ */
 export async function huntOnClusters(
-  seeds: readonly number[],
-  print: (text: string) => void,
-): Promise<number> {
+  firstSeed: number,
+  programs: number,
+  failuresMax: number,
+): Promise<boolean> {
   const happened = new Map<string, number>();
-  let failed = 0;
-  for (const [index, seed] of seeds.entries()) {
+  let done = 0;
+  let failures = 0;
+  console.log(`Running ${programs} programs on simulated clusters with faults, from seed ${firstSeed}`);
+  while (done < programs && failures < failuresMax) {
+    const seed = firstSeed + done++;
     const program = clusterProgramOf(seed);
     const outcome = await runOnCluster(program, seed);
     for (const [what, count] of outcome.happened) happened.set(what, (happened.get(what) ?? 0) + count);
+    if (programs === 1) console.log(`${printProgram(program)}\n\n${outcome.details}`);
     if (outcome.problems.length > 0) {
-      failed++;
-      if (seeds.length === 1) print(`${printProgram(program)}\n\n${outcome.details}\n`);
-      print(describeFailure(seed, outcome));
+      failures++;
+      console.log(`\n${describeFailure(seed, outcome)}\n`);
     }
-    if ((index + 1) % 25 === 0) print(`${index + 1} of ${seeds.length} programs, ${failed} failed`);
+    if (done % 50 === 0) console.log(`${done} programs, ${failures} failed`);
   }
-  for (const what of [...happened.keys()].sort()) print(`${String(happened.get(what)).padStart(8)}  ${what}`);
-  print(`${seeds.length - failed} of ${seeds.length} programs agree with the model on clusters with faults`);
-  return failed;
+  console.log("\nFaults that happened, and checks that were made:");
+  for (const what of [...happened.keys()].sort())
+    console.log(`${String(happened.get(what)).padStart(7)}  ${what}`);
+  console.log(`\n${done - failures} of ${done} programs agree with the model`);
+  return failures === 0;
 }

@@ -50,7 +50,9 @@ function withRecordsInOrder(drawn: Program): Program | null {
       (_, side) => structure.isRepartitioned(node, side) || isBehindRepartition(structure.input(node, side)),
     );
   const records = drawn.inputs.filter((input) => input.kind === "record");
-  const sorted = { ...drawn, inputs: records.sort((one, other) => one.timestamp - other.timestamp) };
+  records.sort((one, other) => one.timestamp - other.timestamp);
+  // The last input advances the model's clock.
+  const sorted = { ...drawn, inputs: [...records, drawn.inputs.at(-1)!] };
   let program: Program = sorted;
   for (const [index, node] of drawn.nodes.entries()) {
     if (node.op !== "aggregate" || node.window === null || !isBehindRepartition(node)) continue;
