@@ -78,7 +78,8 @@ function sessions(run: Run, node: Aggregate, member: Member, isOpen: IsOpen): It
     .sort((one, other) => one.key.start - other.key.start);
   const start = Math.min(timestamp, ...near.map((row) => row.key.start));
   const end = Math.max(timestamp, ...near.map((row) => row.key.end));
-  if (!isOpen({ end })) return [];
+  // As in Kafka, a session in its last open millisecond does not save a record that is late on its own.
+  if (!isOpen({ end: timestamp }) && !isOpen({ end: end - 1 })) return [];
   const total = near.reduce<Value>((sum, row) => merge(run, node, sum, row.value), null);
   const tombstones = start === end ? [] : near.map(({ key }) => ({ key, value: null, timestamp: key.end }));
   return [...tombstones, { key: { key, start, end }, value: add(run, node, total, member), timestamp: end }];
