@@ -12,7 +12,10 @@ const prices = topic("prices", codecs);
 const output = topic("out", codecs);
 
 /** Returns the updates of a count over sliding windows of 10 ms. */
-function slidingCounts(records: readonly (readonly [key: string, timestamp: number])[]): string[] {
+function slidingCounts(
+  records: readonly (readonly [key: string, timestamp: number])[],
+  commits: "each" | "manual",
+): string[] {
   const app = new StreamsDefinition("test");
   app
     .stream(input)
@@ -22,29 +25,28 @@ function slidingCounts(records: readonly (readonly [key: string, timestamp: numb
     .toStream()
     .map((count, { key, start, end }) => [`${key}[${start},${end}]`, count!])
     .to(output);
-  const driver = new StreamsDriver(app);
+  const driver = new StreamsDriver(app, { commits });
   for (const [key, timestamp] of records) driver.pipe(input, { key, value: 1, timestamp });
+  driver.commit();
   return driver.read(output).map(({ key, value }) => `${key}=${value}`);
 }
 
 describe("a sliding window", () => {
-  it("has the records that arrived after the window before it had closed", () => {
-    const updates = slidingCounts([
+  it("that has closed takes no more records, even if its update is still cached", () => {
+    const records = [
       ["a", 77],
       ["b", 78],
       ["a", 77],
-      ["a", 72],
-    ]);
-    expect(updates).toContain("a[73,83]=2");
+    ] as const;
+    expect(slidingCounts(records, "manual")).toContain("a[67,77]=1");
   });
 
   it("is emitted once if it both follows one record and ends with the next", () => {
-    expect(
-      slidingCounts([
-        ["a", 20],
-        ["a", 31],
-      ]),
-    ).toEqual(["a[10,20]=1", "a[21,31]=1"]);
+    const records = [
+      ["a", 1],
+      ["a", 12],
+    ] as const;
+    expect(slidingCounts(records, "each")).toEqual(["a[0,10]=1", "a[2,12]=1"]);
   });
 });
 

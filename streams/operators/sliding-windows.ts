@@ -164,13 +164,14 @@ class SlidingAggregation {
 
   /** Sets a window to the records of `total` and this one. */
   #put({ aggregator, key, value, timestamp }: Addition, start: number, total: Total | null): void {
+    if (this.#isClosed(start)) return;
     const sum = addTo(aggregator, decodeStored(this.#spec, total?.stored ?? null), copyValue(value), key);
     this.#set(key, start, sum, Math.max(total?.timestamp ?? -1, timestamp));
   }
 
   /** The window right after a record holds the later records that have already arrived. */
   #putAfter({ key, timestamp }: Addition, after: Total | null): void {
-    if (after === null || after.timestamp <= timestamp) return;
+    if (after === null || after.timestamp <= timestamp || this.#isClosed(timestamp + 1)) return;
     this.#set(key, timestamp + 1, decodeStored(this.#spec, after.stored), after.timestamp);
   }
 
@@ -183,8 +184,6 @@ class SlidingAggregation {
     if (known === undefined) entries.add(entry, value, timestamp);
     else if (value === null) entries.delete(entry, timestamp);
     else entries.store.set(entry, value, timestamp);
-    // A closed window emits nothing, but it is kept up to date, because open ones are built from it.
-    if (this.#isClosed(start)) return;
     if (!this.#windows.isFinal) this.#updates.changed(entry, before);
     else if (known === undefined) this.#open.push(entry);
   }
