@@ -102,7 +102,7 @@ it("a stream that is merged with its own repartitioned records does not wait for
   await vi.waitFor(async () => expect(await test.counts()).toEqual(Array(10).fill(60)), within);
 }, 60_000);
 
-it("windows that the watermark held back close after a restart, and late records are still late", async () => {
+it("windows that were held back close after a restart, and late records stay late", async () => {
   await using test = await setUp(countMinutes);
   await test.send(0, 121);
   {
