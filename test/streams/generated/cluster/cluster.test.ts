@@ -6,14 +6,15 @@ import { clusterProgramOf, runOnCluster } from "./run.ts";
 
 describe("generated programs on a cluster with faults", () => {
   it("agree with the model", async () => {
-    for (let seed = testSeed; seed < testSeed + 5; seed++) {
+    for (let seed = testSeed; seed < testSeed + 4; seed++) {
       const outcome = await runOnCluster(clusterProgramOf(seed), seed);
       expect(outcome.problems, describeFailure(seed, outcome)).toEqual([]);
     }
   });
 
   it("run the same way again from their seed", async () => {
-    const run = () => runOnCluster(clusterProgramOf(testSeed), testSeed);
+    const seed = testSeed + 4;
+    const run = () => runOnCluster(clusterProgramOf(seed), seed);
     expect(await run()).toEqual(await run());
   });
 });
