@@ -4,7 +4,7 @@ import { SeededRandom } from "../../../../base/virtual/seeded-random.ts";
 import { partitionOfKey } from "../../../../client/producer/accumulator.ts";
 import { StreamsError } from "../../../../streams/errors.ts";
 import { type DefineOptions, define, encodeInput } from "../define.ts";
-import { allows, type InputRecord, outputOf, type Program } from "../program.ts";
+import { allows, type InputRecord, type Node, outputOf, type Program } from "../program.ts";
 import { faultKinds } from "./faults.ts";
 import type { Scenario, ScenarioTopic, TopicRecord } from "./simulation.ts";
 
@@ -26,9 +26,7 @@ export function scenarioOf(program: Program, seed: number): Scenario {
     topics,
     steps,
     backlog: stepMax > 8 && random.chance(0.7) ? 2 : 1,
-    timerWaitsMs: program.nodes.flatMap((node) =>
-      node.op === "process" && node.timer?.clock === "wall" ? [2 * node.timer.everyMs + 500] : [],
-    ),
+    finalWaitsMs: program.nodes.flatMap(finalWaitOf),
     options: {
       guarantee: isExact ? "exactlyOnce" : "atLeastOnce",
       commitIntervalMs: random.pick([2, 20, 100, 400]),
@@ -44,6 +42,14 @@ export function scenarioOf(program: Program, seed: number): Scenario {
     folderFaults: random.pick([0.2, 0.5, 0.9]),
     compactsChangelogs: random.chance(0.6),
   };
+}
+
+/**
+ * Behind a repartition topic, `suppress` waits for the watermark, which takes several polls for each topic.
+ */
+function finalWaitOf(node: Node): number[] {
+  if (node.op === "suppress") return [5_000];
+  return node.op === "process" && node.timer?.clock === "wall" ? [2 * node.timer.everyMs + 500] : [];
 }
 
 /** Once `stop()` has ended an instance, every instance that starts runs the corrected program. */

@@ -37,8 +37,8 @@ export interface Scenario
   readonly steps: readonly (readonly TopicRecord[])[];
   /** How many steps are written before the first instance starts. */
   readonly backlog: number;
-  /** For each wall-clock timer of the application, how long it needs to fire and commit. */
-  readonly timerWaitsMs: readonly number[];
+  /** For each operator that emits without further input, how long that may take. */
+  readonly finalWaitsMs: readonly number[];
   readonly options: Omit<StreamsOptions, "bootstrap" | "sessionTimeoutMs">;
   readonly brokers: number;
   readonly instances: number;
@@ -232,13 +232,14 @@ class Simulation {
   }
 
   /**
-   * Lets wall-clock timers finish. They start afresh with their task, so each restart begins the wait again.
+   * Lets timers and watermarks finish. They start afresh with their task, so each restart begins the wait
+   * again.
    */
   async #runUndisturbed(): Promise<void> {
     for (let before = -1; before !== this.#taskStarts || !this.#isStable(); ) {
       await this.#until("the instances do not take over all tasks", () => this.#isStable());
       before = this.#taskStarts;
-      for (const waitMs of [calmMs, ...this.#scenario.timerWaitsMs]) {
+      for (const waitMs of [calmMs, ...this.#scenario.finalWaitsMs]) {
         await this.#wait(waitMs);
         await this.#untilProcessed();
       }
