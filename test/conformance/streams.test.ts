@@ -54,7 +54,9 @@ describe.each(clusterKinds)("streams on $name", { timeout: 120_000 }, (clusterKi
   const unique = (name: string): string => `${name}-${process.pid}-${numbers++}-${Date.now()}`;
 
   async function create(partitions: number, ...names: readonly string[]): Promise<void> {
-    await admin.createTopics(names.map((name) => ({ name, partitions, replicationFactor: 1 })));
+    // Retention would delete records with old timestamps, at times before they are read.
+    const configs = { "retention.ms": "-1" };
+    await admin.createTopics(names.map((name) => ({ name, partitions, replicationFactor: 1, configs })));
     for (const name of names) await admin.waitForTopic(name);
   }
 
