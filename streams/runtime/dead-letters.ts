@@ -79,7 +79,7 @@ export class DeadLetters {
     try {
       if ((await this.#shapeOf(topic)) === null) await this.#create(topic, failed);
     } catch (error) {
-      if (isRetriable(error)) throw error;
+      if (isRetriable(error) || hasClientCode(error, "CLOSED")) throw error;
       throw unwritable(failed, topic, `${asError(error).message}; create the topic yourself`);
     }
     const limits = (await findTopicLimits(admin, [topic]))(topic);

@@ -1,14 +1,17 @@
 // shell: global tables, which every instance holds completely in memory. They are loaded up to the ends of
 // their topics before any task starts, and then follow those topics.
 import { ConsumerClient } from "../../client/consumer/consumer.ts";
-import { asError } from "../../client/errors.ts";
+import { asError, isRetriable } from "../../client/errors.ts";
 import type { TopicPartition } from "../../client/topic-partition.ts";
+import { WakeSignal } from "../../client/wake-signal.ts";
 import type { GlobalTableSpec } from "../dsl/graph.ts";
 import type { StoreSpec } from "../state/store-spec.ts";
 import { TableStore } from "../state/table-store.ts";
 import { UndoLog } from "../state/undo-log.ts";
 import { isPositionLost, type ReaderDeps } from "./changelog-reader.ts";
 import type { ChangelogRecord } from "./task-state.ts";
+
+const reloadRetryMs = 1_000;
 
 interface RecordPlace extends TopicPartition {
   readonly offset: number;
@@ -47,6 +50,7 @@ class GlobalTable {
   readonly #deps: ReaderDeps;
   readonly #topic: string;
   readonly #ports: GlobalTablesPorts;
+  readonly #closed = new WakeSignal();
   #consumer: ConsumerClient | null = null;
   #following: Promise<void> = Promise.resolve();
   #isClosed = false;
@@ -99,7 +103,22 @@ class GlobalTable {
         if (!isPositionLost(error)) throw error;
         const facts = { topic: this.#topic, reason: asError(error).message };
         this.#deps.env.log.warn(facts, "reloading a global table from the start of its topic");
-        await this.#load();
+        await this.#reload();
+      }
+    }
+  }
+
+  /** Retries by itself: after a transient error the session restarts its tasks, but no global table. */
+  async #reload(): Promise<void> {
+    const { clock, log } = this.#deps.env;
+    while (!this.#isClosed) {
+      try {
+        return await this.#load();
+      } catch (error) {
+        if (!isRetriable(error)) throw error;
+        const facts = { topic: this.#topic, reason: asError(error).message };
+        log.warn(facts, "cannot reload a global table yet; retrying");
+        await this.#closed.waitAtMost(clock, reloadRetryMs);
       }
     }
   }
@@ -112,6 +131,7 @@ class GlobalTable {
 
   async close(): Promise<void> {
     this.#isClosed = true;
+    this.#closed.wake();
     await this.#consumer?.close();
     await this.#following;
   }

@@ -9,6 +9,7 @@
 //
 // When the source topics change, the session commits and ends, and another starts with a new plan.
 import { Backoff } from "../../base/backoff.ts";
+import type { Timer } from "../../base/ports/clock.ts";
 import type { ClientEnv } from "../../base/ports/env.ts";
 import { AdminClient } from "../../client/admin/admin.ts";
 import type { ConsumerClient } from "../../client/consumer/consumer.ts";
@@ -48,9 +49,12 @@ export class StreamsInstance {
   readonly #reporter: Reporter;
   readonly #drops: DropLog;
   readonly #stopped = new WakeSignal();
+  readonly #disconnected = new AbortController();
   /** The current session, or the last one. */
   #session: Session | null = null;
+  #isSessionRunning = false;
   #isStopping = false;
+  #closeTimeout: Timer | null = null;
   /** A failure of the global tables, which may come between two sessions. */
   #failure: Error | null = null;
 
@@ -135,23 +139,32 @@ export class StreamsInstance {
         await folder.close();
       }
     } finally {
+      this.#closeTimeout?.cancel();
       this.#drops.close();
-      await this.globals.close();
-      await this.#reader.admin.close();
+      await this.#disconnect();
     }
   }
 
   stop(): void {
+    if (this.#isStopping) return;
     this.#isStopping = true;
     this.#session?.stop();
     this.#stopped.wake();
+    const disconnect = (): void => void this.#disconnect();
+    // Only a running session has anything to commit.
+    if (!this.#isSessionRunning) disconnect();
+    else this.#closeTimeout = this.#env.clock.after(this.#settings.closeTimeoutMs, disconnect);
+  }
+
+  /** Closes the clients that belong to no session, which ends whatever is waiting for them. */
+  async #disconnect(): Promise<void> {
+    this.#disconnected.abort();
+    await Promise.all([this.globals.close(), this.#reader.admin.close()]);
   }
 
   async #runSessions(folder: StateFolder, onStarted: () => void): Promise<void> {
-    const topics = await prepareTopics(this.#topicDeps);
-    await this.globals.start();
-    let session: StartedSession | null = await this.#startSession(folder, topics);
-    onStarted();
+    let session = await this.#firstSession(folder);
+    if (session !== null) onStarted();
     while (session !== null) {
       await this.#runSession(session);
       session = await this.#nextSession(folder);
@@ -160,7 +173,8 @@ export class StreamsInstance {
 
   get #topicDeps(): TopicDeps {
     const { env, admin, connection } = this.#reader;
-    return { env, admin, connection, app: this.#app, settings: this.#settings };
+    const { signal } = this.#disconnected;
+    return { env, admin, connection, signal, app: this.#app, settings: this.#settings };
   }
 
   async #runSession({ session, topics }: StartedSession): Promise<void> {
@@ -169,14 +183,17 @@ export class StreamsInstance {
       () => watching.signal.aborted || session.replan(),
       (error: unknown) => session.fail(asError(error)),
     );
+    this.#isSessionRunning = true;
     try {
       await session.run();
     } finally {
+      this.#isSessionRunning = false;
       watching.abort();
     }
   }
 
   async #startSession(folder: StateFolder, topics: PreparedTopics): Promise<StartedSession> {
+    this.#disconnected.signal.throwIfAborted();
     const session = new Session({
       env: this.#env,
       app: this.#app,
@@ -192,9 +209,24 @@ export class StreamsInstance {
     });
     this.#session = session;
     if (this.#failure !== null) session.fail(this.#failure);
-    if (this.#isStopping) session.stop();
     await session.start();
     return { session, topics };
+  }
+
+  /** Null if the instance is stopped meanwhile. */
+  async #firstSession(folder: StateFolder): Promise<StartedSession | null> {
+    try {
+      const topics = await prepareTopics(this.#topicDeps);
+      await this.globals.start();
+      return await this.#startSession(folder, topics);
+    } catch (error) {
+      if (this.#isCausedByStop(error)) return null;
+      throw error;
+    }
+  }
+
+  #isCausedByStop(error: unknown): boolean {
+    return this.#isStopping && !(error instanceof StreamsError);
   }
 
   /**
@@ -207,6 +239,7 @@ export class StreamsInstance {
       try {
         return await this.#startSession(folder, await prepareTopics(this.#topicDeps));
       } catch (error) {
+        if (this.#isCausedByStop(error)) break;
         if (!isRetriable(error)) throw error;
         const facts = { application: this.#app.id, reason: asError(error).message };
         log.warn(facts, "cannot resume with the changed topics yet; retrying");

@@ -224,19 +224,29 @@ export class Session {
 
   /** Discards the work since the last commit. The next turn opens the tasks again from the state on disk. */
   async #restart(error: Error): Promise<void> {
-    const { env, reporter } = this.#deps;
-    reporter.restarted(error);
+    this.#deps.reporter.restarted(error);
     await this.#committer.reset();
     this.tasks.closeAll();
     this.#outbox.clear();
     try {
       await this.#writes.abort(error);
     } finally {
-      while (this.membership.nextChange !== null) this.membership.applyChange();
-      await this.#wake.waitAtMost(env.clock, this.#backoff.nextMs());
+      await this.#backOff();
     }
     await this.membership.consumer.seekToCommitted();
     if (this.#failure === error && !this.#hasTimedOut) this.#failure = null;
+  }
+
+  /** Only the end of the session cuts it short. No task is open, so a rebalance need not wait for it. */
+  async #backOff(): Promise<void> {
+    const { clock } = this.#deps.env;
+    const untilMs = clock.monotonicMs() + this.#backoff.nextMs();
+    for (;;) {
+      while (this.membership.nextChange !== null) this.membership.applyChange();
+      const leftMs = untilMs - clock.monotonicMs();
+      if (leftMs <= 0 || this.#ending !== null) return;
+      await this.#wait(leftMs);
+    }
   }
 
   /** `onError` has stopped at a record. What was processed before it is committed, if it is complete. */

@@ -190,6 +190,7 @@ export async function readConfigs(
         const [described] = await admin.describeConfigs([{ type: "topic", name }]);
         found.set(name, Object.fromEntries(described!.configs.map((each) => [each.name, each.value ?? ""])));
       } catch (error) {
+        if (hasClientCode(error, "CLOSED")) throw error;
         if (isRetriable(error) && !hasClientCode(error, "UNKNOWN_TOPIC")) throw error;
       }
     }),

@@ -16,6 +16,8 @@ export interface ClusterAccess {
   readonly env: ClientEnv;
   readonly admin: AdminClient;
   readonly connection: Pick<ConnectionOptions, "bootstrap"> & Partial<Omit<ConnectionOptions, "onEvent">>;
+  /** Makes reads and writes of manifests reject. They use clients of their own. */
+  readonly signal?: AbortSignal;
 }
 
 export type TopicListings = ReadonlyMap<string, TopicListing>;
@@ -26,7 +28,7 @@ export async function listTopics(admin: AdminClient): Promise<TopicListings> {
 
 /** Returns an empty manifest if the application has none. */
 export async function readManifest(
-  { env, connection }: ClusterAccess,
+  { env, connection, signal }: ClusterAccess,
   application: string,
   topics: TopicListings,
 ): Promise<Manifest> {
@@ -34,13 +36,23 @@ export async function readManifest(
   const records = new Map<string, string>();
   if (!topics.has(topic)) return decodeManifest(records);
   await using consumer = new ConsumerClient(env, { ...connection, offsetReset: "earliest" });
+  using _abort = onAbort(signal, () => consumer.close());
   await consumer.assign([{ topic, from: "earliest" }]);
   for await (const { key, value } of consumer.readToEnd()) {
     const name = Buffer.from(key ?? []).toString();
     if (value === null) records.delete(name);
     else records.set(name, Buffer.from(value).toString());
   }
+  // Closing the consumer ends the iteration early.
+  signal?.throwIfAborted();
   return decodeManifest(records);
+}
+
+/** Throws if `signal` is already aborted. */
+function onAbort(signal: AbortSignal | undefined, listener: () => void): Disposable {
+  signal?.throwIfAborted();
+  signal?.addEventListener("abort", listener);
+  return { [Symbol.dispose]: () => signal?.removeEventListener("abort", listener) };
 }
 
 /** Succeeds if another instance has created the topic first. */
@@ -67,13 +79,14 @@ export function createManifest(
 
 /** Writes the changes in order. Null deletes a key. */
 export async function writeManifest(
-  { env, connection }: ClusterAccess,
+  { env, connection, signal }: ClusterAccess,
   application: string,
   changes: readonly (readonly [key: string, value: object | null])[],
 ): Promise<void> {
   if (changes.length === 0) return;
   const topic = manifestName(application);
   await using producer = new ProducerClient(env, { ...connection, lingerMs: 0 });
+  using _abort = onAbort(signal, () => producer.close({ timeoutMs: 0 }));
   await producer.sendBatch(
     changes.map(([key, value]) => ({ topic, key, value: value === null ? null : JSON.stringify(value) })),
   );

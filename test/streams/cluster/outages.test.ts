@@ -1,0 +1,101 @@
+// test: an instance neither hangs nor spins nor goes stale when the cluster fails at an awkward moment.
+import { afterEach, describe, expect, it, vi } from "vitest";
+import { realClientEnv } from "../../../base/real/client-env.ts";
+import { AdminClient } from "../../../client/admin/admin.ts";
+import { ConsumerClient } from "../../../client/consumer/consumer.ts";
+import { ClientError } from "../../../client/errors.ts";
+import { ProducerClient } from "../../../client/producer/producer.ts";
+import { Streams } from "../../../streams/index.ts";
+import { readStreamsOptions } from "../../../streams/runtime/run-options.ts";
+import { RunningStreams } from "../../../streams/runtime/running-streams.ts";
+import { memoryDisks } from "../../../streams/state/memory-disk.ts";
+import { patience, Stage } from "./runtime-stage.ts";
+
+const timeout = 20_000;
+
+afterEach(() => vi.restoreAllMocks());
+
+/** Pauses the broker just before the next call of a method. Resolves once that call has been made. */
+function pauseBefore<T extends object>(stage: Stage, prototype: T, method: keyof T): Promise<void> {
+  const called = Promise.withResolvers<void>();
+  const methods = prototype as Record<string, (...args: unknown[]) => Promise<unknown>>;
+  const original = methods[method as string]!;
+  vi.spyOn(methods, method as string).mockImplementationOnce(async function (this: T, ...args) {
+    await stage.cluster.brokers[0]!.pause();
+    called.resolve();
+    return await original.apply(this, args);
+  });
+  return called.promise;
+}
+
+describe("closing while the broker does not respond", { timeout }, () => {
+  it.for([
+    ["creates its topics", (stage: Stage) => pauseBefore(stage, AdminClient.prototype, "createTopics")],
+    ["writes its manifest", (stage: Stage) => pauseBefore(stage, ProducerClient.prototype, "sendBatch")],
+    ["loads a global table", (stage: Stage) => pauseBefore(stage, ConsumerClient.prototype, "assign")],
+  ] as const)("ends an instance that %s", async ([, pause]) => {
+    await using stage = await Stage.open();
+    const app = new Streams("app");
+    app.globalTable(await stage.topic("names"));
+    const input = await stage.topic("in");
+    app.stream(input).groupByKey().count("counts");
+    const paused = pause(stage);
+    const settings = readStreamsOptions("start", { bootstrap: stage.cluster.bootstrap });
+    const running = new RunningStreams(realClientEnv(), memoryDisks(), app, settings);
+    await paused;
+    await running.close();
+    await expect(running.ended).resolves.toBeUndefined();
+  });
+
+  it("waits for a dead-letter topic only until closeTimeoutMs", async () => {
+    await using stage = await Stage.open();
+    const input = await stage.topic("in");
+    const app = new Streams("app");
+    app.stream(input).peek(() => {
+      throw new Error("cannot handle it");
+    });
+    const { running, events } = await stage.start(app, { closeTimeoutMs: 100 });
+    const paused = pauseBefore(stage, AdminClient.prototype, "createTopics");
+    await stage.send(input, "a");
+    await paused;
+    await running.close();
+    await running.ended;
+    expect(events.map(({ kind }) => kind)).toContain("lastCommitFailed");
+  });
+});
+
+describe("transient errors", { timeout }, () => {
+  const timedOut = new ClientError("TIMED_OUT", "the cluster does not respond");
+
+  it("do not stop a global table from reloading", async () => {
+    await using stage = await Stage.open();
+    const names = await stage.topic("names");
+    await stage.send(names, "old");
+    const app = new Streams("app");
+    const table = app.globalTable(names);
+    app.stream(await stage.topic("in")).to(await stage.topic("out"));
+    const { running } = await stage.start(app, { metadataMaxAgeMs: 100 });
+    const assign = vi.spyOn(ConsumerClient.prototype, "assign").mockRejectedValueOnce(timedOut);
+    await stage.admin.deleteTopics([names.name]);
+    await stage.topic(names.name);
+    await stage.cluster.producer().send({ topic: names, key: "k", value: "new" });
+    await vi.waitFor(() => expect(running.get(table, "k")).toBe("new"), { ...patience, timeout: 10_000 });
+    expect(assign.mock.settledResults[0]?.type).toBe("rejected");
+  });
+
+  it("are followed by a growing pause if they repeat", async () => {
+    await using stage = await Stage.open();
+    const input = await stage.topic("in");
+    await stage.send(input, "a");
+    const app = new Streams("app");
+    app.stream(input).to(await stage.topic("out"));
+    const times: number[] = [];
+    vi.spyOn(ConsumerClient.prototype, "commit").mockImplementation(() => {
+      times.push(performance.now());
+      return Promise.reject(timedOut);
+    });
+    await stage.start(app, { commitIntervalMs: 60_000 });
+    await vi.waitFor(() => expect(times.length).toBeGreaterThan(7), patience);
+    expect(times[7]! - times[6]!).toBeGreaterThan(900);
+  });
+});
