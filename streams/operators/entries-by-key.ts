@@ -3,6 +3,7 @@ import { MinHeap } from "../../base/min-heap.ts";
 import type { Entry, KeyId } from "../state/entry.ts";
 import type { EntryStore } from "../state/entry-store.ts";
 import type { TaskContext } from "../topology/operator.ts";
+import { type ViewedEntry, type ViewOf, viewEntry } from "./table-view.ts";
 
 export class EntriesByTime {
   readonly #task: TaskContext;
@@ -74,6 +75,18 @@ export class EntriesByKey {
     return this.#entries.get(this.store.keyIdOf(key)) ?? [];
   }
 
+  /** Returns a function that reads an entry by its key and bounds. */
+  view(of: ViewOf): (key: unknown, from: number, to: number) => ViewedEntry | null {
+    if (of === "emitted") this.store.keepsRetired = true;
+    return (key, from, to) => {
+      const matches = (entry: Entry): boolean => entry.from === from && entry.to === to;
+      const retired = of === "emitted" ? this.store.retired(key, from).filter(matches) : [];
+      // An entry is deleted downstream before its successor is emitted.
+      const pending = retired.find(({ pendingUpdates }) => pendingUpdates > 0);
+      return viewEntry(pending ?? this.of(key).find(matches) ?? retired.at(-1), of);
+    };
+  }
+
   /** Adds a new entry to the index and the store. */
   add(entry: Entry, value: unknown, timestamp: number): void {
     this.store.set(entry, value, timestamp);
@@ -85,6 +98,7 @@ export class EntriesByKey {
   /** Deletes an entry from the index and the store. */
   delete(entry: Entry, timestamp: number): void {
     this.store.set(entry, null, timestamp);
+    this.store.retire(entry);
     this.#forget(entry);
   }
 

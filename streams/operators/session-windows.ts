@@ -8,7 +8,7 @@ import { type AddRecord, type Aggregation, operatorsOf } from "./aggregate.ts";
 import type { Aggregator } from "./aggregator.ts";
 import { EntriesByKey } from "./entries-by-key.ts";
 import { TableUpdates } from "./table-updates.ts";
-import { type OpenView, viewEntry } from "./table-view.ts";
+import type { OpenView } from "./table-view.ts";
 import { WindowClock } from "./window-clock.ts";
 import type { SessionWindows, Windowed } from "./windows.ts";
 
@@ -25,11 +25,10 @@ export function sessionOperators(aggregation: Aggregation, windows: SessionWindo
 /** Reads sessions by key and bounds. */
 export function sessionView({ store }: Aggregation): OpenView {
   return (task, of) => {
-    const sessions = sessionsOf(task, store);
+    const read = sessionsOf(task, store).view(of);
     return (given) => {
       const { key, start, end } = given as Windowed<unknown>;
-      const session = sessions.of(key).find(({ from, to }) => from === start && to === end);
-      return viewEntry(session, of);
+      return read(key, start, end);
     };
   };
 }
@@ -53,7 +52,10 @@ function startSessions(
     return closed;
   };
   const onClose = (): void => {
-    for (const entry of expire()) if (isFinal) updates.emitFinal(entry);
+    for (const entry of expire()) {
+      if (isFinal) updates.emitFinal(entry);
+      else sessions.store.retire(entry);
+    }
   };
   const clock: WindowClock = task.shared(
     aggregation.inputs,

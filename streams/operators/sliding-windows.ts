@@ -10,7 +10,7 @@ import { type Aggregation, operatorsOf } from "./aggregate.ts";
 import { type Aggregator, addTo } from "./aggregator.ts";
 import { EntriesByKey, EntriesByTime } from "./entries-by-key.ts";
 import { TableUpdates } from "./table-updates.ts";
-import { type OpenView, viewEntry } from "./table-view.ts";
+import type { OpenView } from "./table-view.ts";
 import { WindowClock } from "./window-clock.ts";
 import type { SlidingWindows, Windowed } from "./windows.ts";
 
@@ -31,11 +31,10 @@ function windowsOf(task: TaskContext, store: StoreSpec): EntriesByKey {
 /** Reads windows by key and start. */
 export function slidingWindowView({ store }: Aggregation): OpenView {
   return (task, of) => {
-    const entries = windowsOf(task, store);
+    const read = windowsOf(task, store).view(of);
     return (given) => {
       const { key, start } = given as Windowed<unknown>;
-      const entry = entries.of(key).find(({ from }) => from === start);
-      return viewEntry(entry, of);
+      return read(key, start, 0);
     };
   };
 }
@@ -77,7 +76,7 @@ class SlidingAggregation {
     this.#open = new EntriesByTime(task, ({ from }) => from + difference);
     this.#clock = new WindowClock(task, store.name, windows, () => {
       for (const entry of this.#open.takeBefore(this.#closeTime)) this.#updates.emitFinal(entry);
-      this.#expire();
+      for (const entry of this.#expire()) if (!windows.isFinal) this.#entries.store.retire(entry);
     });
     this.#expire();
     if (!windows.isFinal) return;
@@ -90,9 +89,11 @@ class SlidingAggregation {
     return this.#clock.closeTime;
   }
 
-  #expire(): void {
+  #expire(): Entry[] {
     const before = this.#closeTime - 3 * this.#difference;
-    if (this.#entries.takeBefore(before).length > 0) this.#entries.store.expire(before);
+    const expired = this.#entries.takeBefore(before);
+    if (expired.length > 0) this.#entries.store.expire(before);
+    return expired;
   }
 
   /** Returns false if the record is late. */

@@ -93,6 +93,11 @@ class StreamJoin {
   /** The side whose record is advancing stream time; null if it advances without one. */
   #advancing: Side | null = null;
   #sequence = 0;
+  /**
+   * Older records can no longer be matched. It is committed, so that a change of the grace period neither
+   * expires records unnoticed nor brings them back.
+   */
+  #expiryTime: number;
 
   constructor(task: TaskContext, spec: StreamJoinSpec, next: Receive) {
     const { label, kind, beforeMs, afterMs } = spec;
@@ -111,6 +116,7 @@ class StreamJoin {
     this.#left = sideOf(true);
     this.#right = sideOf(false);
     this.#time = task.time(label, () => this.#timeAdvanced());
+    this.#expiryTime = task.checkpoint(`${label}@`, () => this.#expiryTime) ?? this.#expiryTimeNow();
     for (const side of [this.#left, this.#right]) {
       for (const entry of side.records.all()) this.#sequence = Math.max(this.#sequence, entry.to);
       // A changelog may still hold expired records, and not the note that they were emitted as unmatched.
@@ -120,8 +126,7 @@ class StreamJoin {
     }
   }
 
-  /** Older records can no longer be matched. */
-  get #expiryTime(): number {
+  #expiryTimeNow(): number {
     const { beforeMs, afterMs, graceMs } = this.#spec;
     return this.#time.value - beforeMs - afterMs - graceMs;
   }
@@ -154,7 +159,8 @@ class StreamJoin {
       else this.#forward(own, copyValue(key), copyValue(value), (partner.value as Waiting).value, time);
     }
     if (own.keepsUnmatched && !isMatched) {
-      if (timestamp + own.newerMs + this.#spec.graceMs < this.#time.value) this.#emitUnmatched(own, entry);
+      const isClosed = timestamp + own.newerMs + this.#spec.graceMs < this.#time.value;
+      if (isClosed || timestamp < this.#expiryTime) this.#emitUnmatched(own, entry);
       else own.unmatched.push(entry);
     }
     if (timestamp < this.#expiryTime) this.#expire();
@@ -172,6 +178,14 @@ class StreamJoin {
 
   #timeAdvanced(): void {
     if (this.#spec.kind !== "inner") this.#emitAllUnmatched();
+    const before = this.#expiryTime;
+    const expiryTime = this.#expiryTimeNow();
+    if (expiryTime > before) {
+      this.#expiryTime = expiryTime;
+      this.#task.onRollback(() => {
+        this.#expiryTime = before;
+      });
+    }
     this.#expire();
   }
 

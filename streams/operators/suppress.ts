@@ -73,8 +73,18 @@ export function suppressOperator(
     stores: [store],
     start: (task, next) => {
       const buffer = new SuppressBuffer(task, next, store, { ...spec, knowsOld: input.stores.length > 0 });
+      // A value that the codec refuses counts as absent once it is given up, and again as the next old value.
+      const storable = (age: "new" | "earlier", value: unknown): unknown =>
+        value === null ? null : task.tolerate(age, () => store.value.values.encode(value) && value);
       return (key, value, timestamp, old = null) => {
-        if (old !== outOfOrder) task.tolerate("new", () => buffer.add(key, value, timestamp, old));
+        if (old === outOfOrder) return;
+        task.tolerate("new", () => {
+          try {
+            task.atomically(() => buffer.add(key, value, timestamp, old));
+          } catch {
+            buffer.add(key, storable("new", value), timestamp, storable("earlier", old));
+          }
+        });
       };
     },
   };

@@ -24,7 +24,10 @@ export type KeyId = string | number;
 /** Distinguishes the ids of encoded keys from string keys. */
 const encodedMark = "\0";
 
-export function keyIdOf(spec: Pick<StoreSpec, "name" | "key">, key: unknown): KeyId {
+export function keyIdOf(spec: Pick<StoreSpec, "name" | "key">, given: unknown): KeyId {
+  // UTF-8 cannot hold half of a surrogate pair, so different strings may be one key in the changelog.
+  const isLossy = typeof given === "string" && !given.isWellFormed();
+  const key = isLossy ? spec.key.decode(spec.key.encode(given)) : given;
   if (typeof key === "number" || (typeof key === "string" && key[0] !== encodedMark)) return key;
   const bytes = key === null || key === undefined ? null : spec.key.encode(key);
   if (bytes === null) throw new Error(`the store ${spec.name} does not accept ${key} as a key`);

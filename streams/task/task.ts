@@ -435,7 +435,7 @@ export class Task implements TaskContext {
   #scheduleTimers(clock: Schedule["clock"], nowMs: number): void {
     for (const timer of this.#timers.takeDue(clock, nowMs)) {
       const run = (): void => (timer.isCanceled ? undefined : timer.run(nowMs));
-      this.#executor.schedule(silentResult(timer.name, nowMs, run));
+      this.#executor.schedule(silentResult(timer.name, Math.floor(nowMs), run));
     }
   }
 
