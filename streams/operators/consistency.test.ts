@@ -81,6 +81,22 @@ it.each([
   expect(driver.read(output).map(({ value }) => value)).toEqual([1, 50]);
 });
 
+it.each([
+  [700_000, [1, 1]],
+  [500_000, [1, 0, 1]],
+])("an update within a group takes two steps only if it exceeds %i bytes", (maxRecordBytes, counts) => {
+  const texts = topic("texts", { key: string(), value: string() });
+  const app = new StreamsDefinition("test");
+  app
+    .table(texts)
+    .groupBy("groups", () => "all")
+    .count("counts")
+    .to(output);
+  const driver = new StreamsDriver(app, { maxRecordBytes });
+  for (const letter of "ab") driver.pipe(texts, { key: "a", value: letter.repeat(300_000) });
+  expect(driver.read(output).map(({ value }) => value)).toEqual(counts);
+});
+
 describe("a processor's store", () => {
   const counts = store("counts", { key: string(), value: int64() });
 

@@ -117,8 +117,11 @@ export function tableGroupSink(
         });
         if (removal !== null && addition !== null && Buffer.compare(removal.key!, addition.key!) === 0) {
           const both = recordOf(group, { value, old })!;
-          // Two large values may not fit into one record.
-          if (both.value!.length <= combinedBytesMax) return write(both);
+          try {
+            return write(both);
+          } catch {
+            // Two large values may not fit into one record.
+          }
         }
         if (removal !== null) task.tolerate("earlier", () => write(removal));
         if (addition !== null) task.tolerate("new", () => write(addition));
@@ -126,8 +129,6 @@ export function tableGroupSink(
     },
   };
 }
-
-const combinedBytesMax = 512 * 1024;
 
 /** Reads those updates. */
 export function tableGroupSource(options: RepartitionOptions): OperatorDefinition {
