@@ -30,6 +30,13 @@ export class StreamsError extends Error {
   }
 }
 
+/** Programs also throw plain objects, such as `{ status: 503, message: "unavailable" }`. */
+export function messageOf(thrown: unknown): string {
+  if (typeof thrown !== "object" || thrown === null) return String(thrown);
+  const { message } = thrown as { message?: unknown };
+  return typeof message === "string" ? message : "an object without a message was thrown";
+}
+
 export function topologyError(message: string): StreamsError {
   return new StreamsError("INVALID_TOPOLOGY", message);
 }
@@ -40,7 +47,7 @@ export class StepError extends StreamsError {
   readonly step: string;
 
   constructor(step: string, cause: unknown) {
-    super("STEP_FAILED", `${step}: ${cause instanceof Error ? cause.message : String(cause)}`, cause);
+    super("STEP_FAILED", `${step}: ${messageOf(cause)}`, cause);
     this.name = "StepError";
     this.step = step;
   }

@@ -25,7 +25,7 @@ export function addTable(graph: Graph, input: StreamNode, settings: TableSetting
   // still holds, and the topic may contain records that the table has rejected.
   const base = { name, kind: "table", key, isResident: false, changelog: "own" } as const;
   const { source } = input.operator;
-  let spec: StoreSpec = { ...base, value: isVersioned ? versionsCodec(value) : value };
+  let spec: StoreSpec = { ...base, isVersioned, value: isVersioned ? versionsCodec(value) : value };
   if (source?.isTable === true && !isVersioned) {
     spec = { ...spec, sourceTopic: source.topics[0]! };
     // Tables with a `time` option have always had a changelog of encoded values, and keep that format.

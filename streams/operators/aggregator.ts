@@ -37,7 +37,9 @@ export function summing(label: string, number: (value: never, key: never) => num
   const call = userFunction(label, (value: unknown, key: unknown, _none: null) => {
     const result = number(value as never, key as never);
     if (typeof result === "number" && Number.isFinite(result)) return result;
-    throw new Error(`it should return a number, not ${String(result)}`);
+    throw new Error(
+      `it should return a number, not ${typeof result === "string" ? JSON.stringify(result) : String(result)}`,
+    );
   });
   return {
     create: () => 0,
@@ -88,5 +90,5 @@ export function reducingEntries(label: string, add: Reduce, subtract: Reduce) {
 export function addTo(aggregator: Aggregator, total: unknown, value: unknown, key: unknown): unknown {
   const { create } = aggregator;
   const result = aggregator.add(total ?? (create === null ? null : create()), value, copyValue(key));
-  return result === undefined ? null : result;
+  return result ?? null;
 }

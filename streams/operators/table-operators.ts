@@ -73,6 +73,8 @@ function startTable(task: TaskContext, next: Receive, { spec, historyMs, isNeede
   };
 }
 
+const heldVersionsMax = 1_000;
+
 /** As in Kafka, history expires by the stream time of the whole store, and no update is cached. */
 function startVersionedTable(task: TaskContext, next: Receive, spec: StoreSpec, historyMs: number): Update {
   const store = task.tableStore(spec);
@@ -86,7 +88,13 @@ function startVersionedTable(task: TaskContext, next: Receive, spec: StoreSpec, 
     const versions = (entry.value ?? []) as readonly Version[];
     const [latest] = versions;
     const newest = Math.max(latest?.timestamp ?? -1, timestamp);
-    store.set(entry, withVersion(versions, { value, timestamp }, time.value - historyMs), newest);
+    // While the watermark holds stream time back, the history grows, but not without bound.
+    const now = versions.length < heldVersionsMax ? time.value : time.highest;
+    const oldest = Math.min(
+      now - historyMs,
+      Math.max(time.value - historyMs, versions.at(-2)?.timestamp ?? -1),
+    );
+    store.set(entry, withVersion(versions, { value, timestamp }, oldest), newest);
     const old = latest?.value ?? null;
     if (timestamp < newest) next(key, value, timestamp, outOfOrder);
     else if (value !== null || old !== null) next(key, value, timestamp, old);

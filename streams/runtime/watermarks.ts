@@ -16,7 +16,7 @@ import { type TopicPartition, topicPartitionKey } from "../../client/topic-parti
 import { internalName, type Plan, type PlannedSubTopology } from "../plan/plan.ts";
 import { highestMark, taskTime } from "../task/stream-time.ts";
 import type { Operator } from "../topology/operator.ts";
-import { upstreamOf } from "../topology/topology.ts";
+import { dependsOnTime, upstreamOf } from "../topology/topology.ts";
 import { decodeTimes, mergeTimes } from "./commit-metadata.ts";
 
 /** A repartition topic, and what writes it. The topics of foreign-key joins form cycles and are left out. */
@@ -45,10 +45,6 @@ function linksOf({ applicationId, subTopologies }: Plan): Map<string, Link> {
     }
   }
   return links;
-}
-
-function dependsOnTime({ kind, stores }: Operator): boolean {
-  return kind === "suppress" || kind === "process" || stores.some((store) => store.kind !== "table");
 }
 
 /** The links that lead to these topics, directly or not. */

@@ -12,6 +12,8 @@ export interface StoreSpec {
   readonly value: Codec<unknown, unknown>;
   /** True if all entries stay in memory. Otherwise they are read from disk on demand. */
   readonly isResident: boolean;
+  /** True if each entry holds the history of its key. */
+  readonly isVersioned?: boolean;
   /** "own": the store has a changelog topic. A global table is loaded from the topic it names instead. */
   readonly changelog: "own" | { readonly topic: string };
   /**

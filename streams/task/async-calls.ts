@@ -1,6 +1,6 @@
 // core: a task's async calls. Each operator has a queue, of which the first `concurrency` calls run. They
 // leave it in the order of their records, or only of the records with the same key.
-import type { AsyncCall } from "../topology/operator.ts";
+import type { AsyncCall, Operator } from "../topology/operator.ts";
 
 export interface QueuedCall<Origin> {
   readonly call: AsyncCall;
@@ -23,6 +23,7 @@ interface AsyncCallsDeps {
 }
 
 export class AsyncCalls<Origin> {
+  /** By the `start` function, which an operator shares with its definition. */
   readonly #queues = new Map<object, QueuedCall<Origin>[]>();
   readonly #deps: AsyncCallsDeps;
   #size = 0;
@@ -43,9 +44,14 @@ export class AsyncCalls<Origin> {
     return false;
   }
 
+  /** True if the operator has calls that have not left its queue. */
+  has({ start }: Pick<Operator, "start">): boolean {
+    return (this.#queues.get(start)?.length ?? 0) > 0;
+  }
+
   add(call: AsyncCall, origin: Origin): void {
-    const queue = this.#queues.get(call.operator) ?? [];
-    this.#queues.set(call.operator, queue);
+    const queue = this.#queues.get(call.operator.start) ?? [];
+    this.#queues.set(call.operator.start, queue);
     const queued: QueuedCall<Origin> = {
       call,
       origin,

@@ -8,7 +8,7 @@
 // with all later ones, and the unit that produced it carries on. So one bad result takes no others with it.
 // Nothing may be committed while the executor has pending work.
 import { type FailurePolicy, nextStep } from "../../client/run/failure-policy.ts";
-import { StepError, StreamsError } from "../errors.ts";
+import { messageOf, StepError, StreamsError } from "../errors.ts";
 import type { UndoLog } from "../state/undo-log.ts";
 import type { AsyncCall, DerivedResult, DropReason } from "../topology/operator.ts";
 import { AsyncCalls, type QueuedCall } from "./async-calls.ts";
@@ -106,7 +106,7 @@ export class Executor {
     });
   }
 
-  get calls(): Pick<AsyncCalls<Origin>, "isEmpty" | "isFull" | "isRunning"> {
+  get calls(): Pick<AsyncCalls<Origin>, "isEmpty" | "isFull" | "isRunning" | "has"> {
     return this.#calls;
   }
 
@@ -366,7 +366,7 @@ function isDerived(cause: Cause): cause is DerivedResult {
 }
 
 export function errorOf(thrown: unknown): Error {
-  return thrown instanceof Error ? thrown : new Error(String(thrown));
+  return thrown instanceof Error ? thrown : new Error(messageOf(thrown));
 }
 
 function stopError({ record, cause }: Origin, error: Error): StreamsError {

@@ -152,7 +152,9 @@ export class InputQueue {
         return { raw, key, value, timestamp: Math.floor(time), problem: null, error: null };
       const isAhead = typeof time === "number" && time > 0;
       const advice = isAhead ? ", at most aheadMaxMs ahead of the clock" : "";
-      throw new Error(`its time is ${String(time)}; it should be milliseconds since 1970${advice}`);
+      throw new Error(
+        `its time is ${typeof time === "string" ? JSON.stringify(time) : time}; it should be milliseconds since 1970${advice}`,
+      );
     } catch (error) {
       return { raw, key, value, timestamp: this.time, problem, error };
     }

@@ -79,9 +79,13 @@ export class StreamTimes {
     return this.#committed.get(highestMark + name) ?? null;
   }
 
-  /** Operators start from the sinks backwards, so this is the reverse of the order of creation. */
+  /**
+   * Operators start from the sinks backwards, so this reverses the order of creation. Versioned tables come
+   * last: their history must outlive the records that the others release.
+   */
   upstreamFirst(): StreamTime[] {
-    return [...this.#times.values()].reverse();
+    const times = [...this.#times.values()].reverse();
+    return times.sort((one, other) => Number(other.followsClock) - Number(one.followsClock));
   }
 
   /** The highest timestamp that any operator has seen. */

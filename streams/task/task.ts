@@ -20,6 +20,7 @@ import type {
   TaskContext,
   UpdateCache,
 } from "../topology/operator.ts";
+import { asyncBarriers } from "./async-order.ts";
 import { DropCounts } from "./dropped-records.ts";
 import { createUnit, Executor, errorOf, type FailedRecord, type Failure, type Unit } from "./executor.ts";
 import { type HeadRecord, InputQueue } from "./input-queue.ts";
@@ -108,6 +109,7 @@ export class Task implements TaskContext {
   readonly #times: StreamTimes;
   readonly #streamTime: StreamTime;
   readonly #sources: ReadonlyMap<SourceSpec, WiredSource>;
+  readonly #barriers: ReadonlyMap<SourceSpec, readonly Operator[]>;
   /** Upstream first. */
   readonly #caches: UpdateCache[] = [];
   readonly #shared = new Map<object, unknown>();
@@ -143,6 +145,7 @@ export class Task implements TaskContext {
     this.record.clear(start.timestamp);
     this.#executor.begin(start);
     this.#sources = wireOperators(this, settings.operators);
+    this.#barriers = asyncBarriers(settings.operators);
     this.#executor.succeed();
     this.#isStarting = false;
   }
@@ -309,7 +312,8 @@ export class Task implements TaskContext {
   get nextDueMs(): number {
     if (this.#executor.hasQueuedUnits) return this.flushDueMs;
     const dueMs = Math.min(this.flushDueMs, this.#timers.nextWallMs, this.#idleStepDueMs());
-    if (this.#executor.calls.isFull) return dueMs;
+    if (this.#executor.calls.isFull || (this.#failed !== null && this.#waitsForCalls(this.#failed.queue)))
+      return dueMs;
     return Math.min(dueMs, this.#failed?.unit.retryAtMs ?? this.#idleWaitEndMs());
   }
 
@@ -322,7 +326,8 @@ export class Task implements TaskContext {
     while (canContinue && count < recordsMax && !executor.calls.isFull) {
       const queue = this.#failed?.queue ?? this.#nextQueue(nowMs);
       const head = queue?.head ?? null;
-      if (queue === null || head === null || !this.#processHead(queue, head)) break;
+      if (queue === null || head === null || this.#waitsForCalls(queue)) break;
+      if (!this.#processHead(queue, head)) break;
       queue.shift(nowMs);
       count++;
       this.count++;
@@ -347,6 +352,11 @@ export class Task implements TaskContext {
       } else if (next === null || head.timestamp < next.head!.timestamp) next = queue;
     }
     return next;
+  }
+
+  #waitsForCalls({ source }: InputQueue): boolean {
+    const { calls } = this.#executor;
+    return !calls.isEmpty && (this.#barriers.get(source)?.some((operator) => calls.has(operator)) ?? false);
   }
 
   /** When the wait for an empty partition ends. */

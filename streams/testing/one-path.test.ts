@@ -293,6 +293,35 @@ it.each([
   expect(read()).toEqual(["0=1", "50=1"]);
 });
 
+describe("no other input overtakes a record that waits for an async call", () => {
+  const slowly = (app: StreamsDefinition): Stream<string, number> =>
+    app.stream(input).mapValuesAsync(async (value) => value);
+
+  async function backlog(define: (app: StreamsDefinition) => void, lagMs: number): Promise<string[]> {
+    const { driver, read } = drive(define);
+    for (const value of [1, 2, 3]) {
+      driver.add(input, { key: "a", value, timestamp: value * 100 });
+      driver.add(other, { key: "a", value, timestamp: value * 100 + lagMs });
+    }
+    await driver.settle();
+    return read();
+  }
+
+  const pair = (left: number, right: number | null): string => `${left}-${right}`;
+  const pairs = ['a="1-1"', 'a="2-2"', 'a="3-3"'];
+
+  it("on the way to a stream-stream join", async () => {
+    const options = { name: "join", beforeMs: 0, afterMs: 10, join: pair };
+    expect(await backlog((app) => slowly(app).leftJoin(app.stream(other), options).to(output), 5)).toEqual(
+      pairs,
+    );
+  });
+
+  it("on the way to a stream-table join", async () => {
+    expect(await backlog((app) => slowly(app).join(app.table(other), pair).to(output), -5)).toEqual(pairs);
+  });
+});
+
 it("deleted and missing keys take no memory in a resident store", () => {
   const spec = { name: "seen", kind: "table", key: string(), value: int64(), isResident: true } as StoreSpec;
   const entries = new TableStore(spec, new UndoLog(), null);

@@ -98,7 +98,7 @@ export interface Schedule {
 }
 
 export interface AsyncCall {
-  readonly operator: NamedOperator;
+  readonly operator: Pick<Operator, "label" | "start">;
   /** How many calls of the operator may be in flight. The task takes no input while that many are. */
   readonly concurrency: number;
   /** Calls with the same lane resume in the order in which they were made. */

@@ -114,3 +114,9 @@ export function upstreamOf(operator: Operator, found = new Set<Operator>()): Set
   for (const input of operator.inputs) upstreamOf(input, found);
   return found;
 }
+
+/** True if its results depend on stream time, and so on the order in which records arrive. */
+export function dependsOnTime({ kind, stores }: Operator): boolean {
+  const hasTimedStore = stores.some((store) => store.kind !== "table" || store.isVersioned === true);
+  return kind === "suppress" || kind === "process" || hasTimedStore;
+}

@@ -13,6 +13,7 @@ import { Cluster } from "../../../testing/index.ts";
 
 const input = topic("in", { key: string(), value: int64() });
 const output = topic("out", { key: string(), value: int64() });
+const prices = topic("prices", { key: string(), value: int64() });
 const minute = 60_000;
 const within = { timeout: 20_000, interval: 50 };
 
@@ -30,17 +31,18 @@ function countMinutes(numbers: Numbers): void {
 }
 
 async function setUp(
-  define: (numbers: Numbers) => void,
+  define: (numbers: Numbers, app: StreamsDefinition) => void,
   guarantee: StreamsOptions["guarantee"] = "exactlyOnce",
 ) {
   const cluster = await Cluster.start({ brokers: 1 });
   await cluster.admin().createTopics([
     { name: "in", partitions: 4, replicationFactor: 1 },
+    { name: "prices", partitions: 4, replicationFactor: 1 },
     { name: "out", partitions: 1, replicationFactor: 1 },
   ]);
   const producer = cluster.producer();
   const app = new StreamsDefinition("late");
-  define(app.stream(input));
+  define(app.stream(input), app);
   const settings = readStreamsOptions("start", { bootstrap: cluster.bootstrap, guarantee });
   return {
     start: () => new RunningStreams(realClientEnv(), memoryDisks(), app, settings),
@@ -56,6 +58,15 @@ async function setUp(
             timestamp: second * 1_000,
           }),
         ),
+      ),
+    sendPrices: (count: number) =>
+      producer.sendBatch(
+        Array.from({ length: count }, (_, second) => ({
+          topic: prices,
+          key: "price",
+          value: second,
+          timestamp: second * 1_000,
+        })),
       ),
     counts: async (): Promise<number[]> => {
       await using consumer = cluster.consumer({ isolation: "readCommitted" });
@@ -76,6 +87,31 @@ it.each(["exactlyOnce", "atLeastOnce"] as const)(
     await using running = test.start();
     await vi.waitFor(async () => expect(await test.counts()).toHaveLength(100), within);
     expect(await test.counts()).toEqual(Array(100).fill(60));
+    expect(running.dropped()).toEqual([]);
+  },
+  60_000,
+);
+
+it.each([0, 5_000])(
+  "the history of a versioned table waits for a repartitioned backlog, with graceMs %i",
+  async (graceMs) => {
+    await using test = await setUp((numbers, app) =>
+      numbers
+        .selectKey(() => "price")
+        .join(app.table(prices, { historyMs: minute }), {
+          name: "priced",
+          graceMs,
+          join: (second, price) => second - price,
+        })
+        .to(output),
+    );
+    await test.sendPrices(600);
+    await test.send(0, 600);
+    await using running = test.start();
+    await vi.waitFor(
+      async () => expect(await test.counts()).toEqual(Array(600 - graceMs / 1_000).fill(0)),
+      within,
+    );
     expect(running.dropped()).toEqual([]);
   },
   60_000,

@@ -1,0 +1,39 @@
+// core: which input has to wait for which async calls.
+//
+// An async call delays its record. If a record of another input overtook it on the way to a join or a window,
+// it would advance stream time or change the table, and the delayed record would be late or see the future.
+import type { Operator, SourceSpec } from "../topology/operator.ts";
+import { dependsOnTime } from "../topology/topology.ts";
+
+const asyncKinds = new Set(["mapAsync", "mapValuesAsync"]);
+
+/** By source, the async operators that must have no calls when one of its records is taken. */
+export function asyncBarriers(operators: readonly Operator[]): Map<SourceSpec, Operator[]> {
+  const barriers = new Map<SourceSpec, Operator[]>();
+  for (const delaying of operators.filter(({ kind }) => asyncKinds.has(kind))) {
+    const sensitive = [...downstreamOf(delaying, operators, null)].filter(
+      (operator) => dependsOnTime(operator) || operator.needsSamePartitions,
+    );
+    const stores = new Set(sensitive.flatMap((operator) => operator.stores));
+    const isShared = (operator: Operator): boolean =>
+      sensitive.includes(operator) || operator.stores.some((store) => stores.has(store));
+    for (const start of operators) {
+      if (start.source === null || ![...downstreamOf(start, operators, delaying)].some(isShared)) continue;
+      barriers.set(start.source, [...(barriers.get(start.source) ?? []), delaying]);
+    }
+  }
+  return barriers;
+}
+
+/** `start` and the operators that its records can reach without passing `avoided`. */
+function downstreamOf(
+  start: Operator,
+  operators: readonly Operator[],
+  avoided: Operator | null,
+): Set<Operator> {
+  const found = new Set([start]);
+  // An operator's number is higher than those of its inputs.
+  for (const operator of operators)
+    if (operator !== avoided && operator.inputs.some((input) => found.has(input))) found.add(operator);
+  return found;
+}
