@@ -9,8 +9,8 @@ import type { Aggregator } from "./aggregator.ts";
 import { EntriesByKey } from "./entries-by-key.ts";
 import { TableUpdates } from "./table-updates.ts";
 import type { OpenView } from "./table-view.ts";
-import { WindowClock } from "./window-clock.ts";
 import type { SessionWindows, Windowed } from "./windows.ts";
+import { WindowClock } from "./windows.ts";
 
 function sessionsOf(task: TaskContext, store: StoreSpec): EntriesByKey {
   return task.shared(store, () => new EntriesByKey(task, task.entryStore(store), ({ to }) => to));

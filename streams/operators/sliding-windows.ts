@@ -11,8 +11,8 @@ import { type Aggregator, addTo } from "./aggregator.ts";
 import { EntriesByKey, EntriesByTime } from "./entries-by-key.ts";
 import { TableUpdates } from "./table-updates.ts";
 import type { OpenView } from "./table-view.ts";
-import { WindowClock } from "./window-clock.ts";
 import type { SlidingWindows, Windowed } from "./windows.ts";
+import { WindowClock } from "./windows.ts";
 
 export function slidingWindowOperators(
   aggregation: Aggregation,

@@ -7,8 +7,7 @@ import { type Aggregation, laterOf, operatorsOf } from "./aggregate.ts";
 import { type Aggregator, addTo } from "./aggregator.ts";
 import { TableUpdates } from "./table-updates.ts";
 import { type OpenView, viewEntry } from "./table-view.ts";
-import { WindowClock } from "./window-clock.ts";
-import { firstStart, type TimeWindows, type Windowed } from "./windows.ts";
+import { firstStart, type TimeWindows, WindowClock, type Windowed } from "./windows.ts";
 
 export function timeWindowOperators(aggregation: Aggregation, windows: TimeWindows): OperatorDefinition[] {
   return operatorsOf(aggregation, (task, next, aggregator) => {

@@ -1,5 +1,7 @@
 // core: the kinds of windows, and when they close. One rule decides whether a record is late, when the final
 // result is emitted, and when the window expires.
+import type { StreamTime } from "../task/stream-time.ts";
+import type { TaskContext } from "../topology/operator.ts";
 
 export interface TimeWindows {
   readonly kind: "time";
@@ -40,7 +42,7 @@ export interface Windowed<Key> {
 }
 
 /** Windows that end before this time are closed. */
-export function closeTimeOf(windows: Windows, streamTime: number): number {
+function closeTimeOf(windows: Windows, streamTime: number): number {
   if (windows.kind === "session") return streamTime - windows.gapMs - windows.graceMs;
   // The end of a time window is exclusive.
   return windows.kind === "time" ? streamTime - windows.graceMs + 1 : streamTime - windows.graceMs;
@@ -49,4 +51,34 @@ export function closeTimeOf(windows: Windows, streamTime: number): number {
 /** The start of the first window that contains the timestamp. No window starts before 1970. */
 export function firstStart({ sizeMs, advanceMs }: TimeWindows, timestamp: number): number {
   return Math.floor(Math.max(0, timestamp - sizeMs + advanceMs) / advanceMs) * advanceMs;
+}
+
+/**
+ * The stream time of a windowed aggregation. The close time is committed too. So if the program's grace
+ * period changes, no window is reopened, and none is skipped.
+ */
+export class WindowClock {
+  /** Windows that end before it are closed. */
+  closeTime: number;
+  readonly #time: StreamTime;
+
+  /** `onClose` runs when the close time has advanced. */
+  constructor(task: TaskContext, name: string, windows: Windows, onClose: () => void) {
+    this.#time = task.time(name, () => {
+      const before = this.closeTime;
+      const closeTime = closeTimeOf(windows, this.#time.value);
+      if (closeTime <= before) return;
+      this.closeTime = closeTime;
+      task.onRollback(() => {
+        this.closeTime = before;
+      });
+      onClose();
+    });
+    const committed = task.checkpoint(`${name}@`, () => this.closeTime);
+    this.closeTime = committed ?? closeTimeOf(windows, this.#time.value);
+  }
+
+  reach(timestamp: number): void {
+    this.#time.reach(timestamp);
+  }
 }

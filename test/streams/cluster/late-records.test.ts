@@ -59,6 +59,10 @@ async function setUp(
           }),
         ),
       ),
+    emptyLastPartition: async (): Promise<void> => {
+      await producer.send({ topic: input, partition: 3, key: "k", value: 0 });
+      await cluster.admin().deleteRecords([{ topic: "in", partition: 3, before: 1 }]);
+    },
     sendPrices: (count: number) =>
       producer.sendBatch(
         Array.from({ length: count }, (_, second) => ({
@@ -116,6 +120,14 @@ it.each([0, 5_000])(
   },
   60_000,
 );
+
+it("a partition whose records were all deleted holds up no window", async () => {
+  await using test = await setUp(countMinutes);
+  await test.emptyLastPartition();
+  await test.send(0, 121);
+  await using _running = test.start();
+  await vi.waitFor(async () => expect(await test.counts()).toEqual([60, 60]), within);
+}, 60_000);
 
 it("progress is carried through several repartition topics", async () => {
   await using test = await setUp((numbers) =>
