@@ -242,8 +242,9 @@ export class ActiveTasks {
       // The tasks that get no turn this time come first the next time.
       this.#slots.delete(slot.name);
       this.#slots.set(slot.name, slot);
-      slot.task.tick();
+      // Input comes first: a timer that is always due could otherwise use up the room for async calls.
       count += slot.task.process(recordsAtATime);
+      slot.task.tick();
       if (count > 0 && clock.monotonicMs() >= untilMs) break;
     }
     this.#intake.afterProcessing(count);
