@@ -48,10 +48,11 @@ export class Faults {
     const [matches, eventsMax] = random.pick<readonly [ArmedFault["matches"], number]>([
       [() => true, 8],
       [() => true, 40],
+      [() => brokers.hasOpenTransaction, 2],
       [() => brokers.hasOpenTransaction, 8],
       [({ folder }) => folder.isWriting, 1],
       [({ isRestoring }) => isRestoring, 20],
-      [({ callsInFlight }) => callsInFlight > 0, 2],
+      [({ callsInFlight }) => callsInFlight > 0, 1],
     ]);
     this.#armed.push({ kind, matches, eventsLeft: random.below(eventsMax) });
   }

@@ -18,7 +18,8 @@ export function scenarioOf(program: Program, seed: number): Scenario {
   const stepMax = random.pick([1, 3, 8, records.length]);
   const topics = topicsOf(program, records, { partitions, compacts: stepMax <= 8 && random.chance(0.7) });
   const steps = stepsOf(program, records, { topics, stepMax, random });
-  const kinds = faultKinds.filter(() => random.chance(0.6));
+  // Crashes have the most moments worth hitting, so they are drawn more often.
+  const kinds = [...faultKinds, "crash" as const].filter(() => random.chance(0.6));
   return {
     seed: String(seed),
     applicationId,
