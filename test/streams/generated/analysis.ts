@@ -44,13 +44,13 @@ export interface Analysis {
   readonly hasDefinedLetters: boolean;
 }
 
-class Undefined extends Error {}
+/** One instance for all rejections, as collecting a stack trace is slow. */
+const rejection = new Error("the results of the program are not defined");
 
 function need(condition: boolean): void {
   if (!condition) throw rejection;
 }
 
-const rejection = new Undefined();
 const atLeast = ({ order }: Shape, level: Order): boolean => orders.indexOf(order) <= orders.indexOf(level);
 const weaken = (shape: Shape, order: Order): Shape => (atLeast(shape, order) ? { ...shape, order } : shape);
 const overlap = (one: Shape, other: Shape): string[] =>
@@ -81,7 +81,7 @@ export function analyze(program: Program): Analysis | null {
   try {
     return new Analyzer(program);
   } catch (error) {
-    if (error instanceof Undefined) return null;
+    if (error === rejection) return null;
     throw error;
   }
 }
@@ -204,9 +204,7 @@ class Analyzer implements Analysis {
       case "tableFilter":
       case "tableFilterNot":
       case "tableMapValues":
-        return input;
       case "toStream":
-        // The last update of a versioned table need not be its latest version.
         return input;
       case "filter":
       case "filterNot":
@@ -235,12 +233,12 @@ class Analyzer implements Analysis {
       case "aggregate":
         return this.#aggregate(node, inputs);
       case "regroup": {
-        // A reduce starts with its first value as it is, padding included.
+        // A large update is sent as two records, and a reduce starts with its first value, padding included.
         const hasLarge = this.#program.inputs.some((one) => "padBytes" in one);
-        need(node.fold !== "reduce" || input.order === "total" || (node.hidesZero && !hasLarge));
+        need(node.fold !== "reduce" || input.order === "total" || (node.hidesZero && !node.fn.fault));
+        need(!hasLarge || (node.fold !== "reduce" && node.hidesZero));
         need(node.hidesZero || input.order !== "last");
-        need(node.fold !== "reduce" || input.order === "total" || node.fn.fault === undefined);
-        const shape = queued(input.order === "total" ? input : weaken(input, "last"), id);
+        const shape = queued(input.order === "total" && !hasLarge ? input : weaken(input, "last"), id);
         return { ...this.#cached(shape), entries: allows(this.#program, "commits") ? "end" : "steps" };
       }
       case "suppress":
@@ -256,9 +254,9 @@ class Analyzer implements Analysis {
     const structure = this.#structure;
     const task = structure.taskOf(node);
     if (task.some(({ op }) => op === "foreignKeyJoin" || /Async/.test(op))) return false;
-    const isRead = (one: Node): boolean =>
-      structure.input(one, 1) !== undefined && one.op === "foreignKeyJoin";
-    if (structure.nodes.some((one) => isRead(one) && task.includes(structure.input(one, 1)))) return false;
+    const subscribes = (one: Node): boolean =>
+      one.op === "foreignKeyJoin" && task.includes(structure.input(one, 1));
+    if (structure.nodes.some(subscribes)) return false;
     const internal = task.flatMap((one) =>
       one.from.filter((_, side) => structure.isRepartitioned(one, side)),
     );
@@ -313,7 +311,7 @@ class Analyzer implements Analysis {
   }
 
   #mayThrowOnRead(table: Node): boolean {
-    if (!/^table[FMJ]/.test(table.op) || !hasLastingFaults(this.#program)) return false;
+    if (!/^table[FMJ]/.test(table.op)) return false;
     const inputs = table.from.map((_, side) => this.#structure.input(table, side));
     return functionsOf(table).some(({ fault }) => fault) || inputs.some((one) => this.#mayThrowOnRead(one));
   }
@@ -341,15 +339,18 @@ class Analyzer implements Analysis {
       const isInStep = both.order === "total" && right.entries === "steps";
       const isLoaded = right.entries === "preloaded" && (node.op === "globalJoin" || !left.isEarly);
       need(atLeast(left, "bag") && (isApart || isInStep || isLoaded));
-      need(!this.#mayThrowOnRead(structure.input(node, 1)));
+      this.#checkCall(this.#mayThrowOnRead(structure.input(node, 1)), left);
       if (node.op === "globalJoin" || node.graceMs === 0) return left;
       need(isApart && this.#hasDefinedTime(node, left));
       // Records with the same timestamp leave the buffer in any order.
       return weaken(this.#timed(node, left), "key");
     }
-    const isCached = (side: number): boolean => !structure.isVersioned(structure.input(node, side));
+
     if (node.op === "tableJoin" && overlap(left, right).length === 0 && both.order !== "last") return both;
-    const mayFail = both.mayFail && isCached(0) && isCached(1);
+    // Behind a versioned table, a failure undoes the input record.
+    const isVersioned = (one: Node): boolean => structure.isVersioned(one);
+    const sides = [structure.input(node, 0), structure.input(node, 1)];
+    const mayFail = both.mayFail && ![...sides, ...structure.taskOf(node)].some(isVersioned);
     const shape = { ...queued(weaken(both, "last"), node.id), mayFail };
     return node.op === "tableJoin" || !allows(this.#program, "commits")
       ? shape

@@ -10,7 +10,7 @@ export function valueText(value: Value): string {
 }
 
 /** The entry of `Results.deadLetters` for a record. `topic`: without a prefix and "-dlq". */
-export function letterOf(topic: string, key: Uint8Array | null, _value?: Uint8Array | null): string {
+export function letterOf(topic: string, key: Uint8Array | null): string {
   // The times of a windowed key begin with a zero byte.
   const text = key === null ? null : Buffer.from(key).toString("latin1").split("\0")[0];
   if (/^in\d+$/.test(topic)) return `${topic} ${text}`;

@@ -4,8 +4,9 @@ import { deadLetter, type FailurePolicy, retry, skip, stop } from "../../../clie
 import { type Codec, json, nullable, string } from "../../../client/topics/codecs.ts";
 import { type Topic, topic } from "../../../client/topics/topic.ts";
 import type { StreamsDefinition } from "../../../streams/dsl/definition.ts";
+import type { StreamGroup } from "../../../streams/dsl/groups.ts";
 import { store } from "../../../streams/dsl/stores.ts";
-import type { GlobalTable, Stream, StreamGroup, Table } from "../../../streams/dsl/streams-and-tables.ts";
+import type { GlobalTable, Stream, Table } from "../../../streams/dsl/streams-and-tables.ts";
 import { hopping, session, sliding, tumbling } from "../../../streams/dsl/window-options.ts";
 import type { Windows } from "../../../streams/operators/windows.ts";
 import { initialTotal, keyText, mergeTotals, transform, UserFunctions, weight } from "./functions.ts";
@@ -182,7 +183,8 @@ class Builder {
     const stream: AnyStream = inputs[0];
     const table: AnyTable = inputs[0];
     const user = this.#functions;
-    const keyed = (made: AnyStream): AnyStream => made.codecs({ key: keyCodec });
+    const keyed = (made: Stream<Any, Any, string>): AnyStream =>
+      (made as AnyStream).codecs({ key: keyCodec });
     switch (node.op) {
       case "stream": {
         const read = this.#app.stream(node.topics.map((name) => this.#sources.get(name)!));

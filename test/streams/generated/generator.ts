@@ -3,6 +3,7 @@
 import fc from "fast-check";
 import { analyze } from "./analysis.ts";
 import { keys } from "./functions.ts";
+import { hasDefinedRun } from "./model.ts";
 import {
   allows,
   type Fn,
@@ -50,7 +51,8 @@ class Programs extends fc.Arbitrary<Program> {
   }
 
   generate(random: fc.Random): fc.Value<Program> {
-    return new fc.Value(new Generator(random, this.#options).generate(), undefined);
+    const program = new Generator(random, this.#options).generate();
+    return hasDefinedRun(program) ? new fc.Value(program, undefined) : this.generate(random);
   }
 
   canShrinkWithoutContext(_value: unknown): _value is Program {

@@ -85,11 +85,18 @@ function sessions(run: Run, node: Aggregate, member: Member, isOpen: IsOpen): It
   return [...tombstones, { key: { key, start, end }, value: add(run, node, total, member), timestamp: end }];
 }
 
-/** The open windows that are new or contain the record, each computed from all of its records. */
+/**
+ * The open windows that are new or contain the record, each computed from all of its records. The product
+ * builds a new window from its neighbors, so it may lack a record that was too late for those.
+ */
 function slidingWindows(run: Run, node: Aggregate, member: Member, isOpen: IsOpen): Item[] {
   const { sizeMs } = node.window!;
   const endingAt = (timestamp: number): number => Math.max(0, timestamp - sizeMs);
   if (!isOpen({ end: member.timestamp + sizeMs })) return [];
+  const isNear = (one: Member): boolean =>
+    one.key === member.key && Math.abs(one.timestamp - member.timestamp) <= sizeMs + 1;
+  if (run.list<Member>(`${node.id} partly late`).some(isNear)) run.isDefined = false;
+  if (!isOpen({ end: member.timestamp })) run.append(`${node.id} partly late`, member);
   run.append(`${node.id} records`, { ...member, value: encode(member.value) });
   const records = run.list<Member>(`${node.id} records`).filter(({ key }) => key === member.key);
   const starts = new Set(records.flatMap(({ timestamp }) => [endingAt(timestamp), timestamp + 1]));

@@ -58,7 +58,7 @@ export function lookupJoin(run: Run, node: NodeOf<"lookupJoin" | "globalJoin">):
   const { id, kind } = node;
   const table = run.structure.input(node, 1);
   const join = ({ key, value, timestamp }: Item, tableKey: Item["key"]): void => {
-    const found = tableKey === null ? null : (lookUp(run, table, tableKey, timestamp)?.value ?? null);
+    const found = tableKey === null ? null : (lookUp(run, table, tableKey, timestamp, true)?.value ?? null);
     if (found === null && kind === "inner") return;
     run.forward(node, { key, value: run.user.joiner(node.fn)(copy(value), found, key), timestamp });
   };

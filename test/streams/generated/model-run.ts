@@ -46,6 +46,8 @@ export class Run {
   afterRecord: (node: Node, timestamp: number, succeeded: boolean) => void = () => {};
   /** A table update that was given up is running once more. */
   isLenient = false;
+  /** False if the inputs have led to a result that Streams does not promise. */
+  isDefined = true;
   #lists = new Map<string, readonly unknown[]>();
   #letter = "";
 

@@ -37,12 +37,21 @@ function joined(
   return isComplete[node.kind] ? run.user.joiner(node.fn)(copy(left), copy(right), key) : null;
 }
 
-/** The entry of a table. A versioned table returns the one that was valid at `atMs`. */
-export function lookUp(run: Run, node: Node, key: TableKey, atMs = Number.POSITIVE_INFINITY): Item | null {
+/**
+ * The entry of a table. A versioned table returns the one that was valid at `atMs`. With `throws`, a table
+ * function that fails makes the lookup fail, as it does for a stream record.
+ */
+export function lookUp(
+  run: Run,
+  node: Node,
+  key: TableKey,
+  atMs = Number.POSITIVE_INFINITY,
+  throws = false,
+): Item | null {
   const from = (side: number, wanted = key, at = Number.POSITIVE_INFINITY): Item | null =>
-    lookUp(run, run.structure.input(node, side), wanted, at);
+    lookUp(run, run.structure.input(node, side), wanted, at, throws);
   const entry = (timestamp: number, compute: () => Value): Item | null => {
-    const value = orAbsent(true, compute);
+    const value = orAbsent(!throws, compute);
     return value === null ? null : { key, value, timestamp };
   };
   switch (node.op) {
@@ -56,6 +65,8 @@ export function lookUp(run: Run, node: Node, key: TableKey, atMs = Number.POSITI
       return from(0);
     case "tableJoin":
     case "foreignKeyJoin": {
+      // The result of a foreign-key join is stored, so reading it calls no functions.
+      if (throws && node.op === "foreignKeyJoin") return lookUp(run, node, key);
       const left = from(0);
       const value = left?.value ?? null;
       if (node.op === "foreignKeyJoin" && left === null) return null;

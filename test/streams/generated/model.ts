@@ -34,8 +34,19 @@ export interface Results {
   readonly tables: ReadonlyMap<string, ReadonlyMap<string, Value>>;
 }
 
-/** `active`: the nodes that have produced something. */
-export function runModel(program: Program): Results & { readonly active: ReadonlySet<string> } {
+export interface ModelResults extends Results {
+  /** The nodes that have produced something. */
+  readonly active: ReadonlySet<string>;
+  readonly isDefined: boolean;
+}
+
+/** Rules out what analysis.ts cannot see without running the program. */
+export function hasDefinedRun(program: Program): boolean {
+  const slides = program.nodes.some((node) => node.op === "aggregate" && node.window?.kind === "sliding");
+  return !slides || runModel(program).isDefined;
+}
+
+export function runModel(program: Program): ModelResults {
   const user = new UserFunctions({
     isActive: () => hasLastingFaults(program),
     spoil: (box) => Object.assign(box, { refused: 1n }),
@@ -67,6 +78,7 @@ export function runModel(program: Program): Results & { readonly active: Readonl
       nodesOf((node) => typeOf(node) === "table").map((one) => [one.id, new Map(entriesOf(one))]),
     ),
     active,
+    isDefined: run.isDefined,
   };
 }
 

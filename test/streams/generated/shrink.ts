@@ -1,11 +1,13 @@
 // test: smaller variants of a failing program, for fast-check to try.
 import { analyze } from "./analysis.ts";
+import { hasDefinedRun } from "./model.ts";
 import { type Node, type Program, Structure, topicsOf, typeOf } from "./program.ts";
 
 /** Yields only programs whose results are defined. */
 export function* smaller(program: Program): Generator<Program> {
   for (const candidate of candidates(program))
-    if (candidate.nodes.length > 0 && analyze(candidate) !== null) yield candidate;
+    if (candidate.nodes.length > 0 && analyze(candidate) !== null && hasDefinedRun(candidate))
+      yield candidate;
 }
 
 function* candidates(program: Program): Generator<Program> {
