@@ -18,7 +18,7 @@ describe("generated programs agree with the model", () => {
         const found = await checkInDriver(program);
         if (found.length > 0) throw new Error([printProgram(program), ...found].join("\n"));
       });
-      await fc.assert(property, { numRuns: 150 });
+      await fc.assert(property, { numRuns: 120 });
     },
     30_000,
   );

@@ -36,6 +36,10 @@ export function byKey({ key: one }: Item, { key: other }: Item): number {
   return one!.end - other!.end || one!.start - other!.start;
 }
 
+/** Joins of joins can multiply a few inputs into millions of records. */
+export class TooLarge extends Error {}
+const forwardedMax = 5000;
+
 export class Run {
   readonly structure: Structure;
   readonly user: UserFunctions;
@@ -50,6 +54,7 @@ export class Run {
   isDefined = true;
   #lists = new Map<string, readonly unknown[]>();
   #letter = "";
+  #forwarded = 0;
 
   constructor(structure: Structure, user: UserFunctions) {
     this.structure = structure;
@@ -93,6 +98,7 @@ export class Run {
 
   /** Depth first, in the order of definition, with a copy for each follower. */
   forward(node: Node, item: Item): void {
+    if (++this.#forwarded > forwardedMax) throw new TooLarge("the program produces too many records");
     for (const next of this.structure.followers(node))
       for (const [side, id] of next.from.entries())
         if (id === node.id) this.receivers.get(next)!({ ...item, value: copy(item.value) }, side);
@@ -105,7 +111,7 @@ export class Run {
       work();
       return true;
     } catch (error) {
-      if (error instanceof TypeError) throw error;
+      if (error instanceof TypeError || error instanceof TooLarge) throw error;
       this.#lists = before;
       return false;
     }

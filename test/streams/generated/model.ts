@@ -4,7 +4,7 @@
 import { initialTotal, keyText, transform, UserFunctions, weight } from "./functions.ts";
 import { aggregate } from "./model-aggregates.ts";
 import { lookupJoin, streamJoin } from "./model-joins.ts";
-import { byKey, copy, encode, type Item, type Receive, Run } from "./model-run.ts";
+import { byKey, copy, encode, type Item, type Receive, Run, TooLarge } from "./model-run.ts";
 import { lookUp, tableOperator } from "./model-tables.ts";
 import {
   hasLastingFaults,
@@ -40,10 +40,14 @@ export interface ModelResults extends Results {
   readonly isDefined: boolean;
 }
 
-/** Rules out what analysis.ts cannot see without running the program. */
+/** Rules out what analysis.ts cannot see without running the program, and runs that are too large. */
 export function hasDefinedRun(program: Program): boolean {
-  const slides = program.nodes.some((node) => node.op === "aggregate" && node.window?.kind === "sliding");
-  return !slides || runModel(program).isDefined;
+  try {
+    return runModel(program).isDefined;
+  } catch (error) {
+    if (error instanceof TooLarge) return false;
+    throw error;
+  }
 }
 
 export function runModel(program: Program): ModelResults {
