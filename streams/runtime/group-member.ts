@@ -43,6 +43,7 @@ export function createMember(deps: MemberDeps): ConsumerClient {
     parts: plan.subTopologies.map(({ topics }) => [...topics.keys()]),
     partitions: Object.fromEntries([...inputs].map(([name, { partitions }]) => [name, partitions])),
   };
+  let joinedEmpty = true;
   const assignor = tasksAssignor(plan, {
     copies,
     info: () => ({
@@ -52,11 +53,16 @@ export function createMember(deps: MemberDeps): ConsumerClient {
       tasks: folder.storedTasks(plan),
       picture: text,
     }),
-    onJoin: () => deps.onJoin(),
+    onJoin: () => {
+      joinedEmpty = consumer.assignment().length === 0;
+      deps.onJoin();
+    },
     onOrders: (orders, partitions) => {
       deps.onOrders(orders, partitions);
       // A static member that restarts gets its previous assignment back, without a rebalance.
       if (orders.view !== null && orders.view !== viewOf(view)) consumer.rejoin("its topics have changed");
+      // The revocation would have triggered the next rebalance, but this process has nothing to revoke.
+      else if (orders.handsOver && joinedEmpty) consumer.rejoin("it restarted while handing tasks over");
       else if (orders.topology !== hash && orders.topology !== "") {
         const problem = "another version of the application is running, and does all the work until it ends";
         env.log.warn({ application: app.id }, problem);

@@ -34,6 +34,8 @@ export interface MemberOrders {
   readonly endpoints: Readonly<Record<string, string>>;
   /** The `viewOf` the member that this assignment was made for; null if the leader does not send it. */
   readonly view: string | null;
+  /** True if it has to revoke tasks and then rejoin, so that their new owners get them. */
+  readonly handsOver: boolean;
 }
 
 /** A hash of the topology and the partitions that a member knows. */
@@ -68,6 +70,7 @@ export function decodeOrders(bytes: Uint8Array | null): MemberOrders {
     moves: read?.moves ?? [],
     endpoints: read?.endpoints ?? {},
     view: read?.view ?? null,
+    handsOver: read?.handsOver ?? false,
   };
 }
 

@@ -41,6 +41,7 @@ export function tasksAssignor(plan: Plan, ports: AssignorPorts): Assignor {
   let last: Assignment | null = null;
   let endpoints: Record<string, string> = {};
   let infos = new Map<string, MemberInfo | null>();
+  let handingOver = new Set<string>();
   return {
     name,
     rebalance: "cooperative",
@@ -68,6 +69,12 @@ export function tasksAssignor(plan: Plan, ports: AssignorPorts): Assignor {
           free.flatMap(({ partitions }) => partitions),
         );
       }
+      handingOver = new Set(
+        question.members.flatMap(({ memberId, ownedPartitions }) => {
+          const kept = topicPartitionKeys(assigned.get(memberId) ?? []);
+          return ownedPartitions.every((each) => kept.has(topicPartitionKey(each))) ? [] : [memberId];
+        }),
+      );
       return assigned;
     },
     assignmentData: (memberId) => {
@@ -78,6 +85,7 @@ export function tasksAssignor(plan: Plan, ports: AssignorPorts): Assignor {
         moves: last?.moves.get(memberId) ?? [],
         endpoints,
         view: info === null ? null : viewOf(info),
+        handsOver: handingOver.has(memberId),
       });
     },
     onAssignment: (partitions, data) => ports.onOrders(decodeOrders(data), partitions),
