@@ -8,6 +8,7 @@ import {
   checkTopics,
   readConfigs,
   sourceTopicsOf,
+  storeLosses,
   type TopicCheck,
   warningsFor,
 } from "../runtime/topic-checks.ts";
@@ -27,7 +28,7 @@ export interface PlanReport {
   readonly tasks: number;
   /** What would prevent the application from starting. */
   readonly problems: readonly string[];
-  /** State and records that the application would no longer use, and stores that would start empty. */
+  /** State and records that the application would no longer use, and stores that would be incomplete. */
   readonly losses: readonly string[];
   /** Risks that do not prevent a start, such as a table on a topic that is not compacted. */
   readonly warnings: readonly string[];
@@ -71,9 +72,11 @@ export async function planReport(access: ClusterAccess, app: StreamsDefinition):
 
 async function findLosses(
   access: ClusterAccess,
-  { applicationId, internalTopics }: Plan,
-  { topics, traces }: TopicCheck,
+  plan: Plan,
+  check: TopicCheck,
 ): Promise<{ readonly losses: string[]; readonly doubts: string[] }> {
+  const { applicationId, internalTopics } = plan;
+  const { topics, traces } = check;
   const losses: string[] = [];
   const doubts: string[] = [];
   if (traces.offsets.length === 0) return { losses, doubts };
@@ -84,13 +87,7 @@ async function findLosses(
     else if (others.length === 0 && isUnrecorded(traces))
       doubts.push(`${text}: if it belongs to ${applicationId}, its content is lost`);
   }
-  for (const { name, store } of internalTopics) {
-    // A table is seeded from its source topic, and a deleted changelog is reported as a problem.
-    const isNew = !topics.has(name) && !traces.manifest.topics.has(name);
-    if (!isNew || store === null || store.sourceTopic !== undefined) continue;
-    losses.push(`${name} is new: its store starts empty, although records have been processed before`);
-  }
-  return { losses, doubts };
+  return { losses: [...losses, ...storeLosses(plan, check)], doubts };
 }
 
 function format(app: StreamsDefinition, report: Omit<PlanReport, "text">): string {

@@ -1,13 +1,14 @@
 // core: an application's manifest: which internal topics it owns, and the layout of the stores in them. It is
 // kept in a small compacted topic, so that `plan` and `reset` can read it while no instance is running.
 //
-//     key: name of a topic    value: {"topicId": "...", "layout": {...} or null, "isLeftover"?: true}
+//     key: name of a topic    value: a ManifestEntry as JSON
 //     key: "reset"            value: {}, while a reset is in progress
 import type { Windows } from "../operators/windows.ts";
 import type { StoreSpec } from "../state/store-spec.ts";
+import type { Lineage } from "./lineage.ts";
 
 /** Everything that determines what the entries of a store mean and which task has them. */
-export interface StoreLayout {
+export interface StoreLayout extends Pick<Lineage, "isRepartitioned" | "tableTopics"> {
   readonly kind: StoreSpec["kind"];
   /** The names of the codecs. */
   readonly key: string;
@@ -25,6 +26,8 @@ export interface ManifestEntry {
   readonly layout: StoreLayout | null;
   /** A reset could not tell who owns the topic and left it. It may hold state from before that reset. */
   readonly isLeftover?: true;
+  /** The version that started last does not use the topic. */
+  readonly isUnused?: true;
 }
 
 export interface Manifest {
@@ -61,11 +64,13 @@ export function layoutOf(
   store: StoreSpec,
   windows: Windows | undefined,
   partitions: readonly number[],
+  { isRepartitioned, tableTopics }: Lineage,
 ): StoreLayout {
   // `nullable` does not change how a value is encoded.
   const nameOf = ({ name }: StoreSpec["key"]): string => name.replaceAll(" or null", "");
   const { kind, key, value } = store;
-  return { kind, key: nameOf(key), value: nameOf(value), windows: boundariesOf(windows), partitions };
+  const codecs = { key: nameOf(key), value: nameOf(value) };
+  return { kind, ...codecs, windows: boundariesOf(windows), partitions, isRepartitioned, tableTopics };
 }
 
 function boundariesOf(windows: Windows | undefined): Record<string, number> {
@@ -86,7 +91,9 @@ export function layoutChanges(before: StoreLayout, now: StoreLayout): string[] {
   if (before.kind !== now.kind)
     return [`it was a ${kindNames[before.kind]} and is now a ${kindNames[now.kind]}`];
   const options = [...new Set([...Object.keys(before.windows), ...Object.keys(now.windows)])];
+  const topics = [before, now].map(({ tableTopics = [] }) => tableTopics.join(" and "));
   const pairs = [
+    ...(topics.includes("") ? [] : [["its source topic", ...topics]]),
     ["its key codec", JSON.stringify(before.key), JSON.stringify(now.key)],
     ["its value codec", JSON.stringify(before.value), JSON.stringify(now.value)],
     ...options.map((name) => [name, before.windows[name] ?? "not set", now.windows[name] ?? "not set"]),

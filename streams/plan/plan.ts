@@ -6,6 +6,7 @@ import { StreamsError } from "../errors.ts";
 import type { StoreSpec } from "../state/store-spec.ts";
 import type { Operator, SourceSpec } from "../topology/operator.ts";
 import type { SubTopology } from "../topology/topology.ts";
+import { lineageOf } from "./lineage.ts";
 import { isManifestName, layoutOf, type StoreLayout } from "./manifest.ts";
 import { type PartitionFacts, type Partitioning, planPartitions } from "./partitions.ts";
 
@@ -18,6 +19,8 @@ export interface InternalTopic {
   /** Null for a repartition topic. */
   readonly store: StoreSpec | null;
   readonly layout: StoreLayout | null;
+  /** If its store aggregates a grouped table: the stores of that table. */
+  readonly aggregated?: readonly StoreSpec[];
 }
 
 /** Operators that run together, in one task per partition. */
@@ -203,9 +206,11 @@ function planInternalTopics(
     for (const store of stores) {
       if (store.changelog !== "own") continue;
       const name = changelogName(id, store);
-      const layout = layoutOf(store, graph.storeWindows.get(store), partitioning.stores.get(store)!);
+      const lineage = lineageOf(graph.topology.operators, store);
+      const { aggregated } = lineage;
+      const layout = layoutOf(store, graph.storeWindows.get(store), partitioning.stores.get(store)!, lineage);
       const reason = `backs up the store ${store.name}`;
-      topics.set(name, { name, kind: "changelog", partitions, reason, store, layout });
+      topics.set(name, { name, kind: "changelog", partitions, reason, store, layout, aggregated });
     }
   }
   return [...topics.values()];

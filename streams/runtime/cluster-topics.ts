@@ -17,7 +17,14 @@ import {
 } from "../plan/topic-configs.ts";
 import type { TopicLimits } from "./output-buffer.ts";
 import type { StreamsSettings } from "./run-options.ts";
-import { checkTopics, readConfigs, sourceTopicsOf, type TopicCheck, warningsFor } from "./topic-checks.ts";
+import {
+  checkTopics,
+  readConfigs,
+  sourceTopicsOf,
+  storeLosses,
+  type TopicCheck,
+  warningsFor,
+} from "./topic-checks.ts";
 import {
   type ClusterAccess,
   createManifest,
@@ -30,7 +37,7 @@ import {
 export interface TopicDeps extends ClusterAccess {
   readonly app: StreamsDefinition;
   readonly settings: InternalTopicSettings &
-    Pick<StreamsSettings, "replicationFactor" | "onError" | "metadataMaxAgeMs">;
+    Pick<StreamsSettings, "replicationFactor" | "onError" | "metadataMaxAgeMs" | "offsetReset">;
 }
 
 export interface PreparedTopics {
@@ -48,6 +55,8 @@ export async function prepareTopics(deps: TopicDeps): Promise<PreparedTopics> {
   const { env, admin, app, settings } = deps;
   checkTopicSettings(settings);
   let check = await checkOrThrow(deps);
+  // Logged at once: creating the topics and updating the manifest removes the evidence.
+  for (const loss of storeLosses(check.plan, check)) env.log.warn({ application: app.id }, loss);
   const sources = sourceTopicsOf(app, check.plan);
   const external = await readConfigs(admin, [...sources, ...outsideTopics(app).written]);
   const sourceBytes = Math.max(
@@ -59,9 +68,22 @@ export async function prepareTopics(deps: TopicDeps): Promise<PreparedTopics> {
   await updateManifest(deps, check);
   const { plan, topics } = check;
   const configs = new Map([...external, ...(await updateConfigs(deps, plan, sourceBytes))]);
-  for (const warning of warningsFor(app, plan, configs)) env.log.warn({ application: app.id }, warning);
+  const warnings = [...warningsFor(app, plan, configs), ...offsetResetWarnings(deps, plan)];
+  for (const warning of warnings) env.log.warn({ application: app.id }, warning);
   const written = [...outsideTopics(app).written, ...plan.internalTopics.map(({ name }) => name)];
   return { plan, topics, limits: new Map(written.map((name) => [name, limitsFrom(configs.get(name))])) };
+}
+
+function offsetResetWarnings({ settings }: TopicDeps, { subTopologies }: Plan): string[] {
+  if (settings.offsetReset !== "latest") return [];
+  return subTopologies
+    .flatMap(({ sources }) => sources)
+    .filter(({ isTable, isInternal, offsetReset }) => isTable && !isInternal && offsetReset === undefined)
+    .map(({ topics }) => {
+      const text = `offsetReset "latest" also applies to the table ${topics[0]}`;
+      const advice = 'to read them, use table(topic, { offsetReset: "earliest" }) from the first start on';
+      return `${text}, which skips the entries written before its first start; ${advice}`;
+    });
 }
 
 async function checkOrThrow(deps: TopicDeps): Promise<PassedCheck> {
@@ -97,8 +119,11 @@ async function updateManifest(deps: TopicDeps, { plan, topics, traces }: PassedC
   const { env, admin, app, settings } = deps;
   const recorded = traces.manifest.topics;
   const changes = new Map<string, ManifestEntry | null>();
-  for (const [name, { topicId }] of recorded)
-    if (topics.get(name)?.topicId !== topicId) changes.set(name, null);
+  const used = new Set(plan.internalTopics.map(({ name }) => name));
+  for (const [name, entry] of recorded) {
+    if (topics.get(name)?.topicId !== entry.topicId) changes.set(name, null);
+    else if (!used.has(name) && entry.isUnused !== true) changes.set(name, { ...entry, isUnused: true });
+  }
   for (const { name, layout } of plan.internalTopics) {
     const entry = { topicId: topics.get(name)!.topicId, layout };
     if (JSON.stringify(entry) !== JSON.stringify(recorded.get(name))) changes.set(name, entry);

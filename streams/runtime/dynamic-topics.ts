@@ -1,15 +1,18 @@
 // shell: the limits of topics that `to(fn)` chooses per record. Tasks run synchronously, so the first records
 // for a topic are accepted on trust and verified before they are sent. If the topic would refuse one, the
 // tasks restart from the last commit. This time the limits are known, and the record goes to `onError`.
+// The same happens when the producer finds that such a topic has been deleted.
 import type { Clock } from "../../base/ports/clock.ts";
 import { sleep } from "../../base/with-timeout.ts";
 import type { AdminClient } from "../../client/admin/admin.ts";
+import { hasClientCode } from "../../client/errors.ts";
 import { quote } from "../../client/options/read-options.ts";
 import { StepError } from "../errors.ts";
 import type { OutputRecord } from "../topology/operator.ts";
 import { findTopicLimits } from "./cluster-topics.ts";
 import type { TopicLimits } from "./output-buffer.ts";
 import { refusalOf } from "./record-limits.ts";
+import { listTopics } from "./topic-owners.ts";
 import type { TopicOutput } from "./writes.ts";
 
 /** A new topic takes a moment to reach all brokers, so it counts as missing only after several lookups. */
@@ -23,11 +26,25 @@ export class RefusedOutputError extends Error {
   override readonly name = "RefusedOutputError";
 }
 
+/** A topic is missing. It may be one that was chosen per record. */
+export class UnknownOutputError extends RefusedOutputError {
+  override readonly cause: Error;
+
+  constructor(cause: Error) {
+    super(cause.message);
+    this.cause = cause;
+  }
+}
+
+export function isUnknownTopic(error: Error): boolean {
+  return hasClientCode(hasClientCode(error, "TRANSACTION_ABORTED") ? error.cause : error, "UNKNOWN_TOPIC");
+}
+
 export class DynamicTopics {
   readonly #clock: Clock;
   readonly #admin: AdminClient;
   readonly #matchesPattern: (topic: string) => boolean;
-  readonly #limits = new Map<string, TopicLimits>();
+  readonly #limits = new Map<string, TopicLimits & { readonly topicId: string }>();
   readonly #missing = new Set<string>();
   readonly #unverified = new Set<string>();
   #refreshAtMs = 0;
@@ -40,6 +57,23 @@ export class DynamicTopics {
 
   get isReady(): boolean {
     return this.#unverified.size === 0;
+  }
+
+  get isUsed(): boolean {
+    return this.#limits.size > 0;
+  }
+
+  /** Returns false if none of the verified topics has been deleted. */
+  async forgetDeleted(): Promise<boolean> {
+    const existing = await listTopics(this.#admin);
+    const deleted = [...this.#limits].filter(
+      ([name, { topicId }]) => existing.get(name)?.topicId !== topicId,
+    );
+    for (const [name] of deleted) {
+      this.#limits.delete(name);
+      if (!existing.has(name)) this.#missing.add(name);
+    }
+    return deleted.length > 0;
   }
 
   /** Throws StepError if the topic is known to refuse the record. */
@@ -90,11 +124,11 @@ export class DynamicTopics {
 
   /** Returns the names that the cluster does not have. */
   async #lookUp(names: readonly string[]): Promise<string[]> {
-    const existing = new Set((await this.#admin.listTopics()).map(({ name }) => name));
+    const existing = new Map((await this.#admin.listTopics()).map(({ name, topicId }) => [name, topicId]));
     const found = names.filter((name) => existing.has(name));
     const limitsOf = await findTopicLimits(this.#admin, found);
     for (const name of found) {
-      this.#limits.set(name, limitsOf(name));
+      this.#limits.set(name, { ...limitsOf(name), topicId: existing.get(name)! });
       this.#missing.delete(name);
     }
     return names.filter((name) => !existing.has(name));

@@ -24,6 +24,8 @@ interface MemberDeps {
   readonly isolation: "readCommitted" | "readUncommitted";
   readonly app: StreamsDefinition;
   readonly plan: Plan;
+  /** Topics that have appeared or gained partitions since the instance started. */
+  readonly newTopics: ReadonlySet<string>;
   readonly folder: StateFolder;
   readonly settings: StreamsSettings;
   /** A rebalance begins. */
@@ -92,6 +94,8 @@ export function createMember(deps: MemberDeps): ConsumerClient {
       new Promise((resolve) => onChange({ kind: "revoked", partitions, done: resolve })),
   };
   const offsetResetOf = (topic: string): "earliest" | "latest" => {
+    // The older partitions of a topic that has grown continue at their committed offsets.
+    if (deps.newTopics.has(topic)) return "earliest";
     const source = inputs.get(topic)?.source;
     // Skipping records of a repartition topic would lose input that has already been committed.
     return source?.isInternal === true ? "earliest" : (source?.offsetReset ?? offsetReset);

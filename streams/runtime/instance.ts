@@ -13,7 +13,7 @@ import type { Timer } from "../../base/ports/clock.ts";
 import type { ClientEnv } from "../../base/ports/env.ts";
 import { AdminClient } from "../../client/admin/admin.ts";
 import type { ConsumerClient } from "../../client/consumer/consumer.ts";
-import { asError, isRetriable } from "../../client/errors.ts";
+import { asError, hasBrokerCode, isRetriable } from "../../client/errors.ts";
 import type { ConnectionOptions } from "../../client/options/connection-options.ts";
 import { WakeSignal } from "../../client/wake-signal.ts";
 import type { StreamsDefinition } from "../dsl/definition.ts";
@@ -31,6 +31,7 @@ import { isolationOf, type StreamsSettings } from "./run-options.ts";
 import { Session } from "./session.ts";
 import { StateFolder } from "./state-folder.ts";
 import type { TaskSlot } from "./task-slot.ts";
+import type { TopicListings } from "./topic-owners.ts";
 import { watchTopics } from "./topic-watcher.ts";
 
 interface StartedSession {
@@ -52,6 +53,8 @@ export class StreamsInstance {
   readonly #disconnected = new AbortController();
   /** The current session, or the last one. */
   #session: Session | null = null;
+  /** The topics of the cluster when the instance started. */
+  #firstTopics: TopicListings | null = null;
   #isSessionRunning = false;
   #isStopping = false;
   #closeTimeout: Timer | null = null;
@@ -138,6 +141,8 @@ export class StreamsInstance {
       } finally {
         await folder.close();
       }
+    } catch (error) {
+      throw refusedOptionError(error, this.#settings) ?? error;
     } finally {
       this.#closeTimeout?.cancel();
       this.#drops.close();
@@ -194,6 +199,7 @@ export class StreamsInstance {
 
   async #startSession(folder: StateFolder, topics: PreparedTopics): Promise<StartedSession> {
     this.#disconnected.signal.throwIfAborted();
+    this.#firstTopics ??= topics.topics;
     const session = new Session({
       env: this.#env,
       app: this.#app,
@@ -206,6 +212,7 @@ export class StreamsInstance {
       folder,
       plan: topics.plan,
       limits: topics.limits,
+      newTopics: newOrGrown(this.#firstTopics, topics.topics),
     });
     this.#session = session;
     if (this.#failure !== null) session.fail(this.#failure);
@@ -248,6 +255,29 @@ export class StreamsInstance {
     }
     return null;
   }
+}
+
+function newOrGrown(before: TopicListings, now: TopicListings): Set<string> {
+  const changed = [...now.values()].filter(({ name, topicId, partitions }) => {
+    const known = before.get(name);
+    return known === undefined || known.topicId !== topicId || known.partitions < partitions;
+  });
+  return new Set(changed.map(({ name }) => name));
+}
+
+/** Null unless the error is a broker's refusal of a timeout. */
+function refusedOptionError(error: unknown, settings: StreamsSettings): StreamsError | null {
+  const { sessionTimeoutMs, transactionTimeoutMs } = settings;
+  let text: string;
+  if (hasBrokerCode(error, "INVALID_SESSION_TIMEOUT")) {
+    text = `sessionTimeoutMs is ${sessionTimeoutMs}, which the broker refuses; choose a value between its`;
+    text += " settings group.min.session.timeout.ms and group.max.session.timeout.ms";
+  } else if (hasBrokerCode(error, "INVALID_TRANSACTION_TIMEOUT")) {
+    const value = transactionTimeoutMs ?? `${sessionTimeoutMs} (the value of sessionTimeoutMs)`;
+    text = `transactionTimeoutMs is ${value}, which the broker refuses; choose a value of at most its`;
+    text += " setting transaction.max.timeout.ms";
+  } else return null;
+  return new StreamsError("INVALID_OPTION", text, error);
 }
 
 function connectionOf(application: string, settings: StreamsSettings): Omit<ConnectionOptions, "onEvent"> {

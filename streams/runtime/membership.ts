@@ -19,6 +19,7 @@ interface MembershipDeps {
   readonly connection: Omit<ConnectionOptions, "onEvent">;
   readonly folder: StateFolder;
   readonly plan: Plan;
+  readonly newTopics: ReadonlySet<string>;
 }
 
 export class Membership {
@@ -34,7 +35,7 @@ export class Membership {
   #target: ReadonlySet<string> | null = null;
   #isClosed = false;
 
-  constructor({ env, app, settings, connection, folder, plan }: MembershipDeps, wake: () => void) {
+  constructor({ env, app, settings, connection, folder, plan, newTopics }: MembershipDeps, wake: () => void) {
     this.#topics = plan.subTopologies.flatMap(({ topics }) => [...topics.keys()]);
     this.#wake = wake;
     this.consumer = createMember({
@@ -44,6 +45,7 @@ export class Membership {
       connection,
       folder,
       plan,
+      newTopics,
       isolation: isolationOf(settings),
       onJoin: () => {
         this.#target = null;

@@ -32,17 +32,17 @@ interface OutboxDeps {
 }
 
 export class Outbox {
+  readonly dynamic: DynamicTopics;
   readonly #buffer: OutputBuffer;
   readonly #limits: ReadonlyMap<string, TopicLimits>;
   readonly #letters: DeadLetters;
-  readonly #dynamic: DynamicTopics;
   #ready: TopicOutput[] = [];
   #bytes = 0;
 
   constructor({ env, admin, app, settings, plan, limits }: OutboxDeps) {
     this.#limits = limits;
     this.#letters = new DeadLetters({ clock: env.clock, admin, settings });
-    this.#dynamic = new DynamicTopics(
+    this.dynamic = new DynamicTopics(
       env.clock,
       admin,
       (topic) => [...matchPatterns(app, [topic], settings.onError).values()].flat().length > 0,
@@ -58,7 +58,7 @@ export class Outbox {
     const write = this.#buffer.writer(to, undo);
     if (to.isInternal || this.#limits.has(to.name)) return write;
     return (record) => {
-      this.#dynamic.check(to.name, record);
+      this.dynamic.check(to.name, record);
       write(record);
     };
   }
@@ -75,7 +75,7 @@ export class Outbox {
   /** Nothing has been written since `prepare`, or nothing that needs it. */
   get isReady(): boolean {
     this.#collect();
-    return this.#letters.isEmpty && this.#dynamic.isReady;
+    return this.#letters.isEmpty && this.dynamic.isReady;
   }
 
   get isEmpty(): boolean {
@@ -92,7 +92,7 @@ export class Outbox {
    */
   async prepare(): Promise<void> {
     this.#collect();
-    await this.#dynamic.verify(this.#ready);
+    await this.dynamic.verify(this.#ready);
     if (!this.#letters.isEmpty) for (const output of await this.#letters.take()) this.#add(output);
   }
 

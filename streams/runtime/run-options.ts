@@ -62,7 +62,8 @@ export interface StreamsSettings extends Omit<ConnectionOptions, "onEvent"> {
   readonly copies: number;
   /**
    * Where to start in a source topic that has no committed offset (`auto.offset.reset`). A source can
-   * override it. Repartition topics are always read from their start.
+   * override it, and a table usually should: `"latest"` skips its existing entries. Repartition topics, and
+   * topics and partitions that appear while the instance runs, are always read from their start.
    * @default "earliest"
    */
   readonly offsetReset: "earliest" | "latest";

@@ -16,7 +16,7 @@ import { ActiveTasks } from "./active-tasks.ts";
 import type { ReaderDeps } from "./changelog-reader.ts";
 import { Committer } from "./committer.ts";
 import type { DropLog } from "./drop-log.ts";
-import { RefusedOutputError } from "./dynamic-topics.ts";
+import { isUnknownTopic, RefusedOutputError, UnknownOutputError } from "./dynamic-topics.ts";
 import type { GlobalTables } from "./global-tables.ts";
 import { Membership } from "./membership.ts";
 import { Outbox } from "./outbox.ts";
@@ -51,6 +51,8 @@ export interface SessionDeps {
   readonly folder: StateFolder;
   readonly globals: GlobalTables;
   readonly plan: Plan;
+  /** Topics that have appeared or gained partitions since the instance started. */
+  readonly newTopics: ReadonlySet<string>;
   /** Of the output topics that the topology names, and of the internal topics. */
   readonly limits: ReadonlyMap<string, TopicLimits>;
 }
@@ -158,7 +160,9 @@ export class Session {
     this.stop();
   }
 
-  fail(error: Error): void {
+  fail(cause: Error): void {
+    const mayBeDynamic = this.#outbox.dynamic.isUsed && isUnknownTopic(cause);
+    const error = mayBeDynamic ? new UnknownOutputError(cause) : cause;
     // What fails after the timeout fails because the clients were closed.
     if (this.#hasTimedOut && !(error instanceof StreamsError)) return;
     const isFatal = !isTransient(error);
@@ -234,6 +238,11 @@ export class Session {
       await this.#backOff();
     }
     await this.membership.consumer.seekToCommitted();
+    if (error instanceof UnknownOutputError && !(await this.#outbox.dynamic.forgetDeleted())) {
+      // Another topic is missing, and processing the records again would not help.
+      if (this.#failure === error) this.#failure = error.cause;
+      return this.stop();
+    }
     if (this.#failure === error && !this.#hasTimedOut) this.#failure = null;
   }
 

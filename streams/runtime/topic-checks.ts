@@ -6,7 +6,7 @@ import type { FailurePolicy } from "../../client/run/failure-policy.ts";
 import type { StreamsDefinition } from "../dsl/definition.ts";
 import { StreamsError } from "../errors.ts";
 import { layoutChanges } from "../plan/manifest.ts";
-import { type InternalTopic, outsideTopics, type Plan, planFor } from "../plan/plan.ts";
+import { changelogName, type InternalTopic, outsideTopics, type Plan, planFor } from "../plan/plan.ts";
 import { isCompacted, retentionWarning, type TopicConfigs } from "../plan/topic-configs.ts";
 import {
   type ClusterAccess,
@@ -56,7 +56,10 @@ export async function checkTopics(
   } else if (plan !== null) {
     const collisions = await findCollisions(access, plan, topics, traces);
     for (const topic of plan.internalTopics) {
-      const problem = collisions.get(topic.name) ?? problemOf(topic, topics, traces);
+      const problem =
+        collisions.get(topic.name) ??
+        problemOf(topic, topics, traces) ??
+        (await addedAggregateError(access.admin, topic, topics, traces));
       if (problem !== null) problems.push(problem);
     }
   }
@@ -88,12 +91,15 @@ function resetCommand(application: string): string {
   return `ottla streams reset ${application} --execute`;
 }
 
-function remedyFor(application: string, { store }: InternalTopic): string {
+function remedyFor(application: string, { store, aggregated = [] }: InternalTopic): string {
+  const reset = `reprocess the input from scratch after: ${resetCommand(application)}`;
+  // An aggregate of a table cannot continue with an empty store.
+  if (aggregated.length > 0) return reset;
   const rename =
     store === null
       ? "rename the repartition to continue with a new topic"
       : "rename the store to continue with an empty one";
-  return `${rename}, or reprocess the input from scratch after: ${resetCommand(application)}`;
+  return `${rename}, or ${reset}`;
 }
 
 export function lostTopicError(application: string, topic: InternalTopic): StreamsError {
@@ -140,10 +146,57 @@ function problemOf(topic: InternalTopic, topics: TopicListings, traces: Traces):
   const changes = entry?.layout && topic.layout ? layoutChanges(entry.layout, topic.layout) : [];
   if (changes.length > 0) {
     const text = `the store ${topic.store!.name} does not fit its existing state: ${changes.join(", ")}`;
-    return new StreamsError("CHANGED_TOPOLOGY", `${text}; undo the change, ${remedyFor(application, topic)}`);
+    const undo = topic.aggregated?.length ? "undo the change, or" : "undo the change,";
+    return new StreamsError("CHANGED_TOPOLOGY", `${text}; ${undo} ${remedyFor(application, topic)}`);
   }
   const before = { partitions: found.partitions, keyPartitions: entry?.layout?.partitions };
   return partitionsError(application, topic, before);
+}
+
+/** A new aggregate of a table that has entries would subtract values that it has never added. */
+async function addedAggregateError(
+  admin: AdminClient,
+  topic: InternalTopic,
+  topics: TopicListings,
+  { application, offsets }: Traces,
+): Promise<StreamsError | null> {
+  if (offsets.length === 0 || topics.has(topic.name)) return null;
+  for (const table of topic.aggregated ?? []) {
+    const changelog = changelogName(application, table);
+    const hasEntries =
+      offsets.some((each) => each.topic === table.sourceTopic && each.offset > 0) ||
+      (topics.has(changelog) && (await hasRecords(admin, changelog)));
+    // The listing may be stale: another instance may just have created the topic and filled the table.
+    if (!hasEntries || !(await isDeleted(admin, topic.name))) continue;
+    const text = `the new store ${topic.store!.name} aggregates the existing table ${table.name}`;
+    const effect = "so it would subtract values that it has never added";
+    const advice = `undo the change, or ${remedyFor(application, topic)}`;
+    return new StreamsError("CHANGED_TOPOLOGY", `${text}, ${effect}; ${advice}`);
+  }
+  return null;
+}
+
+/** Stores that may give wrong or incomplete results because the program has changed since it last ran. */
+export function storeLosses({ internalTopics }: Plan, { topics, traces }: TopicCheck): string[] {
+  if (traces.offsets.length === 0) return [];
+  return internalTopics.flatMap(({ name, store, layout }) => {
+    // A table is seeded from its source topic, and a deleted changelog is reported as a problem.
+    if (store === null || store.sourceTopic !== undefined) return [];
+    const entry = traces.manifest.topics.get(name);
+    if (entry === undefined && !topics.has(name))
+      return [`${name} is new: its store starts empty, although records have been processed before`];
+    const losses: string[] = [];
+    if (entry?.isUnused === true) {
+      const text = `${name} is used again: its store resumes with its old state`;
+      losses.push(`${text}, and lacks the records that were processed without it`);
+    }
+    if (entry?.layout?.isRepartitioned === !layout!.isRepartitioned) {
+      const change = layout!.isRepartitioned ? "added" : "removed";
+      const text = `a repartition was ${change} before the store ${store.name}`;
+      losses.push(`${text}: any key that now reaches another partition is separated from its state`);
+    }
+    return losses;
+  });
 }
 
 /** Internal topics that another application already uses: "a" with the store "b-c", and "a-b" with "c". */

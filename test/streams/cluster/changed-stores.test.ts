@@ -1,11 +1,11 @@
 // test: `plan` and `start` notice a store that no longer fits its state, and configure the internal topics.
 import { describe, expect, it } from "vitest";
-import { topic } from "../../../client/index.ts";
+import { string, topic } from "../../../client/index.ts";
 import { hopping, type StreamGroup, Streams, session, sliding, tumbling } from "../../../streams/index.ts";
 import { planApplicationReset, resetApplication } from "../../../streams/inspect/reset.ts";
 import { findTopicLimits } from "../../../streams/runtime/cluster-topics.ts";
 import { readConfigs } from "../../../streams/runtime/topic-checks.ts";
-import { codecs, counter, input, setUp } from "./topics-setup.ts";
+import { codecs, counter, input, output, setUp } from "./topics-setup.ts";
 
 type Aggregate = (group: StreamGroup<string, number>, name: string) => unknown;
 
@@ -71,6 +71,51 @@ describe("a store that has changed under the same name", { timeout: 60_000 }, ()
     await test.runOnce(define(minute));
     const changed = define(windowed(tumbling({ sizeMs: 60_000, graceMs: 5_000 })));
     expect(await changed.plan(test)).toMatchObject({ problems: [], losses: [], warnings: [] });
+  });
+});
+
+describe("a store whose input has changed", { timeout: 60_000 }, () => {
+  const tables = (source: typeof input, name: string, aggregate?: string): Streams => {
+    const app = new Streams("shop");
+    const table = app.table(source, { name }).filter((value) => value > 0);
+    if (aggregate !== undefined) table.groupBy("groups", String, string()).count(aggregate);
+    return app;
+  };
+
+  it.for([
+    ["source topic was in and is now out", tables(input, "t"), tables(output, "t")],
+    ["the store n does not fit", tables(input, "t", "n"), tables(output, "renamed", "n")],
+    ["the new store n aggregates the existing table t", tables(input, "t"), tables(input, "t", "n")],
+  ] as const)("is refused until it is reset: %s", async ([text, before, after]) => {
+    await using test = await setUp();
+    await test.runOnce(before);
+    expect((await before.plan(test)).problems).toEqual([]);
+    expect((await after.plan(test)).problems).toEqual([expect.stringContaining(text)]);
+    await expect(test.start(after)).rejects.toMatchObject({ code: "CHANGED_TOPOLOGY" });
+    await resetApplication(test.access, await planApplicationReset(test.access, "shop"));
+    await test.start(after);
+  });
+
+  it("accepts a new aggregate of a table that is new too", async () => {
+    await using test = await setUp();
+    await test.runOnce(counter("shop"));
+    const app = counter("shop");
+    app.stream(input).toTable("t").groupBy("groups", String, string()).count("n");
+    expect((await app.plan(test)).problems).toEqual([]);
+  });
+
+  it.for([
+    ["a repartition was added", [counter("shop")], counter("shop", "counts", "keys")],
+    ["a repartition was removed", [counter("shop", "counts", "keys")], counter("shop")],
+    ["shop-counts-changelog is used again", [counter("shop"), counter("shop", "other")], counter("shop")],
+  ] as const)("is reported by plan and at the next start: %s", async ([text, versions, after]) => {
+    await using test = await setUp();
+    for (const version of versions) await test.runOnce(version);
+    const loss = expect.stringContaining(text);
+    expect((await after.plan(test)).losses).toContainEqual(loss);
+    await test.start(after);
+    expect(test.warnings).toContainEqual(loss);
+    expect((await after.plan(test)).losses).not.toContainEqual(loss);
   });
 });
 

@@ -100,6 +100,19 @@ describe("sources", { timeout: 60_000 }, () => {
     await expect.poll(read, patience).toEqual(["shop-keys-repartition", "shop-us"]);
   });
 
+  it('topics and partitions that appear later are read from their beginning with "latest"', async () => {
+    await using test = await setUp();
+    const app = new Streams("shop");
+    app.stream({ pattern: /^orders/, ...codecs }).to(output);
+    await test.start(app, { offsetReset: "latest", metadataMaxAgeMs: 1_000 });
+    await test.admin.createTopics([{ name: "orders", partitions: 1 }]);
+    await test.send("orders", ["a"]);
+    await expect.poll(() => test.keysIn(output.name), patience).toEqual(["a"]);
+    await test.admin.createPartitions([{ topic: "orders", partitions: 2 }]);
+    await test.send("orders", ["b"], 1);
+    await expect.poll(() => test.keysIn(output.name), patience).toEqual(["a", "b"]);
+  });
+
   it("a record for a topic that the own pattern matches fails instead of looping", async () => {
     await using test = await setUp();
     const app = new Streams("shop");

@@ -51,6 +51,18 @@ describe("transactions of other producers", { timeout: 40_000 }, () => {
 });
 
 describe('offsetReset: "latest"', { timeout: 40_000 }, () => {
+  it("warns about tables that do not override it", async () => {
+    await using stage = await Stage.open();
+    const compacted = { "cleanup.policy": "compact" };
+    const app = new Streams("app");
+    app.table(await stage.topic("skipped", compacted));
+    app.table(await stage.topic("whole", compacted), { offsetReset: "earliest" });
+    const { warnings } = await stage.start(app, { offsetReset: "latest" });
+    expect(warnings).toMatchObject([
+      { message: expect.stringMatching(/table skipped.*offsetReset: "earliest"/) },
+    ]);
+  });
+
   it("skips no record of a repartition topic", async () => {
     await using stage = await Stage.open();
     const input = await stage.topic("in");

@@ -1,0 +1,56 @@
+// test: what an application does when the broker refuses its output topics or its timeouts.
+import { describe, expect, it } from "vitest";
+import { Streams } from "../../../streams/index.ts";
+import { guarantees, Stage } from "./runtime-stage.ts";
+
+describe.concurrent("an output topic that is deleted after it was written", { timeout: 60_000 }, () => {
+  it.for(guarantees)("sends its records to onError if a function chose it, %s", async (guarantee) => {
+    await using stage = await Stage.open();
+    const input = await stage.topic("in");
+    const routes = { a: await stage.topic("a"), b: await stage.topic("b") };
+    const app = new Streams("app");
+    app.stream(input).to((value) => (value === "a" ? routes.a : routes.b));
+    await stage.start(app, { guarantee });
+    await stage.send(input, "a");
+    await stage.untilCommitted(app, input, 1);
+    await stage.admin.deleteTopics(["a"]);
+    await stage.send(input, "a", "b");
+    await stage.untilCommitted(app, input, 3);
+    await stage.untilValues("in-dlq", ["a"]);
+    await expect.poll(() => stage.values("b")).toContain("b");
+  });
+
+  it("ends the application if the topology names it", async () => {
+    await using stage = await Stage.open();
+    const input = await stage.topic("in");
+    const chosen = await stage.topic("chosen");
+    const app = new Streams("app");
+    app.stream(input).to(() => chosen);
+    app.stream(input).to(await stage.topic("named"));
+    const { running } = await stage.start(app);
+    await stage.send(input, "a");
+    await stage.untilCommitted(app, input, 1);
+    await stage.admin.deleteTopics(["named"]);
+    await stage.send(input, "b");
+    await expect(running.ended).rejects.toMatchObject({ code: "UNKNOWN_TOPIC" });
+  });
+});
+
+describe("a timeout that the broker refuses", { timeout: 40_000 }, () => {
+  it.for([
+    [{ sessionTimeoutMs: 80_000_000 }, /^sessionTimeoutMs is 80000000.*group.max.session.timeout.ms/],
+    [
+      { guarantee: "exactlyOnce", transactionTimeoutMs: 80_000_000 },
+      /^transactionTimeoutMs is 80000000.*transaction.max.timeout.ms/,
+    ],
+  ] as const)("is an invalid option: %j", async ([options, text]) => {
+    await using stage = await Stage.open();
+    const app = new Streams("app");
+    app.stream(await stage.topic("in")).forEach(() => {});
+    const ended = stage.start(app, options).then(({ running }) => running.ended);
+    await expect(ended).rejects.toMatchObject({
+      code: "INVALID_OPTION",
+      message: expect.stringMatching(text),
+    });
+  });
+});
