@@ -37,6 +37,11 @@ export function messageOf(thrown: unknown): string {
   return typeof message === "string" ? message : "an object without a message was thrown";
 }
 
+/** For messages: a string is quoted, so that "1" can be told from 1. */
+export function showValue(value: unknown): string {
+  return typeof value === "string" ? JSON.stringify(value) : String(value);
+}
+
 export function topologyError(message: string): StreamsError {
   return new StreamsError("INVALID_TOPOLOGY", message);
 }

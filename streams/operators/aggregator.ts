@@ -1,4 +1,5 @@
 // core: the functions with which an aggregation folds its records.
+import { showValue } from "../errors.ts";
 import { copyValue } from "../task/copy-value.ts";
 import { userFunction } from "./user-function.ts";
 
@@ -37,9 +38,7 @@ export function summing(label: string, number: (value: never, key: never) => num
   const call = userFunction(label, (value: unknown, key: unknown, _none: null) => {
     const result = number(value as never, key as never);
     if (typeof result === "number" && Number.isFinite(result)) return result;
-    throw new Error(
-      `it should return a number, not ${typeof result === "string" ? JSON.stringify(result) : String(result)}`,
-    );
+    throw new Error(`it should return a number, not ${showValue(result)}`);
   });
   return {
     create: () => 0,

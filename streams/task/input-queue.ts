@@ -1,4 +1,5 @@
 // core: the records of one partition that a task has not processed yet. Only the first one is decoded.
+import { showValue } from "../errors.ts";
 import type { SourceSpec } from "../topology/operator.ts";
 import { copyBytes } from "./copy-value.ts";
 import { type RecordHeader, RecordView } from "./record-view.ts";
@@ -152,9 +153,7 @@ export class InputQueue {
         return { raw, key, value, timestamp: Math.floor(time), problem: null, error: null };
       const isAhead = typeof time === "number" && time > 0;
       const advice = isAhead ? ", at most aheadMaxMs ahead of the clock" : "";
-      throw new Error(
-        `its time is ${typeof time === "string" ? JSON.stringify(time) : time}; it should be milliseconds since 1970${advice}`,
-      );
+      throw new Error(`its time is ${showValue(time)}; it should be milliseconds since 1970${advice}`);
     } catch (error) {
       return { raw, key, value, timestamp: this.time, problem, error };
     }
