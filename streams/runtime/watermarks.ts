@@ -33,13 +33,19 @@ export interface CommittedPosition {
   readonly metadata: string;
 }
 
+function topicsLeadingTo(operators: readonly Operator[], { topics }: PlannedSubTopology): string[] {
+  const sources = new Set(
+    operators.flatMap((operator) => [...upstreamOf(operator)].map(({ source }) => source)),
+  );
+  return [...topics].flatMap(([name, { source }]) => (sources.has(source) ? [name] : []));
+}
+
 function linksOf({ applicationId, subTopologies }: Plan): Map<string, Link> {
   const links = new Map<string, Link>();
   for (const writer of subTopologies) {
     for (const sink of writer.operators) {
       if (sink.kind !== "repartition" && sink.kind !== "groupBy") continue;
-      const sources = new Set([...upstreamOf(sink)].map(({ source }) => source));
-      const inputs = [...writer.topics].flatMap(([name, { source }]) => (sources.has(source) ? [name] : []));
+      const inputs = topicsLeadingTo([sink], writer);
       const topic = internalName(applicationId, sink.sink!.name!);
       links.set(topic, { topic, sink, writer, inputs });
     }
@@ -77,17 +83,31 @@ function isOnCycle(start: PlannedSubTopology, all: ReadonlyMap<string, Link>): b
   return writers.has(start);
 }
 
+/**
+ * False if no repartition topic leads to the operator or its stores, or all its records take a single path.
+ */
+function canBeReordered(
+  operator: Operator,
+  subTopology: PlannedSubTopology,
+  all: ReadonlyMap<string, Link>,
+): boolean {
+  const partners = subTopology.operators.filter(({ stores }) =>
+    stores.some((store) => operator.stores.includes(store)),
+  );
+  const topics = topicsLeadingTo([operator, ...partners], subTopology);
+  const links = [...linksBefore(topics, all)];
+  return links.some(({ inputs, writer }) => topics.length > 1 || inputs.length > 1 || writer.partitions > 1);
+}
+
 /** By number, the sub-topologies that depend on stream time and whose input repartitioning can reorder. */
 export function watermarksFor(plan: Plan): Map<number, Watermarks> {
   const all = linksOf(plan);
   const found = new Map<number, Watermarks>();
   for (const subTopology of plan.subTopologies) {
+    const isAtRisk = (operator: Operator): boolean =>
+      dependsOnTime(operator) && canBeReordered(operator, subTopology, all);
+    if (!subTopology.operators.some(isAtRisk)) continue;
     const links = [...linksBefore(subTopology.topics.keys(), all)];
-    if (links.length === 0 || !subTopology.operators.some(dependsOnTime)) continue;
-    const isOneLine = [subTopology, ...links.map(({ writer }) => writer)].every(
-      ({ topics }) => topics.size === 1,
-    );
-    if (isOneLine && links.every(({ writer }) => writer.partitions === 1)) continue;
     found.set(subTopology.number, new Watermarks(subTopology, links, all));
   }
   return found;

@@ -4,6 +4,8 @@
 // Behind a repartition topic it is capped by the watermark, which is how far all upstream tasks have got.
 // Otherwise the fastest of them would make the records of the others late.
 import type { UndoLog } from "../state/undo-log.ts";
+import type { Operator } from "../topology/operator.ts";
+import { upstreamOf } from "../topology/topology.ts";
 
 /** The name of the task's own stream time. Operators use their names. */
 export const taskTime = "";
@@ -18,12 +20,18 @@ export class StreamTime {
   highest: number;
   /** Whether `closeIdleAfterMs` advances it. */
   followsClock = true;
-  readonly #times: StreamTimes;
+  readonly #limit: { readonly watermark: number };
   readonly #undo: UndoLog;
   readonly #onAdvance: (() => void) | undefined;
 
-  constructor(times: StreamTimes, undo: UndoLog, value: number, highest: number, onAdvance?: () => void) {
-    this.#times = times;
+  constructor(
+    limit: { readonly watermark: number },
+    undo: UndoLog,
+    value: number,
+    highest: number,
+    onAdvance?: () => void,
+  ) {
+    this.#limit = limit;
     this.#undo = undo;
     this.value = value;
     this.highest = Math.max(value, highest);
@@ -33,7 +41,7 @@ export class StreamTime {
   /** Takes note of a timestamp, and advances as far as the watermark allows. */
   reach(timestamp: number): void {
     const { value, highest } = this;
-    const next = Math.min(Math.max(timestamp, highest), this.#times.watermark);
+    const next = Math.min(Math.max(timestamp, highest), this.#limit.watermark);
     if (timestamp <= highest && next <= value) return;
     this.#undo.add(() => {
       this.value = value;
@@ -46,20 +54,29 @@ export class StreamTime {
   }
 }
 
+/** The names of the times that repartitioned records reach: directly, or by reading the operator's store. */
+export function timesBehindRepartition(operators: readonly Operator[]): Set<string> {
+  const names = operators
+    .filter((operator) => [...upstreamOf(operator)].some(({ source }) => source?.isInternal === true))
+    .flatMap(({ label, stores, sink }) => [label, ...stores.map(({ name }) => name), sink?.name ?? label]);
+  return new Set([taskTime, ...names]);
+}
+
 /** The stream times of a task and its operators. */
 export class StreamTimes {
-  /** No stream time advances beyond it. */
-  watermark: number;
+  /** The times that `#capped` names do not advance beyond it. */
+  watermark = -1;
+  readonly #capped: ReadonlySet<string>;
   readonly #times = new Map<string, StreamTime>();
   readonly #checkpoints = new Map<string, () => number>();
   readonly #committed: ReadonlyMap<string, number>;
   readonly #undo: UndoLog;
 
   /** Operators that `committed` does not mention start at the task's own time. */
-  constructor(committed: ReadonlyMap<string, number>, undo: UndoLog, watermark: number) {
+  constructor(committed: ReadonlyMap<string, number>, undo: UndoLog, capped: ReadonlySet<string>) {
     this.#committed = committed;
     this.#undo = undo;
-    this.watermark = watermark;
+    this.#capped = capped;
   }
 
   /** Operators that share a name share a time, and the first one's `onAdvance`. */
@@ -68,7 +85,8 @@ export class StreamTimes {
     if (known !== undefined) return known;
     const value = this.#committed.get(name) ?? this.#committed.get(taskTime) ?? -1;
     const highest = this.#committed.get(highestMark + name) ?? value;
-    const time = new StreamTime(this, this.#undo, value, highest, onAdvance);
+    const limit = this.#capped.has(name) ? this : { watermark: Number.POSITIVE_INFINITY };
+    const time = new StreamTime(limit, this.#undo, value, highest, onAdvance);
     this.#times.set(name, time);
     return time;
   }

@@ -25,7 +25,7 @@ import { DropCounts } from "./dropped-records.ts";
 import { createUnit, Executor, errorOf, type FailedRecord, type Failure, type Unit } from "./executor.ts";
 import { type HeadRecord, InputQueue } from "./input-queue.ts";
 import { RecordView } from "./record-view.ts";
-import { type StreamTime, StreamTimes, taskTime } from "./stream-time.ts";
+import { type StreamTime, StreamTimes, taskTime, timesBehindRepartition } from "./stream-time.ts";
 import { Timers } from "./timers.ts";
 import { type WiredSource, wireOperators } from "./wiring.ts";
 
@@ -138,7 +138,9 @@ export class Task implements TaskContext {
       wake: () => ports.wake(),
     });
     this.record = this.#executor.record;
-    this.#times = new StreamTimes(settings.times, this.#undo, settings.hasWatermark === true ? -1 : never);
+    const capped =
+      settings.hasWatermark === true ? timesBehindRepartition(settings.operators) : new Set<string>();
+    this.#times = new StreamTimes(settings.times, this.#undo, capped);
     this.#streamTime = this.#times.get(taskTime);
     // A processor may already use its stores and forward records when it is opened.
     const start = silentResult("start", Math.max(0, this.#streamTime.value), () => {});

@@ -4,7 +4,9 @@ import { testSeed } from "../../parts/seed.ts";
 import { describeFailure } from "../generated/cluster/hunt.ts";
 import { clusterProgramOf, runOnCluster } from "../generated/cluster/run.ts";
 
-const seeds = Array.from({ length: 60 }, (_, index) => testSeed + 100 + index);
+/** A watermark once held back a window whose records take a single path. */
+const regressions = [9_162];
+const seeds = [...Array.from({ length: 60 }, (_, index) => testSeed + 100 + index), ...regressions];
 
 /** The test proves little unless all of these happen. */
 const required = [
