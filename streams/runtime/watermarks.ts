@@ -9,9 +9,8 @@
 // - A source partition is marked with the highest timestamp that had arrived downstream before the poll: what
 //   is appended from now on was appended after that record, so repartitioning has not reordered them.
 // - A repartition topic is marked with the lowest progress of the tasks that write it. A task's progress is
-// the
-//   highest timestamp that it has written there, or the mark of its own inputs if that is higher. So a task
-//   without records holds nobody back, but one with a backlog does, even while it has no owner.
+//   the highest timestamp that it has written there, or the mark of its own inputs if that is higher. So a
+//   task without records holds nobody back, but one with a backlog does, even while it has no owner.
 import { type TopicPartition, topicPartitionKey } from "../../client/topic-partition.ts";
 import { internalName, type Plan, type PlannedSubTopology } from "../plan/plan.ts";
 import { highestMark, taskTime } from "../task/stream-time.ts";
@@ -210,7 +209,9 @@ export class Watermarks {
 
   /** The watermark of one of the sub-topology's tasks. */
   of(partition: number): number {
-    const topics = [...this.#subTopology.topics.keys()].filter((topic) => this.#links.has(topic));
+    const topics = [...this.#subTopology.topics].flatMap(([topic, { partitions }]) =>
+      this.#links.has(topic) && partition < partitions ? [topic] : [],
+    );
     return this.#lowestReached(topics, partition);
   }
 }

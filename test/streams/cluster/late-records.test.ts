@@ -38,6 +38,7 @@ async function setUp(
   await cluster.admin().createTopics([
     { name: "in", partitions: 4, replicationFactor: 1 },
     { name: "prices", partitions: 4, replicationFactor: 1 },
+    { name: "narrow", partitions: 1, replicationFactor: 1 },
     { name: "out", partitions: 1, replicationFactor: 1 },
   ]);
   const producer = cluster.producer();
@@ -148,6 +149,27 @@ it("a stream that is merged with its own repartitioned records does not wait for
   await test.send(0, 601);
   await using _running = test.start();
   await vi.waitFor(async () => expect(await test.counts()).toEqual(Array(10).fill(60)), within);
+}, 60_000);
+
+it("a task does not wait for a repartition topic that lacks its partition", async () => {
+  await using test = await setUp((numbers, app) => {
+    const narrow = app.table(topic("narrow", { key: string(), value: int64() }));
+    const joined = app
+      .stream(prices)
+      .selectKey(() => "price")
+      .join(narrow, { name: "joined", join: (price) => price });
+    numbers
+      .groupByKey()
+      .window(tumbling({ sizeMs: minute, emit: "final" }))
+      .count("minutes")
+      .toStream()
+      .map((count, { key }) => [key, count ?? 0])
+      .merge(joined)
+      .to(output);
+  });
+  await test.send(0, 63);
+  await using _running = test.start();
+  await vi.waitFor(async () => expect(await test.counts()).toEqual([20, 20, 20]), within);
 }, 60_000);
 
 it("windows that were held back close after a restart, and late records stay late", async () => {
