@@ -11,8 +11,13 @@ const asyncKinds = new Set(["mapAsync", "mapValuesAsync"]);
 export function asyncBarriers(operators: readonly Operator[]): Map<SourceSpec, Operator[]> {
   const barriers = new Map<SourceSpec, Operator[]>();
   for (const delaying of operators.filter(({ kind }) => asyncKinds.has(kind))) {
-    const sensitive = [...downstreamOf(delaying, operators, null)].filter(
-      (operator) => dependsOnTime(operator) || operator.needsSamePartitions,
+    const delayed = [...downstreamOf(delaying, operators, null)];
+    const delayedStores = new Set(delayed.flatMap((operator) => operator.stores));
+    // A stream-table join is not downstream of its table: it only reads the store.
+    const sensitive = operators.filter(
+      (operator) =>
+        (dependsOnTime(operator) || operator.needsSamePartitions) &&
+        (delayed.includes(operator) || operator.stores.some((store) => delayedStores.has(store))),
     );
     const stores = new Set(sensitive.flatMap((operator) => operator.stores));
     const isShared = (operator: Operator): boolean =>
@@ -23,6 +28,13 @@ export function asyncBarriers(operators: readonly Operator[]): Map<SourceSpec, O
     }
   }
   return barriers;
+}
+
+/** The async operators that must have no calls when a stream-time timer fires. */
+export function timerBarriers(operators: readonly Operator[]): Operator[] {
+  const leadsToProcessor = (start: Operator): boolean =>
+    [...downstreamOf(start, operators, null)].some(({ kind }) => kind === "process");
+  return operators.filter((operator) => asyncKinds.has(operator.kind) && leadsToProcessor(operator));
 }
 
 /** `start` and the operators that its records can reach without passing `avoided`. */

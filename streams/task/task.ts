@@ -20,7 +20,7 @@ import type {
   TaskContext,
   UpdateCache,
 } from "../topology/operator.ts";
-import { asyncBarriers } from "./async-order.ts";
+import { asyncBarriers, timerBarriers } from "./async-order.ts";
 import { DropCounts } from "./dropped-records.ts";
 import { createUnit, Executor, errorOf, type FailedRecord, type Failure, type Unit } from "./executor.ts";
 import { type HeadRecord, InputQueue } from "./input-queue.ts";
@@ -110,6 +110,9 @@ export class Task implements TaskContext {
   readonly #streamTime: StreamTime;
   readonly #sources: ReadonlyMap<SourceSpec, WiredSource>;
   readonly #barriers: ReadonlyMap<SourceSpec, readonly Operator[]>;
+  readonly #timerBarriers: readonly Operator[];
+  /** A stream-time timer is due, but earlier records are still in async calls. No input is taken. */
+  #isTimerWaiting = false;
   /** Upstream first. */
   readonly #caches: UpdateCache[] = [];
   readonly #shared = new Map<object, unknown>();
@@ -148,6 +151,7 @@ export class Task implements TaskContext {
     this.#executor.begin(start);
     this.#sources = wireOperators(this, settings.operators);
     this.#barriers = asyncBarriers(settings.operators);
+    this.#timerBarriers = timerBarriers(settings.operators);
     this.#executor.succeed();
     this.#isStarting = false;
   }
@@ -324,7 +328,7 @@ export class Task implements TaskContext {
     const executor = this.#executor;
     const nowMs = this.#ports.wallMs();
     let count = 0;
-    let canContinue = executor.runPending();
+    let canContinue = this.#runPending();
     while (canContinue && count < recordsMax && !executor.calls.isFull) {
       const queue = this.#failed?.queue ?? this.#nextQueue(nowMs);
       const head = queue?.head ?? null;
@@ -333,10 +337,18 @@ export class Task implements TaskContext {
       queue.shift(nowMs);
       count++;
       this.count++;
-      if (this.#timers.has("stream")) this.#scheduleTimers("stream", this.#streamTime.value);
-      if (executor.hasQueuedUnits) canContinue = executor.runPending();
+      if (this.#timers.has("stream")) this.#scheduleStreamTimers();
+      if (executor.hasQueuedUnits) canContinue = this.#runPending();
     }
     return count;
+  }
+
+  /** As `Executor.runPending`, and fires the timers that have waited for async calls. */
+  #runPending(): boolean {
+    if (!this.#executor.runPending()) return false;
+    if (!this.#isTimerWaiting) return true;
+    this.#scheduleStreamTimers();
+    return this.#isTimerWaiting || this.#executor.runPending();
   }
 
   /**
@@ -357,6 +369,7 @@ export class Task implements TaskContext {
   }
 
   #waitsForCalls({ source }: InputQueue): boolean {
+    if (this.#isTimerWaiting) return true;
     const { calls } = this.#executor;
     return !calls.isEmpty && (this.#barriers.get(source)?.some((operator) => calls.has(operator)) ?? false);
   }
@@ -424,7 +437,7 @@ export class Task implements TaskContext {
    */
   flush(): boolean {
     const executor = this.#executor;
-    while (executor.runPending()) {
+    while (this.#runPending()) {
       const cache = this.#caches.find(({ isEmpty }) => !isEmpty);
       if (cache === undefined) return executor.calls.isEmpty;
       for (const update of cache.takeUpdates()) executor.schedule(update);
@@ -436,12 +449,20 @@ export class Task implements TaskContext {
 
   /** Does what the wall clock has made due. Throws StreamsError to stop. */
   tick(): void {
-    if (!this.#executor.runPending()) return;
+    if (!this.#runPending()) return;
     const nowMs = this.#ports.wallMs();
     if (this.#timers.has("wall")) this.#scheduleTimers("wall", nowMs);
     // Updates that are still cached would be late once time has advanced.
     if (nowMs >= this.#idleStepDueMs() && this.flush()) this.#followClock(nowMs);
-    this.#executor.runPending();
+    this.#runPending();
+  }
+
+  #scheduleStreamTimers(): void {
+    const { value } = this.#streamTime;
+    const { calls } = this.#executor;
+    this.#isTimerWaiting =
+      this.#timerBarriers.some((operator) => calls.has(operator)) && this.#timers.isDue("stream", value);
+    if (!this.#isTimerWaiting) this.#scheduleTimers("stream", value);
   }
 
   #scheduleTimers(clock: Schedule["clock"], nowMs: number): void {
@@ -490,7 +511,7 @@ export class Task implements TaskContext {
     for (const time of this.#times.upstreamFirst()) {
       const run = (): void => {
         if (time.highest >= 0) time.reach(time.followsClock ? target : -1);
-        if (time === this.#streamTime) this.#scheduleTimers("stream", time.value);
+        if (time === this.#streamTime) this.#scheduleStreamTimers();
       };
       this.#executor.schedule(silentResult("stream-time", Math.max(0, target), run));
     }

@@ -36,6 +36,10 @@ export class Timers {
     return this.#timers[clock].length > 0;
   }
 
+  isDue(clock: Schedule["clock"], nowMs: number): boolean {
+    return this.#timers[clock].some(({ dueMs, isCanceled }) => !isCanceled && dueMs <= nowMs);
+  }
+
   /**
    * Returns the timers that are due, and schedules their next call. One call makes up for all that were
    * missed. Call it between units of work.

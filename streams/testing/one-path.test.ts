@@ -320,6 +320,36 @@ describe("no other input overtakes a record that waits for an async call", () =>
   it("on the way to a stream-table join", async () => {
     expect(await backlog((app) => slowly(app).join(app.table(other), pair).to(output), -5)).toEqual(pairs);
   });
+
+  it("on the way to a table that it looks up", async () => {
+    const define = (app: StreamsDefinition): void => {
+      const latest = slowly(app)
+        .groupByKey()
+        .reduce("latest", (_old, value) => value);
+      app.stream(other).leftJoin(latest, pair).to(output);
+    };
+    expect(await backlog(define, 5)).toEqual(pairs);
+  });
+});
+
+it("a stream-time timer waits for the async calls before its processor", async () => {
+  const { driver, read } = drive((app) =>
+    app
+      .stream(input)
+      .mapValuesAsync(async (value) => value)
+      .process("batches", {
+        value: json<number[]>(),
+        open: ({ forward, every }) => {
+          const batch: number[] = [];
+          every({ everyMs: 100, clock: "stream" }, (nowMs) => forward(`${nowMs}`, batch.splice(0)));
+          return (value) => void batch.push(value);
+        },
+      })
+      .to(output),
+  );
+  for (const value of [0, 50, 100, 150, 200]) driver.add(input, { key: "a", value, timestamp: value });
+  await driver.settle();
+  expect(read()).toEqual(["0=[0]", "100=[50,100]", "200=[150,200]"]);
 });
 
 it("deleted and missing keys take no memory in a resident store", () => {
