@@ -159,17 +159,19 @@ it("a task does not wait for a repartition topic that lacks its partition", asyn
       .selectKey(() => "price")
       .join(narrow, { name: "joined", join: (price) => price });
     numbers
-      .groupByKey()
-      .window(tumbling({ sizeMs: minute, emit: "final" }))
-      .count("minutes")
-      .toStream()
-      .map((count, { key }) => [key, count ?? 0])
       .merge(joined)
+      .process("ticks", {
+        value: int64(),
+        open: ({ every, forward, partition }) => {
+          every({ everyMs: minute, clock: "stream" }, () => forward("tick", partition));
+          return () => {};
+        },
+      })
       .to(output);
   });
-  await test.send(0, 63);
+  await test.send(0, 3);
   await using _running = test.start();
-  await vi.waitFor(async () => expect(await test.counts()).toEqual([20, 20, 20]), within);
+  await vi.waitFor(async () => expect((await test.counts()).sort()).toEqual([0, 1, 2]), within);
 }, 60_000);
 
 it("windows that were held back close after a restart, and late records stay late", async () => {
