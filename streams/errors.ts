@@ -39,6 +39,7 @@ export function messageOf(thrown: unknown): string {
 
 /** For messages: a string is quoted, so that "1" can be told from 1. */
 export function showValue(value: unknown): string {
+  if (typeof value === "bigint") return `${value}n`;
   return typeof value === "string" ? JSON.stringify(value) : String(value);
 }
 

@@ -1,5 +1,5 @@
 // core: processors: operators that the user writes, with stores and timers.
-import { StepError } from "../errors.ts";
+import { StepError, showValue } from "../errors.ts";
 import type { StoreSpec } from "../state/store-spec.ts";
 import type { TableStore } from "../state/table-store.ts";
 import { copyValue } from "../task/copy-value.ts";
@@ -141,8 +141,10 @@ function startProcessor(task: TaskContext, next: Receive, { label, stores, open 
     checkActive("forward");
     const own = record.timestamp;
     const time = timestamp ?? own;
-    if (typeof time !== "number" || !(time >= 0 && time <= Number.MAX_SAFE_INTEGER))
-      refuse(`forward: the timestamp is ${time}; it should be milliseconds since 1970`);
+    if (typeof time !== "number" || !(time >= 0) || (time > own && task.isTooFarAhead(time))) {
+      const wanted = "milliseconds since 1970, at most aheadMaxMs ahead of the clock";
+      refuse(`forward: the timestamp is ${showValue(time)}; it should be ${wanted}`);
+    }
     if (to !== undefined && routing.names.size > 0 && !routing.names.has(to))
       refuse(
         `forward: no processor or sink named "${to}" follows; there are ${[...routing.names].join(", ")}`,

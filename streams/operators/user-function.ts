@@ -17,7 +17,10 @@ export function userFunction<A, B, C, Result>(
     }
     if (!(result instanceof Promise)) return result;
     result.catch(() => {});
-    throw new StepError(label, new Error("the function is async; use mapAsync or forEachAsync for that"));
+    throw new StepError(
+      label,
+      new Error("the function is async; use mapValuesAsync, mapAsync or forEachAsync"),
+    );
   };
 }
 

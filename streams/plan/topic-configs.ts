@@ -6,6 +6,7 @@ export type TopicConfigs = Readonly<Record<string, string>>;
 
 export interface InternalTopicSettings {
   readonly maxRecordBytes: number | null;
+  readonly aheadMaxMs: number;
   readonly changelogConfigs: TopicConfigs;
   readonly repartitionConfigs: TopicConfigs;
 }
@@ -92,13 +93,34 @@ export function configsToChange(
   current: TopicConfigs,
 ): TopicConfigs {
   const neededBytes = Math.max(sourceBytes + headroomBytes, messageBytesOf(current));
-  const wanted = Object.entries(maintainedConfigs(topic, settings, neededBytes));
+  // Only limits that the broker reports are lifted: Kafka before 3.6 does not know these settings.
+  const { afterMaxMs, beforeMaxMs } = timestampLimitsOf(current);
+  const wanted = Object.entries({
+    ...(afterMaxMs < settings.aheadMaxMs ? { "message.timestamp.after.max.ms": unlimitedMs } : {}),
+    ...(Number.isFinite(beforeMaxMs) ? { "message.timestamp.before.max.ms": unlimitedMs } : {}),
+    ...maintainedConfigs(topic, settings, neededBytes),
+  });
   return Object.fromEntries(wanted.filter(([name, value]) => current[name] !== value));
 }
 
 export function messageBytesOf(configs: TopicConfigs | undefined): number {
   const bytes = Number(configs?.["max.message.bytes"]);
   return bytes > 0 ? bytes : defaultMessageBytes;
+}
+
+const unlimitedMs = "9223372036854775807";
+
+/** Infinity: there is no limit. */
+export function timestampLimitsOf(configs: TopicConfigs | undefined): {
+  readonly afterMaxMs: number;
+  readonly beforeMaxMs: number;
+} {
+  const limitOf = (side: string): number => {
+    const ms = Number(configs?.[`message.timestamp.${side}.max.ms`]);
+    const applies = configs?.["message.timestamp.type"] !== "LogAppendTime" && Number.isSafeInteger(ms);
+    return applies ? ms : Number.POSITIVE_INFINITY;
+  };
+  return { afterMaxMs: limitOf("after"), beforeMaxMs: limitOf("before") };
 }
 
 export function isCompacted(configs: TopicConfigs | undefined): boolean {

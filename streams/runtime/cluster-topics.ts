@@ -14,6 +14,7 @@ import {
   isCompacted,
   messageBytesOf,
   type TopicConfigs,
+  timestampLimitsOf,
 } from "../plan/topic-configs.ts";
 import type { TopicLimits } from "./output-buffer.ts";
 import type { StreamsSettings } from "./run-options.ts";
@@ -169,7 +170,11 @@ async function updateConfigs(
 }
 
 function limitsFrom(configs: TopicConfigs | undefined): TopicLimits {
-  return { recordBytesMax: messageBytesOf(configs), needsKey: isCompacted(configs) };
+  return {
+    recordBytesMax: messageBytesOf(configs),
+    needsKey: isCompacted(configs),
+    ...timestampLimitsOf(configs),
+  };
 }
 
 /** What these topics accept. Kafka's defaults apply where the cluster does not report it. */

@@ -11,7 +11,7 @@ import { StepError } from "../errors.ts";
 import type { OutputRecord } from "../topology/operator.ts";
 import { findTopicLimits } from "./cluster-topics.ts";
 import type { TopicLimits } from "./output-buffer.ts";
-import { refusalOf } from "./record-limits.ts";
+import { refusalOf, timestampRefusalOf } from "./record-limits.ts";
 import { listTopics } from "./topic-owners.ts";
 import type { TopicOutput } from "./writes.ts";
 
@@ -85,7 +85,8 @@ export class DynamicTopics {
 
   #refusalOf(topic: string, record: OutputRecord): string | null {
     const limits = this.#limits.get(topic);
-    if (limits !== undefined) return refusalOf(limits, record);
+    if (limits !== undefined)
+      return refusalOf(limits, record) ?? timestampRefusalOf(limits, record.timestamp, this.#clock.wallMs());
     if (this.#matchesPattern(topic))
       return "the application reads this topic by pattern and would process its own output; narrow it";
     if (!this.#missing.has(topic)) return null;

@@ -50,6 +50,7 @@ export class Outbox {
     this.#buffer = new OutputBuffer({
       nameOf: ({ name, isInternal }) => (isInternal ? internalName(plan.applicationId, name) : name),
       limitsOf: (topic) => limits.get(topic) ?? unlimited,
+      wallMs: () => env.clock.wallMs(),
     });
   }
 

@@ -2,7 +2,7 @@
 import { StepError } from "../errors.ts";
 import type { UndoLog } from "../state/undo-log.ts";
 import type { OutputRecord, OutputTopic } from "../topology/operator.ts";
-import { refusalOf, type TopicLimits } from "./record-limits.ts";
+import { refusalOf, type TopicLimits, timestampRefusalOf } from "./record-limits.ts";
 
 export type { TopicLimits };
 
@@ -15,6 +15,7 @@ interface TopicOutput {
 interface OutputBufferDeps {
   nameOf(to: OutputTopic): string;
   limitsOf(topic: string): TopicLimits;
+  wallMs(): number;
 }
 
 export class OutputBuffer {
@@ -28,8 +29,15 @@ export class OutputBuffer {
   /** The writer throws StepError for a record that the topic would refuse. `undo` takes its records back. */
   writer(to: OutputTopic, undo?: UndoLog): (record: OutputRecord) => void {
     const { topic, records, limits } = this.#outputFor(this.#deps.nameOf(to));
+    const hasLowerLimit = Number.isFinite(limits.beforeMaxMs);
+    // Most timestamps are in the past, which takes no new reading of the clock to see.
+    let nowMs = Number.NEGATIVE_INFINITY;
     return (record) => {
-      const refusal = refusalOf(limits, record);
+      let refusal = refusalOf(limits, record);
+      if (refusal === null && (hasLowerLimit || record.timestamp > nowMs)) {
+        nowMs = this.#deps.wallMs();
+        refusal = timestampRefusalOf(limits, record.timestamp, nowMs);
+      }
       if (refusal !== null) throw new StepError(`write to ${topic}`, new Error(refusal));
       if (undo === undefined) records.push(record);
       else undo.append(records, record);

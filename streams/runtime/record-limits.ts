@@ -9,6 +9,9 @@ export interface TopicLimits {
   readonly recordBytesMax: number;
   /** True if it is compacted. */
   readonly needsKey: boolean;
+  /** How far a timestamp may be ahead of the broker's clock, and behind it. By default there is no limit. */
+  readonly afterMaxMs?: number;
+  readonly beforeMaxMs?: number;
 }
 
 /** The largest record that the application's producer sends, whatever the topic accepts. */
@@ -36,4 +39,14 @@ export function refusalOf(limits: TopicLimits, record: OutputRecord): string | n
   if (bytes > producerRecordBytesMax)
     return `the record has ${bytes} bytes, but Streams writes at most ${producerRecordBytesMax}`;
   return null;
+}
+
+/** Why the topic would refuse a record with this timestamp at this moment, or null if it accepts it. */
+export function timestampRefusalOf(limits: TopicLimits, timestamp: number, nowMs: number): string | null {
+  const { afterMaxMs = Number.POSITIVE_INFINITY, beforeMaxMs = Number.POSITIVE_INFINITY } = limits;
+  const text = `the record's timestamp is ${timestamp}, but the topic's message.timestamp`;
+  if (timestamp - nowMs > afterMaxMs) return `${text}.after.max.ms is ${afterMaxMs}`;
+  // The record still has to reach the broker, which may have to wait for a commit.
+  const marginMs = Math.min(beforeMaxMs / 10, 60_000);
+  return nowMs - timestamp > beforeMaxMs - marginMs ? `${text}.before.max.ms is ${beforeMaxMs}` : null;
 }

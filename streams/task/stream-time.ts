@@ -4,8 +4,6 @@
 // Behind a repartition topic it is capped by the watermark, which is how far all upstream tasks have got.
 // Otherwise the fastest of them would make the records of the others late.
 import type { UndoLog } from "../state/undo-log.ts";
-import type { Operator } from "../topology/operator.ts";
-import { upstreamOf } from "../topology/topology.ts";
 
 /** The name of the task's own stream time. Operators use their names. */
 export const taskTime = "";
@@ -52,14 +50,6 @@ export class StreamTime {
     this.value = next;
     this.#onAdvance?.();
   }
-}
-
-/** The names of the times that repartitioned records reach: directly, or by reading the operator's store. */
-export function timesBehindRepartition(operators: readonly Operator[]): Set<string> {
-  const names = operators
-    .filter((operator) => [...upstreamOf(operator)].some(({ source }) => source?.isInternal === true))
-    .flatMap(({ label, stores, sink }) => [label, ...stores.map(({ name }) => name), sink?.name ?? label]);
-  return new Set([taskTime, ...names]);
 }
 
 /** The stream times of a task and its operators. */

@@ -25,9 +25,9 @@ import { DropCounts } from "./dropped-records.ts";
 import { createUnit, Executor, errorOf, type FailedRecord, type Failure, type Unit } from "./executor.ts";
 import { type HeadRecord, InputQueue } from "./input-queue.ts";
 import { RecordView } from "./record-view.ts";
-import { type StreamTime, StreamTimes, taskTime, timesBehindRepartition } from "./stream-time.ts";
+import { type StreamTime, StreamTimes, taskTime } from "./stream-time.ts";
 import { Timers } from "./timers.ts";
-import { type WiredSource, wireOperators } from "./wiring.ts";
+import { timesBehindRepartition, type WiredSource, wireOperators } from "./wiring.ts";
 
 export type { FailedRecord } from "./executor.ts";
 
@@ -166,6 +166,10 @@ export class Task implements TaskContext {
   }
 
   // ---- For operators: see TaskContext ----
+
+  isTooFarAhead(timestamp: number): boolean {
+    return timestamp > Math.min(this.#ports.wallMs() + this.#settings.aheadMaxMs, Number.MAX_SAFE_INTEGER);
+  }
 
   get sourceBytes(): Uint8Array | null {
     return this.#executor.sourceBytes;

@@ -1,6 +1,8 @@
 // core: starts the operators of a task, and connects each to those that follow it.
 import type { Operator, Receive, SourceSpec, TaskContext } from "../topology/operator.ts";
+import { upstreamOf } from "../topology/topology.ts";
 import { copyValue } from "./copy-value.ts";
+import { taskTime } from "./stream-time.ts";
 
 export interface WiredSource {
   readonly receive: Receive;
@@ -31,6 +33,14 @@ export function wireOperators(
     sources.set(source, { receive, skipsValues: skipsValues && next.length > 0 && !source.carriesUpdates });
   }
   return sources;
+}
+
+/** The names of the times that repartitioned records reach: directly, or by reading the operator's store. */
+export function timesBehindRepartition(operators: readonly Operator[]): Set<string> {
+  const names = operators
+    .filter((operator) => [...upstreamOf(operator)].some(({ source }) => source?.isInternal === true))
+    .flatMap(({ label, stores, sink }) => [label, ...stores.map(({ name }) => name), sink?.name ?? label]);
+  return new Set([taskTime, ...names]);
 }
 
 /** Each follower that might mutate the record gets a copy, except the last one. */

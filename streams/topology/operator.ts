@@ -40,6 +40,8 @@ export interface TaskContext {
   readonly hasBacklog: boolean;
   /** False between units of work. */
   readonly isInUnit: boolean;
+  /** By the option `aheadMaxMs`. */
+  isTooFarAhead(timestamp: number): boolean;
   tableStore(spec: StoreSpec): TableStore;
   entryStore(spec: StoreSpec): EntryStore;
   globalStore(spec: StoreSpec): TableStore;

@@ -54,3 +54,45 @@ describe("a timeout that the broker refuses", { timeout: 40_000 }, () => {
     });
   });
 });
+
+describe.concurrent("a timestamp that a topic refuses", { timeout: 60_000 }, () => {
+  const hourMs = 3_600_000;
+
+  it.for([
+    ["ahead of the clock", 2 * hourMs, {}],
+    ["too old", -2 * hourMs, { "message.timestamp.before.max.ms": String(hourMs) }],
+    ["beyond aheadMaxMs", 48 * hourMs, {}],
+  ] as const)("fails only its own record: %s", async ([, shiftMs, configs]) => {
+    await using stage = await Stage.open();
+    const input = await stage.topic("in");
+    const app = new Streams("app");
+    app
+      .stream(input)
+      .process("shift", {
+        open:
+          ({ forward }) =>
+          (value, key, { timestamp }) =>
+            forward(key, value, { timestamp: timestamp + (value === "odd" ? shiftMs : 0) }),
+      })
+      .to(await stage.topic("out", configs));
+    await stage.start(app, { aheadMaxMs: 24 * hourMs });
+    await stage.send(input, "odd", "plain");
+    await stage.untilValues("in-dlq", ["odd"]);
+    await stage.untilValues("out", ["plain"]);
+  });
+
+  it("is accepted by internal topics up to aheadMaxMs", async () => {
+    await using stage = await Stage.open();
+    const input = await stage.topic("in");
+    const app = new Streams("app");
+    const counts = app
+      .stream(input, { time: () => Date.now() + 2 * hourMs })
+      .groupBy("all", () => "all")
+      .count("counts");
+    const { running } = await stage.start(app, { aheadMaxMs: 24 * hourMs });
+    await stage.send(input, "a");
+    await expect.poll(() => running.find(counts, "all"), { timeout: 20_000 }).toBe(1);
+    await running.close();
+    await running.ended;
+  });
+});
