@@ -1,11 +1,11 @@
 // test: results that must not depend on commit points, restarts, or an earlier failure.
 import { describe, expect, it } from "vitest";
-import { deadLetter } from "../../client/run/failure-policy.ts";
+import { deadLetter, skip } from "../../client/run/failure-policy.ts";
 import { int64, json, string } from "../../client/topics/codecs.ts";
 import { topic } from "../../client/topics/topic.ts";
 import { StreamsDefinition } from "../dsl/definition.ts";
 import { store } from "../dsl/stores.ts";
-import { session, sliding } from "../dsl/window-options.ts";
+import { session, sliding, tumbling } from "../dsl/window-options.ts";
 import { StreamsDriver } from "../testing/driver.ts";
 import type { Windows } from "./windows.ts";
 
@@ -79,6 +79,39 @@ it.each([
   driver.restart();
   driver.pipe(input, { key: "a", value: 500, timestamp: 500 });
   expect(driver.read(output).map(({ value }) => value)).toEqual([1, 50]);
+});
+
+it("a window that has expired does not come back when keepMs is raised", () => {
+  const [first, second] = [0, 1_000].map((keepMs) => {
+    const app = new StreamsDefinition("test");
+    const windows = tumbling({ sizeMs: 10, keepMs });
+    return { app, counts: app.stream(input).groupByKey().window(windows).count("counts") };
+  });
+  const deployed = { id: "test", graph: first!.app.graph };
+  const driver = new StreamsDriver(deployed as StreamsDefinition, { commits: "manual" });
+  // The first window expires before its second record is committed, so the changelog says 1.
+  for (const batch of [[1], [2, 50]]) {
+    for (const timestamp of batch) driver.pipe(input, { key: "a", value: 0, timestamp });
+    driver.commit();
+  }
+  deployed.graph = second!.app.graph;
+  driver.restart();
+  driver.pipe(input, { key: "a", value: 0, timestamp: 70 });
+  expect(driver.windows(second!.counts).map(([{ start }]) => start)).toEqual([50, 70]);
+});
+
+it("a record that fails does not change the order of cached updates", () => {
+  const app = new StreamsDefinition("test");
+  const stream = app.stream(input);
+  stream.groupByKey().count("counts").to(output);
+  stream.forEach((value) => {
+    if (value === 3) throw new Error("refused");
+  });
+  const driver = new StreamsDriver(app, { commits: "manual", onError: skip() });
+  for (const [index, key] of ["a", "b", "a"].entries())
+    driver.pipe(input, { key, value: index + 1, timestamp: index + 1 });
+  driver.commit();
+  expect(driver.read(output).map(({ timestamp }) => timestamp)).toEqual([1, 2]);
 });
 
 it.each([

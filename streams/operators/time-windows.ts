@@ -47,6 +47,9 @@ class TimeWindowAggregation {
     this.#clock = new WindowClock(task, store.name, windows, () => this.#closeWindows());
     // Windows that were closed at the last commit have emitted their results.
     this.#firstOpen = this.#firstOpenNow();
+    // A changelog may still hold outdated values of expired windows, which a longer keepMs would bring back.
+    const expiredBefore = task.checkpoint(`${store.name}<`, () => this.#store.expiredBefore);
+    if (expiredBefore !== null) this.#store.expire(expiredBefore);
     this.#store.expire(this.#firstOpen - windows.keepMs);
   }
 

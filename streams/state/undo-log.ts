@@ -15,6 +15,7 @@ export class UndoLog {
   readonly #entries: Entry[] = [];
   readonly #values: Stored[] = [];
   readonly #timestamps: number[] = [];
+  readonly #cacheOrders: number[] = [];
   #entryCount = 0;
   readonly #lists: unknown[][] = [];
   #listCount = 0;
@@ -26,6 +27,7 @@ export class UndoLog {
     this.#entries[at] = entry;
     this.#values[at] = entry.stored;
     this.#timestamps[at] = entry.timestamp;
+    this.#cacheOrders[at] = entry.cacheOrder;
   }
 
   /** Appends an item that a rollback removes again. */
@@ -49,6 +51,7 @@ export class UndoLog {
       const entry = this.#entries[at]!;
       entry.stored = this.#values[at]!;
       entry.timestamp = this.#timestamps[at]!;
+      entry.cacheOrder = this.#cacheOrders[at]!;
     }
     while (this.#listCount > to.lists) this.#lists[--this.#listCount]!.pop();
     while (this.#actions.length > to.actions) this.#actions.pop()!();
