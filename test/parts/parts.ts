@@ -60,7 +60,7 @@ const named: readonly Part[] = [
     files: ["test/sim/{fixed-seeds,seeds}.test.ts"],
     needs: [],
     covers: [],
-    seconds: 280,
+    seconds: 380,
     isAlwaysRun: true,
   },
   {
@@ -124,7 +124,7 @@ const named: readonly Part[] = [
     files: ["test/process/streams-*.test.ts", "test/streams/cluster/**/*.test.ts"],
     needs: [],
     covers: ["streams/", "client/"],
-    seconds: 120,
+    seconds: 130,
   },
   {
     name: "connect",
