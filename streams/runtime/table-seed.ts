@@ -42,6 +42,9 @@ const deleted = Buffer.of(0);
 /** The source has the key, but only in records that are invalid or not yet consumed. */
 const unknown = Buffer.of(1);
 
+/** An older folder could hold keys whose tombstones compaction has removed since. */
+const folderAgeMaxMs = 12 * 3_600_000;
+
 const isEntry = (value: Uint8Array): boolean => value.length >= 8;
 const isKnown = (value: Uint8Array | null): boolean => value !== null && !isSame(value, unknown);
 const isSame = (one: Uint8Array, other: Uint8Array): boolean => Buffer.compare(one, other) === 0;
@@ -52,6 +55,8 @@ export class TableSeed {
   readonly #stored: Uint8Array;
   /** True if a key that the scratch space lacks is known not to be in the table. */
   #isComplete = false;
+  /** True if the earlier folder has supplied all keys. The source may have others that were skipped. */
+  #hasAllKeys = false;
 
   constructor(input: SeedInput) {
     const { spec, partition } = input.replica;
@@ -63,8 +68,23 @@ export class TableSeed {
   /** The result is incomplete if the seed is cancelled meanwhile. */
   async collect(): Promise<void> {
     await this.#input.replica.disk.deleteRange(this.#scratch, endOf(this.#scratch));
-    await this.#readSource();
-    await this.#readEarlierFolder();
+    const { reader, committed, replica, isCancelled } = this.#input;
+    const { topic, partition } = committed;
+    const start = (await reader.admin.listOffsets({ topic, partition, at: "earliest" }))[0]!.offset;
+    const unusable = await this.#readEarlierFolder(start);
+    await this.#readSource(start);
+    if (isCancelled()) return;
+    if (start > 0 && !this.#hasAllKeys && replica.offset === 0) {
+      const text =
+        "a table is filled from a topic that has lost its oldest records, so entries may be missing";
+      reader.env.log.warn({ topic, partition }, text);
+    }
+    if (unusable === 0) return;
+    let entries = 0;
+    for await (const [, value] of this.#entries(this.#scratch)) if (!isKnown(value)) entries++;
+    const text =
+      "entries that are no longer in the table's topic could not be recovered from the state folder";
+    if (entries > 0) reader.env.log.warn({ topic, partition, entries }, text);
   }
 
   /** The changelog records that turn the replica into the collected table. */
@@ -87,14 +107,12 @@ export class TableSeed {
       for (const [key, value] of chunk) yield [key.subarray(prefix.length), value];
   }
 
-  async #readSource(): Promise<void> {
+  async #readSource(start: number): Promise<void> {
     const { reader, replica, committed, signal, isCancelled, onProgress } = this.#input;
     const { env, connection, isolation, admin } = reader;
     const { topic, partition } = committed;
-    const [earliest] = await admin.listOffsets({ topic, partition, at: "earliest" });
     const [latest] = await admin.listOffsets({ topic, partition, at: "latest", isolation });
-    const start = earliest!.offset;
-    this.#isComplete = start === 0;
+    this.#isComplete ||= start === 0;
     // Later records matter only to tell a key that compaction has moved from one that was deleted.
     const end = replica.offset > 0 ? Math.max(committed.offset, latest!.offset) : committed.offset;
     if (start >= end) return;
@@ -107,7 +125,7 @@ export class TableSeed {
     await consumer.assign([{ topic, partition, from: { offset: start }, to: { offset: end } }]);
     const queue = this.#createQueue();
     for await (const { records, nextOffset } of consumer.batches()) {
-      if (isCancelled()) return;
+      if (isCancelled()) break;
       queue.add(records, nextOffset);
       await replica.disk.write(this.#drain(queue));
       onProgress(nextOffset - start, Math.max(0, end - nextOffset));
@@ -130,6 +148,7 @@ export class TableSeed {
       const encoded = head.key === null ? null : tryEncode(replica.spec.key, head.key);
       if (encoded === null) continue;
       const key = Buffer.concat([this.#scratch, encoded]);
+      if (this.#hasAllKeys && replica.disk.get(key) === null) continue;
       const id = key.toString("latin1");
       const isApplied = head.problem === null && head.raw.offset < committed.offset;
       const value = isApplied ? this.#entryOf(head.raw, head.value, head.timestamp) : null;
@@ -147,35 +166,42 @@ export class TableSeed {
     return bytes === null ? null : withTimestamp(timestamp, bytes);
   }
 
-  /** Adds the keys that the source has lost, if an earlier release left the table at the committed offset. */
-  async #readEarlierFolder(): Promise<void> {
+  /**
+   * Starts from the copy that an earlier release has left, if that is at the committed offset or the source
+   * still has all that follows it. Returns how many of its values are unusable.
+   */
+  async #readEarlierFolder(start: number): Promise<number> {
     const { reader, replica, source, committed, isCancelled } = this.#input;
     const { spec, partition, disk } = replica;
-    if (spec.holdsSourceBytes !== true) return;
+    if (spec.holdsSourceBytes !== true) return 0;
     const progress = decodeJson<StoreProgress>(disk.get(progressKey({ name: spec.name }, partition)));
-    if (progress?.offset !== committed.offset || progress.changelogId !== undefined) return;
+    if (progress === null || progress.changelogId !== undefined || progress.offset > committed.offset)
+      return 0;
+    const isCurrent = progress.offset === committed.offset;
+    const isRecent = reader.env.clock.wallMs() - progress.savedMs <= folderAgeMaxMs;
+    if (!isCurrent && !(isRecent && progress.offset >= start)) return 0;
     const prefix = entriesPrefix({ name: spec.name }, partition);
     let unusable = 0;
+    let hasAllKeys = isCurrent;
     for await (const chunk of disk.entries(prefix, endOf(prefix))) {
-      if (isCancelled()) return;
+      if (isCancelled()) return 0;
       const batch: DiskChange[] = [];
       for (const [diskKey, entry] of chunk) {
         const decoded = decodeIfStable(source.key, diskKey.subarray(prefix.length));
         const encoded = decoded === null ? null : tryEncode(spec.key, decoded);
-        if (encoded === null) continue;
-        const key = withPrefix(this.#scratch, encoded);
-        if (isKnown(disk.get(key))) continue;
+        hasAllKeys &&= encoded !== null;
+        // The changelog may be newer than a folder that is behind.
+        if (encoded === null || (!isCurrent && disk.get(withPrefix(this.#stored, encoded)) !== null))
+          continue;
         const isUsable = decodeIfStable(source.value, entry.subarray(8)) !== null;
         if (!isUsable) unusable++;
-        batch.push({ key, value: isUsable ? entry : unknown });
+        batch.push({ key: withPrefix(this.#scratch, encoded), value: isUsable ? entry : unknown });
       }
       await disk.write(batch);
     }
-    this.#isComplete = true;
-    if (unusable === 0) return;
-    const text =
-      "entries that are no longer in the table's topic could not be recovered from the state folder";
-    reader.env.log.warn({ topic: committed.topic, partition, entries: unusable }, text);
+    this.#isComplete = isCurrent;
+    this.#hasAllKeys = hasAllKeys;
+    return unusable;
   }
 }
 

@@ -58,7 +58,7 @@ async function writeEarlierFolder(
   await disk.write([
     {
       key: progressKey({ name: "table" }, 0),
-      value: encodeJson({ offset, expiredBefore: null, savedMs: 0, stretches: [] }),
+      value: encodeJson({ offset, expiredBefore: null, savedMs: Date.now(), stretches: [] }),
     },
     ...Object.entries(entries).map(([key, value]) => ({
       key: withPrefix(entriesPrefix({ name: "table" }, 0), Buffer.from(key)),
@@ -181,7 +181,23 @@ describe.concurrent("a table whose topic was consumed without a changelog", () =
     expect(await valuesOf(stage, "earlier", "ab", inEuros)).toEqual([null, 7]);
   });
 
-  it("takes nothing from a folder at another offset", async () => {
+  it("takes no keys from the topic that the earlier release had skipped", async () => {
+    await using stage = await Stage.open();
+    await stage.send(["a", 1], ["b", 2]);
+    await writeEarlierFolder(stage, await commitWithoutChangelog(stage), { b: "2" });
+    expect(await valuesOf(stage, "earlier", "ab")).toEqual([null, 2]);
+  });
+
+  it("continues from a folder that is behind, if the topic has all that follows", async () => {
+    await using stage = await Stage.open();
+    await stage.send(["a", 1], ["b", 2], ["c", 3], ["b", null], ["c", 4]);
+    await commitWithoutChangelog(stage);
+    await writeEarlierFolder(stage, 3, { a: "1", b: "2", c: "3" });
+    await deleteInputBefore(stage, 3);
+    expect(await valuesOf(stage, "earlier", "abc")).toEqual([1, null, 4]);
+  });
+
+  it("takes nothing from a folder whose next records are gone", async () => {
     await using stage = await Stage.open();
     await stage.send(["a", 1], ["a", null], ["b", 2]);
     await commitWithoutChangelog(stage);
