@@ -191,7 +191,10 @@ export class TransactionalWrites implements Writes {
 }
 
 function reportTo(output: TopicOutput | ChangelogOutput): OnAllDelivered {
+  // The callback must not hold on to the records: kept until delivery, they would burden the garbage
+  // collector.
+  const onWritten = "onWritten" in output ? output.onWritten : null;
   return (error, deliveries) => {
-    if (error === null && "onWritten" in output) output.onWritten((deliveries.at(-1)?.lastOffset ?? -2) + 1);
+    if (error === null) onWritten?.((deliveries.at(-1)?.lastOffset ?? -2) + 1);
   };
 }
