@@ -279,7 +279,11 @@ export interface Stream<Key, Value, Lacks extends string = never, TableLacks = U
    * Like `join` with a stream, but also emits this stream's unmatched records, with null for the other side,
    * when their join window closes.
    * @example
-   * orders.leftJoin(payments, { name: "due", beforeMs: 0, afterMs: 60_000, join: (_, paid) => paid === null
+   * orders.leftJoin(payments, {
+   *   name: "due",
+   *   beforeMs: 0,
+   *   afterMs: 60_000,
+   *   join: (_order, payment) => payment === null,
    * });
    */
   leftJoin<Right, Result, Then = never>(

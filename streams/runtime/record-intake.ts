@@ -60,7 +60,7 @@ export class RecordIntake {
   }
 
   /**
-   * If no task can continue, the partitions with waiting records are paused and reading goes on. A task may
+   * If no task can continue, the partitions with waiting records are paused and polling resumes. A task may
    * need older records of another partition first, and a consumer that stops polling leaves its group.
    */
   #makeRoom(count: number): void {
