@@ -60,6 +60,7 @@ export class TaskJob {
       onRunning: () => {
         if (!isCurrent()) return;
         this.#failure = null;
+        env.log.info({ connector: this.#spec.connector, task: this.#spec.task }, "task started");
         onState(this.#isPaused ? "PAUSED" : "RUNNING", null);
       },
       onEnd: (failure) => {
