@@ -28,15 +28,28 @@ export interface SourceRecord<Offset = SourceOffset> {
   readonly offset?: Offset;
 }
 
-export interface SourceContext<Options = unknown, Offset = SourceOffset> {
+/** What a running source or sink gets from its task. */
+export interface ConnectorContext<Options = unknown> {
   readonly options: Options;
-  /** Where to go on: the last offset that was stored, or `start`. */
-  readonly offset: Offset;
-  readonly partition: SourcePartition;
   /** Aborted when the task ends. */
   readonly signal: AbortSignal;
   /** Writes a line to the worker's log. */
   readonly log: (message: string) => void;
+  /** Writes a warning to the worker's log. The same text is written only once per task. */
+  readonly warn: (message: string) => void;
+  /** Shows in the task's status why it makes no progress, until this is called with null. */
+  readonly stalled: (reason: string | null) => void;
+  /**
+   * Throws ConfigError if the path, with symbolic links resolved, is outside the worker's `files.allowed`.
+   * Call it before you open a file that you found in a folder.
+   */
+  readonly checkPath: (path: string) => void;
+}
+
+export interface SourceContext<Options = unknown, Offset = SourceOffset> extends ConnectorContext<Options> {
+  /** Where to go on: the last offset that was stored, or `start`. */
+  readonly offset: Offset;
+  readonly partition: SourcePartition;
   /** Calls `listener` when an offset is stored. The other side may forget what came before it. */
   readonly onStored: (listener: (offset: Offset) => void) => void;
 }
@@ -79,15 +92,12 @@ export interface SourceDefinition<T extends OptionTable, Offset> {
   ) => AsyncIterable<SourceRecord<Offset> | readonly SourceRecord<Offset>[]>;
 }
 
-export interface SinkContext<Options = unknown> {
-  readonly options: Options;
-  readonly signal: AbortSignal;
+export interface SinkContext<Options = unknown> extends ConnectorContext<Options> {
   /**
    * The record does not fit, and the others go on: it becomes a dead letter. Throws if `errors.tolerance` is
    * not `all`.
    */
   readonly reject: (record: SinkRecord, reason: string) => Promise<void>;
-  readonly log: (message: string) => void;
   /** Name of the connector, and number of the task. */
   readonly connector: string;
   readonly task: number;

@@ -8,6 +8,7 @@ import { ConnectWorker } from "./worker.ts";
 export type { NewConnector } from "./config/properties.ts";
 export {
   type Connector,
+  type ConnectorContext,
   type Problems,
   type Sink,
   type SinkContext,
@@ -26,7 +27,9 @@ export { Decimal, type Schema, type SchemaType } from "./data/schema.ts";
 export { ConfigError, DataError, RetriableError, retriable } from "./errors.ts";
 export {
   duration,
+  filePath,
   flag,
+  ignored,
   integer,
   list,
   type Option,
@@ -35,6 +38,7 @@ export {
   oneOf,
   secret,
   text,
+  unsupported,
 } from "./options.ts";
 export type { ConnectRecord, Header, SinkRecord, Transform } from "./record.ts";
 export { type TransformType, transform } from "./transforms/transform-type.ts";

@@ -28,6 +28,20 @@ export interface Option<T = unknown> {
   readonly choices: readonly string[];
   /** Throws an error that says what it should be. */
   readonly parse: (text: string) => T;
+  /** Set for an option of Kafka's connector that is recognised but not implemented. */
+  readonly unimplemented?: Unimplemented;
+  /** The files or folders on the worker that a value names. `files.allowed` applies to them. */
+  // biome-ignore lint/suspicious/noExplicitAny: keeps Option<T> assignable to Option<unknown>.
+  readonly pathsOf?: (value: any) => readonly string[];
+}
+
+export interface Unimplemented {
+  /** What the connector does instead. */
+  readonly reason: string;
+  /** Whether setting it prevents the start. Otherwise it causes a warning. */
+  readonly isRefused: boolean;
+  /** Values that describe what the connector does anyway, in any case. They cause neither. */
+  readonly harmless: readonly string[];
 }
 
 // biome-ignore lint/suspicious/noExplicitAny: each option has its own type.
@@ -174,6 +188,43 @@ export function oneOf<const T extends string>(
     throw new Error(`one of ${choices.join(", ")}`);
   };
   return option({ type: "STRING", parse, choices }, help, fallback, details);
+}
+
+/** The path of a file or folder on the worker. It must be inside `files.allowed`, if the worker sets that. */
+export function filePath(help: string): Option<string>;
+export function filePath<D extends string | null>(
+  help: string,
+  fallback: D,
+  details?: OptionDetails,
+): Option<string | (D & null)>;
+export function filePath(help: string, fallback?: string | null, details?: OptionDetails): Option<string> {
+  const kind = { type: "STRING", parse: fallback === undefined ? filled : asIs } as const;
+  const pathsOf = (value: string): string[] => (value === "" ? [] : [value]);
+  return { ...option(kind, help, fallback, details), pathsOf };
+}
+
+function unimplemented(reason: string, isRefused: boolean, harmless: readonly string[]): Option<unknown> {
+  const plain = option({ type: "STRING", parse: asIs }, reason, null, { importance: "LOW" });
+  return { ...plain, unimplemented: { reason, isRefused, harmless } };
+}
+
+/**
+ * An option that has no effect. Setting it to anything but one of the `harmless` values causes a warning.
+ *
+ * @example "max.retries": ignored("Failed requests are retried until they succeed.")
+ */
+export function ignored(reason: string, ...harmless: readonly string[]): Option<unknown> {
+  return unimplemented(reason, false, harmless);
+}
+
+/**
+ * An option that cannot be honoured, and that concerns security, masking, delivery guarantees or where data
+ * goes. Setting it to anything but one of the `harmless` values prevents the start.
+ *
+ * @example "s3.sse.customer.key": unsupported("Customer-provided encryption keys are not supported.", "")
+ */
+export function unsupported(reason: string, ...harmless: readonly string[]): Option<unknown> {
+  return unimplemented(reason, true, harmless);
 }
 
 /** Settings as the user wrote them. */

@@ -97,6 +97,9 @@ async function trySource(
       signal,
       log: () => {},
       onStored: () => {},
+      warn: () => {},
+      stalled: () => {},
+      checkPath: () => {},
     } as never)) {
       for (const record of (Array.isArray(item) ? item : [item]) as SourceRecord[]) {
         if (records.length >= max) break;
@@ -125,6 +128,9 @@ async function trySink(
     task: 0,
     log: () => {},
     noteOf: () => "",
+    warn: () => {},
+    stalled: () => {},
+    checkPath: () => {},
     reject: async (record: SinkRecord, reason: string) => void rejected.push({ record, reason }),
   } as never;
   const writer: SinkWriter = (await definition.open?.(context)) ?? {

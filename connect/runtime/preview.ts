@@ -70,6 +70,9 @@ async function previewSource(
     signal: stopping.signal,
     log: () => {},
     onStored: () => {},
+    warn: () => {},
+    stalled: () => {},
+    checkPath: () => {},
   };
   try {
     for await (const item of read(context)) {

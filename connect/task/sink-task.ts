@@ -13,6 +13,7 @@ import type { Sink, SinkContext, SinkWriter } from "../connector.ts";
 import { fullMessage, isPassing, RetriableError } from "../errors.ts";
 import type { SinkRecord } from "../record.ts";
 import { clientOptions } from "./client-options.ts";
+import { connectorContext } from "./connector-context.ts";
 import { DeadLetterWriter } from "./dead-letter-writer.ts";
 import { PauseGate } from "./pause-gate.ts";
 import { RecordPath } from "./record-path.ts";
@@ -133,13 +134,11 @@ export class SinkTask implements RunningTask {
 
   // biome-ignore lint/suspicious/noExplicitAny: each sink has its own options.
   #context(): SinkContext<any> {
-    const { settings, connector, task, env } = this.#parts;
+    const { settings, connector, task } = this.#parts;
     return {
-      options: settings.options,
-      signal: this.#stopping.signal,
+      ...connectorContext(this.#parts, this.#stopping.signal),
       connector,
       task,
-      log: (message) => env.log.info({ connector, task }, message),
       reject: async (record, reason) => {
         const details = {
           stage: "TASK_PUT",

@@ -7,10 +7,11 @@ import { asError } from "../../client/errors.ts";
 import { ProducerClient } from "../../client/producer/producer.ts";
 import type { ProducerOptions } from "../../client/producer/producer-options.ts";
 import { WakeSignal } from "../../client/wake-signal.ts";
-import type { Source, SourceOffset, SourcePartition, SourceRecord } from "../connector.ts";
+import type { ConnectorContext, Source, SourceOffset, SourcePartition, SourceRecord } from "../connector.ts";
 import { fullMessage, isPassing } from "../errors.ts";
 import { canonicalText } from "../state/offset-table.ts";
 import { clientOptions } from "./client-options.ts";
+import { connectorContext } from "./connector-context.ts";
 import { PauseGate } from "./pause-gate.ts";
 import { type ConvertedRecord, RecordPath } from "./record-path.ts";
 import {
@@ -161,6 +162,7 @@ interface PartParts {
 class SourcePart {
   readonly #parts: PartParts;
   readonly #path: RecordPath;
+  readonly #context: ConnectorContext;
   readonly #backoff: Backoff;
   readonly #wake = new WakeSignal();
   #offset: SourceOffset | null;
@@ -175,6 +177,7 @@ class SourcePart {
     const { settings, steps, env } = parts.task;
     this.#parts = parts;
     this.#offset = parts.offset;
+    this.#context = connectorContext(parts.task, parts.signal);
     this.#path = new RecordPath(steps, settings.topic);
     this.#backoff = new Backoff({ baseMs: 250, maxMs: 30_000 }, env.random);
     parts.signal.addEventListener("abort", () => this.#wake.wake(), { once: true });
@@ -215,11 +218,10 @@ class SourcePart {
     const { task, partition, signal, gate } = this.#parts;
     const { definition } = task.settings.type.connector as Source;
     const context = {
+      ...this.#context,
       options: task.settings.options,
       offset: this.#offset ?? definition.start ?? {},
       partition,
-      signal,
-      log: (message: string) => task.env.log.info({ connector: task.connector }, message),
       onStored: this.#parts.onStored,
     };
     const startMs = task.env.clock.monotonicMs();

@@ -27,6 +27,9 @@ async function read(
     partition: {},
     signal: stopping.signal,
     log: () => {},
+    warn: () => {},
+    stalled: () => {},
+    checkPath: () => {},
     onStored: (listener: typeof stored) => {
       stored = listener;
     },

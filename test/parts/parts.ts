@@ -6,7 +6,15 @@ import { fileURLToPath } from "node:url";
 const root = fileURLToPath(new URL("../..", import.meta.url));
 
 /** Software that a part needs. deploy/ci/prepare.sh installs it. */
-export type Need = "kcat" | "clients" | "disk-faults" | "systemd" | "helm" | "containers" | "databases";
+export type Need =
+  | "kcat"
+  | "clients"
+  | "disk-faults"
+  | "systemd"
+  | "helm"
+  | "containers"
+  | "databases"
+  | "servers";
 
 export interface Part {
   readonly name: string;
@@ -133,6 +141,38 @@ const named: readonly Part[] = [
     needs: ["databases"],
     covers: ["connect/", "client/"],
     seconds: 150,
+  },
+  {
+    name: "connect-workers",
+    about: "Connect workers on a cluster: tasks, errors, settings, guards, data of the last release",
+    files: ["{cli,connect}/**/*.cluster.test.ts"],
+    needs: [],
+    covers: ["connect/", "cli/connect/"],
+    seconds: 120,
+  },
+  {
+    name: "connectors",
+    about: "each connector against its real server",
+    files: ["connect/**/*.server.test.ts"],
+    needs: ["databases", "servers"],
+    covers: ["connect/connectors/"],
+    seconds: 300,
+  },
+  {
+    name: "type-matrix",
+    about: "every column type, from each source through each converter into each sink",
+    files: ["test/connect/type-matrix/*.test.ts"],
+    needs: ["databases", "servers"],
+    covers: ["connect/connectors/", "connect/data/"],
+    seconds: 300,
+  },
+  {
+    name: "contract",
+    about: "the contract suite for every connector: stops, kills, outages and refusals on real servers",
+    files: ["connect/**/*.contract.test.ts"],
+    needs: ["databases", "servers"],
+    covers: ["connect/"],
+    seconds: 400,
   },
   {
     name: "transactions",
