@@ -27,6 +27,7 @@ export { Decimal, type Schema, type SchemaType } from "./data/schema.ts";
 export { ConfigError, DataError, RetriableError, retriable } from "./errors.ts";
 export {
   duration,
+  family,
   filePath,
   flag,
   ignored,

@@ -227,45 +227,105 @@ export function unsupported(reason: string, ...harmless: readonly string[]): Opt
   return unimplemented(reason, true, harmless);
 }
 
+/**
+ * A set of options whose name contains `*`, which matches any text. Its value maps each matching key of the
+ * configuration to its parsed value. A key belongs to the most specific name that matches it.
+ *
+ * @example "column.mask.with.*.chars": family(list("Columns to replace with this many asterisks."))
+ */
+export function family<T>(member: Option<T>): Option<Readonly<Record<string, NonNullable<T>>>> {
+  return { ...member, isRequired: false, defaultText: null, defaultValue: {} } as unknown as Option<never>;
+}
+
 /** Settings as the user wrote them. */
 export type Config = Readonly<Record<string, string>>;
 
-export interface ReadOptions<T extends OptionTable> {
-  readonly values: OptionsOf<T>;
-  /** By the name of the option. */
+/** Messages by the full key of the setting. */
+export interface Findings {
+  /** Each of these prevents the start. */
   readonly problems: ReadonlyMap<string, string>;
+  /** Settings that have no effect. */
+  readonly warnings: ReadonlyMap<string, string>;
 }
 
-/** Reads the options of a table; others are left alone. */
-export function readOptions<T extends OptionTable>(table: T, config: Config): ReadOptions<T> {
+export interface ReadOptions<T extends OptionTable> extends Findings {
+  readonly values: OptionsOf<T>;
+}
+
+function matchesFamily(name: string, key: string): boolean {
+  const [head = "", ...middle] = name.split("*");
+  const tail = middle.pop();
+  if (tail === undefined || !key.startsWith(head)) return false;
+  let at = head.length;
+  for (const piece of middle) {
+    const found = key.indexOf(piece, at);
+    if (found < 0) return false;
+    at = found + piece.length;
+  }
+  return key.length - tail.length >= at && key.endsWith(tail);
+}
+
+/** The name in the table that declares `key`: the key itself, or the longest family that matches it. */
+export function declaredName(table: OptionTable, key: string): string | null {
+  if (Object.hasOwn(table, key)) return key;
+  const families = Object.keys(table).filter((name) => matchesFamily(name, key));
+  return families.sort((one, other) => other.length - one.length)[0] ?? null;
+}
+
+/**
+ * Reads the options that a table declares, and skips all other keys. With `prefix`, it reads the keys that
+ * start with it; findings then name the full key.
+ */
+export function readOptions<T extends OptionTable>(table: T, config: Config, prefix = ""): ReadOptions<T> {
   const problems = new Map<string, string>();
-  const values = Object.entries(table).map(([name, item]): [string, unknown] => {
-    const given = config[name];
-    if (given === undefined || given === null) {
-      if (item.isRequired) {
-        problems.set(name, `Missing required configuration "${name}" which has no default value.`);
-      }
-      return [name, item.defaultValue];
+  const warnings = new Map<string, string>();
+  const parse = (item: Option, key: string): unknown => {
+    const given = config[key]!;
+    if (item.unimplemented !== undefined) {
+      const { reason, isRefused, harmless } = item.unimplemented;
+      if (harmless.some((value) => value.toLowerCase() === given.trim().toLowerCase())) return given;
+      // The value is left out, because it may be a key or a password.
+      if (isRefused) problems.set(key, `${key} cannot be honoured. ${reason}`);
+      else warnings.set(key, `${key} has no effect. ${reason}`);
+      return given;
     }
     try {
-      return [name, item.parse(given)];
+      return item.parse(given);
     } catch (error) {
       const shown = item.type === "PASSWORD" ? "[hidden]" : given;
-      problems.set(
-        name,
-        `Invalid value ${shown} for configuration ${name}: it should be ${(error as Error).message}`,
-      );
-      return [name, item.defaultValue];
+      const expected = (error as Error).message;
+      problems.set(key, `Invalid value ${shown} for configuration ${key}: it should be ${expected}`);
+      return undefined;
     }
+  };
+  const keys = Object.keys(config).filter((key) => key.startsWith(prefix) && config[key] != null);
+  const values = Object.entries(table).map(([name, item]): [string, unknown] => {
+    if (name.includes("*")) {
+      const members = keys
+        .filter((key) => declaredName(table, key.slice(prefix.length)) === name)
+        .map((key) => [key.slice(prefix.length), parse(item, key)]);
+      return [name, Object.fromEntries(members.filter(([, value]) => value !== undefined))];
+    }
+    const key = prefix + name;
+    if (keys.includes(key)) return [name, parse(item, key) ?? item.defaultValue];
+    if (item.isRequired) {
+      problems.set(key, `Missing required configuration "${key}" which has no default value.`);
+    }
+    return [name, item.defaultValue];
   });
-  return { values: Object.fromEntries(values) as OptionsOf<T>, problems };
+  return { values: Object.fromEntries(values) as OptionsOf<T>, problems, warnings };
 }
 
-/** The same, but throws the first problem as a ConfigError. */
-export function needOptions<T extends OptionTable>(table: T, config: Config): OptionsOf<T> {
-  const { values, problems } = readOptions(table, config);
+/** Throws the first of the problems as a ConfigError. */
+export function throwFirstProblem(problems: ReadonlyMap<string, string>): void {
   const [first] = problems;
   if (first !== undefined) throw new ConfigError(first[1], first[0]);
+}
+
+/** Like `readOptions`, but throws the first problem as a ConfigError. */
+export function needOptions<T extends OptionTable>(table: T, config: Config): OptionsOf<T> {
+  const { values, problems } = readOptions(table, config);
+  throwFirstProblem(problems);
   return values;
 }
 

@@ -1,13 +1,14 @@
 // shell: runs a connector in a test, without brokers.
 import {
   type Connector,
+  type ConnectorContext,
   isConnector,
   type SinkWriter,
   type SourceOffset,
   type SourceRecord,
 } from "./connector.ts";
 import { ConfigError } from "./errors.ts";
-import { configTexts, needOptions } from "./options.ts";
+import { configTexts, declaredName, readOptions, throwFirstProblem } from "./options.ts";
 import type { SinkRecord } from "./record.ts";
 
 export interface TryOutOptions {
@@ -33,7 +34,11 @@ export interface TryOutResult {
   readonly offset: SourceOffset | null;
   /** What a sink refused, with its reasons. */
   readonly rejected: readonly { readonly record: SinkRecord; readonly reason: string }[];
+  /** Options that have no effect, and the messages passed to `context.warn`. */
+  readonly warnings: readonly string[];
 }
+
+type CommonContext = Omit<ConnectorContext, "signal">;
 
 const topic = "tried-out";
 
@@ -67,22 +72,34 @@ function completed(given: Partial<SinkRecord>, index: number): SinkRecord {
 export async function tryOut(connector: Connector, given: TryOutOptions = {}): Promise<TryOutResult> {
   if (!isConnector(connector)) throw new ConfigError("tryOut needs what source(...) or sink(...) returns");
   const texts = configTexts(given.options ?? {});
-  const wrong = Object.keys(texts).find((name) => !(name in connector.options));
+  const wrong = Object.keys(texts).find((name) => declaredName(connector.options, name) === null);
   if (wrong !== undefined) {
     const known = Object.keys(connector.options).join(", ") || "none";
     throw new ConfigError(`the connector has no option ${wrong}; it has ${known}`, wrong);
   }
-  const options = needOptions(connector.options, texts);
-  return connector.kind === "source"
-    ? await trySource(connector.definition, options, given)
-    : await trySink(connector.definition, options, given);
+  const read = readOptions(connector.options, texts);
+  throwFirstProblem(read.problems);
+  const warnings = new Set(read.warnings.values());
+  const common = {
+    options: read.values,
+    log: () => {},
+    warn: (message: string) => void warnings.add(message),
+    stalled: () => {},
+    checkPath: () => {},
+  };
+  const result =
+    connector.kind === "source"
+      ? await trySource(connector.definition, common, given)
+      : await trySink(connector.definition, common, given);
+  return { ...result, warnings: [...warnings] };
 }
 
 async function trySource(
   definition: Extract<Connector, { kind: "source" }>["definition"],
-  options: unknown,
+  common: CommonContext,
   { offset, partition, max = Number.POSITIVE_INFINITY }: TryOutOptions,
-): Promise<TryOutResult> {
+): Promise<Omit<TryOutResult, "warnings">> {
+  const { options } = common;
   const stopping = new AbortController();
   const { signal } = stopping;
   const records: SourceRecord[] = [];
@@ -91,15 +108,11 @@ async function trySource(
   const start = offset ?? definition.start ?? {};
   try {
     for await (const item of definition.read({
-      options,
+      ...common,
       offset: start,
       partition: first,
       signal,
-      log: () => {},
       onStored: () => {},
-      warn: () => {},
-      stalled: () => {},
-      checkPath: () => {},
     } as never)) {
       for (const record of (Array.isArray(item) ? item : [item]) as SourceRecord[]) {
         if (records.length >= max) break;
@@ -116,21 +129,17 @@ async function trySource(
 
 async function trySink(
   definition: Extract<Connector, { kind: "sink" }>["definition"],
-  options: unknown,
+  common: CommonContext,
   { records = [] }: TryOutOptions,
-): Promise<TryOutResult> {
+): Promise<Omit<TryOutResult, "warnings">> {
   const stopping = new AbortController();
   const rejected: { record: SinkRecord; reason: string }[] = [];
   const context = {
-    options,
+    ...common,
     signal: stopping.signal,
     connector: "tried-out",
     task: 0,
-    log: () => {},
     noteOf: () => "",
-    warn: () => {},
-    stalled: () => {},
-    checkPath: () => {},
     reject: async (record: SinkRecord, reason: string) => void rejected.push({ record, reason }),
   } as never;
   const writer: SinkWriter = (await definition.open?.(context)) ?? {

@@ -1,12 +1,12 @@
 // core: reads a connector's configuration: the settings of the framework, typed, and the options of the
 // connector itself. Finds all problems that need no look at the outside.
-import { nearestName } from "../../base/nearest-name.ts";
 import { ConfigError, DataError } from "../errors.ts";
 import { type Config, readOptions } from "../options.ts";
 import { javaPattern } from "../transforms/java-pattern.ts";
 import type { ConnectorType } from "./connector-types.ts";
 import { frameworkTable } from "./framework-options.ts";
 import { readRecordSteps, subConfig, type WorkerContext } from "./record-steps.ts";
+import { undeclaredOptions } from "./undeclared-options.ts";
 
 export interface DeadLetterSettings {
   readonly topic: string;
@@ -52,40 +52,12 @@ export interface ConnectorSettings {
 const openPrefixes =
   /^(transforms|predicates|(key|value|header)\.converter|\w+\.override|topic\.creation|ottla)\./;
 
-/** A misspelt option differs by so many letters at most. */
-const typosMax = 2;
-
-function unknownOptions(config: Config, known: readonly string[]): Map<string, string> {
-  const problems = new Map<string, string>();
-  for (const name of Object.keys(config)) {
-    if (known.includes(name) || openPrefixes.test(name) || name === "topic") continue;
-    const near = nearestName(name, known);
-    if (near === null || near in config || name.length < 5) continue;
-    if (Math.abs(near.length - name.length) > typosMax || nearestName(near, [name]) === null) continue;
-    if (differsMuch(name, near)) continue;
-    problems.set(name, `there is no option ${name}; did you mean ${near}?`);
-  }
-  return problems;
-}
-
-function differsMuch(one: string, other: string): boolean {
-  const shorter = Math.min(one.length, other.length);
-  let start = 0;
-  while (start < shorter && one[start] === other[start]) start++;
-  let end = 0;
-  while (end < shorter - start && one[one.length - 1 - end] === other[other.length - 1 - end]) end++;
-  return Math.max(one.length, other.length) - start - end > typosMax;
-}
+const isReadElsewhere = (key: string): boolean => openPrefixes.test(key) || key === "topic";
 
 /** Options that neither the framework nor the connector knows: they have no effect, which the log says. */
 export function ignoredOptions(type: ConnectorType, config: Config): string[] {
-  const known = new Set([
-    ...Object.keys(frameworkTable(type.connector.kind)),
-    ...Object.keys(type.connector.options),
-  ]);
-  return Object.keys(config).filter(
-    (name) => !known.has(name) && !openPrefixes.test(name) && name !== "topic",
-  );
+  const table = { ...frameworkTable(type.connector.kind), ...type.connector.options };
+  return [...undeclaredOptions(table, config, "", isReadElsewhere).warnings.keys()];
 }
 
 function readCreation(config: Config): (topic: string) => TopicCreation {
@@ -152,7 +124,7 @@ export function readConnectorSettings(
   const read = readOptions(framework, config);
   const own = readOptions(table, config);
   const problems = new Map<string, string>([
-    ...unknownOptions(config, [...Object.keys(framework), ...Object.keys(table)]),
+    ...undeclaredOptions({ ...framework, ...table }, config, "", isReadElsewhere).problems,
     ...read.problems,
     ...own.problems,
   ]);
