@@ -1,5 +1,6 @@
 // core: Kafka Connect's JsonConverter: plain JSON, or an envelope of schema and payload.
 import { ConfigError, DataError } from "../errors.ts";
+import { jsonForm } from "./json-form.ts";
 import { exactJson, jsonText, parseJson } from "./json-text.ts";
 import {
   type Data,
@@ -223,6 +224,7 @@ export class JsonConverter {
         }),
       );
     }
+    if (json instanceof Decimal && type.startsWith("float")) return json.toNumber();
     return typeof json === "number" || typeof json === "bigint" ? json : refuse();
   }
 
@@ -249,7 +251,7 @@ export class JsonConverter {
       if (schema.default !== undefined) return this.toJson(schema, schema.default);
       throw new DataError(`null for a field of type ${schema.type} that is not optional`);
     }
-    if (schema === null) return plainToJson(value);
+    if (schema === null) return jsonForm(value);
     const known = this.#logicalToJson(schema, value);
     if (known !== undefined) return known;
     switch (schema.type) {
@@ -321,18 +323,6 @@ function scaleOf(schema: Schema): number {
 
 function base64(bytes: Uint8Array): string {
   return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length).toString("base64");
-}
-
-/** Without a schema: dates become ISO texts and bytes base64. */
-function plainToJson(value: unknown): unknown {
-  if (value instanceof Uint8Array) return base64(value);
-  if (value instanceof Decimal) {
-    throw new DataError("a decimal needs a schema: without one, JSON would change its digits");
-  }
-  if (value instanceof Map) return [...value].map(([key, item]) => [plainToJson(key), plainToJson(item)]);
-  if (Array.isArray(value)) return value.map(plainToJson);
-  if (!isObject(value)) return value;
-  return Object.fromEntries(Object.entries(value).map(([key, item]) => [key, plainToJson(item)]));
 }
 
 function isEnvelope(json: unknown): json is { readonly schema: unknown; readonly payload: unknown } {

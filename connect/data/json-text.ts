@@ -1,28 +1,62 @@
-// core: JSON that keeps whole numbers beyond 2^53, as bigint.
+// core: reads and writes JSON without rounding numbers.
+import { checkDepth, Decimal, depthMax } from "./schema.ts";
 
-// The types of TypeScript lack both.
+// TypeScript's library declares neither of these.
 type Reviver = (key: string, value: unknown, context: { source?: string }) => unknown;
 const parseWithSource = JSON.parse as (text: string, reviver?: Reviver) => unknown;
-const rawJson = (JSON as unknown as { rawJSON(text: string): unknown }).rawJSON;
+const { rawJSON } = JSON as unknown as { rawJSON(text: string): unknown };
 
-const longNumber = /\d{16}/;
+/** A double holds every number of up to 15 digits with an exponent of up to two digits. */
+const mayBeInexact = /[\d.]{16}|[eE][+-]?\d{3,}(?:[\s,\]}]|$)/;
 
-/** Throws SyntaxError. */
+/**
+ * Like `JSON.parse`, but an integer beyond 2^53 becomes a bigint, and any other number that a double would
+ * change becomes a Decimal. Throws SyntaxError, or DataError if the value is nested too deeply.
+ */
 export function parseJson(text: string): unknown {
-  // With a function for each value, reading takes five times as long.
-  if (!longNumber.test(text)) return JSON.parse(text);
-  return parseWithSource(text, (_key, value, { source }) => {
-    if (typeof value !== "number" || source === undefined || Number.isSafeInteger(value)) return value;
-    return /^-?\d+$/.test(source) ? BigInt(source) : value;
-  });
+  const isExact = !mayBeInexact.test(text);
+  if (isExact || text.length > 2 * depthMax) {
+    const value: unknown = JSON.parse(text);
+    if (text.length > 2 * depthMax) checkNesting(value, 0);
+    if (isExact) return value;
+  }
+  // A reviver makes parsing five times slower.
+  return parseWithSource(text, (_key, value, { source }) =>
+    typeof value === "number" && source !== undefined ? parseNumber(source) : value,
+  );
 }
 
-/** For values of JSON, and bigint. */
+function checkNesting(json: unknown, depth: number): void {
+  if (typeof json !== "object" || json === null) return;
+  checkDepth(depth);
+  for (const item of Array.isArray(json) ? json : Object.values(json)) checkNesting(item, depth + 1);
+}
+
+/** Reads decimal digits as `parseJson` does. Throws DataError if the text is not a number. */
+export function parseNumber(text: string): number | bigint | Decimal {
+  const number = Number(text);
+  if (Number.isSafeInteger(number) && String(number) === text) return number;
+  const decimal = Decimal.parse(text);
+  if (/^[+-]?\d+$/.test(text)) return Number.isSafeInteger(number) ? number : decimal.unscaled;
+  if (!Number.isFinite(number)) return decimal;
+  return String(number) === text || decimal.equals(Decimal.parse(String(number))) ? number : decimal;
+}
+
+/** Writes what `parseJson` or `jsonForm` returned. For other values, use `jsonFormText`. */
 export function jsonText(value: unknown): string {
-  return JSON.stringify(value, (_key, part) => (typeof part === "bigint" ? rawJson(String(part)) : part));
+  return JSON.stringify(value, (_key, part) =>
+    typeof part === "bigint" || typeof part === "number" ? jsonNumber(part) : part,
+  );
 }
 
-/** A number as it stands, for `jsonText`. */
+/** Prepares a number for `JSON.stringify`. NaN and the infinities become strings, as in Kafka's JSON. */
+export function jsonNumber(value: number | bigint): unknown {
+  if (typeof value === "bigint") return rawJSON(String(value));
+  if (!Number.isFinite(value)) return String(value);
+  return Object.is(value, -0) ? rawJSON("-0") : value;
+}
+
+/** Makes `jsonText` and `JSON.stringify` write these digits as a number. */
 export function exactJson(digits: string): unknown {
-  return rawJson(digits);
+  return rawJSON(digits);
 }

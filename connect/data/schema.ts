@@ -1,6 +1,9 @@
-// core: schemas of records, with the types of Kafka Connect, and exact decimals. Values are plain JavaScript:
-// objects, arrays, strings, numbers, bigint beyond 2^53, Date, Decimal and Uint8Array.
+// core: record schemas, with Kafka Connect's types. Values are plain JavaScript: objects, arrays, strings,
+// numbers, bigint beyond 2^53, Date, Decimal, Uint8Array, and Map for keys that are not strings.
 import { DataError } from "../errors.ts";
+import { Decimal } from "./decimal.ts";
+
+export { Decimal };
 
 export type SchemaType =
   | "int8"
@@ -23,20 +26,20 @@ export interface Field {
 
 export interface Schema {
   readonly type: SchemaType;
-  /** @default false: null is refused */
+  /** Whether the value may be null. @default false */
   readonly optional?: boolean;
-  /** Of a logical type, such as Timestamp; or of the user. */
+  /** Names a logical type such as Timestamp, or a type of your own. */
   readonly name?: string;
   readonly version?: number;
   readonly doc?: string;
   readonly parameters?: Readonly<Record<string, string>>;
-  /** Undefined: none. */
+  /** Stands in for null. */
   readonly default?: unknown;
-  /** Of a struct. */
+  /** The fields of a struct. */
   readonly fields?: readonly Field[];
-  /** Of an array. */
+  /** The elements of an array. */
   readonly items?: Schema;
-  /** Of a map. */
+  /** The keys and values of a map. */
   readonly keys?: Schema;
   readonly values?: Schema;
 }
@@ -65,9 +68,41 @@ export function asOptional(schema: Schema): Schema {
   return schema.optional === true ? schema : { ...schema, optional: true };
 }
 
+/** True for a struct, or a map with string keys that is held in an object. */
 export function isObject(value: unknown): value is Readonly<Record<string, unknown>> {
   if (typeof value !== "object" || value === null || Array.isArray(value)) return false;
-  return !(value instanceof Date || value instanceof Uint8Array || value instanceof Decimal);
+  if (Object.getPrototypeOf(value) === Object.prototype) return true;
+  return !(
+    value instanceof Date ||
+    value instanceof Uint8Array ||
+    value instanceof Decimal ||
+    value instanceof Map
+  );
+}
+
+/** Reads a field without mistaking `constructor` or `__proto__` of every object for one. */
+export function getField(value: Readonly<Record<string, unknown>>, name: string): unknown {
+  const found = value[name];
+  const mayBeInherited = typeof found === "function" || name === "__proto__";
+  return mayBeInherited && !Object.hasOwn(value, name) ? undefined : found;
+}
+
+/** Sets a field, even one named `__proto__`. */
+export function setField(target: Record<string, unknown>, name: string, value: unknown): void {
+  if (name !== "__proto__") target[name] = value;
+  else Object.defineProperty(target, name, { value, enumerable: true, writable: true, configurable: true });
+}
+
+/** The nesting limit of Kafka's JSON parser. Recursive code stays well within the stack at this depth. */
+export const depthMax = 1_000;
+
+/** Call it with the number of enclosing arrays and objects before descending into another. */
+export function checkDepth(depth: number): void {
+  if (depth >= depthMax) throw new DataError(`the value is nested more than ${depthMax} levels deep`);
+}
+
+export function base64(bytes: Uint8Array): string {
+  return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length).toString("base64");
 }
 
 /** What messages call the type of a value. */
@@ -76,70 +111,13 @@ export function kindOf(value: unknown): string {
   if (value instanceof Date) return "a date";
   if (value instanceof Uint8Array) return "bytes";
   if (value instanceof Decimal) return "a decimal";
-  if (Array.isArray(value)) return "a list";
+  if (Array.isArray(value)) return "an array";
+  if (value instanceof Map) return "a map";
   if (typeof value === "bigint") return "a number";
   return typeof value === "object" ? "an object" : `a ${typeof value}`;
 }
 
-/** A number with an exact number of decimal places. */
-export class Decimal {
-  readonly unscaled: bigint;
-  readonly scale: number;
-
-  constructor(unscaled: bigint, scale: number) {
-    this.unscaled = unscaled;
-    this.scale = scale;
-  }
-
-  /** Throws DataError. */
-  static parse(text: string): Decimal {
-    const found = /^([+-]?)(\d*)(?:\.(\d*))?(?:[eE]([+-]?\d{1,4}))?$/.exec(text.trim());
-    const [, sign = "", whole = "", part = "", exponent = "0"] = found ?? [];
-    if (whole + part === "") throw new DataError(`${JSON.stringify(text)} is not a number`);
-    const digits = BigInt(whole + part) * (sign === "-" ? -1n : 1n);
-    const scale = part.length - Number(exponent);
-    return scale >= 0 ? new Decimal(digits, scale) : new Decimal(digits * 10n ** BigInt(-scale), 0);
-  }
-
-  /** From two's complement, the highest byte first. */
-  static fromBytes(bytes: Uint8Array, scale: number): Decimal {
-    if (bytes.length === 0) return new Decimal(0n, scale);
-    const hex = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length).toString("hex");
-    return new Decimal(BigInt.asIntN(bytes.length * 8, BigInt(`0x${hex}`)), scale);
-  }
-
-  toBytes(): Uint8Array {
-    let length = 1;
-    while (BigInt.asIntN(length * 8, this.unscaled) !== this.unscaled) length++;
-    const hex = BigInt.asUintN(length * 8, this.unscaled).toString(16);
-    return Buffer.from(hex.padStart(length * 2, "0"), "hex");
-  }
-
-  /** Throws DataError if digits would be lost. */
-  withScale(scale: number): Decimal {
-    if (scale === this.scale) return this;
-    if (scale > this.scale) return new Decimal(this.unscaled * 10n ** BigInt(scale - this.scale), scale);
-    const factor = 10n ** BigInt(this.scale - scale);
-    if (this.unscaled % factor !== 0n) {
-      throw new DataError(`${this} has more than the ${scale} decimal places of its schema`);
-    }
-    return new Decimal(this.unscaled / factor, scale);
-  }
-
-  toString(): string {
-    const isNegative = this.unscaled < 0n;
-    const digits = String(isNegative ? -this.unscaled : this.unscaled).padStart(this.scale + 1, "0");
-    const at = digits.length - this.scale;
-    const text = this.scale === 0 ? digits : `${digits.slice(0, at)}.${digits.slice(at)}`;
-    return isNegative ? `-${text}` : text;
-  }
-
-  toNumber(): number {
-    return Number(this.toString());
-  }
-}
-
-/** Whole numbers as number where that is exact. */
+/** Returns a number if that is exact, and otherwise the bigint. */
 export function exactNumber(value: bigint): number | bigint {
   const number = Number(value);
   return Number.isSafeInteger(number) ? number : value;
