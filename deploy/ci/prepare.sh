@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Installs what some tests need, on a Debian machine as root, unless it is there.
 #
-#   deploy/ci/prepare.sh kcat|clients|databases|disk-faults|systemd|helm|containers [PID]
+#   deploy/ci/prepare.sh kcat|clients|databases|servers|disk-faults|systemd|helm|containers [PID]
 #   deploy/ci/prepare.sh done [PID]      stops the Docker daemon that `containers` may have started for PID
 #
 # Prints the environment variables that the tests read, a line each. Exit code 1: it cannot be had; the last line on
@@ -45,10 +45,15 @@ case ${1:-} in
   kcat) packages kcat:kcat ;;
   clients) bash test/conformance/python/install.sh >/dev/null ;;
   databases) packages mariadbd:mariadb-server pg_createcluster:postgresql ;;
+  servers)
+    packages unzip:unzip openssl:openssl
+    for server in mysql seaweedfs opensearch hdfs; do bash test/connect/servers/install.sh $server >/dev/null || failed=1; done
+    [ -z "${failed:-}" ]
+    ;;
   disk-faults) packages fiu-run:fiu-utils strace:strace ;;
   systemd) packages systemd-analyze:systemd ;;
   helm) bash deploy/ci/helm.sh ;;
   containers) containers ;;
   done) bash deploy/ci/daemon.sh stop "$cache/docker" "$user" ;;
-  *) die "usage: deploy/ci/prepare.sh kcat|clients|databases|disk-faults|systemd|helm|containers|done [PID]" ;;
+  *) die "usage: deploy/ci/prepare.sh kcat|clients|databases|servers|disk-faults|systemd|helm|containers|done [PID]" ;;
 esac

@@ -1,0 +1,44 @@
+#!/usr/bin/env bash
+# Installs a server that Debian does not package, unless it is already in the cache, and prints its folder.
+#
+#   test/connect/servers/install.sh mysql|seaweedfs|opensearch|hdfs
+set -euo pipefail
+here=$(cd "$(dirname "$0")" && pwd)
+. "$here/../../conformance/install-once.sh"
+
+mysql=mysql-server=9.6
+seaweedfs=seaweedfs=4.18
+opensearch=org.opensearch.distribution.integ-test-zip:opensearch:2.19.1:zip
+
+from_conda() {
+  needs micromamba "$package"
+  rmdir "$1"
+  timeout 540 micromamba create -q -y -p "$1" -c conda-forge "$package"
+}
+
+fill_opensearch() {
+  needs mvn OpenSearch
+  needs unzip OpenSearch
+  (cd "$1" && timeout 540 mvn -q -B dependency:copy -Dartifact="$opensearch" -DoutputDirectory="$1")
+  unzip -q "$1"/*.zip -d "$1"
+  rm "$1"/*.zip
+  mv "$1"/opensearch-* "$1/opensearch"
+}
+
+fill_hdfs() {
+  needs mvn Hadoop
+  needs javac Hadoop
+  cp "$here/hdfs/pom.xml" "$1"
+  timeout 540 mvn -q -B -f "$1/pom.xml" dependency:copy-dependencies -DincludeScope=runtime -DoutputDirectory="$1/jars"
+  # Hadoop's web servers do not start without these folders on the class path.
+  mkdir -p "$1"/classes/webapps/{hdfs,datanode,static}
+  javac --release 17 -proc:none -cp "$1/jars/*" -d "$1/classes" "$here/hdfs/SingleNode.java"
+}
+
+case ${1:-} in
+  mysql | seaweedfs) package=${!1} && install_once "$1" from_conda <(echo "$package") ;;
+  opensearch) install_once opensearch fill_opensearch <(echo "$opensearch") ;;
+  hdfs) install_once hdfs fill_hdfs "$here"/hdfs/{pom.xml,SingleNode.java} ;;
+  *) echo "usage: install.sh mysql|seaweedfs|opensearch|hdfs" >&2 && exit 1 ;;
+esac
+echo "$installed"
