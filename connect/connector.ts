@@ -1,17 +1,17 @@
-// core: what a source or sink is made of. A connector is the default export of a module:
+// core: the API for writing sources and sinks. A connector is the default export of a module:
 //
 //     export default source({ options: { url: text("The events") }, async *read({ options }) { ... } });
 import type { Schema } from "./data/schema.ts";
 import type { OptionsOf, OptionTable } from "./options.ts";
 import type { SinkRecord } from "./record.ts";
 
-/** A part of a source with an offset of its own, such as a table or a file. In JSON. */
+/** Identifies something with an offset of its own, such as a table or a file. Stored as JSON. */
 export type SourcePartition = Readonly<Record<string, unknown>>;
 
-/** How far a source has been read, in JSON. */
+/** The position in a source partition. Stored as JSON. */
 export type SourceOffset = Readonly<Record<string, unknown>>;
 
-/** A record that a source yields. Without `key` and `value` it only says how far the source was read. */
+/** A record that a source yields. Without `key` and `value`, it only advances the offset. */
 export interface SourceRecord<Offset = SourceOffset> {
   /** @default the connector's setting `topic` */
   readonly topic?: string;
@@ -24,7 +24,10 @@ export interface SourceRecord<Offset = SourceOffset> {
   readonly headers?: Readonly<Record<string, unknown>>;
   /** A Date, or milliseconds since 1970. */
   readonly timestamp?: number | Date | null;
-  /** Where to go on after this record. Without it, the record is read again after a restart. */
+  /**
+   * Where to resume after this record. A record without one is covered by the next offset. Do not change
+   * nested objects of an offset after yielding it.
+   */
   readonly offset?: Offset;
 }
 
@@ -47,33 +50,40 @@ export interface ConnectorContext<Options = unknown> {
 }
 
 export interface SourceContext<Options = unknown, Offset = SourceOffset> extends ConnectorContext<Options> {
-  /** Where to go on: the last offset that was stored, or `start`. */
+  /** Where to resume: the last offset that was yielded or stored, or else `start`. */
   readonly offset: Offset;
   readonly partition: SourcePartition;
-  /** Calls `listener` when an offset is stored. The other side may forget what came before it. */
-  readonly onStored: (listener: (offset: Offset) => void) => void;
+  /**
+   * Sets the function that is called when an offset has been stored, so that the source system can discard
+   * what came before it. On a graceful stop it is called and awaited before `signal` is aborted.
+   */
+  readonly onStored: (listener: (offset: Offset) => unknown) => void;
+  /**
+   * Reports input that can never become a record, such as a line that is not JSON. Throws unless
+   * `errors.tolerance` is `all`. Yield an offset afterwards to move past it.
+   */
+  readonly reject: (reason: string) => void;
 }
 
-/** Problems by the name of the option that is at fault. */
+/** Error messages by option name. */
 export type Problems = Readonly<Record<string, string>>;
 
 export interface SourceDefinition<T extends OptionTable, Offset> {
-  /** What `connector.class` says; by default the name of the module's export. */
+  /** The name to use in `connector.class`. Defaults to the name of the module's export. */
   readonly name?: string;
   readonly help?: string;
   readonly version?: string;
   readonly options?: T;
-  /** Where a new connector begins. */
+  /** The offset of a new connector. Declare it, even as `{}`, if the source yields offsets. */
   readonly start?: Offset;
-  /** Looks at the outside before the connector starts: a server, a table, a file. */
+  /** Validates the options against the external system, such as a server, a table or a file. */
   readonly check?: (context: {
     readonly options: OptionsOf<T>;
     readonly signal: AbortSignal;
   }) => Problems | Promise<Problems>;
   /**
-   * Parts that are read independently. They are spread over up to `tasks.max` tasks, and asked for again
-   * every minute.
-   * @default one part, which is read by one task
+   * Lists the source partitions, which are read concurrently by up to `tasks.max` tasks. Called every minute.
+   * @default a single partition
    */
   readonly partitions?: (context: {
     readonly options: OptionsOf<T>;
@@ -81,12 +91,12 @@ export interface SourceDefinition<T extends OptionTable, Offset> {
   }) => readonly SourcePartition[] | Promise<readonly SourcePartition[]>;
   /**
    * Yields records, or lists of them. When it ends, it is called again after `poll.interval.ms`, with the
-   * last offset that it gave. It need not end.
+   * last offset that it yielded. It may also run forever.
    */
   readonly read: (
     context: SourceContext<OptionsOf<T>, Offset>,
   ) => AsyncIterable<SourceRecord<Offset> | readonly SourceRecord<Offset>[]>;
-  /** For `ottla connect preview`, if `read` leaves something behind on the other side. */
+  /** Replaces `read` in `ottla connect preview`. Define it if `read` has side effects. */
   readonly sample?: (
     context: SourceContext<OptionsOf<T>, Offset>,
   ) => AsyncIterable<SourceRecord<Offset> | readonly SourceRecord<Offset>[]>;
@@ -94,31 +104,48 @@ export interface SourceDefinition<T extends OptionTable, Offset> {
 
 export interface SinkContext<Options = unknown> extends ConnectorContext<Options> {
   /**
-   * The record does not fit, and the others go on: it becomes a dead letter. Throws if `errors.tolerance` is
-   * not `all`.
+   * Reports a record that can never be stored. It is skipped, and goes to the dead-letter topic if there is
+   * one. Rejects unless `errors.tolerance` is `all`.
    */
   readonly reject: (record: SinkRecord, reason: string) => Promise<void>;
-  /** Name of the connector, and number of the task. */
+  /** The name of the connector. */
   readonly connector: string;
   readonly task: number;
-  /** Stored with the committed offset of a partition: what the sink noted there, or an empty text. */
+  /** Returns the `note` that was last committed for a partition, or an empty string. */
   readonly noteOf: (topic: string, partition: number) => string;
+  /**
+   * Commits `safe` and `note` of all partitions now. Call it from `write` or `tick`. It also resolves if the
+   * commit fails transiently or is fenced, so check `noteOf` afterwards.
+   */
+  readonly commit: () => Promise<void>;
 }
 
-/** A sink that keeps a connection, or collects records. */
+/**
+ * A sink that keeps a connection or buffers records. Its asynchronous methods are called one at a time.
+ * `write`, `tick` and `startOf` are retried after a transient error.
+ */
 export interface SinkWriter {
-  /** Resolves when the records are stored, unless there is `safe`. A retriable error repeats the call. */
+  /** Resolves when the records are stored. A sink with `safe` may buffer them instead. */
   write(records: readonly SinkRecord[]): void | Promise<void>;
-  /** For sinks that collect: the offset before which everything of the partition is stored; null: nothing. */
+  /**
+   * Returns the offset below which all records of the partition are stored, or null to commit nothing. It is
+   * also called after a failed `write`. An offset beyond the records passed to `write`, such as Infinity,
+   * stands for the end of the last successful call.
+   */
   safe?(topic: string, partition: number): number | null;
-  /** Kept with the committed offset, and given back by `noteOf` to whoever continues. */
+  /** Returns a string to commit with the offset. The partition's next owner reads it with `noteOf`. */
   note?(topic: string, partition: number): string;
-  /** Called about every second, also when no records arrive. */
+  /** Called after each `write`, and about once a second when no records arrive. */
   tick?(): void | Promise<void>;
-  /** For targets that store offsets themselves: where to begin. Null: at the committed offset. */
+  /** For destinations that store offsets themselves: where to resume. Null means the committed offset. */
   startOf?(topic: string, partition: number): number | null | Promise<number | null>;
-  /** The partition is another task's from now on. Records that are not stored yet can be forgotten. */
+  /** The partition has been revoked. Discard its buffered records: the next owner reads them again. */
   release?(topic: string, partition: number): void | Promise<void>;
+  /**
+   * Called as soon as the task begins to stop, even during `write`. A `write` that may take seconds should
+   * then throw at the next point where `safe` covers everything it has stored.
+   */
+  stop?(): void;
   [Symbol.asyncDispose]?(): PromiseLike<void>;
 }
 
@@ -136,9 +163,9 @@ export interface SinkDefinition<T extends OptionTable> {
     records: readonly SinkRecord[],
     context: SinkContext<OptionsOf<T>>,
   ) => void | Promise<void>;
-  /** In place of `write`, for sinks that keep something open. */
+  /** Replaces `write` for sinks that keep a connection or buffer records. */
   readonly open?: (context: SinkContext<OptionsOf<T>>) => SinkWriter | Promise<SinkWriter>;
-  /** For `ottla connect preview`: what `write` would do, without doing it. */
+  /** Describes what `write` would do, for `ottla connect preview`. */
   readonly explain?: (
     records: readonly SinkRecord[],
     context: { readonly options: OptionsOf<T> },
@@ -162,7 +189,7 @@ export interface Sink {
 export type Connector = Source | Sink;
 
 /**
- * Defines a source: it reads something outside, and its records go to topics.
+ * Defines a source, which reads from an external system and writes to topics.
  *
  * @example
  * export default source({
@@ -181,11 +208,11 @@ export function source<const T extends OptionTable = Record<never, never>, Offse
 }
 
 /**
- * Defines a sink: it gets the records of topics, and stores them outside.
+ * Defines a sink, which stores the records of topics in an external system.
  *
  * @example
  * export default sink({
- *   options: { url: text("Who gets the records") },
+ *   options: { url: text("The URL to post records to") },
  *   async write(records, { options, signal }) {
  *     const answer = await fetch(options.url, { method: "POST", body: JSON.stringify(records), signal });
  *     if (!answer.ok) throw retriable(`${options.url} answered ${answer.status}`);

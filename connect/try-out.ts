@@ -113,6 +113,7 @@ async function trySource(
       partition: first,
       signal,
       onStored: () => {},
+      reject: (reason: string) => common.warn(reason),
     } as never)) {
       for (const record of (Array.isArray(item) ? item : [item]) as SourceRecord[]) {
         if (records.length >= max) break;
@@ -134,12 +135,18 @@ async function trySink(
 ): Promise<Omit<TryOutResult, "warnings">> {
   const stopping = new AbortController();
   const rejected: { record: SinkRecord; reason: string }[] = [];
+  const notes = new Map<string, string>();
   const context = {
     ...common,
     signal: stopping.signal,
     connector: "tried-out",
     task: 0,
-    noteOf: () => "",
+    noteOf: (topic: string, partition: number) => notes.get(`${topic}-${partition}`) ?? "",
+    commit: async () => {
+      for (const { origin } of records.map(completed)) {
+        notes.set(`${origin.topic}-${origin.partition}`, writer.note?.(origin.topic, origin.partition) ?? "");
+      }
+    },
     reject: async (record: SinkRecord, reason: string) => void rejected.push({ record, reason }),
   } as never;
   const writer: SinkWriter = (await definition.open?.(context)) ?? {

@@ -1,11 +1,13 @@
 // shell: shows what a connector would do with real records, step by step. It writes nothing, and moves no
 // offset.
+
 import type { ClientEnv } from "../../base/ports/env.ts";
 import { AdminClient } from "../../client/admin/admin.ts";
 import { ConsumerClient } from "../../client/consumer/consumer.ts";
 import { type ConnectorSettings, needConnectorSettings } from "../config/connector-settings.ts";
 import { type RecordSteps, readRecordSteps } from "../config/record-steps.ts";
 import type { Sink, Source, SourceRecord } from "../connector.ts";
+import { DataError } from "../errors.ts";
 import type { Config } from "../options.ts";
 import type { ConnectRecord, SinkRecord } from "../record.ts";
 import { type ReadBytes, RecordPath } from "../task/record-path.ts";
@@ -70,6 +72,9 @@ async function previewSource(
     signal: stopping.signal,
     log: () => {},
     onStored: () => {},
+    reject: (reason: string) => {
+      if (!settings.toleratesErrors) throw new DataError(reason);
+    },
     warn: () => {},
     stalled: () => {},
     checkPath: () => {},

@@ -149,6 +149,7 @@ export class SinkTask implements RunningTask {
         } as const;
         await this.#failed(new StageError(details), record.origin);
       },
+      commit: () => this.#commitAll().catch((error) => this.#noteCommitFailure(error)),
       noteOf: (topic, partition) => this.#partitions.get(topicPartitionKey({ topic, partition }))?.note ?? "",
     };
   }

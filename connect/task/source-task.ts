@@ -8,7 +8,7 @@ import { ProducerClient } from "../../client/producer/producer.ts";
 import type { ProducerOptions } from "../../client/producer/producer-options.ts";
 import { WakeSignal } from "../../client/wake-signal.ts";
 import type { ConnectorContext, Source, SourceOffset, SourcePartition, SourceRecord } from "../connector.ts";
-import { fullMessage, isPassing } from "../errors.ts";
+import { DataError, fullMessage, isPassing } from "../errors.ts";
 import { canonicalText } from "../state/offset-table.ts";
 import { clientOptions } from "./client-options.ts";
 import { connectorContext } from "./connector-context.ts";
@@ -223,6 +223,10 @@ class SourcePart {
       offset: this.#offset ?? definition.start ?? {},
       partition,
       onStored: this.#parts.onStored,
+      reject: (reason: string) => {
+        if (!task.settings.toleratesErrors) throw new DataError(reason);
+        task.metrics.skipped++;
+      },
     };
     const startMs = task.env.clock.monotonicMs();
     for await (const item of definition.read(context)) {

@@ -9,6 +9,7 @@ export type Stage =
   | "VALUE_CONVERTER"
   | "HEADER_CONVERTER"
   | "TRANSFORMATION"
+  | "TASK_POLL"
   | "TASK_PUT"
   | "KAFKA_PRODUCE";
 
@@ -25,6 +26,7 @@ const stageTexts: Readonly<Record<Stage, string>> = {
   VALUE_CONVERTER: "its value does not fit the converter",
   HEADER_CONVERTER: "a header does not fit the converter",
   TRANSFORMATION: "a transform failed",
+  TASK_POLL: "the connector could not read a record",
   TASK_PUT: "the connector refused it",
   KAFKA_PRODUCE: "it could not be written",
 };
@@ -33,6 +35,8 @@ export interface StageDetails {
   readonly stage: Stage;
   /** Of the converter, transform or connector. */
   readonly className: string;
+  /** The name that the configuration gives to the transform. */
+  readonly alias?: string;
   readonly cause: unknown;
   /** Null: a record of a source. */
   readonly place: RecordPosition | null;
@@ -74,7 +78,8 @@ export class StageError extends Error {
   constructor(details: StageDetails) {
     const { place, stage, className, cause, content } = details;
     const where = place === null ? "" : `${place.topic}-${place.partition} at offset ${place.offset}: `;
-    const short = className.slice(className.lastIndexOf(".") + 1);
+    const simple = className.slice(className.lastIndexOf(".") + 1);
+    const short = details.alias === undefined ? simple : `${simple} ${details.alias}`;
     const what = `${where}${stageTexts[stage]} (${stage}, ${short}): ${fullMessage(cause)}`;
     super(`${what}. It begins with ${excerptOf(content)}. ${adviceFor(details)}`, { cause });
     this.details = details;

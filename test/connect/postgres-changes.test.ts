@@ -29,6 +29,7 @@ async function read(
     log: () => {},
     warn: () => {},
     stalled: () => {},
+    reject: (reason: string) => expect.unreachable(reason),
     checkPath: () => {},
     onStored: (listener: typeof stored) => {
       stored = listener;

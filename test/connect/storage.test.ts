@@ -229,6 +229,7 @@ describe("HTTP", () => {
       connector: "c",
       task: 0,
       noteOf: () => "",
+      commit: async () => {},
     });
     const given = records.map((record, offset) => ({ ...record, id: `t-0-${offset}` })) as never;
     await expect(async () => await writer.write(given)).rejects.toThrow("503");
