@@ -1,0 +1,65 @@
+// test: properties and connector files.
+import { expect, test } from "vitest";
+import { configFileText, parseProperties, readConnectorFile } from "./properties.ts";
+
+test("properties have Java's separators, comments, continuations and escapes", () => {
+  const lines = [
+    "# a \\",
+    "! b",
+    "a = 1",
+    "b:2",
+    "c 3",
+    "d\\ e==4",
+    "f=5,\\",
+    "   #6",
+    "g=\\u00fc\\t\\x",
+    "h",
+  ];
+  expect(parseProperties(lines.join("\r\n"))).toEqual({
+    a: "1",
+    b: "2",
+    c: "3",
+    "d e": "=4",
+    f: "5,#6",
+    g: "ü\tx",
+    h: "",
+  });
+});
+
+test("spaces after a value are dropped unless they are escaped, and a no-break space is text", () => {
+  expect(parseProperties("topic=orders \t\nprefix=a\\  \npath=c:\\\\ \nk\u00a0=\u00a0v")).toEqual({
+    topic: "orders",
+    prefix: "a ",
+    path: "c:\\",
+    "k\u00a0": "\u00a0v",
+  });
+});
+
+test("a malformed Unicode escape is refused with its line", () => {
+  expect(() => parseProperties("a=1\nfile=C:\\users\\a.txt")).toThrow("line 2: \\u must be followed");
+});
+
+test.each([
+  ["UTF-8", Buffer.from("site=Zürich")],
+  ["UTF-8 with a byte order mark", Buffer.from("\uFEFFsite=Zürich")],
+  ["UTF-16", Buffer.from("\uFEFFsite=Zürich", "utf16le")],
+  ["ISO 8859-1", Buffer.from("site=Zürich", "latin1")],
+])("properties may be %s", (_name, bytes) => {
+  expect(parseProperties(configFileText(bytes))).toEqual({ site: "Zürich" });
+});
+
+test("JSON that is not UTF-8 is refused", () => {
+  expect(() => configFileText(Buffer.from('{\n"a":"ü"}', "latin1"))).toThrow("line 2: it is not UTF-8");
+});
+
+test.each([
+  '{"name":"c","config":{"seed":1234567890123456789},"initial_state":"PAUSED"}',
+  '{"name":"c","seed":1234567890123456789,"initial_state":"PAUSED"}',
+  "name=c\nseed=1234567890123456789\ninitial_state=paused",
+])("a connector file keeps its initial state and long numbers: %s", (text) => {
+  expect(readConnectorFile(text, "c")).toEqual({
+    name: "c",
+    config: { name: "c", seed: "1234567890123456789" },
+    initialState: "PAUSED",
+  });
+});
