@@ -23,6 +23,21 @@ export {
   sink,
   source,
 } from "./connector.ts";
+export type { ContractChange, ContractChanges } from "./contract/change-model.ts";
+export {
+  type ContractRecord,
+  checkSink,
+  checkSource,
+  type SinkContractOptions,
+  type SourceContractOptions,
+} from "./contract/checks.ts";
+export {
+  ContractError,
+  type ContractFault,
+  type ContractOptions,
+  type ContractReport,
+} from "./contract/contract-run.ts";
+export { Relay } from "./contract/relay.ts";
 export { Decimal, type Schema, type SchemaType } from "./data/schema.ts";
 export { ConfigError, DataError, RetriableError, retriable } from "./errors.ts";
 export {

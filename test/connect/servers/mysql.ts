@@ -43,8 +43,15 @@ const accounts = [
 
 async function open(port: number, database: string | undefined, user: Role): Promise<Session> {
   const connection = await createConnection({
-    ...{ host: "127.0.0.1", port, user, password, ...(database === undefined ? {} : { database }) },
-    ...{ multipleStatements: true, dateStrings: true, supportBigNumbers: true, charset: "utf8mb4" },
+    host: "127.0.0.1",
+    port,
+    user,
+    password,
+    ...(database === undefined ? {} : { database }),
+    multipleStatements: true,
+    dateStrings: true,
+    supportBigNumbers: true,
+    charset: "utf8mb4",
     allowPublicKeyRetrieval: true,
   });
   connection.on("error", () => {});

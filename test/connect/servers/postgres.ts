@@ -78,7 +78,8 @@ export async function startPostgres(options: DatabaseServerOptions = {}): Promis
   let server = await start();
   await once(
     "postgres",
-    `CREATE ROLE reader LOGIN REPLICATION PASSWORD '${password}'; CREATE ROLE writer LOGIN PASSWORD '${password}'`,
+    `CREATE ROLE reader LOGIN REPLICATION PASSWORD '${password}';
+     CREATE ROLE writer LOGIN PASSWORD '${password}'`,
   );
   return {
     port,

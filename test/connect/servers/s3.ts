@@ -51,7 +51,9 @@ export async function startS3(): Promise<S3Server> {
   const server = new ServerProcess(join(seaweedfs.folder, "bin/weed"), args, { cwd: folder });
   const url = `http://127.0.0.1:${port}`;
   const client = new S3Client({
-    ...{ endpoint: url, region: "us-east-1", forcePathStyle: true },
+    endpoint: url,
+    region: "us-east-1",
+    forcePathStyle: true,
     credentials: { accessKeyId: "admin", secretAccessKey: secretOf("admin") },
   });
   let buckets = 0;
