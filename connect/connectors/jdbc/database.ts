@@ -26,6 +26,8 @@ export interface Database extends AsyncDisposable {
   readonly dialect: Dialect;
   /** Placeholders are $1, $2, ... in all dialects. */
   query(sql: string, values?: readonly unknown[]): Promise<DatabaseRow[]>;
+  /** Runs a write statement, and returns how many rows it matched. */
+  execute(sql: string, values?: readonly unknown[]): Promise<{ readonly rows: number }>;
   /** Some rows at a time, so that memory does not grow with the result. */
   stream(sql: string, values?: readonly unknown[]): AsyncIterable<readonly DatabaseRow[]>;
   /** Rolls back if `work` throws. */
@@ -45,7 +47,7 @@ export interface Database extends AsyncDisposable {
   timeColumn(column: string): string;
   timeValue(micros: Micros): unknown;
   /** The database cannot be reached, or is busy: the same call can succeed later. */
-  isPassing(error: unknown): boolean;
+  isTransient(error: unknown): boolean;
   /** The values of a row are at fault. */
   isRowFault(error: unknown): boolean;
 }

@@ -1,6 +1,9 @@
 // adapter: MySQL and MariaDB, by the package mysql2.
+import { once } from "node:events";
+import { readFile } from "node:fs/promises";
+import { Socket } from "node:net";
 import { setTimeout as wait } from "node:timers/promises";
-import type { Connection } from "mysql2/promise";
+import type { Connection, ConnectionOptions } from "mysql2/promise";
 import {
   Decimal,
   dateSchema,
@@ -10,10 +13,12 @@ import {
   timeSchema,
   timestampSchema,
 } from "../../data/schema.ts";
+import { RetriableError } from "../../errors.ts";
 import { optionalPackage } from "../optional-package.ts";
-import type { Column, Credentials, Database, DatabaseRow, Micros, TableName } from "./database.ts";
-import type { DatabaseAddress } from "./jdbc-url.ts";
-import { quoteName, withQuestionMarks } from "./sql.ts";
+import type { Column, Database, DatabaseRow, Micros, TableName } from "./database.ts";
+import type { MysqlAddress } from "./jdbc-url.ts";
+import { bindValues, mysqlLiteral, quoteName } from "./sql.ts";
+import { tlsOptions } from "./tls-options.ts";
 
 const rowsAtOnce = 1_000;
 /** The server refreshes its list of transactions only if nobody has read it for 100 ms. */
@@ -67,58 +72,118 @@ function typeCast(field: Field, next: () => unknown): unknown {
   return text === null ? null : readValue(text, field.type);
 }
 
+/** Whether the server's greeting has the CLIENT_SSL capability. The greeting stays in the socket. */
+async function offersTls(socket: Socket): Promise<boolean> {
+  await once(socket, "readable");
+  const greeting: Buffer | null = socket.read();
+  if (greeting === null) throw new RetriableError("the server closed the connection");
+  socket.unshift(greeting);
+  // The version string is followed by a connection id, 8 bytes of the scramble and a filler.
+  const at = greeting.indexOf(0, 5) + 14;
+  const isComplete = greeting[4] === 10 && at > 13 && at + 2 <= greeting.length;
+  return !isComplete || (greeting.readUInt16LE(at) & 0x800) !== 0;
+}
+
+const transientCodes = new Set([
+  "PROTOCOL_CONNECTION_LOST",
+  "ER_LOCK_DEADLOCK",
+  "ER_LOCK_WAIT_TIMEOUT",
+  "ER_CON_COUNT_ERROR",
+  "ER_TOO_MANY_USER_CONNECTIONS",
+  "ER_USER_LIMIT_REACHED",
+  "ER_SERVER_SHUTDOWN",
+  "ER_QUERY_INTERRUPTED",
+  "ER_CLIENT_INTERACTION_TIMEOUT",
+]);
+
+export function isTransientInMysql(error: unknown): boolean {
+  const { code = "", message = "" } = error as { code?: string; message?: string };
+  return transientCodes.has(code) || /closed state|Connection lost|Connection was killed/.test(message);
+}
+
+async function logIn(socket: Socket, address: MysqlAddress): Promise<Connection> {
+  const { createConnection } = await optionalPackage("mysql2", () => import("mysql2/promise"));
+  const { host, port, database, user, password, tls, publicKeyFile } = address;
+  const serverPublicKey = publicKeyFile === null ? null : await readFile(publicKeyFile, "utf8");
+  const ssl = tls.mode === "disable" ? null : await tlsOptions(tls);
+  socket.connect({ host, port }).setNoDelay().setKeepAlive(true, 30_000);
+  // An abandoned handshake counts towards max_connect_errors, so PREFERRED must not try TLS in vain.
+  const usesTls = (await offersTls(socket)) || tls.mode !== "prefer";
+  // mysql2 does not pass an IP address on to Node, which would then accept a certificate for localhost.
+  Object.assign(socket, { _host: host });
+  return await createConnection({
+    stream: socket,
+    host,
+    port,
+    database,
+    ...(user === null ? {} : { user }),
+    ...(password === null ? {} : { password }),
+    ...(ssl !== null && usesTls ? { ssl: { ...ssl, verifyIdentity: tls.mode === "verify-full" } } : {}),
+    ...(serverPublicKey === null ? {} : { serverPublicKey }),
+    allowPublicKeyRetrieval: address.retrievesPublicKey,
+    connectTimeout: address.connectTimeoutMs,
+    charset: "utf8mb4",
+    flags: ["-LOCAL_FILES"],
+    dateStrings: true,
+    jsonStrings: true,
+    supportBigNumbers: true,
+    bigNumberStrings: true,
+    typeCast,
+  } as ConnectionOptions);
+}
+
 export class MysqlDatabase implements Database {
   readonly dialect = "mysql";
+  readonly isTransient = isTransientInMysql;
   readonly #connection: Connection;
+  readonly #socket: Socket;
   readonly #name: string;
 
-  private constructor(connection: Connection, name: string) {
+  private constructor(connection: Connection, socket: Socket, name: string) {
     this.#connection = connection;
+    this.#socket = socket;
     this.#name = name;
   }
 
-  static async open(address: DatabaseAddress, { user, password }: Credentials): Promise<MysqlDatabase> {
-    const { createConnection } = await optionalPackage("mysql2", () => import("mysql2/promise"));
-    const { host, port, database, parameters } = address;
-    const needsTls =
-      parameters.useSSL === "true" ||
-      ["REQUIRED", "VERIFY_CA", "VERIFY_IDENTITY"].includes(parameters.sslMode ?? "");
-    const connection = await createConnection({
-      host,
-      port,
-      database,
-      ...(user === null ? {} : { user }),
-      ...(password === null ? {} : { password }),
-      ...(needsTls ? { ssl: { rejectUnauthorized: parameters.sslMode === "VERIFY_IDENTITY" } } : {}),
-      connectTimeout: 10_000,
-      timezone: "Z",
-      dateStrings: true,
-      supportBigNumbers: true,
-      bigNumberStrings: true,
-      typeCast: typeCast as never,
-    });
-    // Without a listener, a server that goes away would end the process. The next call reports it.
-    connection.on("error", () => {});
-    await connection.query("SET time_zone = '+00:00'");
-    return new MysqlDatabase(connection, database);
+  static async open(address: MysqlAddress): Promise<MysqlDatabase> {
+    const socket = new Socket().on("error", () => {});
+    const timeout = Object.assign(new Error("the connection timed out"), { code: "ETIMEDOUT" });
+    const timer = setTimeout(() => socket.destroy(timeout), address.connectTimeoutMs);
+    try {
+      const connection = await logIn(socket, address);
+      // Without a listener, a lost connection would end the process. The next call reports it.
+      connection.on("error", () => {});
+      await connection.query("SET NAMES utf8mb4, time_zone = '+00:00', autocommit = 1");
+      return new MysqlDatabase(connection, socket, address.database);
+    } catch (error) {
+      socket.destroy();
+      if ((error as { code?: string }).code !== "PUBLIC_KEY_RETRIEVAL_NOT_ALLOWED") throw error;
+      throw new Error(
+        "the user's login (caching_sha2_password) needs TLS or the server's RSA key. Add sslMode=REQUIRED, " +
+          "serverRsaPublicKeyFile=FILE or allowPublicKeyRetrieval=true to connection.url.",
+      );
+    } finally {
+      clearTimeout(timer);
+    }
   }
 
   async query(sql: string, values: readonly unknown[] = []): Promise<DatabaseRow[]> {
-    const statement = withQuestionMarks(sql, values);
-    const [rows] = await this.#connection.query(statement.sql, statement.values as unknown[]);
+    const [rows] = await this.#connection.query(bindValues(sql, values, mysqlLiteral));
     return Array.isArray(rows) ? (rows as DatabaseRow[]) : [];
   }
 
+  async execute(sql: string, values: readonly unknown[] = []): Promise<{ readonly rows: number }> {
+    const [result] = await this.#connection.query(bindValues(sql, values, mysqlLiteral));
+    return { rows: "affectedRows" in result ? Number(result.affectedRows) : 0 };
+  }
+
   async *stream(sql: string, values: readonly unknown[] = []): AsyncGenerator<readonly DatabaseRow[]> {
-    const statement = withQuestionMarks(sql, values);
     // The promise interface has no streams; the connection below it does.
     const { connection } = this.#connection as unknown as {
-      connection: {
-        query(sql: string, values: unknown[]): { stream(options: object): AsyncIterable<DatabaseRow> };
-      };
+      connection: { query(sql: string): { stream(options: object): AsyncIterable<DatabaseRow> } };
     };
     const rows = connection
-      .query(statement.sql, statement.values as unknown[])
+      .query(bindValues(sql, values, mysqlLiteral))
       .stream({ highWaterMark: rowsAtOnce });
     let some: DatabaseRow[] = [];
     for await (const row of rows) {
@@ -217,23 +282,12 @@ export class MysqlDatabase implements Database {
     return `${seconds}.${String(micros % 1_000_000n).padStart(6, "0")}`;
   }
 
-  isPassing(error: unknown): boolean {
-    const { code = "", message = "" } = error as { code?: string; message?: string };
-    const passing = [
-      "PROTOCOL_CONNECTION_LOST",
-      "ER_LOCK_DEADLOCK",
-      "ER_LOCK_WAIT_TIMEOUT",
-      "ER_CON_COUNT_ERROR",
-      "ER_SERVER_SHUTDOWN",
-    ];
-    return passing.includes(code) || /closed state|Connection lost/.test(message);
-  }
-
   isRowFault(error: unknown): boolean {
     return /^(22|23)|^HY000$/.test((error as { sqlState?: string }).sqlState ?? "");
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
     await Promise.race([this.#connection.end().catch(() => {}), wait(1_000, undefined, { ref: false })]);
+    this.#socket.destroy();
   }
 }

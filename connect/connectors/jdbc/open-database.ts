@@ -1,32 +1,98 @@
-// adapter: opens the database that a configuration names.
-import { fullMessage, isPassing, RetriableError } from "../../errors.ts";
+// adapter: the connection options of the JDBC connectors, and opening the database that they name.
+import { ConfigError, fullMessage, isPassing, RetriableError } from "../../errors.ts";
+import { ignored, type Option, secret, text, unsupported } from "../../options.ts";
 import type { Credentials, Database } from "./database.ts";
-import { parseJdbcUrl } from "./jdbc-url.ts";
-import { MysqlDatabase } from "./mysql-database.ts";
-import { PostgresDatabase } from "./postgres-database.ts";
-import { SqliteDatabase } from "./sqlite-database.ts";
+import { filesOf, parseJdbcUrl, placeOf } from "./jdbc-url.ts";
+import { isTransientInMysql, MysqlDatabase } from "./mysql-database.ts";
+import { isTransientInPostgres, PostgresDatabase } from "./postgres-database.ts";
+import { isTransientInSqlite, SqliteDatabase } from "./sqlite-database.ts";
 
-/** Throws RetriableError if the server does not answer, and ConfigError. */
-export async function openDatabase(url: string, credentials: Credentials): Promise<Database> {
+const high = { importance: "HIGH" } as const;
+
+const urlOption: Option<string> = {
+  ...text("JDBC URL of the database, such as jdbc:postgresql://localhost:5432/shop."),
+  pathsOf(url: string) {
+    try {
+      return filesOf(parseJdbcUrl(url));
+    } catch {
+      // An invalid URL opens no file, and the connector's check reports it.
+      return [];
+    }
+  },
+};
+
+export const connectionOptions = {
+  "connection.url": urlOption,
+  "connection.user": text("Database user. Overrides a user in the URL.", null, high),
+  "connection.password": secret("The user's password. Overrides a password in the URL.", null, high),
+  "connection.attempts": ignored("Connecting is retried until it succeeds."),
+  "connection.backoff.ms": ignored("The delay between attempts grows to at most 30 seconds."),
+  "dialect.name": ignored(
+    "The dialect follows from connection.url.",
+    "",
+    "PostgreSqlDatabaseDialect",
+    "MySqlDatabaseDialect",
+    "SqliteDatabaseDialect",
+  ),
+  "jdbc.credentials.provider.*": unsupported(
+    "Java classes cannot be loaded. Use a config provider for connection.password.",
+    "io.confluent.connect.jdbc.util.DefaultJdbcCredentialsProvider",
+  ),
+};
+
+export interface ConnectionOptions {
+  readonly "connection.url": string;
+  readonly "connection.user": string | null;
+  readonly "connection.password": string | null;
+}
+
+export interface OpenOptions {
+  /** Receives a warning for each parameter of the URL that has no effect. */
+  readonly warn?: ((message: string) => void) | undefined;
+  /** Whether to create a missing SQLite file. @default true */
+  readonly mayCreate?: boolean;
+  /** PostgreSQL's `application_name`, unless the URL sets one. */
+  readonly applicationName?: string;
+}
+
+/** Opens the database of a connector's configuration. Throws as `openDatabase` does. */
+export function openConfigured(options: ConnectionOptions, how: OpenOptions = {}): Promise<Database> {
+  const credentials = { user: options["connection.user"], password: options["connection.password"] };
+  return openDatabase(options["connection.url"], credentials, how);
+}
+
+/** Throws ConfigError for an invalid URL, and RetriableError if the server is unavailable. */
+export async function openDatabase(
+  url: string,
+  { user, password }: Credentials,
+  { warn, mayCreate = true, applicationName }: OpenOptions = {},
+): Promise<Database> {
   const address = parseJdbcUrl(url);
-  const { dialect, host, port, database } = address;
+  for (const warning of address.warnings) warn?.(warning);
   try {
-    if (dialect === "postgresql") return await PostgresDatabase.open(address, credentials);
-    if (dialect === "mysql") return await MysqlDatabase.open(address, credentials);
-    return await SqliteDatabase.open(address);
+    if (address.dialect === "sqlite") return await SqliteDatabase.open(address.file, mayCreate);
+    const login = { user: user || address.user, password: password || address.password };
+    if (address.dialect === "mysql") return await MysqlDatabase.open({ ...address, ...login });
+    const name = address.applicationName ?? applicationName ?? null;
+    return await PostgresDatabase.open({ ...address, ...login, applicationName: name });
   } catch (error) {
-    const place = dialect === "sqlite" ? database : `${dialect}://${host}:${port}/${database}`;
-    const { code = "" } = error as { code?: string };
-    const comesBack =
-      isPassing(error) || /^(08|53|57)/.test(code) || /timeout|terminated/i.test(fullMessage(error));
-    if (comesBack)
-      throw new RetriableError(`${place} does not answer: ${fullMessage(error)}`, { cause: error });
-    throw new Error(`cannot connect to ${place}: ${fullMessage(error)}`, { cause: error });
+    throw connectFailure(placeOf(address), error);
   }
 }
 
-/** Errors of a call, with those that pass marked as retriable. */
+/** The error to throw for a failed connection attempt: retriable if the server may come back. */
+export function connectFailure(place: string, error: unknown): Error {
+  if (error instanceof ConfigError) return error;
+  const tests = [isPassing, isTransientInPostgres, isTransientInMysql, isTransientInSqlite];
+  if (tests.some((isTransient) => isTransient(error))) {
+    return new RetriableError(`${place} is unavailable: ${fullMessage(error)}`, { cause: error });
+  }
+  return new Error(`cannot connect to ${place}: ${fullMessage(error)}`, { cause: error });
+}
+
+/** Wraps a transient error of the driver in a RetriableError, and returns any other as it is. */
 export function databaseError(database: Database, error: unknown): unknown {
-  if (!(error instanceof Error) || isPassing(error) || !database.isPassing(error)) return error;
+  if (!(error instanceof Error) || error instanceof RetriableError) return error;
+  if (!isPassing(error) && !database.isTransient(error)) return error;
   return new RetriableError(error.message, { cause: error });
 }

@@ -1,54 +1,129 @@
-// adapter: PostgreSQL, by the package pg.
+// adapter: connections to PostgreSQL, using the pg package.
+import { existsSync } from "node:fs";
+import { homedir } from "node:os";
+import { join } from "node:path";
 import { setTimeout as wait } from "node:timers/promises";
-import type { Client } from "pg";
+import type { Client, ClientConfig } from "pg";
 import { optionalPackage } from "../optional-package.ts";
 import { parsePostgres, postgresSchemaOf } from "../postgres-types.ts";
-import type { Column, Credentials, Database, DatabaseRow, Micros, TableName } from "./database.ts";
-import type { DatabaseAddress } from "./jdbc-url.ts";
+import type { Column, Database, DatabaseRow, Micros, TableName } from "./database.ts";
+import { defaultConnectTimeoutMs, type PostgresAddress, type ServerAddress } from "./jdbc-url.ts";
 import { quoteName, quoteTable } from "./sql.ts";
+import { tlsOptions } from "./tls-options.ts";
+import { type TlsMode, type TlsSettings, verifiesServer } from "./tls-settings.ts";
 
 const rowsAtOnce = 1_000;
 const lookMs = 50;
 
 const types = { getTypeParser: (oid: number) => (text: string) => parsePostgres(oid, text) };
 
+/** Whether each attempt uses TLS, for the modes that may fall back. */
+const attempts: Partial<Record<TlsMode, readonly boolean[]>> = {
+  disable: [false],
+  allow: [false, true],
+  prefer: [true, false],
+};
+
+/** Like libpq and pgJDBC, falls back to the root certificate in the home folder. */
+function withDefaultCa(tls: TlsSettings): TlsSettings {
+  if (tls.ca !== null || !verifiesServer(tls.mode)) return tls;
+  const ca = join(homedir(), ".postgresql", "root.crt");
+  return existsSync(ca) ? { ...tls, ca } : tls;
+}
+
+/** Connects as `tls` demands. Returns the client, and the configuration with which it succeeded. */
+export async function connectPostgres(
+  { host, port, database, user, password, tls }: ServerAddress,
+  extra: ClientConfig = {},
+): Promise<{ readonly client: Client; readonly config: ClientConfig }> {
+  const { default: pg } = await optionalPackage("pg", () => import("pg"));
+  let failure: unknown;
+  for (const usesTls of attempts[tls.mode] ?? [true]) {
+    const config: ClientConfig = {
+      connectionTimeoutMillis: defaultConnectTimeoutMs,
+      keepAlive: true,
+      keepAliveInitialDelayMillis: 30_000,
+      application_name: "ottla-connect",
+      ...extra,
+      host,
+      port,
+      database,
+      ...(user === null ? {} : { user }),
+      ...(password === null ? {} : { password }),
+      ssl: usesTls ? { host, ...(await tlsOptions(withDefaultCa(tls))) } : false,
+    };
+    // pg hides the private key in the object that it gets, which would spoil the returned configuration.
+    const client = new pg.Client({ ...config, ssl: usesTls && { ...(config.ssl as object) } });
+    // Without a listener, a lost connection would end the process. The next call reports it.
+    client.on("error", () => {});
+    try {
+      await client.connect();
+      return { client, config };
+    } catch (error) {
+      void client.end().catch(() => {});
+      const { code = "", message } = error as { code?: string; message: string };
+      if (/does not support SSL/.test(message)) failure ??= error;
+      // pg_hba.conf may admit the other kind of connection.
+      else if (code === "28000" || code.startsWith("ERR_SSL_")) failure = error;
+      else if (/password must be a string/.test(message)) throw new Error("the server requires a password");
+      else throw error;
+    }
+  }
+  throw failure;
+}
+
+/** SQLSTATE classes: connection, transaction rollback, resources, operator intervention, and lock timeouts. */
+export function isTransientInPostgres(error: unknown): boolean {
+  const { code = "", message = "" } = error as { code?: string; message?: string };
+  return (
+    /^(08|40|53|57|55P03)/.test(code) || /Connection terminated|not queryable|timeout expired/.test(message)
+  );
+}
+
+/** Fixes the text form of values, whatever the server's or the role's defaults are. */
+const sessionSettings = `SET TIME ZONE 'UTC'; SET datestyle = 'ISO'; SET intervalstyle = 'postgres';
+  SET extra_float_digits = 3; SET bytea_output = 'hex'; SET standard_conforming_strings = on`;
+
+/** As in pgJDBC, an unquoted name is folded to lower case, unless a schema has exactly that name. */
+const setSearchPath = `SELECT set_config('search_path', string_agg(
+    coalesce((SELECT quote_ident(nspname) FROM pg_namespace WHERE nspname = trim(name)), name),
+    ',' ORDER BY position), false)
+  FROM unnest(string_to_array($1, ',')) WITH ORDINALITY AS path (name, position)`;
+
 export class PostgresDatabase implements Database {
   readonly dialect = "postgresql";
+  readonly isTransient = isTransientInPostgres;
   readonly #client: Client;
 
   private constructor(client: Client) {
     this.#client = client;
   }
 
-  static async open(address: DatabaseAddress, { user, password }: Credentials): Promise<PostgresDatabase> {
-    const { default: pg } = await optionalPackage("pg", () => import("pg"));
-    const { host, port, database, parameters } = address;
-    const needsTls =
-      ["require", "verify-ca", "verify-full"].includes(parameters.sslmode ?? "") || parameters.ssl === "true";
-    const client = new pg.Client({
-      host,
-      port,
-      database,
-      ...(user === null ? {} : { user }),
-      ...(password === null ? {} : { password }),
-      ssl: needsTls ? { rejectUnauthorized: parameters.sslmode === "verify-full" } : false,
-      connectionTimeoutMillis: 10_000,
-      keepAlive: true,
-      application_name: "ottla-connect",
+  static async open(address: PostgresAddress): Promise<PostgresDatabase> {
+    const { connectTimeoutMs, applicationName, serverOptions, searchPath } = address;
+    const { client } = await connectPostgres(address, {
+      connectionTimeoutMillis: connectTimeoutMs,
+      ...(applicationName === null ? {} : { application_name: applicationName }),
+      ...(serverOptions === null ? {} : { options: serverOptions }),
       types: types as never,
     });
-    // Without a listener, a server that goes away would end the process. The next call reports it.
-    client.on("error", () => {});
-    await client.connect();
-    await client.query(
-      `SET TIME ZONE 'UTC'; SET datestyle = 'ISO'; SET extra_float_digits = 3${searchPath(parameters)}`,
-    );
-    return new PostgresDatabase(client);
+    const database = new PostgresDatabase(client);
+    try {
+      await client.query(sessionSettings);
+      if (searchPath !== null) await client.query(setSearchPath, [searchPath]);
+      return database;
+    } catch (error) {
+      await database[Symbol.asyncDispose]();
+      throw error;
+    }
   }
 
   async query(sql: string, values: readonly unknown[] = []): Promise<DatabaseRow[]> {
-    const result = await this.#client.query(sql, values as unknown[]);
-    return result.rows as DatabaseRow[];
+    return (await this.#client.query(sql, values as unknown[])).rows;
+  }
+
+  async execute(sql: string, values: readonly unknown[] = []): Promise<{ readonly rows: number }> {
+    return { rows: (await this.#client.query(sql, values as unknown[])).rowCount ?? 0 };
   }
 
   async *stream(sql: string, values: readonly unknown[] = []): AsyncGenerator<readonly DatabaseRow[]> {
@@ -69,7 +144,9 @@ export class PostgresDatabase implements Database {
     await this.query("BEGIN");
     try {
       const result = await work();
-      await this.query("COMMIT");
+      const { command } = await this.#client.query("COMMIT");
+      if (command !== "COMMIT")
+        throw new Error("the transaction was rolled back, because a statement failed");
       return result;
     } catch (error) {
       await this.query("ROLLBACK").catch(() => {});
@@ -161,26 +238,12 @@ export class PostgresDatabase implements Database {
     return `${seconds}.${String(((micros % 1_000_000n) + 1_000_000n) % 1_000_000n).padStart(6, "0")}`;
   }
 
-  isPassing(error: unknown): boolean {
-    const { code = "", message = "" } = error as { code?: string; message?: string };
-    // Connection, rollback, resources, operator:
-    // https://www.postgresql.org/docs/current/errcodes-appendix.html
-    return /^(08|40|53|57)/.test(code) || /Connection terminated|not queryable|timeout expired/.test(message);
-  }
-
   isRowFault(error: unknown): boolean {
     return /^(22|23)/.test((error as { code?: string }).code ?? "");
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
     await Promise.race([this.#client.end().catch(() => {}), wait(1_000, undefined, { ref: false })]);
+    this.#client.connection.stream.destroy();
   }
-}
-
-function searchPath({ currentSchema }: Readonly<Record<string, string>>): string {
-  if (currentSchema === undefined) return "";
-  return `; SET search_path = ${currentSchema
-    .split(",")
-    .map((name) => quoteName("postgresql", name))
-    .join(", ")}`;
 }

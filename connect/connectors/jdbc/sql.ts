@@ -1,5 +1,5 @@
 // core: names and statements in the three dialects.
-import { ConfigError } from "../../errors.ts";
+import { ConfigError, DataError } from "../../errors.ts";
 import type { TableName } from "./database.ts";
 import type { Dialect } from "./jdbc-url.ts";
 
@@ -96,12 +96,30 @@ export function deleteStatement(
   return { sql, values: rows.flat() };
 }
 
-/** $1 for drivers that know only question marks. Numbers may repeat and come in any order. */
-export function withQuestionMarks(sql: string, values: readonly unknown[]): WriteStatement {
-  const used: unknown[] = [];
-  const text = sql.replace(/\$(\d+)/g, (_all, number: string) => {
-    used.push(values[Number(number) - 1]);
-    return "?";
+/** A quoted name, a string literal, a word (which may contain `$`), or a placeholder. */
+const token = /"[^"]*"|`[^`]*`|'[^']*'|[\p{L}_][\p{L}\p{N}_$]*|\$(\d+)/gu;
+
+/** Replaces the placeholders `$1`, `$2`, ... for drivers that lack them. They may repeat, in any order. */
+export function bindValues(
+  sql: string,
+  values: readonly unknown[],
+  bind: (value: unknown) => string,
+): string {
+  if (values.length === 0) return sql;
+  return sql.replace(token, (text, digits: string | undefined) => {
+    if (digits === undefined) return text;
+    const index = Number(digits) - 1;
+    if (!(index in values)) throw new Error(`the statement has no value for ${text}`);
+    return bind(values[index]);
   });
-  return { sql: text, values: used };
+}
+
+/** A MySQL literal that means the same in every `sql_mode`, with or without NO_BACKSLASH_ESCAPES. */
+export function mysqlLiteral(value: unknown): string {
+  if (value === null || value === undefined) return "NULL";
+  if (typeof value === "bigint" || typeof value === "boolean" || Number.isFinite(value)) return String(value);
+  if (value instanceof Uint8Array) return `_binary X'${Buffer.from(value).toString("hex")}'`;
+  if (typeof value !== "string") throw new DataError(`MySQL has no literal for ${String(value)}`);
+  if (value.includes("\\")) return `_utf8mb4 X'${Buffer.from(value).toString("hex")}'`;
+  return `'${value.replaceAll("'", "''")}'`;
 }

@@ -1,9 +1,9 @@
 // adapter: SQLite, which Node has.
+import { existsSync } from "node:fs";
 import type { DatabaseSync, SQLInputValue } from "node:sqlite";
 import { exactNumber, type Schema } from "../../data/schema.ts";
 import type { Column, Database, DatabaseRow, Micros, TableName } from "./database.ts";
-import type { DatabaseAddress } from "./jdbc-url.ts";
-import { quoteName, withQuestionMarks } from "./sql.ts";
+import { bindValues, quoteName } from "./sql.ts";
 
 const rowsAtOnce = 1_000;
 const busyMs = 5_000;
@@ -34,30 +34,47 @@ const readRow = (row: object): DatabaseRow =>
     ]),
   );
 
+export function isTransientInSqlite(error: unknown): boolean {
+  const { code, errcode = 0 } = error as { code?: string; errcode?: number };
+  // SQLITE_BUSY and SQLITE_LOCKED. The upper bits hold the extended result code.
+  return code === "ERR_SQLITE_ERROR" && [5, 6].includes(errcode & 0xff);
+}
+
 export class SqliteDatabase implements Database {
   readonly dialect = "sqlite";
+  readonly isTransient = isTransientInSqlite;
   readonly #database: DatabaseSync;
 
   private constructor(database: DatabaseSync) {
     this.#database = database;
   }
 
-  static async open({ database }: DatabaseAddress): Promise<SqliteDatabase> {
+  static async open(file: string, mayCreate: boolean): Promise<SqliteDatabase> {
     const { DatabaseSync } = await import("node:sqlite");
-    const opened = new DatabaseSync(database, { timeout: busyMs });
-    return new SqliteDatabase(opened);
+    if (!mayCreate && file !== ":memory:" && !existsSync(file)) throw new Error("the file does not exist");
+    return new SqliteDatabase(new DatabaseSync(file, { timeout: busyMs }));
   }
 
   #prepare(sql: string, values: readonly unknown[]) {
-    const statement = withQuestionMarks(sql, values);
-    const prepared = this.#database.prepare(statement.sql);
+    const given: SQLInputValue[] = [];
+    const prepared = this.#database.prepare(
+      bindValues(sql, values, (value) => {
+        given.push(sqliteValue(value));
+        return "?";
+      }),
+    );
     prepared.setReadBigInts(true);
-    return { prepared, given: statement.values.map(sqliteValue) };
+    return { prepared, given };
   }
 
   async query(sql: string, values: readonly unknown[] = []): Promise<DatabaseRow[]> {
     const { prepared, given } = this.#prepare(sql, values);
     return prepared.all(...given).map((row) => readRow(row));
+  }
+
+  async execute(sql: string, values: readonly unknown[] = []): Promise<{ readonly rows: number }> {
+    const { prepared, given } = this.#prepare(sql, values);
+    return { rows: Number(prepared.run(...given).changes) };
   }
 
   async *stream(sql: string, values: readonly unknown[] = []): AsyncGenerator<readonly DatabaseRow[]> {
@@ -129,10 +146,6 @@ export class SqliteDatabase implements Database {
 
   timeValue(micros: Micros): bigint {
     return micros;
-  }
-
-  isPassing(error: unknown): boolean {
-    return /database is locked|busy/i.test((error as Error).message);
   }
 
   isRowFault(error: unknown): boolean {
