@@ -1,54 +1,53 @@
-// adapter: a worker of Connect: alone, or one of a group.
+// adapter: a Connect worker, standalone or in a group.
 import { connect } from "node:net";
 import { networkInterfaces } from "node:os";
 import type { ClientEnv } from "../base/ports/env.ts";
 import { realClientEnv } from "../base/real/client-env.ts";
 import type { ConnectorType } from "./config/connector-types.ts";
 import type { NewConnector } from "./config/properties.ts";
+import { readRecordSteps } from "./config/record-steps.ts";
 import { readWorkerSettings, type WorkerSettings } from "./config/worker-settings.ts";
 import type { Connector } from "./connector.ts";
-import { ConfigError } from "./errors.ts";
+import { ConfigError, fullMessage } from "./errors.ts";
 import { configTexts } from "./options.ts";
+import { resolveWorkerConfig } from "./real/config-providers.ts";
 import { ThreadHost } from "./real/thread-host.ts";
 import { loadWorkerFacts } from "./real/worker-facts.ts";
-import { ConnectorsApi } from "./rest/connectors-api.ts";
-import { OffsetsApi } from "./rest/offsets-api.ts";
-import { PluginsApi } from "./rest/plugins-api.ts";
-import { createApp, listen, type RestServer, type Routes, sendRequest } from "./rest/server.ts";
+import { routesOf } from "./rest/routes.ts";
+import { listen, type RestServer, sendRequest } from "./rest/server.ts";
 import { Herder } from "./runtime/herder.ts";
 import { HereHost } from "./runtime/here-host.ts";
 import { LogLines } from "./runtime/log-lines.ts";
 import type { WorkerFacts } from "./runtime/start-task.ts";
-import { describeTasks, observeWorker } from "./runtime/worker-metrics.ts";
+import { observeWorker } from "./runtime/worker-metrics.ts";
 
 const connectVersion = "0.1.0";
 const refusalMs = 300;
 const joinMs = 10_000;
 
-/** Options of a worker: Kafka's settings, as in worker.properties. */
 export interface ConnectWorkerOptions {
-  /** Such as `{ "bootstrap.servers": "127.0.0.1:9092", "group.id": "connect" }`. */
+  /** As in worker.properties, such as `{ "bootstrap.servers": "127.0.0.1:9092", "group.id": "connect" }`. */
   readonly settings?: Readonly<Record<string, string | number | boolean>>;
   /**
-   * Where tasks run: each in a thread, or all in this one, which starts faster and suits tests.
+   * Whether each task runs in its own thread, or all run in this one, which starts faster and suits tests.
    * @default "threads"
    */
   readonly tasks?: "threads" | "here";
-  /** Called when the worker cannot go on. */
+  /** Called when the worker cannot continue. */
   readonly onError?: (error: Error) => void;
   /**
-   * Connectors of this program by name, for `tasks: "here"`. A thread finds them only in modules: see the
-   * setting `connectors`.
+   * Connectors defined in this program, by name. They need `tasks: "here"`, because a thread can only load
+   * the modules in the setting `connectors`.
    */
   readonly connectors?: Readonly<Record<string, Connector>>;
   readonly env?: ClientEnv;
 }
 
-/** Whether nothing listens there, although the machine answers. */
+/** True if the connection is refused. */
 function isRefused(url: string): Promise<boolean> {
   const { hostname, port } = new URL(url);
   return new Promise((resolve) => {
-    const socket = connect({ host: hostname, port: Number(port) });
+    const socket = connect({ host: hostname.replace(/^\[|\]$/g, ""), port: Number(port) });
     const end = (result: boolean): void => {
       socket.destroy();
       resolve(result);
@@ -59,9 +58,11 @@ function isRefused(url: string): Promise<boolean> {
   });
 }
 
-/** An address that listens everywhere is reached by the machine's own. */
+const isWildcard = (host: string): boolean => ["0.0.0.0", "[::]", "::"].includes(host);
+
+/** For a listener on all interfaces, the machine's first external address. */
 function reachableHost(host: string): string {
-  if (host !== "0.0.0.0" && host !== "[::]" && host !== "::") return host;
+  if (!isWildcard(host)) return host;
   const outer = Object.values(networkInterfaces())
     .flat()
     .find((item) => item !== undefined && !item.internal && item.family === "IPv4");
@@ -71,33 +72,43 @@ function reachableHost(host: string): string {
 export class ConnectWorker implements AsyncDisposable {
   readonly #server: RestServer;
   readonly #herder: Herder;
-  /** For other workers, and for the REST API: `http://host:port`. */
+  /** The advertised address of the REST API, as `http://host:port`. */
   readonly url: string;
+  /** The address of the REST API for clients on this machine. */
+  readonly localUrl: string;
 
-  private constructor(server: RestServer, herder: Herder, url: string) {
+  private constructor(server: RestServer, herder: Herder, url: string, localUrl: string) {
     this.#server = server;
     this.#herder = herder;
     this.url = url;
+    this.localUrl = localUrl;
   }
 
-  /** Resolves when the worker has read the configurations, and has joined its group if it has one. */
+  /** Resolves when the worker has read the configurations and joined its group, if it has one. */
   static async start(options: ConnectWorkerOptions = {}): Promise<ConnectWorker> {
-    const config = configTexts(options.settings ?? {});
+    const config = resolveWorkerConfig(configTexts(options.settings ?? {}));
     const settings = readWorkerSettings(config);
     const facts = withConnectors(await loadWorkerFacts(config), options);
-    const lines = new LogLines();
-    const given = options.env ?? realClientEnv({ logLevel: "info" });
-    const env = { ...given, log: lines.keep(given.log, given.clock) };
-    let routes: Routes = {};
-    const answer = (request: Request): Response | Promise<Response> => app.fetch(request);
-    let app = createApp(routes);
-    const server = await listen({ fetch: answer } as never, settings.listen.host, settings.listen.port);
-    const host = settings.advertised.host ?? reachableHost(settings.listen.host);
-    const workerId = `${host}:${settings.advertised.port ?? server.port}`;
+    // LogLines applies the level, so that it can change while the worker runs.
+    const given = options.env ?? realClientEnv({ logLevel: "debug" });
+    const lines = new LogLines(given.log, given.clock, (connector) => {
+      const own = herder.state.configs.get(connector)?.config ?? {};
+      const type = facts.types.find(own["connector.class"] ?? "", own);
+      return type === null ? [] : [type.name, type.className, ...type.aliases];
+    });
+    const env = { ...given, log: lines.log };
+    const setLogLevel = (logger: string, level: string): string[] => {
+      const connectors = herder.state.configs.connectors.map(({ name }) => name);
+      return lines.setLevel(logger, level, connectors);
+    };
+    const server = await listen(settings);
+    const { host } = settings.listen;
+    const advertisedHost = settings.advertised.host ?? reachableHost(host);
+    const workerId = `${advertisedHost}:${settings.advertised.port ?? server.port}`;
     const onError =
       options.onError ??
-      ((error: Error) => env.log.error({ reason: error.message }, "the worker cannot go on"));
-    const herder = new Herder({
+      ((error: Error) => env.log.error({ reason: error.message }, "the worker cannot continue"));
+    const herder: Herder = new Herder({
       env,
       settings,
       facts,
@@ -105,13 +116,16 @@ export class ConnectWorker implements AsyncDisposable {
       url: `http://${workerId}`,
       isRefused,
       onError,
+      onLogLevel: setLogLevel,
       host:
         options.tasks === "here"
           ? new HereHost(env, facts)
-          : new ThreadHost({ env, worker: config, stopMs: settings.stopMs, memoryMb: null }),
+          : new ThreadHost({ env, worker: config, stopMs: settings.stopMs }),
     });
-    routes = routesOf(env, settings, facts, herder, lines);
-    app = createApp(routes);
+    for (const warning of startWarnings(settings, facts, server)) env.log.warn({}, warning);
+    observeWorker(env.metrics, herder);
+    const api = { herder, facts, clock: env.clock, send: sendRequest, isAlone: settings.groupId === null };
+    server.serve(routesOf({ ...api, version: connectVersion, lines, setLogLevel }, env.metrics));
     try {
       await herder.start();
       await herder.untilReady(joinMs);
@@ -120,16 +134,11 @@ export class ConnectWorker implements AsyncDisposable {
       await herder.stop().catch(() => {});
       throw error;
     }
-    return new ConnectWorker(server, herder, `http://${workerId}`);
+    const localUrl = `http://${isWildcard(host) ? "127.0.0.1" : host}:${server.port}`;
+    return new ConnectWorker(server, herder, `http://${workerId}`, localUrl);
   }
 
-  /** The same from this machine. */
-  get localUrl(): string {
-    const { host, port } = this.#server;
-    return `http://${host === "0.0.0.0" || host === "::" ? "127.0.0.1" : host}:${port}`;
-  }
-
-  /** Creates a connector, or replaces its configuration. Rejects if that is wrong. */
+  /** Creates a connector, or replaces its configuration. Rejects if the configuration is invalid. */
   async put({ name, config, initialState }: NewConnector): Promise<void> {
     const path = `/connectors/${encodeURIComponent(name)}`;
     const isKnown = this.#herder.state.configs.get(name) !== null;
@@ -145,7 +154,7 @@ export class ConnectWorker implements AsyncDisposable {
     return this.#herder;
   }
 
-  /** Ends all tasks of this worker. In a group, others go on with them. */
+  /** Stops this worker's tasks. In a group, the other workers take them over. */
   async close(): Promise<void> {
     await this.#herder.stop();
     await this.#server.close();
@@ -169,55 +178,20 @@ function withConnectors(facts: WorkerFacts, { connectors = {}, tasks }: ConnectW
   return { ...facts, types: facts.types.with(types) };
 }
 
-function routesOf(
-  env: ClientEnv,
-  settings: WorkerSettings,
-  facts: WorkerFacts,
-  herder: Herder,
-  lines: LogLines,
-): Routes {
-  const parts = { herder, facts, clock: env.clock, send: sendRequest, isAlone: settings.groupId === null };
-  const connectors = new ConnectorsApi(parts);
-  const offsets = new OffsetsApi(parts);
-  const plugins = new PluginsApi({ ...parts, version: connectVersion, setLogLevel: () => {} });
-  observeWorker(env.metrics, herder);
-  const one = "/connectors/:name";
-  return {
-    "GET /": plugins.root,
-    "GET /health": plugins.health,
-    "GET /metrics": async () => ({ status: 200, body: await env.metrics.expose() }),
-    "GET /connectors": connectors.list,
-    "POST /connectors": connectors.create,
-    [`GET ${one}`]: connectors.get,
-    [`DELETE ${one}`]: connectors.delete,
-    [`GET ${one}/config`]: connectors.config,
-    [`PUT ${one}/config`]: connectors.putConfig,
-    [`PATCH ${one}/config`]: connectors.patchConfig,
-    [`GET ${one}/status`]: connectors.status,
-    [`GET ${one}/tasks`]: connectors.tasks,
-    [`POST ${one}/tasks`]: connectors.internal,
-    [`PUT ${one}/fence`]: connectors.internal,
-    [`GET ${one}/tasks/:task/status`]: connectors.taskStatus,
-    [`POST ${one}/tasks/:task/restart`]: connectors.restartTask,
-    [`POST ${one}/restart`]: connectors.restart,
-    [`PUT ${one}/pause`]: connectors.pause,
-    [`PUT ${one}/resume`]: connectors.resume,
-    [`PUT ${one}/stop`]: connectors.stop,
-    [`GET ${one}/topics`]: connectors.topics,
-    [`PUT ${one}/topics/reset`]: connectors.resetTopics,
-    [`GET ${one}/offsets`]: offsets.get,
-    [`PATCH ${one}/offsets`]: offsets.alter,
-    [`DELETE ${one}/offsets`]: offsets.reset,
-    "GET /connector-plugins": plugins.plugins,
-    "GET /connector-plugins/:name/config": plugins.pluginConfig,
-    "PUT /connector-plugins/:name/config/validate": plugins.validate,
-    "GET /ottla/tasks": async () => ({ status: 200, body: describeTasks(herder) }),
-    "GET /ottla/logs": async ({ query }) => ({
-      status: 200,
-      body: lines.since(Number(query.get("after") ?? 0), query.get("connector")),
-    }),
-    "GET /admin/loggers": plugins.loggers,
-    "GET /admin/loggers/:name": plugins.logger,
-    "PUT /admin/loggers/:name": plugins.setLogger,
-  };
+/** A converter that cannot be created is only a warning here, because connectors can name their own. */
+function converterWarnings(facts: WorkerFacts): string[] {
+  try {
+    readRecordSteps({}, facts);
+    return [];
+  } catch (error) {
+    return [`Connectors that do not name their own converters cannot start: ${fullMessage(error)}`];
+  }
+}
+
+function startWarnings(settings: WorkerSettings, facts: WorkerFacts, server: RestServer): string[] {
+  const isExposed = !server.isLocal && settings.allowedFiles.length === 0;
+  const exposure =
+    "Anyone who can reach the REST API can read and write this machine's files through a connector. " +
+    "Set files.allowed to restrict that.";
+  return [...settings.warnings.values(), ...converterWarnings(facts), ...(isExposed ? [exposure] : [])];
 }

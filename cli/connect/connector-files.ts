@@ -86,7 +86,7 @@ function withModule(connector: NewConnector, folder: string, modules: Set<string
   if (!/^(\.{1,2})?\//.test(given)) return connector;
   const [path = "", exportName] = given.split("#");
   const { href } = pathToFileURL(resolve(folder, path));
-  modules.add(href);
+  modules.add(href.replaceAll(",", "%2C"));
   const className = exportName === undefined ? href : `${href}#${exportName}`;
   return { ...connector, config: { ...connector.config, "connector.class": className } };
 }

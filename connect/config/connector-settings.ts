@@ -52,13 +52,8 @@ export interface ConnectorSettings {
 const openPrefixes =
   /^(transforms|predicates|(key|value|header)\.converter|\w+\.override|topic\.creation|ottla)\./;
 
-const isReadElsewhere = (key: string): boolean => openPrefixes.test(key) || key === "topic";
-
-/** Options that neither the framework nor the connector knows: they have no effect, which the log says. */
-export function ignoredOptions(type: ConnectorType, config: Config): string[] {
-  const table = { ...frameworkTable(type.connector.kind), ...type.connector.options };
-  return [...undeclaredOptions(table, config, "", isReadElsewhere).warnings.keys()];
-}
+const isReadElsewhere = (key: string): boolean =>
+  openPrefixes.test(key) || key === "topic" || key === "task.class";
 
 function readCreation(config: Config): (topic: string) => TopicCreation {
   const groups = (config["topic.creation.groups"] ?? "").split(",").flatMap((part) => {
@@ -112,6 +107,7 @@ export interface SettingsAndProblems {
   readonly settings: ConnectorSettings;
   /** By the name of the setting. */
   readonly problems: ReadonlyMap<string, string>;
+  readonly warnings: ReadonlyMap<string, string>;
 }
 
 export function readConnectorSettings(
@@ -123,11 +119,9 @@ export function readConnectorSettings(
   const framework = frameworkTable(kind);
   const read = readOptions(framework, config);
   const own = readOptions(table, config);
-  const problems = new Map<string, string>([
-    ...undeclaredOptions({ ...framework, ...table }, config, "", isReadElsewhere).problems,
-    ...read.problems,
-    ...own.problems,
-  ]);
+  const undeclared = undeclaredOptions({ ...framework, ...table }, config, "", isReadElsewhere);
+  const problems = new Map([...undeclared.problems, ...read.problems, ...own.problems]);
+  const warnings = new Map([...undeclared.warnings, ...read.warnings, ...own.warnings]);
   const note = (run: () => void): void => {
     try {
       run();
@@ -181,7 +175,7 @@ export function readConnectorSettings(
     topic: config.topic ?? null,
     creationOf,
   };
-  return { settings, problems };
+  return { settings, problems, warnings };
 }
 
 function topicsOf(config: Config): readonly string[] | RegExp {
@@ -199,16 +193,4 @@ function readTopicList(text: string): string[] {
     .split(",")
     .map((name) => name.trim())
     .filter((name) => name !== "");
-}
-
-/** The same, but throws the first problem as a ConfigError. */
-export function needConnectorSettings(
-  type: ConnectorType,
-  config: Config,
-  worker: WorkerContext,
-): ConnectorSettings {
-  const { settings, problems } = readConnectorSettings(type, config, worker);
-  const [first] = problems;
-  if (first !== undefined) throw new ConfigError(first[1], first[0]);
-  return settings;
 }

@@ -1,9 +1,11 @@
-// core: what the REST API says about options: their definitions, and the problems of a configuration.
-import type { Config, Option, OptionTable } from "../options.ts";
-import { findType, predicates, transforms } from "../transforms/known-transforms.ts";
+// core: describes options, and the problems and warnings of a configuration, in the format of Kafka Connect's
+// REST API.
+import { type Config, declaredName, type Findings, type Option, type OptionTable, text } from "../options.ts";
 import type { ConnectorType } from "./connector-types.ts";
 import { frameworkOptions, groupNames, type Layout } from "./framework-options.ts";
-import { namesIn, subConfig } from "./record-steps.ts";
+import type { WorkerContext } from "./record-steps.ts";
+import { allOptions, listedSteps } from "./resolve-connector.ts";
+import { redactorFor, shownValue } from "./secrets.ts";
 
 export interface OptionDefinition {
   readonly name: string;
@@ -26,6 +28,8 @@ export interface ConfigValue {
     readonly value: string | null;
     readonly recommended_values: readonly string[];
     readonly errors: readonly string[];
+    /** Kafka Connect has no such field, so it is left out when there are none. */
+    readonly warnings?: readonly string[];
     readonly visible: boolean;
   };
 }
@@ -38,9 +42,10 @@ export interface ValidationAnswer {
 }
 
 function definitionOf(name: string, option: Option, layout: Layout | null, order: number): OptionDefinition {
+  const isClass = layout !== null && /\.converter$|^(transforms|predicates)\.[^.]+\.type$/.test(name);
   return {
     name,
-    type: name.endsWith(".converter") || name.endsWith(".type") ? "CLASS" : option.type,
+    type: isClass ? "CLASS" : option.type,
     required: option.isRequired,
     default_value: option.defaultText,
     importance: option.importance,
@@ -53,9 +58,22 @@ function definitionOf(name: string, option: Option, layout: Layout | null, order
   };
 }
 
-/** Of one connector, transform or predicate. */
+/**
+ * The options that a form should offer. Families and unimplemented options appear only under the keys that
+ * `config` sets.
+ */
+function offered(table: OptionTable, config: Config, prefix = ""): [string, Option][] {
+  const keys = Object.keys(config).filter((key) => key.startsWith(prefix));
+  return Object.entries(table).flatMap(([name, option]): [string, Option][] => {
+    if (!name.includes("*") && option.unimplemented === undefined) return [[prefix + name, option]];
+    const set = keys.filter((key) => declaredName(table, key.slice(prefix.length)) === name);
+    return set.map((key) => [key, option]);
+  });
+}
+
+/** The options of one connector, transform or predicate. */
 export function definitionsOf(table: OptionTable): OptionDefinition[] {
-  return Object.entries(table).map(([name, option]) => definitionOf(name, option, null, -1));
+  return offered(table, {}).map(([name, option]) => definitionOf(name, option, null, -1));
 }
 
 interface Entry {
@@ -72,81 +90,69 @@ function frameworkEntries(kind: "source" | "sink"): Entry[] {
   });
 }
 
-const typeOption: Option = {
-  type: "CLASS",
-  help: "Class of the transform or predicate.",
-  isRequired: true,
-  importance: "HIGH",
-  defaultText: null,
-  defaultValue: null,
-  choices: [],
-  parse: String,
-};
+const stepType = text("Class of the transform or predicate.");
+const undeclared = text("The connector does not declare this option.", null, { importance: "LOW" });
 
-/** Options of the transforms and predicates that the configuration names. */
-function namedEntries(config: Config, kind: "transforms" | "predicates"): Entry[] {
-  const title = kind === "transforms" ? "Transforms" : "Predicates";
-  let names: string[];
-  try {
-    names = namesIn(config, kind);
-  } catch {
-    return [];
-  }
-  return names.flatMap((name) => {
-    const prefix = `${kind}.${name}.`;
+function stepEntries(config: Config, worker: WorkerContext): Entry[] {
+  return listedSteps(config, worker).flatMap(({ kind, name, options }) => {
+    const title = kind === "transforms" ? "Transforms" : "Predicates";
     const layout: Layout = { group: `${title}: ${name}`, width: "LONG", title: name };
-    const types: ReadonlyMap<string, { readonly options: OptionTable }> =
-      kind === "transforms" ? transforms : predicates;
-    let options: OptionTable = {};
-    try {
-      options = findType(types, subConfig(config, prefix).type ?? "", "type").options;
-    } catch {
-      // The problem is reported at the type.
-    }
-    return [["type", typeOption] as const, ...Object.entries(options)].map(([own, option], order) => ({
-      option,
-      definition: definitionOf(prefix + own, option, layout, order),
-    }));
+    return offered({ type: stepType, ...options }, config, `${kind}.${name}.`).map(
+      ([key, option], order) => ({
+        option,
+        definition: definitionOf(key, option, layout, order),
+      }),
+    );
   });
 }
 
-/** Always an answer: problems are in it, and `error_count` says how many. */
+/** `config` is as the user wrote it. Only problems count towards `error_count`. */
 export function validationAnswer(
   type: ConnectorType,
   config: Config,
-  problems: ReadonlyMap<string, string>,
+  worker: WorkerContext,
+  { problems, warnings }: Findings,
 ): ValidationAnswer {
   const { kind, options } = type.connector;
-  const framework = frameworkEntries(kind).filter(({ definition }) => !(definition.name in options));
-  const own = Object.entries(options).map(([name, option]) => ({
+  const plainEntry = ([name, option]: [string, Option]): Entry => ({
     option,
     definition: definitionOf(name, option, null, -1),
-  }));
-  const named = [...namedEntries(config, "transforms"), ...namedEntries(config, "predicates")];
-  const known = [...framework, ...named, ...own];
-  const shownValue = (name: string, option: Option | null): ConfigValue["value"] => ({
-    name,
-    value: config[name] ?? option?.defaultText ?? null,
-    recommended_values: option?.choices ?? [],
-    errors: problems.has(name) ? [problems.get(name)!] : [],
-    visible: true,
   });
+  const steps = stepEntries(config, worker);
+  const known = [
+    ...frameworkEntries(kind).filter(({ definition: { name } }) => !(name in options || name.includes("*"))),
+    ...steps,
+    ...offered(options, config).map(plainEntry),
+  ];
   const names = new Set(known.map(({ definition }) => definition.name));
-  const others = [...problems.keys()].filter((name) => !names.has(name));
+  const others = [...new Set([...problems.keys(), ...warnings.keys()])].filter((name) => !names.has(name));
+  const table = allOptions(type, config, worker);
+  const redact = redactorFor(config, table);
+  const describe = ({ definition, option }: Entry): ConfigValue => {
+    const { name } = definition;
+    const value = {
+      name,
+      value: Object.hasOwn(config, name)
+        ? shownValue(table, name, config[name]!, redact)
+        : option.defaultText,
+      recommended_values: option.choices,
+      errors: problems.has(name) ? [problems.get(name)!] : [],
+      ...(warnings.has(name) && { warnings: [warnings.get(name)!] }),
+      visible: true,
+    };
+    return { definition, value };
+  };
   return {
     name: config["connector.class"] ?? type.className,
     error_count: problems.size,
-    groups: [...groupNames(kind), ...new Set(named.map(({ definition }) => definition.group!))],
-    configs: [
-      ...known.map(({ definition, option }) => ({ definition, value: shownValue(definition.name, option) })),
-      ...others.map((name) => ({ definition: null, value: shownValue(name, null) })),
-    ],
+    groups: [...groupNames(kind), ...new Set(steps.map(({ definition }) => definition.group!))],
+    configs: [...known, ...others.map((name) => plainEntry([name, undeclared]))].map(describe),
   };
 }
 
-/** For a request that cannot go on: all problems in one message. */
+/** All problems in one message, for a request that is refused. */
 export function problemText(problems: ReadonlyMap<string, string>): string {
-  const lines = [...problems.values()].map((text) => `\n${text}`).join("");
+  const lines = [...problems.values()].map((problem) => `\n${problem}`).join("");
   const start = `Connector configuration is invalid and contains the following ${problems.size} error(s):`;
   const place = "`/connector-plugins/{connectorType}/config/validate`";
   return `${start}${lines}\nYou can also find the above list of errors at the endpoint ${place}`;

@@ -1,57 +1,72 @@
-// core: variables in configurations: ${file:/run/db.properties:password}, ${env:REGION}. Unlike in Kafka, one
-// without a value is an error: otherwise its text would become the password.
-import { ConfigError } from "../errors.ts";
+// core: resolves variables such as ${file:/run/db.properties:password} and ${env:REGION}. Unlike in Kafka, a
+// variable without a value is an error, because its text would otherwise be used as the password.
 import type { Config } from "../options.ts";
 
 export interface VariableName {
   readonly provider: string;
-  /** Empty: the provider has none. */
+  /** Empty for a provider without paths. */
   readonly path: string;
   readonly key: string;
 }
 
-/** Only a plain word before the colon is a provider, so that ${topic} and templates stay as they are. */
-const pattern = /\$\{([A-Za-z][\w-]*):(?:([^}]*?):)?([^}:]*)\}/g;
-
-/** Returns undefined if there is no such key, and throws if the place cannot be read. */
+/** Returns undefined if there is no such key. Throws if the source cannot or may not be read. */
 export type LookUp = (variable: VariableName) => string | undefined;
 
+export interface ConfigProviders {
+  readonly providers: readonly string[];
+  readonly lookUp: LookUp;
+}
+
+export interface ResolvedVariables {
+  readonly config: Config;
+  /** The value of each variable, by its text. */
+  readonly variables: ReadonlyMap<string, string>;
+  /** Settings with a variable that has no value. */
+  readonly problems: ReadonlyMap<string, string>;
+}
+
+/**
+ * Only a plain word before the colon is a provider, so that ${topic} stays as it is. So does a template with
+ * quotes or spaces, such as ${offset.at?string['HH:mm']}.
+ */
+const variablePattern = /\$\{([A-Za-z][\w-]{0,255}):([^}'"\s]{0,4096})\}/g;
+
 export function hasVariables(text: string): boolean {
-  return new RegExp(pattern.source).test(text);
+  return text.search(variablePattern) >= 0;
 }
 
-/** Throws ConfigError. `option` is named in messages. */
-export function fillVariables(
-  text: string,
-  providers: readonly string[],
-  lookUp: LookUp,
-  option: string | null = null,
-): string {
-  return text.replace(pattern, (all, provider: string, path: string | undefined, key: string) => {
-    // The format of a template, such as ${offset.at?string['HH:mm']}, has a colon too.
-    if (/['"\s]/.test(all)) return all;
-    const where = option === null ? "" : `${option}: `;
-    if (!providers.includes(provider)) {
-      const known = `known are ${providers.join(", ")}; others are set with config.providers of the worker`;
-      throw new ConfigError(
-        `${where}${all} has no value: there is no config provider ${provider}; ${known}`,
-        option,
-      );
-    }
-    let value: string | undefined;
-    try {
-      value = lookUp({ provider, path: path ?? "", key });
-    } catch (error) {
-      throw new ConfigError(`${where}${all} has no value: ${(error as Error).message}`, option);
-    }
-    if (value !== undefined) return value;
-    const place = path === undefined || path === "" ? "the environment" : path;
-    throw new ConfigError(`${where}${all} has no value: ${place} has no ${key}`, option);
-  });
+/** Whether the text is one variable and nothing else. */
+export function isVariable(text: string): boolean {
+  return text.match(variablePattern)?.[0] === text;
 }
 
-export function fillConfig(config: Config, providers: readonly string[], lookUp: LookUp): Config {
-  return Object.fromEntries(
-    Object.entries(config).map(([name, text]) => [name, fillVariables(text, providers, lookUp, name)]),
-  );
+function lookUpValue({ providers, lookUp }: ConfigProviders, provider: string, reference: string): string {
+  if (!providers.includes(provider)) {
+    const known = `the worker has ${providers.join(", ")}, and its setting config.providers adds others`;
+    throw new Error(`there is no config provider ${provider}; ${known}`);
+  }
+  const colon = reference.lastIndexOf(":");
+  const path = reference.slice(0, Math.max(0, colon));
+  const key = reference.slice(colon + 1);
+  const value = lookUp({ provider, path, key });
+  if (value === undefined) throw new Error(`${path || "the environment"} has no ${key}`);
+  return value;
+}
+
+export function resolveVariables(raw: Config, providers: ConfigProviders): ResolvedVariables {
+  const variables = new Map<string, string>();
+  const problems = new Map<string, string>();
+  const resolve = (name: string, text: string): string =>
+    text.replace(variablePattern, (variable, provider: string, reference: string) => {
+      try {
+        const value = variables.get(variable) ?? lookUpValue(providers, provider, reference);
+        variables.set(variable, value);
+        return value;
+      } catch (error) {
+        problems.set(name, `${name}: ${variable} has no value: ${(error as Error).message}`);
+        return variable;
+      }
+    });
+  const entries = Object.entries(raw).map(([name, text]) => [name, resolve(name, text)]);
+  return { config: Object.fromEntries(entries), variables, problems };
 }

@@ -1,78 +1,165 @@
-// core: the settings of a worker, as in Kafka Connect's worker.properties.
+// core: the settings of a worker, with the names of Kafka Connect's worker.properties.
 import { ConfigError } from "../errors.ts";
-import { type Config, duration, integer, list, needOptions, type OptionTable, text } from "../options.ts";
+import {
+  type Config,
+  duration,
+  ignored,
+  integer,
+  list,
+  type OptionsOf,
+  type OptionTable,
+  readOptions,
+  text,
+  throwFirstProblem,
+  unsupported,
+} from "../options.ts";
+import { providersOption, readProviders } from "./provider-settings.ts";
+import { undeclaredOptions } from "./undeclared-options.ts";
+
+const replicationFactor = (topic: string) =>
+  integer(`Replication factor of the ${topic} topic; -1 is the broker's default.`, -1, { min: -1 });
+
+const noSecurity = "Connect does not support TLS or SASL yet.";
+const noJava = "Java plugins are not loaded. The setting connectors lists JavaScript modules.";
+const noSignatures = "Workers write task configurations to the config topic, and do not sign requests.";
+const noCors = "The REST API sends no CORS headers, so browsers cannot call it from other origins.";
+
+const securityOptions = {
+  "security.protocol": unsupported(noSecurity, "PLAINTEXT"),
+  "ssl.*": unsupported(noSecurity, ""),
+  "sasl.*": unsupported(noSecurity, ""),
+  "listeners.https.*": unsupported("The REST API does not support HTTPS yet.", ""),
+  "rest.advertised.listener": unsupported("The REST API does not support HTTPS yet.", "http", ""),
+  "rest.extension.classes": unsupported("Without its extensions, the REST API has no authentication.", ""),
+  "admin.listeners": unsupported("/admin is always served by the main listener."),
+  "response.http.headers.config": unsupported("Add response headers in a reverse proxy.", ""),
+} satisfies OptionTable;
+
+const javaOptions = {
+  "offset.storage.file.filename": ignored(
+    "Source offsets are stored in offset.storage.topic, and those in this file are not imported.",
+  ),
+  "plugin.path": ignored(noJava, ""),
+  "plugin.discovery": ignored(noJava),
+  "access.control.allow.*": ignored(noCors, ""),
+  "inter.worker.*": ignored(noSignatures),
+  "connect.protocol": ignored("Rebalancing is always incremental.", "sessioned", "compatible"),
+  "internal.*.converter*": ignored("The internal topics always hold JSON without schemas."),
+  "metric.reporters": ignored("Metrics are served at /metrics.", ""),
+  "metrics.*": ignored("Metrics are served at /metrics."),
+} satisfies OptionTable;
 
 export const workerOptions = {
-  "bootstrap.servers": text("Brokers of the cluster", "127.0.0.1:9092"),
-  "group.id": text("The group of workers that share the work; without it, this worker is alone", null),
-  "config.storage.topic": text("Topic for configurations", "connect-configs"),
-  "offset.storage.topic": text("Topic for the offsets of sources", "connect-offsets"),
-  "status.storage.topic": text("Topic for statuses", "connect-status"),
-  "config.storage.replication.factor": integer("Its replicas; -1 is the broker's default", -1, { min: -1 }),
-  "offset.storage.replication.factor": integer("Its replicas", -1, { min: -1 }),
-  "status.storage.replication.factor": integer("Its replicas", -1, { min: -1 }),
-  "offset.storage.partitions": integer("Its partitions", 25, { min: 1 }),
-  "status.storage.partitions": integer("Its partitions", 5, { min: 1 }),
-  listeners: text("Where the REST API listens", null),
-  "rest.port": integer("The old setting for the port", null, { max: 65_535 }),
-  "rest.host.name": text("The old setting for the address", null),
-  "rest.advertised.host.name": text("The name by which other workers reach this one", null),
-  "rest.advertised.port": integer("The port by which other workers reach this one", null, { max: 65_535 }),
-  "session.timeout.ms": duration("A worker that is not heard of for so long loses its work", 10_000, {
+  "bootstrap.servers": text("Brokers to connect to first, as host:port.", "127.0.0.1:9092"),
+  "group.id": text(
+    "The group of workers that share the connectors. Without it, the worker is standalone.",
+    null,
+  ),
+  "config.storage.topic": text("Topic for connector and task configurations.", "connect-configs"),
+  "offset.storage.topic": text("Topic for source offsets.", "connect-offsets"),
+  "status.storage.topic": text("Topic for connector and task statuses.", "connect-status"),
+  "config.storage.replication.factor": replicationFactor("config"),
+  "offset.storage.replication.factor": replicationFactor("offset"),
+  "status.storage.replication.factor": replicationFactor("status"),
+  "offset.storage.partitions": integer("Number of partitions of the offset topic.", 25, { min: 1 }),
+  "status.storage.partitions": integer("Number of partitions of the status topic.", 5, { min: 1 }),
+  listeners: text(
+    "Address of the REST API, as http://host:port. The default is http://127.0.0.1:8083.",
+    null,
+  ),
+  "rest.port": integer("Port of the REST API if listeners is not set.", null, { max: 65_535 }),
+  "rest.host.name": text("Host of the REST API if listeners is not set.", null),
+  "rest.advertised.host.name": text("Host name by which other workers reach this one.", null),
+  "rest.advertised.port": integer("Port by which other workers reach this one.", null, { max: 65_535 }),
+  "rest.allowed.hosts": list("Additional host names by which the REST API may be called.", []),
+  "session.timeout.ms": duration("A worker that sends no heartbeat for this long loses its tasks.", 10_000, {
     min: 10,
   }),
-  "heartbeat.interval.ms": duration("Time between heartbeats", 500, { min: 1 }),
-  "scheduled.rebalance.max.delay.ms": duration("How long the work of a lost worker waits for its return", 0),
-  "task.shutdown.graceful.timeout.ms": duration("How long a task may take to end", 5_000),
-  connectors: list("Modules with connectors and transforms of your own: names of packages, or paths", []),
-  "config.providers": list("Names of the providers of ${...}", []),
-  "config.providers.file.param.allowed.paths": list("Folders that ${file:...} may read", []),
-  "files.allowed": list("Folders that connectors of files may use, when the worker is in a group", []),
-  "offset.storage.file.filename": text("Ignored: offsets are in the cluster", null),
-  "plugin.path": text("Ignored: it is for Java", null),
+  "heartbeat.interval.ms": duration("Interval between heartbeats.", 500, { min: 1 }),
+  "scheduled.rebalance.max.delay.ms": duration(
+    "How long to wait for a lost worker to return before its tasks are reassigned.",
+    0,
+  ),
+  "task.shutdown.graceful.timeout.ms": duration("How long a task may take to stop.", 5_000),
+  connectors: list("Modules with your own connectors and transforms, as paths or package names.", []),
+  ...providersOption,
+  "files.allowed": list("Folders that connectors may read and write. If empty, all are allowed.", []),
+  ...securityOptions,
+  ...javaOptions,
 } satisfies OptionTable;
 
 export interface WorkerSettings {
   readonly config: Config;
   readonly bootstrap: string;
-  /** Null: the worker is alone, and keeps configurations in memory. */
+  /** Null for a standalone worker, which keeps configurations in memory. */
   readonly groupId: string | null;
   readonly topics: { readonly configs: string; readonly offsets: string; readonly statuses: string };
   readonly replicas: { readonly configs: number; readonly offsets: number; readonly statuses: number };
   readonly partitions: { readonly offsets: number; readonly statuses: number };
   readonly listen: { readonly host: string; readonly port: number };
-  /** Null: as it listens. */
+  /** Null means the same as in `listen`. */
   readonly advertised: { readonly host: string | null; readonly port: number | null };
+  readonly allowedHosts: readonly string[];
   readonly sessionTimeoutMs: number;
   readonly heartbeatMs: number;
   readonly rebalanceDelayMs: number;
   readonly stopMs: number;
   readonly modules: readonly string[];
   readonly allowedFiles: readonly string[];
-  readonly allowedSecrets: readonly string[];
+  /** Messages about the settings that have no effect, by key. */
+  readonly warnings: ReadonlyMap<string, string>;
 }
 
 export const defaultPort = 8083;
 
-function listenerOf(given: string): { host: string; port: number } {
-  const [first = ""] = given.split(",");
-  const found = /^(\w+):\/\/(\[[^\]]*\]|[^:/]*)(?::(\d+))?\/?$/.exec(first.trim());
-  if (found === null || found[1]!.toLowerCase() !== "http") {
-    throw new ConfigError(
-      `listeners is ${given}; it should be http://HOST:PORT, and https is not supported`,
-      "listeners",
-    );
+/** Converters, clients and config providers check these keys themselves. */
+const readElsewhere = /^((key|value|header)\.converter(\.|$)|(producer|consumer|admin|config\.providers)\.)/;
+
+const groupOnly = /^((config|status)\.storage\.|session\.timeout|heartbeat\.interval|scheduled\.rebalance)/;
+
+function parseListener(given: string): WorkerSettings["listen"] {
+  const [, scheme = "", host = "", port = defaultPort] =
+    /^(\w+):\/\/(\[[^\]]*\]|[^:/]*)(?::(\d+))?\/?$/.exec(given.trim()) ?? [];
+  if (scheme.toLowerCase() === "http" && Number(port) <= 65_535) {
+    return { host: host || "0.0.0.0", port: Number(port) };
   }
-  return { host: found[2] === "" ? "0.0.0.0" : found[2]!, port: Number(found[3] ?? defaultPort) };
+  const message = `listeners has ${given.trim()}; it should be http://HOST:PORT, and https is not supported`;
+  throw new ConfigError(message, "listeners");
+}
+
+function readListener(
+  options: OptionsOf<typeof workerOptions>,
+  warnings: Map<string, string>,
+): WorkerSettings["listen"] {
+  const given = (options.listeners ?? "").split(",").filter((item) => item.trim() !== "");
+  const [first, ...others] = given.map(parseListener);
+  if (first === undefined) {
+    const host = options["rest.host.name"]?.trim() ?? "127.0.0.1";
+    return { host: host || "0.0.0.0", port: options["rest.port"] ?? defaultPort };
+  }
+  if (others.length > 0) warnings.set("listeners", "Only the first address in listeners is used.");
+  for (const key of ["rest.host.name", "rest.port"] as const) {
+    if (options[key] !== null) warnings.set(key, `${key} has no effect, because listeners is set.`);
+  }
+  return first;
 }
 
 /** Throws ConfigError. */
 export function readWorkerSettings(config: Config): WorkerSettings {
-  const options = needOptions(workerOptions, config);
-  const plainListener = {
-    host: options["rest.host.name"] ?? "127.0.0.1",
-    port: options["rest.port"] ?? defaultPort,
-  };
+  const read = readOptions(workerOptions, config);
+  const options = read.values;
+  const findings = [
+    read,
+    undeclaredOptions(workerOptions, config, "", (key) => readElsewhere.test(key)),
+    readProviders(config),
+  ];
+  for (const { problems } of findings) throwFirstProblem(problems);
+  const warnings = new Map(findings.flatMap((item) => [...item.warnings]));
+  if (options["group.id"] === null) {
+    for (const key of Object.keys(config).filter((name) => groupOnly.test(name))) {
+      warnings.set(key, `${key} has no effect, because group.id is not set.`);
+    }
+  }
   return {
     config,
     bootstrap: options["bootstrap.servers"],
@@ -91,14 +178,15 @@ export function readWorkerSettings(config: Config): WorkerSettings {
       offsets: options["offset.storage.partitions"],
       statuses: options["status.storage.partitions"],
     },
-    listen: options.listeners === null ? plainListener : listenerOf(options.listeners),
-    advertised: { host: options["rest.advertised.host.name"], port: options["rest.advertised.port"] },
+    listen: readListener(options, warnings),
+    advertised: { host: options["rest.advertised.host.name"] || null, port: options["rest.advertised.port"] },
+    allowedHosts: options["rest.allowed.hosts"],
     sessionTimeoutMs: options["session.timeout.ms"],
     heartbeatMs: options["heartbeat.interval.ms"],
     rebalanceDelayMs: options["scheduled.rebalance.max.delay.ms"],
     stopMs: options["task.shutdown.graceful.timeout.ms"],
     modules: options.connectors,
     allowedFiles: options["files.allowed"],
-    allowedSecrets: options["config.providers.file.param.allowed.paths"],
+    warnings,
   };
 }

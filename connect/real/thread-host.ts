@@ -1,5 +1,5 @@
-// adapter: runs each task in a thread of its own, with its own client, so that none can hold up another, and
-// one that hangs can be ended.
+// adapter: runs each task in its own thread with its own client, so that no task can block another and one
+// that hangs can be terminated.
 import { Worker } from "node:worker_threads";
 import type { ClientEnv } from "../../base/ports/env.ts";
 import type { LogFields } from "../../base/ports/log.ts";
@@ -48,10 +48,8 @@ const threadMain = new URL(isSource ? "./thread-main.ts" : "../../lib/connect-th
 export interface ThreadHostOptions {
   readonly env: ClientEnv;
   readonly worker: Config;
-  /** A task that has not ended by itself after so long is ended. */
+  /** How long a task may take to stop before its thread is terminated. */
   readonly stopMs: number;
-  /** Memory of each task's objects. */
-  readonly memoryMb: number | null;
 }
 
 export class ThreadHost implements TaskHost {
@@ -62,11 +60,10 @@ export class ThreadHost implements TaskHost {
   }
 
   start(spec: TaskSpec, isPaused: boolean, events: TaskEvents): HostedTask {
-    const { env, worker, stopMs, memoryMb } = this.#options;
+    const { env, worker, stopMs } = this.#options;
     const metrics = newMetrics();
     const workerData: ThreadData = { spec, worker, isPaused };
-    const limits = memoryMb === null ? {} : { resourceLimits: { maxOldGenerationSizeMb: memoryMb } };
-    const thread = new Worker(threadMain, { workerData, execArgv: [], ...limits });
+    const thread = new Worker(threadMain, { workerData, execArgv: [] });
     const send = (message: ToThread): void => thread.postMessage(message);
     const { promise: exited, resolve: exit } = Promise.withResolvers<void>();
     let hasEnded = false;
@@ -91,15 +88,10 @@ export class ThreadHost implements TaskHost {
         );
       }
     });
-    thread.on("error", (error: Error & { code?: string }) => {
-      const isMemory = error.code === "ERR_WORKER_OUT_OF_MEMORY";
-      fail(
-        isMemory ? `the task needs more memory than tasks.memory.mb=${memoryMb}` : error.message,
-        error.stack,
-      );
-    });
+    // The thread reports uncaught errors itself. These are failures to start, or a lack of memory.
+    thread.on("error", (error: Error) => fail(error.message, error.stack));
     thread.on("exit", (code) => {
-      fail(`the task's thread ended by itself, with code ${code}`);
+      fail(`the task's thread exited with code ${code}`);
       exit();
     });
     return {

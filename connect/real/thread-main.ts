@@ -1,8 +1,10 @@
 // entry: the thread of one task.
 import { parentPort, workerData } from "node:worker_threads";
-import type { Log, LogFields } from "../../base/ports/log.ts";
 import { realClientEnv } from "../../base/real/client-env.ts";
+import { redactorOf } from "../config/resolve-connector.ts";
+import { logThrough } from "../runtime/log-lines.ts";
 import { failureOf, startTask } from "../runtime/start-task.ts";
+import type { ConnectorTaskFailure } from "../runtime/task-host.ts";
 import type { StoredSourceOffset } from "../state/offset-table.ts";
 import type { RunningTask } from "../task/task.ts";
 import { newMetrics } from "../task/task-metrics.ts";
@@ -18,20 +20,6 @@ const calls = new Map<number, PromiseWithResolvers<readonly StoredSourceOffset[]
 const metrics = newMetrics();
 let running: RunningTask | null = null;
 let isStopped = false;
-
-function logWith(own: LogFields): Log {
-  const write =
-    (level: "debug" | "info" | "warn" | "error") =>
-    (fields: LogFields, message: string): void =>
-      send({ kind: "log", level, fields: { ...own, ...fields }, message });
-  return {
-    debug: () => {},
-    info: write("info"),
-    warn: write("warn"),
-    error: write("error"),
-    child: (fields) => logWith({ ...own, ...fields }),
-  };
-}
 
 function loadOffsets(): Promise<readonly StoredSourceOffset[]> {
   const call = calls.size;
@@ -55,26 +43,25 @@ port.on("message", (message: ToThread) => {
 async function main(): Promise<void> {
   const facts = await loadWorkerFacts(worker);
   if (isStopped) return;
-  const env = { ...realClientEnv(), log: logWith({ connector: spec.connector, task: spec.task }) };
+  // Such as an exception in a timer of the connector. Node would pass it to the worker with its secrets.
+  process.on("uncaughtException", (error) => end(failureOf(error, redactorOf(facts, spec.config))));
+  const log = logThrough((level, fields, message) => send({ kind: "log", level, fields, message }));
   const events = {
     loadOffsets,
     onRunning: () => send({ kind: "running" }),
     onTopic: (topic: string) => send({ kind: "topic", topic }),
   };
-  running = startTask(env, facts, spec, events, metrics);
+  running = startTask({ ...realClientEnv(), log }, facts, spec, events, metrics);
   if (isPaused) running.pause();
   await running.ended;
 }
 
-const timer = setInterval(() => send({ kind: "metrics", metrics }), metricsMs);
-let failure: FromThread & { kind: "end" } = { kind: "end", failure: null };
-try {
-  await main();
-} catch (error) {
-  failure = { kind: "end", failure: failureOf(error) };
+function end(failure: ConnectorTaskFailure | null): void {
+  send({ kind: "metrics", metrics });
+  send({ kind: "end", failure });
+  // Anything that the connector left open would keep the thread alive.
+  process.exit(0);
 }
-clearInterval(timer);
-send({ kind: "metrics", metrics });
-send(failure);
-// What a connector has left open would keep the thread.
-process.exit(0);
+
+setInterval(() => send({ kind: "metrics", metrics }), metricsMs);
+end(await main().then(() => null, failureOf));

@@ -1,22 +1,25 @@
-// core: requests and answers of the REST API, and its errors, in Kafka Connect's form.
+// core: requests, responses and errors of the REST API, in Kafka Connect's format.
 
 export interface ApiRequest {
   readonly method: string;
-  /** With the query, as it came. */
+  /** Includes the query string. */
   readonly path: string;
   readonly params: Readonly<Record<string, string>>;
   readonly query: URLSearchParams;
-  /** Undefined: there is none. */
+  /** Undefined if the request has none. */
   readonly body: unknown;
   readonly authorization: string | null;
 }
 
 export interface ApiAnswer {
   readonly status: number;
-  /** Undefined: none. */
+  /** A string is sent as plain text, anything else as JSON. */
   readonly body?: unknown;
   readonly location?: string;
 }
+
+/** Handlers by method and path, such as `GET /connectors/:name`. */
+export type Routes = Readonly<Record<string, (request: ApiRequest) => Promise<ApiAnswer>>>;
 
 export class ApiError extends Error {
   override readonly name = "ApiError";
@@ -26,6 +29,12 @@ export class ApiError extends Error {
     super(message);
     this.status = status;
   }
+}
+
+export function apiErrorOf(error: unknown): ApiError {
+  if (error instanceof ApiError) return error;
+  if (!(error instanceof Error)) return new ApiError(500, String(error));
+  return new ApiError(error.name === "ConfigError" ? 400 : 500, error.message);
 }
 
 export function notFound(what: string): ApiError {

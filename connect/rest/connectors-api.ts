@@ -1,30 +1,27 @@
-// shell: the part of the REST API that is about connectors and tasks. Changes of configurations go to the
-// leader, and restarts of a task to the worker that runs it.
-import { withTimeout } from "../../base/with-timeout.ts";
-import { readConnectorSettings } from "../config/connector-settings.ts";
-import { type InitialState, initialStates, readConfigObject } from "../config/properties.ts";
+// shell: the routes for connectors and tasks. Configuration changes are forwarded to the leader, and the
+// restart of a task to the worker that runs it.
+import type { Clock } from "../../base/ports/clock.ts";
+import { sleep } from "../../base/with-timeout.ts";
+import { type InitialState, initialStates } from "../config/properties.ts";
+import { allOptions, redactorOf } from "../config/resolve-connector.ts";
+import { shownValue } from "../config/secrets.ts";
 import { problemText } from "../config/validation.ts";
 import { isObject } from "../data/schema.ts";
-import { ConfigError, fullMessage } from "../errors.ts";
 import type { Config } from "../options.ts";
 import type { Herder } from "../runtime/herder.ts";
-import { filledConfig, type WorkerFacts } from "../runtime/start-task.ts";
+import type { WorkerFacts } from "../runtime/start-task.ts";
 import { type ConnectorEntry, configRecords, type TargetState } from "../state/config-state.ts";
 import type { WorkStatus } from "../state/status-table.ts";
 import { type ApiAnswer, ApiError, type ApiRequest, notFound, ok } from "./api-error.ts";
+import { checkConfig, configOfBody, nameProblem } from "./check-config.ts";
 
-const checkMs = 10_000;
-/** A worker that is alone answers with the tasks, and so waits for them. */
+/** How long a standalone worker waits for the tasks of a new connector, which it lists in its response. */
 const tasksMs = 3_000;
 
 export interface ApiParts {
   readonly herder: Herder;
   readonly facts: WorkerFacts;
-  readonly clock: {
-    after(delayMs: number, run: () => void): unknown;
-    monotonicMs(): number;
-    wallMs(): number;
-  };
+  readonly clock: Clock;
   /** Sends the request to another worker. */
   readonly send: (url: string, request: ApiRequest) => Promise<ApiAnswer>;
   readonly isAlone: boolean;
@@ -39,20 +36,20 @@ const targetOfState: Readonly<Record<InitialState, TargetState>> = {
 const conflict = "Cannot complete request because of a conflicting operation (e.g. worker rebalance)";
 
 export class ConnectorsApi {
-  readonly #parts: ApiParts;
+  readonly #deps: ApiParts;
 
-  constructor(parts: ApiParts) {
-    this.#parts = parts;
+  constructor(deps: ApiParts) {
+    this.#deps = deps;
   }
 
   #entry(name: string): ConnectorEntry {
-    const entry = this.#parts.herder.state.configs.get(name);
+    const entry = this.#deps.herder.state.configs.get(name);
     if (entry === null) throw notFound(`Connector ${name} not found`);
     return entry;
   }
 
   #info({ name, config, tasks }: ConnectorEntry): object {
-    const type = this.#parts.facts.types.find(config["connector.class"] ?? "", config)?.connector.kind;
+    const type = this.#deps.facts.types.find(config["connector.class"] ?? "", config)?.connector.kind;
     const known = { name, config, tasks: tasks.map((_task, task) => ({ connector: name, task })) };
     return { ...known, type: type ?? "unknown" };
   }
@@ -63,7 +60,7 @@ export class ConnectorsApi {
   }
 
   #status(entry: ConnectorEntry): object {
-    const { statuses } = this.#parts.herder.state;
+    const { statuses } = this.#deps.herder.state;
     const own = statuses.get({ connector: entry.name, task: null });
     if (own === null) throw notFound(`No status found for connector ${entry.name}`);
     const tasks = entry.tasks.flatMap((_task, id) => {
@@ -74,9 +71,9 @@ export class ConnectorsApi {
     return { name: entry.name, connector: this.#statusFields(own), tasks, type };
   }
 
-  /** Runs `change` here if this worker is the leader, and otherwise there. */
+  /** Runs `change` if this worker is the leader, and otherwise forwards the request. */
   async #asLeader(request: ApiRequest, change: () => Promise<ApiAnswer>): Promise<ApiAnswer> {
-    const { herder, send } = this.#parts;
+    const { herder, send } = this.#deps;
     if (herder.isLeader) return await change();
     const forward = request.query.get("forward");
     if (forward === "false") throw new ApiError(409, conflict);
@@ -88,27 +85,20 @@ export class ConnectorsApi {
           "likely because a rebalance was underway.",
       );
     }
-    // The first worker asks the leader; if that has changed, one more; then it is a conflict.
+    // A request is forwarded at most twice, in case the leader has just changed.
     return await send(url, forwarded(request, forward === null));
   }
 
-  /** Throws ApiError 400 with all problems. */
-  async #validated(config: Config): Promise<void> {
-    const { facts } = this.#parts;
-    let problems: ReadonlyMap<string, string>;
-    try {
-      problems = await findProblems(facts, config, this.#parts.clock);
-    } catch (error) {
-      if (error instanceof ConfigError) throw new ApiError(400, error.message);
-      throw error;
-    }
+  /** Throws an error that lists all problems. */
+  async #validate(config: Config): Promise<void> {
+    const { problems } = await checkConfig(this.#deps.facts, config, this.#deps.clock);
     if (problems.size > 0) throw new ApiError(400, problemText(problems));
   }
 
   // ---- Reading ----
 
   list = async ({ query }: ApiRequest): Promise<ApiAnswer> => {
-    const entries = this.#parts.herder.state.configs.connectors;
+    const entries = this.#deps.herder.state.configs.connectors;
     const expanded = query.getAll("expand");
     if (expanded.length === 0) return ok(entries.map(({ name }) => name));
     const pairs = entries.map((entry) => {
@@ -118,7 +108,7 @@ export class ConnectorsApi {
         try {
           parts.status = this.#status(entry);
         } catch (error) {
-          // It has just been created.
+          // A connector that was just created has no status yet.
           if (!(error instanceof ApiError)) throw error;
         }
       }
@@ -129,34 +119,42 @@ export class ConnectorsApi {
 
   get = async ({ params }: ApiRequest): Promise<ApiAnswer> => ok(this.#info(this.#entry(params.name!)));
 
+  /** Returns secrets as they were written, because tools read a configuration, edit it and put it back. */
   config = async ({ params }: ApiRequest): Promise<ApiAnswer> => ok(this.#entry(params.name!).config);
 
   status = async ({ params }: ApiRequest): Promise<ApiAnswer> => {
-    const { herder } = this.#parts;
+    const { herder } = this.#deps;
     const entry = herder.state.configs.get(params.name!);
     if (entry === null) throw notFound(`No status found for connector ${params.name}`);
     return ok(this.#status(entry));
   };
 
   tasks = async ({ params }: ApiRequest): Promise<ApiAnswer> => {
-    const { name, tasks } = this.#entry(params.name!);
-    return ok(tasks.map((config, task) => ({ id: { connector: name, task }, config })));
+    const { facts } = this.#deps;
+    const { name, config: own, tasks } = this.#entry(params.name!);
+    const table = allOptions(facts.types.find(own["connector.class"] ?? "", own), own, facts);
+    const redact = redactorOf(facts, own);
+    const shown = (config: Config): Config =>
+      Object.fromEntries(
+        Object.entries(config).map(([key, value]) => [key, shownValue(table, key, value, redact)]),
+      );
+    return ok(tasks.map((config, task) => ({ id: { connector: name, task }, config: shown(config) })));
   };
 
   taskStatus = async ({ params }: ApiRequest): Promise<ApiAnswer> => {
     const task = Number(params.task);
-    const status = this.#parts.herder.state.statuses.get({ connector: params.name!, task });
+    const status = this.#deps.herder.state.statuses.get({ connector: params.name!, task });
     if (status === null) throw notFound(`No status found for task ${params.name}-${params.task}`);
     return ok({ id: task, ...this.#statusFields(status) });
   };
 
   topics = async ({ params }: ApiRequest): Promise<ApiAnswer> => {
     const { name } = this.#entry(params.name!);
-    return ok({ [name]: { topics: this.#parts.herder.state.statuses.topicsOf(name) } });
+    return ok({ [name]: { topics: this.#deps.herder.state.statuses.topicsOf(name) } });
   };
 
   resetTopics = async ({ params }: ApiRequest): Promise<ApiAnswer> => {
-    const { state } = this.#parts.herder;
+    const { state } = this.#deps.herder;
     const { name } = this.#entry(params.name!);
     const records = state.statuses
       .topicsOf(name)
@@ -176,13 +174,14 @@ export class ConnectorsApi {
         throw new ApiError(400, `Unrecognized field "${strange}"; known are name, config, initial_state`);
       const name = typeof body.name === "string" ? body.name.trim() : "";
       if (name === "") throw new ApiError(400, "the connector needs a name");
+      checkName(name);
       const config = readConfig(body.config, name);
-      const { state } = this.#parts.herder;
+      const { state } = this.#deps.herder;
       const initial = initialStates.find((item) => item === (body.initial_state ?? "RUNNING"));
       if (initial === undefined) {
         throw new ApiError(400, `initial_state should be one of ${initialStates.join(", ")}`);
       }
-      if (state.configs.get(name) === null) await this.#validated(config);
+      if (state.configs.get(name) === null) await this.#validate(config);
       if (state.configs.get(name) !== null) throw new ApiError(409, `Connector ${name} already exists`);
       const target = targetOfState[initial];
       await state.writeConfigs([
@@ -193,14 +192,14 @@ export class ConnectorsApi {
     });
 
   async #created(name: string): Promise<ApiAnswer> {
-    const { isAlone, clock } = this.#parts;
+    const { isAlone, clock } = this.#deps;
     const endMs = clock.monotonicMs() + tasksMs;
     const isPlanned = (): boolean => {
-      const entry = this.#parts.herder.state.configs.get(name);
+      const entry = this.#deps.herder.state.configs.get(name);
       return entry === null || entry.target !== "STARTED" || entry.tasks.length > 0;
     };
     while (isAlone && !isPlanned() && clock.monotonicMs() < endMs) {
-      await new Promise<void>((resolve) => void clock.after(5, resolve));
+      await sleep(clock, 5);
     }
     const entry = this.#entry(name);
     const shown = isAlone ? entry : { ...entry, tasks: [] };
@@ -223,8 +222,9 @@ export class ConnectorsApi {
     });
 
   async #replaceConfig(name: string, config: Config): Promise<ApiAnswer> {
-    const { state } = this.#parts.herder;
-    await this.#validated(config);
+    const { state } = this.#deps.herder;
+    if (state.configs.get(name) === null) checkName(name);
+    await this.#validate(config);
     const isNew = state.configs.get(name) === null;
     await state.writeConfigs([configRecords.connector(name, config)]);
     return isNew ? await this.#created(name) : ok(this.#info(this.#entry(name)));
@@ -233,13 +233,13 @@ export class ConnectorsApi {
   delete = (request: ApiRequest): Promise<ApiAnswer> =>
     this.#asLeader(request, async () => {
       const { name } = this.#entry(request.params.name!);
-      await this.#parts.herder.state.writeConfigs(configRecords.deletion(name));
+      await this.#deps.herder.state.writeConfigs(configRecords.deletion(name));
       return { status: 204 };
     });
 
   async #setTarget({ params }: ApiRequest, target: TargetState, status: number): Promise<ApiAnswer> {
     const { name, target: before } = this.#entry(params.name!);
-    if (before !== target) await this.#parts.herder.state.writeConfigs([configRecords.target(name, target)]);
+    if (before !== target) await this.#deps.herder.state.writeConfigs([configRecords.target(name, target)]);
     return { status };
   }
 
@@ -252,7 +252,7 @@ export class ConnectorsApi {
     const entry = this.#entry(params.name!);
     const withTasks = query.get("includeTasks") === "true";
     const onlyFailed = query.get("onlyFailed") === "true";
-    await this.#parts.herder.state.writeConfigs([configRecords.restart(entry.name, withTasks, onlyFailed)]);
+    await this.#deps.herder.state.writeConfigs([configRecords.restart(entry.name, withTasks, onlyFailed)]);
     if (!withTasks && !onlyFailed) return { status: 204 };
     return { status: 202, body: this.#restarting(entry, withTasks, onlyFailed) };
   };
@@ -269,10 +269,10 @@ export class ConnectorsApi {
   }
 
   restartTask = async (request: ApiRequest): Promise<ApiAnswer> => {
-    const { herder, send } = this.#parts;
+    const { herder, send } = this.#deps;
     const { name, tasks } = this.#entry(request.params.name!);
     const task = Number(request.params.task);
-    if (!(task in tasks)) throw notFound(`Unknown task: ${name}-${request.params.task}`);
+    if (tasks[task] === undefined) throw notFound(`Unknown task: ${name}-${request.params.task}`);
     if (herder.owns({ connector: name, task })) {
       await herder.restartTask(name, task);
       return { status: 204 };
@@ -282,7 +282,7 @@ export class ConnectorsApi {
     return await send(`http://${owner}`, forwarded(request, false));
   };
 
-  /** Only workers of Java send these; Ottla's write to the topic themselves. */
+  /** Only Java workers call these routes. Ottla's workers write to the config topic themselves. */
   internal = async (request: ApiRequest): Promise<ApiAnswer> => {
     if (request.authorization === null)
       throw new ApiError(400, "Internal request missing required signature");
@@ -296,49 +296,18 @@ function forwarded(request: ApiRequest, again: boolean): ApiRequest {
   return { ...request, path: url.pathname + url.search };
 }
 
-/** A name within the configuration has to be the same. */
+function checkName(name: string): void {
+  const problem = nameProblem(name);
+  if (problem !== null) throw new ApiError(400, problem);
+}
+
+/** A name inside the configuration must match `name`. */
 function readConfig(given: unknown, name: string): Config {
-  let config: Config;
-  try {
-    config = readConfigObject(given);
-  } catch (error) {
-    throw new ApiError(400, (error as Error).message);
-  }
+  const config = configOfBody(given);
   const inner = config.name?.trim() ?? name;
   if (inner === name) return { ...config, name };
   throw new ApiError(
     400,
     `Connector name configuration (${inner}) doesn't match connector name in the URL (${name})`,
   );
-}
-
-/** Also asks the connector to look at the outside. Throws ConfigError if there is no such connector. */
-export async function findProblems(
-  facts: WorkerFacts,
-  raw: Config,
-  clock: ApiParts["clock"],
-): Promise<ReadonlyMap<string, string>> {
-  const type = facts.types.need(raw);
-  let config: Config;
-  try {
-    config = filledConfig(facts, raw);
-  } catch (error) {
-    if (!(error instanceof ConfigError)) throw error;
-    return new Map([[error.option ?? "connector.class", error.message]]);
-  }
-  const { settings, problems } = readConnectorSettings(type, config, facts);
-  const { definition } = type.connector;
-  if (problems.size > 0 || definition.check === undefined) return problems;
-  const stopping = new AbortController();
-  try {
-    const check = Promise.resolve(definition.check({ options: settings.options, signal: stopping.signal }));
-    const late = (): Record<string, string> => ({
-      "connector.class": `the other side has not answered within ${checkMs} ms`,
-    });
-    return new Map(Object.entries(await withTimeout(clock as never, checkMs, check, late)));
-  } catch (error) {
-    return new Map([["connector.class", fullMessage(error)]]);
-  } finally {
-    stopping.abort();
-  }
 }

@@ -1,50 +1,47 @@
-// shell: the part of the REST API that is about the worker: its connectors, their options, loggers and
-// health.
-import { readConfigObject } from "../config/properties.ts";
+// shell: the routes for the worker itself: its health, plugins, validation and loggers.
 import { definitionsOf, validationAnswer } from "../config/validation.ts";
 import { converterClasses, headerClass } from "../data/converters.ts";
 import { isObject } from "../data/schema.ts";
-import { ConfigError } from "../errors.ts";
 import type { Config, OptionTable } from "../options.ts";
+import { type LoggerLevel, type LogLines, logLevels } from "../runtime/log-lines.ts";
 import { configRecords } from "../state/config-state.ts";
 import { predicates } from "../transforms/known-transforms.ts";
 import { type ApiAnswer, ApiError, type ApiRequest, notFound, ok } from "./api-error.ts";
-import { type ApiParts, findProblems } from "./connectors-api.ts";
+import { checkConfig, configOfBody, nameProblem } from "./check-config.ts";
+import type { ApiParts } from "./connectors-api.ts";
 
-/** The release of Kafka Connect whose API this is: tools decide by it what they offer. */
+/** The Kafka Connect release whose API this matches. Tools use it to decide which features to offer. */
 const apiVersion = "4.0.0";
-const levels = ["TRACE", "DEBUG", "INFO", "WARN", "ERROR", "FATAL", "OFF"];
 const stuckMs = 10_000;
 
-export interface PluginsParts extends ApiParts {
+export interface PluginsDeps extends ApiParts {
   readonly version: string;
-  readonly setLogLevel: (level: string) => void;
+  readonly lines: LogLines;
+  /** Returns the names of the loggers that changed. */
+  readonly setLogLevel: (logger: string, level: string) => string[];
 }
 
+const loggerBody = ({ level, lastModified }: LoggerLevel): object => ({ level, last_modified: lastModified });
+
 export class PluginsApi {
-  readonly #parts: PluginsParts;
-  readonly #loggers = new Map<string, { level: string; lastModified: number | null }>([
-    ["org.apache.kafka.connect", { level: "INFO", lastModified: null }],
-    ["ottla.connect", { level: "INFO", lastModified: null }],
-    ["root", { level: "INFO", lastModified: null }],
-  ]);
+  readonly #deps: PluginsDeps;
   #clusterId: string | null = null;
 
-  constructor(parts: PluginsParts) {
-    this.#parts = parts;
+  constructor(deps: PluginsDeps) {
+    this.#deps = deps;
   }
 
   root = async (): Promise<ApiAnswer> => {
-    this.#clusterId ??= (await this.#parts.herder.state.admin.describeCluster()).clusterId;
+    this.#clusterId ??= (await this.#deps.herder.state.admin.describeCluster()).clusterId;
     return ok({
       version: apiVersion,
-      commit: `ottla-${this.#parts.version}`,
+      commit: `ottla-${this.#deps.version}`,
       kafka_cluster_id: this.#clusterId,
     });
   };
 
   health = async (): Promise<ApiAnswer> => {
-    const { herder } = this.#parts;
+    const { herder } = this.#deps;
     if (!herder.isReady) {
       return { status: 503, body: { status: "starting", message: "Worker is still starting up." } };
     }
@@ -57,14 +54,14 @@ export class PluginsApi {
   };
 
   plugins = async ({ query }: ApiRequest): Promise<ApiAnswer> => {
-    const { types, transforms } = this.#parts.facts;
+    const { types, transforms } = this.#deps.facts;
     const connectors = types.all.map(({ className, connector, version }) => ({
       class: className,
       type: connector.kind,
       version,
     }));
     if (query.get("connectorsOnly") !== "false") return ok(connectors);
-    const { version } = this.#parts;
+    const { version } = this.#deps;
     const more = (type: string, names: Iterable<string>): object[] =>
       [...names].map((name) => ({ class: name, type, version }));
     return ok([
@@ -77,7 +74,7 @@ export class PluginsApi {
   };
 
   #optionsOf(name: string): OptionTable {
-    const { types, transforms } = this.#parts.facts;
+    const { types, transforms } = this.#deps.facts;
     const options =
       types.find(name)?.connector.options ?? transforms.get(name)?.options ?? predicates.get(name)?.options;
     if (options === undefined) throw notFound(`Unknown plugin ${name}.`);
@@ -87,9 +84,10 @@ export class PluginsApi {
   pluginConfig = async ({ params }: ApiRequest): Promise<ApiAnswer> =>
     ok(definitionsOf(this.#optionsOf(params.name!)));
 
-  validate = async ({ params, body }: ApiRequest): Promise<ApiAnswer> => {
-    const { facts, clock } = this.#parts;
-    const given = readConfigObject(body);
+  /** With `?check=false`, the connector does not contact its external system. */
+  validate = async ({ params, body, query }: ApiRequest): Promise<ApiAnswer> => {
+    const { facts, clock } = this.#deps;
+    const given = configOfBody(body);
     const config: Config = { "connector.class": params.name!, ...given };
     const type = facts.types.need(config);
     if (facts.types.find(params.name!, config) !== type) {
@@ -98,27 +96,23 @@ export class PluginsApi {
         `Included connector type ${given["connector.class"]} does not match request type ${params.name}`,
       );
     }
-    const problems = new Map(await findProblems(facts, config, clock));
-    if ((config.name ?? "").trim() === "") {
-      problems.set("name", 'Missing required configuration "name" which has no default value.');
-    }
-    return ok(validationAnswer(type, config, problems));
+    const found = await checkConfig(facts, config, clock, query.get("check") === "false");
+    const problems = new Map(found.problems);
+    const ofName = nameProblem(config.name ?? "");
+    if (ofName !== null) problems.set("name", ofName);
+    return ok(validationAnswer(type, config, facts, { problems, warnings: found.warnings }));
   };
 
-  loggers = async (): Promise<ApiAnswer> =>
-    ok(
-      Object.fromEntries(
-        [...this.#loggers].map(([name, { level, lastModified }]) => [
-          name,
-          { level, last_modified: lastModified },
-        ]),
-      ),
-    );
+  loggers = async (): Promise<ApiAnswer> => {
+    const { loggers } = this.#deps.lines;
+    const names = [...loggers.keys()].sort();
+    return ok(Object.fromEntries(names.map((name) => [name, loggerBody(loggers.get(name)!)])));
+  };
 
   logger = async ({ params }: ApiRequest): Promise<ApiAnswer> => {
-    const found = this.#loggers.get(params.name!);
+    const found = this.#deps.lines.loggers.get(params.name!);
     if (found === undefined) throw notFound(`Logger ${params.name} not found.`);
-    return ok({ level: found.level, last_modified: found.lastModified });
+    return ok(loggerBody(found));
   };
 
   setLogger = async ({ params, body, query }: ApiRequest): Promise<ApiAnswer> => {
@@ -127,28 +121,12 @@ export class PluginsApi {
       throw new ApiError(400, "Desired 'level' parameter was not specified in request.");
     }
     const level = String(given).toUpperCase();
-    if (!levels.includes(level)) throw notFound(`invalid log level '${given}'.`);
+    if (!logLevels.includes(level)) throw notFound(`invalid log level '${given}'.`);
     const name = params.name!;
-    if (query.get("scope") === "cluster") {
-      await this.#parts.herder.state.writeConfigs([configRecords.logger(name, level)]);
+    if (query.get("scope")?.toLowerCase() === "cluster") {
+      await this.#deps.herder.state.writeConfigs([configRecords.logger(name, level)]);
       return { status: 204 };
     }
-    return ok(this.applyLevel(name, level));
+    return ok(this.#deps.setLogLevel(name, level));
   };
-
-  /** Returns the loggers that have changed. */
-  applyLevel(name: string, level: string): string[] {
-    const lastModified = this.#parts.clock.wallMs();
-    if (!this.#loggers.has(name)) this.#loggers.set(name, { level, lastModified });
-    const changed = [...this.#loggers.keys()].filter((item) => item === name || item.startsWith(`${name}.`));
-    for (const item of changed) this.#loggers.set(item, { level, lastModified });
-    this.#parts.setLogLevel(level);
-    return changed.sort();
-  }
-}
-
-export function apiErrorOf(error: unknown): ApiError {
-  if (error instanceof ApiError) return error;
-  const message = error instanceof Error ? error.message : String(error);
-  return new ApiError(error instanceof ConfigError ? 400 : 500, message);
 }

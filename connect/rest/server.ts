@@ -1,110 +1,187 @@
-// adapter: the HTTP server with Kafka Connect's REST API.
+// adapter: the HTTP server of the REST API. It turns away what a foreign web page can send before any route
+// sees it: unknown host names, changes from other origins, and bodies that are not JSON.
+import type { IncomingMessage, Server } from "node:http";
 import type { AddressInfo } from "node:net";
-import { type ServerType, serve } from "@hono/node-server";
-import { type Context, Hono } from "hono";
-import type { ApiAnswer, ApiRequest } from "./api-error.ts";
-import { apiErrorOf } from "./plugins-api.ts";
+import { createAdaptorServer, type HttpBindings } from "@hono/node-server";
+import { Hono } from "hono";
+import { isAllowedHost, isLoopback } from "../../base/host-check.ts";
+import type { WorkerSettings } from "../config/worker-settings.ts";
+import { jsonText, parseJson } from "../data/json-text.ts";
+import { fullMessage } from "../errors.ts";
+import { type ApiAnswer, ApiError, type ApiRequest, apiErrorOf, type Routes } from "./api-error.ts";
 
 const bodyBytesMax = 4 * 1024 * 1024;
-const sendMs = 90_000;
+const forwardMs = 90_000;
 
-type Handler = (request: ApiRequest) => Promise<ApiAnswer>;
+type ListenerSettings = Pick<WorkerSettings, "listen" | "advertised" | "allowedHosts">;
+type App = Hono<{ Bindings: HttpBindings }>;
 
-/** By method and path, such as `GET /connectors/:name`. */
-export type Routes = Readonly<Record<string, Handler>>;
+const tooLarge = (): ApiError => new ApiError(413, `The body may have at most ${bodyBytesMax} bytes.`);
 
-async function readBody(context: Context): Promise<unknown> {
-  if (context.req.method === "GET") return undefined;
-  const text = await context.req.text();
-  if (text.length > bodyBytesMax) throw Object.assign(new Error("the body is too large"), { status: 413 });
-  return text.trim() === "" ? undefined : JSON.parse(text);
+const isDeclaredTooLarge = ({ headers }: IncomingMessage): boolean =>
+  Number(headers["content-length"] ?? 0) > bodyBytesMax;
+
+/** Stops reading at the limit, which a chunked body does not declare. */
+async function readText(incoming: IncomingMessage): Promise<string> {
+  if (isDeclaredTooLarge(incoming)) throw tooLarge();
+  const chunks: Buffer[] = [];
+  let bytes = 0;
+  for await (const chunk of incoming.iterator({ destroyOnReturn: false }) as AsyncIterable<Buffer>) {
+    bytes += chunk.length;
+    if (bytes > bodyBytesMax) throw tooLarge();
+    chunks.push(chunk);
+  }
+  try {
+    return new TextDecoder("utf-8", { fatal: true }).decode(Buffer.concat(chunks));
+  } catch {
+    throw new ApiError(400, "The body is not valid UTF-8.");
+  }
 }
 
-function answerOf(context: Context, { status, body, location }: ApiAnswer): Response {
-  const headers = new Headers();
-  if (location !== undefined) headers.set("location", new URL(location, context.req.url).href);
-  if (typeof body === "string") return new Response(body, { status, headers });
+async function readBody(incoming: IncomingMessage): Promise<unknown> {
+  const text = await readText(incoming);
+  if (text.trim() === "") return undefined;
+  if (!/^application\/json\s*(;|$)/i.test(incoming.headers["content-type"] ?? "")) {
+    throw new ApiError(
+      415,
+      "HTTP 415 Unsupported Media Type: send the header Content-Type: application/json",
+    );
+  }
+  try {
+    return parseJson(text);
+  } catch (error) {
+    // The parser quotes the text around the mistake, which can be a password.
+    const reason = (error as Error).message.replace(/, (\.\.\.)?".*$/s, "");
+    throw new ApiError(400, `the body is not valid JSON: ${reason}`);
+  }
+}
+
+/** `isLocal`: the server listens on loopback. Elsewhere it has names that it cannot know. */
+function checkCaller(
+  { method, headers }: IncomingMessage,
+  settings: ListenerSettings,
+  isLocal: boolean,
+): void {
+  const { listen, advertised, allowedHosts } = settings;
+  const ownNames = [listen.host, advertised.host ?? listen.host, ...allowedHosts];
+  const remedy = "If it is yours, add its name to the worker's setting rest.allowed.hosts.";
+  if ((isLocal || allowedHosts.length > 0) && !isAllowedHost(headers.host, ownNames)) {
+    throw new ApiError(403, `The host ${headers.host} is not allowed. ${remedy}`);
+  }
+  if (method === "GET" || method === "HEAD" || headers.origin === undefined) return;
+  const origin = URL.parse(headers.origin);
+  const isOwn = origin?.host === headers.host?.toLowerCase();
+  // A reverse proxy may have replaced the Host header.
+  if (origin !== null && (isOwn || allowedHosts.some((name) => name.toLowerCase() === origin.hostname)))
+    return;
+  throw new ApiError(403, `The origin ${headers.origin} may not make changes. ${remedy}`);
+}
+
+function responseOf({ status, body, location }: ApiAnswer, url: string): Response {
+  const headers = new Headers({ "x-content-type-options": "nosniff" });
+  if (location !== undefined) headers.set("location", new URL(location, url).href);
   if (body === undefined) return new Response(null, { status, headers });
-  headers.set("content-type", "application/json");
-  return new Response(JSON.stringify(body), { status, headers });
+  const isText = typeof body === "string";
+  headers.set("content-type", isText ? "text/plain; version=0.0.4; charset=utf-8" : "application/json");
+  return new Response(isText ? body : jsonText(body), { status, headers });
 }
 
-function failed(context: Context, status: number, message: string): Response {
-  return answerOf(context, { status, body: { error_code: status, message } });
+function errorResponse(error: unknown, url: string): Response {
+  const { status, message } = apiErrorOf(error);
+  return responseOf({ status, body: { error_code: status, message } }, url);
 }
 
-export function createApp(routes: Routes): Hono {
-  const app = new Hono({ strict: false });
+function createApp(routes: Routes): App {
+  const app: App = new Hono({ strict: false });
   for (const [route, handler] of Object.entries(routes)) {
     const [method = "", path = ""] = route.split(" ");
-    app.on(method, path, async (context) => {
-      let body: unknown;
-      try {
-        body = await readBody(context);
-      } catch (error) {
-        return failed(context, 400, `the body is not valid JSON: ${(error as Error).message}`);
-      }
-      const url = new URL(context.req.url);
-      try {
-        const request: ApiRequest = {
-          method,
-          path: url.pathname + url.search,
-          params: context.req.param(),
-          query: url.searchParams,
-          body,
-          authorization:
-            context.req.header("authorization") ?? context.req.header("x-connect-authorization") ?? null,
-        };
-        return answerOf(context, await handler(request));
-      } catch (error) {
-        const { status, message } = apiErrorOf(error);
-        return failed(context, status, message);
-      }
+    app.on(method, path, async ({ req, env }) => {
+      const url = new URL(req.url);
+      const request: ApiRequest = {
+        method,
+        path: url.pathname + url.search,
+        params: req.param(),
+        query: url.searchParams,
+        body: method === "GET" ? undefined : await readBody(env.incoming),
+        authorization: req.header("authorization") ?? req.header("x-connect-authorization") ?? null,
+      };
+      return responseOf(await handler(request), req.url);
     });
   }
-  app.notFound((context) => failed(context, 404, "HTTP 404 Not Found"));
+  app.onError((error, { req }) => errorResponse(error, req.url));
+  app.notFound(({ req }) => errorResponse(new ApiError(404, "HTTP 404 Not Found"), req.url));
   return app;
 }
 
 export interface RestServer {
-  readonly host: string;
   readonly port: number;
+  /** Whether only this machine can connect. */
+  readonly isLocal: boolean;
+  /** The routes are set later, because they depend on the port. */
+  serve(routes: Routes): void;
   close(): Promise<void>;
 }
 
-/** Rejects if the address is in use. `port` 0: any free one. */
-export function listen(app: Hono, host: string, port: number): Promise<RestServer> {
-  return new Promise((resolve, reject) => {
-    const server: ServerType = serve({ fetch: app.fetch, hostname: host, port }, (address: AddressInfo) => {
-      server.off("error", reject);
-      resolve({
-        host,
-        port: address.port,
-        close: () =>
-          new Promise((done) => {
-            server.close(() => done());
-            if ("closeAllConnections" in server) server.closeAllConnections();
-          }),
-      });
-    });
-    server.once("error", reject);
+/** Rejects if the address is in use. Port 0 picks a free one. */
+export async function listen(settings: ListenerSettings): Promise<RestServer> {
+  let app = createApp({});
+  let isLocal = true;
+  const server = createAdaptorServer({
+    fetch: (request, env) => {
+      try {
+        checkCaller(env.incoming as IncomingMessage, settings, isLocal);
+      } catch (error) {
+        return errorResponse(error, request.url);
+      }
+      return app.fetch(request, env as HttpBindings);
+    },
+  }) as Server;
+  // Without this listener, Node would ask for every body.
+  server.on("checkContinue", (incoming, outgoing) => {
+    if (!isDeclaredTooLarge(incoming)) outgoing.writeContinue();
+    server.emit("request", incoming, outgoing);
   });
+  await new Promise<void>((resolve, reject) => {
+    // The listener stays, so that a later error such as a failed accept does not end the process.
+    server.on("error", reject);
+    server.listen(settings.listen.port, settings.listen.host.replace(/^\[|\]$/g, ""), resolve);
+  });
+  const { address, port } = server.address() as AddressInfo;
+  isLocal = isLoopback(address);
+  return {
+    port,
+    isLocal,
+    serve: (routes) => {
+      app = createApp(routes);
+    },
+    close: () =>
+      new Promise((resolve) => {
+        server.close(() => resolve());
+        server.closeAllConnections();
+      }),
+  };
 }
 
-/** Passes a request on to another worker. */
+/** Forwards a request to another worker. */
 export async function sendRequest(url: string, request: ApiRequest): Promise<ApiAnswer> {
   const { method, path, body, authorization } = request;
-  const response = await fetch(new URL(path, url), {
-    method,
-    headers: { "content-type": "application/json", ...(authorization === null ? {} : { authorization }) },
-    signal: AbortSignal.timeout(sendMs),
-    ...(body === undefined ? {} : { body: JSON.stringify(body) }),
-  });
-  const text = await response.text();
-  const location = response.headers.get("location");
-  return {
-    status: response.status,
-    ...(text === "" ? {} : { body: JSON.parse(text) }),
-    ...(location === null ? {} : { location }),
-  };
+  try {
+    const response = await fetch(new URL(path, url), {
+      method,
+      headers: { "content-type": "application/json", ...(authorization !== null && { authorization }) },
+      redirect: "error",
+      signal: AbortSignal.timeout(forwardMs),
+      ...(body !== undefined && { body: jsonText(body) }),
+    });
+    const text = await response.text();
+    const location = response.headers.get("location");
+    return {
+      status: response.status,
+      ...(text !== "" && { body: parseJson(text) }),
+      ...(location !== null && { location }),
+    };
+  } catch (error) {
+    const advice = "If it is running, check its rest.advertised.host.name and rest.advertised.port.";
+    throw new ApiError(500, `The worker at ${url} did not respond (${fullMessage(error)}). ${advice}`);
+  }
 }

@@ -3,17 +3,14 @@
 import type { Timer } from "../../base/ports/clock.ts";
 import type { ClientEnv } from "../../base/ports/env.ts";
 import { hasBrokerCode } from "../../client/errors.ts";
-import {
-  type ConnectorSettings,
-  ignoredOptions,
-  needConnectorSettings,
-} from "../config/connector-settings.ts";
+import type { ConnectorSettings } from "../config/connector-settings.ts";
+import { concealPartition, redactorOf, resolveConnector } from "../config/resolve-connector.ts";
 import type { SourcePartition } from "../connector.ts";
-import type { Config } from "../options.ts";
+import { type Config, throwFirstProblem } from "../options.ts";
 import { type ConnectorEntry, configRecords } from "../state/config-state.ts";
 import type { ConnectState } from "./connect-state.ts";
 import { RestartRules } from "./restart-rules.ts";
-import { failureOf, filledConfig, type WorkerFacts } from "./start-task.ts";
+import { failureOf, type WorkerFacts } from "./start-task.ts";
 import type { ConnectorTaskFailure } from "./task-host.ts";
 import { isSameTasks, SinkScaler, sinkTasks, sourceTasks } from "./task-plan.ts";
 
@@ -70,7 +67,7 @@ export class ConnectorJob {
       if (againMs !== null) this.#again(againMs);
     } catch (error) {
       if (this.#stopping.signal.aborted) return;
-      const failure = failureOf(error);
+      const failure = failureOf(error, redactorOf(this.#parts.facts, entry.config));
       this.#hasFailed = true;
       env.log.error({ connector: this.#name }, failure.message);
       onState("FAILED", failure);
@@ -94,18 +91,16 @@ export class ConnectorJob {
       return null;
     }
     if (entry.target === "PAUSED") return null;
-    const config = filledConfig(facts, entry.config);
-    const settings = needConnectorSettings(facts.types.need(config), config, facts);
+    const { config, settings, problems, warnings } = resolveConnector(facts, entry.config);
+    throwFirstProblem(problems);
     if (this.#isFirst) {
       this.#isFirst = false;
-      const ignored = ignoredOptions(settings.type, entry.config);
-      if (ignored.length > 0)
-        env.log.warn({ connector: entry.name, ignored }, "these settings have no effect");
+      for (const warning of warnings.values()) env.log.warn({ connector: entry.name }, warning);
     }
     const { connector } = settings.type;
     const tasks =
       connector.kind === "source"
-        ? await this.#sourceTasks(entry, settings)
+        ? await this.#sourceTasks(entry, settings, config)
         : await this.#sinkTasks(entry, settings);
     const isChanged = entry.isInconsistent || !isSameTasks(tasks, entry.tasks);
     if (isChanged) await state.writeConfigs(configRecords.tasks(entry.name, tasks));
@@ -116,7 +111,7 @@ export class ConnectorJob {
     return settings.tasksMax === "auto" ? lagLookMs : null;
   }
 
-  async #sourceTasks(entry: ConnectorEntry, settings: ConnectorSettings): Promise<Config[]> {
+  async #sourceTasks(entry: ConnectorEntry, settings: ConnectorSettings, config: Config): Promise<Config[]> {
     const { type, options, tasksMax } = settings;
     const { signal } = this.#stopping;
     const definition = type.connector.kind === "source" ? type.connector.definition : null;
@@ -124,7 +119,8 @@ export class ConnectorJob {
       {},
     ];
     const most = tasksMax === "auto" ? Math.max(1, partitions.length) : tasksMax;
-    return sourceTasks(entry.config, type.className, partitions, most, entry.tasks);
+    const concealed = partitions.map((partition) => concealPartition(partition, entry.config, config));
+    return sourceTasks(entry.config, type.className, concealed, most, entry.tasks);
   }
 
   async #sinkTasks(entry: ConnectorEntry, { type, tasksMax }: ConnectorSettings): Promise<Config[]> {

@@ -35,6 +35,8 @@ export interface HerderParts {
   /** Whether nothing listens at the address, although its machine answers. */
   readonly isRefused: (url: string) => Promise<boolean>;
   readonly onError: (error: Error) => void;
+  /** Called when a log level is set for the whole group. */
+  readonly onLogLevel?: (logger: string, level: string) => void;
 }
 
 /** What a member tells the leader. */
@@ -229,6 +231,8 @@ export class Herder {
 
   #configChanged(command: ConfigCommand | null): void {
     if (command?.kind === "restart") void this.#restart(command);
+    // As in Kafka Connect, levels that were set before this worker started do not apply to it.
+    if (command?.kind === "logger" && this.#isReady) this.#parts.onLogLevel?.(command.name, command.level);
     this.#rejoinForNewWork();
     this.#wake.wake();
   }

@@ -4,15 +4,16 @@
 import type { ClientEnv } from "../../base/ports/env.ts";
 import { AdminClient } from "../../client/admin/admin.ts";
 import { ConsumerClient } from "../../client/consumer/consumer.ts";
-import { type ConnectorSettings, needConnectorSettings } from "../config/connector-settings.ts";
+import type { ConnectorSettings } from "../config/connector-settings.ts";
 import { type RecordSteps, readRecordSteps } from "../config/record-steps.ts";
+import { resolveConnector } from "../config/resolve-connector.ts";
 import type { Sink, Source, SourceRecord } from "../connector.ts";
 import { DataError } from "../errors.ts";
-import type { Config } from "../options.ts";
+import { type Config, throwFirstProblem } from "../options.ts";
 import type { ConnectRecord, SinkRecord } from "../record.ts";
 import { type ReadBytes, RecordPath } from "../task/record-path.ts";
 import { excerptOf } from "../task/stage-error.ts";
-import { filledConfig, type WorkerFacts } from "./start-task.ts";
+import type { WorkerFacts } from "./start-task.ts";
 
 const readMs = 10_000;
 const waitMs = 2_000;
@@ -44,8 +45,8 @@ export async function previewConnector(
   raw: Config,
   max: number,
 ): Promise<Preview> {
-  const config = filledConfig(facts, raw);
-  const settings = needConnectorSettings(facts.types.need(config), config, facts);
+  const { config, settings, problems } = resolveConnector(facts, raw);
+  throwFirstProblem(problems);
   const steps = readRecordSteps(config, facts);
   return settings.type.connector.kind === "source"
     ? await previewSource(env, settings, steps, max)

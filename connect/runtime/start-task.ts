@@ -1,34 +1,55 @@
-// shell: makes a running task of its description: fills in variables, reads the settings, and starts it.
+// shell: starts a task from its description. Its log lines and its failure leave it with secrets redacted.
 import type { ClientEnv } from "../../base/ports/env.ts";
-import { needConnectorSettings } from "../config/connector-settings.ts";
-import type { ConnectorTypes } from "../config/connector-types.ts";
-import { readRecordSteps, type WorkerContext } from "../config/record-steps.ts";
-import { fillConfig, type LookUp } from "../config/variables.ts";
-import { ConfigError, fullMessage } from "../errors.ts";
-import type { Config } from "../options.ts";
+import type { Log, LogFields } from "../../base/ports/log.ts";
+import { readRecordSteps } from "../config/record-steps.ts";
+import { type ResolveContext, resolveConnector, revealPartition } from "../config/resolve-connector.ts";
+import { type Redact, redactTree } from "../config/secrets.ts";
+import { fullMessage } from "../errors.ts";
+import { throwFirstProblem } from "../options.ts";
 import { SinkTask } from "../task/sink-task.ts";
 import { SourceTask } from "../task/source-task.ts";
 import { StageError } from "../task/stage-error.ts";
 import type { RunningTask } from "../task/task.ts";
 import type { TaskMetrics } from "../task/task-metrics.ts";
+import { logThrough } from "./log-lines.ts";
 import type { ConnectorTaskFailure, TaskEvents, TaskSpec } from "./task-host.ts";
 
-/** The worker, as its tasks see it. */
-export interface WorkerFacts extends WorkerContext {
+/** The worker as its tasks see it. */
+export interface WorkerFacts extends ResolveContext {
   readonly bootstrap: string;
   readonly groupId: string;
   readonly offsetsTopic: string;
-  readonly types: ConnectorTypes;
-  /** Names of config providers, and their values. */
-  readonly providers: readonly string[];
-  readonly lookUp: LookUp;
 }
 
-export function filledConfig({ providers, lookUp }: WorkerFacts, config: Config): Config {
-  return fillConfig(config, providers, lookUp);
+/** Carries a redacted failure to the task's host. It has no `cause`, which would still hold the secrets. */
+class TaskFailed extends Error {
+  readonly failure: ConnectorTaskFailure;
+
+  constructor(failure: ConnectorTaskFailure) {
+    super(failure.message);
+    this.failure = failure;
+  }
 }
 
-/** Throws ConfigError. */
+export function failureOf(error: unknown, redact: Redact = (text) => text): ConnectorTaskFailure {
+  if (error instanceof TaskFailed) return error.failure;
+  const place = error instanceof StageError ? error.details.place : null;
+  return {
+    message: redact(fullMessage(error)),
+    stack: redact(error instanceof Error ? (error.stack ?? error.message) : String(error)),
+    // By name, because a user's module can have its own copy of the class.
+    isConfig: error instanceof Error && error.name === "ConfigError",
+    place: place === null ? null : `${place.topic}-${place.partition}@${place.offset}`,
+  };
+}
+
+/** Each line gets the connector's name, which selects its log level. */
+function taskLog(log: Log, { connector, task }: TaskSpec, redact: Redact): Log {
+  return logThrough((level, fields, message) =>
+    log[level]({ ...(redactTree(fields, redact) as LogFields), connector, task }, redact(String(message))),
+  );
+}
+
 export function startTask(
   env: ClientEnv,
   facts: WorkerFacts,
@@ -36,35 +57,42 @@ export function startTask(
   events: Pick<TaskEvents, "loadOffsets" | "onRunning" | "onTopic">,
   metrics: TaskMetrics,
 ): RunningTask {
-  const config = filledConfig(facts, spec.config);
-  const settings = needConnectorSettings(facts.types.need(config), config, facts);
-  const { connector, task, partitions } = spec;
-  const parts = {
-    env,
-    bootstrap: facts.bootstrap,
-    connector,
-    task,
-    settings,
-    steps: readRecordSteps(config, facts),
-    config,
-    worker: facts.config,
-    partitions,
-    offsetsTopic: facts.offsetsTopic,
-    groupId: facts.groupId,
-    loadOffsets: () => events.loadOffsets(connector),
-    onRunning: events.onRunning,
-    onTopic: events.onTopic,
-    metrics,
+  // Source partitions are data: a file's name must not be resolved as a variable.
+  const { "ottla.partitions": _partitions, ...raw } = spec.config;
+  const { config, settings, problems, redact } = resolveConnector(facts, raw);
+  throwFirstProblem(problems);
+  const fail = (error: unknown): never => {
+    throw new TaskFailed(failureOf(error, redact));
   };
-  return settings.type.connector.kind === "source" ? new SourceTask(parts) : new SinkTask(parts);
-}
-
-export function failureOf(error: unknown): ConnectorTaskFailure {
-  const place = error instanceof StageError ? error.details.place : null;
-  return {
-    message: fullMessage(error),
-    stack: error instanceof Error ? (error.stack ?? error.message) : String(error),
-    isConfig: error instanceof ConfigError,
-    place: place === null ? null : `${place.topic}-${place.partition}@${place.offset}`,
-  };
+  const { connector, task } = spec;
+  try {
+    const deps = {
+      env: { ...env, log: taskLog(env.log, spec, redact) },
+      bootstrap: facts.bootstrap,
+      connector,
+      task,
+      settings,
+      steps: readRecordSteps(config, facts),
+      config,
+      worker: facts.config,
+      partitions: spec.partitions.map((partition) => revealPartition(partition, config)),
+      offsetsTopic: facts.offsetsTopic,
+      groupId: facts.groupId,
+      loadOffsets: () => events.loadOffsets(connector),
+      onRunning: events.onRunning,
+      onTopic: events.onTopic,
+      metrics,
+      redact,
+      checkPath: facts.checkPath,
+    };
+    const running = settings.type.connector.kind === "source" ? new SourceTask(deps) : new SinkTask(deps);
+    return {
+      ended: running.ended.catch(fail),
+      pause: () => running.pause(),
+      resume: () => running.resume(),
+      stop: () => running.stop(),
+    };
+  } catch (error) {
+    return fail(error);
+  }
 }

@@ -1,12 +1,12 @@
-// shell: what a task gives to its connector, whether source or sink.
+// shell: the part of the context that sources and sinks share.
 import type { ConnectorContext } from "../connector.ts";
 import type { TaskParts } from "./task.ts";
 
-/** Warnings that are remembered so that each is written once. */
+/** How many warnings are remembered in order to log each only once. */
 const warningsMax = 1_000;
 
-export function connectorContext(parts: TaskParts, signal: AbortSignal): ConnectorContext {
-  const { settings, connector, task, env, metrics } = parts;
+export function connectorContext(deps: TaskParts, signal: AbortSignal): ConnectorContext {
+  const { settings, connector, task, env, metrics, redact, checkPath } = deps;
   const warned = new Set<string>();
   return {
     options: settings.options,
@@ -19,8 +19,8 @@ export function connectorContext(parts: TaskParts, signal: AbortSignal): Connect
       env.log.warn({ connector, task }, message);
     },
     stalled: (reason) => {
-      metrics.trouble = reason;
+      metrics.trouble = reason === null ? null : redact(reason);
     },
-    checkPath: () => {},
+    checkPath,
   };
 }

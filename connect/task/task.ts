@@ -29,6 +29,9 @@ export interface TaskParts {
   /** A topic that it reads or writes, once. */
   readonly onTopic: (topic: string) => void;
   readonly metrics: TaskMetrics;
+  /** Hides secrets in text that leaves the task other than through `env.log` or as its failure. */
+  readonly redact: (text: string) => string;
+  readonly checkPath: (path: string) => void;
 }
 
 export interface RunningTask {

@@ -1,6 +1,5 @@
 // test: what workers store, divide and commit agrees with Kafka Connect.
 import { describe, expect, it } from "vitest";
-import { fillConfig } from "../../connect/config/variables.ts";
 import { DataError } from "../../connect/errors.ts";
 import { ConfigState } from "../../connect/state/config-state.ts";
 import { offsetRecord } from "../../connect/state/offset-table.ts";
@@ -58,26 +57,6 @@ describe("offsets of a source", () => {
     );
     for (const text of input.acked) offsets.written(sent.get(text)!);
     expect(Object.fromEntries(offsets.take())).toEqual(expected.commit);
-  });
-});
-
-describe("variables", () => {
-  it.each(casesOf("config-provider"))("$name", ({ config, input, expected }) => {
-    const { providers } = config;
-    const fill = () =>
-      fillConfig(
-        input,
-        Object.keys(providers),
-        ({ provider, path, key }) => providers[provider][path]?.[key],
-      );
-    // A variable without a value is an error here: in Kafka its text becomes the password.
-    if (expected.value === input.value) expect(fill).toThrow(/^value: \$\{.* has no value/);
-    else expect(fill()).toEqual(expected);
-  });
-
-  it("leaves templates alone", () => {
-    const config = { a: "${topic}-${timestamp}", b: "${offset.at?string['HH:mm']}" };
-    expect(fillConfig(config, ["file"], () => undefined)).toEqual(config);
   });
 });
 

@@ -135,6 +135,7 @@ export class ConnectLoad {
       types: new ConnectorTypes(types),
       providers: [],
       lookUp: () => undefined,
+      checkPath: () => {},
     };
     const failed = Promise.withResolvers<never>();
     failed.promise.catch(() => {});

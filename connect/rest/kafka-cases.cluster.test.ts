@@ -1,12 +1,12 @@
-// test: the REST API answers as Kafka Connect's, over HTTP, from a worker of a group.
+// test: the REST API of a worker in a group responds as Kafka Connect's does.
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
-import { type ApiParts, ConnectorsApi } from "../../connect/rest/connectors-api.ts";
-import { ConnectWorker } from "../../connect/worker.ts";
+import { type Case, casesOf, expectLike } from "../../test/connect/case-data.ts";
 import { Cluster } from "../../testing/index.ts";
-import { type Case, casesOf, expectLike } from "./case-data.ts";
+import { ConnectWorker } from "../worker.ts";
+import { type ApiParts, ConnectorsApi } from "./connectors-api.ts";
 
 const folder = mkdtempSync(join(tmpdir(), "ottla-connect-"));
 const file = join(folder, "a.txt");
@@ -25,7 +25,7 @@ async function call(method: string, path: string, body?: unknown): Promise<Respo
   });
 }
 
-/** Asks again until the answer is as wanted. */
+/** Polls until the response satisfies `isReached`. */
 async function until(path: string, isReached: (body: never) => boolean): Promise<void> {
   for (;;) {
     const response = await call("GET", path);

@@ -1,0 +1,141 @@
+// core: turns a configuration as the user wrote it into one that can run. Validation, preview, the planning
+// of tasks and the tasks themselves all start here, so they apply the same checks and hide the same secrets.
+import type { SourcePartition } from "../connector.ts";
+import { fullMessage } from "../errors.ts";
+import { type Config, type Findings, type OptionTable, readOptions } from "../options.ts";
+import { findType, predicates } from "../transforms/known-transforms.ts";
+import { type ConnectorSettings, readConnectorSettings } from "./connector-settings.ts";
+import { type ConnectorType, type ConnectorTypes, withClassDefaults } from "./connector-types.ts";
+import { namesIn, type WorkerContext } from "./record-steps.ts";
+import { type Redact, redactorFor } from "./secrets.ts";
+import { type ConfigProviders, hasVariables, resolveVariables } from "./variables.ts";
+
+export interface ResolveContext extends WorkerContext, ConfigProviders {
+  readonly types: ConnectorTypes;
+  /** Throws ConfigError if the path is outside `files.allowed`. */
+  readonly checkPath: (path: string) => void;
+}
+
+/** The messages of the findings are redacted. The settings are usable only if there are no problems. */
+export interface ResolvedConnector extends Findings {
+  /** With the values of its variables. */
+  readonly config: Config;
+  readonly settings: ConnectorSettings;
+  readonly redact: Redact;
+}
+
+/** A transform or predicate that a configuration lists. */
+export interface ListedStep {
+  readonly kind: "transforms" | "predicates";
+  readonly name: string;
+  /** Empty if its type is unknown. */
+  readonly options: OptionTable;
+}
+
+/** Mistakes in the lists are skipped here, because `readRecordSteps` reports them. */
+export function listedSteps(config: Config, { transforms }: WorkerContext): ListedStep[] {
+  const orElse = <T>(fallback: T, read: () => T): T => {
+    try {
+      return read();
+    } catch {
+      return fallback;
+    }
+  };
+  return (["transforms", "predicates"] as const).flatMap((kind) => {
+    const types: ReadonlyMap<string, { readonly options: OptionTable }> =
+      kind === "transforms" ? transforms : predicates;
+    return orElse([], () => [...namesIn(config, kind)]).map((name) => {
+      const className = config[`${kind}.${name}.type`]?.trim() ?? "";
+      return { kind, name, options: orElse({}, () => findType(types, className, "type").options) };
+    });
+  });
+}
+
+/** The options of a connector and of its transforms and predicates, by their full keys. */
+export function allOptions(type: ConnectorType | null, config: Config, worker: WorkerContext): OptionTable {
+  const ofSteps = listedSteps(config, worker).flatMap(({ kind, name, options }) =>
+    Object.entries(options).map(([key, option]) => [`${kind}.${name}.${key}`, option]),
+  );
+  return { ...type?.connector.options, ...Object.fromEntries(ofSteps) };
+}
+
+function pathProblems(table: OptionTable, config: Config, worker: ResolveContext): Map<string, string> {
+  const problems = new Map<string, string>();
+  const { values } = readOptions(table, config);
+  for (const [name, { pathsOf }] of Object.entries(table)) {
+    if (pathsOf === undefined || values[name] === null) continue;
+    const members: [string, unknown][] = name.includes("*")
+      ? Object.entries(values[name])
+      : [[name, values[name]]];
+    for (const [key, value] of members) {
+      try {
+        for (const path of pathsOf(value)) worker.checkPath(path);
+      } catch (error) {
+        problems.set(key, `${key}: ${fullMessage(error)}`);
+      }
+    }
+  }
+  return problems;
+}
+
+/** Throws ConfigError only if the worker has no such connector. */
+export function resolveConnector(worker: ResolveContext, raw: Config): ResolvedConnector {
+  const resolved = resolveVariables(raw, worker);
+  const type = worker.types.need(raw);
+  const config = withClassDefaults(type, resolved.config);
+  const table = allOptions(type, config, worker);
+  const redact = redactorFor(config, table, resolved.variables);
+  const { settings, problems, warnings } = readConnectorSettings(type, config, worker);
+  const shown = (messages: Iterable<readonly [string, string]>): Map<string, string> =>
+    new Map(
+      [...messages].map(([key, message]) => {
+        const isResolved = Object.hasOwn(raw, key) && raw[key] !== config[key];
+        // This also covers values that are too short for `redact`.
+        const quoting = isResolved
+          ? message.replace(`value ${config[key]} `, () => `value ${raw[key]} `)
+          : message;
+        return [key, redact(quoting)];
+      }),
+    );
+  return {
+    config,
+    settings,
+    redact,
+    // A missing value would only cause misleading messages about the same option.
+    problems:
+      resolved.problems.size > 0
+        ? resolved.problems
+        : shown([...pathProblems(table, config, worker), ...problems]),
+    warnings: shown(warnings),
+  };
+}
+
+/** The redactor of a configuration, even if it is invalid. */
+export function redactorOf(worker: ResolveContext, raw: Config): Redact {
+  const { config, variables } = resolveVariables(raw, worker);
+  const type = worker.types.find(raw["connector.class"]?.trim() ?? "", raw);
+  return redactorFor(config, allOptions(type, config, worker), variables);
+}
+
+/** In a task's configuration, `{ [optionKey]: "file" }` stands for the resolved value of the option `file`. */
+const optionKey = "ottla.option";
+
+/** Keeps the values of variables out of the config topic when a source partition repeats an option. */
+export function concealPartition(partition: SourcePartition, raw: Config, config: Config): SourcePartition {
+  const literals = Object.values(raw);
+  const withVariables = Object.keys(raw).filter((key) => hasVariables(raw[key]!));
+  const entries = Object.entries(partition).map(([field, value]) => {
+    const key = withVariables.find((name) => config[name] === value && !literals.includes(config[name]!));
+    return [field, key === undefined ? value : { [optionKey]: key }];
+  });
+  return Object.fromEntries(entries);
+}
+
+/** Reverses `concealPartition`. */
+export function revealPartition(partition: SourcePartition, config: Config): SourcePartition {
+  const entries = Object.entries(partition).map(([field, value]) => {
+    const key = (value as Readonly<Record<string, unknown>> | null)?.[optionKey];
+    return [field, typeof key === "string" ? config[key] : value];
+  });
+  return Object.fromEntries(entries);
+}

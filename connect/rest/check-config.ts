@@ -1,0 +1,60 @@
+// shell: checks a connector's configuration that arrived through the REST API.
+import type { Clock } from "../../base/ports/clock.ts";
+import { withTimeout } from "../../base/with-timeout.ts";
+import { readConfigObject } from "../config/properties.ts";
+import { type ResolveContext, resolveConnector } from "../config/resolve-connector.ts";
+import type { Problems } from "../connector.ts";
+import { Decimal, isObject } from "../data/schema.ts";
+import { ConfigError, fullMessage } from "../errors.ts";
+import type { Config, Findings } from "../options.ts";
+
+const checkMs = 10_000;
+
+/** Numbers become their exact text. Throws ConfigError. */
+export function configOfBody(body: unknown): Config {
+  if (!isObject(body)) return readConfigObject(body);
+  const entries = Object.entries(body).map(([key, value]) => [
+    key,
+    typeof value === "bigint" || value instanceof Decimal ? String(value) : value,
+  ]);
+  return readConfigObject(Object.fromEntries(entries));
+}
+
+/** Why a new connector cannot have this name, or null. Kafka Connect also refuses control characters. */
+export function nameProblem(name: string): string | null {
+  if (name.trim() === "") return 'Missing required configuration "name" which has no default value.';
+  if (/\p{Cc}/u.test(name) || !name.isWellFormed()) {
+    return "Invalid value for configuration name: it may not contain control characters";
+  }
+  // URLs resolve these as relative paths, so such a connector could never be deleted.
+  return /^\.\.?$/.test(name.trim()) ? `Invalid value ${name} for configuration name: choose another` : null;
+}
+
+/**
+ * Unless `isOffline`, the connector's own `check` also contacts the external system. Throws ConfigError if
+ * the worker has no such connector.
+ */
+export async function checkConfig(
+  worker: ResolveContext,
+  raw: Config,
+  clock: Clock,
+  isOffline = false,
+): Promise<Findings> {
+  const { settings, problems, warnings, redact } = resolveConnector(worker, raw);
+  const { definition } = settings.type.connector;
+  if (problems.size > 0 || isOffline || definition.check === undefined) return { problems, warnings };
+  const stopping = new AbortController();
+  let found: Problems;
+  try {
+    const check = Promise.resolve(definition.check({ options: settings.options, signal: stopping.signal }));
+    found = await withTimeout(clock, checkMs, check, () => ({
+      "connector.class": `the external system did not respond within ${checkMs} ms`,
+    }));
+  } catch (error) {
+    found = { [(error instanceof ConfigError && error.option) || "connector.class"]: fullMessage(error) };
+  } finally {
+    stopping.abort();
+  }
+  const redacted = Object.entries(found ?? {}).map(([key, text]) => [key, redact(String(text))] as const);
+  return { problems: new Map(redacted), warnings };
+}
