@@ -1,156 +1,208 @@
-// core: the settings that every connector has, as Kafka Connect names and describes them.
-import { duration, flag, integer, list, type Option, type OptionTable, oneOf, text } from "../options.ts";
+// core: the options that every connector has, and the worker options that govern tasks, under Kafka Connect's
+// names.
+import {
+  duration,
+  flag,
+  ignored,
+  integer,
+  list,
+  type Option,
+  type OptionTable,
+  oneOf,
+  text,
+} from "../options.ts";
 
-/** How tools show an option. */
+/** How a user interface shows an option. */
 export interface Layout {
   readonly group: string;
   readonly width: "NONE" | "SHORT" | "MEDIUM" | "LONG";
   readonly title: string;
 }
 
-interface Described {
-  readonly option: Option;
-  readonly layout: Layout;
+type Displayed<T> = Option<T> & { readonly layout: Layout };
+
+function inGroup(group: string) {
+  return <T>(title: string, width: Layout["width"], option: Option<T>): Displayed<T> => ({
+    ...option,
+    layout: { group, width, title },
+  });
 }
 
-type Describe = (option: Option, title: string, width?: Layout["width"]) => Described;
-
-const inGroup =
-  (group: string): Describe =>
-  (option, title, width = "MEDIUM") => ({ option, layout: { group, width, title } });
-
 const common = inGroup("Common");
-const changes = inGroup("Transforms");
-const conditions = inGroup("Predicates");
 const errors = inGroup("Error Handling");
-const creation = inGroup("Topic Creation");
-const exactly = inGroup("Exactly Once Support");
-const offsets = inGroup("offsets.topic");
+const exactlyOnce = inGroup("Exactly Once Support");
 
 const low = { importance: "LOW" } as const;
 const high = { importance: "HIGH" } as const;
+const int32Max = 2_147_483_647;
 
-const ofBoth: Readonly<Record<string, Described>> = {
-  name: common(text("Globally unique name to use for this connector."), "Connector name"),
-  "connector.class": common(
-    text("Name of the connector, or of Kafka's class for it."),
-    "Connector class",
-    "LONG",
-  ),
+export const commonOptions = {
+  name: common("Connector name", "MEDIUM", text("Globally unique name to use for this connector.")),
+  "connector.class": common("Connector class", "LONG", text("The connector's name or its Java class.")),
   "tasks.max": common(
-    text("Maximum number of tasks for this connector; auto follows the lag of a sink.", "1", high),
     "Tasks max",
     "SHORT",
+    text("Maximum number of tasks, up to 1000. With auto, a sink scales with its lag.", "1", high),
   ),
-  "tasks.max.enforce": common(
-    flag("Refuse more tasks than tasks.max.", true, low),
-    "Enforce tasks max",
-    "SHORT",
-  ),
-  "key.converter": common(text("Converter for keys.", null, low), "Key converter class", "SHORT"),
-  "value.converter": common(text("Converter for values.", null, low), "Value converter class", "SHORT"),
-  "header.converter": common(text("Converter for headers.", null, low), "Header converter class", "SHORT"),
+  "tasks.max.enforce": common("Enforce tasks max", "SHORT", {
+    ...ignored("A connector never gets more tasks than tasks.max.", "true"),
+    type: "BOOLEAN",
+    defaultText: "true",
+  }),
+  "key.converter": common("Key converter class", "SHORT", text("Converter for keys.", null, low)),
+  "value.converter": common("Value converter class", "SHORT", text("Converter for values.", null, low)),
+  "header.converter": common("Header converter class", "SHORT", text("Converter for headers.", null, low)),
   "config.action.reload": common(
-    oneOf("What happens when a secret changes.", ["restart", "none"], "restart", low),
     "Reload Action",
+    "MEDIUM",
+    oneOf("Whether tasks restart when the value of a variable changes.", ["restart", "none"], "restart", low),
   ),
-  transforms: changes(list("Names of the transforms, in order.", [], low), "Transforms", "LONG"),
-  predicates: conditions(list("Names of the predicates that transforms use.", [], low), "Predicates", "LONG"),
+  transforms: inGroup("Transforms")(
+    "Transforms",
+    "LONG",
+    list("Names of the transforms, in order.", [], low),
+  ),
+  predicates: inGroup("Predicates")(
+    "Predicates",
+    "LONG",
+    list("Names of the predicates that transforms use.", [], low),
+  ),
   "errors.retry.timeout": errors(
-    integer("How long a record that fails is tried again, in ms; -1 is for ever.", 0, { min: -1 }),
     "Retry Timeout for Errors",
+    "MEDIUM",
+    integer(
+      "How long to retry after a transient error, in milliseconds; -1 is unlimited. With 0, transforms are " +
+        "not retried and the connector's own calls are retried without limit.",
+      0,
+      { min: -1 },
+    ),
   ),
   "errors.retry.delay.max.ms": errors(
-    duration("The longest pause between two attempts.", 60_000),
     "Maximum Delay Between Retries for Errors",
+    "MEDIUM",
+    duration("Maximum delay between retries.", 30_000),
   ),
   "errors.tolerance": errors(
-    oneOf(
-      "With all, records that fail are skipped, and go to the dead letter topic.",
-      ["none", "all"],
-      "none",
-    ),
     "Error Tolerance",
     "SHORT",
+    oneOf("With all, bad records are skipped instead of failing the task.", ["none", "all"], "none"),
   ),
-  "errors.log.enable": errors(flag("Log each error.", false), "Log Errors", "SHORT"),
+  "errors.log.enable": errors("Log Errors", "SHORT", flag("Log every skipped record.", false)),
   "errors.log.include.messages": errors(
-    flag("Log the place of the record too.", false),
     "Log Error Details",
     "SHORT",
+    flag("Include the position and the first characters of a skipped record in the log.", false),
   ),
   "errors.restart": errors(
-    oneOf("Whether failed tasks start again by themselves.", ["always", "never"], "always"),
     "Restart Failed Tasks",
+    "MEDIUM",
+    oneOf("Whether failed tasks restart automatically.", ["always", "never"], "always"),
   ),
-};
+} satisfies OptionTable;
 
-const ofSinks: Readonly<Record<string, Described>> = {
-  topics: common(list("Topics to read, with commas between them.", [], high), "Topics", "LONG"),
-  "topics.regex": common(
-    text("A pattern for the topics, in place of topics.", "", high),
-    "Topics regex",
-    "LONG",
-  ),
+export const sinkOptions = {
+  topics: common("Topics", "LONG", list("Comma-separated topics to read.", [], high)),
+  "topics.regex": common("Topics regex", "LONG", text("Read all topics that match this pattern.", "", high)),
   "errors.deadletterqueue.topic.name": errors(
-    text("The topic for records that fail.", ""),
     "Dead Letter Queue Topic Name",
+    "MEDIUM",
+    text("The topic that receives skipped records.", ""),
   ),
   "errors.deadletterqueue.topic.replication.factor": errors(
-    integer("Its replicas, when it is created; by default up to 3.", null, { min: 1, max: 32_767 }),
     "Dead Letter Queue Topic Replication Factor",
+    "MEDIUM",
+    integer(
+      "Replication factor of a new dead-letter topic. Defaults to 3, or fewer with fewer brokers.",
+      null,
+      {
+        min: -1,
+        max: 32_767,
+      },
+    ),
   ),
   "errors.deadletterqueue.context.headers.enable": errors(
-    flag("Say in headers where the record was and why it failed.", false),
     "Enable Error Context Headers",
+    "MEDIUM",
+    flag("Add headers with the origin of a dead letter and the error.", false),
   ),
-};
+} satisfies OptionTable;
 
-const ofSources: Readonly<Record<string, Described>> = {
+export const sourceOptions = {
   "poll.interval.ms": common(
-    duration("The pause after a source has given all that it had.", 5_000),
     "Poll Interval",
     "SHORT",
+    duration("How long to wait before polling again once the source has caught up.", 5_000),
   ),
-  "topic.creation.groups": creation(
-    list("Groups of topics with settings of their own.", [], low),
+  "topic.creation.groups": inGroup("Topic Creation")(
     "Topic Groups",
     "LONG",
+    list("Groups of topics that are created with their own settings.", [], low),
   ),
-  "exactly.once.support": exactly(
+  "exactly.once.support": exactlyOnce(
+    "Exactly once support",
+    "SHORT",
     oneOf(
-      "With required, records and offsets are written in transactions.",
+      "With required, records and offsets are written in transactions. With requested, the worker decides.",
       ["requested", "required"],
       "requested",
     ),
-    "Exactly once support",
-    "SHORT",
   ),
-  "transaction.boundary": exactly(
-    oneOf("What a transaction holds.", ["poll", "interval", "connector"], "poll"),
+  "transaction.boundary": exactlyOnce(
     "Transaction Boundary",
     "SHORT",
+    oneOf(
+      "Whether to commit as soon as records arrive (poll) or periodically (interval).",
+      ["poll", "interval", "connector"],
+      "poll",
+    ),
   ),
-  "transaction.boundary.interval.ms": exactly(
-    integer("How long a transaction takes records, with transaction.boundary=interval.", null, low),
+  "transaction.boundary.interval.ms": exactlyOnce(
     "Transaction boundary interval",
     "SHORT",
+    integer("Time between transactions. Defaults to the worker's offset.flush.interval.ms.", null, low),
   ),
-  "offsets.storage.topic": offsets(
-    text("A topic for the offsets of this connector alone.", null, low),
+  "offsets.storage.topic": inGroup("offsets.topic")(
     "Offsets topic",
     "LONG",
+    text("A separate topic for this connector's offsets.", null, low),
   ),
-};
+} satisfies OptionTable;
 
-export function frameworkOptions(kind: "source" | "sink"): ReadonlyMap<string, Described> {
-  return new Map(Object.entries({ ...ofBoth, ...(kind === "sink" ? ofSinks : ofSources) }));
+/** The options of a worker that apply to the tasks of all its connectors. */
+export const taskWorkerOptions = {
+  "exactly.once.source.support": text(
+    "With enabled, all sources write in transactions; with disabled or preparing, none may. If it is not " +
+      "set, each connector decides with exactly.once.support.",
+    null,
+  ),
+  "connector.client.config.override.policy": text(
+    "Which client settings connectors may override: All, None, Principal or Allowlist.",
+    "All",
+  ),
+  "connector.client.config.override.allowlist": list("The settings that the Allowlist policy allows.", []),
+  "offset.flush.interval.ms": duration(
+    "Time between offset commits. Above 1000, it applies only to transaction.boundary=interval.",
+    500,
+    { min: 0, max: int32Max },
+  ),
+  "offset.flush.timeout.ms": ignored("Offset commits are retried until they succeed."),
+  "task.shutdown.graceful.timeout.ms": duration("How long a task may take to stop.", 5_000),
+  "topic.creation.enable": flag("Whether sources create missing topics. Otherwise they wait for them.", true),
+  "topic.tracking.enable": flag("Whether to record which topics each connector uses.", true),
+  "topic.tracking.allow.reset": flag("Whether the REST API may reset that record.", true),
+} satisfies OptionTable;
+
+export function frameworkTable(kind: "source" | "sink"): Readonly<Record<string, Displayed<unknown>>> {
+  return { ...commonOptions, ...(kind === "sink" ? sinkOptions : sourceOptions) };
 }
 
-export function frameworkTable(kind: "source" | "sink"): OptionTable {
-  return Object.fromEntries([...frameworkOptions(kind)].map(([name, { option }]) => [name, option]));
+export function frameworkOptions(
+  kind: "source" | "sink",
+): ReadonlyMap<string, { readonly option: Option; readonly layout: Layout }> {
+  const entries = Object.entries(frameworkTable(kind));
+  return new Map(entries.map(([name, option]) => [name, { option, layout: option.layout }]));
 }
 
 export function groupNames(kind: "source" | "sink"): string[] {
-  return [...new Set([...frameworkOptions(kind).values()].map(({ layout }) => layout.group))];
+  return [...new Set(Object.values(frameworkTable(kind)).map(({ layout }) => layout.group))];
 }

@@ -13,7 +13,9 @@ import {
   throwFirstProblem,
   unsupported,
 } from "../options.ts";
+import { taskWorkerOptions } from "./framework-options.ts";
 import { providersOption, readProviders } from "./provider-settings.ts";
+import { readTaskPolicy, type TaskPolicy } from "./task-policy.ts";
 import { undeclaredOptions } from "./undeclared-options.ts";
 
 const replicationFactor = (topic: string) =>
@@ -80,7 +82,7 @@ export const workerOptions = {
     "How long to wait for a lost worker to return before its tasks are reassigned.",
     0,
   ),
-  "task.shutdown.graceful.timeout.ms": duration("How long a task may take to stop.", 5_000),
+  ...taskWorkerOptions,
   connectors: list("Modules with your own connectors and transforms, as paths or package names.", []),
   ...providersOption,
   "files.allowed": list("Folders that connectors may read and write. If empty, all are allowed.", []),
@@ -104,6 +106,7 @@ export interface WorkerSettings {
   readonly heartbeatMs: number;
   readonly rebalanceDelayMs: number;
   readonly stopMs: number;
+  readonly policy: TaskPolicy;
   readonly modules: readonly string[];
   readonly allowedFiles: readonly string[];
   /** Messages about the settings that have no effect, by key. */
@@ -148,8 +151,10 @@ function readListener(
 export function readWorkerSettings(config: Config): WorkerSettings {
   const read = readOptions(workerOptions, config);
   const options = read.values;
+  const tasks = readTaskPolicy(config);
   const findings = [
     read,
+    tasks,
     undeclaredOptions(workerOptions, config, "", (key) => readElsewhere.test(key)),
     readProviders(config),
   ];
@@ -184,7 +189,8 @@ export function readWorkerSettings(config: Config): WorkerSettings {
     sessionTimeoutMs: options["session.timeout.ms"],
     heartbeatMs: options["heartbeat.interval.ms"],
     rebalanceDelayMs: options["scheduled.rebalance.max.delay.ms"],
-    stopMs: options["task.shutdown.graceful.timeout.ms"],
+    stopMs: tasks.policy.stopTimeoutMs,
+    policy: tasks.policy,
     modules: options.connectors,
     allowedFiles: options["files.allowed"],
     warnings,

@@ -12,7 +12,6 @@ import { WakeSignal } from "../../client/wake-signal.ts";
 import type { Sink, SinkContext, SinkWriter } from "../connector.ts";
 import { fullMessage, isPassing, RetriableError } from "../errors.ts";
 import type { SinkRecord } from "../record.ts";
-import { clientOptions } from "./client-options.ts";
 import { connectorContext } from "./connector-context.ts";
 import { DeadLetterWriter } from "./dead-letter-writer.ts";
 import { PauseGate } from "./pause-gate.ts";
@@ -98,8 +97,8 @@ export class SinkTask implements RunningTask {
   }
 
   #createConsumer(): ConsumerClient {
-    const { env, bootstrap, config, worker, connector, task, groupId } = this.#parts;
-    const { options } = clientOptions("consumer", config, worker);
+    const { env, bootstrap, settings, connector, task, groupId } = this.#parts;
+    const { maxPollRecords: _, ...options } = settings.clients.consumer;
     return new ConsumerClient<RawTopic>(env, {
       bootstrap,
       groupId: `connect-${connector}`,

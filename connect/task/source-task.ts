@@ -10,7 +10,6 @@ import { WakeSignal } from "../../client/wake-signal.ts";
 import type { ConnectorContext, Source, SourceOffset, SourcePartition, SourceRecord } from "../connector.ts";
 import { DataError, fullMessage, isPassing } from "../errors.ts";
 import { canonicalText } from "../state/offset-table.ts";
-import { clientOptions } from "./client-options.ts";
 import { connectorContext } from "./connector-context.ts";
 import { PauseGate } from "./pause-gate.ts";
 import { type ConvertedRecord, RecordPath } from "./record-path.ts";
@@ -63,8 +62,8 @@ export class SourceTask implements RunningTask {
   };
 
   async #run(): Promise<void> {
-    const { env, bootstrap, settings, config, worker, partitions, groupId, connector, task } = this.#parts;
-    const { options } = clientOptions("producer", config, worker);
+    const { env, bootstrap, settings, partitions, groupId, connector, task } = this.#parts;
+    const options = settings.clients.producer;
     const plain = { bootstrap, deliveryTimeoutMs: 2_147_483_647, lingerMs: 2, ...options } as ProducerOptions;
     const transactionalId = `${groupId}-${connector}-${task}`;
     const producer = new ProducerClient(

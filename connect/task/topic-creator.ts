@@ -1,7 +1,7 @@
 // shell: creates the topics that a task writes to, when it first does.
 import type { AdminClient } from "../../client/admin/admin.ts";
 import { hasBrokerCode } from "../../client/errors.ts";
-import type { TopicCreation } from "../config/connector-settings.ts";
+import type { TopicCreation } from "../config/framework-settings.ts";
 
 export class TopicCreator {
   readonly #admin: AdminClient;

@@ -1,0 +1,75 @@
+// core: the settings of a worker that apply to the tasks of all its connectors.
+import { type Config, type Findings, readOptions } from "../options.ts";
+import { readClientSettings } from "./client-settings.ts";
+import { taskWorkerOptions } from "./framework-options.ts";
+
+export interface TaskPolicy {
+  /** Null means that each connector decides. */
+  readonly exactlyOnce: "disabled" | "preparing" | "enabled" | null;
+  readonly overridePolicy: string;
+  /** The client settings that connectors may override. Null allows all. */
+  readonly allowedOverrides: readonly string[] | null;
+  readonly flushIntervalMs: number;
+  readonly commitIntervalMs: number;
+  /** How long a task may take to stop before its thread is terminated. */
+  readonly stopTimeoutMs: number;
+  readonly createsTopics: boolean;
+  readonly tracksTopics: boolean;
+  readonly allowsTrackingReset: boolean;
+}
+
+const policyClass =
+  /^(?:org\.apache\.kafka\.connect\.connector\.policy\.)?(\w+?)(?:ConnectorClientConfigOverridePolicy)?$/;
+const commitIntervalMaxMs = 1_000;
+const principalSettings = ["security.protocol", "sasl.jaas.config", "sasl.mechanism"];
+
+/** The findings include those of the worker's `producer.*`, `consumer.*` and `admin.*`. */
+export function readTaskPolicy(worker: Config): Findings & { readonly policy: TaskPolicy } {
+  const { values, ...own } = readOptions(taskWorkerOptions, worker);
+  const clients = readClientSettings(worker, null);
+  const problems = new Map([...own.problems, ...clients.problems]);
+  const warnings = new Map([...own.warnings, ...clients.warnings]);
+  const choose = <const T extends string>(key: string, given: string, choices: readonly T[]): T => {
+    const found = choices.find((choice) => choice.toLowerCase() === given.trim().toLowerCase());
+    const expected = `it should be one of ${choices.join(", ")}`;
+    if (found === undefined)
+      problems.set(key, `Invalid value ${given} for configuration ${key}: ${expected}`);
+    return found ?? choices[0]!;
+  };
+  const support = values["exactly.once.source.support"];
+  const overridePolicy = choose(
+    "connector.client.config.override.policy",
+    values["connector.client.config.override.policy"].trim().replace(policyClass, "$1"),
+    ["None", "All", "Principal", "Allowlist"],
+  );
+  const allowlist = values["connector.client.config.override.allowlist"];
+  if (allowlist.length > 0 && overridePolicy !== "Allowlist") {
+    const key = "connector.client.config.override.allowlist";
+    problems.set(
+      key,
+      `${key} cannot be honoured. It needs connector.client.config.override.policy=Allowlist.`,
+    );
+  }
+  if (values["offset.flush.interval.ms"] > commitIntervalMaxMs) {
+    const key = "offset.flush.interval.ms";
+    const reason = "Otherwise offsets are committed every second, so that little is repeated after a crash.";
+    warnings.set(key, `${key} applies only to transaction.boundary=interval. ${reason}`);
+  }
+  const policy: TaskPolicy = {
+    exactlyOnce:
+      support === null
+        ? null
+        : choose("exactly.once.source.support", support, ["disabled", "preparing", "enabled"]),
+    overridePolicy,
+    allowedOverrides: { All: null, None: [], Principal: principalSettings, Allowlist: allowlist }[
+      overridePolicy
+    ],
+    flushIntervalMs: values["offset.flush.interval.ms"],
+    commitIntervalMs: Math.max(10, Math.min(values["offset.flush.interval.ms"], commitIntervalMaxMs)),
+    stopTimeoutMs: values["task.shutdown.graceful.timeout.ms"],
+    createsTopics: values["topic.creation.enable"],
+    tracksTopics: values["topic.tracking.enable"],
+    allowsTrackingReset: values["topic.tracking.allow.reset"],
+  };
+  return { policy, problems, warnings };
+}
