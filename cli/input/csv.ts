@@ -17,6 +17,8 @@ interface CsvRow {
   /** First line of the row, from 1. */
   readonly line: number;
   readonly cells: readonly string[];
+  /** Indexes of the cells that are a pair of quotes with nothing between them. */
+  readonly emptyQuotes: readonly number[];
 }
 
 interface Dialect {
@@ -24,11 +26,15 @@ interface Dialect {
   readonly delimiter: string;
   /** Spaces after a delimiter do not belong to the cell. */
   readonly skipsSpace: boolean;
+  /** One character. The default is the double quote; null means that no cell is quoted. */
+  readonly quote?: string | null;
 }
 
 class CsvRows {
   readonly #dialect: Dialect;
+  readonly #quote: string | null;
   #cells: string[] = [];
+  #emptyQuotes: number[] = [];
   #cell = "";
   /** Line of the row's start, and line of the open quote or null. */
   #line = 0;
@@ -36,6 +42,7 @@ class CsvRows {
 
   constructor(dialect: Dialect) {
     this.#dialect = dialect;
+    this.#quote = dialect.quote === undefined ? '"' : dialect.quote;
   }
 
   /** True while a quoted cell continues on the next line. */
@@ -52,6 +59,7 @@ class CsvRows {
     let at = 0;
     if (this.#openedIn === null) {
       this.#cells = [];
+      this.#emptyQuotes = [];
       this.#line = number;
     }
     for (;;) {
@@ -62,7 +70,7 @@ class CsvRows {
         at = after + 1;
       }
       const begin = afterSpaces(text, at);
-      if (text[begin] === '"') {
+      if (text[begin] === this.#quote) {
         this.#openedIn = number;
         at = begin + 1;
         continue;
@@ -82,14 +90,14 @@ class CsvRows {
   }
 
   #row(): CsvRow {
-    return { line: this.#line, cells: this.#cells };
+    return { line: this.#line, cells: this.#cells, emptyQuotes: this.#emptyQuotes };
   }
 
   /** Reads a quoted cell from `at`. Returns the index after it, or null if the quote is still open. */
   #quoted(text: string, at: number, end: string): number | null {
     const opened = this.#openedIn!;
     for (let from = at; ; ) {
-      const quote = text.indexOf('"', from);
+      const quote = text.indexOf(this.#quote!, from);
       if (quote < 0) {
         this.#cell += text.slice(from) + end;
         if (this.#cell.length <= limits.inputRecordBytesMax) return null;
@@ -97,16 +105,17 @@ class CsvRows {
       }
       this.#cell += text.slice(from, quote);
       from = quote + 1;
-      if (text[from] !== '"') {
+      if (text[from] !== this.#quote) {
         const after = afterSpaces(text, from);
         if (after < text.length && text[after] !== this.#dialect.delimiter)
           throw textAfterQuote(opened, text, after);
+        if (this.#cell === "") this.#emptyQuotes.push(this.#cells.length);
         this.#cells.push(this.#cell);
         this.#cell = "";
         this.#openedIn = null;
         return after;
       }
-      this.#cell += '"';
+      this.#cell += this.#quote;
       from++;
     }
   }
@@ -192,7 +201,15 @@ function shapeOf(text: string, delimiter: string): Pick<Shape, "columns" | "isEv
   return { columns, isEven: true };
 }
 
-interface TableOptions {
+/** For tables that are not as spreadsheets write them. */
+export interface TableLayout extends Pick<Dialect, "quote"> {
+  /** For a table without a header: the names of its columns, given the number of cells in the first row. */
+  readonly namesOf?: (cells: number) => readonly string[];
+  /** Whether an empty cell is null instead of the empty string. */
+  readonly isNull?: (isQuoted: boolean) => boolean;
+}
+
+interface TableOptions extends TableLayout {
   readonly delimiter: string;
   /** If true, a row can have fewer cells than the header. Its record lacks the last fields. */
   readonly allowsShortRows: boolean;
@@ -224,30 +241,37 @@ export class CsvTable implements InputParser {
     if (this.#rows === null) {
       // The line that names the delimiter is not the header.
       if (text === "" || (number === 1 && separatorLine.test(text))) return;
-      this.#rows = new CsvRows(dialectOf(text, this.#options.delimiter));
+      this.#rows = new CsvRows({ ...this.#options, ...dialectOf(text, this.#options.delimiter) });
     }
     if (text === "" && !this.#rows.isWithinRow) return;
     const row = this.#rows.push(text, end, number);
     if (row === null || row.cells.every((cell) => cell.trim() === "")) return;
-    if (this.#header === null) this.#header = headerOf(row);
-    else take(this.#record(row, this.#header));
+    if (this.#header === null) {
+      const names = this.#options.namesOf?.(row.cells.length);
+      this.#header = headerOf(names === undefined ? row : { ...row, cells: names });
+      if (names === undefined) return;
+    }
+    take(this.#record(row, this.#header));
   }
 
-  #record({ line, cells }: CsvRow, header: Header): InputRecord {
+  #record({ line, cells, emptyQuotes }: CsvRow, header: Header): InputRecord {
     const { names, width } = header;
-    const sizes = `it has ${cells.length} cells, the header ${names.length}`;
+    const { namesOf, isNull } = this.#options;
+    const sizes = `it has ${cells.length} cells, the ${namesOf ? "table" : "header"} ${names.length}`;
     let last = cells.length;
     while (last > names.length && cells[last - 1]!.trim() === "") last--;
     this.#spare ??= Math.max(0, cells.length - width);
     if (last > names.length || cells.length > width + this.#spare) {
       const title = `line ${header.line} should name all columns; a title above them has to go`;
       const text = `a text with ${JSON.stringify(this.#options.delimiter)} in it needs quotes around it`;
-      const remedy = names.length === 1 ? title : text;
+      const remedy = names.length === 1 && namesOf === undefined ? title : text;
       throw new InputError(line, `${sizes}; ${remedy}`);
     }
     if (cells.length < names.length && !this.#options.allowsShortRows)
       throw new InputError(line, `${sizes}; if the missing ones are empty: --short-rows`);
-    return new RowRecord(line, header, cells);
+    if (isNull === undefined) return new RowRecord(line, header, cells);
+    const values = cells.map((cell, at) => (cell === "" && isNull(emptyQuotes.includes(at)) ? null : cell));
+    return new RowRecord(line, header, values);
   }
 }
 
@@ -284,9 +308,9 @@ function dialectOf(header: string, delimiter: string): Dialect {
 class RowRecord implements InputRecord {
   readonly line: number;
   readonly #header: Header;
-  readonly #cells: readonly string[];
+  readonly #cells: readonly (string | null)[];
 
-  constructor(line: number, header: Header, cells: readonly string[]) {
+  constructor(line: number, header: Header, cells: readonly (string | null)[]) {
     this.line = line;
     this.#header = header;
     this.#cells = cells;

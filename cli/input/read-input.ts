@@ -7,7 +7,7 @@ import { pipeline, Readable } from "node:stream";
 import { createGunzip } from "node:zlib";
 import { limits } from "../../base/limits.ts";
 import { UsageError } from "../usage-error.ts";
-import { CsvTable } from "./csv.ts";
+import { CsvTable, type TableLayout } from "./csv.ts";
 import { type Encoding, encodingOf, isGzip, Recoder, textOf } from "./encoding.ts";
 import { type Format, type FormatOptions, formatOf } from "./format.ts";
 import { JsonLines, JsonValues } from "./json.ts";
@@ -18,6 +18,9 @@ export interface InputOptions extends Pick<FormatOptions, "format" | "delimiter"
   readonly path: string | null;
   readonly encoding: string | null;
   readonly allowsShortRows: boolean;
+  /** Lines at the start that are not part of the content, such as a title. */
+  readonly skippedLines?: number;
+  readonly layout?: TableLayout;
 }
 
 export const defaultInput: Omit<InputOptions, "path"> = {
@@ -74,7 +77,9 @@ async function open(
   const isPacked = await packed.until(isGzip);
   const bytes = isPacked ? new InspectedStream(unpacked(packed.all())) : packed;
   const encoding = await bytes.until((head, isWhole) => encodingOf(head, isWhole, options.encoding));
-  const text = new InspectedStream(recoded(bytes.all(), encoding));
+  const { skippedLines = 0 } = options;
+  const decoded = recoded(bytes.all(), encoding);
+  const text = new InspectedStream(skippedLines === 0 ? decoded : withLinesEmptied(decoded, skippedLines));
   const fileName = basename(options.path ?? "").replace(/\.gz$/i, "");
   const extension = extname(fileName).slice(1).toLowerCase();
   const format = await text.until((head, isWhole) => {
@@ -93,8 +98,8 @@ async function open(
   };
 }
 
-function parserOf(format: Format, { allowsShortRows }: InputOptions): InputParser {
-  if (format.kind === "csv") return new CsvTable({ delimiter: format.delimiter, allowsShortRows });
+function parserOf(format: Format, { allowsShortRows, layout }: InputOptions): InputParser {
+  if (format.kind === "csv") return new CsvTable({ ...layout, delimiter: format.delimiter, allowsShortRows });
   if (format.kind === "jsonl") return new JsonLines(format.isChecked);
   return format.kind === "json" ? new JsonValues() : new TextLines();
 }
@@ -156,6 +161,28 @@ async function* recoded(
   if (recoder !== null) yield recoder.push(new Uint8Array(0), true);
 }
 
+/** Parsers skip empty lines but count them, so errors still name the right line. */
+async function* withLinesEmptied(
+  chunks: AsyncIterable<Uint8Array>,
+  count: number,
+): AsyncGenerator<Uint8Array> {
+  let left = count;
+  let isAfterReturn = false;
+  for await (const chunk of chunks) {
+    const ends: number[] = [];
+    let at = 0;
+    for (; at < chunk.length && (left > 0 || (isAfterReturn && chunk[at] === 0x0a)); at++) {
+      const isEnd = chunk[at] === 0x0d || (chunk[at] === 0x0a && !isAfterReturn);
+      isAfterReturn = chunk[at] === 0x0d;
+      if (!isEnd) continue;
+      ends.push(0x0a);
+      left--;
+    }
+    if (at < chunk.length) isAfterReturn = false;
+    yield at === 0 ? chunk : joined([Uint8Array.from(ends), chunk.subarray(at)]);
+  }
+}
+
 async function* recordsOf(
   name: string,
   chunks: AsyncIterable<Uint8Array>,
@@ -191,7 +218,8 @@ async function* recordsOf(
 function named(name: string, error: unknown): Error {
   if (error instanceof NamedError) return error;
   const text = error instanceof Error ? error.message : String(error);
-  return new NamedError(error instanceof InputError ? `${name}, ${text}` : `${name}: ${text}`);
+  const message = error instanceof InputError ? `${name}, ${text}` : `${name}: ${text}`;
+  return Object.assign(new NamedError(message), { cause: error });
 }
 
 class NamedError extends UsageError {}

@@ -1,5 +1,6 @@
 // core: the CSV format of the file sinks: RFC 4180 with a header. Text is always quoted and numbers never
 // are, so a reader can tell "7" from 7, and the empty string from null.
+import { csvRowsOf } from "../../cli/input/csv.ts";
 import { jsonForm } from "../data/json-form.ts";
 import { jsonText } from "../data/json-text.ts";
 import { type Data, isObject } from "../data/schema.ts";
@@ -60,6 +61,21 @@ export class CsvWriter {
     this.#known = new Set(columns);
     this.#separator = separators[options["csv.separator"]];
     this.#escape = options["csv.escape"];
+  }
+
+  /** A writer for the file that starts with `text`. Null if the text has no complete header. */
+  static continuing(text: string, options: CsvOptions): CsvWriter | null {
+    const header = /^\uFEFF?((?:"[^"]*"|[^"\r\n])+)[\r\n]/.exec(text)?.[1];
+    if (header === undefined) return null;
+    const dialect = { delimiter: separators[options["csv.separator"]], skipsSpace: false };
+    const escaper = new CsvWriter([], options);
+    const unescaped = (name: string): string =>
+      name.startsWith("'") && escaper.#needsApostrophe(name.slice(1)) ? name.slice(1) : name;
+    try {
+      return new CsvWriter(csvRowsOf(header, dialect)[0]!.cells.map(unescaped), options);
+    } catch {
+      return null;
+    }
   }
 
   /** The first line, with its line end. */

@@ -1,6 +1,7 @@
-// adapter: records for demonstrations and tests, as Kafka Connect's Datagen makes them.
-import { type Source, source } from "../connector.ts";
-import { duration, integer, oneOf, text } from "../options.ts";
+// adapter: generates sample records for demos and tests, like Confluent's Datagen connector.
+import { setTimeout as sleep } from "node:timers/promises";
+import { type Problems, type Source, source } from "../connector.ts";
+import { duration, ignored, integer, type Option, oneOf, text, unsupported } from "../options.ts";
 
 const kinds = ["orders", "users", "clickstream", "ratings", "stock_trades", "pageviews"] as const;
 type Kind = (typeof kinds)[number];
@@ -10,22 +11,35 @@ const names = ["Gregor", "Grete", "Josef", "Karl", "Frieda", "Leni", "Georg", "O
 const symbols = ["KFK", "OTL", "RFT", "LOG", "PRG"];
 const pages = ["/", "/orders", "/orders/new", "/account", "/help"];
 
-/** The same numbers for the same record, so that a restart goes on with what would have come. */
-function randomFrom(seed: number): (most: number) => number {
-  let state = (seed + 1) * 2_654_435_761;
-  return (most) => {
+const onlyQuickstarts = "Avro schemas are not supported. Choose a quickstart.";
+
+/** Any Java long, folded into 32 bits. */
+function seed(help: string): Option<number | null> {
+  const parse = (given: string): number => {
+    if (!/^-?\d{1,19}$/.test(given.trim())) throw new Error("a whole number");
+    const value = BigInt.asUintN(64, BigInt(given));
+    return Number(BigInt.asIntN(32, value + (value >> 32n) * 31n));
+  };
+  return { ...integer(help, null), parse };
+}
+
+/** A record depends only on its number and the seed, so a restart continues the same sequence. */
+function randomFrom(id: number, seed: number): (limit: number) => number {
+  let state = Math.imul(id + 1, 2_654_435_761) ^ Math.imul(seed, 2_246_822_519);
+  return (limit) => {
     state = (state ^ (state << 13)) >>> 0;
     state = (state ^ (state >>> 17)) >>> 0;
     state = (state ^ (state << 5)) >>> 0;
-    return state % most;
+    return state % limit;
   };
 }
 
 function recordOf(
   kind: Kind,
   id: number,
+  seed: number,
 ): { readonly key: string; readonly value: Readonly<Record<string, unknown>> } {
-  const random = randomFrom(id);
+  const random = randomFrom(id, seed);
   const pick = <T>(items: readonly T[]): T => items[random(items.length)]!;
   const user = `user_${random(1_000)}`;
   switch (kind) {
@@ -70,17 +84,19 @@ function recordOf(
           channel: pick(["web", "ios", "android"]),
         },
       };
-    case "stock_trades":
+    case "stock_trades": {
+      const symbol = pick(symbols);
       return {
-        key: pick(symbols),
+        key: symbol,
         value: {
           side: pick(["BUY", "SELL"]),
           quantity: 1 + random(5_000),
-          symbol: pick(symbols),
+          symbol,
           price: 100 + random(900),
           userid: user,
         },
       };
+    }
     default:
       return { key: user, value: { viewtime: id, userid: user, pageid: `page_${random(100)}` } };
   }
@@ -88,24 +104,41 @@ function recordOf(
 
 export const generator: Source = source({
   name: "generator",
-  help: "Makes records, for demonstrations and tests.",
+  help: "Generates sample records for demos and tests.",
   options: {
-    quickstart: oneOf("What the records are about", kinds, "orders"),
-    "kafka.topic": text("The topic", null, { importance: "HIGH" }),
-    topic: text("The same", null),
-    "max.interval": duration("The longest pause between two records, in ms; 0 is none", 500),
-    iterations: integer("How many records to make; -1 is without end", -1, { min: -1 }),
-    "schema.keyfield": text("Has no effect: the key is the order, user or symbol", ""),
+    quickstart: oneOf("The kind of records to generate.", kinds, "orders"),
+    "kafka.topic": text("The topic to write to.", null, { importance: "HIGH" }),
+    topic: text("Same as kafka.topic.", null),
+    "max.interval": duration("The longest random pause between two records, in milliseconds.", 500),
+    iterations: integer("The number of records to generate. -1 means no limit.", -1, { min: -1 }),
+    "schema.keyfield": text("The field to use as the key. By default the order, user or symbol.", ""),
+    "random.seed": seed("Selects a different sequence of records. The same seed gives the same records."),
+    "schema.filename": unsupported(onlyQuickstarts, ""),
+    "schema.string": unsupported(onlyQuickstarts, ""),
+    "generate.timeout": ignored("Records are generated instantly."),
   },
   start: { next: 0 },
+  check({ options }): Problems {
+    if ((options["kafka.topic"] ?? options.topic) === null)
+      return { "kafka.topic": "Set kafka.topic to the topic that the records should go to." };
+    const fields = Object.keys(recordOf(options.quickstart, 0, 0).value);
+    if (options["schema.keyfield"] === "" || fields.includes(options["schema.keyfield"])) return {};
+    return { "schema.keyfield": `schema.keyfield should be one of ${fields.join(", ")}.` };
+  },
   async *read({ options, offset, signal }) {
     const topic = options["kafka.topic"] ?? options.topic;
     const end = options.iterations < 0 ? Number.POSITIVE_INFINITY : options.iterations;
+    const keyField = options["schema.keyfield"];
     const pauseMs = options["max.interval"];
     for (let next = offset.next; next < end && !signal.aborted; next++) {
-      const made = recordOf(options.quickstart, next);
-      yield { ...(topic === null ? {} : { topic }), ...made, offset: { next: next + 1 } };
-      if (pauseMs > 0) await new Promise((resolve) => setTimeout(resolve, Math.random() * pauseMs));
+      const { key, value } = recordOf(options.quickstart, next, options["random.seed"] ?? 0);
+      yield {
+        ...(topic === null ? {} : { topic }),
+        key: Object.hasOwn(value, keyField) ? String(value[keyField]) : key,
+        value,
+        offset: { next: next + 1 },
+      };
+      if (pauseMs > 0) await sleep(Math.random() * pauseMs, null, { signal }).catch(() => {});
     }
   },
 });

@@ -1,9 +1,11 @@
 // adapter: the connectors that come with Ottla, and the Java classes whose configurations they understand.
-import { ConnectorTypes } from "../config/connector-types.ts";
+import { type ConnectorType, ConnectorTypes } from "../config/connector-types.ts";
 import type { Connector } from "../connector.ts";
 import { elasticsearchSink } from "./elasticsearch-sink.ts";
-import { fileSink, fileSource } from "./files.ts";
-import { folderSource } from "./folder-source.ts";
+import { fileSink } from "./files/file-sink.ts";
+import { fileSource } from "./files/file-source.ts";
+import { spooldirDefaults } from "./files/folder-options.ts";
+import { folderSource } from "./files/folder-source.ts";
 import { generator } from "./generator.ts";
 import { httpSink } from "./http-sink.ts";
 import { httpSource } from "./http-source.ts";
@@ -17,6 +19,7 @@ interface Listed {
   readonly connector: Connector;
   readonly classes: readonly [string, ...string[]];
   readonly typicalOption?: string;
+  readonly classDefaults?: NonNullable<ConnectorType["classDefaults"]>;
 }
 
 const spooldir = "com.github.jcustenborder.kafka.connect.spooldir.SpoolDir";
@@ -26,6 +29,7 @@ const listed: readonly Listed[] = [
   { connector: fileSink, classes: ["org.apache.kafka.connect.file.FileStreamSinkConnector"] },
   {
     connector: folderSource,
+    classDefaults: spooldirDefaults,
     classes: [
       `${spooldir}CsvSourceConnector`,
       `${spooldir}JsonSourceConnector`,

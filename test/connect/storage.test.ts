@@ -1,5 +1,5 @@
 // test: files in an S3 server and in WebHDFS, documents, requests and folders.
-import { mkdirSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from "node:fs";
+import { mkdirSync, mkdtempSync, rmSync } from "node:fs";
 import { createServer, type IncomingMessage, type Server } from "node:http";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -8,9 +8,6 @@ import { parquetReadObjects } from "hyparquet";
 import S3rver from "s3rver";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { elasticsearchSink } from "../../connect/connectors/elasticsearch-sink.ts";
-import { fileSource } from "../../connect/connectors/files.ts";
-import { folderSource } from "../../connect/connectors/folder-source.ts";
-import { generator } from "../../connect/connectors/generator.ts";
 import { httpSink } from "../../connect/connectors/http-sink.ts";
 import { httpSource } from "../../connect/connectors/http-source.ts";
 import { s3Source } from "../../connect/connectors/storage/s3-source.ts";
@@ -267,50 +264,5 @@ describe("HTTP", () => {
     expect(offset).toEqual({ key: 5, timestamp: "2026-01-17T10:00:00Z" });
     const next = await tryOut(httpSource, { options, offset: { key: 3, timestamp: "2026-01-17T08:00:00Z" } });
     expect(next.records.map(({ key }) => key)).toEqual(["4", "5"]);
-  });
-});
-
-describe("files", () => {
-  it("a file gives its lines, and only whole ones", async () => {
-    const file = join(folder, "log.txt");
-    writeFileSync(file, "ä\nsecond\nhalf");
-    const options = { file, topic: "lines" };
-    const first = await tryOut(fileSource, { options });
-    expect(first.records.map(({ value }) => value)).toEqual(["ä", "second"]);
-    expect(first.offset).toEqual({ position: 10 });
-    writeFileSync(file, " of it\n", { flag: "a" });
-    const next = await tryOut(fileSource, { options, offset: first.offset! });
-    expect(next.records.map(({ value }) => value)).toEqual(["half of it"]);
-  });
-
-  it("a folder gives the rows of its files, and names a bad one", async () => {
-    const input = join(folder, "in");
-    mkdirSync(input);
-    writeFileSync(join(input, "a.csv"), "id;name\n1;Grete\n2;Karl\n");
-    writeFileSync(join(input, "b.jsonl"), '{"id":3}\n');
-    const options = {
-      "input.path": input,
-      topic: "people",
-      "file.minimum.age.ms": 0,
-      "key.fields": "id",
-      "cleanup.policy": "NONE",
-    };
-    const { records } = await tryOut(folderSource, { options });
-    expect(records).toMatchObject([
-      { key: "1", value: { id: "1", name: "Grete" } },
-      { key: "2", value: { id: "2", name: "Karl" } },
-      { key: "3", value: { id: 3 } },
-    ]);
-    writeFileSync(join(input, "c.csv"), 'id,name\n1,"open\n');
-    await expect(tryOut(folderSource, { options })).rejects.toThrow("c.csv, line 2: a quote opens a cell");
-    expect(readdirSync(input)).toEqual(["a.csv", "b.jsonl", "c.csv"]);
-  });
-
-  it("the generator goes on where it stopped", async () => {
-    const options = { quickstart: "orders", "max.interval": 0, iterations: 5 };
-    const all = await tryOut(generator, { options });
-    const first = await tryOut(generator, { options, max: 2 });
-    const rest = await tryOut(generator, { options, offset: first.records.at(-1)!.offset! });
-    expect([...first.records, ...rest.records]).toEqual(all.records);
   });
 });

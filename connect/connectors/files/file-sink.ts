@@ -1,0 +1,163 @@
+// adapter: Kafka's FileStreamSink: appends each record to a file as a line of text, JSON or CSV.
+import { stat } from "node:fs/promises";
+import { type Sink, type SinkContext, type SinkWriter, sink } from "../../connector.ts";
+import { jsonFormText } from "../../data/json-form.ts";
+import { temporalText } from "../../data/logical-types.ts";
+import { quoted } from "../../data/quoted.ts";
+import { base64 } from "../../data/schema.ts";
+import { DataError } from "../../errors.ts";
+import { filePath, type OptionsOf, oneOf } from "../../options.ts";
+import type { SinkRecord } from "../../record.ts";
+import { type CsvRow, CsvWriter, csvColumns, csvOptions, csvRow } from "../csv-writer.ts";
+import { AppendedFile, type LineFormat } from "./appended-file.ts";
+
+const table = {
+  file: filePath("The file to append to. Without it, the connector writes to standard output.", null, {
+    importance: "HIGH",
+  }),
+  format: oneOf(
+    "text writes strings as they are and other values as JSON, json writes every value as JSON, and csv " +
+      "writes a header and a row per record.",
+    ["text", "json", "csv"],
+    "text",
+  ),
+  ...csvOptions,
+};
+
+type Options = OptionsOf<typeof table>;
+
+function lineOf({ value, valueSchema }: SinkRecord, { format }: Options): string {
+  if (format === "text") {
+    if (typeof value === "string") return value;
+    if (value instanceof Uint8Array) return base64(value);
+    if (value instanceof Date) return temporalText(value, valueSchema) ?? value.toISOString();
+  }
+  return jsonFormText(value, valueSchema);
+}
+
+/** Throws DataError if `csv.columns` lacks one of the record's fields. */
+function rowOf({ value, valueSchema }: SinkRecord, options: Options): CsvRow {
+  const row = csvRow({ schema: valueSchema, value });
+  if (options["csv.columns"].length > 0) new CsvWriter(options["csv.columns"], options).line(row);
+  return row;
+}
+
+function csvFormat(rows: readonly CsvRow[], name: string, options: Options): LineFormat {
+  const header = new CsvWriter(csvColumns(rows, options), options).header();
+  return {
+    hasQuotes: true,
+    header,
+    // The header is read for each batch, because the file may be another task's, or be truncated at any time.
+    async lines(head) {
+      const writer = CsvWriter.continuing(await head(), options);
+      const remedy = "Move the file away to start a new one";
+      if (writer === null) throw new Error(`${name} does not start with a CSV header. ${remedy}.`);
+      if (options["csv.columns"].length > 0 && writer.header() !== header)
+        throw new Error(`The header of ${name} differs from csv.columns. ${remedy}.`);
+      // This is no bad record: after a schema change, errors.tolerance would drop every record.
+      const extra = [...new Set(rows.flatMap((row) => writer.extraFields(row)))];
+      if (extra.length > 0) {
+        throw new Error(
+          `The header of ${name} has no column for ${extra.map(quoted).join(", ")}. ${remedy}, and list ` +
+            "all fields in csv.columns.",
+        );
+      }
+      return rows.map((row) => writer.line(row)).join("");
+    },
+  };
+}
+
+function writeToStandardOutput(text: string): Promise<void> {
+  return new Promise((resolve, reject) => {
+    process.stdout.write(text, (error) => (error ? reject(error) : resolve()));
+  });
+}
+
+class FileWriter implements SinkWriter {
+  readonly #context: SinkContext<Options>;
+  /** Null for standard output. */
+  #file: AppendedFile | null;
+  /** The header that was sent to standard output or a pipe. */
+  #sentHeader: string | null = null;
+
+  constructor(context: SinkContext<Options>, file: AppendedFile | null) {
+    this.#context = context;
+    this.#file = file;
+  }
+
+  async write(records: readonly SinkRecord[]): Promise<void> {
+    const format = await this.#formatted(records);
+    if (format === null) return;
+    await this.tick();
+    const file = this.#file;
+    if (file?.isRegular === true) {
+      const partitions = new Map(
+        records.map(({ origin }) => [`${origin.topic}-${origin.partition}`, origin]),
+      );
+      for (const { topic, partition } of partitions.values())
+        file.resume(this.#context.noteOf(topic, partition));
+      return await file.append(format);
+    }
+    const header = this.#sentHeader ?? format.header;
+    const text = (this.#sentHeader === null ? header : "") + (await format.lines(async () => header));
+    await (file === null ? writeToStandardOutput(text) : file.send(text));
+    this.#sentHeader = header;
+  }
+
+  /** Also without records, so that a deleted file releases its disk space. */
+  async tick(): Promise<void> {
+    const before = this.#file;
+    if (before === null || !(await before.isRotated())) return;
+    this.#file = await AppendedFile.open(this.#context.options.file!, this.#context);
+    await before.close();
+  }
+
+  note(): string {
+    return this.#file?.note ?? "";
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    await this.#file?.close();
+  }
+
+  /** Null if no record is left to write. */
+  async #formatted(records: readonly SinkRecord[]): Promise<LineFormat | null> {
+    const { options, reject } = this.#context;
+    const rows: CsvRow[] = [];
+    let text = "";
+    for (const record of records) {
+      try {
+        if (options.format === "csv") rows.push(rowOf(record, options));
+        else text += `${lineOf(record, options)}\n`;
+      } catch (error) {
+        if (!(error instanceof DataError)) throw error;
+        await reject(record, error.message);
+      }
+    }
+    if (rows.length > 0) return csvFormat(rows, options.file || "standard output", options);
+    return text === "" ? null : { hasQuotes: false, header: "", lines: async () => text };
+  }
+}
+
+export const fileSink: Sink = sink({
+  name: "file-sink",
+  help: "Appends each record to a file as a line of text, JSON or CSV.",
+  options: table,
+  async check({ options }): Promise<Record<string, string>> {
+    if (options.format !== "csv" && options["csv.columns"].length > 0)
+      return { "csv.columns": "csv.columns requires format=csv." };
+    const found = options.file ? await stat(options.file).catch(() => null) : null;
+    return found?.isDirectory() === true ? { file: `${options.file} is a folder. Name a file in it.` } : {};
+  },
+  async open(context) {
+    const { file } = context.options;
+    return new FileWriter(context, file ? await AppendedFile.open(file, context) : null);
+  },
+  explain(records, { options }) {
+    const name = options.file || "standard output";
+    if (options.format !== "csv") return records.map((record) => `${name}: ${lineOf(record, options)}`);
+    const rows = records.map((record) => rowOf(record, options));
+    const writer = new CsvWriter(csvColumns(rows, options), options);
+    return rows.map((row) => `${name}: ${writer.line(row).trimEnd()}`);
+  },
+});

@@ -1,0 +1,204 @@
+// test: file-source follows a file through encodings, restarts and log rotation.
+import {
+  appendFileSync,
+  copyFileSync,
+  renameSync,
+  rmSync,
+  symlinkSync,
+  truncateSync,
+  utimesSync,
+  writeFileSync,
+} from "node:fs";
+import { join } from "node:path";
+import { gzipSync } from "node:zlib";
+import fc from "fast-check";
+import { describe, expect, test } from "vitest";
+import { PolledSource, temporaryFolder } from "../../../test/connect/file-tasks.ts";
+import type { SourceOffset } from "../../connector.ts";
+import { ConfigError } from "../../errors.ts";
+import { fileSource } from "./file-source.ts";
+import { LineDecoder } from "./line-decoder.ts";
+
+function follow(content: string | Uint8Array | null, options = {}, offset?: SourceOffset) {
+  const folder = temporaryFolder();
+  const file = join(folder, "a.log");
+  if (content !== null) writeFileSync(file, content);
+  return { folder, file, source: new PolledSource(fileSource, { file, ...options }, offset) };
+}
+
+describe("lines", () => {
+  test("LF, CR LF and CR end a line, and an unfinished line waits", async () => {
+    const { file, source } = follow("ä\r\nb\r\rc\r");
+    expect(await source.poll()).toEqual(["ä", "b", "", "c"]);
+    appendFileSync(file, "\nhalf");
+    expect(await source.poll()).toEqual([]);
+    appendFileSync(file, " of it\n");
+    expect(await source.poll()).toEqual(["half of it"]);
+    expect(source.offset.position).toBe(21);
+  });
+
+  test("lines and positions do not depend on where blocks end", () => {
+    const text = fc.string({ unit: fc.constantFrom(..."a\r\n\u0a0d\u0100😀") });
+    const name = fc.constantFrom("utf-8", "utf-16le");
+    fc.assert(
+      fc.property(text, name, fc.integer({ min: 1, max: 9 }), (content, encoding, size) => {
+        const bytes = Buffer.from(`\uFEFF${content}\n`, encoding);
+        const markBytes = encoding === "utf-8" ? 3 : 2;
+        const decoder = new LineDecoder({ name: encoding, markBytes }, 0, new Uint8Array(0));
+        const lines = [];
+        for (let at = 0; at < bytes.length; at += size)
+          lines.push(...decoder.push(bytes.subarray(at, at + size)));
+        expect(lines.map((line) => line.text)).toEqual(`${content}\n`.split(/\r\n|\r|\n/).slice(0, -1));
+        for (const line of lines) expect(bytes.toString(encoding, line.start, line.end)).toContain(line.text);
+      }),
+    );
+  });
+
+  test.each([
+    ["UTF-8 with a byte order mark", Buffer.from("\uFEFFMüller\r\n€\r\n"), {}],
+    ["UTF-16LE", Buffer.from("\uFEFFMüller\r\n€\r\n", "utf16le"), {}],
+    ["UTF-16BE", Buffer.from("\uFEFFMüller\r\n€\r\n", "utf16le").swap16(), {}],
+    ["windows-1252", Buffer.from("M\xfcller\r\n\x80\r\n", "latin1"), { "file.charset": "Cp1252" }],
+  ])("file-source reads %s, and resumes in the middle of a block", async (_name, bytes, options) => {
+    const { source } = follow(bytes, { ...options, "batch.size": 1 });
+    expect(await source.poll(([record]) => record?.value && source.restart())).toEqual(["Müller"]);
+    expect(await source.poll()).toEqual(["€"]);
+  });
+
+  test("invalid bytes are never replaced in silence", async () => {
+    const bytes = Buffer.from("a\nM\xfcller\nb\n", "latin1");
+    const { source } = follow(bytes);
+    await expect(source.poll()).rejects.toThrow(/a\.log: the line at byte 2 .* file\.charset/);
+    expect(source.offset.position).toBe(2);
+    source.toleratesErrors = true;
+    expect(await source.poll()).toEqual(["b"]);
+    const replacing = follow(bytes, { "file.invalid.bytes": "replace" }).source;
+    expect(await replacing.poll()).toEqual(["a", "M\ufffdller", "b"]);
+    expect([...replacing.warnings]).toEqual([expect.stringContaining("U+FFFD")]);
+  });
+
+  test("a missing file shows as stalled until it appears", async () => {
+    const { file, source } = follow(null);
+    await source.poll();
+    expect(source.stalled).toBe(`${file} does not exist`);
+    writeFileSync(file, "a\n");
+    expect(await source.poll()).toEqual(["a"]);
+    expect(source.stalled).toBeNull();
+  });
+
+  test.each([
+    ["at the start of a line", 7, ["second", "third"]],
+    ["inside a line, as Kafka's are after non-ASCII text", 11, ["second", "third"]],
+    ["beyond the end", 99, ["äöü", "second", "third"]],
+  ])("file-source continues from a bare position %s", async (_name, position, lines) => {
+    expect(await follow("äöü\nsecond\nthird\n", {}, { position }).source.poll()).toEqual(lines);
+  });
+});
+
+describe("rotation", () => {
+  const rotations: Record<string, (file: string) => void> = {
+    renamed: (file) => renameSync(file, `${file}.1`),
+    "renamed with a date": (file) => renameSync(file, file.replace(/\.log$/, "-2026-01-31.log")),
+    "copied and truncated": (file) => {
+      copyFileSync(file, `${file}.1`);
+      truncateSync(file);
+    },
+    compressed: (file) => {
+      writeFileSync(`${file}.1.gz`, gzipSync("old 1\nold 2\nold 3"));
+      rmSync(file);
+    },
+  };
+  const cases = Object.keys(rotations).flatMap((name) => [
+    [name, "running"],
+    [name, "stopped"],
+  ]);
+
+  test.each(cases)("no line is lost or torn when the log is %s while the task is %s", async (name, state) => {
+    const { file, source } = follow("old 1\n");
+    await source.poll();
+    if (state === "stopped") source.restart();
+    appendFileSync(file, "old 2\nold 3");
+    rotations[name]!(file);
+    appendFileSync(file, "a longer new line 1\nnew 2\n");
+    expect(await source.poll()).toEqual(["old 2", "old 3", "a longer new line 1", "new 2"]);
+    expect(await source.poll()).toEqual([]);
+    expect([...source.warnings]).toEqual([]);
+  });
+
+  test("the rotated file is followed until the writer moves to the new one", async () => {
+    const { file, source } = follow("1\n");
+    await source.poll();
+    renameSync(file, `${file}.1`);
+    writeFileSync(file, "");
+    appendFileSync(`${file}.1`, "2\nthr");
+    expect(await source.poll()).toEqual(["2"]);
+    appendFileSync(`${file}.1`, "ee\n");
+    appendFileSync(file, "1\n");
+    expect(await source.poll()).toEqual(["three", "1"]);
+  });
+
+  test("several rotations during a stop are read in order, but no other log", async () => {
+    const { folder, file, source } = follow("1\n");
+    await source.poll();
+    source.restart();
+    appendFileSync(file, "2\n");
+    renameSync(file, `${file}.3`);
+    writeFileSync(`${file}.4`, "0\n");
+    writeFileSync(`${file}.2.gz`, gzipSync("3\n"));
+    writeFileSync(`${file}.1`, "4\n");
+    for (const [at, suffix] of ["4", "3", "2.gz", "1"].entries()) utimesSync(`${file}.${suffix}`, at, at);
+    writeFileSync(join(folder, "a-2.log"), "another program\n");
+    writeFileSync(file, "5\n");
+    expect(await source.poll()).toEqual(["2", "3", "4", "5"]);
+  });
+
+  test("a deleted file is read to its end, and a loss during a stop is reported", async () => {
+    const { file, source } = follow("1\n");
+    await source.poll();
+    appendFileSync(file, "2\n");
+    rmSync(file);
+    writeFileSync(file, "3\n");
+    expect(await source.poll()).toEqual(["2", "3"]);
+    source.restart();
+    writeFileSync(file, "4\n5\n");
+    expect(await source.poll()).toEqual(["4", "5"]);
+    expect([...source.warnings]).toEqual([expect.stringContaining("after byte 2")]);
+  });
+
+  test("a file that is replaced with a longer copy is continued", async () => {
+    const { file, source } = follow("1\n");
+    await source.poll();
+    writeFileSync(`${file}.new`, "1\n2\n");
+    renameSync(`${file}.new`, file);
+    expect(await source.poll()).toEqual(["2"]);
+  });
+
+  test("a truncation between two blocks tears no line", async () => {
+    const lines = (letter: string): string => `${letter.repeat(9_999)}\n`.repeat(30);
+    const { file, source } = follow(lines("a"));
+    await source.poll(([record]) => record?.value && writeFileSync(file, lines("b")));
+    await source.poll();
+    const values = source.records.map(({ value }) => value);
+    expect(values).toEqual([...Array(26).fill("a".repeat(9_999)), ...Array(30).fill("b".repeat(9_999))]);
+  });
+
+  test("the zeros before the next line of a writer that kept its position are skipped", async () => {
+    expect(await follow("\0\0\0\0\0\0next\n").source.poll()).toEqual(["next"]);
+  });
+
+  test("a symbolic link is followed to each new target, if that is allowed", async () => {
+    const { folder, file, source } = follow(null);
+    writeFileSync(join(folder, "monday"), "1\n");
+    writeFileSync(join(folder, "tuesday"), "3\n");
+    symlinkSync("monday", file);
+    await source.poll();
+    appendFileSync(file, "2\n");
+    rmSync(file);
+    symlinkSync("tuesday", file);
+    expect(await source.poll()).toEqual(["2", "3"]);
+    source.checkPath = () => {
+      throw new ConfigError("outside files.allowed");
+    };
+    await expect(source.poll()).rejects.toThrow("files.allowed");
+  });
+});

@@ -1,0 +1,121 @@
+// test: the records that folder-source makes of a file, with its own options and with spooldir's.
+import { writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { expect, test } from "vitest";
+import { PolledSource, temporaryFolder } from "../../../test/connect/file-tasks.ts";
+import { jsonFormText } from "../../data/json-form.ts";
+import { Decimal, decimalName, timestampName } from "../../data/schema.ts";
+import { spooldirDefaults } from "./folder-options.ts";
+import { folderSource } from "./folder-source.ts";
+
+function sourceOf(name: string, content: string | Uint8Array, options = {}): PolledSource {
+  const folder = temporaryFolder();
+  writeFileSync(join(folder, name), content);
+  return new PolledSource(folderSource, { "input.path": folder, "file.minimum.age.ms": 0, ...options });
+}
+
+const values = (...given: Parameters<typeof sourceOf>): Promise<unknown[]> => sourceOf(...given).poll();
+const defaultsOf = (kind: string) =>
+  spooldirDefaults[`com.github.jcustenborder.kafka.connect.spooldir.SpoolDir${kind}SourceConnector`];
+
+test("long ids and decimals keep their digits, in the value and in the key", async () => {
+  const line = '{"id":1234567890123456789,"amount":0.12345678901234567890123}';
+  const source = sourceOf("a.jsonl", line, { "key.fields": "id,amount" });
+  expect(jsonFormText((await source.poll())[0])).toBe(line);
+  expect(source.records).toMatchObject([
+    {
+      key: "1234567890123456789-0.12345678901234567890123",
+      headers: { "file.name": "a.jsonl", "file.line": "1" },
+    },
+  ]);
+});
+
+test("any column name is a field, but no name may appear twice", async () => {
+  const [row] = await values("a.csv", "__proto__;constructor\n1;2\n");
+  expect(jsonFormText(row)).toBe('{"__proto__":"1","constructor":"2"}');
+  await expect(values("a.csv", "id,id\n1,2\n")).rejects.toThrow('columns 1 and 2 are both named "id"');
+});
+
+test("text in another encoding is refused until file.charset names it", async () => {
+  const bytes = Buffer.from("M\xfcller\n", "latin1");
+  await expect(values("a.txt", bytes)).rejects.toThrow(/a\.txt, line 1: .*file\.charset=windows-1252/);
+  expect(await values("a.txt", bytes, { "file.charset": "windows-1252" })).toEqual(["Müller"]);
+});
+
+test.each([
+  [{ "csv.first.row.as.header": false }, "1,Anna\n", { column01: "1", column02: "Anna" }],
+  [{ "csv.skip.lines": 2 }, 'A "title", and\r\n\r\nid;name\r\n1;Anna\r\n', { id: "1", name: "Anna" }],
+  [{ "csv.quote.char": 39, "csv.separator.char": 44 }, "a,b\n'x,''y',\"\n", { a: "x,'y", b: '"' }],
+  [{ "csv.ignore.quotations": true }, 'a,b\n"x,y"\n', { a: '"x', b: 'y"' }],
+  [{ "csv.null.field.indicator": "EMPTY_SEPARATORS" }, 'a,b,c\n1,,""\n', { a: "1", b: null, c: "" }],
+  [{ "csv.null.field.indicator": "EMPTY_QUOTES" }, 'a,b,c\n1,,""\n', { a: "1", b: "", c: null }],
+  [{ "csv.null.field.indicator": "BOTH" }, 'a,b,c\n1,,""\n', { a: "1", b: null, c: null }],
+])("CSV is read with %j", async (options, content, row) => {
+  expect(await values("a.csv", content, options)).toEqual([row]);
+});
+
+test("skipped lines count in the line numbers of errors", async () => {
+  await expect(values("a.csv", "title\r\nid\r\n1,2\r\n", { "csv.skip.lines": 1 })).rejects.toThrow("line 3");
+});
+
+test("a spooldir class decides the format, whatever the file's name", async () => {
+  expect(await values("a.txt", "name,city\nAnna,Berlin\n", defaultsOf("Csv"))).toEqual([
+    { name: "Anna", city: "Berlin" },
+  ]);
+  const lines = sourceOf("a.csv", "id,name\n", defaultsOf("LineDelimited"));
+  expect(await lines.poll()).toEqual(["id,name"]);
+  expect(lines.records[0]?.headers).toMatchObject({ "file.name.without.extension": "a", "file.offset": 1 });
+});
+
+const struct = (fieldSchemas: unknown): string => JSON.stringify({ type: "STRUCT", fieldSchemas });
+const typed = {
+  ...defaultsOf("Csv"),
+  "key.schema": struct({ id: { type: "INT64" } }),
+  "value.schema": struct({
+    id: { type: "INT64" },
+    price: { type: "BYTES", name: decimalName, parameters: { scale: "2" }, isOptional: true },
+    at: { type: "INT64", name: timestampName },
+  }),
+  "parser.timestamp.timezone": "Europe/Vienna",
+  "timestamp.mode": "FIELD",
+  "timestamp.field": "at",
+};
+
+test("value.schema names the columns of a file without a header, and gives them types", async () => {
+  const source = sourceOf(
+    "a.csv",
+    "9223372036854775807,1.5,2024-01-31 13:00:00\n2,,2024-07-01T14:00:00\n",
+    typed,
+  );
+  await source.poll();
+  const at = new Date("2024-01-31T12:00:00Z");
+  expect(source.records).toMatchObject([
+    { key: { id: 2n ** 63n - 1n }, value: { price: Decimal.parse("1.50"), at }, timestamp: at },
+    { key: { id: 2 }, value: { price: null, at: new Date("2024-07-01T12:00:00Z") } },
+  ]);
+});
+
+test("a value that does not fit its type is one bad record, and is not rounded", async () => {
+  const content = "1,1.005,2024-01-31 13:00:00\n2.5,1,2024-01-31 13:00:00\n3,1,2024-01-31 13:00:00\n";
+  const source = sourceOf("a.csv", content, typed);
+  await expect(source.poll()).rejects.toThrow('a.csv, line 1: the field "price": "1.005" has');
+  source.toleratesErrors = true;
+  expect(await source.poll()).toMatchObject([{ id: 3 }]);
+});
+
+test("schema generation gives string columns and a struct key", async () => {
+  const options = { "schema.generation.enabled": true, "schema.generation.key.fields": "id" };
+  const source = sourceOf("a.csv", "id,name\n1,Anna\n", options);
+  await source.poll();
+  const fields = ["id", "name"].map((field) => ({ field, schema: { type: "string", optional: true } }));
+  expect(source.records).toMatchObject([{ key: { id: "1" }, valueSchema: { fields } }]);
+});
+
+test("an option that would change the rows and is not implemented is refused", () => {
+  expect(() => sourceOf("a.csv", "", { "csv.escape.char": 92 })).toThrow(
+    "csv.escape.char cannot be honoured",
+  );
+  expect(() => sourceOf("a.csv", "", { "value.schema": struct({ tags: { type: "ARRAY" } }) })).toThrow(
+    '"tags"',
+  );
+});

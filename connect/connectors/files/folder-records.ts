@@ -1,0 +1,195 @@
+// adapter: turns a file of a folder into records, with the parsers of `ottla produce`.
+import { basename, dirname, extname, resolve } from "node:path";
+import { crc32 } from "node:zlib";
+import type { TableLayout } from "../../../cli/input/csv.ts";
+import { utf8Text } from "../../../cli/input/encoding.ts";
+import type { Format } from "../../../cli/input/format.ts";
+import { InputError, type InputRecord } from "../../../cli/input/lines.ts";
+import { defaultInput, type InputOptions, openInput } from "../../../cli/input/read-input.ts";
+import type { ConnectorContext, Problems, SourceRecord } from "../../connector.ts";
+import { JavaDateFormat } from "../../data/java-date-format.ts";
+import { parseJson } from "../../data/json-text.ts";
+import { quoted } from "../../data/quoted.ts";
+import { Decimal, getField, isObject, type Schema, timestampName } from "../../data/schema.ts";
+import { DataError } from "../../errors.ts";
+import type { FoundFile } from "./folder-files.ts";
+import type { FolderOptions } from "./folder-options.ts";
+import { structOf } from "./spooldir-schema.ts";
+
+export interface Row {
+  readonly input: InputRecord;
+  readonly format: Format["kind"];
+  /** How many rows the file has up to and including this one, and their CRC-32. */
+  readonly records: number;
+  readonly checksum: number;
+}
+
+function layoutOf(options: FolderOptions): TableLayout {
+  const schema = options["value.schema"];
+  const header = options["csv.first.row.as.header"];
+  const hasHeader =
+    header === "auto" ? schema === null && !options["schema.generation.enabled"] : header === "true";
+  const namesOf = (cells: number): readonly string[] =>
+    schema?.fields?.map(({ field }) => field) ??
+    Array.from({ length: cells }, (_, at) => `column${String(at + 1).padStart(2, "0")}`);
+  const nulls = options["csv.null.field.indicator"];
+  const isNull = (isQuoted: boolean): boolean => nulls === "BOTH" || isQuoted === (nulls === "EMPTY_QUOTES");
+  return {
+    quote: options["csv.ignore.quotations"] ? null : String.fromCharCode(options["csv.quote.char"]),
+    ...(hasHeader ? {} : { namesOf }),
+    ...(nulls === "NEITHER" ? {} : { isNull }),
+  };
+}
+
+function inputFor(path: string, options: FolderOptions): InputOptions {
+  const { format } = options;
+  const separator = format === "auto" || format === "csv" ? options["csv.separator.char"] : null;
+  const isLines = format === "json" && /(?:l|\.jsonl\.gz)$/.test(path);
+  return {
+    ...defaultInput,
+    path,
+    format: format === "auto" ? null : isLines ? "jsonl" : format,
+    encoding: options["file.charset"] ?? options["csv.file.charset"],
+    // In spooldir, 0 selects a parser that separates with commas.
+    delimiter: separator === null ? null : separator === 0 ? "," : String.fromCharCode(separator),
+    skippedLines: options["csv.skip.lines"],
+    layout: layoutOf(options),
+  };
+}
+
+/** The rows of a file, a few at a time. Throws after the rows before an invalid one. */
+export async function* readRows(path: string, options: FolderOptions): AsyncGenerator<readonly Row[]> {
+  const file = await openInput(inputFor(path, options));
+  let records = 0;
+  let checksum = 0;
+  try {
+    for await (const inputs of file.records) {
+      yield inputs.map((input) => {
+        checksum = crc32("\n", crc32(input.value, checksum));
+        return { input, format: file.format.kind, records: ++records, checksum };
+      });
+    }
+  } finally {
+    file.close();
+  }
+}
+
+/** The parsers name the flags of `ottla produce`. */
+export function problemIn(path: string, error: unknown): string {
+  const message = (error as Error).message
+    .replace(/--encoding /g, "file.charset=")
+    .replace(/--delimiter.*/, "csv.separator.char=44 or 59")
+    .replace(/--format /g, "format=")
+    .replace(/; if the missing ones are empty: --short-rows|: \w+ -dc FILE \| ottla \.\.\./, "");
+  return message.startsWith(path) ? message : `${path}${error instanceof InputError ? "," : ":"} ${message}`;
+}
+
+function dateFormats(options: FolderOptions): JavaDateFormat[] {
+  const zone = options["parser.timestamp.timezone"];
+  return options["parser.timestamp.date.formats"].map((pattern) => new JavaDateFormat(pattern, zone));
+}
+
+/** Problems of the options that say how rows become records. */
+export function recordProblems(options: FolderOptions): Problems {
+  try {
+    dateFormats(options);
+  } catch (error) {
+    const { message } = error as Error;
+    const isZone = message.includes(options["parser.timestamp.timezone"]);
+    return { [isZone ? "parser.timestamp.timezone" : "parser.timestamp.date.formats"]: message };
+  }
+  const field = options["value.schema"]?.fields?.find(({ field }) => field === options["timestamp.field"]);
+  if (options["timestamp.mode"] === "FIELD" && field?.schema.name !== timestampName)
+    return { "timestamp.field": "timestamp.field should name a Timestamp field of value.schema." };
+  if (options["key.fields"].length > 0 && keySchemaOf(options) !== null)
+    return { "key.fields": "Set either key.fields or a key schema, not both." };
+  return {};
+}
+
+function stringStruct(name: string, fields: readonly string[]): Schema {
+  const schema: Schema = { type: "string", optional: true };
+  return { type: "struct", name, fields: fields.map((field) => ({ field, schema })) };
+}
+
+function keySchemaOf(options: FolderOptions): Schema | null {
+  const fields = options["schema.generation.enabled"] ? options["schema.generation.key.fields"] : [];
+  const schema = options["key.schema"] ?? stringStruct(options["schema.generation.key.name"], fields);
+  return schema.fields?.length === 0 ? null : schema;
+}
+
+/** Makes the records of one file. */
+export class RecordMaker {
+  readonly #file: FoundFile;
+  readonly #context: ConnectorContext<FolderOptions>;
+  readonly #formats: readonly JavaDateFormat[];
+  readonly #keySchema: Schema | null;
+  readonly #spooldirHeaders: Readonly<Record<string, unknown>> | null;
+  #valueSchema: Schema | null;
+
+  constructor(file: FoundFile, context: ConnectorContext<FolderOptions>) {
+    const { options } = context;
+    this.#file = file;
+    this.#context = context;
+    this.#formats = dateFormats(options);
+    this.#keySchema = keySchemaOf(options);
+    this.#valueSchema = options["value.schema"];
+    this.#spooldirHeaders = options["file.headers"] === "spooldir" ? spooldirHeaders(file) : null;
+  }
+
+  /** Throws if the row cannot become a record. */
+  record({ input, format, records }: Row): Omit<SourceRecord, "offset"> {
+    const { options } = this.#context;
+    const text = typeof input.value === "string" ? input.value : utf8Text(input.value, input.line);
+    try {
+      const row = format === "text" ? text : parseJson(text);
+      const given = options["value.schema"];
+      const value = given === null ? row : structOf(row, given, this.#formats);
+      if (format === "csv" && options["schema.generation.enabled"])
+        this.#valueSchema ??= stringStruct(options["schema.generation.value.name"], input.names());
+      const more = this.#spooldirHeaders === null ? {} : { ...this.#spooldirHeaders, "file.offset": records };
+      return {
+        value,
+        ...(this.#valueSchema === null ? {} : { valueSchema: this.#valueSchema }),
+        ...this.#key(row),
+        ...this.#timestamp(value),
+        headers: { "file.name": this.#file.name, "file.line": String(input.line), ...more },
+      };
+    } catch (error) {
+      throw new InputError(input.line, (error as Error).message);
+    }
+  }
+
+  #key(row: unknown): Pick<SourceRecord, "key" | "keySchema"> {
+    const { options, warn } = this.#context;
+    const keySchema = this.#keySchema;
+    if (keySchema !== null) return { key: structOf(row, keySchema, this.#formats), keySchema };
+    if (options["key.fields"].length === 0) return {};
+    const parts = options["key.fields"].map((name) => {
+      const part = isObject(row) ? getField(row, name) : undefined;
+      if (part === undefined)
+        warn(`A record has no field ${quoted(name)}, so that part of its key is empty.`);
+      if (part === null || typeof part !== "object" || part instanceof Decimal) return String(part ?? "");
+      throw new DataError(`the key field ${quoted(name)} should be a string or a number`);
+    });
+    return { key: parts.join("-") };
+  }
+
+  #timestamp(value: unknown): Pick<SourceRecord, "timestamp"> {
+    const { options } = this.#context;
+    if (options["timestamp.mode"] === "FILE_TIME") return { timestamp: this.#file.modifiedMs };
+    if (options["timestamp.mode"] !== "FIELD" || !isObject(value)) return {};
+    return { timestamp: getField(value, options["timestamp.field"]) as Date | null };
+  }
+}
+
+function spooldirHeaders({ path, name, size, modifiedMs }: FoundFile): Readonly<Record<string, unknown>> {
+  return {
+    "file.name": basename(name),
+    "file.name.without.extension": basename(name, extname(name)),
+    "file.path": resolve(path),
+    "file.parent.dir.name": basename(dirname(resolve(path))),
+    "file.length": size,
+    "file.last.modified": new Date(modifiedMs),
+    ...(dirname(name) === "." ? {} : { "file.relative.path": dirname(name) }),
+  };
+}

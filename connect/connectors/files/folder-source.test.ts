@@ -1,0 +1,226 @@
+// test: which files folder-source reads, how often, and when it moves them.
+import {
+  appendFileSync,
+  existsSync,
+  mkdirSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  statSync,
+  symlinkSync,
+  utimesSync,
+  writeFileSync,
+} from "node:fs";
+import { tmpdir } from "node:os";
+import { dirname, join } from "node:path";
+import { describe, expect, test } from "vitest";
+import { PolledSource, temporaryFolder } from "../../../test/connect/file-tasks.ts";
+import { skipWhen } from "../../../test/parts/missing.ts";
+import type { SourceOffset } from "../../connector.ts";
+import { ConfigError } from "../../errors.ts";
+import { configTexts, needOptions } from "../../options.ts";
+import { FolderProgress, trackedFilesMax } from "./folder-progress.ts";
+import { folderSource } from "./folder-source.ts";
+
+function watch(files: Record<string, string>, more: Record<string, unknown> = {}, offset?: SourceOffset) {
+  const folder = temporaryFolder();
+  const put = (name: string, content: string): void => {
+    mkdirSync(dirname(join(folder, name)), { recursive: true });
+    writeFileSync(join(folder, name), content);
+  };
+  for (const [name, content] of Object.entries(files)) put(name, content);
+  const given = Object.entries(more).map(([name, value]) => [name, String(value).replace("$", folder)]);
+  const options = { "input.path": folder, "file.minimum.age.ms": 0, ...Object.fromEntries(given) };
+  const left = (): string[] =>
+    (readdirSync(folder, { recursive: true }) as string[])
+      .filter((name) => statSync(join(folder, name)).isFile())
+      .sort();
+  return { folder, put, left, options, source: new PolledSource(folderSource, options, offset) };
+}
+
+const rows = (...ids: unknown[]): unknown[] => ids.map((id) => ({ id: String(id) }));
+const kept = { "cleanup.policy": "NONE" };
+
+describe("each record once", () => {
+  test("a file with the name of a failed one is read from its start", async () => {
+    const { put, left, source } = watch({ "a.csv": "id\n1\n2\n3,4\n" }, { "halt.on.error": false });
+    expect(await source.poll()).toEqual(rows(1, 2));
+    put("a.csv", "id\n5\n6\n7\n");
+    expect(await source.poll()).toEqual(rows(5, 6, 7));
+    expect(left()).toEqual(["failed/a.csv", "finished/a.csv"]);
+    expect(source.offset).toEqual({});
+  });
+
+  test("after a halt, a corrected file is continued and a different one is read from its start", async () => {
+    const { put, source } = watch({ "a.csv": "id\n1\n2,x\n" });
+    await expect(source.poll()).rejects.toThrow(/a\.csv, line 3: it has 2 cells/);
+    source.restart();
+    put("a.csv", "id\n1\n2\n3,x\n");
+    await expect(source.poll()).rejects.toThrow("line 4");
+    put("a.csv", "id\n7\n8\n9\n");
+    await source.poll();
+    expect(source.records.map(({ value }) => value)).toEqual(rows(1, 2, 7, 8, 9));
+  });
+
+  test("kept files are not read again when others arrive, or when they are touched or extended", async () => {
+    const { folder, put, source } = watch({ "b.csv": "id\n1\n" }, kept);
+    await source.poll();
+    put("a.csv", "id\n2\n");
+    utimesSync(join(folder, "b.csv"), 1, 1);
+    expect(await source.poll()).toEqual(rows(2));
+    source.restart();
+    appendFileSync(join(folder, "b.csv"), "3\n");
+    expect(await source.poll()).toEqual(rows(3));
+    rmSync(join(folder, "b.csv"));
+    expect(await source.poll()).toEqual([]);
+    expect(source.offset.files).toHaveLength(1);
+  });
+
+  test("a stop in the middle of a file repeats nothing, even if an earlier name arrives", async () => {
+    const { put, source } = watch({ "b.csv": "id\n1\n2\n" }, { "batch.size": 1 });
+    expect(await source.poll(() => source.restart())).toEqual(rows(1));
+    put("a.csv", "id\n3\n");
+    expect(await source.poll(() => source.restart())).toEqual(rows(3));
+    expect(await source.poll()).toEqual(rows(2));
+  });
+
+  test("the same file delivered twice is read twice", async () => {
+    const { put, left, source } = watch({ "a.csv": "id\n1\n" });
+    await source.poll();
+    put("a.csv", "id\n1\n");
+    expect(await source.poll()).toEqual(rows(1));
+    expect(left()).toEqual(["finished/a.csv", expect.stringMatching(/^finished\/a\.csv\.\d+$/)]);
+  });
+
+  test.each(["NONE", "MOVE"])("an offset that only has names is continued (%s)", async (policy) => {
+    const files = { "a.csv": "id\n1\n", "b.csv": "id\n2\n3\n", "c.csv": "id\n4\n" };
+    const { source } = watch(
+      files,
+      { "cleanup.policy": policy },
+      { file: "b.csv", records: 1, done: ["a.csv"] },
+    );
+    expect(await source.poll()).toEqual(rows(3, 4));
+    expect(await source.poll()).toEqual([]);
+  });
+
+  test("the offset of the most files that can be tracked fits in a record", () => {
+    const progress = new FolderProgress({});
+    progress.set("n".repeat(255), { state: "done", version: "1z141z3", records: 1e9, checksum: 2 ** 32 - 1 });
+    expect((JSON.stringify(progress.offset().files![0]).length + 1) * trackedFilesMax).toBeLessThan(1e6);
+  });
+});
+
+describe("which files", () => {
+  test("hidden and temporary files are skipped unless the pattern asks for them", async () => {
+    const names = [".DS_Store", "._a.csv", "~$a.csv", "a.csv.part", "b.tmp", "Thumbs.db", ".git/x", "a.csv"];
+    const files = Object.fromEntries(names.map((name) => [name, name]));
+    const options = { format: "text", "input.path.walk.recursively": true, ...kept };
+    const read = (pattern: string) =>
+      watch(files, { ...options, "input.file.pattern": pattern }).source.poll();
+    expect([await read(".*"), await read(".*\\.csv"), await read(".*\\.tmp")]).toEqual([
+      ["a.csv"],
+      ["a.csv"],
+      ["b.tmp"],
+    ]);
+  });
+
+  test("finished files are not read again from a subfolder", async () => {
+    const options = { "input.path.walk.recursively": true, "finished.path": "$/done/" };
+    const { folder, left, source } = watch({ "x/a.csv": "id\n1\n", "done/old/b.csv": "id\n2\n" }, options);
+    expect([await source.poll(), await source.poll()]).toEqual([rows(1), []]);
+    expect(left()).toEqual(["done/a.csv", "done/old/b.csv"]);
+    symlinkSync(folder, join(folder, "x/loop"));
+    expect(await source.poll()).toEqual([]);
+  });
+
+  test("a young file waits, and one that grows while it is read is neither torn nor moved", async () => {
+    expect(await watch({ "a.csv": "id\n1\n" }, { "file.minimum.age.ms": 60_000 }).source.poll()).toEqual([]);
+    const { folder, left, source } = watch(
+      { "a.csv": "id\n1\n2" },
+      { format: "csv", "csv.separator.char": 44 },
+    );
+    expect(await source.poll(() => appendFileSync(join(folder, "a.csv"), "3\n"))).toEqual(rows(1));
+    expect(left()).toEqual(["a.csv"]);
+    expect(await source.poll()).toEqual(rows(23));
+  });
+
+  test("symbolic links are followed if they are allowed, and their targets stay", async () => {
+    const { folder, source } = watch({ "store/a": "id\n1\n", "store/b": "id\n2\n" });
+    symlinkSync("store/a", join(folder, "a.csv"));
+    symlinkSync("store/b", join(folder, "b.csv"));
+    source.checkPath = (path) => {
+      if (path.endsWith("b.csv")) throw new ConfigError("outside files.allowed");
+    };
+    expect(await source.poll()).toEqual(rows(1));
+    expect(source.stalled).toMatch(/b\.csv is skipped: outside files\.allowed/);
+    expect(readFileSync(join(folder, "finished/a.csv"), "utf8")).toBe("id\n1\n");
+    expect(readdirSync(folder)).toEqual(["b.csv", "finished", "store"]);
+  });
+
+  test("files.sort.attributes sets the order", async () => {
+    const files = { "a.csv": "id\n1\n", "b.csv": "id\n22\n", "c.csv": "id\n3\n" };
+    const { source } = watch(files, { "files.sort.attributes": "LengthDesc,NameDesc" });
+    expect(await source.poll()).toEqual(rows(22, 3, 1));
+  });
+});
+
+describe("cleanup", () => {
+  test("a file is deleted only after its offset is stored", async () => {
+    const { left, source } = watch({ "a.csv": "id\n1\n" }, { "cleanup.policy": "DELETE" });
+    source.stores = false;
+    for (const batches of [3, 1]) {
+      let count = 0;
+      await source.poll(() => ++count === batches && setTimeout(() => source.restart(), 30));
+      expect(left()).toEqual(["a.csv"]);
+    }
+    source.stores = true;
+    expect([await source.poll(), left()]).toEqual([[], []]);
+  });
+
+  test("a file that cannot be moved shows as stalled, and is not read again", async () => {
+    const { folder, put, left, source } = watch(
+      { "a.csv": "id\n1\n", ".full": "" },
+      { "finished.path": "$/.full" },
+    );
+    await source.poll();
+    put("b.csv", "id\n2\n");
+    expect(await source.poll()).toEqual(rows(2));
+    expect(source.stalled).toMatch(/a\.csv has been read but cannot be removed: EEXIST.*1 more/);
+    rmSync(join(folder, ".full"));
+    expect([await source.poll(), source.stalled, left()]).toEqual([[], null, [".full/a.csv", ".full/b.csv"]]);
+  });
+
+  const hasOtherDevice = existsSync("/dev/shm") && statSync("/dev/shm").dev !== statSync(tmpdir()).dev;
+
+  test("a file is moved to another device", skipWhen(hasOtherDevice ? null : "/dev/shm"), async () => {
+    const finished = temporaryFolder("/dev/shm");
+    const { left, source } = watch({ "a.csv": "id\n1\n" }, { "finished.path": finished });
+    await source.poll();
+    expect([left(), readdirSync(finished)]).toEqual([[], ["a.csv"]]);
+    expect(readFileSync(join(finished, "a.csv"), "utf8")).toBe("id\n1\n");
+  });
+
+  test("MOVEBYDATE uses the date of the file", async () => {
+    const { folder, left, source } = watch({ "a.csv": "id\n1\n" }, { "cleanup.policy": "MOVEBYDATE" });
+    utimesSync(join(folder, "a.csv"), 0, new Date(2020, 1, 29, 23, 30));
+    await source.poll();
+    expect(left()).toEqual(["finished/2020-02-29/a.csv"]);
+  });
+
+  test("a preview moves and deletes nothing", async () => {
+    const files = { "a.csv": "id\n1,2\n", "b.csv": "id\n", "c.csv": "id\n3\n" };
+    const { options, left } = watch(files, { "halt.on.error": false, "cleanup.policy": "DELETE" });
+    const previewed = { ...folderSource.definition, read: folderSource.definition.sample! };
+    expect(await new PolledSource({ ...folderSource, definition: previewed }, options).poll()).toEqual(
+      rows(3),
+    );
+    expect(left()).toEqual(Object.keys(files));
+  });
+
+  test("moving files into the input folder is refused", async () => {
+    const given = { topic: "t", ...watch({}, { "finished.path": "$/." }).options };
+    const options = needOptions(folderSource.options, configTexts(given));
+    const problems = await folderSource.definition.check!({ options } as never);
+    expect(Object.keys(problems)).toEqual(["finished.path"]);
+  });
+});

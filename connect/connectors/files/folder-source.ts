@@ -1,0 +1,263 @@
+// adapter: reads the CSV, JSON and text files that appear in a folder. Each poll lists the folder and reads
+// what is new. A file is moved or deleted only when a stored offset says that this version of it has been
+// read.
+import { realpath, rm, stat } from "node:fs/promises";
+import { join } from "node:path";
+import { setTimeout as sleep } from "node:timers/promises";
+import {
+  type Problems,
+  type Source,
+  type SourceContext,
+  type SourceRecord,
+  source,
+} from "../../connector.ts";
+import { ConfigError, DataError } from "../../errors.ts";
+import { javaPattern } from "../../transforms/java-pattern.ts";
+import { systemCode } from "./file-access.ts";
+import {
+  type FoundFile,
+  failedFolder,
+  finishedFolder,
+  isUnchanged,
+  listFiles,
+  moveInto,
+} from "./folder-files.ts";
+import { type FolderOptions, folderOptions } from "./folder-options.ts";
+import { type FileProgress, type FolderOffset, FolderProgress, trackedFilesMax } from "./folder-progress.ts";
+import { problemIn, RecordMaker, type Row, readRows, recordProblems } from "./folder-records.ts";
+
+type Context = SourceContext<FolderOptions, FolderOffset>;
+type Batches = AsyncGenerator<SourceRecord<FolderOffset>[]>;
+
+/** How long a poll waits for its offset to be stored. After that, the next poll cleans up. */
+const storeWaitMs = 2_000;
+
+function dayOf(ms: number): string {
+  const date = new Date(ms);
+  return new Date(ms - date.getTimezoneOffset() * 60_000).toISOString().slice(0, 10);
+}
+
+class Poll {
+  readonly #context: Context;
+  readonly #progress: FolderProgress;
+  readonly #isPreview: boolean;
+  /** Files to move or delete. */
+  readonly #leaving = new Set<FoundFile>();
+  /** The reasons for the task's status. */
+  readonly #problems: string[] = [];
+  /** An offset that was stored and has not been acted on. */
+  #stored: FolderOffset | null = null;
+
+  constructor(context: Context, isPreview: boolean) {
+    this.#context = context;
+    this.#progress = new FolderProgress(context.offset);
+    this.#isPreview = isPreview;
+    context.onStored((offset) => {
+      this.#stored = offset;
+    });
+  }
+
+  async *read(): Batches {
+    const { options, signal, stalled, warn } = this.#context;
+    const { files, problems } = await listFiles(this.#context);
+    this.#problems.push(...problems);
+    // A file in a folder that cannot be listed is not gone.
+    const hasShrunk = problems.length === 0 && this.#progress.keepOnly(files.map(({ name }) => name));
+    const unversioned = new Set(this.#context.offset.done);
+    for (const { name, version } of files)
+      if (unversioned.has(name))
+        this.#progress.set(name, { state: "done", version, records: 0, checksum: 0 });
+    if (hasShrunk || unversioned.size > 0) yield this.#offset();
+    let failure: DataError | null = null;
+    try {
+      for (const file of files) {
+        if (file.isReady) yield* this.#take(file);
+        yield* this.#cleanUp();
+      }
+    } catch (error) {
+      if (!(error instanceof DataError)) throw error;
+      failure = error;
+    }
+    // The offset that this poll started with may not have been stored yet.
+    if (this.#leaving.size > 0) yield this.#offset();
+    for (
+      let waitedMs = 0;
+      this.#leaving.size > 0 && waitedMs < storeWaitMs && !signal.aborted;
+      waitedMs += 20
+    ) {
+      if (this.#stored === null) await sleep(20);
+      yield* this.#cleanUp();
+    }
+    for (const problem of this.#problems) warn(problem);
+    const [first = null, ...others] = this.#problems;
+    stalled(others.length === 0 ? first : `${first} (and ${others.length} more; see the log)`);
+    if (failure !== null) throw failure;
+    const pauseMs = options["empty.poll.wait.ms"] - options["poll.interval.ms"];
+    if (files.length === 0 && pauseMs > 0 && !this.#isPreview)
+      await sleep(pauseMs, null, { signal }).catch(() => {});
+  }
+
+  #offset(): SourceRecord<FolderOffset>[] {
+    return [{ offset: this.#progress.offset() }];
+  }
+
+  async *#take(file: FoundFile): Batches {
+    const { options, checkPath, warn } = this.#context;
+    const { name, path, version } = file;
+    const known = this.#progress.get(name);
+    if (known === null && this.#progress.size >= trackedFilesMax) {
+      const problem = `more than ${trackedFilesMax} files that have been read are still in the folder; remove some`;
+      if (!this.#problems.includes(problem)) this.#problems.push(problem);
+      return;
+    }
+    if (known?.version !== version) {
+      let state: FileProgress["state"] = "done";
+      try {
+        checkPath(path);
+        yield* this.#records(file, known);
+      } catch (error) {
+        // A file that is still being written looks invalid.
+        if (!(await isUnchanged(file))) return;
+        if (systemCode(error) !== null || error instanceof ConfigError) {
+          this.#problems.push(`${path} cannot be read: ${(error as Error).message}`);
+          return;
+        }
+        if (options["halt.on.error"]) throw new DataError(problemIn(path, error));
+        warn(`${problemIn(path, error)}. The file belongs in ${failedFolder(options)}.`);
+        state = "failed";
+      }
+      if (!(await isUnchanged(file))) return;
+      const read = this.#progress.get(name);
+      this.#progress.set(name, {
+        state,
+        version,
+        records: read?.records ?? 0,
+        checksum: read?.checksum ?? 0,
+      });
+      yield this.#offset();
+    }
+    const leaves = options["cleanup.policy"] !== "NONE" || this.#progress.get(name)?.state === "failed";
+    if (leaves && !this.#isPreview) this.#leaving.add(file);
+  }
+
+  /** Ends early if the file changes, because its last row may then be incomplete. */
+  async *#records(file: FoundFile, known: FileProgress | null): Batches {
+    const { options, reject } = this.#context;
+    const skipped = known !== null && (await this.#startsWith(file, known)) ? known.records : 0;
+    if (skipped === 0 && (await isUnchanged(file))) this.#progress.delete(file.name);
+    const others = this.#progress.offset();
+    const maker = new RecordMaker(file, this.#context);
+    for await (const rows of readRows(file.path, options)) {
+      if (!(await isUnchanged(file))) return;
+      let batch: SourceRecord<FolderOffset>[] = [];
+      let last: Row | null = null;
+      try {
+        for (const row of rows) {
+          const { records, checksum } = row;
+          if (records <= skipped) {
+            last = row;
+            continue;
+          }
+          const offset = { ...others, file: file.name, records, checksum };
+          try {
+            batch.push({ ...maker.record(row), offset });
+          } catch (error) {
+            if (batch.length > 0) yield batch;
+            batch = [{ offset }];
+            reject(problemIn(file.path, error));
+          }
+          last = row;
+          if (batch.length < options["batch.size"]) continue;
+          yield batch;
+          batch = [];
+        }
+      } finally {
+        if (last !== null && last.records >= skipped) {
+          const { records, checksum } = last;
+          this.#progress.set(file.name, { state: "open", version: "", records, checksum });
+        }
+      }
+      if (batch.length > 0) yield batch;
+    }
+  }
+
+  /** True if the file starts with the records that were read under its name. */
+  async #startsWith(file: FoundFile, { records, checksum }: FileProgress): Promise<boolean> {
+    if (records === 0) return false;
+    try {
+      for await (const rows of readRows(file.path, this.#context.options)) {
+        const last = rows.find((row) => row.records === records);
+        if (last !== undefined) return checksum === null || last.checksum === checksum;
+      }
+    } catch (error) {
+      if (systemCode(error) !== null) throw error;
+    }
+    return false;
+  }
+
+  async *#cleanUp(): Batches {
+    if (this.#stored === null) return;
+    const stored = new FolderProgress(this.#stored);
+    this.#stored = null;
+    for (const file of this.#leaving) {
+      if (!this.#progress.agreesWith(stored, file.name)) continue;
+      this.#leaving.delete(file);
+      try {
+        if (!(await isUnchanged(file))) continue;
+        await this.#remove(file);
+      } catch (error) {
+        this.#problems.push(`${file.path} has been read but cannot be removed: ${(error as Error).message}`);
+        continue;
+      }
+      // The next file may have the same name and the same rows.
+      this.#progress.delete(file.name);
+      yield this.#offset();
+    }
+  }
+
+  async #remove(file: FoundFile): Promise<void> {
+    const { options, checkPath } = this.#context;
+    const policy = options["cleanup.policy"];
+    const hasFailed = this.#progress.get(file.name)?.state === "failed";
+    if (policy === "DELETE" && !hasFailed) return await rm(file.path, { force: true });
+    const finished = join(finishedFolder(options), policy === "MOVEBYDATE" ? dayOf(file.modifiedMs) : "");
+    const folder = hasFailed ? failedFolder(options) : finished;
+    checkPath(folder);
+    await moveInto(folder, file);
+  }
+}
+
+async function folderProblems(options: FolderOptions): Promise<Problems> {
+  const input = options["input.path"];
+  if ((await stat(input).catch(() => null))?.isDirectory() !== true)
+    return { "input.path": `There is no folder ${input}.` };
+  try {
+    javaPattern(options["input.file.pattern"], "input.file.pattern");
+  } catch (error) {
+    return { "input.file.pattern": (error as Error).message };
+  }
+  return await sameFolderProblems(options);
+}
+
+/** A file that is moved into the input folder would be read again and again. */
+async function sameFolderProblems(options: FolderOptions): Promise<Problems> {
+  const real = (path: string): Promise<string | null> => realpath(path).catch(() => null);
+  const input = await real(options["input.path"]);
+  if (input === null) return {};
+  if (options["cleanup.policy"].startsWith("MOVE") && (await real(finishedFolder(options))) === input)
+    return { "finished.path": "finished.path should differ from input.path; or set cleanup.policy=NONE." };
+  if (!options["halt.on.error"] && (await real(failedFolder(options))) === input)
+    return { "error.path": "error.path should differ from input.path." };
+  return {};
+}
+
+export const folderSource: Source = source({
+  name: "folder-source",
+  help: "Reads the CSV, JSON and text files that appear in a folder.",
+  options: folderOptions,
+  start: {} as FolderOffset,
+  partitions: ({ options }) => [{ folder: options["input.path"] }],
+  check: async ({ options }) => ({ ...recordProblems(options), ...(await folderProblems(options)) }),
+  read: (context) => new Poll(context, false).read(),
+  sample: (context) => new Poll(context, true).read(),
+});

@@ -1,0 +1,180 @@
+// adapter: an open log file, and the files that log rotation has made of it. An offset names its file by the
+// inode and by a checksum of the bytes before the position, so it survives both renaming and copying.
+import { type FileHandle, open, readdir, realpath, stat } from "node:fs/promises";
+import { basename, dirname, extname, join } from "node:path";
+import { pipeline, Readable } from "node:stream";
+import { crc32, createGunzip } from "node:zlib";
+import { nullIfMissing, systemCode } from "./file-access.ts";
+import { contextBytes } from "./line-decoder.ts";
+
+/** Kafka's FileStreamSource, and users who set an offset, give only the position. */
+export type LogOffset = {
+  /** In bytes. */
+  readonly position: number;
+  readonly inode?: string;
+  /** CRC-32 of the `contextBytes` bytes before the position. */
+  readonly checksum?: number;
+};
+
+const blockBytes = 256 * 1024;
+
+const msOf = (nanoseconds: bigint): number => Number(nanoseconds / 1_000n) / 1_000;
+
+export class LogFile {
+  readonly path: string;
+  readonly inode: string;
+  readonly isCompressed: boolean;
+  readonly #handle: FileHandle;
+  /** The end of a compressed file that has been read, so that polling does not unpack it again. */
+  #tail: { readonly from: number; readonly bytes: Buffer } | null = null;
+
+  private constructor(path: string, inode: string, isCompressed: boolean, handle: FileHandle) {
+    this.path = path;
+    this.inode = inode;
+    this.isCompressed = isCompressed;
+    this.#handle = handle;
+  }
+
+  /** Resolves with null if the file does not exist. */
+  static async open(path: string, isCompressed = false): Promise<LogFile | null> {
+    const found = await stat(path).catch(nullIfMissing);
+    // Opening a pipe would block until it has a writer.
+    if (found?.isFile() === false) throw new Error(`${path} is not a regular file`);
+    const handle = await open(path, "r").catch(nullIfMissing);
+    if (handle === null) return null;
+    return new LogFile(path, String((await handle.stat({ bigint: true })).ino), isCompressed, handle);
+  }
+
+  async status(): Promise<{ size: number; modifiedMs: number; isDeleted: boolean }> {
+    const { size, mtimeNs, nlink } = await this.#handle.stat({ bigint: true });
+    return { size: Number(size), modifiedMs: msOf(mtimeNs), isDeleted: nlink === 0n };
+  }
+
+  async close(): Promise<void> {
+    await this.#handle.close();
+  }
+
+  /** The content from a position on. Ends early if the file is truncated meanwhile. */
+  chunks(from: number): AsyncGenerator<Buffer> {
+    return this.isCompressed ? this.#unpacked(from) : this.#stored(from);
+  }
+
+  /** Shorter than `length` at the end of the file. */
+  async bytes(from: number, length: number): Promise<Buffer> {
+    if (!this.isCompressed) {
+      const { buffer, bytesRead } = await this.#handle.read(Buffer.allocUnsafe(length), 0, length, from);
+      return buffer.subarray(0, bytesRead);
+    }
+    let bytes: Buffer = Buffer.alloc(0);
+    for await (const chunk of this.#unpacked(from)) {
+      bytes = Buffer.concat([bytes, chunk]);
+      if (bytes.length >= length) break;
+    }
+    return bytes.subarray(0, length);
+  }
+
+  /** The bytes that the checksum of an offset covers. */
+  async contextAt(position: number): Promise<Buffer> {
+    const length = Math.min(position, contextBytes);
+    return await this.bytes(position - length, length);
+  }
+
+  /** True if the offset was taken in this file or in a copy of it. */
+  async contains({ position, checksum }: LogOffset): Promise<boolean> {
+    const context = await this.contextAt(position);
+    return context.length === Math.min(position, contextBytes) && crc32(context) === checksum;
+  }
+
+  /** Each read overlaps the one before. Otherwise a truncated file that grew again would tear a line. */
+  async *#stored(from: number): AsyncGenerator<Buffer> {
+    let overlap: Buffer = Buffer.alloc(0);
+    for (let position = from; ; ) {
+      const block = await this.bytes(position - overlap.length, blockBytes);
+      if (block.length <= overlap.length || !block.subarray(0, overlap.length).equals(overlap)) return;
+      yield block.subarray(overlap.length);
+      position += block.length - overlap.length;
+      overlap = block.subarray(-contextBytes);
+    }
+  }
+
+  async *#unpacked(from: number): AsyncGenerator<Buffer> {
+    if (this.#tail !== null && from >= this.#tail.from) {
+      yield this.#tail.bytes.subarray(from - this.#tail.from);
+      return;
+    }
+    const gunzip = createGunzip({ chunkSize: blockBytes });
+    // The loop below gets the errors.
+    pipeline(Readable.from(this.#packed()), gunzip, () => {});
+    let position = 0;
+    let last: Buffer = Buffer.alloc(0);
+    for await (const chunk of gunzip as AsyncIterable<Buffer>) {
+      if (position + chunk.length > from) yield chunk.subarray(Math.max(0, from - position));
+      position += chunk.length;
+      last = Buffer.concat([last, chunk.subarray(-contextBytes)]).subarray(-contextBytes);
+    }
+    this.#tail = { from: position - last.length, bytes: last };
+  }
+
+  async *#packed(): AsyncGenerator<Buffer> {
+    for (let position = 0; ; ) {
+      const { buffer, bytesRead } = await this.#handle.read({ buffer: Buffer.alloc(blockBytes), position });
+      if (bytesRead === 0) return;
+      yield buffer.subarray(0, bytesRead);
+      position += bytesRead;
+    }
+  }
+}
+
+export interface RotatedFile {
+  readonly path: string;
+  readonly inode: string;
+  readonly modifiedMs: number;
+  readonly isCompressed: boolean;
+  /** False for a name such as app-2.log, which may be another program's log. */
+  readonly isCertain: boolean;
+}
+
+/** What rotation adds to a name: a number, a date or a word. */
+const rotationMark = /^[._-](?:\d[\dT._-]*|old|bak)$/;
+
+/** Null if `name` is not a rotated name of `log`; otherwise whether it certainly is one. */
+function certaintyOf(name: string, log: string): boolean | null {
+  if (name.startsWith(log) && rotationMark.test(name.slice(log.length))) return true;
+  const extension = extname(log);
+  const stem = log.slice(0, log.length - extension.length);
+  if (!name.startsWith(stem) || !name.endsWith(extension)) return null;
+  const mark = name.slice(stem.length, name.length - extension.length);
+  return rotationMark.test(mark) ? /\d{4}\D?\d\d/.test(mark) : null;
+}
+
+/** The rotated files of a log, oldest first. For a symbolic link, also those beside its target. */
+export async function rotatedFiles(path: string): Promise<RotatedFile[]> {
+  const found = new Map<string, RotatedFile>();
+  const target = (await realpath(path).catch(nullIfMissing)) ?? path;
+  for (const folder of new Set([dirname(path), dirname(target)])) {
+    const names = new Set(await namesIn(folder));
+    for (const name of names) {
+      const plain = name.replace(/\.gz$/, "");
+      const isCompressed = plain !== name;
+      const isCertain = certaintyOf(plain, basename(path)) ?? certaintyOf(plain, basename(target));
+      // While both exist, the compressed file is incomplete.
+      if (isCertain === null || (isCompressed && names.has(plain))) continue;
+      const file = join(folder, name);
+      const status = await stat(file, { bigint: true }).catch(nullIfMissing);
+      if (status?.isFile() !== true) continue;
+      const inode = String(status.ino);
+      found.set(inode, { path: file, inode, modifiedMs: msOf(status.mtimeNs), isCompressed, isCertain });
+    }
+  }
+  return [...found.values()].sort((one, other) => one.modifiedMs - other.modifiedMs);
+}
+
+async function namesIn(folder: string): Promise<string[]> {
+  try {
+    return await readdir(folder);
+  } catch (error) {
+    // A user may be allowed to read a log without being allowed to list its folder.
+    if (systemCode(error) === "ENOENT" || systemCode(error) === "EACCES") return [];
+    throw error;
+  }
+}

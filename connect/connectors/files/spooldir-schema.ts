@@ -1,0 +1,136 @@
+// core: the schemas of the spooldir connectors (`value.schema`, `key.schema`), and the conversion of a row to
+// their types. An integer or a decimal that does not fit its type is an error.
+import type { JavaDateFormat } from "../../data/java-date-format.ts";
+import { jsonText, parseJson } from "../../data/json-text.ts";
+import { quoted } from "../../data/quoted.ts";
+import {
+  Decimal,
+  dateName,
+  decimalName,
+  exactNumber,
+  getField,
+  isObject,
+  type Schema,
+  type SchemaType,
+  timeName,
+  timestampName,
+} from "../../data/schema.ts";
+import { DataError } from "../../errors.ts";
+
+const integerBits: Partial<Record<SchemaType, number>> = { int8: 8, int16: 16, int32: 32, int64: 64 };
+const plainTypes = ["int8", "int16", "int32", "int64", "float32", "float64", "boolean", "string"];
+const dayMs = 86_400_000;
+
+function commonOf(json: Readonly<Record<string, unknown>>): Omit<Schema, "type"> {
+  const { name, version, doc, isOptional, parameters } = json;
+  return {
+    optional: isOptional === true,
+    ...(typeof name === "string" ? { name } : {}),
+    ...(typeof version === "number" ? { version } : {}),
+    ...(typeof doc === "string" ? { doc } : {}),
+    ...(isObject(parameters)
+      ? {
+          parameters: Object.fromEntries(
+            Object.entries(parameters).map(([key, item]) => [key, String(item)]),
+          ),
+        }
+      : {}),
+  };
+}
+
+function fieldSchema(field: string, json: unknown): Schema {
+  const given = isObject(json) ? json : {};
+  const schema: Schema = { type: String(given.type).toLowerCase() as SchemaType, ...commonOf(given) };
+  const isDecimal = schema.name === decimalName && /^\d{1,4}$/.test(schema.parameters?.scale ?? "");
+  if (!isDecimal && (!plainTypes.includes(schema.type) || schema.name === decimalName)) {
+    throw new Error(
+      "a schema of strings, numbers, booleans, dates, times, and decimals with a scale, but the field " +
+        `${quoted(field)} is none of these`,
+    );
+  }
+  const { defaultValue = null } = given;
+  if (defaultValue === null) return schema;
+  try {
+    return { ...schema, default: typed(defaultValue, schema, []) };
+  } catch {
+    throw new Error(`a schema in which the default of ${quoted(field)} has the field's type`);
+  }
+}
+
+/** Parses the option. The empty string means no schema. Throws an error that says what it should be. */
+export function readSpooldirSchema(text: string): Schema | null {
+  if (text.trim() === "") return null;
+  let json: unknown = null;
+  try {
+    json = parseJson(text);
+  } catch {
+    // Reported below.
+  }
+  if (!isObject(json) || json.type !== "STRUCT" || !isObject(json.fieldSchemas ?? {}))
+    throw new Error('JSON such as {"type":"STRUCT","fieldSchemas":{"id":{"type":"INT64"}}}');
+  const fields = Object.entries(json.fieldSchemas ?? {}).map(([field, item]) => ({
+    field,
+    schema: fieldSchema(field, item),
+  }));
+  return { type: "struct", ...commonOf(json), fields };
+}
+
+function timeOf(value: unknown, { name }: Schema, formats: readonly JavaDateFormat[]): Date {
+  if (typeof value === "number" && name === timestampName && Number.isInteger(value)) return new Date(value);
+  for (const format of formats) {
+    let ms: number;
+    try {
+      ms = format.parse(String(value));
+    } catch {
+      continue;
+    }
+    const fits = name === timestampName || (name === dateName ? ms % dayMs === 0 : ms >= 0 && ms < dayMs);
+    if (fits) return new Date(ms);
+    const kind = name === dateName ? "midnight" : "a time of day";
+    throw new DataError(`${quoted(String(value))} is not ${kind} in UTC`);
+  }
+  throw new DataError(`${quoted(String(value))} matches none of parser.timestamp.date.formats`);
+}
+
+function typed(value: unknown, schema: Schema, formats: readonly JavaDateFormat[]): unknown {
+  const isScalar = typeof value !== "object" || value instanceof Decimal;
+  const whole = isScalar ? String(value) : jsonText(value);
+  if (value !== null && schema.type === "string") return whole;
+  const text = whole.trim();
+  if (value === null || text === "") {
+    if (schema.optional === true || schema.default !== undefined) return schema.default ?? null;
+    throw new DataError("it has no value, and is not optional");
+  }
+  if (schema.name === decimalName) return Decimal.parse(text).withScale(Number(schema.parameters?.scale));
+  if (schema.name === timestampName || schema.name === dateName || schema.name === timeName)
+    return timeOf(typeof value === "number" ? value : text, schema, formats);
+  const bits = integerBits[schema.type];
+  if (bits !== undefined) {
+    const integer = /^[+-]?\d{1,30}$/.test(text) ? BigInt(text) : null;
+    if (integer !== null && BigInt.asIntN(bits, integer) === integer) return exactNumber(integer);
+  } else if (schema.type === "boolean") {
+    if (/^(?:true|false)$/i.test(text)) return text.toLowerCase() === "true";
+  } else {
+    if (/^(?:NaN|[+-]?Infinity)$/.test(text)) return Number(text);
+    const number = Decimal.parse(text).toNumber();
+    if (Number.isFinite(schema.type === "float32" ? Math.fround(number) : number)) return number;
+  }
+  throw new DataError(`${quoted(text)} is not of type ${schema.type.toUpperCase()}`);
+}
+
+/** The fields that the schema names, in their types. Other fields are left out. Throws DataError. */
+export function structOf(
+  row: unknown,
+  schema: Schema,
+  formats: readonly JavaDateFormat[],
+): Readonly<Record<string, unknown>> {
+  if (!isObject(row)) throw new DataError("a schema requires rows or JSON objects");
+  const entries = (schema.fields ?? []).map(({ field, schema: type }) => {
+    try {
+      return [field, typed(getField(row, field) ?? null, type, formats)];
+    } catch (error) {
+      throw new DataError(`the field ${quoted(field)}: ${(error as Error).message}`);
+    }
+  });
+  return Object.fromEntries(entries);
+}
