@@ -146,10 +146,24 @@ describe("rotation", () => {
     writeFileSync(`${file}.4`, "0\n");
     writeFileSync(`${file}.2.gz`, gzipSync("3\n"));
     writeFileSync(`${file}.1`, "4\n");
-    for (const [at, suffix] of ["4", "3", "2.gz", "1"].entries()) utimesSync(`${file}.${suffix}`, at, at);
+    for (const [suffix, time] of Object.entries({ 4: 1, 3: 2, "2.gz": 2, 1: 3 }))
+      utimesSync(`${file}.${suffix}`, time, time);
     writeFileSync(join(folder, "a-2.log"), "another program\n");
     writeFileSync(file, "5\n");
     expect(await source.poll()).toEqual(["2", "3", "4", "5"]);
+  });
+
+  test("a rotation while the previous file is being read loses nothing", async () => {
+    const { file, source } = follow("1\n");
+    await source.poll();
+    appendFileSync(file, "2\n");
+    copyFileSync(file, `${file}-20260101`);
+    writeFileSync(file, "3\n");
+    await source.poll(() => {
+      copyFileSync(file, `${file}-20260102`);
+      writeFileSync(file, "4\n");
+    });
+    expect(await source.poll()).toEqual(["3", "4"]);
   });
 
   test("a deleted file is read to its end, and a loss during a stop is reported", async () => {

@@ -185,23 +185,34 @@ class Poll {
 
   async *#afterRotation(file: LogFile, current: LogFile | null): Batches {
     const { offset } = this.#context;
+    const head = (await current?.bytes(0, contextBytes)) ?? Buffer.alloc(0);
     // The writer may append to the rotated file until it has written to the new one.
-    const hasMovedOn = current !== null && (await current.status()).size > 0;
-    const { modifiedMs } = await file.status();
-    const later: LogFile[] = [];
-    for (const rotated of await rotatedFiles(this.#path)) {
-      const isOther = rotated.inode !== file.inode && rotated.inode !== current?.inode;
-      if (!isOther || !rotated.isCertain || rotated.modifiedMs <= modifiedMs) continue;
-      const next = await this.#openRotated(rotated);
-      // A deleted file may have left a compressed copy of itself.
-      const mayBeCopy = offset.position > 0 && (await file.status()).isDeleted;
-      if (next !== null && !(mayBeCopy && (await next.contains(offset)))) later.push(next);
-    }
+    const hasMovedOn = current !== null && head.length > 0;
+    const later = await this.#rotatedAfter(file, current);
     for (const [index, next] of [file, ...later].entries()) {
       const isComplete = hasMovedOn || next.isCompressed || index < later.length;
       yield* this.#lines(next, index === 0 ? offset : startOf(next), isComplete);
     }
-    if (hasMovedOn) yield* this.#lines(current, startOf(current), false);
+    // If the log was copied and truncated again meanwhile, the next poll finds that copy.
+    if (hasMovedOn && head.equals(await current.bytes(0, head.length)))
+      yield* this.#lines(current, startOf(current), false);
+  }
+
+  /** The files that were rotated after `file` and before `current`, oldest first. */
+  async #rotatedAfter(file: LogFile, current: LogFile | null): Promise<LogFile[]> {
+    const { offset } = this.#context;
+    const { modifiedMs, isDeleted } = await file.status();
+    const all = await rotatedFiles(this.#path);
+    const own = all.findIndex(({ inode }) => inode === file.inode);
+    const later: LogFile[] = [];
+    for (const rotated of own < 0 ? all.filter((item) => item.modifiedMs > modifiedMs) : all.slice(own + 1)) {
+      if (rotated.inode === current?.inode) break;
+      const next = rotated.isCertain ? await this.#openRotated(rotated) : null;
+      // A deleted file may have left a compressed copy of itself.
+      const isCopy = isDeleted && offset.position > 0 && (await next?.contains(offset)) === true;
+      if (next !== null && !isCopy) later.push(next);
+    }
+    return later;
   }
 
   async *#lines(file: LogFile, from: LogOffset, isComplete: boolean): Batches {

@@ -64,7 +64,10 @@ describe.concurrent("the file connectors keep the contract", { timeout: 300_000 
       write(changes) {
         appendFileSync(path("a.log"), jsonLines(changes));
         if (++writes < 4 || writes % 2 === 1) return;
-        (rotation === "rename" ? renameSync : copyFileSync)(path("a.log"), path(`a.log.${writes}`));
+        (rotation === "rename" ? renameSync : copyFileSync)(
+          path("a.log"),
+          path(`a.log-${20260000 + writes}`),
+        );
         if (rotation === "copytruncate") truncateSync(path("a.log"));
       },
     });
@@ -111,7 +114,10 @@ describe.concurrent("the file connectors keep the contract", { timeout: 300_000 
     const { mounted, path, outage, options } = volume(`sink-${format}`);
     const changesIn = (text: string): ContractChange[] =>
       format === "text"
-        ? text.split("\n").slice(0, -1).map((line) => JSON.parse(line) as ContractChange)
+        ? text
+            .split("\n")
+            .slice(0, -1)
+            .map((line) => JSON.parse(line) as ContractChange)
         : csvRowsOf(text, { delimiter: ",", skipsSpace: false })
             .slice(1)
             .map(({ cells: [id, cell = ""] }) => ({ id: Number(id), text: cell }));

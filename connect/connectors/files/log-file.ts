@@ -166,7 +166,13 @@ export async function rotatedFiles(path: string): Promise<RotatedFile[]> {
       found.set(inode, { path: file, inode, modifiedMs: msOf(status.mtimeNs), isCompressed, isCertain });
     }
   }
-  return [...found.values()].sort((one, other) => one.modifiedMs - other.modifiedMs);
+  return [...found.values()].sort((one, other) => one.modifiedMs - other.modifiedMs || byName(one, other));
+}
+
+/** File times are coarse, so they can be equal. A higher number is older, and a higher date is newer. */
+function byName(one: RotatedFile, other: RotatedFile): number {
+  const order = one.path.localeCompare(other.path, "en", { numeric: true });
+  return /\.\d{1,3}(?:\.gz)?$/.test(one.path) ? -order : order;
 }
 
 async function namesIn(folder: string): Promise<string[]> {
