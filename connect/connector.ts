@@ -158,6 +158,11 @@ export interface SinkDefinition<T extends OptionTable> {
     readonly options: OptionsOf<T>;
     readonly signal: AbortSignal;
   }) => Problems | Promise<Problems>;
+  /**
+   * Whether the default converters restore the schemas and types that a source wrote: dates, decimals and
+   * bytes. Otherwise the sink gets plain JSON values. @default false
+   */
+  readonly restoresTypes?: boolean | ((options: OptionsOf<T>) => boolean);
   /** Resolves when the records are stored. */
   readonly write?: (
     records: readonly SinkRecord[],

@@ -202,8 +202,10 @@ export function matchTopics(
   pattern: RegExp,
   topics: readonly { readonly name: string; readonly isInternal: boolean }[],
 ): string[] {
-  // An expression with the flag g or y goes on where its last match ended.
-  const fresh = new RegExp(pattern.source, pattern.flags.replace(/[gy]/g, ""));
+  // An expression with the flag g or y continues where its last match ended. Any other is used as it is,
+  // because it may be a subclass with its own matcher.
+  const isStateful = pattern.global || pattern.sticky;
+  const fresh = isStateful ? new RegExp(pattern.source, pattern.flags.replace(/[gy]/g, "")) : pattern;
   return topics.filter(({ name, isInternal }) => !isInternal && fresh.test(name)).map((topic) => topic.name);
 }
 

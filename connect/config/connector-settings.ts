@@ -38,7 +38,7 @@ export function readConnectorSettings(
   const problems = new Map(findings.flatMap((found) => [...found.problems]));
   const warnings = new Map(findings.flatMap((found) => [...found.warnings]));
   try {
-    readRecordSteps(config, worker);
+    for (const [key, message] of readRecordSteps(config, worker).warnings) warnings.set(key, message);
   } catch (error) {
     if (!(error instanceof ConfigError) && !(error instanceof DataError)) throw error;
     problems.set((error instanceof ConfigError ? error.option : null) ?? "connector.class", error.message);

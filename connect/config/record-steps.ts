@@ -1,29 +1,32 @@
-// core: the steps between the bytes of a topic and a connector's values: converters, and transforms with
-// their predicates, as a configuration names them.
+// core: builds the converters, transforms and predicates that a connector's configuration names.
+import { nearestName } from "../../base/nearest-name.ts";
 import {
   type Converter,
-  createConverter,
-  defaultConverter,
+  type ConverterPart,
+  findConverter,
   headerClass,
   jsonClass,
 } from "../data/converters.ts";
+import { defaultKeyConverter, defaultValueConverter } from "../data/default-converters.ts";
 import { ConfigError } from "../errors.ts";
-import { type Config, type OptionTable, readOptions } from "../options.ts";
+import { type Config, flag, type OptionTable, readOptions, text, throwFirstProblem } from "../options.ts";
 import type { Predicate, Transform } from "../record.ts";
-import { findType, predicates } from "../transforms/known-transforms.ts";
-import type { TransformType } from "../transforms/transform-type.ts";
+import { findClass, predicates, transforms } from "../transforms/known-transforms.ts";
+import { type TransformType, withSchemaUpdates } from "../transforms/transform-type.ts";
+import { undeclaredOptions } from "./undeclared-options.ts";
 
-/** What configurations are read against. */
+/** What a connector's configuration depends on. */
 export interface WorkerContext {
-  /** Settings of the worker: its converters are for connectors that name none. */
+  /** The worker's settings. Its converters apply to connectors that name none. */
   readonly config: Config;
-  /** Kafka's, and those of the user's modules. */
+  /** The built-in transforms, and those of the user's modules. */
   readonly transforms: ReadonlyMap<string, TransformType>;
 }
 
 export interface TransformStep {
+  /** Its alias in the `transforms` list. */
   readonly name: string;
-  /** What messages and dead letters call it. */
+  /** The full name of its class, for messages and dead letters. */
   readonly className: string;
   readonly apply: Transform;
 }
@@ -33,9 +36,13 @@ export interface RecordSteps {
   readonly value: Converter;
   readonly header: Converter;
   readonly transforms: readonly TransformStep[];
+  /** Messages about settings that have no effect, by their full key. */
+  readonly warnings: ReadonlyMap<string, string>;
 }
 
-/** Settings that begin with `prefix`, without it. */
+type Warnings = Map<string, string>;
+
+/** The settings that start with `prefix`, without it. */
 export function subConfig(config: Config, prefix: string): Config {
   return Object.fromEntries(
     Object.entries(config)
@@ -44,114 +51,189 @@ export function subConfig(config: Config, prefix: string): Config {
   );
 }
 
-/**
- * The converter that the connector names, or else the worker. Its own settings apply in both cases, which
- * Kafka ignores in the second one.
- */
-function converterFor(part: "key" | "value" | "header", connector: Config, worker: Config): Converter {
-  const option = `${part}.converter`;
-  const own = subConfig(connector, `${option}.`);
-  const className = connector[option]?.trim() || null;
-  if (className !== null) return createConverter(className, own, option);
-  const ofWorker = worker[option]?.trim() || null;
-  const settings = { ...subConfig(worker, `${option}.`), ...own };
-  if (ofWorker !== null) return createConverter(ofWorker, settings, option);
-  if (part === "header") return createConverter(headerClass, {}, option);
-  return Object.keys(own).length > 0 ? createConverter(jsonClass, own, option) : defaultConverter(part);
+/** Reads the options under `prefix`, and reports the keys there that `table` does not declare. */
+function checkedOptions<T extends OptionTable>(table: T, config: Config, prefix: string, warnings: Warnings) {
+  const undeclared = undeclaredOptions(table, config, prefix);
+  const declared = readOptions(table, config, prefix);
+  // A typo comes first, because it explains why a required option is missing.
+  throwFirstProblem(undeclared.problems);
+  throwFirstProblem(declared.problems);
+  for (const [key, message] of [...undeclared.warnings, ...declared.warnings]) warnings.set(key, message);
+  return { values: declared.values, unknownKeys: [...undeclared.warnings.keys()] };
 }
 
-/** A transform or predicate that a configuration names. */
-export interface NamedType {
-  readonly name: string;
-  readonly prefix: string;
-  readonly options: OptionTable;
-}
-
-function read<T extends { readonly options: OptionTable }>(
-  types: ReadonlyMap<string, T>,
-  config: Config,
-  prefix: string,
-): { readonly type: T; readonly className: string; readonly values: object } {
-  const className = config[`${prefix}type`]?.trim();
-  if (className === undefined || className === "") {
-    const message = `Missing required configuration "${prefix}type" which has no default value.`;
-    throw new ConfigError(message, `${prefix}type`);
-  }
-  const type = findType(types, className, `${prefix}type`);
-  const { values, problems } = readOptions(type.options, subConfig(config, prefix));
-  const [first] = problems;
-  if (first !== undefined)
-    throw new ConfigError(first[1].replace(first[0], prefix + first[0]), prefix + first[0]);
-  return { type, className, values };
-}
-
-function created<T>(prefix: string, create: () => T): T {
+/** Gives a ConfigError the full key of its option, or `fallback` if it names none. */
+function withFullKeys<T>(prefix: string, fallback: string, create: () => T): T {
   try {
     return create();
   } catch (error) {
-    if (!(error instanceof ConfigError)) throw error;
-    const option = error.option === null ? `${prefix}type` : prefix + error.option;
-    throw new ConfigError(error.message, option, error);
+    // By name, because a user's module may have another copy of the class.
+    if ((error as Error | null)?.name !== "ConfigError") throw error;
+    const { message, option = null } = error as ConfigError;
+    if (option === null) throw new ConfigError(message, fallback, error);
+    const key = prefix + option;
+    const named = message.startsWith(`${option} `)
+      ? prefix + message
+      : message.replace(`configuration ${option}`, () => `configuration ${key}`);
+    throw new ConfigError(named, key);
   }
 }
 
+/**
+ * The converter that the connector names, or else the worker's. The connector's converter options apply in
+ * both cases, although Kafka ignores them in the second.
+ */
+function converterFor(part: ConverterPart, connector: Config, worker: Config, warnings: Warnings): Converter {
+  const option = `${part}.converter`;
+  const prefix = `${option}.`;
+  const config = connector[option]?.trim()
+    ? connector
+    : { ...worker, ...connector, [option]: worker[option] ?? "" };
+  const className = config[option]?.trim() || (part === "header" ? headerClass : null);
+  if (className === null && Object.keys(subConfig(connector, prefix)).length === 0) {
+    for (const name of Object.keys(subConfig(worker, prefix))) {
+      warnings.set(
+        prefix + name,
+        `The worker's ${prefix}${name} has no effect, because it sets no ${option}.`,
+      );
+    }
+    return part === "key" ? defaultKeyConverter() : defaultValueConverter();
+  }
+  const type = findConverter(className ?? jsonClass, option);
+  const { values } = checkedOptions(type.options, className === null ? connector : config, prefix, warnings);
+  return withFullKeys(prefix, option, () => type.create(values, part));
+}
+
+/** The aliases in the list `transforms` or `predicates`. Throws ConfigError. */
 export function namesIn(config: Config, option: "transforms" | "predicates"): string[] {
   const names = (config[option] ?? "")
     .split(",")
     .map((name) => name.trim())
     .filter((name) => name !== "");
-  const twice = names.find((name, index) => names.indexOf(name) !== index);
-  if (twice === undefined) return names;
-  throw new ConfigError(
-    `Invalid value ${config[option]} for configuration ${option}: ${twice} is there twice`,
-    option,
+  const repeated = names.find((name, index) => names.indexOf(name) !== index);
+  if (repeated === undefined) return names;
+  const message = `Invalid value ${config[option]} for configuration ${option}: ${repeated} is listed twice`;
+  throw new ConfigError(message, option);
+}
+
+/** The settings of one alias. Aliases may contain dots, so those of a longer one are left out. */
+function settingsOf(config: Config, list: "transforms" | "predicates", name: string): Config {
+  const longer = namesIn(config, list).filter((other) => other.startsWith(`${name}.`));
+  return Object.fromEntries(
+    Object.entries(config).filter(([key]) => !longer.some((other) => key.startsWith(`${list}.${other}.`))),
   );
 }
 
-function conditional(apply: Transform, predicate: Predicate, negate: boolean): Transform {
-  return (record) => (predicate(record) === negate ? record : apply(record));
+function typeOf<T>(types: ReadonlyMap<string, T>, config: Config, prefix: string): [string, T] {
+  const key = `${prefix}type`;
+  const name = config[key]?.trim();
+  if (name) return findClass(types, name, key);
+  throw new ConfigError(`Missing required configuration "${key}" which has no default value.`, key);
+}
+
+const typeOption = { type: text("The class.") };
+const conditionOptions = {
+  predicate: text("Alias of the predicate that selects the records to transform.", ""),
+  negate: flag("Transform the records that the predicate does not match.", false),
+};
+
+function readPredicate(config: Config, name: string, warnings: Warnings): Predicate {
+  const prefix = `predicates.${name}.`;
+  const [, type] = typeOf(predicates, config, prefix);
+  const table = { ...typeOption, ...type.options };
+  const { values } = checkedOptions(table, settingsOf(config, "predicates", name), prefix, warnings);
+  return withFullKeys(prefix, `${prefix}type`, () => type.create(values));
+}
+
+/** Leaves out the predicate. */
+function readTransform(
+  config: Config,
+  name: string,
+  known: ReadonlyMap<string, TransformType>,
+  warnings: Warnings,
+): TransformStep {
+  const prefix = `transforms.${name}.`;
+  const [className, type] = typeOf(known, config, prefix);
+  const table = { ...typeOption, ...conditionOptions, ...type.options };
+  const { unknownKeys } = checkedOptions(table, settingsOf(config, "transforms", name), prefix, warnings);
+  const [unknown] = unknownKeys;
+  if (unknown !== undefined && type.removesData !== undefined) {
+    const near = nearestName(unknown.slice(prefix.length), Object.keys(table));
+    const advice =
+      near === null ? `its options are ${Object.keys(table).join(", ")}` : `did you mean ${prefix}${near}?`;
+    throw new ConfigError(
+      `there is no option ${unknown}, and ignoring it could expose data; ${advice}`,
+      unknown,
+    );
+  }
+  const { values } = readOptions(type.options, config, prefix);
+  const warn = (option: string, message: string): void => {
+    warnings.set(prefix + option, `${prefix}${option} ${message}`);
+  };
+  const apply = withFullKeys(prefix, `${prefix}type`, () => type.create(values, warn));
+  return { name, className, apply: transforms.get(className) === type ? apply : withSchemaUpdates(apply) };
+}
+
+function withCondition(
+  step: TransformStep,
+  config: Config,
+  conditions: ReadonlyMap<string, Predicate>,
+): TransformStep {
+  const prefix = `transforms.${step.name}.`;
+  const { predicate: alias, negate } = readOptions(conditionOptions, config, prefix).values;
+  if (alias.trim() === "") {
+    if (!negate) return step;
+    throw new ConfigError(`${prefix}negate requires ${prefix}predicate`, `${prefix}negate`);
+  }
+  const predicate = conditions.get(alias.trim());
+  if (predicate === undefined) {
+    const listed = [...conditions.keys()].join(", ") || "there are none";
+    const message = `${prefix}predicate is ${alias}, which is not among the predicates: ${listed}`;
+    throw new ConfigError(message, `${prefix}predicate`);
+  }
+  return { ...step, apply: (record) => (predicate(record) === negate ? record : step.apply(record)) };
+}
+
+/** Reports settings whose alias is missing from the list. Throws ConfigError if they were to remove data. */
+function checkUnlisted(config: Config, list: "transforms" | "predicates", warnings: Warnings): void {
+  const prefixes = namesIn(config, list).map((name) => `${list}.${name}.`);
+  const keys = Object.keys(config).filter(
+    (key) => key.startsWith(`${list}.`) && !prefixes.some((prefix) => key.startsWith(prefix)),
+  );
+  for (const key of keys) {
+    const alias = key.split(".")[1]!;
+    const prefix = `${list}.${alias}.`;
+    const className = config[`${prefix}type`]?.trim() ?? "";
+    const type = [...transforms].find(([name]) => `.${name}`.endsWith(`.${className}`))?.[1];
+    if (type?.removesData?.(readOptions(type.options, config, prefix).values)) {
+      const advice = `Add ${alias} to ${list}, or delete its settings.`;
+      throw new ConfigError(`${prefix}* would mask or remove data, but is never applied. ${advice}`, key);
+    }
+    // One warning is enough for all keys of an alias.
+    if (key === `${prefix}type` || className === "") {
+      warnings.set(key, `${key} has no effect. ${alias} is not listed in ${list}.`);
+    }
+  }
 }
 
 /** Throws ConfigError, whose `option` is the setting at fault. */
-export function readTransforms(config: Config, known: ReadonlyMap<string, TransformType>): TransformStep[] {
+export function readRecordSteps(connector: Config, worker: WorkerContext): RecordSteps {
+  const warnings: Warnings = new Map();
+  const key = converterFor("key", connector, worker.config, warnings);
+  const value = converterFor("value", connector, worker.config, warnings);
+  const header = converterFor("header", connector, worker.config, warnings);
   const conditions = new Map(
-    namesIn(config, "predicates").map((name): [string, Predicate] => {
-      const prefix = `predicates.${name}.`;
-      const { type, values } = read(predicates, config, prefix);
-      return [name, created(prefix, () => type.create(values))];
-    }),
+    namesIn(connector, "predicates").map((name) => [name, readPredicate(connector, name, warnings)]),
   );
-  return namesIn(config, "transforms").map((name) => {
-    const prefix = `transforms.${name}.`;
-    const { type, className, values } = read(known, config, prefix);
-    const apply = created(prefix, () => type.create(values));
-    const condition = config[`${prefix}predicate`]?.trim() ?? "";
-    const negate = config[`${prefix}negate`]?.trim().toLowerCase() === "true";
-    if (condition === "") {
-      if (!negate) return { name, className, apply };
-      throw new ConfigError(`${prefix}negate needs a ${prefix}predicate`, `${prefix}negate`);
-    }
-    const predicate = conditions.get(condition);
-    if (predicate === undefined) {
-      const message = `${prefix}predicate is ${condition}, which is not among the predicates`;
-      throw new ConfigError(
-        `${message}: ${[...conditions.keys()].join(", ") || "there are none"}`,
-        `${prefix}predicate`,
-      );
-    }
-    return { name, className, apply: conditional(apply, predicate, negate) };
-  });
-}
-
-/** Throws ConfigError. */
-export function readRecordSteps(
-  connector: Config,
-  { config: worker, transforms }: WorkerContext,
-): RecordSteps {
-  return {
-    key: converterFor("key", connector, worker),
-    value: converterFor("value", connector, worker),
-    header: converterFor("header", connector, worker),
-    transforms: readTransforms(connector, transforms),
-  };
+  const names = namesIn(connector, "transforms");
+  const steps = names.map((name) =>
+    withCondition(readTransform(connector, name, worker.transforms, warnings), connector, conditions),
+  );
+  checkUnlisted(connector, "transforms", warnings);
+  checkUnlisted(connector, "predicates", warnings);
+  for (const alias of conditions.keys()) {
+    if (names.some((name) => connector[`transforms.${name}.predicate`]?.trim() === alias)) continue;
+    warnings.set(`predicates.${alias}.type`, `The predicate ${alias} has no effect. No transform names it.`);
+  }
+  return { key, value, header, transforms: steps, warnings };
 }

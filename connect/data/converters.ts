@@ -1,189 +1,264 @@
-// core: Kafka Connect's converters between the bytes of a topic and values, by the names of their classes.
+// core: Kafka Connect's converters, which turn the bytes of a topic into values and back.
 import { ConfigError, DataError } from "../errors.ts";
-import { guessValue, valueText } from "./header-values.ts";
-import { JsonConverter, readJsonOptions } from "./json-converter.ts";
-import { parseJson } from "./json-text.ts";
-import { type Data, exactNumber, isObject, kindOf, type Schema, type SchemaType } from "./schema.ts";
+import {
+  type Config,
+  flag,
+  ignored,
+  integer,
+  needOptions,
+  type OptionsOf,
+  type OptionTable,
+  oneOf,
+  text,
+} from "../options.ts";
+import { type Charset, charsets, findCharset, fromUtf8, utf8 } from "./bytes.ts";
+import { guessValue } from "./header-values.ts";
+import { JsonConverter, readJson } from "./json-converter.ts";
+import { jsonFormText } from "./json-form.ts";
+import { dateCount } from "./json-payload.ts";
+import { schemaFromJson } from "./json-schema.ts";
+import { fitFloat, fitInteger, isFloatType, roundToFloat32, typeMismatch } from "./numbers.ts";
+import { type Data, exactNumber, kindOf, type Schema, type SchemaType } from "./schema.ts";
+import { isStructured, keyText, valueText } from "./value-text.ts";
 
 export interface Converter {
-  /** What messages and dead letters call it. */
+  /** Kafka's class, for messages and dead letters. */
   readonly className: string;
   /** Throws DataError. */
-  read(bytes: Uint8Array | null): Data;
+  read(bytes: Uint8Array | null, schemaHeader?: Uint8Array | null): Data;
   /** Throws DataError. */
   write(data: Data): Uint8Array | null;
+  /** The header that `read` needs to restore `data` from `bytes`. Only the default converters have one. */
+  schemaHeader?(data: Data, bytes: Uint8Array): Uint8Array | null;
 }
 
-type Config = Readonly<Record<string, string>>;
+export type ConverterPart = "key" | "value" | "header";
 
-const storage = "org.apache.kafka.connect.storage.";
-const converters = "org.apache.kafka.connect.converters.";
+export interface ConverterType {
+  readonly options: OptionTable;
+  /** Throws ConfigError. */
+  // biome-ignore lint/suspicious/noExplicitAny: each type has its own options.
+  readonly create: (options: any, part: ConverterPart) => Converter;
+}
+
+const storagePackage = "org.apache.kafka.connect.storage.";
+const convertersPackage = "org.apache.kafka.connect.converters.";
 export const jsonClass = "org.apache.kafka.connect.json.JsonConverter";
-export const stringClass = `${storage}StringConverter`;
-export const headerClass = `${storage}SimpleHeaderConverter`;
-const bytesClass = `${converters}ByteArrayConverter`;
+export const stringClass = `${storagePackage}StringConverter`;
+export const headerClass = `${storagePackage}SimpleHeaderConverter`;
 
-const optionalText: Schema = { type: "string", optional: true };
-const optionalBytes: Schema = { type: "bytes", optional: true };
+export const optionalString: Schema = { type: "string", optional: true };
+export const optionalBytes: Schema = { type: "bytes", optional: true };
 
-const text: Converter = {
-  className: stringClass,
-  read: (bytes) => ({ schema: optionalText, value: bytes === null ? null : textOf(bytes) }),
-  write: ({ schema, value }) => {
-    if (value === null || value === undefined) return null;
-    return Buffer.from(typeof value === "string" ? value : valueText({ schema, value }));
-  },
-};
-
-const bytes: Converter = {
-  className: bytesClass,
-  read: (value) => ({ schema: optionalBytes, value }),
-  write: ({ value }) => {
-    if (value === null || value === undefined) return null;
-    if (value instanceof Uint8Array) return value;
-    throw new DataError(`ByteArrayConverter takes only bytes, not ${kindOf(value)}`);
-  },
-};
-
-const header: Converter = {
-  className: headerClass,
-  read: (value) => (value === null ? { schema: null, value: null } : guessValue(textOf(value))),
-  write: (data) => (data.value === null || data.value === undefined ? null : Buffer.from(valueText(data))),
-};
-
-function textOf(value: Uint8Array): string {
-  return Buffer.from(value.buffer, value.byteOffset, value.length).toString("utf8");
+function converterType<T extends OptionTable>(
+  className: string,
+  options: T,
+  create: (options: OptionsOf<T>, part: ConverterPart) => Pick<Converter, "read" | "write">,
+): [string, ConverterType] {
+  return [className, { options, create: (given, part) => ({ className, ...create(given, part) }) }];
 }
 
-interface NumberForm {
-  readonly name: string;
-  readonly type: SchemaType;
-  readonly size: number;
-  readonly read: (view: DataView) => unknown;
-  readonly write: (view: DataView, value: number | bigint) => void;
+const isNull = (value: unknown): value is null | undefined => value === null || value === undefined;
+
+function encoded(string: string, charset: Charset): Uint8Array {
+  const bytes = charset.encode(string);
+  if (bytes !== null) return bytes;
+  const reason = string.isWellFormed()
+    ? `a character that ${charset.name} lacks`
+    : "half of a surrogate pair";
+  throw new DataError(`the string contains ${reason}`);
 }
 
-const numberForms: readonly NumberForm[] = [
-  {
-    name: "Long",
-    type: "int64",
-    size: 8,
-    read: (view) => exactNumber(view.getBigInt64(0)),
-    write: (view, value) => view.setBigInt64(0, BigInt(value)),
-  },
-  {
-    name: "Integer",
-    type: "int32",
-    size: 4,
-    read: (view) => view.getInt32(0),
-    write: (view, value) => view.setInt32(0, Number(value)),
-  },
-  {
-    name: "Short",
-    type: "int16",
-    size: 2,
-    read: (view) => view.getInt16(0),
-    write: (view, value) => view.setInt16(0, Number(value)),
-  },
-  {
-    name: "Double",
-    type: "float64",
-    size: 8,
-    read: (view) => view.getFloat64(0),
-    write: (view, value) => view.setFloat64(0, Number(value)),
-  },
-  {
-    name: "Float",
-    type: "float32",
-    size: 4,
-    read: (view) => view.getFloat32(0),
-    write: (view, value) => view.setFloat32(0, Number(value)),
-  },
-  {
-    name: "Boolean",
-    type: "boolean",
-    size: 1,
-    read: (view) => view.getInt8(0) !== 0,
-    write: (view, value) => view.setInt8(0, value ? 1 : 0),
-  },
-];
+/** Throws DataError for a lone surrogate, which would be replaced. */
+export function utf8Bytes(string: string): Uint8Array {
+  return encoded(string, utf8);
+}
 
-function numberConverter({ name, type, size, read, write }: NumberForm): Converter {
-  const schema: Schema = { type, optional: true };
+/** Configurations often set this for every converter. Turning it off is harmless. */
+const noEnvelope = { "schemas.enable": ignored("Only JsonConverter has an envelope.", "false") };
+
+const jsonOptions = {
+  "schemas.enable": flag("Wrap each record in an envelope with its schema.", true),
+  "schema.content": text("The schema of the records that a sink reads, if they have no envelope.", ""),
+  "decimal.format": oneOf("How to write decimals. Both forms are read.", ["BASE64", "NUMERIC"], "BASE64"),
+  "replace.null.with.default": flag("Replace null with the field's default value, if it has one.", true),
+  "schemas.cache.size": integer("Maximum number of parsed schemas to keep.", 1_000, { max: 2_147_483_647 }),
+};
+
+const json = converterType(jsonClass, jsonOptions, (options) => {
+  const format = { decimals: options["decimal.format"], replacesNull: options["replace.null.with.default"] };
+  const content = options["schema.content"].trim();
+  if (content !== "" && !options["schemas.enable"]) {
+    throw new ConfigError("schema.content requires schemas.enable=true", "schema.content");
+  }
+  let fixedSchema: Schema | null = null;
+  try {
+    if (content !== "") fixedSchema = schemaFromJson(readJson(Buffer.from(content)), format);
+  } catch (error) {
+    throw new ConfigError(`schema.content is not a schema: ${(error as Error).message}`, "schema.content");
+  }
+  const converter = new JsonConverter({
+    ...format,
+    hasJavaFloats: true,
+    schemas: options["schemas.enable"],
+    cacheSize: options["schemas.cache.size"],
+    fixedSchema,
+  });
+  return { read: (bytes) => converter.read(bytes), write: (data) => converter.write(data) };
+});
+
+const charsetNames = charsets.map(({ name }) => name).join(", ");
+const stringOptions = {
+  "converter.encoding": text(`The character set: one of ${charsetNames}.`, "UTF-8"),
+  ...noEnvelope,
+};
+
+const string = converterType(stringClass, stringOptions, (options, part) => {
+  const encoding = options["converter.encoding"];
+  const charset = findCharset(encoding);
+  if (charset === null) {
+    const message = `converter.encoding is ${encoding}; it should be one of ${charsetNames}`;
+    throw new ConfigError(message, "converter.encoding");
+  }
   return {
-    className: `${converters}${name}Converter`,
-    read: (value) => {
-      if (value === null) return { schema, value: null };
-      if (value.length !== size) {
-        throw new DataError(`${name}Converter expects ${size} bytes, and the record has ${value.length}`);
-      }
-      return { schema, value: read(new DataView(value.buffer, value.byteOffset, size)) };
+    read(bytes) {
+      const value = bytes === null ? null : charset.decode(bytes);
+      if (bytes === null || value !== null) return { schema: optionalString, value };
+      // Many sinks never look at keys or headers, so binary ones must not stop them.
+      if (part !== "value") return { schema: optionalBytes, value: bytes };
+      const advice = "set value.converter.converter.encoding, or use ByteArrayConverter";
+      throw new DataError(`the bytes are not valid ${charset.name}; ${advice}`);
     },
-    write: ({ value }) => {
-      if (value === null || value === undefined) return null;
-      if (typeof value !== "number" && typeof value !== "bigint" && typeof value !== "boolean") {
-        throw new DataError(`${name}Converter takes only ${type}, not ${kindOf(value)}`);
-      }
-      const written = new Uint8Array(size);
-      write(new DataView(written.buffer), typeof value === "boolean" ? Number(value) : value);
-      return written;
+    write(data) {
+      if (isNull(data.value)) return null;
+      const isJson = part !== "key" && isStructured(data.value);
+      return encoded(isJson ? jsonFormText(data.value, data.schema) : keyText(data), charset);
     },
   };
+});
+
+const byteArray = converterType(`${convertersPackage}ByteArrayConverter`, noEnvelope, () => ({
+  read: (value) => ({ schema: optionalBytes, value }),
+  write({ value }) {
+    if (isNull(value)) return null;
+    if (value instanceof Uint8Array) return value;
+    throw new DataError(`ByteArrayConverter accepts only bytes, not ${kindOf(value)}`);
+  },
+}));
+
+const simpleHeader = converterType(headerClass, noEnvelope, () => ({
+  read(bytes) {
+    if (bytes === null) return { schema: null, value: null };
+    const value = fromUtf8(bytes);
+    return value === null ? { schema: { type: "bytes" }, value: bytes } : guessValue(value);
+  },
+  write: (data) => (isNull(data.value) ? null : utf8Bytes(valueText(data))),
+}));
+
+/** A converter for values of `size` bytes, big-endian. `write` gets only values that fit `type`. */
+function fixedWidth(
+  name: string,
+  type: SchemaType,
+  size: number,
+  read: (view: DataView) => unknown,
+  write: (view: DataView, value: number | bigint) => void,
+): [string, ConverterType] {
+  const schema: Schema = { type, optional: true };
+  return converterType(`${convertersPackage}${name}Converter`, noEnvelope, () => ({
+    read(bytes) {
+      if (bytes === null) return { schema, value: null };
+      if (bytes.length !== size) {
+        throw new DataError(`${name}Converter expects ${size} bytes, but the record has ${bytes.length}`);
+      }
+      return { schema, value: read(new DataView(bytes.buffer, bytes.byteOffset, size)) };
+    },
+    write(data) {
+      if (isNull(data.value)) return null;
+      const bytes = new Uint8Array(size);
+      write(new DataView(bytes.buffer), fitNumber(data, type));
+      return bytes;
+    },
+  }));
 }
 
-function jsonConverter(config: Config): Converter {
-  const json = new JsonConverter(readJsonOptions(config));
-  return { className: jsonClass, read: (value) => json.read(value), write: (data) => json.write(data) };
+function fitNumber({ schema, value: given }: Data, type: SchemaType): number | bigint {
+  const value = typeof given === "boolean" ? Number(given) : given;
+  if (type === "boolean") {
+    if (value === 0 || value === 1) return value;
+    throw typeMismatch(value, type);
+  }
+  if (!isFloatType(type)) return fitInteger(value instanceof Date ? dateCount(value, schema) : value, type);
+  const number = fitFloat(value, type);
+  const isHeld =
+    type === "float64" || Object.is(Math.fround(number), number) || roundToFloat32(number) === number;
+  if (isHeld) return number;
+  throw typeMismatch(value, type);
 }
 
-const makers = new Map<string, (config: Config) => Converter>([
-  [jsonClass, jsonConverter],
-  [stringClass, () => text],
-  [bytesClass, () => bytes],
-  [headerClass, () => header],
-  ...numberForms.map((form): [string, () => Converter] => {
-    const converter = numberConverter(form);
-    return [converter.className, () => converter];
-  }),
+function readBoolean(view: DataView): boolean {
+  if (view.getUint8(0) > 1) throw new DataError(`BooleanConverter expects 0 or 1, not ${view.getUint8(0)}`);
+  return view.getUint8(0) === 1;
+}
+
+const converterTypes: ReadonlyMap<string, ConverterType> = new Map([
+  json,
+  string,
+  byteArray,
+  simpleHeader,
+  fixedWidth(
+    "Long",
+    "int64",
+    8,
+    (view) => exactNumber(view.getBigInt64(0)),
+    (view, value) => view.setBigInt64(0, BigInt(value)),
+  ),
+  fixedWidth(
+    "Integer",
+    "int32",
+    4,
+    (view) => view.getInt32(0),
+    (view, value) => view.setInt32(0, Number(value)),
+  ),
+  fixedWidth(
+    "Short",
+    "int16",
+    2,
+    (view) => view.getInt16(0),
+    (view, value) => view.setInt16(0, Number(value)),
+  ),
+  fixedWidth(
+    "Double",
+    "float64",
+    8,
+    (view) => view.getFloat64(0),
+    (view, value) => view.setFloat64(0, Number(value)),
+  ),
+  fixedWidth(
+    "Float",
+    "float32",
+    4,
+    (view) => roundToFloat32(view.getFloat32(0)),
+    (view, value) => view.setFloat32(0, Number(value)),
+  ),
+  fixedWidth("Boolean", "boolean", 1, readBoolean, (view, value) => view.setInt8(0, Number(value))),
 ]);
 
-/** Full names; `ottla connect` and REST list them. */
-export const converterClasses = [...makers.keys()].filter((name) => name !== headerClass);
+/** The full names of the converters for keys and values. */
+export const converterClasses = [...converterTypes.keys()].filter((name) => name !== headerClass);
 
-/** Accepts `JsonConverter` and the full name. Throws ConfigError; `option` names the setting. */
-export function createConverter(className: string, config: Config, option: string): Converter {
-  const full = [...makers.keys()].find((name) => name === className || name.endsWith(`.${className}`));
-  const make = full === undefined ? undefined : makers.get(full);
-  if (make !== undefined) return make(config);
+/** Accepts the full name of a class, or its last part. Throws ConfigError for the setting `option`. */
+export function findConverter(className: string, option: string): ConverterType {
+  const found = [...converterTypes].find(([name]) => name === className || name.endsWith(`.${className}`));
+  if (found !== undefined) return found[1];
   const names = converterClasses.map((name) => name.slice(name.lastIndexOf(".") + 1)).join(", ");
-  const isRegistry = /avro|protobuf|jsonschema/i.test(className);
-  const advice = isRegistry ? "converters with a schema registry are not supported" : `known are ${names}`;
+  const advice = /avro|protobuf|jsonschema/i.test(className)
+    ? "converters that use a schema registry are not supported"
+    : `it should be one of ${names}`;
   throw new ConfigError(`Invalid value ${className} for configuration ${option}: ${advice}`, option);
 }
 
-/** Keys with fields are JSON, all others plain text. */
-const textOrFields: Converter = {
-  className: stringClass,
-  read: (value) => {
-    const found = text.read(value);
-    if (typeof found.value !== "string" || !found.value.startsWith("{")) return found;
-    try {
-      return { schema: null, value: parseJson(found.value) };
-    } catch {
-      return found;
-    }
-  },
-  write: (data) => (isObject(data.value) ? plainJson.write(data) : text.write(data)),
-};
-
-const plainJson = new JsonConverter({ schemas: "auto", decimals: "NUMERIC", replacesNull: true });
-
-/** Where nobody names a converter: keys as text, values as JSON with or without a schema. */
-export function defaultConverter(part: "key" | "value"): Converter {
-  if (part === "key") return textOrFields;
-  return {
-    className: jsonClass,
-    read: (value) => plainJson.read(value),
-    write: (data) => plainJson.write(data),
-  };
+/** `option` is `key.converter`, `value.converter` or `header.converter`. Throws ConfigError. */
+export function createConverter(className: string, config: Config, option: string): Converter {
+  const type = findConverter(className, option);
+  return type.create(needOptions(type.options, config), option.split(".")[0] as ConverterPart);
 }

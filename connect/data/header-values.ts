@@ -1,70 +1,78 @@
-// core: Kafka Connect's guesses what a header means: 123 is a number, 2019-08-23 a date, [1,2] a list.
+// core: infers the type of a header from its text, like Kafka's `Values.parseString`: 123 is a number,
+// 2019-08-23 a date and [1,2] an array. Where Kafka would round a number or drop the rest of the text, the
+// value gets a wider type or stays a string.
+import { DataError } from "../errors.ts";
+import { temporalValue } from "./logical-types.ts";
+import { integerBits, isFloatType, roundToFloat32, toDecimal } from "./numbers.ts";
 import {
   type Data,
   Decimal,
-  dateName,
   dateSchema,
   decimalSchema,
   exactNumber,
-  isObject,
   type Schema,
   type SchemaType,
-  timeName,
   timeSchema,
   timestampSchema,
 } from "./schema.ts";
 
-const date = /^\d{4}-\d{2}-\d{2}$/;
-const time = /^\d{2}:\d{2}:\d{2}\.\d{3}Z$/;
-const timestamp = /^\d{4}-\d{2}-\d{2}T\d{2}:\d{2}:\d{2}\.\d{3}Z$/;
-const number = /^[+-]?(\d+\.?\d*|\.\d+)([eE][+-]?\d{1,3})?$/;
+export { valueText } from "./value-text.ts";
 
-const wholeTypes: readonly (readonly [SchemaType, number])[] = [
-  ["int8", 8],
-  ["int16", 16],
-  ["int32", 32],
-  ["int64", 64],
+const temporalForms: readonly (readonly [RegExp, Schema])[] = [
+  [/^\d{4}-\d{2}-\d{2}$/, dateSchema],
+  [/^\d{2}:\d{2}:\d{2}\.\d{3}Z$/, timeSchema],
+  [/^\d{4}-\d{2}-\d{2}T\d{2}:\d{2}:\d{2}\.\d{3}Z$/, timestampSchema],
 ];
+const numberPattern = /^(?:[+-]?\d{1,1000}(?:\.\d{0,1000})?|[+-]\.\d{1,1000})(?:[eE][+-]?\d{1,3})?$/;
+const numberTypes: readonly SchemaType[] = ["int8", "int16", "int32", "int64", "float32", "float64"];
+const stringSchema: Schema = { type: "string" };
+/** A header that is nested more deeply stays a string. */
+const depthMax = 100;
 
-/** What the text of a header means. */
 export function guessValue(text: string): Data {
-  if (text === "null") return { schema: null, value: null };
-  const asText: Data = { schema: { type: "string" }, value: text };
-  if (text.trim() === "") return asText;
-  const reader = new ValueReader(text);
-  const found = reader.read();
-  return found !== null && reader.isAtEnd ? found : asText;
+  const asString: Data = { schema: stringSchema, value: text };
+  // Quotes delimit a string only inside an array or map.
+  if (/^\s*("|$)/.test(text)) return asString;
+  const parser = new ValueParser(text);
+  const found = parser.parse(0);
+  return found !== null && parser.isAtEnd ? found : asString;
 }
 
-function guessScalar(text: string): Data | null {
+function parseScalar(text: string): Data | null {
   if (text === "true" || text === "false") return { schema: { type: "boolean" }, value: text === "true" };
   if (text === "null") return { schema: null, value: null };
-  if (date.test(text)) return dated(dateSchema, text);
-  if (time.test(text)) return dated(timeSchema, `1970-01-01T${text}`);
-  if (timestamp.test(text)) return dated(timestampSchema, text);
-  return number.test(text) ? guessNumber(text) : null;
+  return numberPattern.test(text) ? parseNumber(text) : parseTemporal(text);
 }
 
-function dated(schema: Schema, text: string): Data | null {
-  const value = new Date(text);
-  return Number.isNaN(value.getTime()) ? null : { schema, value };
+function parseTemporal(text: string): Data | null {
+  const schema = temporalForms.find(([pattern]) => pattern.test(text))?.[1];
+  if (schema === undefined) return null;
+  try {
+    return { schema, value: temporalValue(text.replace(/Z$/, ""), schema) };
+  } catch (error) {
+    if (error instanceof DataError) return null;
+    throw error;
+  }
 }
 
-function guessNumber(text: string): Data {
+/** Uses the smallest type that holds the number. */
+function parseNumber(text: string): Data {
   const decimal = Decimal.parse(text);
-  const factor = 10n ** BigInt(decimal.scale);
-  if (decimal.unscaled % factor === 0n) {
-    const whole = decimal.unscaled / factor;
-    const found = wholeTypes.find(([, bits]) => BigInt.asIntN(bits, whole) === whole);
-    if (found !== undefined) return { schema: { type: found[0] }, value: exactNumber(whole) };
+  if (decimal.stripped().scale <= 0) {
+    const { unscaled } = decimal.withScale(0);
+    const type = numberTypes
+      .slice(0, 4)
+      .find((name) => BigInt.asIntN(integerBits[name]!, unscaled) === unscaled);
+    if (type !== undefined) return { schema: { type }, value: exactNumber(unscaled) };
   }
   const value = decimal.toNumber();
-  if (decimal.scale > 0 && Math.abs(value) < 3.4e38) return { schema: { type: "float32" }, value };
-  if (Number.isFinite(value)) return { schema: { type: "float64" }, value };
+  if (/[.eE]/.test(text) && Number.isFinite(value) && toDecimal(value).equals(decimal)) {
+    return { schema: { type: roundToFloat32(value) === value ? "float32" : "float64" }, value };
+  }
   return { schema: decimalSchema(decimal.scale), value: decimal };
 }
 
-class ValueReader {
+class ValueParser {
   readonly #text: string;
   #at = 0;
 
@@ -78,7 +86,7 @@ class ValueReader {
   }
 
   #skipSpace(): void {
-    while (this.#text[this.#at] === " ") this.#at++;
+    while (this.#text.charCodeAt(this.#at) <= 32) this.#at++;
   }
 
   #take(token: string): boolean {
@@ -88,31 +96,36 @@ class ValueReader {
     return true;
   }
 
-  read(): Data | null {
-    if (this.#take("[")) return this.#readArray();
-    if (this.#take("{")) return this.#readMap();
-    this.#skipSpace();
-    if (this.#text[this.#at] === '"') return this.#readQuoted();
-    // A time has colons, and is no key of a map.
-    const rest = this.#text.slice(this.#at);
-    const dateTime = /^(\d{4}-\d{2}-\d{2}T)?\d{2}:\d{2}:\d{2}\.\d{3}Z/.exec(rest)?.[0];
-    const token = dateTime ?? /^[^[\]{},:"]*/.exec(rest)![0];
+  /** Null if the text is not a value. */
+  parse(depth: number): Data | null {
+    if (depth > depthMax) return null;
+    if (this.#take("[")) return this.#parseArray(depth + 1);
+    if (this.#take("{")) return this.#parseMap(depth + 1);
+    if (this.#take('"')) return this.#parseString();
+    // The colons of a time do not separate a key from its value.
+    const tokenPattern = /(?:\d{4}-\d{2}-\d{2}T)?\d{2}:\d{2}:\d{2}\.\d{3}Z|[^[\]{},:"]*/y;
+    tokenPattern.lastIndex = this.#at;
+    const token = tokenPattern.exec(this.#text)![0];
     this.#at += token.length;
-    return guessScalar(token.trim());
+    return parseScalar(token.trim());
   }
 
-  #readQuoted(): Data | null {
-    const found = /^"((?:[^"\\]|\\.)*)"/.exec(this.#text.slice(this.#at));
-    if (found === null) return null;
-    this.#at += found[0].length;
-    return { schema: { type: "string" }, value: found[1]!.replace(/\\(["\\])/g, "$1") };
+  #parseString(): Data | null {
+    const start = this.#at;
+    while (this.#at < this.#text.length && this.#text[this.#at] !== '"') {
+      this.#at += this.#text[this.#at] === "\\" ? 2 : 1;
+    }
+    if (this.#at >= this.#text.length) return null;
+    const value = this.#text.slice(start, this.#at++).replace(/\\(["\\])/g, "$1");
+    return parseTemporal(value) ?? { schema: stringSchema, value };
   }
 
-  #readArray(): Data | null {
+  #parseArray(depth: number): Data | null {
     const items: Data[] = [];
     while (!this.#take("]")) {
       if (items.length > 0 && !this.#take(",")) return null;
-      const item = this.read();
+      if (this.#take("]")) break;
+      const item = this.parse(depth);
       if (item === null) return null;
       items.push(item);
     }
@@ -120,64 +133,41 @@ class ValueReader {
     return { schema: schema && { type: "array", items: schema }, value: items.map(({ value }) => value) };
   }
 
-  #readMap(): Data | null {
+  #parseMap(depth: number): Data | null {
     const keys: Data[] = [];
     const values: Data[] = [];
     while (!this.#take("}")) {
-      if (keys.length > 0 && !this.#take(",")) return null;
-      const key = this.read();
+      const key = this.parse(depth);
       if (key === null || key.value === null || !this.#take(":")) return null;
-      const value = this.read();
+      const value = this.parse(depth);
       if (value === null) return null;
       keys.push(key);
       values.push(value);
+      this.#take(",");
     }
     const keySchema = commonSchema(keys);
     const valueSchema = commonSchema(values);
-    const schema: Schema | null = keySchema &&
-      valueSchema && { type: "map", keys: keySchema, values: valueSchema };
     const pairs = keys.map(({ value }, index) => [value, values[index]!.value] as const);
-    const isPlain = keySchema === null || keySchema.type === "string";
-    return { schema, value: isPlain ? Object.fromEntries(pairs) : new Map(pairs) };
+    return {
+      schema: keySchema && valueSchema && { type: "map", keys: keySchema, values: valueSchema },
+      value: pairs.every(([key]) => typeof key === "string") ? Object.fromEntries(pairs) : new Map(pairs),
+    };
   }
 }
 
-/** The smallest type that holds all of them; null if there is none. */
+/** The smallest type that holds all of the items, or null if there is none. */
 function commonSchema(items: readonly Data[]): Schema | null {
-  const order = ["int8", "int16", "int32", "int64", "float32", "float64"];
-  const schemas = items.flatMap(({ schema }) => (schema === null ? [] : [schema]));
-  const [first] = schemas;
-  if (first === undefined || schemas.length < items.length) return null;
-  if (schemas.every(({ type, name }) => type === first.type && name === first.name)) return first;
-  const places = schemas.map(({ type, name }) => (name === undefined ? order.indexOf(type) : -1));
-  return places.includes(-1) ? null : { type: order[Math.max(...places)] as SchemaType };
-}
-
-/** The text of a value, in a header or by the StringConverter. Texts within lists and objects have quotes. */
-export function valueText({ schema, value }: Data, isInside = false): string {
-  if (value === null || value === undefined) return "null";
-  if (typeof value === "string") return isInside ? `"${value.replace(/["\\]/g, "\\$&")}"` : value;
-  if (value instanceof Uint8Array) {
-    return Buffer.from(value.buffer, value.byteOffset, value.length).toString("base64");
+  const first = items[0]?.schema ?? null;
+  const firstText = JSON.stringify(first);
+  if (items.every(({ schema }) => schema === first || JSON.stringify(schema) === firstText)) return first;
+  let widest = 0;
+  for (const { schema } of items) {
+    const rank = schema === null || schema.name !== undefined ? -1 : numberTypes.indexOf(schema.type);
+    if (rank < 0) return null;
+    widest = Math.max(widest, rank);
   }
-  if (value instanceof Date) {
-    const text = value.toISOString();
-    if (schema?.name === dateName) return text.slice(0, 10);
-    return schema?.name === timeName ? text.slice(11) : text;
-  }
-  if (Array.isArray(value)) {
-    const items = value.map((item) => valueText({ schema: schema?.items ?? null, value: item }, true));
-    return `[${items.join(",")}]`;
-  }
-  if (value instanceof Map || isObject(value)) {
-    const pairs = value instanceof Map ? [...value] : Object.entries(value);
-    const text = ([key, item]: readonly [unknown, unknown]): string =>
-      `${valueText({ schema: schema?.keys ?? null, value: key }, true)}:${valueText(
-        { schema: schema?.values ?? null, value: item },
-        true,
-      )}`;
-    return `{${pairs.map(text).join(",")}}`;
-  }
-  const isFloat = schema?.type === "float32" || schema?.type === "float64";
-  return isFloat && Number.isInteger(value) ? `${value}.0` : String(value);
+  const type = numberTypes[widest]!;
+  if (!isFloatType(type)) return { type };
+  if (items.some(({ value }) => typeof value === "bigint")) return null;
+  return { type: items.every(({ value }) => roundToFloat32(value as number) === value) ? type : "float64" };
 }

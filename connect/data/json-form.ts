@@ -8,7 +8,7 @@ import {
   temporalText,
   temporalType,
 } from "./logical-types.ts";
-import { base64, checkDepth, Decimal, type Schema, setField } from "./schema.ts";
+import { base64, checkDepth, Decimal, kindOf, type Schema, setField } from "./schema.ts";
 
 /**
  * How to write dates and times.
@@ -36,6 +36,15 @@ export function jsonFormText(
   times: TimeForm = "dates",
 ): string {
   return JSON.stringify(jsonForm(value, schema, times)) ?? "null";
+}
+
+/** Text for a message about a value. Unlike `jsonFormText`, it never throws. */
+export function excerptText(value: unknown): string {
+  try {
+    return jsonFormText(value);
+  } catch {
+    return `(${kindOf(value)} that cannot be printed)`;
+  }
 }
 
 function formOf(value: unknown, schema: Schema | null, times: TimeForm, depth: number): unknown {

@@ -122,16 +122,3 @@ export function exactNumber(value: bigint): number | bigint {
   const number = Number(value);
   return Number.isSafeInteger(number) ? number : value;
 }
-
-/** A field of a struct: its default in place of null, as all of Kafka's transforms read it. */
-export function fieldValue(
-  schema: Schema | null,
-  value: Readonly<Record<string, unknown>>,
-  name: string,
-  replacesNull: boolean,
-): unknown {
-  const found = Object.hasOwn(value, name) ? value[name] : null;
-  if (found !== null && found !== undefined) return found;
-  if (schema === null || !replacesNull) return null;
-  return schema.fields?.find(({ field }) => field === name)?.schema.default ?? null;
-}

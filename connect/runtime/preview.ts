@@ -143,7 +143,7 @@ async function previewSink(
     const shown: PreviewStep[] = [];
     let before: SinkRecord | null = null;
     try {
-      const path = new RecordPath(steps, null);
+      const path = RecordPath.forSink(steps, settings);
       before = path.read(bytes);
       const record = path.transform(before, bytes, (name, next) => shown.push({ name, record: next }));
       const { options } = settings;

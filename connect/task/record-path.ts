@@ -1,24 +1,32 @@
-// core: takes a record through converters and transforms: from a source to the bytes of a topic, or from the
-// bytes to a sink.
+// core: takes a record through its transforms and converters, from a source to a topic or from a topic to a
+// sink.
+import type { ConnectorSettings } from "../config/connector-settings.ts";
 import type { RecordSteps } from "../config/record-steps.ts";
-import type { SourceRecord } from "../connector.ts";
+import type { Sink, SourceRecord } from "../connector.ts";
 import type { Converter } from "../data/converters.ts";
+import { excerptText } from "../data/json-form.ts";
 import type { Data } from "../data/schema.ts";
+import { isPlainMarker, isSchemaHeader, keySchemaHeader, valueSchemaHeader } from "../data/schema-header.ts";
 import { ConfigError } from "../errors.ts";
-import type { ConnectRecord, Header, SinkRecord } from "../record.ts";
-import { type RecordPosition, type Stage, StageError } from "./stage-error.ts";
+import type { ConnectRecord, Header, PartName, SinkRecord } from "../record.ts";
+import { type RecordPosition, type Stage, type StageDetails, StageError } from "./stage-error.ts";
 
-/** A record as it is written. */
+interface RawHeader {
+  readonly key: string;
+  readonly value: Uint8Array | null;
+}
+
+/** A record that is ready to be produced. */
 export interface ConvertedRecord {
   readonly topic: string;
   readonly partition: number | undefined;
   readonly timestamp: number | undefined;
   readonly key: Uint8Array | null;
   readonly value: Uint8Array | null;
-  readonly headers: { readonly key: string; readonly value: Uint8Array | null }[] | undefined;
+  readonly headers: RawHeader[] | undefined;
 }
 
-/** A record as it was read. */
+/** A record as it was consumed. */
 export interface ReadBytes {
   readonly topic: string;
   readonly partition: number;
@@ -26,30 +34,84 @@ export interface ReadBytes {
   readonly timestamp: number;
   readonly key: Uint8Array | null;
   readonly value: Uint8Array | null;
-  readonly headers: readonly { readonly key: string; readonly value: Uint8Array | null }[];
+  readonly headers: readonly RawHeader[];
 }
 
 const nothing: Data = { schema: null, value: null };
 
-export class RecordPath {
-  readonly #steps: RecordSteps;
-  /** For records of a source that name no topic. */
-  readonly #topic: string | null;
+/** A ConfigError is not the record's fault, so it must not be tolerated like one. */
+function failure(details: StageDetails): unknown {
+  if ((details.cause as Error | null)?.name === "ConfigError") return details.cause;
+  const { content } = details;
+  const isPrintable = typeof content !== "object" || content === null || content instanceof Uint8Array;
+  return new StageError(isPrintable ? details : { ...details, content: excerptText(content) });
+}
 
-  constructor(steps: RecordSteps, topic: string | null) {
+function write(converter: Converter, stage: Stage, data: Data): Uint8Array | null {
+  try {
+    const bytes = converter.write(data);
+    // The record waits for its batch, and the source may reuse its buffer meanwhile.
+    return bytes !== null && bytes === data.value ? Buffer.from(bytes) : bytes;
+  } catch (cause) {
+    throw failure({ stage, className: converter.className, cause, place: null, content: data.value });
+  }
+}
+
+/** Like `write`, and appends the schema header of a default converter to `headers`. */
+function writePart(
+  converter: Converter,
+  part: PartName,
+  data: Data,
+  headers: RawHeader[],
+): Uint8Array | null {
+  const stage = part === "key" ? "KEY_CONVERTER" : "VALUE_CONVERTER";
+  const bytes = write(converter, stage, data);
+  try {
+    const value = bytes === null ? null : (converter.schemaHeader?.(data, bytes) ?? null);
+    if (value !== null) headers.push({ key: part === "key" ? keySchemaHeader : valueSchemaHeader, value });
+  } catch (cause) {
+    throw failure({ stage, className: converter.className, cause, place: null, content: bytes });
+  }
+  return bytes;
+}
+
+function read(
+  converter: Converter,
+  stage: Stage,
+  bytes: Uint8Array | null,
+  place: RecordPosition,
+  schemaHeader: Uint8Array | null = null,
+): Data {
+  try {
+    return converter.read(bytes, schemaHeader);
+  } catch (cause) {
+    throw failure({ stage, className: converter.className, cause, place, content: bytes });
+  }
+}
+
+type Steps = Omit<RecordSteps, "warnings">;
+
+/** All methods throw StageError for a bad record, and ConfigError if the configuration is at fault. */
+export class RecordPath {
+  readonly #steps: Steps;
+  /** The topic for source records that name none. */
+  readonly #topic: string | null;
+  /** Whether `read` applies the schema headers of the default converters. */
+  readonly #restoresTypes: boolean;
+
+  constructor(steps: Steps, topic: string | null, restoresTypes = false) {
     this.#steps = steps;
     this.#topic = topic;
+    this.#restoresTypes = restoresTypes;
   }
 
-  #run<T>(stage: Stage, className: string, content: unknown, place: RecordPosition | null, run: () => T): T {
-    try {
-      return run();
-    } catch (cause) {
-      throw new StageError({ stage, className, cause, place, content });
-    }
+  static forSink(steps: Steps, { type, options }: Pick<ConnectorSettings, "type" | "options">): RecordPath {
+    const { restoresTypes = false } = (type.connector as Sink).definition;
+    const restores = typeof restoresTypes === "function" ? restoresTypes(options) : restoresTypes;
+    return new RecordPath(steps, null, restores);
   }
 
-  /** Calls `onStep` with the record after each transform. Null: a transform has dropped it. */
+  /** Calls `onStep` with the record after each transform. Returns null if one drops it. */
   transform<R extends ConnectRecord>(
     record: R,
     place: RecordPosition | null,
@@ -57,7 +119,12 @@ export class RecordPath {
   ): R | null {
     let at: R = record;
     for (const { name, className, apply } of this.#steps.transforms) {
-      const next = this.#run("TRANSFORMATION", `${className} ${name}`, at.value, place, () => apply(at));
+      let next: R | null;
+      try {
+        next = apply(at);
+      } catch (cause) {
+        throw failure({ stage: "TRANSFORMATION", className, alias: name, cause, place, content: at.value });
+      }
       onStep?.(name, next);
       if (next === null) return null;
       at = next;
@@ -65,11 +132,11 @@ export class RecordPath {
     return at;
   }
 
-  /** Null: a transform has dropped it. Throws StageError, and ConfigError if it has no topic. */
+  /** Returns null if a transform drops the record. */
   toTopic(given: SourceRecord<unknown>): ConvertedRecord | null {
     const topic = given.topic ?? this.#topic;
     if (topic === null) {
-      throw new ConfigError("the records have no topic; set topic to the one they should go to", "topic");
+      throw new ConfigError("the records have no topic; set the option topic", "topic");
     }
     const { timestamp = null, partition = null } = given;
     let record: ConnectRecord = {
@@ -90,39 +157,43 @@ export class RecordPath {
       if (changed === null) return null;
       record = changed;
     }
-    const { key, value } = this.#steps;
+    const { key, value, header } = this.#steps;
+    const headers: RawHeader[] = [];
+    for (const item of record.headers) {
+      // A schema header that was copied from another topic would describe other bytes.
+      if (isSchemaHeader(item.key)) continue;
+      const bytes = item.bytes === undefined ? write(header, "HEADER_CONVERTER", item) : item.bytes;
+      headers.push({ key: item.key, value: bytes });
+    }
     return {
       topic: record.topic,
       partition: record.partition ?? undefined,
       timestamp: record.timestamp ?? undefined,
-      key: this.#write(key, "KEY_CONVERTER", { schema: record.keySchema, value: record.key }),
-      value: this.#write(value, "VALUE_CONVERTER", { schema: record.valueSchema, value: record.value }),
-      headers: record.headers.length === 0 ? undefined : this.#writeHeaders(record.headers),
+      key: writePart(key, "key", { schema: record.keySchema, value: record.key }, headers),
+      value: writePart(value, "value", { schema: record.valueSchema, value: record.value }, headers),
+      headers: headers.length === 0 ? undefined : headers,
     };
   }
 
-  #write(converter: Converter, stage: Stage, data: Data): Uint8Array | null {
-    const bytes = this.#run(stage, converter.className, data.value, null, () => converter.write(data));
-    // The record waits for others, and the source may reuse its buffer meanwhile.
-    return bytes !== null && bytes === data.value ? Buffer.from(bytes) : bytes;
-  }
-
-  #writeHeaders(headers: readonly Header[]): { key: string; value: Uint8Array | null }[] {
-    const { header } = this.#steps;
-    return headers.map((item) => ({
-      key: item.key,
-      value: item.bytes === undefined ? this.#write(header, "HEADER_CONVERTER", item) : item.bytes,
-    }));
-  }
-
-  /** Before the transforms. Throws StageError. */
+  /** Converts a record without transforming it. */
   read(record: ReadBytes): SinkRecord {
     const { topic, partition, offset, timestamp } = record;
     const { key, value, header } = this.#steps;
-    const read = (converter: Converter, stage: Stage, bytes: Uint8Array | null): Data =>
-      this.#run(stage, converter.className, bytes, record, () => converter.read(bytes));
-    const keyData = record.key === null ? nothing : read(key, "KEY_CONVERTER", record.key);
-    const valueData = record.value === null ? nothing : read(value, "VALUE_CONVERTER", record.value);
+    let keyHeader: Uint8Array | null = null;
+    let valueHeader: Uint8Array | null = null;
+    for (const item of record.headers) {
+      if (!isSchemaHeader(item.key) || !(this.#restoresTypes || isPlainMarker(item.value))) continue;
+      if (item.key === keySchemaHeader) keyHeader = item.value;
+      else valueHeader = item.value;
+    }
+    const keyData = record.key === null ? nothing : read(key, "KEY_CONVERTER", record.key, record, keyHeader);
+    const valueData =
+      record.value === null ? nothing : read(value, "VALUE_CONVERTER", record.value, record, valueHeader);
+    const headers: Header[] = [];
+    for (const { key: name, value: bytes } of record.headers) {
+      if (!isSchemaHeader(name))
+        headers.push({ key: name, bytes, ...read(header, "HEADER_CONVERTER", bytes, record) });
+    }
     return {
       topic,
       partition,
@@ -132,19 +203,14 @@ export class RecordPath {
       keySchema: keyData.schema,
       value: valueData.value,
       valueSchema: valueData.schema,
-      headers: record.headers.map((item) => ({
-        key: item.key,
-        bytes: item.value,
-        ...read(header, "HEADER_CONVERTER", item.value),
-      })),
+      headers,
       id: `${topic}-${partition}-${offset}`,
       origin: { topic, partition, offset },
     };
   }
 
-  /** Null: a transform has dropped it. Throws StageError. */
+  /** Returns null if a transform drops the record. */
   toSink(record: ReadBytes): SinkRecord | null {
-    const read = this.read(record);
-    return this.#steps.transforms.length === 0 ? read : this.transform(read, record);
+    return this.transform(this.read(record), record);
   }
 }

@@ -50,7 +50,7 @@ export class SinkTask implements RunningTask {
 
   constructor(parts: TaskParts) {
     this.#parts = parts;
-    this.#path = new RecordPath(parts.steps, null);
+    this.#path = RecordPath.forSink(parts.steps, parts.settings);
     this.#backoff = new Backoff({ baseMs: 300, maxMs: 30_000 }, parts.env.random);
     this.#deadLetters = new DeadLetterWriter(parts);
     this.ended = this.#run();

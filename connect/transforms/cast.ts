@@ -1,63 +1,75 @@
-// core: the transform Cast: changes the types of fields, or of the whole key or value.
-import { valueText } from "../data/header-values.ts";
-import { Decimal, exactNumber, isObject, kindOf, type Schema, type SchemaType } from "../data/schema.ts";
+// core: the Cast transform, which changes the types of fields or of a whole key or value. Numbers are
+// narrowed as in Java: fractions are cut off, and integers wrap around.
+import { jsonFormText } from "../data/json-form.ts";
+import { dateCount } from "../data/json-payload.ts";
+import { decimalOf } from "../data/logical-types.ts";
+import { integerBits, isFloatType, isNumeric, type Numeric, roundToFloat32 } from "../data/numbers.ts";
+import { quoted } from "../data/quoted.ts";
+import { Decimal, exactNumber, kindOf, type Schema } from "../data/schema.ts";
+import { isStructured, valueText } from "../data/value-text.ts";
 import { ConfigError, DataError } from "../errors.ts";
 import { text } from "../options.ts";
 import { schemaOf, withPart } from "../record.ts";
-import { entriesOf, forParts, replacesNull, SchemaCache, withFields } from "./transform-type.ts";
+import { entriesOf, fieldsOf, replacesNull, SchemaCache, withFields, withMissing } from "./field-entries.ts";
+import { forParts } from "./transform-type.ts";
 
-const wholeBits: Partial<Record<SchemaType, number>> = { int8: 8, int16: 16, int32: 32, int64: 64 };
 const targets = ["int8", "int16", "int32", "int64", "float32", "float64", "boolean", "string"] as const;
 type Target = (typeof targets)[number];
 
-const purpose = "type casting";
+const javaFloat = /^[+-]?(?:NaN|Infinity|(?:\d+(?:\.\d*)?|\.\d+)(?:[eE][+-]?\d+)?[fFdD]?)$/;
 
-/** Kafka's words. */
-const rangeError = (value: unknown): DataError =>
-  new DataError(`Value (${value}) was out of range for requested data type`);
+/** Kafka's message, which it also uses for text that is not a number. */
+const outOfRange = (value: string): DataError =>
+  new DataError(`Value (${quoted(value).slice(1, -1)}) was out of range for requested data type`);
 
-function parseWhole(value: string, bits: number): number | bigint {
+function castString(value: string, to: Exclude<Target, "string">): unknown {
+  if (to === "boolean") return value.toLowerCase() === "true";
   const digits = value.trim();
-  if (!/^[+-]?\d+$/.test(digits)) throw rangeError(value);
-  const whole = BigInt(digits.replace("+", ""));
-  if (BigInt.asIntN(bits, whole) !== whole) throw rangeError(value);
-  return exactNumber(whole);
-}
-
-function castWhole(value: unknown, bits: number): number | bigint {
-  if (typeof value === "string") return parseWhole(value, bits);
-  if (typeof value === "boolean") return value ? 1 : 0;
-  if (value instanceof Date) return castWhole(value.getTime(), bits);
-  const number = value instanceof Decimal ? value.unscaled / 10n ** BigInt(value.scale) : value;
-  if (typeof number === "bigint") return exactNumber(BigInt.asIntN(bits, number));
-  // Numbers lose their fraction, and wrap around as in Java.
-  const whole = Math.trunc(number as number);
-  if (!Number.isFinite(whole)) return 0;
-  return exactNumber(BigInt.asIntN(bits, BigInt(whole)));
-}
-
-function castFloat(value: unknown, type: "float32" | "float64"): number {
-  if (typeof value === "boolean") return value ? 1 : 0;
-  const number = value instanceof Date ? value.getTime() : Number(String(value));
-  if (typeof value === "string" && (value.trim() === "" || Number.isNaN(number))) throw rangeError(value);
-  return type === "float32" ? Math.fround(number) : number;
-}
-
-function castBoolean(value: unknown): boolean {
-  if (typeof value === "boolean") return value;
-  if (typeof value === "string") return value.toLowerCase() === "true";
-  return castWhole(value, 64) !== 0;
-}
-
-export function castValue(schema: Schema | null, value: unknown, to: Target): unknown {
-  if (value === null || value === undefined) return null;
-  if (to === "string") return valueText({ schema, value });
-  const isPlain = ["number", "bigint", "boolean", "string"].includes(typeof value);
-  if (!isPlain && !(value instanceof Decimal) && !(value instanceof Date)) {
-    throw new DataError(`cannot cast ${kindOf(value)} to ${to}`);
+  if (isFloatType(to)) {
+    if (!javaFloat.test(digits)) throw outOfRange(value);
+    const number = Number.parseFloat(digits);
+    return to === "float32" ? roundToFloat32(number) : number;
   }
-  if (to === "boolean") return castBoolean(value);
-  return to === "float32" || to === "float64" ? castFloat(value, to) : castWhole(value, wholeBits[to]!);
+  if (!/^[+-]?\d{1,100}$/.test(digits)) throw outOfRange(value);
+  const integer = BigInt(digits);
+  if (BigInt.asIntN(integerBits[to]!, integer) !== integer) throw outOfRange(value);
+  return exactNumber(integer);
+}
+
+/** A float saturates at 32 or 64 bits before it is narrowed further. Other numbers keep their low bits. */
+function toInteger(value: Numeric, isFloat: boolean, bits: number): bigint {
+  if (typeof value === "bigint") return BigInt.asIntN(bits, value);
+  if (value instanceof Decimal) {
+    const { unscaled, scale } = value;
+    if (scale < -64 || scale > String(unscaled).length) return 0n;
+    return BigInt.asIntN(
+      bits,
+      scale < 0 ? unscaled * 10n ** BigInt(-scale) : unscaled / 10n ** BigInt(scale),
+    );
+  }
+  if (Number.isNaN(value)) return 0n;
+  const limit = 2 ** (bits === 64 ? 63 : 31);
+  if (isFloat && value >= limit) return BigInt.asIntN(bits, BigInt(limit) - 1n);
+  return BigInt.asIntN(bits, BigInt(isFloat && value < -limit ? -limit : Math.trunc(value)));
+}
+
+function castValue(schema: Schema | null, given: unknown, to: Target): unknown {
+  if (given === null || given === undefined) return null;
+  let value = decimalOf(given, schema) ?? given;
+  if (to === "string")
+    return isStructured(value) ? jsonFormText(value, schema) : valueText({ schema, value });
+  if (typeof value === "string") return castString(value, to);
+  if (typeof value === "boolean") value = Number(value);
+  else if (value instanceof Date) value = dateCount(value, schema);
+  else if (schema?.type === "float32" && typeof value === "number") value = Math.fround(value);
+  if (!isNumeric(value)) throw new DataError(`cannot cast ${kindOf(value)} to ${to}`);
+  if (isFloatType(to)) {
+    const number = value instanceof Decimal ? value.toNumber() : Number(value);
+    return to === "float32" ? roundToFloat32(number) : number;
+  }
+  const isFloat = isFloatType(schema?.type) || !Number.isSafeInteger(value);
+  const integer = toInteger(value, isFloat, integerBits[to] ?? 64);
+  return to === "boolean" ? integer !== 0n : exactNumber(integer);
 }
 
 function castSchema(schema: Schema, to: Target): Schema {
@@ -69,51 +81,49 @@ function castSchema(schema: Schema, to: Target): Schema {
   };
 }
 
-interface Spec {
-  /** Of the whole key or value. */
-  readonly whole: Target | null;
-  readonly fields: ReadonlyMap<string, Target>;
-}
-
-function readSpec(given: string): Spec {
-  const refuse = (why: string): never => {
-    const text = `Invalid value ${given} for configuration spec: ${why}`;
-    throw new ConfigError(text, "spec");
+/** The type of the whole key or value, or the types of fields. */
+function parseSpec(spec: string): Target | ReadonlyMap<string, Target> {
+  const refuse = (reason: string): never => {
+    throw new ConfigError(`Invalid value ${spec} for configuration spec: ${reason}`, "spec");
   };
-  const readType = (name: string): Target =>
-    targets.find((target) => target === name) ?? refuse(`${name} is not one of ${targets.join(", ")}`);
-  const parts = given.split(",").map((part) => part.trim());
-  if (parts.length === 1 && !given.includes(":")) return { whole: readType(given.trim()), fields: new Map() };
-  const fields = parts.map((part): [string, Target] => {
-    const at = part.lastIndexOf(":");
-    if (at <= 0) return refuse(`${JSON.stringify(part)} should be field:type`);
-    return [part.slice(0, at), readType(part.slice(at + 1).trim())];
-  });
-  return { whole: null, fields: new Map(fields) };
+  const parseType = (name: string): Target =>
+    targets.find((target) => target === name.trim().toLowerCase()) ??
+    refuse(`${name.trim()} is not one of ${targets.join(", ")}`);
+  if (!/[,:]/.test(spec)) return parseType(spec);
+  return new Map(
+    spec.split(",").map((item) => {
+      const colon = item.lastIndexOf(":");
+      if (colon <= 0) return refuse(`${quoted(item.trim())} should be field:type`);
+      return [item.slice(0, colon).trim(), parseType(item.slice(colon + 1))];
+    }),
+  );
 }
 
 export const castTypes = forParts(
   "Cast",
-  { spec: text("Fields and their new types, as field:type,...; or one type for the whole"), ...replacesNull },
+  {
+    spec: text("A list of field:type pairs, or a single type for the whole key or value."),
+    ...replacesNull,
+  },
   (options, part) => {
-    const { whole, fields } = readSpec(options.spec);
+    const spec = parseSpec(options.spec);
     const cache = new SchemaCache();
     return (record) => {
       const schema = schemaOf(record, part);
-      const value = record[part];
-      if (value === null && schema === null) return record;
-      if (whole !== null) {
-        const cast = schema === null ? null : cache.of(schema, () => castSchema(schema, whole));
-        return withPart(record, part, cast, castValue(schema, value, whole));
+      if (record[part] === null) return record;
+      if (typeof spec === "string") {
+        const cast = schema && cache.of(schema, () => castSchema(schema, spec));
+        return withPart(record, part, cast, castValue(schema, record[part], spec));
       }
-      if (!isObject(value)) throw new DataError(`Only Map or Struct objects supported for [${purpose}]`);
-      const entries = entriesOf(schema, value, options["replace.null.with.default"]).map((entry) => {
-        const to = fields.get(entry.name);
+      const fields = fieldsOf(record, part, "cast types");
+      const entries = entriesOf(schema, fields, options["replace.null.with.default"]);
+      const cast = withMissing(schema, entries, spec.keys()).map((entry) => {
+        const to = spec.get(entry.name);
         if (to === undefined) return entry;
-        const cast = entry.schema === null ? null : castSchema(entry.schema, to);
-        return { name: entry.name, schema: cast, value: castValue(entry.schema, entry.value, to) };
+        const value = castValue(entry.schema, entry.value, to);
+        return { name: entry.name, schema: entry.schema && castSchema(entry.schema, to), value };
       });
-      return withFields(record, part, cache, entries);
+      return withFields(record, part, cache, cast);
     };
   },
 );

@@ -1,301 +1,243 @@
-// core: transforms that choose, rename, add, hide or nest fields.
-import { Decimal, fieldValue, isObject, kindOf, type Schema, timestampSchema } from "../data/schema.ts";
+// core: transforms that extract, insert, nest and flatten fields.
+import { debezium } from "../data/logical-types.ts";
+import { checkDepth, getField, isObject, kindOf, type Schema, timestampSchema } from "../data/schema.ts";
 import { ConfigError, DataError } from "../errors.ts";
 import { list, oneOf, text } from "../options.ts";
-import { type ConnectRecord, schemaOf, type Transform, withPart } from "../record.ts";
+import { type ConnectRecord, schemaOf, withPart } from "../record.ts";
 import {
   entriesOf,
   type FieldEntry,
+  type Fields,
   fieldsOf,
-  forParts,
+  objectOf,
   replacesNull,
   SchemaCache,
-  transform,
+  structOf,
   withFields,
-} from "./transform-type.ts";
+} from "./field-entries.ts";
+import { forParts, transform } from "./transform-type.ts";
 
-/** `a.b` with version V2; backticks quote a name that has dots. */
-function pathOf(field: string, version: string): readonly string[] {
-  if (version === "V1") return [field];
-  const parts = [...field.matchAll(/`((?:[^`\\]|\\.)*)`(?:\.|$)|([^.]+)(?:\.|$)/g)];
-  return parts.map(([, quoted, plain]) => quoted ?? plain ?? "");
+/** Splits a path of syntax V2 at its dots. Backticks quote a name that contains dots. */
+function parsePath(path: string): string[] {
+  const names: string[] = [];
+  const step = /`(.*?)(?<!\\)`(\.|$)|(?!`)([^.]*)(\.|$)/sy;
+  for (;;) {
+    const found = step.exec(path);
+    if (found === null) throw new ConfigError(`Incomplete backtick pair in path: [${path}]`, "field");
+    names.push(found[1]?.replaceAll("\\`.", "`.") ?? found[3]!);
+    if ((found[2] ?? found[4]) === "") return names;
+  }
+}
+
+function fieldSchema(schema: Schema, name: string): Schema | undefined {
+  return schema.values ?? schema.fields?.find(({ field }) => field === name)?.schema;
 }
 
 const extractFieldTypes = forParts(
   "ExtractField",
   {
-    field: text("The field that takes the place of the whole"),
-    "field.syntax.version": oneOf("With V2, a.b is the field b within a", ["V1", "V2"], "V1"),
+    field: text("The field that replaces the whole key or value."),
+    "field.syntax.version": oneOf("With V2, a.b is the field b inside a.", ["V1", "V2"], "V1"),
     ...replacesNull,
   },
   (options, part) => {
-    const path = pathOf(options.field, options["field.syntax.version"]);
+    const path = options["field.syntax.version"] === "V1" ? [options.field] : parsePath(options.field);
     return (record) => {
       let schema = schemaOf(record, part);
-      let value = record[part];
-      if (value === null || value === undefined) return withPart(record, part, null, null);
+      let value: unknown = record[part] === null ? null : fieldsOf(record, part, "field extraction");
       for (const [index, name] of path.entries()) {
-        if (!isObject(value)) {
-          if (index > 0) return withPart(record, part, null, null);
-          value = fieldsOf(record, part, "field extraction");
+        if (value !== null && !isObject(value)) {
+          throw new DataError(
+            `Only Map or Struct objects supported for [nested field access], found: ${kindOf(value)}`,
+          );
         }
-        const own: Schema | undefined = schema?.fields?.find(({ field }) => field === name)?.schema;
-        if (schema !== null && own === undefined) throw new DataError(`Unknown field: ${options.field}`);
-        const fields = value as Readonly<Record<string, unknown>>;
-        value = fieldValue(schema, fields, name, options["replace.null.with.default"]);
-        schema = own ?? null;
+        const own = schema && fieldSchema(schema, name);
+        if (own === undefined && record[part] === null) return withPart(record, part, null, null);
+        if (own === undefined) throw new DataError(`Unknown field: ${options.field}`);
+        const usesDefault = index < path.length - 1 || options["replace.null.with.default"];
+        if (value !== null) value = getField(value, name) ?? (usesDefault ? own?.default : null) ?? null;
+        schema = own;
       }
-      return withPart(record, part, schema, value);
+      // Converters reject null under a required schema, but a tombstone has to pass.
+      return withPart(record, part, value === null && schema?.optional !== true ? null : schema, value);
     };
   },
 );
 
 const hoistFieldTypes = forParts(
   "HoistField",
-  { field: text("The name of the only field") },
-  (options, part) => {
+  { field: text("The name of the single field that wraps the key or value.") },
+  ({ field }, part) => {
     const cache = new SchemaCache();
     return (record) => {
       const schema = schemaOf(record, part);
-      const hoisted =
-        schema === null
-          ? null
-          : cache.of(schema, (): Schema => ({ type: "struct", fields: [{ field: options.field, schema }] }));
-      return withPart(record, part, hoisted, Object.fromEntries([[options.field, record[part]]]));
+      const entries = [{ name: field, schema, value: record[part] }];
+      return withPart(
+        record,
+        part,
+        schema && cache.of(schema, () => structOf({}, entries)),
+        objectOf(entries),
+      );
     };
   },
 );
 
-function readRenames(renames: readonly string[]): ReadonlyMap<string, string> {
-  return new Map(
-    renames.map((pair): [string, string] => {
-      const names = pair.split(":");
-      if (names.length === 2 && names.every((name) => name !== "")) return [names[0]!, names[1]!];
-      const message = `Invalid value ${renames} for configuration renames: ${pair} should be old:new`;
-      throw new ConfigError(message, "renames");
-    }),
-  );
+interface Insertion {
+  readonly name: string;
+  readonly schema: Schema;
+  readonly valueOf: (record: ConnectRecord) => unknown;
 }
 
-const replaceFieldTypes = forParts(
-  "ReplaceField",
-  {
-    exclude: list("Fields to leave out", []),
-    include: list("The only fields to keep", []),
-    renames: list("New names, as old:new", []),
-    blacklist: list("The old name of exclude", []),
-    whitelist: list("The old name of include", []),
-    ...replacesNull,
-  },
-  (options, part) => {
-    const excluded = new Set([...options.exclude, ...options.blacklist]);
-    const included = new Set([...options.include, ...options.whitelist]);
-    const renames = readRenames(options.renames);
-    const cache = new SchemaCache();
-    return (record) => {
-      if (record[part] === null) return record;
-      const fields = fieldsOf(record, part, "field replacement");
-      const kept = entriesOf(schemaOf(record, part), fields, options["replace.null.with.default"]).filter(
-        ({ name }) => !excluded.has(name) && (included.size === 0 || included.has(name)),
-      );
-      const renamed = kept.map((entry) => ({ ...entry, name: renames.get(entry.name) ?? entry.name }));
-      return withFields(record, part, cache, renamed);
-    };
-  },
-);
+/** `spec` is the field's name, followed by `!` if it is required. */
+function insertion(spec: string | null, schema: Schema, read: Insertion["valueOf"]): Insertion[] {
+  if (spec === null) return [];
+  const own = spec.endsWith("!") ? schema : { ...schema, optional: true };
+  return [{ name: spec.replace(/[!?]$/, ""), schema: own, valueOf: read }];
+}
 
-const required = "; with ! at its end it is required, with ? optional";
-
-/** What `InsertField` knows about a record. */
-const places: readonly {
-  readonly option: "topic.field" | "partition.field" | "offset.field" | "timestamp.field" | "static.field";
-  readonly schema: Schema;
-  readonly value: (record: ConnectRecord, text: string | null) => unknown;
-}[] = [
-  { option: "topic.field", schema: { type: "string" }, value: (record) => record.topic },
-  { option: "partition.field", schema: { type: "int32" }, value: (record) => record.partition },
-  {
-    option: "offset.field",
-    schema: { type: "int64" },
-    value: (record) => {
-      if ("offset" in record) return record.offset;
-      throw new DataError("offset.field is only for sinks: a source's records have no offset yet");
-    },
-  },
-  {
-    option: "timestamp.field",
-    schema: timestampSchema,
-    value: (record) =>
-      record.valueSchema === null || record.timestamp === null
-        ? record.timestamp
-        : new Date(record.timestamp),
-  },
-  { option: "static.field", schema: { type: "string" }, value: (_record, given) => given },
-];
+function offsetOf(record: ConnectRecord): unknown {
+  if ("offset" in record) return record.offset;
+  throw new ConfigError("InsertField's offset.field works only in a sink: a source's records have no offset");
+}
 
 const insertFieldTypes = forParts(
   "InsertField",
   {
-    "topic.field": text(`A field for the topic${required}`, null),
-    "partition.field": text("A field for the partition", null),
-    "offset.field": text("A field for the offset; only for sinks", null),
-    "timestamp.field": text("A field for the record's time", null),
-    "static.field": text("A field for static.value", null),
-    "static.value": text("What static.field gets", null),
+    "topic.field": text("The field for the topic. End a name with ! to make the field required.", null),
+    "partition.field": text("The field for the partition.", null),
+    "offset.field": text("The field for the offset. Only for sinks.", null),
+    "timestamp.field": text("The field for the record's timestamp.", null),
+    "static.field": text("The field for static.value.", null),
+    "static.value": text("The value of static.field.", null),
     ...replacesNull,
   },
-  (options, part) => {
-    const given = places.flatMap((place) => {
-      const name = options[place.option];
-      if (name === null) return [];
-      const isOptional = !name.endsWith("!");
-      const schema = isOptional ? { ...place.schema, optional: true } : place.schema;
-      return [{ ...place, name: name.replace(/[!?]$/, ""), schema }];
-    });
-    if (given.length === 0) throw new ConfigError("InsertField needs one of its fields, such as topic.field");
+  (options, part, warn) => {
+    const insertions = [
+      ...insertion(options["topic.field"], { type: "string" }, ({ topic }) => topic),
+      ...insertion(options["partition.field"], { type: "int32" }, ({ partition }) => partition),
+      ...insertion(options["offset.field"], { type: "int64" }, offsetOf),
+      ...insertion(options["timestamp.field"], timestampSchema, (record) =>
+        record.timestamp === null || schemaOf(record, part) === null
+          ? record.timestamp
+          : new Date(record.timestamp),
+      ),
+      ...insertion(options["static.field"], { type: "string" }, () => options["static.value"]),
+    ];
+    if (insertions.length === 0)
+      throw new ConfigError("InsertField needs a field to insert, such as topic.field");
     if (options["static.field"] !== null && options["static.value"] === null) {
-      throw new ConfigError("static.field needs a static.value", "static.value");
+      throw new ConfigError("static.value is required with static.field", "static.value");
+    }
+    if (options["static.field"] === null && options["static.value"] !== null) {
+      warn("static.value", "has no effect without static.field.");
     }
     const cache = new SchemaCache();
     return (record) => {
       if (record[part] === null) return record;
       const schema = schemaOf(record, part);
       const fields = fieldsOf(record, part, "field insertion");
-      const added = given.map(({ name, schema: own, value }): FieldEntry => {
-        const found = value({ ...record, valueSchema: schema }, options["static.value"]);
-        return { name, schema: schema === null ? null : own, value: found };
-      });
-      const names = new Set(added.map(({ name }) => name));
-      const entries = entriesOf(schema, fields, options["replace.null.with.default"]);
-      return withFields(record, part, cache, [...entries.filter(({ name }) => !names.has(name)), ...added]);
+      const added = insertions
+        .map(({ name, schema: own, valueOf: read }) => ({ name, schema: own, value: read(record) }))
+        .filter(({ value }) => schema !== null || value !== null);
+      const kept = entriesOf(schema, fields, options["replace.null.with.default"]).filter(
+        ({ name }) => !added.some((entry) => entry.name === name),
+      );
+      return withFields(record, part, cache, [...kept, ...added]);
     };
   },
 );
 
-function maskWith(value: unknown, replacement: string): unknown {
-  if (typeof value === "string") return replacement;
-  if (typeof value === "bigint" && /^-?\d+$/.test(replacement)) return BigInt(replacement);
-  if (value instanceof Decimal) return Decimal.parse(replacement);
-  const number = Number(replacement);
-  if (typeof value !== "number") {
-    throw new DataError(`Cannot mask value of type ${kindOf(value)} with a replacement`);
-  }
-  if (replacement.trim() !== "" && !Number.isNaN(number)) return number;
-  throw new DataError(`Unable to convert ${replacement} to a number, which the field has`);
-}
-
-function maskEmpty(value: unknown): unknown {
-  if (typeof value === "string") return "";
-  if (typeof value === "boolean") return false;
-  if (typeof value === "number") return 0;
-  if (typeof value === "bigint") return 0;
-  if (value instanceof Date) return new Date(0);
-  if (value instanceof Decimal) return new Decimal(0n, value.scale);
-  if (Array.isArray(value)) return [];
-  if (value instanceof Map) return new Map();
-  if (isObject(value)) return {};
-  throw new DataError(`Cannot mask value of type ${kindOf(value)}`);
-}
-
-const maskFieldTypes = forParts(
-  "MaskField",
-  {
-    fields: list("Fields to hide"),
-    replacement: text("What texts and numbers become; otherwise 0, false or empty", null),
-    ...replacesNull,
-  },
-  (options, part) => {
-    const hidden = new Set(options.fields);
-    const { replacement } = options;
-    return (record) => {
-      const fields = fieldsOf(record, part, "mask fields");
-      const schema = schemaOf(record, part);
-      const entries = entriesOf(schema, fields, options["replace.null.with.default"]).map(
-        ({ name, value }) => {
-          if (!hidden.has(name) || value === null || value === undefined) return [name, value];
-          return [name, replacement === null ? maskEmpty(value) : maskWith(value, replacement)];
-        },
-      );
-      return withPart(record, part, schema, Object.fromEntries(entries));
-    };
-  },
-);
-
-function flattenInto(
-  to: FieldEntry[],
-  entries: readonly FieldEntry[],
-  { prefix, delimiter, isOptional, replaces }: FlattenPlace,
-): void {
-  for (const { name, schema, value } of entries) {
-    const full = prefix + name;
-    const isNested = schema === null ? isObject(value) : schema.type === "struct";
-    if (schema?.type === "map") {
-      throw new DataError(
-        `Flatten transformation does not support MAP for record with schemas (for field ${full}).`,
-      );
-    }
-    if (isNested) {
-      const place = {
-        prefix: full + delimiter,
-        delimiter,
-        isOptional: isOptional || schema?.optional === true,
-        replaces,
-      };
-      flattenInto(to, entriesOf(schema, isObject(value) ? value : {}, replaces), place);
-      continue;
-    }
-    to.push({ name: full, schema: schema && isOptional ? { ...schema, optional: true } : schema, value });
-  }
-}
-
-interface FlattenPlace {
+/** What the fields of a nested struct inherit from the structs around it. */
+interface Parent {
   readonly prefix: string;
-  readonly delimiter: string;
-  /** An outer struct may be null, and so all that was in it. */
   readonly isOptional: boolean;
-  readonly replaces: boolean;
+  readonly defaults: unknown;
+  readonly depth: number;
+}
+
+class Flattener {
+  readonly entries: FieldEntry[] = [];
+  readonly #delimiter: string;
+  readonly #usesDefaults: boolean;
+
+  constructor(delimiter: string, usesDefaults: boolean) {
+    this.#delimiter = delimiter;
+    this.#usesDefaults = usesDefaults;
+  }
+
+  /** `fields` is null for a struct that is null. */
+  add(struct: Schema | null, fields: Fields | null, parent: Parent): void {
+    checkDepth(parent.depth);
+    for (const { name, schema, value } of entriesOf(
+      struct,
+      fields ?? {},
+      this.#usesDefaults && fields !== null,
+    )) {
+      const path = parent.prefix + name;
+      if (schema?.type === "map") {
+        throw new DataError(
+          `Flatten transformation does not support MAP for record with schemas (for field ${path}).`,
+        );
+      }
+      const isOptional = parent.isOptional || schema?.optional === true;
+      const defaults =
+        schema?.default ?? (isObject(parent.defaults) ? getField(parent.defaults, name) : null);
+      const isNested = schema === null ? isObject(value) : schema.type === "struct";
+      if (isNested && schema?.name !== debezium.variableScaleDecimal.name) {
+        const inner = { prefix: path + this.#delimiter, isOptional, defaults, depth: parent.depth + 1 };
+        this.add(schema, isObject(value) ? value : null, inner);
+        continue;
+      }
+      const inherited = {
+        ...(isOptional ? { optional: true } : {}),
+        ...(defaults === null || defaults === undefined ? {} : { default: defaults }),
+      };
+      this.entries.push({ name: path, schema: schema && { ...schema, ...inherited }, value });
+    }
+  }
 }
 
 const flattenTypes = forParts(
   "Flatten",
-  { delimiter: text("What stands between the names", "."), ...replacesNull },
+  { delimiter: text("The separator between the names of nested fields.", "."), ...replacesNull },
   (options, part) => {
     const cache = new SchemaCache();
     return (record) => {
       if (record[part] === null) return record;
-      const fields = fieldsOf(record, part, "flattening");
-      const replaces = options["replace.null.with.default"];
-      const flat: FieldEntry[] = [];
-      flattenInto(flat, entriesOf(schemaOf(record, part), fields, replaces), {
+      const schema = schemaOf(record, part);
+      const flattener = new Flattener(options.delimiter, options["replace.null.with.default"]);
+      flattener.add(schema, fieldsOf(record, part, "flattening"), {
         prefix: "",
-        delimiter: options.delimiter,
-        isOptional: false,
-        replaces,
+        isOptional: schema?.optional === true,
+        defaults: schema?.default,
+        depth: 0,
       });
-      return withFields(record, part, cache, flat);
+      return withFields(record, part, cache, flattener.entries);
     };
   },
 );
 
 const valueToKey = transform(
-  { fields: list("Fields of the value that become the key"), ...replacesNull },
-  (options): Transform => {
+  { fields: list("The fields of the value that form the key."), ...replacesNull },
+  (options) => {
+    if (options.fields.length === 0) throw new ConfigError("fields is empty; name at least one", "fields");
+    const names = [...new Set(options.fields)];
     const cache = new SchemaCache();
     return (record) => {
-      const { valueSchema } = record;
       const fields = fieldsOf(record, "value", "copying fields from value to key");
-      const entries = options.fields.map((name): FieldEntry => {
-        const schema = valueSchema?.fields?.find(({ field }) => field === name)?.schema ?? null;
-        if (valueSchema !== null && schema === null) throw new DataError(`Field does not exist: ${name}`);
-        const value = fieldValue(valueSchema, fields, name, options["replace.null.with.default"]);
-        return { name, schema, value };
+      const struct = record.valueSchema?.type === "struct" ? record.valueSchema : null;
+      const entries = names.map((name): FieldEntry => {
+        const schema = struct && fieldSchema(struct, name);
+        if (schema === undefined) throw new DataError(`Field does not exist: ${name}`);
+        const fallback = options["replace.null.with.default"] ? schema?.default : null;
+        return { name, schema, value: getField(fields, name) ?? fallback ?? null };
       });
-      const made = (): Schema => ({
-        type: "struct",
-        fields: entries.map(({ name, schema }) => ({ field: name, schema: schema! })),
-      });
-      const key = Object.fromEntries(entries.map(({ name, value }) => [name, value]));
-      return withPart(record, "key", valueSchema === null ? null : cache.of(valueSchema, made), key);
+      return withPart(
+        record,
+        "key",
+        struct && cache.of(struct, () => structOf({}, entries)),
+        objectOf(entries),
+      );
     };
   },
 );
@@ -303,9 +245,7 @@ const valueToKey = transform(
 export const fieldTypes = [
   ...extractFieldTypes,
   ...hoistFieldTypes,
-  ...replaceFieldTypes,
   ...insertFieldTypes,
-  ...maskFieldTypes,
   ...flattenTypes,
   ["ValueToKey", valueToKey] as const,
 ];

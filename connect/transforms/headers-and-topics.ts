@@ -1,28 +1,37 @@
-// core: transforms of headers, topic names and schema names, the filter, and the predicates.
+// core: transforms of headers, topic names and schema metadata, the Filter transform, and the predicates.
 import { guessValue } from "../data/header-values.ts";
 import { ConfigError, DataError } from "../errors.ts";
 import { integer, list, oneOf, text } from "../options.ts";
 import { type Header, schemaOf, withPart } from "../record.ts";
+import { entriesOf, fieldsOf, objectOf, replacesNull, SchemaCache, withFields } from "./field-entries.ts";
 import { javaPattern } from "./java-pattern.ts";
-import {
-  entriesOf,
-  fieldsOf,
-  forParts,
-  type PredicateType,
-  replacesNull,
-  SchemaCache,
-  type TransformType,
-  transform,
-  withFields,
-} from "./transform-type.ts";
+import { forParts, type PredicateType, predicate, type TransformType, transform } from "./transform-type.ts";
 
-const dropHeaders = transform({ headers: list("Names of headers to remove") }, ({ headers }) => {
+const topicsMax = 1_000;
+
+/** Matching a pattern costs far more than looking up a topic that was seen before. */
+function cachedByTopic<T>(compute: (topic: string) => T): (topic: string) => T {
+  const results = new Map<string, T>();
+  return (topic) => {
+    if (!results.has(topic)) {
+      if (results.size >= topicsMax) results.clear();
+      results.set(topic, compute(topic));
+    }
+    return results.get(topic)!;
+  };
+}
+
+const dropHeaders = transform({ headers: list("The names of the headers to remove.") }, ({ headers }) => {
+  if (headers.length === 0) throw new ConfigError("headers is empty, so nothing would be removed", "headers");
   const dropped = new Set(headers);
   return (record) => ({ ...record, headers: record.headers.filter(({ key }) => !dropped.has(key)) });
 });
 
 const insertHeader = transform(
-  { header: text("The header's name"), "value.literal": text("Its value; 1 is a number, 2024-01-31 a date") },
+  {
+    header: text("The name of the header."),
+    "value.literal": text("Its value. The type is inferred: 1 is a number, and 2024-01-31 a date."),
+  },
   (options) => {
     const header: Header = { key: options.header, ...guessValue(options["value.literal"]) };
     return (record) => ({ ...record, headers: [...record.headers, header] });
@@ -32,12 +41,13 @@ const insertHeader = transform(
 const headerFromTypes = forParts(
   "HeaderFrom",
   {
-    fields: list("Fields that become headers"),
-    headers: list("The names of these headers, in the same order"),
-    operation: oneOf("Whether the fields stay", ["move", "copy"]),
+    fields: list("The fields to copy or move to headers."),
+    headers: list("The names of these headers, in the same order."),
+    operation: oneOf("Whether to remove the fields (move) or keep them (copy).", ["move", "copy"]),
     ...replacesNull,
   },
-  ({ fields, headers, operation, ...options }, part) => {
+  (options, part) => {
+    const { fields, headers, operation } = options;
     if (fields.length !== headers.length || fields.length === 0) {
       const counts = `${fields.length} fields and ${headers.length} headers`;
       throw new ConfigError(
@@ -46,54 +56,48 @@ const headerFromTypes = forParts(
     }
     const cache = new SchemaCache();
     return (record) => {
-      const found = fieldsOf(record, part, "header copying");
+      const found = fieldsOf(record, part, `header ${operation}`);
       const entries = entriesOf(schemaOf(record, part), found, options["replace.null.with.default"]);
-      const added = fields.flatMap((field, index): Header[] => {
+      const added = fields.map((field, index): Header => {
         const entry = entries.find(({ name }) => name === field);
-        return entry === undefined
-          ? []
-          : [{ key: headers[index]!, value: entry.value, schema: entry.schema }];
+        return { key: headers[index]!, value: entry?.value ?? null, schema: entry?.schema ?? null };
       });
       const withHeaders = { ...record, headers: [...record.headers, ...added] };
       if (operation === "copy") return withHeaders;
-      const left = entries.filter(({ name }) => !fields.includes(name));
-      return withFields(withHeaders, part, cache, left);
+      const kept = entries.filter(({ name }) => !fields.includes(name));
+      return withFields(withHeaders, part, cache, kept);
     };
   },
 );
 
 const regexRouter = transform(
   {
-    regex: text("A pattern that must match the whole name of the topic"),
-    replacement: text("The new name; $1 is the first group", ""),
+    regex: text("A Java regular expression that must match the whole topic name."),
+    replacement: text("The new topic name. $1 and ${name} refer to groups.", ""),
   },
   ({ regex, replacement }) => {
     const pattern = javaPattern(regex, "regex");
-    // Java: $1 takes as many digits as there are groups, and a backslash quotes. JavaScript: $$ is a dollar.
-    const fill = (groups: readonly string[]): string =>
-      replacement.replace(
-        /\\(.)|\$(\d)|\$\{(\w+)\}/g,
-        (_all, quoted, group) => quoted ?? groups[Number(group)] ?? "",
-      );
-    return (record) => {
-      const found = pattern.exec(record.topic);
-      return found === null ? record : { ...record, topic: fill(found) };
-    };
+    const replaceFirst = pattern.replacer(replacement, "replacement");
+    const route = cachedByTopic((topic) => (pattern.test(topic) ? replaceFirst(topic) : topic));
+    return (record) => ({ ...record, topic: route(record.topic) });
   },
 );
 
 const setSchemaMetadataTypes = forParts(
   "SetSchemaMetadata",
   {
-    "schema.name": text("The schema's new name", null, { importance: "HIGH" }),
-    "schema.version": integer("Its new version", null, { importance: "HIGH", max: 2_147_483_647 }),
+    "schema.name": text("The new name of the schema.", null, { importance: "HIGH" }),
+    "schema.version": integer("The new version of the schema.", null, {
+      importance: "HIGH",
+      max: 2_147_483_647,
+    }),
     ...replacesNull,
   },
   (options, part) => {
     const name = options["schema.name"];
     const version = options["schema.version"];
     if (name === null && version === null) {
-      throw new ConfigError("SetSchemaMetadata needs a schema.name or a schema.version", "schema.name");
+      throw new ConfigError("SetSchemaMetadata needs schema.name or schema.version", "schema.name");
     }
     const cache = new SchemaCache();
     return (record) => {
@@ -105,40 +109,41 @@ const setSchemaMetadataTypes = forParts(
         ...(name === null ? {} : { name }),
         ...(version === null ? {} : { version }),
       }));
-      return withPart(record, part, renamed, record[part]);
+      if (schema.type !== "struct" || record[part] === null)
+        return withPart(record, part, renamed, record[part]);
+      const fields = fieldsOf(record, part, "updating schema metadata");
+      const entries = entriesOf(schema, fields, options["replace.null.with.default"]);
+      return withPart(record, part, renamed, objectOf(entries));
     };
   },
 );
 
+const removing = (type: TransformType): TransformType => ({ ...type, removesData: () => true });
+
 export const otherTypes: readonly (readonly [string, TransformType])[] = [
-  ["DropHeaders", dropHeaders],
+  ["DropHeaders", removing(dropHeaders)],
   ["InsertHeader", insertHeader],
   ...headerFromTypes,
   ["RegexRouter", regexRouter],
   ...setSchemaMetadataTypes,
-  ["Filter", transform({}, () => () => null)],
+  ["Filter", removing(transform({}, () => () => null))],
 ];
 
+const topicNameMatches = predicate(
+  { pattern: text("A Java regular expression that must match the whole topic name.") },
+  (options) => {
+    const pattern = javaPattern(options.pattern, "pattern");
+    const matches = cachedByTopic((topic) => pattern.test(topic));
+    return ({ topic }) => matches(topic);
+  },
+);
+
+const hasHeaderKey = predicate({ name: text("The name of the header.") }, ({ name }) => {
+  return ({ headers }) => headers.some(({ key }) => key === name);
+});
+
 export const predicateTypes: readonly (readonly [string, PredicateType])[] = [
-  [
-    "TopicNameMatches",
-    {
-      options: { pattern: text("A pattern for the whole name of the topic") },
-      create: ({ pattern }: { pattern: string }) => {
-        const compiled = javaPattern(pattern, "pattern");
-        return ({ topic }) => compiled.test(topic);
-      },
-    },
-  ],
-  [
-    "HasHeaderKey",
-    {
-      options: { name: text("The header's name") },
-      create:
-        ({ name }: { name: string }) =>
-        ({ headers }) =>
-          headers.some(({ key }) => key === name),
-    },
-  ],
-  ["RecordIsTombstone", { options: {}, create: () => (record) => record.value === null }],
+  ["TopicNameMatches", topicNameMatches],
+  ["HasHeaderKey", hasHeaderKey],
+  ["RecordIsTombstone", predicate({}, () => (record) => record.value === null)],
 ];

@@ -1,135 +1,141 @@
-// core: transforms that convert times, and that put the time into the topic's name.
+// core: TimestampConverter and TimestampRouter.
+import { dayNanos, floorDivide, secondNanos } from "../data/calendar.ts";
 import { JavaDateFormat } from "../data/java-date-format.ts";
-import {
-  dateName,
-  dateSchema,
-  isObject,
-  kindOf,
-  type Schema,
-  timeName,
-  timeSchema,
-  timestampName,
-  timestampSchema,
-} from "../data/schema.ts";
+import { dateOrCount, temporalNanos, temporalText } from "../data/logical-types.ts";
+import { fitInteger, isNumeric, toDecimal } from "../data/numbers.ts";
+import { quoted } from "../data/quoted.ts";
+import { dateSchema, kindOf, type Schema, timeSchema, timestampSchema } from "../data/schema.ts";
 import { ConfigError, DataError } from "../errors.ts";
 import { oneOf, text } from "../options.ts";
 import { schemaOf, withPart } from "../record.ts";
-import { entriesOf, forParts, replacesNull, SchemaCache, transform, withFields } from "./transform-type.ts";
+import { entriesOf, fieldsOf, replacesNull, SchemaCache, withFields, withMissing } from "./field-entries.ts";
+import { forParts, transform, type Warn } from "./transform-type.ts";
 
-const dayMs = 86_400_000;
-const targets = ["string", "unix", "Date", "Time", "Timestamp"] as const;
-type Target = (typeof targets)[number];
-const precisions = { seconds: 1_000, milliseconds: 1, microseconds: 0.001, nanoseconds: 0.000_001 } as const;
-type Precision = keyof typeof precisions;
+const milliNanos = 1_000_000n;
+const units = {
+  seconds: secondNanos,
+  milliseconds: milliNanos,
+  microseconds: 1_000n,
+  nanoseconds: 1n,
+} as const;
 
-interface Conversion {
-  readonly target: Target;
-  readonly format: JavaDateFormat | null;
-  readonly precision: Precision;
-}
-
-function readTime(schema: Schema | null, value: unknown, { format, precision }: Conversion): number {
-  if (value instanceof Date) return value.getTime();
-  if (typeof value === "string") {
-    if (format !== null) return format.parse(value);
-    throw new ConfigError(
-      "TimestampConverter requires format option to be specified when using string timestamps",
-    );
-  }
-  if (typeof value === "number" || typeof value === "bigint") {
-    if (schema?.name === dateName) return Number(value) * dayMs;
-    if (schema?.name === timeName || schema?.name === timestampName) return Number(value);
-    return Math.trunc(Number(value) * precisions[precision]);
-  }
-  throw new DataError(`TimestampConverter does not support ${kindOf(value)}`);
-}
-
-function writeTime(time: number, { target, format, precision }: Conversion): unknown {
-  if (target === "string") return format!.format(time);
-  if (target === "Date") return new Date(Math.floor(time / dayMs) * dayMs);
-  if (target === "Time") return new Date(((time % dayMs) + dayMs) % dayMs);
-  if (target === "Timestamp") return new Date(time);
-  if (precision === "seconds") return Math.trunc(time / 1_000);
-  const factor = { milliseconds: 1, microseconds: 1_000, nanoseconds: 1_000_000 }[precision];
-  const exact = time * factor;
-  return Number.isSafeInteger(exact) ? exact : BigInt(time) * BigInt(factor);
-}
-
-const targetSchemas: Readonly<Record<Target, Schema>> = {
+const targetSchemas = {
   string: { type: "string" },
   unix: { type: "int64" },
   Date: dateSchema,
   Time: timeSchema,
   Timestamp: timestampSchema,
-};
+} as const satisfies Record<string, Schema>;
+
+const formatRequired =
+  "TimestampConverter requires format option to be specified when using string timestamps";
+
+interface Conversion {
+  readonly target: keyof typeof targetSchemas;
+  readonly format: JavaDateFormat | null;
+  /** Nanoseconds per unit of a Unix time. */
+  readonly unit: bigint;
+}
+
+/** Also warns of two well-known traps in SimpleDateFormat's patterns. Throws ConfigError. */
+function dateFormat(pattern: string, option: string, warn: Warn): JavaDateFormat {
+  const letters = pattern.replace(/'[^']*'/g, "");
+  if (letters.includes("Y") && !letters.includes("w")) {
+    warn(option, "contains Y, the week-based year, which differs around New Year. Did you mean y?");
+  } else if (letters.includes("SSSS")) {
+    warn(option, "contains SSSS, but S counts milliseconds, so .123456 means 123 seconds and 456 ms.");
+  }
+  try {
+    return new JavaDateFormat(pattern, "UTC", "SimpleDateFormat");
+  } catch (error) {
+    throw new ConfigError(
+      `Invalid value ${pattern} for configuration ${option}: ${(error as Error).message}`,
+      option,
+    );
+  }
+}
+
+/** Nanoseconds since 1970. A logical type decides the unit, whatever `unix.precision` says. */
+function readTime(schema: Schema | null, value: unknown, { format, unit }: Conversion): bigint {
+  const nanos = temporalNanos(value, schema);
+  if (nanos !== null) return nanos;
+  if (typeof value === "string" && format === null) throw new DataError(formatRequired);
+  if (typeof value === "string") return BigInt(format!.parse(value)) * milliNanos;
+  const infinity = temporalText(value, schema);
+  if (infinity !== null) throw new DataError(`TimestampConverter cannot convert ${infinity}`);
+  if (!isNumeric(value)) throw new DataError(`TimestampConverter does not support ${kindOf(value)}`);
+  const { unscaled, scale } = toDecimal(value);
+  if (Math.abs(scale) > 400) throw new DataError(`${quoted(String(value))} is not a Unix time`);
+  return (unscaled * unit * 10n ** BigInt(Math.max(-scale, 0))) / 10n ** BigInt(Math.max(scale, 0));
+}
+
+function writeTime(nanos: bigint, { target, format, unit }: Conversion): unknown {
+  // Kafka rounds Unix times towards zero.
+  if (target === "unix") return fitInteger(nanos / unit, "int64");
+  const ms = nanos / milliNanos;
+  if (target === "string") return format!.format(Number(ms));
+  if (target === "Timestamp") return dateOrCount(fitInteger(ms, "int64"), timestampSchema);
+  const days = floorDivide(ms * milliNanos, dayNanos);
+  if (target === "Date") return dateOrCount(fitInteger(days, "int32"), dateSchema);
+  return new Date(Number(ms - (days * dayNanos) / milliNanos));
+}
 
 const timestampConverterTypes = forParts(
   "TimestampConverter",
   {
-    "target.type": text(`What the time becomes: one of ${targets.join(", ")}`),
-    field: text("The field with the time; without it, the whole is a time", ""),
-    format: text("For texts: a date pattern of Java, such as yyyy-MM-dd HH:mm:ss", ""),
+    "target.type": oneOf("The type to convert to.", ["string", "unix", "Date", "Time", "Timestamp"]),
+    field: text("The field to convert. If empty, the whole key or value is converted.", ""),
+    format: text("The SimpleDateFormat pattern for reading and writing strings, in UTC.", ""),
     "unix.precision": oneOf(
-      "Of numbers that are read and written",
+      "The unit of Unix times.",
       ["seconds", "milliseconds", "microseconds", "nanoseconds"],
       "milliseconds",
     ),
     ...replacesNull,
   },
-  (options, part) => {
-    const target = targets.find((item) => item === options["target.type"]);
-    if (target === undefined) {
-      const message = `Invalid value ${options["target.type"]} for configuration target.type`;
-      throw new ConfigError(`${message}: it should be one of ${targets.join(", ")}`, "target.type");
-    }
-    if (target === "string" && options.format.trim() === "") {
-      throw new ConfigError(
-        "TimestampConverter requires format option to be specified when using string timestamps",
-        "format",
-      );
-    }
-    const format = options.format.trim() === "" ? null : new JavaDateFormat(options.format);
-    const conversion: Conversion = { target, format, precision: options["unix.precision"] };
+  (options, part, warn) => {
+    const target = options["target.type"];
+    const format = options.format.trim() === "" ? null : dateFormat(options.format, "format", warn);
+    if (target === "string" && format === null) throw new ConfigError(formatRequired, "format");
+    const conversion: Conversion = { target, format, unit: units[options["unix.precision"]] };
     const convert = (schema: Schema | null, value: unknown): unknown =>
       value === null || value === undefined
         ? null
         : writeTime(readTime(schema, value, conversion), conversion);
-    const schemaFor = (schema: Schema): Schema =>
-      schema.optional === true ? { ...targetSchemas[target], optional: true } : targetSchemas[target];
+    const required: Schema = targetSchemas[target];
+    const optional: Schema = { ...required, optional: true };
+    const schemaFor = (schema: Schema | null): Schema | null =>
+      schema && (schema.optional ? optional : required);
     const cache = new SchemaCache();
     return (record) => {
       const schema = schemaOf(record, part);
-      const value = record[part];
-      if (value === null && schema === null) return record;
-      if (options.field === "") {
-        const made = schema === null ? null : cache.of(schema, () => schemaFor(schema));
-        return withPart(record, part, made, convert(schema, value));
-      }
-      if (value === null) return record;
-      if (!isObject(value)) {
-        throw new DataError(`Only Map or Struct objects supported for [converting timestamp formats]`);
-      }
-      const entries = entriesOf(schema, value, options["replace.null.with.default"]).map((entry) => {
-        if (entry.name !== options.field) return entry;
-        const own = entry.schema && schemaFor(entry.schema);
-        return { ...entry, schema: own, value: convert(entry.schema, entry.value) };
-      });
-      return withFields(record, part, cache, entries);
+      if (options.field === "")
+        return withPart(record, part, schemaFor(schema), convert(schema, record[part]));
+      if (record[part] === null) return record;
+      const fields = fieldsOf(record, part, "converting timestamp formats");
+      const entries = entriesOf(schema, fields, options["replace.null.with.default"]);
+      const converted = withMissing(schema, entries, [options.field]).map((entry) =>
+        entry.name === options.field
+          ? { name: entry.name, schema: schemaFor(entry.schema), value: convert(entry.schema, entry.value) }
+          : entry,
+      );
+      return withFields(record, part, cache, converted);
     };
   },
 );
 
 const timestampRouter = transform(
   {
-    "topic.format": text("The new name, with ${topic} and ${timestamp}", "${topic}-${timestamp}"),
-    "timestamp.format": text("A date pattern of Java, in UTC", "yyyyMMdd"),
+    "topic.format": text("The new topic name, with ${topic} and ${timestamp}.", "${topic}-${timestamp}"),
+    "timestamp.format": text("The SimpleDateFormat pattern for ${timestamp}, in UTC.", "yyyyMMdd"),
   },
-  (options) => {
-    const format = new JavaDateFormat(options["timestamp.format"]);
+  (options, warn) => {
+    const format = dateFormat(options["timestamp.format"], "timestamp.format", warn);
     return (record) => {
       if (record.timestamp === null) {
-        const { topic, partition } = record;
-        throw new DataError(`Timestamp missing on record: topic ${topic}, partition ${partition}`);
+        throw new DataError(
+          `Timestamp missing on record: topic ${record.topic}, partition ${record.partition}`,
+        );
       }
       const time = format.format(record.timestamp);
       const topic = options["topic.format"]

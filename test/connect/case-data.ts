@@ -2,6 +2,7 @@
 import { readFileSync } from "node:fs";
 import { expect } from "vitest";
 import { JsonConverter } from "../../connect/data/json-converter.ts";
+import { schemaFromJson, schemaToJson } from "../../connect/data/json-schema.ts";
 import { type Data, Decimal, isObject } from "../../connect/data/schema.ts";
 import type { ConnectRecord, Header } from "../../connect/record.ts";
 
@@ -15,7 +16,8 @@ export function casesOf(...kinds: readonly string[]): Case[] {
   return all.filter(({ kind }) => kinds.includes(kind));
 }
 
-const json = new JsonConverter({ schemas: true, decimals: "BASE64", replacesNull: true });
+const format = { decimals: "BASE64", replacesNull: true } as const;
+const json = new JsonConverter({ ...format, schemas: true });
 
 interface WrittenData {
   readonly schema?: unknown;
@@ -36,7 +38,7 @@ function special(value: unknown): unknown {
 
 /** In cases of converters, values stand for themselves. */
 export function plainData({ schema = null, payload = null }: WrittenData): Data {
-  const read = json.schemaFrom(schema);
+  const read = schemaFromJson(schema, format);
   const value = special(payload);
   const isBytes = read?.type === "bytes" && typeof value === "string";
   return { schema: read, value: isBytes ? Buffer.from(value, "base64") : value };
@@ -68,7 +70,7 @@ export function recordOf(input: Case): ConnectRecord {
 /** As written in the cases. Without a schema a JavaScript number has only two kinds: whole or not. */
 export function expectData(found: Data, expected: WrittenData, readsPlain = false): void {
   const { schema, value } = readsPlain ? plainData(expected) : writtenData(expected);
-  expect(found.schema && json.schemaToJson(found.schema)).toEqual(schema && json.schemaToJson(schema));
+  expect(found.schema && schemaToJson(found.schema, format)).toEqual(schema && schemaToJson(schema, format));
   expect(found.value).toEqual(value);
   expectKinds(found.value, expected.types);
 }

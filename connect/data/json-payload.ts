@@ -1,0 +1,210 @@
+// core: converts values with a schema to and from the JSON of Kafka's JsonConverter. Where Kafka would
+// truncate or wrap a value that does not fit its type, these functions throw DataError.
+import { DataError } from "../errors.ts";
+import { fromBase64 } from "./bytes.ts";
+import { dayMs } from "./calendar.ts";
+import { jsonForm } from "./json-form.ts";
+import { exactJson, jsonNumber } from "./json-text.ts";
+import { dateOrCount, epochMs, isHeldInDate } from "./logical-types.ts";
+import { fitFloat, fitInteger, isNumeric, javaDoubleText, toDecimal, typeMismatch } from "./numbers.ts";
+import { quoted } from "./quoted.ts";
+import {
+  base64,
+  checkDepth,
+  Decimal,
+  dateName,
+  decimalName,
+  getField,
+  isObject,
+  type Schema,
+  setField,
+  timeName,
+} from "./schema.ts";
+
+export interface PayloadFormat {
+  readonly decimals: "BASE64" | "NUMERIC";
+  /** Whether null in an optional field is replaced with the field's default. */
+  readonly replacesNull: boolean;
+  /** Whether floats are written as Java writes them, such as `1.0`. @default false */
+  readonly hasJavaFloats?: boolean;
+}
+
+const nonFinite = new Set<unknown>(["NaN", "Infinity", "-Infinity"]);
+
+function scaleOf(schema: Schema): number {
+  const scale = schema.parameters?.scale ?? "";
+  if (/^-?\d{1,9}$/.test(scale)) return Number(scale);
+  throw new DataError('the schema of a Decimal needs an integer parameter "scale"');
+}
+
+/** The default that stands in for null, or null. Throws DataError if the schema requires a value. */
+function nullOrDefault(schema: Schema, { replacesNull }: PayloadFormat): unknown {
+  const fallback = schema.default ?? null;
+  if (schema.optional === true) return replacesNull ? fallback : null;
+  if (fallback !== null) return fallback;
+  throw new DataError(`Invalid null value for required ${schema.type.toUpperCase()} field`);
+}
+
+/** Prefixes a DataError with the path of the field that caused it. */
+class FieldError extends DataError {
+  readonly path: string;
+  readonly reason: string;
+
+  constructor(field: string, error: DataError) {
+    const path = error instanceof FieldError ? `${field}.${error.path}` : field;
+    const reason = error instanceof FieldError ? error.reason : error.message;
+    super(`field ${quoted(path)}: ${reason}`);
+    this.path = path;
+    this.reason = reason;
+  }
+}
+
+type Convert = (schema: Schema, value: unknown, format: PayloadFormat, depth: number) => unknown;
+
+/** Applies `convert` to the members of an array or a struct. */
+function convertMembers(
+  convert: Convert,
+  schema: Schema,
+  value: unknown,
+  format: PayloadFormat,
+  depth: number,
+): unknown {
+  checkDepth(depth);
+  if (schema.type === "array" && Array.isArray(value)) {
+    const items: unknown[] = [];
+    for (const item of value) items.push(convert(schema.items!, item, format, depth + 1));
+    return items;
+  }
+  if (schema.type !== "struct" || !isObject(value)) throw typeMismatch(value, schema.type);
+  const struct: Record<string, unknown> = {};
+  for (const { field, schema: own } of schema.fields ?? []) {
+    try {
+      setField(struct, field, convert(own, getField(value, field), format, depth + 1));
+    } catch (error) {
+      throw error instanceof DataError ? new FieldError(field, error) : error;
+    }
+  }
+  return struct;
+}
+
+function convertPairs(
+  convert: Convert,
+  schema: Schema,
+  pairs: Iterable<readonly unknown[]>,
+  format: PayloadFormat,
+  depth: number,
+): [unknown, unknown][] {
+  checkDepth(depth);
+  const converted: [unknown, unknown][] = [];
+  for (const [key, value] of pairs) {
+    converted.push([
+      convert(schema.keys!, key, format, depth + 1),
+      convert(schema.values!, value, format, depth + 1),
+    ]);
+  }
+  return converted;
+}
+
+/** Takes what `parseJson` returned. */
+export function fromPayload(schema: Schema | null, json: unknown, format: PayloadFormat, depth = 0): unknown {
+  if (schema === null) return json;
+  if (json === null || json === undefined) return nullOrDefault(schema, format);
+  const { type } = schema;
+  if (schema.name === decimalName) {
+    if (typeof json === "string") return Decimal.fromBytes(fromBase64(json), scaleOf(schema));
+    if (isNumeric(json)) return toDecimal(json).withScale(scaleOf(schema));
+    throw typeMismatch(json, "Decimal");
+  }
+  switch (type) {
+    case "string":
+    case "boolean":
+      if (typeof json === type) return json;
+      break;
+    case "bytes":
+      if (typeof json === "string") return fromBase64(json);
+      break;
+    case "float32":
+    case "float64":
+      return nonFinite.has(json) ? Number(json) : fitFloat(json, type);
+    case "array":
+    case "struct":
+      return convertMembers(fromPayload, schema, json, format, depth);
+    case "map":
+      if (schema.keys!.type === "string" && isObject(json)) {
+        return Object.fromEntries(convertPairs(fromPayload, schema, Object.entries(json), format, depth));
+      }
+      if (Array.isArray(json) && json.every((pair) => Array.isArray(pair) && pair.length === 2)) {
+        return new Map(convertPairs(fromPayload, schema, json, format, depth));
+      }
+      break;
+    default: {
+      const count = fitInteger(json, type);
+      return isHeldInDate(schema) ? dateOrCount(checkTime(count, schema), schema) : count;
+    }
+  }
+  throw typeMismatch(json, type);
+}
+
+function checkTime(count: number | bigint, schema: Schema): number | bigint {
+  if (schema.name === timeName && (count < 0 || count > dayMs)) throw typeMismatch(count, "Time");
+  return count;
+}
+
+/** The days or milliseconds that Kafka stores for a Date under this schema. */
+export function dateCount(date: Date, schema: Schema | null): number {
+  const ms = epochMs(date);
+  if (schema?.name === dateName) return Math.floor(ms / dayMs);
+  return schema?.name === timeName && ms !== dayMs ? ((ms % dayMs) + dayMs) % dayMs : ms;
+}
+
+/** Returns a tree for `JSON.stringify`. */
+export function toPayload(
+  schema: Schema | null | undefined,
+  given: unknown,
+  format: PayloadFormat,
+  depth = 0,
+): unknown {
+  if (schema === null || schema === undefined) return jsonForm(given);
+  const value = given ?? nullOrDefault(schema, format);
+  if (value === null) return null;
+  const { type } = schema;
+  if (schema.name === decimalName) return decimalPayload(schema, value, format);
+  switch (type) {
+    case "string":
+    case "boolean":
+      if (typeof value === type) return value;
+      if (type === "string" && value instanceof Date) return jsonForm(value);
+      break;
+    case "bytes":
+      if (value instanceof Uint8Array) return base64(value);
+      break;
+    case "float32":
+    case "float64": {
+      const number = fitFloat(value, type);
+      if (!format.hasJavaFloats || !Number.isFinite(number)) return jsonNumber(number);
+      return exactJson(javaDoubleText(number));
+    }
+    case "array":
+    case "struct":
+      return convertMembers(toPayload, schema, value, format, depth);
+    case "map": {
+      if (!(value instanceof Map) && !isObject(value)) break;
+      const entries = value instanceof Map ? value : Object.entries(value);
+      const pairs = convertPairs(toPayload, schema, entries, format, depth);
+      return schema.keys?.type === "string" ? Object.fromEntries(pairs) : pairs;
+    }
+    default: {
+      // Any other named type, such as MicroTimestamp, would get the milliseconds in the wrong unit.
+      const isDate = value instanceof Date && (schema.name === undefined || isHeldInDate(schema));
+      return jsonNumber(checkTime(fitInteger(isDate ? dateCount(value, schema) : value, type), schema));
+    }
+  }
+  throw typeMismatch(value, type);
+}
+
+function decimalPayload(schema: Schema, value: unknown, { decimals }: PayloadFormat): unknown {
+  if (!isNumeric(value) && typeof value !== "string") throw typeMismatch(value, "Decimal");
+  const decimal = typeof value === "string" ? Decimal.parse(value) : toDecimal(value);
+  const exact = new Decimal(decimal.unscaled, decimal.scale).withScale(scaleOf(schema));
+  return decimals === "NUMERIC" ? exact.toJSON() : base64(exact.toBytes());
+}

@@ -1,0 +1,103 @@
+// core: takes a key or value apart into its fields and puts it together again, with or without a schema.
+import { quoted } from "../data/quoted.ts";
+import { getField, isObject, kindOf, type Schema, setField } from "../data/schema.ts";
+import { DataError } from "../errors.ts";
+import { flag } from "../options.ts";
+import { type ConnectRecord, type PartName, schemaOf, withPart } from "../record.ts";
+
+export const replacesNull = {
+  "replace.null.with.default": flag("Replace null with the field's default value, if it has one.", true),
+};
+
+export type Fields = Readonly<Record<string, unknown>>;
+
+export interface FieldEntry {
+  readonly name: string;
+  readonly schema: Schema | null;
+  readonly value: unknown;
+}
+
+const tombstoneAdvice =
+  "; to skip tombstones, give the transform a RecordIsTombstone predicate with negate=true";
+
+/** Throws DataError, with Kafka's message, if the key or value has no fields. */
+export function fieldsOf(record: ConnectRecord, part: PartName, purpose: string): Fields {
+  const value = record[part];
+  if (isObject(value)) return value;
+  if (value instanceof Map && value.keys().every((key) => typeof key === "string")) {
+    return Object.fromEntries(value);
+  }
+  const supported =
+    schemaOf(record, part) === null
+      ? "Map objects supported in absence of schema"
+      : "Struct objects supported";
+  const advice = value === null && part === "value" ? tombstoneAdvice : "";
+  throw new DataError(`Only ${supported} for [${purpose}], found: ${kindOf(value)}${advice}`);
+}
+
+/** The fields in order. Only those of a struct have schemas. */
+export function entriesOf(schema: Schema | null, fields: Fields, usesDefaults: boolean): FieldEntry[] {
+  if (schema?.fields === undefined) {
+    return Object.entries(fields).map(([name, value]) => ({ name, schema: null, value }));
+  }
+  return schema.fields.map(({ field, schema: own }) => ({
+    name: field,
+    schema: own,
+    value: getField(fields, field) ?? (usesDefaults ? own.default : null) ?? null,
+  }));
+}
+
+/** Without a schema, Kafka's transforms add the fields that they were asked to change, as null. */
+export function withMissing(
+  schema: Schema | null,
+  entries: FieldEntry[],
+  names: Iterable<string>,
+): FieldEntry[] {
+  if (schema !== null) return entries;
+  const missing = [...names].filter((name) => !entries.some((entry) => entry.name === name));
+  return [...entries, ...missing.map((name) => ({ name, schema: null, value: null }))];
+}
+
+export function objectOf(entries: readonly FieldEntry[]): Fields {
+  const fields: Record<string, unknown> = {};
+  for (const { name, value } of entries) setField(fields, name, value);
+  return fields;
+}
+
+/** Keeps one derived schema for each input schema, since converters and sinks cache by identity. */
+export class SchemaCache {
+  readonly #derived = new WeakMap<Schema, Schema>();
+
+  of(source: Schema, derive: () => Schema): Schema {
+    let schema = this.#derived.get(source);
+    if (schema === undefined) {
+      schema = derive();
+      this.#derived.set(source, schema);
+    }
+    return schema;
+  }
+}
+
+/** A struct with the name and other properties of `base`, except its default. Throws DataError. */
+export function structOf(base: Omit<Schema, "type">, entries: readonly FieldEntry[]): Schema {
+  const { default: _default, ...properties } = base;
+  const names = new Set<string>();
+  const fields = entries.map(({ name, schema }) => {
+    if (names.has(name)) throw new DataError(`the result would have two fields named ${quoted(name)}`);
+    names.add(name);
+    return { field: name, schema: schema! };
+  });
+  return { ...properties, type: "struct", fields };
+}
+
+/** Replaces the fields of a key or value. It keeps a schema only if it was a struct. */
+export function withFields<R extends ConnectRecord>(
+  record: R,
+  part: PartName,
+  cache: SchemaCache,
+  entries: readonly FieldEntry[],
+): R {
+  const before = schemaOf(record, part);
+  const schema = before?.type === "struct" ? cache.of(before, () => structOf(before, entries)) : null;
+  return withPart(record, part, schema, objectOf(entries));
+}
