@@ -1,0 +1,171 @@
+// core: works out what a record asks for: which table, which operation, and which fields and key.
+import { decimalOf } from "../../../data/logical-types.ts";
+import { quoted } from "../../../data/quoted.ts";
+import { base64, type Data, isObject, kindOf, type Schema } from "../../../data/schema.ts";
+import { ConfigError, DataError } from "../../../errors.ts";
+import type { SinkRecord } from "../../../record.ts";
+import type { SinkSettings } from "./sink-options.ts";
+
+export interface RowChange {
+  readonly record: SinkRecord;
+  readonly table: string;
+  readonly operation: "insert" | "upsert" | "update" | "delete" | "truncate";
+  /** Includes the key's fields. */
+  readonly fields: ReadonlyMap<string, Data>;
+  readonly keys: readonly string[];
+}
+
+/** A record that changes nothing. */
+export interface NoChange {
+  readonly operation: "skip";
+  readonly warning?: string;
+}
+
+const kafkaColumns = ["__connect_topic", "__connect_partition", "__connect_offset"];
+const kafkaSchemas: readonly Schema[] = [{ type: "string" }, { type: "int32" }, { type: "int64" }];
+
+/** Throws DataError for a bad record. */
+export function changeOf(record: SinkRecord, settings: SinkSettings): RowChange | NoChange {
+  const { value, valueSchema } = record;
+  const table = settings.tableOf(record.topic);
+  if (settings.unwraps && isChangeEvent(record)) return unwrap(record, table, settings);
+  if (settings.unwraps && valueSchema?.name?.includes("SchemaChangeValue")) return { operation: "skip" };
+  const needsSource = table.includes("${source.");
+  if (value !== null && value !== undefined) {
+    if (needsSource) throw new DataError(`the table's name ${table} needs a change event`);
+    return writeOf(record, table, { value, schema: valueSchema }, settings);
+  }
+  // A tombstone follows a delete event, which has named the table.
+  if (settings.deletes && !needsSource) return deleteOf(record, table, settings);
+  if (settings.unwraps) return skippedDelete(settings);
+  throw new DataError("the value is null; set delete.enabled=true, or drop tombstones with a Filter transform");
+}
+
+function isChangeEvent({ value, valueSchema }: SinkRecord): boolean {
+  if (!isObject(value) || typeof value.op !== "string") return false;
+  if (valueSchema?.name?.endsWith(".Envelope")) return true;
+  return isObject(value.source) && ("after" in value || "before" in value || "tm".includes(value.op));
+}
+
+function skippedDelete({ deletes }: SinkSettings): NoChange {
+  return deletes
+    ? { operation: "skip" }
+    : { operation: "skip", warning: "Deleted rows stay in the table, because delete.enabled is false." };
+}
+
+function unwrap(record: SinkRecord, format: string, settings: SinkSettings): RowChange | NoChange {
+  const { op, source, after } = record.value as Readonly<Record<string, unknown>>;
+  if (op === "m") return { operation: "skip" };
+  const table = format.replace(/\$\{source\.(\w+)\}/g, (_all, name: string) => {
+    const part = isObject(source) ? source[name] : null;
+    if (typeof part !== "string") throw new DataError(`the change event has no source.${name}`);
+    // The name comes from the record, so it must not select another schema.
+    return part.replace(/[."`]/g, "_");
+  });
+  if (op === "d") return settings.deletes ? deleteOf(record, table, settings) : skippedDelete(settings);
+  if (op === "t") {
+    if (settings.truncates) return { record, table, operation: "truncate", fields: new Map(), keys: [] };
+    return { operation: "skip", warning: `${table} was not truncated, because truncate.enabled is false.` };
+  }
+  if (op !== "c" && op !== "r" && op !== "u") {
+    throw new DataError(`the change event has the unknown operation ${quoted(String(op))}`);
+  }
+  if (!isObject(after)) throw new DataError("the change event has no row in its field after");
+  const schema = record.valueSchema?.fields?.find(({ field }) => field === "after")?.schema ?? null;
+  return writeOf(record, table, { value: after, schema }, settings);
+}
+
+/** Null if the value is neither a struct nor a map. */
+function fieldsOf({ value, schema }: Data): Map<string, Data> | null {
+  if (!(isObject(value) || value instanceof Map) || decimalOf(value, schema) !== null) return null;
+  const fields = new Map<string, Data>();
+  for (const [name, item] of value instanceof Map ? value : Object.entries(value)) {
+    if (item === undefined) continue;
+    const expected = schema?.fields?.[fields.size];
+    const field = expected?.field === name ? expected : schema?.fields?.find((own) => own.field === name);
+    fields.set(String(name), { value: item, schema: field?.schema ?? schema?.values ?? null });
+  }
+  return fields;
+}
+
+function writeOf(record: SinkRecord, table: string, row: Data, settings: SinkSettings): RowChange {
+  const { valueColumn } = settings;
+  const fields = fieldsOf(row) ?? (valueColumn === null ? null : new Map([[valueColumn, row]]));
+  if (fields === null) {
+    const advice = "check value.converter, or name a column in string.output.value.column.name";
+    throw new DataError(`the value is ${kindOf(row.value)} and has no fields; ${advice}`);
+  }
+  const key = keyOf(record, fields, settings);
+  for (const name of fields.keys()) if (!settings.includes(record.topic, name)) fields.delete(name);
+  for (const [name, data] of key) fields.set(name, data);
+  if (fields.size === 0) throw new DataError("the value has no fields to write");
+  return { record, table, operation: settings.mode, fields, keys: [...key.keys()] };
+}
+
+function deleteOf(record: SinkRecord, table: string, settings: SinkSettings): RowChange {
+  const fields = keyOf(record, new Map(), settings);
+  return { record, table, operation: "delete", fields, keys: [...fields.keys()] };
+}
+
+function keyOf(record: SinkRecord, row: Map<string, Data>, settings: SinkSettings): Map<string, Data> {
+  const { keyMode, keyFields } = settings;
+  switch (keyMode) {
+    case "none":
+      return new Map();
+    case "kafka": {
+      const { topic, partition, offset } = record.origin;
+      const names = keyFields.length > 0 ? keyFields : kafkaColumns;
+      const values = [topic, partition, offset];
+      return new Map(names.map((name, at) => [name, { value: values[at], schema: kafkaSchemas[at]! }]));
+    }
+    case "record_key":
+      return pickKey("key", recordKeyOf(record, keyFields), settings);
+    case "record_header":
+      return pickKey("headers", new Map(record.headers.map((header) => [header.key, header])), settings);
+    case "record_value": {
+      const isKey = (name: string): boolean => keyFields.length > 0 || settings.includes(record.topic, name);
+      return pickKey("value", new Map([...row].filter(([name]) => isKey(name))), settings);
+    }
+  }
+}
+
+function recordKeyOf({ key, keySchema }: SinkRecord, keyFields: readonly string[]): Map<string, Data> {
+  if (key === null || key === undefined) throw new DataError("the key is null, but pk.mode is record_key");
+  const data = { value: key, schema: keySchema };
+  const fields = fieldsOf(data);
+  if (fields !== null) return fields;
+  if (keyFields.length === 1) return new Map([[keyFields[0]!, data]]);
+  throw new ConfigError(`the key is ${kindOf(key)}, so pk.fields must name exactly one column`, "pk.fields");
+}
+
+function pickKey(part: string, fields: Map<string, Data>, { keyFields, mode }: SinkSettings): Map<string, Data> {
+  const key = new Map<string, Data>();
+  for (const name of keyFields.length > 0 ? keyFields : fields.keys()) {
+    const data = fields.get(name);
+    if (data === undefined) throw new DataError(`the field ${quoted(name)} of pk.fields is not in the ${part}`);
+    // A null matches no row, so each upsert would add another.
+    if (data.value === null && (mode !== "insert" || part === "key")) {
+      throw new DataError(`the key field ${quoted(name)} is null`);
+    }
+    key.set(name, data);
+  }
+  if (key.size === 0) throw new DataError(`there are no fields for the primary key in the ${part}`);
+  return key;
+}
+
+/** Recognizes the forms that Debezium's placeholder for an unchanged TOAST value takes in each type. */
+export function placeholderTest(placeholder: string): (value: unknown) => boolean {
+  if (placeholder === "") return () => false;
+  const isHex = placeholder.startsWith("hex:");
+  const bytes = isHex ? Buffer.from(placeholder.slice(4), "hex") : Buffer.from(placeholder);
+  const text = bytes.toString();
+  const texts = [text, base64(bytes), bytes.toString("hex"), JSON.stringify({ [text]: text })];
+  const test = (value: unknown): boolean => {
+    if (typeof value === "string") return texts.includes(value);
+    if (value instanceof Uint8Array) return bytes.equals(value);
+    if (!Array.isArray(value)) return isObject(value) && value[text] === text;
+    if (value.length === 1) return test(value[0]);
+    return value.length === bytes.length && value.every((code, at) => code === bytes[at]);
+  };
+  return test;
+}

@@ -1,0 +1,101 @@
+// core: matches the fields of changes with a table's columns, and encodes them.
+import { quoted } from "../../../data/quoted.ts";
+import type { Data } from "../../../data/schema.ts";
+import { DataError } from "../../../errors.ts";
+import type { Dialect } from "../jdbc-url.ts";
+import { tableText } from "../sql.ts";
+import { encodeValue, type Parameter } from "./encode-value.ts";
+import { placeholderTest, type RowChange } from "./row-change.ts";
+import type { SinkSettings } from "./sink-options.ts";
+import type { TargetColumn, TargetTable } from "./target-table.ts";
+
+/** A change that is ready to be written. */
+export interface Row {
+  readonly change: RowChange;
+  readonly table: TargetTable;
+  readonly keys: readonly TargetColumn[];
+  readonly cells: ReadonlyMap<TargetColumn, Parameter>;
+  /** Columns that an update must leave alone, because the record has only a placeholder for them. */
+  readonly unavailable: ReadonlyMap<TargetColumn, Data> | null;
+}
+
+export function columnText({ name, declared }: TargetColumn, table: TargetTable): string {
+  const type = declared === "" ? "" : ` (${quoted(declared).slice(1, -1)})`;
+  return `the column ${quoted(name)}${type} of ${tableText(table.name)}`;
+}
+
+export class RowEncoder {
+  readonly table: TargetTable;
+  readonly #dialect: Dialect;
+  readonly #settings: SinkSettings;
+  readonly #columns: ReadonlyMap<string, TargetColumn>;
+  readonly #isPlaceholder: (value: unknown) => boolean;
+
+  constructor(table: TargetTable, dialect: Dialect, settings: SinkSettings) {
+    this.table = table;
+    this.#dialect = dialect;
+    this.#settings = settings;
+    this.#isPlaceholder = placeholderTest(settings.placeholder);
+    const folded = dialect === "postgresql" ? [] : table.columns.map((it) => [it.name.toLowerCase(), it] as const);
+    this.#columns = new Map([...folded, ...table.columns.map((it) => [it.name, it] as const)]);
+  }
+
+  /** Only PostgreSQL tells names apart by their case. */
+  columnOf(field: string): TargetColumn | undefined {
+    const ignoresCase = this.#dialect !== "postgresql" || this.#settings.foldsNames;
+    return this.#columns.get(field) ?? (ignoresCase ? this.#columns.get(field.toLowerCase()) : undefined);
+  }
+
+  /** Skips fields that have no column. Throws DataError. */
+  encode(change: RowChange): Row {
+    const { table } = this;
+    const cells = new Map<TargetColumn, Parameter>();
+    let unavailable: Map<TargetColumn, Data> | null = null;
+    for (const [field, data] of change.fields) {
+      const column = this.columnOf(field);
+      const isKey = change.keys.includes(field);
+      if (column === undefined || (column.isGenerated && !isKey)) continue;
+      if (cells.has(column)) {
+        // A key's field may be spelled differently in the value.
+        const other = [...change.fields.keys()].find((name) => this.columnOf(name) === column)!;
+        if (isKey === change.keys.includes(other)) {
+          const fields = `the fields ${quoted(other)} and ${quoted(field)}`;
+          throw new DataError(`${fields} both belong in ${columnText(column, table)}`);
+        }
+        if (!isKey) continue;
+      }
+      if (change.operation === "insert" || !this.#isPlaceholder(data.value)) {
+        cells.set(column, this.#encodeCell(field, data, column));
+      } else if (isKey) {
+        throw new DataError(`the key has only Debezium's placeholder for ${columnText(column, table)}`);
+      } else {
+        unavailable = (unavailable ?? new Map()).set(column, data);
+      }
+    }
+    return { change, table, keys: change.keys.map((field) => this.columnOf(field)!), cells, unavailable };
+  }
+
+  /** The row to insert if an upsert finds none. The placeholders then show which values are unknown. */
+  withPlaceholders(row: Row): Row {
+    const cells = new Map(row.cells);
+    for (const [column, data] of row.unavailable ?? []) {
+      cells.set(column, this.#encodeCell(column.name, data, column));
+    }
+    return { ...row, cells, unavailable: null };
+  }
+
+  #encodeCell(field: string, data: Data, column: TargetColumn): Parameter {
+    const dialect = this.#dialect;
+    const { zone, unitOf } = this.#settings;
+    try {
+      // MySQL can store the current time in place of null.
+      if (data.value === null && !column.isNullable && dialect === "mysql" && column.type.kind === "timestamp") {
+        throw new DataError("it cannot be null");
+      }
+      return encodeValue(data, column.type, { dialect, zone, unit: unitOf(field) });
+    } catch (error) {
+      if (!(error instanceof DataError)) throw error;
+      throw new DataError(`${columnText(column, this.table)} cannot hold the value: ${error.message}`);
+    }
+  }
+}

@@ -1,0 +1,247 @@
+// core: the options of the JDBC sink under Confluent's, Aiven's and Debezium's names, merged into settings.
+import { ConfigError } from "../../../errors.ts";
+import {
+  type Config,
+  flag,
+  ignored,
+  integer,
+  list,
+  type OptionsOf,
+  oneOf,
+  text,
+  unsupported,
+} from "../../../options.ts";
+import { type TimeZone, timeZone } from "../time-zone.ts";
+
+const high = { importance: "HIGH" } as const;
+const low = { importance: "LOW" } as const;
+const keyModes = ["none", "kafka", "record_key", "record_value", "record_header"] as const;
+const dotsToUnderscores = "io.debezium.sink.naming.DefaultCollectionNamingStrategy";
+const dotsKept = "io.debezium.sink.naming.PassthroughCollectionNamingStrategy";
+const retries = "Transient errors are retried until they end, with delays of up to 30 seconds.";
+const oneConnection = "Each task has one connection.";
+
+export const sinkOptions = {
+  "insert.mode": oneOf(
+    "The statement for each record. Aiven's multi is the same as insert.",
+    ["insert", "upsert", "update", "multi"],
+    "insert",
+    high,
+  ),
+  "pk.mode": oneOf("Where the primary key comes from.", keyModes, "none", high),
+  "pk.fields": list("The key's fields; by default all of them. For a primitive key, the name of its column.", []),
+  "delete.enabled": flag("Delete the row when a record's value is null. Needs pk.mode=record_key.", false),
+  "update.missing.row": oneOf(
+    "With insert.mode=update, whether a record that matches no row is a bad record or is skipped.",
+    ["reject", "ignore"],
+    "reject",
+  ),
+  "table.name.format": text(
+    "The table's name, in which ${topic} stands for the topic. A dot separates schema and table.",
+    "${topic}",
+  ),
+  "table.name.normalize": flag("Replace everything but letters and digits in the table's name with _.", false),
+  "topics.to.tables.mapping": list("Pairs of topic:table, which take precedence over table.name.format.", []),
+  "auto.create": flag("Create a missing table.", false),
+  "auto.evolve": flag("Add a column for each new field.", false),
+  "fields.whitelist": list("Write only these fields of the value, besides the key's.", []),
+  "string.output.value.column.name": text("The column for a value that has no fields, such as a string.", null),
+  "batch.size": integer("Maximum number of rows per statement.", 3_000, { min: 1 }),
+  "exactly.once": flag("Store offsets in the table ottla_offsets, in the same transaction as the rows.", false),
+  "db.timezone": timeZone("The time zone of timestamp columns that have none. The default is UTC."),
+  "timestamp.fields.list": list("Fields whose plain numbers are times in timestamp.precision.mode.", []),
+  "timestamp.precision.mode": oneOf(
+    "The unit of the fields in timestamp.fields.list.",
+    ["microseconds", "nanoseconds"],
+    "microseconds",
+  ),
+  "quote.sql.identifiers": oneOf(
+    "With never, PostgreSQL's tables and columns get lower-case names, as if they were not quoted.",
+    ["always", "never"],
+    "always",
+  ),
+  "unwrap.change.events": flag("Apply Debezium change events to the table, rather than storing them.", false),
+  "truncate.enabled": flag("Empty the table when a change event reports a TRUNCATE.", false),
+  "unavailable.value.placeholder": text(
+    "Debezium's marker for an unchanged TOAST value. Updates leave such a column alone.",
+    "__debezium_unavailable_value",
+    low,
+  ),
+
+  "connection.username": text("Debezium's name for connection.user.", null, low),
+  "primary.key.mode": oneOf("Debezium's name for pk.mode.", keyModes, "none", low),
+  "primary.key.fields": list("Debezium's name for pk.fields.", [], low),
+  "collection.name.format": text(
+    "Debezium's name for table.name.format. Both accept ${source.table} and the like for change events.",
+    null,
+    low,
+  ),
+  "collection.naming.strategy": oneOf(
+    "Debezium's default strategy replaces the dots of the topic's name with underscores.",
+    [dotsKept, dotsToUnderscores],
+    dotsKept,
+    low,
+  ),
+  "schema.evolution": oneOf("With basic, Debezium's way to set auto.create and auto.evolve.", ["none", "basic"], "none", low),
+  "field.include.list": list("Write only these fields of the value, each given as field or topic:field.", [], low),
+  "field.exclude.list": list("Leave out these fields of the value, each given as field or topic:field.", [], low),
+  "use.time.zone": timeZone("Debezium's name for db.timezone."),
+  "database.time_zone": timeZone("Debezium's former name for db.timezone."),
+  "quote.identifiers": flag("With false, Debezium's way to set quote.sql.identifiers=never.", true, low),
+  "sql.quote.identifiers": flag("With false, Aiven's way to set quote.sql.identifiers=never.", true, low),
+
+  "max.retries": ignored(retries),
+  "retry.backoff.ms": ignored(retries),
+  "flush.max.retries": ignored(retries),
+  "flush.retry.delay.ms": ignored(retries),
+  "connection.restart.on.errors": ignored("A lost connection is always reopened.", "true"),
+  "connection.provider": ignored(oneConnection),
+  "connection.pool.*": ignored(oneConnection),
+  "table.types": ignored("Tables, partitioned tables and updatable views can all be written to."),
+  "use.reduction.buffer": ignored("The result is always that of applying the records in order.", "true", "false"),
+  "date.timezone": ignored("Dates are never shifted between time zones.", "UTC"),
+  "date.calendar.system": ignored("Dates use the proleptic Gregorian calendar.", "PROLEPTIC_GREGORIAN"),
+  "replace.null.with.default": ignored("The converter's option of the same name decides this."),
+  "mssql.use.merge.holdlock": ignored("SQL Server is not supported."),
+  "dialect.sqlserver.*": ignored("SQL Server is not supported."),
+  "dialect.postgres.*": ignored("Rows are written with multi-row statements, and PostGIS values as text."),
+  "trim.sensitive.log": unsupported("The error for a bad record can show the value at fault.", "false"),
+  "hibernate.*": unsupported("Hibernate is not used."),
+  "cloud.events.schema.name.pattern": unsupported("CloudEvents are not unwrapped."),
+  "collection.table.format": unsupported("Use ${source.table} in collection.name.format.", "${table}"),
+  "table.naming.strategy": unsupported(
+    "Java classes cannot be loaded. See collection.naming.strategy.",
+    "io.debezium.connector.jdbc.naming.DefaultTableNamingStrategy",
+  ),
+  "column.naming.*": unsupported(
+    "Java classes cannot be loaded. Rename fields with ReplaceField.",
+    "io.debezium.connector.jdbc.naming.DefaultColumnNamingStrategy",
+    "io.debezium.sink.naming.DefaultColumnNamingStrategy",
+  ),
+  "collection.naming.*": unsupported("Java classes cannot be loaded. Use collection.name.format."),
+};
+
+/** The defaults that differ when `connector.class` names Debezium's sink. */
+export const debeziumSinkDefaults: Config = {
+  "unwrap.change.events": "true",
+  "collection.naming.strategy": dotsToUnderscores,
+  "quote.identifiers": "false",
+};
+
+export interface SinkSettings {
+  readonly mode: "insert" | "upsert" | "update";
+  readonly keyMode: (typeof keyModes)[number];
+  readonly keyFields: readonly string[];
+  readonly deletes: boolean;
+  readonly truncates: boolean;
+  readonly unwraps: boolean;
+  readonly ignoresMissingRow: boolean;
+  readonly creates: boolean;
+  readonly evolves: boolean;
+  readonly foldsNames: boolean;
+  readonly isExactlyOnce: boolean;
+  readonly batchSize: number;
+  readonly zone: TimeZone | null;
+  readonly placeholder: string;
+  readonly valueColumn: string | null;
+  /** May still contain `${source.*}`. */
+  readonly tableOf: (topic: string) => string;
+  readonly includes: (topic: string, field: string) => boolean;
+  /** Nanoseconds per unit, for the fields in `timestamp.fields.list`. */
+  readonly unitOf: (field: string) => bigint | null;
+}
+
+type Options = OptionsOf<typeof sinkOptions>;
+
+/** Throws ConfigError. */
+export function sinkSettings(options: Options): SinkSettings {
+  const mode = options["insert.mode"];
+  const evolves = options["schema.evolution"] === "basic";
+  const timeFields = options["timestamp.fields.list"];
+  const unit = options["timestamp.precision.mode"] === "microseconds" ? 1_000n : 1n;
+  const settings: SinkSettings = {
+    mode: mode === "multi" ? "insert" : mode,
+    keyMode: options["primary.key.mode"] === "none" ? options["pk.mode"] : options["primary.key.mode"],
+    keyFields: options["pk.fields"].length > 0 ? options["pk.fields"] : options["primary.key.fields"],
+    deletes: options["delete.enabled"],
+    truncates: options["truncate.enabled"],
+    unwraps: options["unwrap.change.events"],
+    ignoresMissingRow: options["update.missing.row"] === "ignore",
+    creates: options["auto.create"] || evolves,
+    evolves: options["auto.evolve"] || evolves,
+    foldsNames:
+      options["quote.sql.identifiers"] === "never" ||
+      !options["quote.identifiers"] ||
+      !options["sql.quote.identifiers"],
+    isExactlyOnce: options["exactly.once"],
+    batchSize: options["batch.size"],
+    zone: options["db.timezone"] ?? options["use.time.zone"] ?? options["database.time_zone"],
+    placeholder: options["unavailable.value.placeholder"],
+    valueColumn: options["string.output.value.column.name"],
+    tableOf: tableNaming(options),
+    includes: fieldFilter(options),
+    unitOf: (field) => (timeFields.includes(field) ? unit : null),
+  };
+  checkSettings(settings);
+  return settings;
+}
+
+function checkSettings({ mode, keyMode, keyFields, deletes, truncates, unwraps, tableOf }: SinkSettings): void {
+  if (mode !== "insert" && keyMode === "none") {
+    const advice = "set pk.mode to record_key or record_value";
+    throw new ConfigError(`insert.mode=${mode} needs a primary key; ${advice}`, "pk.mode");
+  }
+  if (deletes && keyMode !== "record_key") {
+    const reason = "only the key identifies the row to delete";
+    throw new ConfigError(`delete.enabled needs pk.mode=record_key, because ${reason}`, "delete.enabled");
+  }
+  if (keyMode === "kafka" && keyFields.length !== 0 && keyFields.length !== 3) {
+    const expected = "three columns, for the topic, the partition and the offset";
+    throw new ConfigError(`with pk.mode=kafka, pk.fields must name ${expected}`, "pk.fields");
+  }
+  if (!unwraps && (truncates || tableOf("").includes("${source."))) {
+    const what = truncates ? "truncate.enabled" : "${source.*} in a table's name";
+    throw new ConfigError(`${what} needs unwrap.change.events=true`, "unwrap.change.events");
+  }
+}
+
+function tableNaming(options: Options): (topic: string) => string {
+  const format = options["collection.name.format"] ?? options["table.name.format"];
+  if (format.trim() === "") throw new ConfigError("the table's name must not be empty", "table.name.format");
+  const mapping = new Map<string, string>();
+  for (const pair of options["topics.to.tables.mapping"]) {
+    const [topic, table, ...rest] = pair.split(":").map((part) => part.trim());
+    if (!topic || !table || rest.length > 0) {
+      const message = `topics.to.tables.mapping expects topic:table, not ${pair}`;
+      throw new ConfigError(message, "topics.to.tables.mapping");
+    }
+    mapping.set(topic, table);
+  }
+  const replacesDots = options["collection.naming.strategy"] === dotsToUnderscores;
+  return (topic) => {
+    const name = format.replaceAll("${topic}", () => (replacesDots ? topic.replaceAll(".", "_") : topic));
+    return mapping.get(topic) ?? (options["table.name.normalize"] ? name.replace(/\W/g, "_") : name);
+  };
+}
+
+function fieldFilter(options: Options): (topic: string, field: string) => boolean {
+  const whitelist = new Set(options["fields.whitelist"]);
+  const included = options["field.include.list"];
+  const excluded = options["field.exclude.list"];
+  if (included.length > 0 && excluded.length > 0) {
+    throw new ConfigError("set either field.include.list or field.exclude.list, not both", "field.exclude.list");
+  }
+  const pattern = excluded.find((entry) => /[*\\[(|]/.test(entry));
+  if (pattern !== undefined) {
+    throw new ConfigError(`field.exclude.list takes names, not patterns such as ${pattern}`, "field.exclude.list");
+  }
+  const lists = (entries: readonly string[], topic: string, field: string): boolean =>
+    entries.length > 0 && (entries.includes(field) || entries.includes(`${topic}:${field}`));
+  // As in Debezium, a topic that no entry applies to keeps all of its fields.
+  const restricts = (topic: string): boolean =>
+    included.some((entry) => !entry.includes(":") || entry.startsWith(`${topic}:`));
+  return (topic, field) =>
+    (whitelist.size === 0 || whitelist.has(field)) &&
+    !lists(excluded, topic, field) &&
+    (!restricts(topic) || lists(included, topic, field));
+}

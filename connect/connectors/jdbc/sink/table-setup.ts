@@ -1,0 +1,122 @@
+// shell: finds a table, and creates it or adds columns if the settings allow that.
+//
+// A missing table or column fails the task with a plain Error. The task then restarts by itself, and
+// continues as soon as someone has changed the database.
+import { quoted } from "../../../data/quoted.ts";
+import { fullMessage } from "../../../errors.ts";
+import type { Database, TableName } from "../database.ts";
+import { parseTable, tableText } from "../sql.ts";
+import type { RowChange } from "./row-change.ts";
+import { RowEncoder } from "./row-encoder.ts";
+import type { SinkSettings } from "./sink-options.ts";
+import { TableDefinition } from "./table-definition.ts";
+import { describeTable, type TargetTable } from "./target-table.ts";
+
+export async function exactCollation(database: Database): Promise<string> {
+  const [row] = await database.query("SELECT VERSION() AS version");
+  const version = String(row!.version);
+  if (version.includes("MariaDB")) return "utf8mb4_nopad_bin";
+  return version.startsWith("5.") ? "utf8mb4_bin" : "utf8mb4_0900_bin";
+}
+
+export function checkTransactional({ name, isTransactional }: TargetTable): void {
+  if (isTransactional) return;
+  const table = tableText(name);
+  throw new Error(`exactly.once needs transactions, which ${table} lacks; run ALTER TABLE ${table} ENGINE = InnoDB`);
+}
+
+/** Runs DDL. Another task may be doing the same, so only the outcome counts. */
+async function define(
+  database: Database,
+  name: TableName,
+  sql: string,
+  isDone: (table: TargetTable) => boolean,
+): Promise<TargetTable> {
+  let cause: unknown = "the user cannot see the result";
+  try {
+    await database.query(sql);
+  } catch (error) {
+    if (database.isTransient(error)) throw error;
+    cause = error;
+  }
+  const table = await describeTable(database, name);
+  if (table !== null && isDone(table)) return table;
+  const verb = sql.startsWith("CREATE") ? "create" : "add a column to";
+  throw new Error(`cannot ${verb} the table ${tableText(name)}: ${fullMessage(cause)}`, { cause });
+}
+
+/** Looks first, because even CREATE TABLE IF NOT EXISTS needs the privilege to create tables. */
+export async function ensureTable(
+  database: Database,
+  name: TableName,
+  createSql: () => Promise<string>,
+): Promise<TargetTable> {
+  return (await describeTable(database, name)) ?? (await define(database, name, await createSql(), () => true));
+}
+
+function lowerCase({ catalog, schema, table }: TableName): TableName {
+  return { catalog, schema: schema?.toLowerCase() ?? null, table: table.toLowerCase() };
+}
+
+/** Returns null if the table does not exist yet and the changes only delete rows. */
+export async function setUpTable(
+  database: Database,
+  settings: SinkSettings,
+  changes: readonly RowChange[],
+): Promise<RowEncoder | null> {
+  const { dialect } = database;
+  const given = parseTable(changes[0]!.table);
+  const name = settings.foldsNames && dialect === "postgresql" ? lowerCase(given) : given;
+  const writes = changes.filter(({ operation }) => operation !== "delete" && operation !== "truncate");
+  const definitionOf = async (of: TableName, isMissing: (field: string) => boolean): Promise<TableDefinition> => {
+    const collation = dialect === "mysql" ? await exactCollation(database) : "";
+    return new TableDefinition({ dialect, settings, exactCollation: collation }, of, writes, isMissing);
+  };
+  let table = await describeTable(database, given);
+  if (table === null && name !== given) table = await describeTable(database, name);
+  if (table === null) {
+    if (!settings.creates) throw missingTable(name);
+    if (writes.length === 0) return null;
+    table = await define(database, name, (await definitionOf(name, () => true)).create(), () => true);
+  }
+  if (settings.isExactlyOnce) checkTransactional(table);
+  const encoderOf = (of: TargetTable): RowEncoder => new RowEncoder(of, dialect, settings);
+  const before = encoderOf(table);
+  const missing = missingFields(before, changes);
+  if (missing.length === 0) return before;
+  // A new key column would be null in the existing rows, so none of them would ever match.
+  const keys = missing.filter((field) => changes.some((change) => change.keys.includes(field)));
+  const needsKey = keys.length > 0 && (settings.mode !== "insert" || settings.deletes);
+  if (!settings.evolves || needsKey) throw missingColumns(table, needsKey ? keys : missing, needsKey);
+  const definition = await definitionOf(table.name, (field) => before.columnOf(field) === undefined);
+  for (const column of definition.columns) {
+    const isAdded = (now: TargetTable): boolean => encoderOf(now).columnOf(column) !== undefined;
+    table = await define(database, table.name, definition.add(column), isAdded);
+  }
+  return encoderOf(table);
+}
+
+export function missingFields(encoder: RowEncoder, changes: readonly RowChange[]): string[] {
+  const missing = new Set<string>();
+  for (const { fields } of changes) {
+    for (const field of fields.keys()) if (encoder.columnOf(field) === undefined) missing.add(field);
+  }
+  return [...missing];
+}
+
+function missingTable(name: TableName): Error {
+  const dots = name.schema === null ? "" : ` (the part before the last dot, ${name.schema}, is its schema)`;
+  return new Error(
+    `the table ${tableText(name)} does not exist or is not visible to this user${dots}; ` +
+      "create it, set auto.create=true, or change table.name.format",
+  );
+}
+
+function missingColumns({ name, columns }: TargetTable, fields: readonly string[], isKey: boolean): Error {
+  const list = (names: readonly string[]): string => names.slice(0, 30).map(quoted).join(", ");
+  let advice = "add it, set auto.evolve=true, or leave the field out with fields.whitelist";
+  if (isKey) advice = "check pk.fields, since a column of the key cannot be added";
+  else if (fields.includes("op") && fields.includes("after")) advice = "set unwrap.change.events=true";
+  const known = list(columns.map((column) => column.name));
+  return new Error(`the table ${tableText(name)} has no column ${list(fields)}; it has ${known}; ${advice}`);
+}
