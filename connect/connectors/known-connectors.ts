@@ -11,6 +11,7 @@ import { httpSink } from "./http-sink.ts";
 import { httpSource } from "./http-source.ts";
 import { jdbcSink } from "./jdbc/jdbc-sink.ts";
 import { jdbcSource } from "./jdbc/jdbc-source.ts";
+import { debeziumSinkDefaults } from "./jdbc/sink/sink-options.ts";
 import { postgresChanges } from "./postgres-changes/postgres-changes.ts";
 import { s3Source } from "./storage/s3-source.ts";
 import { hdfsSink, s3Sink } from "./storage/storage-sinks.ts";
@@ -48,6 +49,7 @@ const listed: readonly Listed[] = [
       "io.aiven.connect.jdbc.JdbcSinkConnector",
       "io.debezium.connector.jdbc.JdbcSinkConnector",
     ],
+    classDefaults: { "io.debezium.connector.jdbc.JdbcSinkConnector": debeziumSinkDefaults },
   },
   { connector: postgresChanges, classes: ["io.debezium.connector.postgresql.PostgresConnector"] },
   {

@@ -1,4 +1,6 @@
 // adapter: the JDBC sink, which inserts, updates and deletes rows. Its parts are in sink/.
+import { existsSync } from "node:fs";
+import { dirname } from "node:path";
 import { type Problems, type Sink, sink } from "../../connector.ts";
 import { jsonFormText } from "../../data/json-form.ts";
 import { ConfigError, DataError, fullMessage } from "../../errors.ts";
@@ -47,8 +49,9 @@ export const jdbcSink: Sink = sink({
   async check({ options }): Promise<Problems> {
     try {
       sinkSettings(options);
-      // Opening a SQLite database would create its file, which validation must not do.
-      if (parseJdbcUrl(options["connection.url"]).dialect === "sqlite") return {};
+      const address = parseJdbcUrl(options["connection.url"]);
+      // Opening a new SQLite database would create its file, which validation must not do.
+      if (address.dialect === "sqlite" && !existsSync(address.file) && existsSync(dirname(address.file))) return {};
       await (await connect(options, {}))[Symbol.asyncDispose]();
       return {};
     } catch (error) {

@@ -93,7 +93,8 @@ function postgresType(name: string, size: number | null, scale: number | null): 
   const [first, ...words] = name.split(" ");
   const digits = size ?? 6;
   if (first === "time" || first === "timestamp") return { kind: first, digits, isZoned: words[0] === "with" };
-  if (first === "interval") return { kind: first, digits, isZoned: false, lastField: words.at(-1) ?? "second" };
+  if (first === "interval")
+    return { kind: first, digits, isZoned: false, lastField: words.at(-1) ?? "second" };
   return first === "character" && size !== null ? { kind: "text", charactersMax: size } : { kind: "text" };
 }
 

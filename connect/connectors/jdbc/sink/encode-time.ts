@@ -51,7 +51,8 @@ export function encodeTemporal(given: Data, type: TemporalColumnType, encoding: 
   const isDate = type.kind === "date";
   let stored = nanos;
   if (type.isZoned && !isInstant) stored = toInstant(nanos, zone);
-  else if (!type.isZoned && isInstant && !(isDate && nanos % dayNanos === 0n)) stored = toWallClock(nanos, zone);
+  else if (!type.isZoned && isInstant && !(isDate && nanos % dayNanos === 0n))
+    stored = toWallClock(nanos, zone);
   const text = formatTimestamp(stored, "sql", type.isZoned && dialect === "postgresql");
   if (dialect === "mysql" && (stored < yearOne || stored >= yearTenThousand)) {
     throw new DataError(`${text} is outside the years 1 to 9999`);
@@ -91,7 +92,8 @@ function countOf(value: unknown, expected: string): bigint {
 }
 
 function momentOf({ value, schema }: Data, type: TemporalColumnType, { unit }: Encoding): Moment {
-  if (typeof value === "string") return { nanos: parseTimestamp(value), isInstant: offsetAfterTime.test(value) };
+  if (typeof value === "string")
+    return { nanos: parseTimestamp(value), isInstant: offsetAfterTime.test(value) };
   const kind = temporalType(schema)?.kind;
   if (kind === "time" || kind === "duration") throw new DataError(`expected a ${type.kind}, found a ${kind}`);
   const nanos = temporalNanos(value, schema);
@@ -145,14 +147,16 @@ function encodeTime(data: Data, type: TemporalColumnType, { dialect, zone, unit 
 }
 
 const intervalFields = ["year", "month", "day", "hour", "minute", "second"];
-const isoInterval = /^P(?:(-?\d+)Y)?(?:(-?\d+)M)?(?:(-?\d+)D)?(?:T(?:(-?\d+)H)?(?:(-?\d+)M)?(?:(-?[\d.]+)S)?)?$/;
+const isoInterval =
+  /^P(?:(-?\d+)Y)?(?:(-?\d+)M)?(?:(-?\d+)D)?(?:T(?:(-?\d+)H)?(?:(-?\d+)M)?(?:(-?[\d.]+)S)?)?$/;
 const sqlInterval =
   /^(?:([+-]?\d+) years? ?)?(?:([+-]?\d+) mons? ?)?(?:([+-]?\d+) days? ?)?(?:[+-]?(\d+):(\d\d):([\d.]+))?$/;
 
 function encodeInterval(data: Data, type: TemporalColumnType, { unit }: Encoding): string {
   const { value, schema } = data;
   if (typeof value === "number" || typeof value === "bigint") {
-    if (unit === null && temporalType(schema) === null) throw new DataError(`${value} has no unit; ${unitAdvice}`);
+    if (unit === null && temporalType(schema) === null)
+      throw new DataError(`${value} has no unit; ${unitAdvice}`);
   }
   const text = typeof value === "string" ? value : formatTime(elapsedOf(data, unit));
   const kept = intervalFields.indexOf(type.lastField ?? "second") + 1;

@@ -20,7 +20,9 @@ export function encodeValue(data: Data, type: ColumnType, encoding: Encoding): P
   const { dialect } = encoding;
   switch (type.kind) {
     case "boolean":
-      return typeof data.value === "string" ? textOf(data, encoding) : encodeInteger(data, integerType(1, true));
+      return typeof data.value === "string"
+        ? textOf(data, encoding)
+        : encodeInteger(data, integerType(1, true));
     case "integer":
       return encodeInteger(data, type);
     case "year":
@@ -47,7 +49,9 @@ export function encodeValue(data: Data, type: ColumnType, encoding: Encoding): P
     case "dynamic":
       return encodeDynamic(data, type, encoding);
     default:
-      return dialect === "sqlite" ? encodeSqliteTime(data, type, encoding) : encodeTemporal(data, type, encoding);
+      return dialect === "sqlite"
+        ? encodeSqliteTime(data, type, encoding)
+        : encodeTemporal(data, type, encoding);
   }
 }
 
@@ -69,7 +73,8 @@ function textOf(data: Data, encoding: Encoding): string {
     }
     return value;
   }
-  if (value instanceof Uint8Array) return schema?.name === debezium.bits.name ? digitsOf(data) : base64(value);
+  if (value instanceof Uint8Array)
+    return schema?.name === debezium.bits.name ? digitsOf(data) : base64(value);
   const text = temporalAsText(data, encoding) ?? decimalOf(value, schema)?.toString();
   if (text !== undefined) return text;
   if (Object.is(value, -0)) return "-0";
@@ -212,7 +217,9 @@ function encodeArray(data: Data, type: TypeOf<"array">, encoding: Encoding): str
     if (Array.isArray(item) && type.items.kind !== "json") return encodeArray(element, type, encoding);
     const encoded = encodeValue(element, type.items, encoding);
     if (encoded === null) return "NULL";
-    return inQuotes(encoded instanceof Uint8Array ? `\\x${Buffer.from(encoded).toString("hex")}` : `${encoded}`);
+    return inQuotes(
+      encoded instanceof Uint8Array ? `\\x${Buffer.from(encoded).toString("hex")}` : `${encoded}`,
+    );
   });
   return `{${items.join(type.delimiter)}}`;
 }
@@ -223,7 +230,8 @@ function checkArrayLiteral(literal: string, { items }: TypeOf<"array">, encoding
   const body = literal.slice(Math.max(0, literal.indexOf("{")));
   for (const [token, inside] of body.matchAll(/"([^"\\]*(?:\\.[^"\\]*)*)"?|[^{},"\s][^{},]*/gs)) {
     const value = inside?.replace(/\\(.)/gs, "$1") ?? token.trimEnd();
-    if (token.trimEnd().toUpperCase() !== "NULL") encodeValue({ value, schema: stringSchema }, items, encoding);
+    if (token.trimEnd().toUpperCase() !== "NULL")
+      encodeValue({ value, schema: stringSchema }, items, encoding);
   }
   return literal;
 }
@@ -239,7 +247,9 @@ function encodeDynamic(data: Data, { affinity }: DynamicType, encoding: Encoding
     return affinity !== "none" && numericText.test(value) ? encodeSqliteNumber(data) : textOf(data, encoding);
   }
   const isTime = value instanceof Date || temporalType(schema) !== null;
-  const isNumber = isTime ? affinity === "integer" : typeof value !== "object" || decimalOf(value, schema) !== null;
+  const isNumber = isTime
+    ? affinity === "integer"
+    : typeof value !== "object" || decimalOf(value, schema) !== null;
   return isNumber ? encodeSqliteNumber(data) : textOf(data, encoding);
 }
 

@@ -38,7 +38,9 @@ export function changeOf(record: SinkRecord, settings: SinkSettings): RowChange 
   // A tombstone follows a delete event, which has named the table.
   if (settings.deletes && !needsSource) return deleteOf(record, table, settings);
   if (settings.unwraps) return skippedDelete(settings);
-  throw new DataError("the value is null; set delete.enabled=true, or drop tombstones with a Filter transform");
+  throw new DataError(
+    "the value is null; set delete.enabled=true, or drop tombstones with a Filter transform",
+  );
 }
 
 function isChangeEvent({ value, valueSchema }: SinkRecord): boolean {
@@ -138,11 +140,16 @@ function recordKeyOf({ key, keySchema }: SinkRecord, keyFields: readonly string[
   throw new ConfigError(`the key is ${kindOf(key)}, so pk.fields must name exactly one column`, "pk.fields");
 }
 
-function pickKey(part: string, fields: Map<string, Data>, { keyFields, mode }: SinkSettings): Map<string, Data> {
+function pickKey(
+  part: string,
+  fields: Map<string, Data>,
+  { keyFields, mode }: SinkSettings,
+): Map<string, Data> {
   const key = new Map<string, Data>();
   for (const name of keyFields.length > 0 ? keyFields : fields.keys()) {
     const data = fields.get(name);
-    if (data === undefined) throw new DataError(`the field ${quoted(name)} of pk.fields is not in the ${part}`);
+    if (data === undefined)
+      throw new DataError(`the field ${quoted(name)} of pk.fields is not in the ${part}`);
     // A null matches no row, so each upsert would add another.
     if (data.value === null && (mode !== "insert" || part === "key")) {
       throw new DataError(`the key field ${quoted(name)} is null`);

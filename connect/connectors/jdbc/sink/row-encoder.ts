@@ -36,7 +36,8 @@ export class RowEncoder {
     this.#dialect = dialect;
     this.#settings = settings;
     this.#isPlaceholder = placeholderTest(settings.placeholder);
-    const folded = dialect === "postgresql" ? [] : table.columns.map((it) => [it.name.toLowerCase(), it] as const);
+    const folded =
+      dialect === "postgresql" ? [] : table.columns.map((it) => [it.name.toLowerCase(), it] as const);
     this.#columns = new Map([...folded, ...table.columns.map((it) => [it.name, it] as const)]);
   }
 
@@ -89,7 +90,12 @@ export class RowEncoder {
     const { zone, unitOf } = this.#settings;
     try {
       // MySQL can store the current time in place of null.
-      if (data.value === null && !column.isNullable && dialect === "mysql" && column.type.kind === "timestamp") {
+      if (
+        data.value === null &&
+        !column.isNullable &&
+        dialect === "mysql" &&
+        column.type.kind === "timestamp"
+      ) {
         throw new DataError("it cannot be null");
       }
       return encodeValue(data, column.type, { dialect, zone, unit: unitOf(field) });

@@ -21,7 +21,12 @@ export interface RowFault {
   readonly column?: TargetColumn | undefined;
 }
 
-export function rowFaultOf(error: unknown, dialect: Dialect, row: Row, statement: Statement): RowFault | null {
+export function rowFaultOf(
+  error: unknown,
+  dialect: Dialect,
+  row: Row,
+  statement: Statement,
+): RowFault | null {
   if (!(error instanceof Error)) return null;
   if (dialect === "postgresql") return postgresFault(error, row, statement);
   return dialect === "mysql" ? mysqlFault(error, row) : sqliteFault(error, row);
@@ -29,7 +34,9 @@ export function rowFaultOf(error: unknown, dialect: Dialect, row: Row, statement
 
 /** False if only values that the database generated collide, as when a sequence lags behind its table. */
 function suppliesAny({ cells }: Row, names: readonly (string | null)[]): boolean {
-  return names.includes(null) || [...cells].some(([{ name }, value]) => value !== null && names.includes(name));
+  return (
+    names.includes(null) || [...cells].some(([{ name }, value]) => value !== null && names.includes(name))
+  );
 }
 
 const columnNamed = ({ table }: Row, name: string | undefined): TargetColumn | undefined =>
@@ -77,11 +84,14 @@ function mysqlFault({ errno = 0, message }: DriverError, row: Row): RowFault | n
   return column !== undefined && (errno === 1364 || row.cells.has(column)) ? { column } : null;
 }
 
-/** https://www.sqlite.org/rescode.html */
+/** Too big, CHECK and FOREIGN KEY, in https://www.sqlite.org/rescode.html. */
+const sqliteRowErrors = [18, 275, 787];
+/** NOT NULL, PRIMARY KEY, UNIQUE, and the type of a STRICT table. The message names table and column. */
+const sqliteColumnErrors = [1299, 1555, 2067, 3091];
+
 function sqliteFault({ errcode = 0, message }: DriverError, row: Row): RowFault | null {
-  const [tooBig, check, foreignKey, notNull, primaryKey, unique, dataType] = [18, 275, 787, 1299, 1555, 2067, 3091];
-  if ([tooBig, check, foreignKey].includes(errcode)) return {};
-  if (![notNull, primaryKey, unique, dataType].includes(errcode)) return null;
+  if (sqliteRowErrors.includes(errcode)) return {};
+  if (!sqliteColumnErrors.includes(errcode)) return null;
   const isOwn = message.toLowerCase().includes(` ${row.table.name.table.toLowerCase()}.`);
   return isOwn || message.includes("index '") ? {} : null;
 }

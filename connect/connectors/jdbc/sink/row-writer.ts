@@ -2,7 +2,7 @@
 import { quoted } from "../../../data/quoted.ts";
 import { DataError, fullMessage, isPassing } from "../../../errors.ts";
 import type { Database } from "../database.ts";
-import { tableText } from "../sql.ts";
+import { mysqlLiteral, tableText } from "../sql.ts";
 import { columnText, type Row, RowEncoder } from "./row-encoder.ts";
 import { rowFaultOf } from "./row-faults.ts";
 import type { SinkSettings } from "./sink-options.ts";
@@ -52,7 +52,10 @@ export class RowWriter {
   /** Throws DataError only if a statement with a single row fails through that row's fault. */
   async write(rows: readonly Row[]): Promise<void> {
     const { dialect } = this.database;
-    const limits = { rows: this.#settings.batchSize, bytes: Math.min(statementBytesMax, this.#packetMax / 2) };
+    const limits = {
+      rows: this.#settings.batchSize,
+      bytes: Math.min(statementBytesMax, this.#packetMax / 2),
+    };
     for (const group of groupRows(rows, dialect, limits)) {
       const first = group[0]!;
       const { operation } = first.change;
@@ -111,11 +114,7 @@ export class RowWriter {
   /** MySQL closes the connection on a larger statement, which would look like a transient error. */
   #checkSize({ change }: Row, { sql, values }: Statement): void {
     if (this.#packetMax === Number.POSITIVE_INFINITY) return;
-    let size = sql.length;
-    for (const value of values) {
-      if (typeof value === "string") size += Buffer.byteLength(value) + (value.match(/['\\]/g)?.length ?? 0);
-      else if (value instanceof Uint8Array) size += value.length * 2;
-    }
+    const size = values.reduce((sum: number, value) => sum + Buffer.byteLength(mysqlLiteral(value)), sql.length);
     if (size < this.#packetMax) return;
     const limit = `raise the server's max_allowed_packet, which is ${this.#packetMax}`;
     throw new Error(`the record ${change.record.id} needs a statement of ${size} bytes; ${limit}`);

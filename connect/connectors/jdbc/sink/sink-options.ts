@@ -29,7 +29,10 @@ export const sinkOptions = {
     high,
   ),
   "pk.mode": oneOf("Where the primary key comes from.", keyModes, "none", high),
-  "pk.fields": list("The key's fields; by default all of them. For a primitive key, the name of its column.", []),
+  "pk.fields": list(
+    "The key's fields; by default all of them. For a primitive key, the name of its column.",
+    [],
+  ),
   "delete.enabled": flag("Delete the row when a record's value is null. Needs pk.mode=record_key.", false),
   "update.missing.row": oneOf(
     "With insert.mode=update, whether a record that matches no row is a bad record or is skipped.",
@@ -40,14 +43,23 @@ export const sinkOptions = {
     "The table's name, in which ${topic} stands for the topic. A dot separates schema and table.",
     "${topic}",
   ),
-  "table.name.normalize": flag("Replace everything but letters and digits in the table's name with _.", false),
+  "table.name.normalize": flag(
+    "Replace everything but letters and digits in the table's name with _.",
+    false,
+  ),
   "topics.to.tables.mapping": list("Pairs of topic:table, which take precedence over table.name.format.", []),
   "auto.create": flag("Create a missing table.", false),
   "auto.evolve": flag("Add a column for each new field.", false),
   "fields.whitelist": list("Write only these fields of the value, besides the key's.", []),
-  "string.output.value.column.name": text("The column for a value that has no fields, such as a string.", null),
+  "string.output.value.column.name": text(
+    "The column for a value that has no fields, such as a string.",
+    null,
+  ),
   "batch.size": integer("Maximum number of rows per statement.", 3_000, { min: 1 }),
-  "exactly.once": flag("Store offsets in the table ottla_offsets, in the same transaction as the rows.", false),
+  "exactly.once": flag(
+    "Store offsets in the table ottla_offsets, in the same transaction as the rows.",
+    false,
+  ),
   "db.timezone": timeZone("The time zone of timestamp columns that have none. The default is UTC."),
   "timestamp.fields.list": list("Fields whose plain numbers are times in timestamp.precision.mode.", []),
   "timestamp.precision.mode": oneOf(
@@ -82,9 +94,22 @@ export const sinkOptions = {
     dotsKept,
     low,
   ),
-  "schema.evolution": oneOf("With basic, Debezium's way to set auto.create and auto.evolve.", ["none", "basic"], "none", low),
-  "field.include.list": list("Write only these fields of the value, each given as field or topic:field.", [], low),
-  "field.exclude.list": list("Leave out these fields of the value, each given as field or topic:field.", [], low),
+  "schema.evolution": oneOf(
+    "With basic, Debezium's way to set auto.create and auto.evolve.",
+    ["none", "basic"],
+    "none",
+    low,
+  ),
+  "field.include.list": list(
+    "Write only these fields of the value, each given as field or topic:field.",
+    [],
+    low,
+  ),
+  "field.exclude.list": list(
+    "Leave out these fields of the value, each given as field or topic:field.",
+    [],
+    low,
+  ),
   "use.time.zone": timeZone("Debezium's name for db.timezone."),
   "database.time_zone": timeZone("Debezium's former name for db.timezone."),
   "quote.identifiers": flag("With false, Debezium's way to set quote.sql.identifiers=never.", true, low),
@@ -98,7 +123,11 @@ export const sinkOptions = {
   "connection.provider": ignored(oneConnection),
   "connection.pool.*": ignored(oneConnection),
   "table.types": ignored("Tables, partitioned tables and updatable views can all be written to."),
-  "use.reduction.buffer": ignored("The result is always that of applying the records in order.", "true", "false"),
+  "use.reduction.buffer": ignored(
+    "The result is always that of applying the records in order.",
+    "true",
+    "false",
+  ),
   "date.timezone": ignored("Dates are never shifted between time zones.", "UTC"),
   "date.calendar.system": ignored("Dates use the proleptic Gregorian calendar.", "PROLEPTIC_GREGORIAN"),
   "replace.null.with.default": ignored("The converter's option of the same name decides this."),
@@ -186,7 +215,15 @@ export function sinkSettings(options: Options): SinkSettings {
   return settings;
 }
 
-function checkSettings({ mode, keyMode, keyFields, deletes, truncates, unwraps, tableOf }: SinkSettings): void {
+function checkSettings({
+  mode,
+  keyMode,
+  keyFields,
+  deletes,
+  truncates,
+  unwraps,
+  tableOf,
+}: SinkSettings): void {
   if (mode !== "insert" && keyMode === "none") {
     const advice = "set pk.mode to record_key or record_value";
     throw new ConfigError(`insert.mode=${mode} needs a primary key; ${advice}`, "pk.mode");
@@ -229,19 +266,23 @@ function fieldFilter(options: Options): (topic: string, field: string) => boolea
   const included = options["field.include.list"];
   const excluded = options["field.exclude.list"];
   if (included.length > 0 && excluded.length > 0) {
-    throw new ConfigError("set either field.include.list or field.exclude.list, not both", "field.exclude.list");
+    throw new ConfigError(
+      "set either field.include.list or field.exclude.list, not both",
+      "field.exclude.list",
+    );
   }
   const pattern = excluded.find((entry) => /[*\\[(|]/.test(entry));
   if (pattern !== undefined) {
-    throw new ConfigError(`field.exclude.list takes names, not patterns such as ${pattern}`, "field.exclude.list");
+    throw new ConfigError(
+      `field.exclude.list takes names, not patterns such as ${pattern}`,
+      "field.exclude.list",
+    );
   }
   const lists = (entries: readonly string[], topic: string, field: string): boolean =>
     entries.length > 0 && (entries.includes(field) || entries.includes(`${topic}:${field}`));
-  // As in Debezium, a topic that no entry applies to keeps all of its fields.
-  const restricts = (topic: string): boolean =>
-    included.some((entry) => !entry.includes(":") || entry.startsWith(`${topic}:`));
+  
   return (topic, field) =>
     (whitelist.size === 0 || whitelist.has(field)) &&
     !lists(excluded, topic, field) &&
-    (!restricts(topic) || lists(included, topic, field));
+    (included.length === 0 || lists(included, topic, field));
 }

@@ -110,7 +110,8 @@ export class JdbcSinkWriter implements SinkWriter {
     if (known !== undefined && performance.now() < known.expiresMs) {
       try {
         const { encoder } = known;
-        if (missingFields(encoder, changes).length === 0) return changes.map((change) => encoder.encode(change));
+        if (missingFields(encoder, changes).length === 0)
+          return changes.map((change) => encoder.encode(change));
       } catch (error) {
         if (!(error instanceof DataError)) throw error;
       }

@@ -1,4 +1,5 @@
 // core: turns rows into statements whose effect is that of writing the rows one by one, in order.
+import { base64 } from "../../../data/schema.ts";
 import type { Dialect } from "../jdbc-url.ts";
 import { quoteName, quoteTable } from "../sql.ts";
 import { isMoneyText } from "./encode-number.ts";
@@ -30,7 +31,9 @@ function isOwnKey({ columns, isPlain }: UniqueKey, { keys }: Row): boolean {
 /** The unique keys other than the record's on which the row could collide. */
 function rivalKeys(row: Row): UniqueKey[] {
   const isFresh = (name: string | null): boolean =>
-    row.table.columns.some((column) => column.name === name && column.isAutoIncrement && !row.cells.has(column));
+    row.table.columns.some(
+      (column) => column.name === name && column.isAutoIncrement && !row.cells.has(column),
+    );
   return row.table.uniqueKeys.filter((key) => !isOwnKey(key, row) && !key.columns.some(isFresh));
 }
 
@@ -61,8 +64,8 @@ function sizeOf({ cells }: Row): number {
 }
 
 function keyText({ keys, cells }: Row): string {
-  const parts = keys.map((column) => cells.get(column));
-  return parts.length === 1 ? String(parts[0]) : JSON.stringify(parts.map(String));
+  const textOf = (value: unknown): string => (value instanceof Uint8Array ? base64(value) : String(value));
+  return keys.map((column) => textOf(cells.get(column))).join("\0");
 }
 
 interface Group {
@@ -71,7 +74,8 @@ interface Group {
   bytes: number;
 }
 
-const namesOf = (columns: Iterable<TargetColumn>): string => Array.from(columns, ({ name }) => name).join("\0");
+const namesOf = (columns: Iterable<TargetColumn>): string =>
+  Array.from(columns, ({ name }) => name).join("\0");
 
 /** Rows of the same shape can share a statement. */
 function shapeOf(row: Row, dialect: Dialect): string {
@@ -99,14 +103,17 @@ export function groupRows(rows: readonly Row[], dialect: Dialect, limits: Statem
     if (row.table !== previous?.table || row.keys.some((key, at) => key !== previous?.keys[at])) open.clear();
     previous = row;
     // Even a binary collation may ignore trailing spaces.
-    const key = isIndependent(row) ? row.keys.map((it) => String(row.cells.get(it)).trimEnd()).join("\0") : null;
+    const key = isIndependent(row)
+      ? row.keys.map((it) => String(row.cells.get(it)).trimEnd()).join("\0")
+      : null;
     const earliest = key === null ? groups.length - 1 : Math.max(barrier, lastOfKey.get(key) ?? 0);
     const shape = shapeOf(row, dialect);
     const bytes = sizeOf(row);
     const width = operation === "insert" ? row.table.columns.length : row.cells.size;
     const rowsMax = Math.min(limits.rows, operation === "delete" ? deletesMax : parametersMax / (width + 1));
     let group = open.get(shape);
-    const isFull = group !== undefined && (group.rows.length >= rowsMax || group.bytes + bytes > limits.bytes);
+    const isFull =
+      group !== undefined && (group.rows.length >= rowsMax || group.bytes + bytes > limits.bytes);
     if (group === undefined || group.index < earliest || isFull) {
       group = { index: groups.length, rows: [], bytes: 0 };
       groups.push(group);
@@ -205,7 +212,9 @@ export function upsertStatement(rows: readonly Row[], dialect: Dialect): Stateme
 
 export function updateStatement(row: Row, dialect: Dialect): Statement {
   const builder = new StatementBuilder(dialect);
-  const first = builder.name(row.table.columns.find((it) => !it.isGenerated && !it.isAutoIncrement) ?? row.keys[0]!);
+  const first = builder.name(
+    row.table.columns.find((it) => !it.isGenerated && !it.isAutoIncrement) ?? row.keys[0]!,
+  );
   // Even with nothing to change, the statement reports whether the row exists.
   const changes = builder.equations(row, changedColumns(row), ", ") || `${first} = ${first}`;
   const condition = builder.equations(row, row.keys, " AND ");

@@ -2,7 +2,14 @@
 // or else from all of its values in the batch.
 import { debezium, decimalOf, temporalType } from "../../../data/logical-types.ts";
 import { quoted } from "../../../data/quoted.ts";
-import { type Data, Decimal, decimalName, type Schema, timeName, timestampName } from "../../../data/schema.ts";
+import {
+  type Data,
+  Decimal,
+  decimalName,
+  type Schema,
+  timeName,
+  timestampName,
+} from "../../../data/schema.ts";
 import type { TableName } from "../database.ts";
 import type { Dialect } from "../jdbc-url.ts";
 import { quoteName, quoteTable } from "../sql.ts";
@@ -74,10 +81,13 @@ const widenings: readonly (readonly Kind[])[] = [
   ["date", "milliTimestamp", "timestamp", "zonedTimestamp"],
 ];
 
+const isUntyped = ({ value, schema }: Data): boolean => value === null && schema === null;
+
 function commonKind(values: readonly Data[]): Kind {
   const kinds = new Set<Kind>();
   for (const { value, schema } of values) {
-    if (schema !== null || value !== null) kinds.add(schema === null ? kindOfValue(value) : kindOfSchema(schema));
+    if (schema !== null || value !== null)
+      kinds.add(schema === null ? kindOfValue(value) : kindOfSchema(schema));
   }
   if (kinds.size <= 1) return [...kinds][0] ?? "string";
   const chain = widenings.find((wider) => [...kinds].every((kind) => wider.includes(kind)));
@@ -88,7 +98,9 @@ function commonKind(values: readonly Data[]): Kind {
 
 /** MySQL has 65 digits, of which at most 30 can follow the point. Anything larger is stored as text. */
 function mysqlDecimal(values: readonly Data[]): string {
-  let [whole, scale, isOpen] = [0, 0, false];
+  let whole = 0;
+  let scale = 0;
+  let isOpen = false;
   for (const { value, schema } of values) {
     const declared = schema?.name === decimalName ? Number(schema.parameters?.scale ?? 0) : null;
     const precision = Number(schema?.parameters?.["connect.decimal.precision"] ?? 0);
@@ -133,11 +145,11 @@ export class TableDefinition {
       return spellings.get(field.toLowerCase())!;
     };
     for (const { fields, keys } of changes) {
-      for (const [field, data] of fields) {
+      const canWait = context.settings.evolves && ![...fields.values()].every(isUntyped);
+ for (const [field, data] of fields) {
         if (!isMissing(field)) continue;
         // A null without a schema says nothing about the type, so its column can wait for a value.
-        const isUntyped = data.value === null && data.schema === null;
-        if (isUntyped && context.settings.evolves && !keys.includes(field) && fields.size > 1) continue;
+        if (isUntyped(data) && canWait && !keys.includes(field)) continue;
         const name = nameOf(field);
         if (!this.#columns.has(name)) this.#columns.set(name, []);
         this.#columns.get(name)!.push(context.settings.unitOf(field) === null ? data : this.#asTime(field));
@@ -200,8 +212,11 @@ function portableType(dialect: Dialect, values: readonly Data[]): string {
 
 /** PostgreSQL would shorten a long name without an error, so that two names could become one. */
 function checkName(dialect: Dialect, what: "table" | "column", name: string): void {
-  const isTooLong = dialect === "postgresql" ? Buffer.byteLength(name) > 63 : dialect === "mysql" && name.length > 64;
+  const isTooLong =
+    dialect === "postgresql" ? Buffer.byteLength(name) > 63 : dialect === "mysql" && name.length > 64;
   if (!isTooLong && name !== "" && !name.includes("\0")) return;
   const advice = what === "table" ? "change table.name.format" : "rename the field with ReplaceField";
-  throw new Error(`cannot create the ${what} ${quoted(name)}: the name is ${isTooLong ? "too long" : "invalid"}; ${advice}`);
+  throw new Error(
+    `cannot create the ${what} ${quoted(name)}: the name is ${isTooLong ? "too long" : "invalid"}; ${advice}`,
+  );
 }

@@ -22,7 +22,9 @@ export async function exactCollation(database: Database): Promise<string> {
 export function checkTransactional({ name, isTransactional }: TargetTable): void {
   if (isTransactional) return;
   const table = tableText(name);
-  throw new Error(`exactly.once needs transactions, which ${table} lacks; run ALTER TABLE ${table} ENGINE = InnoDB`);
+  throw new Error(
+    `exactly.once needs transactions, which ${table} lacks; run ALTER TABLE ${table} ENGINE = InnoDB`,
+  );
 }
 
 /** Runs DDL. Another task may be doing the same, so only the outcome counts. */
@@ -51,7 +53,9 @@ export async function ensureTable(
   name: TableName,
   createSql: () => Promise<string>,
 ): Promise<TargetTable> {
-  return (await describeTable(database, name)) ?? (await define(database, name, await createSql(), () => true));
+  return (
+    (await describeTable(database, name)) ?? (await define(database, name, await createSql(), () => true))
+  );
 }
 
 function lowerCase({ catalog, schema, table }: TableName): TableName {
@@ -68,7 +72,10 @@ export async function setUpTable(
   const given = parseTable(changes[0]!.table);
   const name = settings.foldsNames && dialect === "postgresql" ? lowerCase(given) : given;
   const writes = changes.filter(({ operation }) => operation !== "delete" && operation !== "truncate");
-  const definitionOf = async (of: TableName, isMissing: (field: string) => boolean): Promise<TableDefinition> => {
+  const definitionOf = async (
+    of: TableName,
+    isMissing: (field: string) => boolean,
+  ): Promise<TableDefinition> => {
     const collation = dialect === "mysql" ? await exactCollation(database) : "";
     return new TableDefinition({ dialect, settings, exactCollation: collation }, of, writes, isMissing);
   };
