@@ -23,12 +23,26 @@ export interface OpenSink extends Outcome, AsyncDisposable {
 export function recordsOf(given: readonly Partial<SinkRecord>[], first = 0): SinkRecord[] {
   return given.map((record, index) => {
     const origin = { topic: record.topic ?? "t", partition: record.partition ?? 0, offset: first + index };
-    const empty = { timestamp: null, key: null, keySchema: null, value: null, valueSchema: null, headers: [] };
-    return { ...empty, ...origin, id: `${origin.topic}-${origin.partition}-${origin.offset}`, origin, ...record };
+    const empty = {
+      timestamp: null,
+      key: null,
+      keySchema: null,
+      value: null,
+      valueSchema: null,
+      headers: [],
+    };
+    return {
+      ...empty,
+      ...origin,
+      id: `${origin.topic}-${origin.partition}-${origin.offset}`,
+      origin,
+      ...record,
+    };
   });
 }
 
-export const valuesOf = (...values: readonly unknown[]): Partial<SinkRecord>[] => values.map((value) => ({ value }));
+export const valuesOf = (...values: readonly unknown[]): Partial<SinkRecord>[] =>
+  values.map((value) => ({ value }));
 
 export class SinkFixture {
   readonly kind: DatabaseKind;
@@ -61,7 +75,12 @@ export class SinkFixture {
         await onReject?.();
       },
     } as never);
-    return { writer, rejected, warnings, [Symbol.asyncDispose]: async () => await writer[Symbol.asyncDispose]!() };
+    return {
+      writer,
+      rejected,
+      warnings,
+      [Symbol.asyncDispose]: async () => await writer[Symbol.asyncDispose]!(),
+    };
   }
 
   async write(options: Options, records: readonly Partial<SinkRecord>[]): Promise<Outcome> {

@@ -8,7 +8,12 @@ import { debezium } from "../../data/logical-types.ts";
 import { Decimal, decimalSchema, type Schema } from "../../data/schema.ts";
 import { debeziumSinkDefaults } from "./sink/sink-options.ts";
 
-const upsert = { "insert.mode": "upsert", "pk.mode": "record_key", "pk.fields": "id", "delete.enabled": true };
+const upsert = {
+  "insert.mode": "upsert",
+  "pk.mode": "record_key",
+  "pk.fields": "id",
+  "delete.enabled": true,
+};
 const creating = { "auto.create": true, "auto.evolve": true };
 const exactlyOnce = { "exactly.once": true };
 const placeholder = "__debezium_unavailable_value";
@@ -21,7 +26,8 @@ const struct = (fields: Record<string, Schema>): Schema => ({
 for (const kind of databaseKinds) {
   describe(kind.name, { ...skipWhen(kind.missing), timeout: 60_000 }, () => {
     const sink = new SinkFixture(kind);
-    for (const tests of [order, keys, badRecords, destination, tables, values, changeEvents, offsets]) tests(sink);
+    for (const tests of [order, keys, badRecords, destination, tables, values, changeEvents, offsets])
+      tests(sink);
     if (kind.dialect !== "sqlite") for (const tests of [serverFailures, serverValues]) tests(sink);
   });
 }
@@ -74,7 +80,10 @@ function order(sink: SinkFixture): void {
     const value = Object.fromEntries(names.map((name) => [name, 1]));
     const keys = Array.from({ length: 2_500 }, (_, a) => ({ key: { a, b: "x" } }));
     const options = { ...upsert, ...creating, "pk.fields": "" };
-    await sink.write(options, keys.map((record) => ({ ...record, value })));
+    await sink.write(
+      options,
+      keys.map((record) => ({ ...record, value })),
+    );
     expect(await sink.rows("SELECT count(*) FROM t")).toEqual(["2500"]);
     await sink.write(options, keys.slice(1));
     expect(await sink.rows("SELECT a FROM t")).toEqual(["0"]);
@@ -117,14 +126,21 @@ function keys(sink: SinkFixture): void {
 
   it("upserts into a table without a unique index, and warns", async () => {
     await sink.db.sql("CREATE TABLE t (id INT, n INT)");
-    const { warnings } = await sink.write(upsert, [1, 2].map((n) => ({ key: 1, value: { n } })));
+    const { warnings } = await sink.write(
+      upsert,
+      [1, 2].map((n) => ({ key: 1, value: { n } })),
+    );
     expect([warnings[0], await sink.rows()]).toEqual([containing('no unique index on "id"'), ["1|2"]]);
   });
 
   it("rejects an update that matches no row, unless told to skip it", async () => {
     await sink.db.sql("CREATE TABLE t (id INT PRIMARY KEY, n INT); INSERT INTO t VALUES (1, 1)");
     const update = { ...upsert, "insert.mode": "update" };
-    const records = [{ key: 1, value: { n: 1 } }, { key: 2, value: { n: 2 } }, { key: 1, value: {} }];
+    const records = [
+      { key: 1, value: { n: 1 } },
+      { key: 2, value: { n: 2 } },
+      { key: 1, value: {} },
+    ];
     expect((await sink.write(update, records)).rejected).toEqual({ 1: containing("t has no row") });
     expect((await sink.write({ ...update, "update.missing.row": "ignore" }, records)).rejected).toEqual({});
     expect(await sink.rows()).toEqual(["1|1"]);
@@ -157,12 +173,19 @@ function badRecords(sink: SinkFixture): void {
     );
     expect(await sink.rows("SELECT id FROM t ORDER BY 1")).toEqual(["1", "6"]);
     expect(Object.keys(rejected).join()).toBe("1,2,3,4,5,6,7");
-    expect(rejected).toMatchObject({ 1: containing("name"), 5: containing("name"), 7: containing("delete.enabled") });
+    expect(rejected).toMatchObject({
+      1: containing("name"),
+      5: containing("name"),
+      7: containing("delete.enabled"),
+    });
   });
 
   it("keeps a key's earlier record when its later one is rejected", async () => {
     await sink.db.sql("CREATE TABLE t (id INT PRIMARY KEY, n INT CHECK (n > 0))");
-    const { rejected } = await sink.write(upsert, [1, 0].map((n) => ({ key: 1, value: { n } })));
+    const { rejected } = await sink.write(
+      upsert,
+      [1, 0].map((n) => ({ key: 1, value: { n } })),
+    );
     expect([Object.keys(rejected), await sink.rows()]).toEqual([["1"], ["1|1"]]);
   });
 
@@ -236,7 +259,9 @@ function serverFailures(sink: SinkFixture): void {
   const isPostgres = sink.kind.dialect === "postgresql";
   const killWriters = async (): Promise<void> => {
     if (isPostgres) {
-      await sink.db.sql("SELECT pg_terminate_backend(pid, 9000) FROM pg_stat_activity WHERE usename = 'writer'");
+      await sink.db.sql(
+        "SELECT pg_terminate_backend(pid, 9000) FROM pg_stat_activity WHERE usename = 'writer'",
+      );
       return;
     }
     const query = `SELECT id FROM information_schema.processlist WHERE user = 'writer' AND db = DATABASE()`;
@@ -244,7 +269,9 @@ function serverFailures(sink: SinkFixture): void {
   };
 
   it("fails for a missing privilege, a missing partition and a read-only database", async () => {
-    await sink.db.sql(`CREATE TABLE t (n INT) PARTITION BY LIST (n) ${isPostgres ? "" : "(PARTITION p VALUES IN (9))"}`);
+    await sink.db.sql(
+      `CREATE TABLE t (n INT) PARTITION BY LIST (n) ${isPostgres ? "" : "(PARTITION p VALUES IN (9))"}`,
+    );
     await expectFailure(sink, /denied/, sink.db.configFor("reader"));
     await expectFailure(sink, /no partition/);
     const readOnly = `ALTER DATABASE ${sink.db.name} SET default_transaction_read_only = on`;
@@ -260,7 +287,9 @@ function serverFailures(sink: SinkFixture): void {
     await sink.db.sql(`CREATE TABLE t (id INT PRIMARY KEY, n INT); INSERT INTO t VALUES (1, 0);
       ${isPostgres ? `ALTER DATABASE ${sink.db.name} SET lock_timeout = 50` : "SET GLOBAL innodb_lock_wait_timeout = 1"}`);
     await using open = await sink.open(upsert);
-    await sink.db.sql(`${isPostgres ? "" : "SET GLOBAL innodb_lock_wait_timeout = 50;"} BEGIN; UPDATE t SET n = 5`);
+    await sink.db.sql(
+      `${isPostgres ? "" : "SET GLOBAL innodb_lock_wait_timeout = 50;"} BEGIN; UPDATE t SET n = 5`,
+    );
     const records = recordsOf([{ key: 1, value: { n: 1 } }]);
     await expect(open.writer.write(records)).rejects.toMatchObject({ name: "RetriableError" });
     await sink.db.sql("COMMIT");
@@ -300,14 +329,17 @@ function serverFailures(sink: SinkFixture): void {
     const many = recordsOf(Array.from({ length: 200 }, (_, n) => ({ value: { n } })));
     await expect(open.writer.write(many)).rejects.toThrow("is full");
     const doc = Buffer.alloc(Number(await sink.rows("SELECT @@max_allowed_packet")) / 2);
-    await expect(open.writer.write(recordsOf([{ topic: "big", value: { doc } }]))).rejects.toThrow("max_allowed_packet");
+    await expect(open.writer.write(recordsOf([{ topic: "big", value: { doc } }]))).rejects.toThrow(
+      "max_allowed_packet",
+    );
     expect(open.rejected).toEqual({});
   });
 }
 
 function tables(sink: SinkFixture): void {
   const { dialect } = sink.kind;
-  const text = (column: string): string => `CAST(${column} AS ${dialect === "mysql" ? "CHAR" : "TEXT"}) AS ${column}_`;
+  const text = (column: string): string =>
+    `CAST(${column} AS ${dialect === "mysql" ? "CHAR" : "TEXT"}) AS ${column}_`;
 
   it("derives a column's type from all values of the batch", async () => {
     const long = Decimal.parse("12345678901234567890.123456789");
@@ -315,8 +347,12 @@ function tables(sink: SinkFixture): void {
     await sink.write(creating, valuesOf(first, { id: 2, price: 10, mixed: "x", exact: long, later: null }));
     await sink.write(creating, valuesOf({ id: 3, later: 7 }));
     expect(await sink.rows("SELECT price, mixed FROM t WHERE id < 3 ORDER BY id")).toEqual(["9.5|1", "10|x"]);
-    expect(await sink.rows(`SELECT ${text("exact")} FROM t WHERE id = 2`)).toEqual([containing(String(long))]);
-    expect(await sink.db.sql("SELECT later FROM t WHERE id = 3")).toEqual([{ later: dialect === "postgresql" ? "7" : 7 }]);
+    expect(await sink.rows(`SELECT ${text("exact")} FROM t WHERE id = 2`)).toEqual([
+      containing(String(long)),
+    ]);
+    expect(await sink.db.sql("SELECT later FROM t WHERE id = 3")).toEqual([
+      { later: dialect === "postgresql" ? "7" : 7 },
+    ]);
   });
 
   it("derives a column's type from the schema, with its whole scale", async () => {
@@ -329,20 +365,30 @@ function tables(sink: SinkFixture): void {
 
   it("lets several tasks create a table and add a column at the same time", async () => {
     for (const value of [{ a: 1 }, { a: 1, b: 2 }]) {
-      const tasks = [0, 1, 2, 3].map((partition) => ({ topic: "t", partition: partition + ("b" in value ? 4 : 0) }));
-      await Promise.all(tasks.map((place) => sink.write({ ...creating, ...exactlyOnce }, [{ ...place, value }])));
+      const tasks = [0, 1, 2, 3].map((partition) => ({
+        topic: "t",
+        partition: partition + ("b" in value ? 4 : 0),
+      }));
+      await Promise.all(
+        tasks.map((place) => sink.write({ ...creating, ...exactlyOnce }, [{ ...place, value }])),
+      );
     }
     expect(await sink.rows("SELECT count(*) AS a, count(b) AS b FROM t")).toEqual(["8|4"]);
   });
 
   it("treats names as text", async () => {
-    const value = { "a$5": 1, "$1": 2, 'q"`\'': 3, "a.b": 4, "why?": 5, "back\\": 6, ["__proto__"]: 7 };
+    const value = { a$5: 1, $1: 2, "q\"`'": 3, "a.b": 4, "why?": 5, "back\\": 6, ["__proto__"]: 7 };
     const options = { ...upsert, ...creating, "table.name.format": '"my.${topic} $2?"' };
-    await sink.write(options, [1, 2].map((key) => ({ key, value })));
+    await sink.write(
+      options,
+      [1, 2].map((key) => ({ key, value })),
+    );
     await sink.write(options, [{ key: 2, value: null }]);
     const table = dialect === "mysql" ? "`my.t $2?`" : '"my.t $2?"';
     expect(await sink.rows(`SELECT count(*) FROM ${table}`)).toEqual(["1"]);
-    const found = await sink.write({ ...options, "auto.evolve": false, "insert.mode": "update" }, [{ key: 1, value }]);
+    const found = await sink.write({ ...options, "auto.evolve": false, "insert.mode": "update" }, [
+      { key: 1, value },
+    ]);
     expect(found.rejected).toEqual({});
   });
 
@@ -351,13 +397,24 @@ function tables(sink: SinkFixture): void {
     if (dialect === "postgresql") expect(await sink.rows()).toEqual(["1|2", "null|3"]);
     else expect([rejected, await sink.rows()]).toEqual([{ 0: containing('"n" and "N"') }, ["3"]]);
     if (dialect === "sqlite") return;
-    await expect(sink.write(creating, valuesOf({ ["x".repeat(65)]: 1 }))).rejects.toThrow("the name is too long");
+    await expect(sink.write(creating, valuesOf({ ["x".repeat(65)]: 1 }))).rejects.toThrow(
+      "the name is too long",
+    );
   });
 
   it("leaves generated columns to the database, and keeps the ids of records", async () => {
-    const id = { postgresql: "INT GENERATED ALWAYS AS IDENTITY", mysql: "INT AUTO_INCREMENT", sqlite: "INTEGER" };
-    await sink.db.sql(`CREATE TABLE t (id ${id[dialect]} PRIMARY KEY, n INT, twice INT GENERATED ALWAYS AS (n * 2) STORED)`);
-    await sink.write(upsert, [0, 9].map((key) => ({ key, value: { n: 2, twice: 4 } })));
+    const id = {
+      postgresql: "INT GENERATED ALWAYS AS IDENTITY",
+      mysql: "INT AUTO_INCREMENT",
+      sqlite: "INTEGER",
+    };
+    await sink.db.sql(
+      `CREATE TABLE t (id ${id[dialect]} PRIMARY KEY, n INT, twice INT GENERATED ALWAYS AS (n * 2) STORED)`,
+    );
+    await sink.write(
+      upsert,
+      [0, 9].map((key) => ({ key, value: { n: 2, twice: 4 } })),
+    );
     expect(await sink.rows()).toEqual(["0|2|4", "9|2|4"]);
   });
 }
@@ -370,11 +427,20 @@ function values(sink: SinkFixture): void {
     sqlite: "day DATE, at DATETIME, clock TIME, raw BLOB, doc JSON",
   }[dialect];
   const texts = (...columns: string[]): string =>
-    columns.map((column, at) => `CAST(${column} AS ${dialect === "mysql" ? "CHAR" : "TEXT"}) AS c${at}`).join(", ");
+    columns
+      .map((column, at) => `CAST(${column} AS ${dialect === "mysql" ? "CHAR" : "TEXT"}) AS c${at}`)
+      .join(", ");
 
   it("reads the plain JSON of a topic without schemas by the types of the columns", async () => {
     await sink.db.sql(`CREATE TABLE t (${types}, amount DECIMAL(10, 2))`);
-    const value = { day: 19_787, at: 1_709_640_000_123, clock: 45_000_001, raw: "AP8=", doc: '{"a": 1}', amount: 1.25 };
+    const value = {
+      day: 19_787,
+      at: 1_709_640_000_123,
+      clock: 45_000_001,
+      raw: "AP8=",
+      doc: '{"a": 1}',
+      amount: 1.25,
+    };
     expect((await sink.write({}, valuesOf(value))).rejected).toEqual({});
     const hex = dialect === "postgresql" ? "upper(encode(raw, 'hex'))" : "hex(raw)";
     expect(await sink.rows(`SELECT ${texts("day", "at", "clock", hex, "doc", "amount")} FROM t`)).toEqual([
@@ -408,7 +474,13 @@ const commonCases: readonly Case[] = [
 ];
 const postgresCases: readonly Case[] = [
   ["REAL", 0.1, "0.1", 0.123456789012, 16_777_217, 1e39, 1e-50],
-  ["TIMESTAMP(3)", "2024-01-01T01:00:00.12+01:00", "2024-01-01 00:00:00.12", "2024-01-01 00:00:00.0001", 1.7e15],
+  [
+    "TIMESTAMP(3)",
+    "2024-01-01T01:00:00.12+01:00",
+    "2024-01-01 00:00:00.12",
+    "2024-01-01 00:00:00.0001",
+    1.7e15,
+  ],
   ["TEXT", true, "true", "a\0b"],
   ["NAME", "a", "a", "x".repeat(64)],
   ["BOOLEAN", 1, "true", 2, "maybe"],
@@ -440,14 +512,18 @@ function serverValues(sink: SinkFixture): void {
 
   it("refuses by the column's name each value that the server would round, cut or replace", async () => {
     const cases = [...commonCases, ...(isPostgres ? postgresCases : mysqlCases)];
-    await sink.db.sql(isPostgres ? "CREATE DOMAIN cents AS NUMERIC(9,2) CHECK (VALUE > 0)" : "SET GLOBAL sql_mode = ''");
+    await sink.db.sql(
+      isPostgres ? "CREATE DOMAIN cents AS NUMERIC(9,2) CHECK (VALUE > 0)" : "SET GLOBAL sql_mode = ''",
+    );
     await sink.db.sql(`CREATE TABLE t (${cases.map(([type], at) => `c${at} ${type}`).join(", ")})`);
     const fitting = Object.fromEntries(cases.map(([, fits], at) => [`c${at}`, fits]));
     const changed = cases.flatMap(([, , , ...all], at) => all.map((value) => ({ [`c${at}`]: value })));
     const { rejected } = await sink.write({}, valuesOf(...changed, fitting));
     expect(rejected).toEqual({ ...changed.map((value) => containing(`the column "${Object.keys(value)}"`)) });
     const texts = cases.map((_, at) => `CAST(c${at} AS ${isPostgres ? "TEXT" : "CHAR"}) AS c${at}`);
-    expect(await sink.rows(`SELECT ${texts} FROM t`)).toEqual([cases.map(([, , stored]) => stored).join("|")]);
+    expect(await sink.rows(`SELECT ${texts} FROM t`)).toEqual([
+      cases.map(([, , stored]) => stored).join("|"),
+    ]);
   });
 
   it("deletes only the row of a key that a double cannot tell from its neighbor", async () => {
@@ -506,7 +582,10 @@ function changeEvents(sink: SinkFixture): void {
 
 function offsets(sink: SinkFixture): void {
   const numbers = (from: number, to: number) =>
-    recordsOf(Array.from({ length: to - from }, (_, at) => ({ value: { n: from + at } })), from);
+    recordsOf(
+      Array.from({ length: to - from }, (_, at) => ({ value: { n: from + at } })),
+      from,
+    );
 
   it("writes each record once although two tasks write the same partition", async () => {
     await sink.db.sql("CREATE TABLE t (n INT)");
@@ -517,7 +596,11 @@ function offsets(sink: SinkFixture): void {
     await owner.writer.write(numbers(0, 5));
     await zombie.writer.write(numbers(2, 3));
     expect(await zombie.writer.startOf!("t", 0)).toBe(5);
-    const writes = [zombie, owner].map(({ writer }) => () => writer.write(numbers(5, 7)));
+    const writes = [zombie, owner].map(
+      ({ writer }) =>
+        () =>
+          writer.write(numbers(5, 7)),
+    );
     // SQLite blocks the thread while it waits for a lock.
     if (sink.kind.dialect === "sqlite") for (const write of writes) await write();
     else await Promise.all(writes.map((write) => write()));
@@ -535,6 +618,7 @@ function offsets(sink: SinkFixture): void {
     await open.writer.write([...numbers(7, 8), ...recordsOf(valuesOf("bad"), 8)]);
     expect(await sink.rows("SELECT * FROM ottla_offsets")).toEqual(["sink|t|0|9"]);
     await expect(open.writer.write(numbers(0, 1))).rejects.toThrow("went back from offset 9 to 0");
-    if (sink.kind.dialect === "mysql") await expect(open.writer.startOf!("T", 0)).rejects.toThrow("cannot tell");
+    if (sink.kind.dialect === "mysql")
+      await expect(open.writer.startOf!("T", 0)).rejects.toThrow("cannot tell");
   });
 }

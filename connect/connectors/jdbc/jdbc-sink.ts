@@ -51,7 +51,8 @@ export const jdbcSink: Sink = sink({
       sinkSettings(options);
       const address = parseJdbcUrl(options["connection.url"]);
       // Opening a new SQLite database would create its file, which validation must not do.
-      if (address.dialect === "sqlite" && !existsSync(address.file) && existsSync(dirname(address.file))) return {};
+      if (address.dialect === "sqlite" && !existsSync(address.file) && existsSync(dirname(address.file)))
+        return {};
       await (await connect(options, {}))[Symbol.asyncDispose]();
       return {};
     } catch (error) {

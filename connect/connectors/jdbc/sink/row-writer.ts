@@ -114,7 +114,10 @@ export class RowWriter {
   /** MySQL closes the connection on a larger statement, which would look like a transient error. */
   #checkSize({ change }: Row, { sql, values }: Statement): void {
     if (this.#packetMax === Number.POSITIVE_INFINITY) return;
-    const size = values.reduce((sum: number, value) => sum + Buffer.byteLength(mysqlLiteral(value)), sql.length);
+    const size = values.reduce(
+      (sum: number, value) => sum + Buffer.byteLength(mysqlLiteral(value)),
+      sql.length,
+    );
     if (size < this.#packetMax) return;
     const limit = `raise the server's max_allowed_packet, which is ${this.#packetMax}`;
     throw new Error(`the record ${change.record.id} needs a statement of ${size} bytes; ${limit}`);

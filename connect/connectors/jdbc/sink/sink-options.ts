@@ -280,7 +280,7 @@ function fieldFilter(options: Options): (topic: string, field: string) => boolea
   }
   const lists = (entries: readonly string[], topic: string, field: string): boolean =>
     entries.length > 0 && (entries.includes(field) || entries.includes(`${topic}:${field}`));
-  
+
   return (topic, field) =>
     (whitelist.size === 0 || whitelist.has(field)) &&
     !lists(excluded, topic, field) &&

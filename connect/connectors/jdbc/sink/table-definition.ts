@@ -146,7 +146,7 @@ export class TableDefinition {
     };
     for (const { fields, keys } of changes) {
       const canWait = context.settings.evolves && ![...fields.values()].every(isUntyped);
- for (const [field, data] of fields) {
+      for (const [field, data] of fields) {
         if (!isMissing(field)) continue;
         // A null without a schema says nothing about the type, so its column can wait for a value.
         if (isUntyped(data) && canWait && !keys.includes(field)) continue;
