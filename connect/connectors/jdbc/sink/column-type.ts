@@ -158,7 +158,9 @@ function labelsOf(declared: string): string[] {
   );
 }
 
-/** Follows the order of the rules in https://www.sqlite.org/datatype3.html#determination_of_column_affinity. */
+/**
+ * Follows the order of the rules in https://www.sqlite.org/datatype3.html#determination_of_column_affinity.
+ */
 function sqliteType(declared: string): ColumnType {
   if (declared.includes("int")) return { kind: "dynamic", affinity: "integer" };
   if (/char|clob|text/.test(declared)) return { kind: "text" };

@@ -20,7 +20,7 @@ import {
 const statementBytesMax = 16 * 2 ** 20;
 
 /** Without strict mode MySQL adjusts values to fit, and replaces an id of 0. A lock wait becomes visible. */
-const mysqlSession = `SET SESSION lock_wait_timeout = LEAST(@@lock_wait_timeout, 50), SESSION sql_mode =
+const mysqlSession = `SET SESSION lock_wait_timeout = 50, SESSION sql_mode =
   'STRICT_ALL_TABLES,NO_AUTO_VALUE_ON_ZERO,NO_ENGINE_SUBSTITUTION,ERROR_FOR_DIVISION_BY_ZERO'`;
 
 /** The second timeout releases the locks of a task that is frozen or cut off. */

@@ -1,8 +1,8 @@
 // adapter: a running JDBC sink task. Each batch is one transaction.
 //
-// A record becomes a change (row-change.ts), whose fields are encoded for the table's columns (row-encoder.ts)
-// and written with few statements (statements.ts). If that fails, a second transaction looks for the rows at
-// fault (row-writer.ts, row-faults.ts).
+// A record becomes a change (row-change.ts), whose fields are encoded for the table's columns
+// (row-encoder.ts) and written with few statements (statements.ts). If that fails, a second transaction looks
+// for the rows at fault (row-writer.ts, row-faults.ts).
 import type { SinkContext, SinkWriter } from "../../../connector.ts";
 import { DataError, RetriableError } from "../../../errors.ts";
 import type { SinkRecord } from "../../../record.ts";
