@@ -63,20 +63,20 @@ export { ConnectWorker, type ConnectWorkerOptions } from "./worker.ts";
 
 export interface RunConnectorOptions {
   readonly bootstrap: string;
-  /** Its offsets are kept under this name. */
+  /** The connector's offsets are stored under this name. */
   readonly name: string;
-  /** The connector's options, and settings of Kafka Connect such as `topics` or `transforms`. */
+  /** The connector's options, and framework settings such as `topics` or `transforms`. */
   readonly config?: Readonly<Record<string, string | number | boolean>>;
   readonly initialState?: InitialState;
-  /** Aborting it ends the connector, as Ctrl-C does. */
+  /** Aborting it stops the connector, as Ctrl-C does. */
   readonly signal?: AbortSignal;
 }
 
 /**
  * Runs one connector in this program until Ctrl-C, SIGTERM or `signal`.
  *
- * @example await runConnector(events, { bootstrap: "127.0.0.1:9092", name: "events", config: { topic:
- * "events", url } });
+ * @example
+ * await runConnector(events, { bootstrap, name: "events", config: { topic: "events", url } });
  */
 export async function runConnector(connector: Connector, options: RunConnectorOptions): Promise<void> {
   const { bootstrap, name, config = {}, initialState = "RUNNING", signal } = options;

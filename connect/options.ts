@@ -1,8 +1,8 @@
-// core: the options of connectors and transforms. One table gives the types for the code, the reading of
-// Kafka's textual configurations, the answers of the REST API, and the documentation.
+// core: declares the options of connectors, transforms and the worker. One table provides the TypeScript
+// types, the parsing of Kafka's string configurations, the REST API's definitions and the documentation.
 import { ConfigError } from "./errors.ts";
 
-/** As Kafka Connect's REST API names them. */
+/** The type names of Kafka Connect's REST API. */
 export type ConfigType =
   | "BOOLEAN"
   | "CLASS"
@@ -21,12 +21,12 @@ export interface Option<T = unknown> {
   readonly help: string;
   readonly isRequired: boolean;
   readonly importance: Importance;
-  /** As a text; null: none. */
+  /** The default as a user would write it, or null if there is none. */
   readonly defaultText: string | null;
   readonly defaultValue: T | null;
-  /** All that it can be; empty: anything. */
+  /** The allowed values. Empty if the option is not an enumeration. */
   readonly choices: readonly string[];
-  /** Throws an error that says what it should be. */
+  /** Throws an error whose message completes "it should be ...". */
   readonly parse: (text: string) => T;
   /** Set for an option of Kafka's connector that is recognised but not implemented. */
   readonly unimplemented?: Unimplemented;
@@ -47,7 +47,7 @@ export interface Unimplemented {
 // biome-ignore lint/suspicious/noExplicitAny: each option has its own type.
 export type OptionTable = Readonly<Record<string, Option<any>>>;
 
-/** The values that a connector gets. */
+/** The parsed values of a table. */
 export type OptionsOf<T extends OptionTable> = {
   readonly [Name in keyof T]: T[Name] extends Option<infer Value> ? Value : never;
 };
@@ -64,7 +64,7 @@ interface Kind<T> {
   readonly choices?: readonly string[];
 }
 
-/** `fallback` undefined: the option is required; null: it may be missing. */
+/** Without `fallback` the option is required. With null it is optional and has no default. */
 function option<T>(
   { type, parse, write = String, choices = [] }: Kind<T>,
   help: string,
@@ -86,16 +86,16 @@ function option<T>(
 
 const asIs = (given: string): string => given;
 
-function filled(given: string): string {
-  if (given.trim() === "") throw new Error("a text that is not empty");
+function nonEmpty(given: string): string {
+  if (given.trim() === "") throw new Error("a non-empty string");
   return given;
 }
 
 /**
- * A text. Without `fallback` it must be given and not be empty; with null it may be missing.
+ * A string. Without `fallback` it is required and may not be empty. With null it is optional.
  *
  * @example
- * options: { url: text("Where the events are"), path: text("A part of it", "/") }
+ * options: { url: text("URL of the server."), path: text("Path of the events.", "/") }
  */
 export function text(help: string): Option<string>;
 export function text<D extends string | null>(
@@ -104,10 +104,10 @@ export function text<D extends string | null>(
   details?: OptionDetails,
 ): Option<string | (D & null)>;
 export function text(help: string, fallback?: string | null, details?: OptionDetails): Option<string> {
-  return option({ type: "STRING", parse: fallback === undefined ? filled : asIs }, help, fallback, details);
+  return option({ type: "STRING", parse: fallback === undefined ? nonEmpty : asIs }, help, fallback, details);
 }
 
-/** A text that no message and no page shows. */
+/** A password or key. Its value is hidden in logs, error messages and validation responses. */
 export function secret(help: string): Option<string>;
 export function secret<D extends string | null>(
   help: string,
@@ -115,7 +115,12 @@ export function secret<D extends string | null>(
   details?: OptionDetails,
 ): Option<string | (D & null)>;
 export function secret(help: string, fallback?: string | null, details?: OptionDetails): Option<string> {
-  return option({ type: "PASSWORD", parse: fallback === undefined ? filled : asIs }, help, fallback, details);
+  return option(
+    { type: "PASSWORD", parse: fallback === undefined ? nonEmpty : asIs },
+    help,
+    fallback,
+    details,
+  );
 }
 
 interface Bounds extends OptionDetails {
@@ -132,7 +137,7 @@ function wholeNumber(min: number, max: number): (given: string) => number {
   };
 }
 
-/** A whole number. */
+/** An integer, by default of 0 or more. */
 export function integer(help: string): Option<number>;
 export function integer<D extends number | null>(
   help: string,
@@ -161,7 +166,7 @@ export function flag(help: string, fallback?: boolean, details?: OptionDetails):
   return option({ type: "BOOLEAN", parse }, help, fallback, details);
 }
 
-/** Texts with commas between them. */
+/** A comma-separated list of strings. */
 export function list(
   help: string,
   fallback?: readonly string[],
@@ -175,7 +180,7 @@ export function list(
   return option({ type: "LIST", parse, write: (items) => items.join(",") }, help, fallback, details);
 }
 
-/** One of several texts. Upper and lower case do not matter. */
+/** One of several strings, matched without regard to case. */
 export function oneOf<const T extends string>(
   help: string,
   choices: readonly T[],
@@ -198,7 +203,7 @@ export function filePath<D extends string | null>(
   details?: OptionDetails,
 ): Option<string | (D & null)>;
 export function filePath(help: string, fallback?: string | null, details?: OptionDetails): Option<string> {
-  const kind = { type: "STRING", parse: fallback === undefined ? filled : asIs } as const;
+  const kind = { type: "STRING", parse: fallback === undefined ? nonEmpty : asIs } as const;
   const pathsOf = (value: string): string[] => (value === "" ? [] : [value]);
   return { ...option(kind, help, fallback, details), pathsOf };
 }
@@ -329,7 +334,7 @@ export function needOptions<T extends OptionTable>(table: T, config: Config): Op
   return values;
 }
 
-/** Options of a program, as a user would write them in a file. */
+/** Converts values from a program to the strings that a configuration file would contain. */
 export function configTexts(options: Readonly<Record<string, unknown>>): Config {
   const pairs = Object.entries(options).flatMap(([name, value]) => {
     if (value === undefined || value === null) return [];

@@ -1,6 +1,6 @@
-// core: templates for repeated pipelines: a file with parameters, which becomes one connector for each use.
-// Nothing of them reaches the cluster, so that they work with every Kafka Connect.
-import { type NewConnector, readConfigObject } from "./config/properties.ts";
+// core: templates for repeated pipelines. A template is a configuration with parameters, and each use of it
+// becomes one or more connectors. The commands expand them, so they also work with Kafka Connect.
+import { type NewConnector, readConfigObject, readInitialState } from "./config/properties.ts";
 import { isObject } from "./data/schema.ts";
 import { ConfigError } from "./errors.ts";
 import type { Config } from "./options.ts";
@@ -10,7 +10,7 @@ import type { Config } from "./options.ts";
  */
 export interface Template {
   readonly name: string;
-  /** Null: it must be given. */
+  /** Default values by name. Null marks a required parameter. */
   readonly parameters: ReadonlyMap<string, string | null>;
   readonly config: Config;
 }
@@ -21,12 +21,16 @@ export function isTemplate(json: unknown): boolean {
 
 /** Throws ConfigError. */
 export function readTemplate(json: unknown): Template {
-  const { template, parameters, config } = json as Readonly<Record<string, unknown>>;
+  const { template, parameters, config, initial_state: state } = json as Readonly<Record<string, unknown>>;
   const entries = Object.entries(parameters as object).map(([name, value]): [string, string | null] => {
     const fallback = isObject(value) ? value.default : value;
     return [name, fallback === undefined || fallback === null ? null : String(fallback)];
   });
-  return { name: String(template), parameters: new Map(entries), config: readConfigObject(config) };
+  const settings = {
+    ...readConfigObject(config),
+    ...(state !== undefined && { initial_state: String(state) }),
+  };
+  return { name: String(template), parameters: new Map(entries), config: settings };
 }
 
 /** `{ "use": template, "name": "lake-{{table}}", "for": { "table": ["orders", "users"] }, "rows": 500 }` */
@@ -53,21 +57,26 @@ function combinations(lists: readonly (readonly [string, readonly string[]])[]):
 
 /** One connector for each combination of the values in `for`. Throws ConfigError. */
 export function expandTemplate(json: unknown, templates: ReadonlyMap<string, Template>): NewConnector[] {
-  const { use, name, for: lists = {}, ...given } = json as Readonly<Record<string, unknown>>;
+  const {
+    use,
+    name,
+    for: lists = {},
+    initial_state: state,
+    ...given
+  } = json as Readonly<Record<string, unknown>>;
   const template = templates.get(String(use));
   if (template === undefined) {
     const known = [...templates.keys()].join(", ") || "none";
     throw new ConfigError(`there is no template ${use} in these files; known are ${known}`);
   }
-  const strange = [...Object.keys(given), ...Object.keys(lists as object)].find(
-    (key) => !template.parameters.has(key),
-  );
-  if (strange !== undefined) {
+  if (!isObject(lists)) throw new ConfigError(`template ${use}: "for" should map parameters to lists`);
+  const unknown = [...Object.keys(given), ...Object.keys(lists)].find((key) => !template.parameters.has(key));
+  if (unknown !== undefined) {
     const known = [...template.parameters.keys()].join(", ");
-    throw new ConfigError(`template ${use} has no parameter ${strange}; it has ${known}`);
+    throw new ConfigError(`template ${use} has no parameter ${unknown}; it has ${known}`);
   }
   const fixed = readConfigObject(given);
-  const each = Object.entries(lists as Record<string, unknown>).map(([key, values]): [string, string[]] => {
+  const each = Object.entries(lists).map(([key, values]): [string, string[]] => {
     if (!Array.isArray(values)) throw new ConfigError(`template ${use}: "for" needs a list for ${key}`);
     return [key, values.map(String)];
   });
@@ -80,9 +89,10 @@ export function expandTemplate(json: unknown, templates: ReadonlyMap<string, Tem
       }),
     );
     const ownName = fill(String(name ?? `${use}-${[...chosen.values()].join("-")}`), values, template.name);
-    const config = Object.fromEntries(
+    const { initial_state: templateState, ...config } = Object.fromEntries(
       Object.entries(template.config).map(([key, text]) => [key, fill(text, values, template.name)]),
     );
-    return { name: ownName, config: { ...config, name: ownName }, initialState: "RUNNING" };
+    const initialState = readInitialState(state ?? templateState);
+    return { name: ownName, config: { ...config, name: ownName }, initialState };
   });
 }

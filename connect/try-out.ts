@@ -12,29 +12,32 @@ import { configTexts, declaredName, readOptions, throwFirstProblem } from "./opt
 import type { SinkRecord } from "./record.ts";
 
 export interface TryOutOptions {
-  /** The connector's options, as the user would set them. */
+  /** The connector's options, as a user would set them. */
   readonly options?: Readonly<Record<string, unknown>>;
-  /** For sinks: what they get. `topic`, `partition` and `offset` are filled in. */
+  /** The records to pass to a sink. `topic`, `partition` and `offset` have defaults. */
   readonly records?: readonly Partial<SinkRecord>[];
-  /** For sources: where to go on. */
+  /** Where a source resumes. */
   readonly offset?: SourceOffset;
-  /** For sources: the part to read; by default the first one. */
+  /**
+   * The source partition to read.
+   * @default the first one
+   */
   readonly partition?: Readonly<Record<string, unknown>>;
   /**
-   * For sources: how many records to take.
-   * @default until the source ends
+   * How many records to take from a source.
+   * @default all, until `read` ends
    */
   readonly max?: number;
 }
 
 export interface TryOutResult {
-  /** What a source gave. */
+  /** The records that a source yielded. */
   readonly records: readonly SourceRecord[];
-  /** The last offset of the source. */
+  /** The source's last offset. */
   readonly offset: SourceOffset | null;
-  /** What a sink refused, with its reasons. */
+  /** The records that a sink rejected. */
   readonly rejected: readonly { readonly record: SinkRecord; readonly reason: string }[];
-  /** Options that have no effect, and the messages passed to `context.warn`. */
+  /** Options that have no effect, and the messages passed to `warn` or to a source's `reject`. */
   readonly warnings: readonly string[];
 }
 
@@ -42,7 +45,7 @@ type CommonContext = Omit<ConnectorContext, "signal">;
 
 const topic = "tried-out";
 
-function completed(given: Partial<SinkRecord>, index: number): SinkRecord {
+function withDefaults(given: Partial<SinkRecord>, index: number): SinkRecord {
   const place = {
     topic: given.topic ?? topic,
     partition: given.partition ?? 0,
@@ -72,10 +75,10 @@ function completed(given: Partial<SinkRecord>, index: number): SinkRecord {
 export async function tryOut(connector: Connector, given: TryOutOptions = {}): Promise<TryOutResult> {
   if (!isConnector(connector)) throw new ConfigError("tryOut needs what source(...) or sink(...) returns");
   const texts = configTexts(given.options ?? {});
-  const wrong = Object.keys(texts).find((name) => declaredName(connector.options, name) === null);
-  if (wrong !== undefined) {
+  const unknown = Object.keys(texts).find((name) => declaredName(connector.options, name) === null);
+  if (unknown !== undefined) {
     const known = Object.keys(connector.options).join(", ") || "none";
-    throw new ConfigError(`the connector has no option ${wrong}; it has ${known}`, wrong);
+    throw new ConfigError(`the connector has no option ${unknown}; it has ${known}`, unknown);
   }
   const read = readOptions(connector.options, texts);
   throwFirstProblem(read.problems);
@@ -143,7 +146,7 @@ async function trySink(
     task: 0,
     noteOf: (topic: string, partition: number) => notes.get(`${topic}-${partition}`) ?? "",
     commit: async () => {
-      for (const { origin } of records.map(completed)) {
+      for (const { origin } of records.map(withDefaults)) {
         notes.set(`${origin.topic}-${origin.partition}`, writer.note?.(origin.topic, origin.partition) ?? "");
       }
     },
@@ -153,14 +156,14 @@ async function trySink(
     write: (all) => definition.write!(all, context),
   };
   try {
-    const given = records.map(completed);
+    const given = records.map(withDefaults);
     const starts = new Map<string, number>();
     for (const { origin } of given) {
       const place = `${origin.topic}-${origin.partition}`;
       if (starts.has(place)) continue;
       starts.set(place, (await writer.startOf?.(origin.topic, origin.partition)) ?? 0);
     }
-    // A target that stores offsets gets no record twice.
+    // A destination that stores its own offsets receives no duplicates.
     const isNew = ({ origin }: SinkRecord): boolean =>
       origin.offset >= starts.get(`${origin.topic}-${origin.partition}`)!;
     await writer.write(given.filter(isNew));

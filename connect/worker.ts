@@ -125,7 +125,9 @@ export class ConnectWorker implements AsyncDisposable {
     for (const warning of startWarnings(settings, facts, server)) env.log.warn({}, warning);
     observeWorker(env.metrics, herder);
     const api = { herder, facts, clock: env.clock, send: sendRequest, isAlone: settings.groupId === null };
-    server.serve(routesOf({ ...api, version: connectVersion, lines, setLogLevel }, env.metrics));
+    server.serve(
+      routesOf({ ...api, policy: settings.policy, version: connectVersion, lines, setLogLevel }, env.metrics),
+    );
     try {
       await herder.start();
       await herder.untilReady(joinMs);
@@ -181,8 +183,7 @@ function withConnectors(facts: WorkerFacts, { connectors = {}, tasks }: ConnectW
 /** A converter that cannot be created is only a warning here, because connectors can name their own. */
 function converterWarnings(facts: WorkerFacts): string[] {
   try {
-    readRecordSteps({}, facts);
-    return [];
+    return [...readRecordSteps({}, facts).warnings.values()];
   } catch (error) {
     return [`Connectors that do not name their own converters cannot start: ${fullMessage(error)}`];
   }

@@ -130,6 +130,8 @@ async function openListeners(
   const http = config.httpListener
     ? await startHttpServer({
         ...config.httpListener,
+        allowedHosts: config.values.get("ottla.http.allowed.hosts") ?? [],
+        ownHosts: config.listeners.map(({ advertisedHost }) => advertisedHost),
         notReady,
         warnings: () => diskSpace.warnings(),
         connectionsMax: openFiles.httpConnectionsMax,

@@ -1,27 +1,29 @@
-// adapter: asks a worker's REST API, of Ottla or of Kafka Connect.
+// adapter: calls the REST API of an Ottla or Kafka Connect worker.
 import { ottlaCommand } from "../output/ottla-command.ts";
-import { ClusterFailure } from "../usage-error.ts";
+import { ClusterFailure, UsageError } from "../usage-error.ts";
 
 const answerMs = 95_000;
 
-export interface ReportedStatus {
-  readonly state: string;
-  readonly worker_id: string;
-  readonly trace?: string;
+export interface UrlOptions {
+  url: string;
+  json?: boolean;
 }
 
-export interface ConnectorStatus {
-  readonly name: string;
-  readonly type: string;
-  readonly connector: ReportedStatus;
-  readonly tasks: readonly (ReportedStatus & { readonly id: number })[];
+export function connectorPath(name: string): string {
+  // A URL would resolve these to another route.
+  if (/^\.{0,2}$/.test(name)) throw new UsageError(`"${name}" is not the name of a connector`);
+  return `/connectors/${encodeURIComponent(name.toWellFormed())}`;
 }
 
-/** Undefined: the answer has no body. Throws ClusterFailure with what the worker says. */
+/** Resolves with undefined if the response has no body. Throws ClusterFailure with the worker's message. */
 export async function askWorker<T>(url: string, method: string, path: string, body?: unknown): Promise<T> {
+  const base = URL.parse(url);
+  if (base === null || !/^https?:$/.test(base.protocol) || base.username + base.password !== "") {
+    throw new UsageError("--url should look like http://127.0.0.1:8083, without a user or password");
+  }
   let response: Response;
   try {
-    response = await fetch(new URL(path, url), {
+    response = await fetch(new URL(base.pathname.replace(/\/+$/, "") + path, base), {
       method,
       headers: { "content-type": "application/json" },
       signal: AbortSignal.timeout(answerMs),
@@ -37,9 +39,9 @@ export async function askWorker<T>(url: string, method: string, path: string, bo
   if (response.ok) return (text === "" ? undefined : JSON.parse(text)) as T;
   let message = text;
   try {
-    message = (JSON.parse(text) as { message: string }).message;
+    message = (JSON.parse(text) as { message?: string }).message ?? text;
   } catch {
-    // Not from a worker.
+    // A proxy or another server responded.
   }
   throw new ClusterFailure(message === "" ? `${url} answered ${response.status}` : message);
 }

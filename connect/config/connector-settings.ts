@@ -1,5 +1,5 @@
-// core: reads a connector's configuration: the settings of the framework, typed, and the options of the
-// connector itself. Finds all problems that need no look at the outside.
+// core: reads a connector's configuration: the framework's settings and the connector's own options. It finds
+// every problem that can be found without contacting the external system.
 import { ConfigError, DataError } from "../errors.ts";
 import { type Config, type Findings, readOptions } from "../options.ts";
 import type { ConnectorType } from "./connector-types.ts";
@@ -15,6 +15,7 @@ export interface ConnectorSettings extends FrameworkSettings {
   readonly options: any;
 }
 
+/** `readRecordSteps` checks these keys, and the worker writes those with `ottla.` for its tasks. */
 const openPrefixes = /^(transforms|predicates|(key|value|header)\.converter|ottla)\./;
 
 function undeclared({ connector: { kind, options } }: ConnectorType, config: Config): Findings {

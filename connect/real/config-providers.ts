@@ -1,7 +1,7 @@
 // adapter: the config providers, which supply the values of ${file:...}, ${directory:...} and ${env:...}.
 import { readFileSync, statSync } from "node:fs";
 import { isAbsolute, join } from "node:path";
-import { parseProperties } from "../config/properties.ts";
+import { configFileText, parseProperties } from "../config/properties.ts";
 import { type Provider, readProviders } from "../config/provider-settings.ts";
 import { type ConfigProviders, type LookUp, resolveVariables } from "../config/variables.ts";
 import { type Config, throwFirstProblem } from "../options.ts";
@@ -18,7 +18,7 @@ function readAllowed(path: string, { allowedPaths }: Provider, name: string): st
   // A pipe or a device would block the whole worker.
   const stats = statSync(path);
   if (!stats.isFile() || stats.size > fileBytesMax) throw new Error(`${path} is not a file of at most 4 MiB`);
-  return readFileSync(path, "utf8");
+  return configFileText(readFileSync(path));
 }
 
 const ownValue = (values: Readonly<Record<string, string | undefined>>, key: string): string | undefined =>

@@ -8,12 +8,14 @@ import type { WorkerFacts } from "../runtime/start-task.ts";
 import { transforms } from "../transforms/known-transforms.ts";
 import { isWithin } from "./allowed-paths.ts";
 import { configProviders } from "./config-providers.ts";
-import { loadOwnModule } from "./own-modules.ts";
+import { loadOwnModule, type OwnModule } from "./own-modules.ts";
 
 /** Throws ConfigError. */
 export async function loadWorkerFacts(worker: Config): Promise<WorkerFacts> {
   const settings = readWorkerSettings(worker);
-  const modules = await Promise.all(settings.modules.map(loadOwnModule));
+  const modules: OwnModule[] = [];
+  // One at a time: Node cannot `require` a package while another module is still importing it.
+  for (const name of settings.modules) modules.push(await loadOwnModule(name));
   // The same module can be listed twice, such as by --connectors and by a configuration file.
   const types = new Map(modules.flatMap((item) => item.types).map((type) => [type.paths?.at(-1), type]));
   const { allowedFiles } = settings;

@@ -1,24 +1,12 @@
 // shell: checks a connector's configuration that arrived through the REST API.
 import type { Clock } from "../../base/ports/clock.ts";
 import { withTimeout } from "../../base/with-timeout.ts";
-import { readConfigObject } from "../config/properties.ts";
 import { type ResolveContext, resolveConnector } from "../config/resolve-connector.ts";
 import type { Problems } from "../connector.ts";
-import { Decimal, isObject } from "../data/schema.ts";
 import { ConfigError, fullMessage } from "../errors.ts";
 import type { Config, Findings } from "../options.ts";
 
 const checkMs = 10_000;
-
-/** Numbers become their exact text. Throws ConfigError. */
-export function configOfBody(body: unknown): Config {
-  if (!isObject(body)) return readConfigObject(body);
-  const entries = Object.entries(body).map(([key, value]) => [
-    key,
-    typeof value === "bigint" || value instanceof Decimal ? String(value) : value,
-  ]);
-  return readConfigObject(Object.fromEntries(entries));
-}
 
 /** Why a new connector cannot have this name, or null. Kafka Connect also refuses control characters. */
 export function nameProblem(name: string): string | null {

@@ -2,9 +2,10 @@
 // restart of a task to the worker that runs it.
 import type { Clock } from "../../base/ports/clock.ts";
 import { sleep } from "../../base/with-timeout.ts";
-import { type InitialState, initialStates } from "../config/properties.ts";
+import { type InitialState, readConfigObject, readInitialState } from "../config/properties.ts";
 import { allOptions, redactorOf } from "../config/resolve-connector.ts";
 import { shownValue } from "../config/secrets.ts";
+import type { TaskPolicy } from "../config/task-policy.ts";
 import { problemText } from "../config/validation.ts";
 import { isObject } from "../data/schema.ts";
 import type { Config } from "../options.ts";
@@ -13,7 +14,7 @@ import type { WorkerFacts } from "../runtime/start-task.ts";
 import { type ConnectorEntry, configRecords, type TargetState } from "../state/config-state.ts";
 import type { WorkStatus } from "../state/status-table.ts";
 import { type ApiAnswer, ApiError, type ApiRequest, notFound, ok } from "./api-error.ts";
-import { checkConfig, configOfBody, nameProblem } from "./check-config.ts";
+import { checkConfig, nameProblem } from "./check-config.ts";
 
 /** How long a standalone worker waits for the tasks of a new connector, which it lists in its response. */
 const tasksMs = 3_000;
@@ -25,6 +26,7 @@ export interface ApiParts {
   /** Sends the request to another worker. */
   readonly send: (url: string, request: ApiRequest) => Promise<ApiAnswer>;
   readonly isAlone: boolean;
+  readonly policy: TaskPolicy;
 }
 
 const targetOfState: Readonly<Record<InitialState, TargetState>> = {
@@ -149,11 +151,15 @@ export class ConnectorsApi {
   };
 
   topics = async ({ params }: ApiRequest): Promise<ApiAnswer> => {
+    if (!this.#deps.policy.tracksTopics) throw new ApiError(403, "Topic tracking is disabled.");
     const { name } = this.#entry(params.name!);
     return ok({ [name]: { topics: this.#deps.herder.state.statuses.topicsOf(name) } });
   };
 
   resetTopics = async ({ params }: ApiRequest): Promise<ApiAnswer> => {
+    const { tracksTopics, allowsTrackingReset } = this.#deps.policy;
+    if (!tracksTopics) throw new ApiError(403, "Topic tracking is disabled.");
+    if (!allowsTrackingReset) throw new ApiError(403, "Topic tracking reset is disabled.");
     const { state } = this.#deps.herder;
     const { name } = this.#entry(params.name!);
     const records = state.statuses
@@ -177,10 +183,7 @@ export class ConnectorsApi {
       checkName(name);
       const config = readConfig(body.config, name);
       const { state } = this.#deps.herder;
-      const initial = initialStates.find((item) => item === (body.initial_state ?? "RUNNING"));
-      if (initial === undefined) {
-        throw new ApiError(400, `initial_state should be one of ${initialStates.join(", ")}`);
-      }
+      const initial = readInitialState(body.initial_state);
       if (state.configs.get(name) === null) await this.#validate(config);
       if (state.configs.get(name) !== null) throw new ApiError(409, `Connector ${name} already exists`);
       const target = targetOfState[initial];
@@ -303,7 +306,7 @@ function checkName(name: string): void {
 
 /** A name inside the configuration must match `name`. */
 function readConfig(given: unknown, name: string): Config {
-  const config = configOfBody(given);
+  const config = readConfigObject(given);
   const inner = config.name?.trim() ?? name;
   if (inner === name) return { ...config, name };
   throw new ApiError(

@@ -1,13 +1,14 @@
 // shell: the routes for the worker itself: its health, plugins, validation and loggers.
+import { readConfigObject } from "../config/properties.ts";
 import { definitionsOf, validationAnswer } from "../config/validation.ts";
-import { converterClasses, headerClass } from "../data/converters.ts";
+import { converterClasses, findConverter, headerClass } from "../data/converters.ts";
 import { isObject } from "../data/schema.ts";
 import type { Config, OptionTable } from "../options.ts";
 import { type LoggerLevel, type LogLines, logLevels } from "../runtime/log-lines.ts";
 import { configRecords } from "../state/config-state.ts";
 import { predicates } from "../transforms/known-transforms.ts";
 import { type ApiAnswer, ApiError, type ApiRequest, notFound, ok } from "./api-error.ts";
-import { checkConfig, configOfBody, nameProblem } from "./check-config.ts";
+import { checkConfig, nameProblem } from "./check-config.ts";
 import type { ApiParts } from "./connectors-api.ts";
 
 /** The Kafka Connect release whose API this matches. Tools use it to decide which features to offer. */
@@ -77,8 +78,9 @@ export class PluginsApi {
     const { types, transforms } = this.#deps.facts;
     const options =
       types.find(name)?.connector.options ?? transforms.get(name)?.options ?? predicates.get(name)?.options;
-    if (options === undefined) throw notFound(`Unknown plugin ${name}.`);
-    return options;
+    if (options !== undefined) return options;
+    if (![...converterClasses, headerClass].includes(name)) throw notFound(`Unknown plugin ${name}.`);
+    return findConverter(name, "converter").options;
   }
 
   pluginConfig = async ({ params }: ApiRequest): Promise<ApiAnswer> =>
@@ -87,7 +89,7 @@ export class PluginsApi {
   /** With `?check=false`, the connector does not contact its external system. */
   validate = async ({ params, body, query }: ApiRequest): Promise<ApiAnswer> => {
     const { facts, clock } = this.#deps;
-    const given = configOfBody(body);
+    const given = readConfigObject(body);
     const config: Config = { "connector.class": params.name!, ...given };
     const type = facts.types.need(config);
     if (facts.types.find(params.name!, config) !== type) {

@@ -1,175 +1,228 @@
-// shell: shows what a connector would do with real records, step by step. It writes nothing, and moves no
-// offset.
-
+// shell: shows what a connector would do with real records, step by step. It runs the real converters and
+// transforms, but opens no sink, stores no offset and never calls a source's `onStored` listeners.
 import type { ClientEnv } from "../../base/ports/env.ts";
+import { withTimeout } from "../../base/with-timeout.ts";
 import { AdminClient } from "../../client/admin/admin.ts";
 import { ConsumerClient } from "../../client/consumer/consumer.ts";
 import type { ConnectorSettings } from "../config/connector-settings.ts";
-import { type RecordSteps, readRecordSteps } from "../config/record-steps.ts";
+import { type RecordSteps, readRecordSteps, type TransformStep } from "../config/record-steps.ts";
 import { resolveConnector } from "../config/resolve-connector.ts";
-import type { Sink, Source, SourceRecord } from "../connector.ts";
-import { DataError } from "../errors.ts";
-import { type Config, throwFirstProblem } from "../options.ts";
-import type { ConnectRecord, SinkRecord } from "../record.ts";
-import { type ReadBytes, RecordPath } from "../task/record-path.ts";
-import { excerptOf } from "../task/stage-error.ts";
+import { type Redact, redactTree } from "../config/secrets.ts";
+import type { Sink, Source, SourceContext, SourceRecord } from "../connector.ts";
+import { jsonForm, jsonFormText } from "../data/json-form.ts";
+import { ConfigError, fullMessage } from "../errors.ts";
+import type { Config } from "../options.ts";
+import type { ConnectRecord } from "../record.ts";
+import { type ConvertedRecord, type ReadBytes, RecordPath } from "../task/record-path.ts";
 import type { WorkerFacts } from "./start-task.ts";
 
+/** How long to wait for the first record. */
 const readMs = 10_000;
-const waitMs = 2_000;
+/** How long to wait for each further record, and for a source to close. */
+const idleMs = 2_000;
 
+/** Keys, values and the values of headers are in the JSON form. */
 export interface PreviewStep {
   readonly name: string;
+  /** Null if the transform dropped the record. */
   readonly record: ConnectRecord | null;
 }
 
 export interface PreviewedRecord {
-  /** Where it is: in a topic, or its offset in the source. */
+  /** The record's position in its topic, or its source offset. */
   readonly place: string;
   readonly before: ConnectRecord | null;
   readonly steps: readonly PreviewStep[];
-  /** What would be written: bytes of the topic, or what the sink says. */
+  /** What a source would write to the topic, or what a sink's `explain` returns. */
   readonly written: readonly string[];
   readonly error: string | null;
 }
 
 export interface Preview {
   readonly records: readonly PreviewedRecord[];
-  /** Why there are not more, if that needs saying. */
+  /** Why there are no more records, if that needs explaining. */
   readonly note: string | null;
+  /** Settings that have no effect, and the connector's own warnings. */
+  readonly warnings: readonly string[];
 }
 
+interface PreviewDeps {
+  readonly env: ClientEnv;
+  readonly facts: WorkerFacts;
+  readonly settings: ConnectorSettings;
+  readonly steps: RecordSteps;
+  readonly redact: Redact;
+  readonly warn: (message: string) => void;
+  readonly max: number;
+}
+
+/** The result and errors have their secrets redacted. */
 export async function previewConnector(
   env: ClientEnv,
   facts: WorkerFacts,
   raw: Config,
   max: number,
 ): Promise<Preview> {
-  const { config, settings, problems } = resolveConnector(facts, raw);
-  throwFirstProblem(problems);
-  const steps = readRecordSteps(config, facts);
-  return settings.type.connector.kind === "source"
-    ? await previewSource(env, settings, steps, max)
-    : await previewSink(env, facts.bootstrap, settings, steps, max);
+  const { config, settings, problems, warnings: ofSettings, redact } = resolveConnector(facts, raw);
+  if (problems.size > 0) throw new ConfigError([...problems.values()].join("\n"));
+  const warnings = new Set(ofSettings.values());
+  const warn = (message: string): void => void warnings.add(redact(message));
+  try {
+    const deps = { env, facts, settings, steps: readRecordSteps(config, facts), redact, warn, max };
+    const preview = settings.type.connector.kind === "source" ? previewSource : previewSink;
+    const { records, note } = await preview(deps);
+    return { records, note: note === null ? null : redact(note), warnings: [...warnings] };
+  } catch (error) {
+    throw new Error(redact(fullMessage(error)));
+  }
 }
 
-async function previewSource(
-  env: ClientEnv,
-  settings: ConnectorSettings,
-  steps: RecordSteps,
-  max: number,
-): Promise<Preview> {
+function snapshot(record: ConnectRecord, redact: Redact): ConnectRecord {
+  const shown = (value: unknown, schema: ConnectRecord["keySchema"]): unknown =>
+    redactTree(jsonForm(value, schema), redact);
+  return {
+    ...record,
+    topic: redact(record.topic),
+    key: shown(record.key, record.keySchema),
+    value: shown(record.value, record.valueSchema),
+    headers: record.headers.map(({ key, value, schema }) => ({ key, value: shown(value, schema), schema })),
+  };
+}
+
+/** Sends one record down the path of a real task, with an observer before and after each transform. */
+async function observe(
+  { steps, redact }: PreviewDeps,
+  place: string,
+  write: (steps: RecordSteps) => readonly string[] | Promise<readonly string[]>,
+): Promise<PreviewedRecord> {
+  const seen: PreviewStep[] = [];
+  const observed = (step: TransformStep): TransformStep => ({
+    ...step,
+    apply: (record) => {
+      const result = step.apply(record);
+      seen.push({ name: step.name, record: result === null ? null : snapshot(result, redact) });
+      return result;
+    },
+  });
+  const input: TransformStep = { name: "input", className: "preview", apply: (record) => record };
+  const transforms = [input, ...steps.transforms].map(observed);
+  let written: readonly string[] = [];
+  let error: string | null = null;
+  try {
+    written = (await write({ ...steps, transforms })).map(redact);
+  } catch (thrown) {
+    error = redact(thrown instanceof Error ? thrown.message : String(thrown));
+  }
+  return { place: redact(place), before: seen[0]?.record ?? null, steps: seen.slice(1), written, error };
+}
+
+function bytesText(bytes: Uint8Array | null): string {
+  if (bytes === null) return "(null)";
+  try {
+    return new TextDecoder("utf-8", { fatal: true, ignoreBOM: true }).decode(bytes) || "(empty)";
+  } catch {
+    return `(base64) ${Buffer.from(bytes).toString("base64")}`;
+  }
+}
+
+function writtenLines(record: ConvertedRecord | null): string[] {
+  if (record === null) return [];
+  const { topic, key, value, headers = [] } = record;
+  return [
+    `${topic}  key ${bytesText(key)}  value ${bytesText(value)}`,
+    ...headers.map((header) => `header ${header.key}: ${bytesText(header.value)}`),
+  ];
+}
+
+async function previewSource(deps: PreviewDeps): Promise<Omit<Preview, "warnings">> {
+  const { env, facts, settings, redact, warn, max } = deps;
   const { definition } = settings.type.connector as Source;
-  const stopping = new AbortController();
-  const timer = env.clock.after(readMs, () => stopping.abort());
   const { options } = settings;
-  const found: SourceRecord<unknown>[] = [];
-  const [partition = {}] = (await definition.partitions?.({ options, signal: stopping.signal })) ?? [{}];
-  const read = definition.sample ?? definition.read;
-  const context = {
+  const stopping = new AbortController();
+  const { signal } = stopping;
+  const records: PreviewedRecord[] = [];
+  let stall: string | null = null;
+  let timer = env.clock.after(readMs, () => stopping.abort());
+  const add = (record: PreviewedRecord): void => {
+    if (records.length < max) records.push(record);
+    timer.cancel();
+    if (records.length >= max) stopping.abort();
+    else timer = env.clock.after(idleMs, () => stopping.abort());
+  };
+  const context: Omit<SourceContext<typeof options>, "partition"> = {
     options,
     offset: definition.start ?? {},
-    partition,
-    signal: stopping.signal,
+    signal,
+    warn,
+    checkPath: facts.checkPath,
     log: () => {},
     onStored: () => {},
-    reject: (reason: string) => {
-      if (!settings.toleratesErrors) throw new DataError(reason);
+    stalled: (reason) => {
+      stall = reason;
     },
-    warn: () => {},
-    stalled: () => {},
-    checkPath: () => {},
+    reject: (reason) =>
+      add({ place: "bad record", before: null, steps: [], written: [], error: redact(reason) }),
   };
-  try {
-    for await (const item of read(context)) {
-      const records = (Array.isArray(item) ? item : [item]) as readonly SourceRecord<unknown>[];
-      found.push(...records.filter(({ key, value }) => key !== undefined || value !== undefined));
-      if (found.length >= max) break;
+  const readAll = async (): Promise<void> => {
+    for (const partition of (await definition.partitions?.({ options, signal })) ?? [{}]) {
+      if (signal.aborted) return;
+      for await (const item of (definition.sample ?? definition.read)({ ...context, partition })) {
+        for (const record of (Array.isArray(item) ? item : [item]) as readonly SourceRecord<unknown>[]) {
+          if (signal.aborted) return;
+          if (record.key === undefined && record.value === undefined) continue;
+          const place = record.offset === undefined ? "no offset" : jsonFormText(record.offset);
+          const convert = (steps: RecordSteps) => new RecordPath(steps, settings.topic).toTopic(record);
+          add(await observe(deps, place, (steps) => writtenLines(convert(steps))));
+        }
+        if (signal.aborted) return;
+      }
     }
-  } catch (error) {
-    if (!stopping.signal.aborted) throw error;
+  };
+  const aborted = new Promise((resolve) => signal.addEventListener("abort", resolve));
+  const reading = readAll().catch((error: unknown) => {
+    if (!signal.aborted) throw error;
+  });
+  try {
+    await Promise.race([reading, aborted]);
+    // The source may ignore its signal.
+    await withTimeout(env.clock, idleMs, reading);
   } finally {
     timer.cancel();
     stopping.abort();
   }
-  const records = found.slice(0, max).map((record) => previewSourceRecord(settings, steps, record));
-  return { records, note: records.length === 0 ? "the source has no records at the moment" : null };
-}
-
-function previewSourceRecord(
-  settings: ConnectorSettings,
-  steps: RecordSteps,
-  given: SourceRecord<unknown>,
-): PreviewedRecord {
-  const topic = given.topic ?? settings.topic ?? "(no topic)";
-  const { timestamp = null, partition = null } = given;
-  const before: ConnectRecord = {
-    topic,
-    partition,
-    timestamp: timestamp instanceof Date ? timestamp.getTime() : timestamp,
-    key: given.key ?? null,
-    keySchema: given.keySchema ?? null,
-    value: given.value ?? null,
-    valueSchema: given.valueSchema ?? null,
-    headers: Object.entries(given.headers ?? {}).map(([key, value]) => ({ key, value, schema: null })),
+  return {
+    records,
+    note: stall ?? (records.length === 0 ? "The source has no records at the moment." : null),
   };
-  const place = given.offset === undefined ? "no offset" : JSON.stringify(given.offset);
-  const shown: PreviewStep[] = [];
-  try {
-    new RecordPath(steps, settings.topic).transform(before, null, (name, record) =>
-      shown.push({ name, record }),
-    );
-    const bytes = new RecordPath(steps, settings.topic).toTopic(given);
-    const written =
-      bytes === null ? [] : [`${bytes.topic}  key ${excerptOf(bytes.key)}  value ${excerptOf(bytes.value)}`];
-    return { place, before, steps: shown, written, error: null };
-  } catch (error) {
-    return { place, before, steps: shown, written: [], error: (error as Error).message };
-  }
 }
 
-async function previewSink(
-  env: ClientEnv,
-  bootstrap: string,
-  settings: ConnectorSettings,
-  steps: RecordSteps,
-  max: number,
-): Promise<Preview> {
-  const records = await readTopics(env, bootstrap, settings.topics, max);
+async function previewSink(deps: PreviewDeps): Promise<Omit<Preview, "warnings">> {
+  const { settings } = deps;
   const { definition } = settings.type.connector as Sink;
-  const previewed: PreviewedRecord[] = [];
-  for (const bytes of records) {
-    const place = `${bytes.topic}-${bytes.partition} @ ${bytes.offset}`;
-    const shown: PreviewStep[] = [];
-    let before: SinkRecord | null = null;
-    try {
-      const path = RecordPath.forSink(steps, settings);
-      before = path.read(bytes);
-      const record = path.transform(before, bytes, (name, next) => shown.push({ name, record: next }));
-      const { options } = settings;
-      const told = record === null ? [] : ((await definition.explain?.([record], { options })) ?? []);
-      previewed.push({ place, before, steps: shown, written: told, error: null });
-    } catch (error) {
-      previewed.push({ place, before, steps: shown, written: [], error: (error as Error).message });
-    }
+  const records: PreviewedRecord[] = [];
+  for (const bytes of await readTopics(deps)) {
+    const explain = async (steps: RecordSteps): Promise<readonly string[]> => {
+      const record = RecordPath.forSink(steps, settings).toSink(bytes);
+      if (record === null) return [];
+      const explained = await definition.explain?.([record], { options: settings.options });
+      return explained ?? [jsonFormText(record.value, record.valueSchema)];
+    };
+    records.push(await observe(deps, `${bytes.topic}-${bytes.partition} @ ${bytes.offset}`, explain));
   }
-  return { records: previewed, note: records.length === 0 ? "the topics have no records" : null };
+  return { records, note: records.length === 0 ? "The topics have no records." : null };
 }
 
-/** The last records of the topics. */
-async function readTopics(
-  env: ClientEnv,
-  bootstrap: string,
-  topics: readonly string[] | RegExp,
-  max: number,
-): Promise<ReadBytes[]> {
+/** Reads the latest records of the topics, without a consumer group. */
+async function readTopics({ env, facts, settings, max }: PreviewDeps): Promise<ReadBytes[]> {
+  const { topics } = settings;
+  const { bootstrap = facts.bootstrap, isolation = "readUncommitted" } = settings.clients.consumer;
   const admin = new AdminClient(env, { bootstrap });
-  const consumer = new ConsumerClient(env, { bootstrap });
+  const consumer = new ConsumerClient(env, { bootstrap, isolation });
   const stopping = new AbortController();
-  const timer = env.clock.after(waitMs * 5, () => stopping.abort());
+  const timer = env.clock.after(readMs, () => stopping.abort());
   try {
     const names =
-      topics instanceof RegExp
+      "test" in topics
         ? (await admin.listTopics()).map(({ name }) => name).filter((name) => topics.test(name))
         : topics;
     const assignments = [];

@@ -133,6 +133,13 @@ export const brokerSettings = [
     null,
     "host:port of /livez, /readyz, /healthz, /metrics and /timeline. Disabled when not set.",
   ),
+  setting(
+    "ottla.http.allowed.hosts",
+    list,
+    null,
+    "Additional host names of ottla.http.listener. On loopback, or when this is set, a request must name " +
+      "one of these, an advertised host, localhost or an IP address, so that web pages cannot read it.",
+  ),
 
   // ---- Where its data is ----
   setting(

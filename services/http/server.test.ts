@@ -1,4 +1,5 @@
 // test: the HTTP server over a real socket.
+import { get, type IncomingMessage } from "node:http";
 import { connect, type Socket } from "node:net";
 import { afterEach, describe, expect, it } from "vitest";
 import { limits } from "../../base/limits.ts";
@@ -34,6 +35,22 @@ describe("the HTTP server", () => {
   it("reports that the process runs", async () => {
     const answer = await fetch(`${await start()}/livez`);
     expect([answer.status, await answer.text()]).toEqual([200, "ok\n"]);
+  });
+
+  it.each([
+    ["127.0.0.1", [], "rebound.example:8080", 403],
+    ["127.0.0.1", [], "localhost:8080", 200],
+    ["127.0.0.1", [], "10.1.2.3:8080", 200],
+    ["127.0.0.1", [], "broker-1:8080", 200],
+    ["127.0.0.1", ["proxy.example"], "proxy.example", 200],
+    ["0.0.0.0", [], "ottla-0.ottla.svc:8080", 200],
+    ["0.0.0.0", ["proxy.example"], "rebound.example", 403],
+  ])("on %s with allowed hosts %j, responds to Host %s with %i", async (host, allowedHosts, name, status) => {
+    const base = await start({ host, allowedHosts, ownHosts: ["broker-1"] });
+    const response = await new Promise<IncomingMessage>((resolve) =>
+      get(`${base}/timeline`, { headers: { host: name } }, resolve),
+    );
+    expect(response.resume().statusCode).toBe(status);
   });
 
   it("stays ready with a warning, which fails /healthz", async () => {

@@ -1,6 +1,8 @@
 // adapter: the HTTP server for monitoring: /livez, /readyz, /healthz, /metrics, and /timeline as JSON or as
 // server-sent events. Nothing can be changed through it.
 import type { IncomingMessage, Server, ServerResponse } from "node:http";
+import type { AddressInfo } from "node:net";
+import { isAllowedHost, isLoopback } from "../../base/host-check.ts";
 import { limits } from "../../base/limits.ts";
 import type { Address } from "../../base/ports/network.ts";
 import { type StreamTiming, streamTiming, type TimelineSource, TimelineStreams } from "./timeline-stream.ts";
@@ -9,6 +11,10 @@ export interface HttpServerOptions {
   readonly host: string;
   /** 0: any free port. */
   readonly port: number;
+  /** Host names besides `host`. They are checked on loopback, and elsewhere only if there are any. */
+  readonly allowedHosts?: readonly string[];
+  /** The node's advertised host names, which are always allowed. */
+  readonly ownHosts?: readonly string[];
   /** The reasons why the node is not ready to serve; empty when it is. */
   readonly notReady: () => readonly string[];
   /** Trouble that needs an operator although the node serves, such as a full disk. */
@@ -31,6 +37,8 @@ export interface HttpServer {
 
 interface RequestHandlers extends HttpServerOptions {
   readonly streams: TimelineStreams;
+  /** Whether the server is bound to a loopback address. */
+  readonly isLocal: boolean;
 }
 
 interface HttpResponse {
@@ -54,7 +62,14 @@ export function startHttpServer(options: HttpServerOptions): Promise<HttpServer>
   server.maxConnections = options.connectionsMax ?? limits.httpConnectionsMax;
   server.on("drop", () => options.onRefused?.(server.maxConnections));
   const streams = new TimelineStreams(options.timeline, options.streamTiming ?? streamTiming);
-  server.on("request", (request, response) => void respond({ ...options, streams }, request, response));
+  let isLocal = true;
+  server.on("listening", () => {
+    isLocal = isLoopback((server.address() as AddressInfo).address);
+  });
+  server.on(
+    "request",
+    (request, response) => void respond({ ...options, streams, isLocal }, request, response),
+  );
   return listen(server, options);
 }
 
@@ -104,6 +119,12 @@ async function routeRequest(
   options: RequestHandlers,
   request: IncomingMessage,
 ): Promise<HttpResponse | number> {
+  const { host, isLocal, allowedHosts = [], ownHosts = [] } = options;
+  const isChecked = isLocal || allowedHosts.length > 0;
+  if (isChecked && !isAllowedHost(request.headers.host, [host, ...ownHosts, ...allowedHosts])) {
+    const body = "this host name is not allowed; if it is yours, add it to ottla.http.allowed.hosts\n";
+    return { status: 403, type: text, body };
+  }
   if (request.method !== "GET") return { status: 405, type: text, body: "only GET is answered here\n" };
   const url = URL.parse(request.url ?? "/", "http://node");
   if (url === null) return { status: 400, type: text, body: `${request.url} is not a path\n` };

@@ -1,14 +1,18 @@
-// test: `ottla connect` as a user types it: a first file, a preview, plan and apply, status and logs.
+// test: the `ottla connect` commands as a user types them: a first file, a preview, plan and apply, status and logs.
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
-import { ConnectWorker } from "../../connect/worker.ts";
+import { ConnectWorker, secret, source, text } from "../../connect/index.ts";
+import { runMain } from "../../test/commands/run-main.ts";
 import { Cluster } from "../../testing/index.ts";
-import { runMain } from "../commands/run-main.ts";
 
 const folder = mkdtempSync(join(tmpdir(), "ottla-commands-"));
 const pipelines = join(folder, "pipelines");
+const vault = source({
+  options: { pin: secret("A secret.", null), url: text("A URL.", null) },
+  async *read() {},
+});
 let cluster: Cluster;
 let worker: ConnectWorker;
 
@@ -16,7 +20,7 @@ beforeAll(async () => {
   mkdirSync(pipelines);
   cluster = await Cluster.start({ brokers: 1 });
   const settings = { "bootstrap.servers": cluster.bootstrap, listeners: "http://127.0.0.1:0" };
-  worker = await ConnectWorker.start({ tasks: "here", settings });
+  worker = await ConnectWorker.start({ tasks: "here", settings, connectors: { vault } });
 });
 
 afterAll(async () => {
@@ -103,6 +107,50 @@ describe("many connectors", () => {
     write("all.json", json);
     await expect(ask("plan", pipelines)).rejects.toThrow(message);
   });
+});
+
+describe("plan and apply", () => {
+  const file = join(folder, "one.json");
+  const save = (json: object) => writeFileSync(file, JSON.stringify(json));
+  const base = { name: "one", "connector.class": "vault", topic: "vault" };
+
+  it("create a connector in its initial state, and report settings that have no effect", async () => {
+    save({ ...base, pin: "first-pin", colour: "red", initial_state: "STOPPED" });
+    expect(await ask("plan", file)).toContain("one  new\n  warning: colour has no effect.");
+    const { out, err } = await runMain(["connect", "apply", file, "--url", worker.localUrl]);
+    expect([out, err]).toEqual(["one  created\n", expect.stringContaining("warning: one: colour has no")]);
+    await expect.poll(() => ask("status", "one")).toMatch(/one +STOPPED/);
+  });
+
+  it("hide secret options and the passwords in URLs, and keep control characters visible", async () => {
+    save({
+      ...base,
+      pin: "second-pin",
+      url: "postgres://app:url-password@db/shop",
+      colour: "\u001b[2J\nred",
+    });
+    const text = await ask("plan", file);
+    expect(text).toContain("pin: [hidden] → [hidden]\n  url: (none) → postgres://app:[hidden]@db/shop");
+    expect(text).toContain("colour: red → \\u001b[2J\\nred");
+    expect(text + (await ask("plan", "--json", file))).not.toMatch(/-pin|url-password/);
+    await ask("delete", "one");
+  });
+
+  it("treat any name as text", async () => {
+    for (const name of ["constructor", "a/b?c#d %41"]) {
+      save({ ...base, name, initial_state: "STOPPED" });
+      expect(await ask("apply", file)).toBe(`${name}  created\n`);
+      expect(await ask("plan", file)).toContain(`${name}  as in its file`);
+      await ask("delete", name);
+    }
+  });
+});
+
+it("previews a sink of a missing topic without creating it", async () => {
+  const file = join(folder, "missing.json");
+  writeFileSync(file, JSON.stringify({ name: "m", "connector.class": "file-sink", topics: "missing" }));
+  await expect(connect("preview", file, "--bootstrap", cluster.bootstrap)).rejects.toThrow("missing");
+  expect((await worker.herder.state.admin.listTopics()).map(({ name }) => name)).not.toContain("missing");
 });
 
 it("status and logs say what a connector does, and stop ends its tasks", async () => {

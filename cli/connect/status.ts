@@ -1,0 +1,153 @@
+// adapter: `ottla connect list`, `status` and `logs`.
+import { EndSignals } from "../launch/end-signals.ts";
+import { type Cell, print, printJson, table } from "../output/print.ts";
+import { jsonText, visible } from "../output/visible.ts";
+import { askWorker, connectorPath, type UrlOptions } from "./worker-client.ts";
+
+const followMs = 500;
+
+interface WorkStatus {
+  readonly state: string;
+  readonly worker_id: string;
+  readonly trace?: string;
+}
+
+interface ConnectorStatus {
+  readonly name: string;
+  readonly type: string;
+  readonly connector: WorkStatus;
+  readonly tasks: readonly (WorkStatus & { readonly id: number })[];
+}
+
+type Expanded = Record<string, { status?: ConnectorStatus }>;
+
+export async function list({ url, json = false }: UrlOptions): Promise<void> {
+  const all = await askWorker<Expanded>(url, "GET", "/connectors?expand=status");
+  if (json) return printJson(Object.keys(all));
+  const rows = Object.entries(all).map(([name, { status: found }]) => [
+    name,
+    found?.type ?? null,
+    found?.connector.state ?? "starting",
+    found?.tasks.length ?? 0,
+  ]);
+  print(rows.length === 0 ? "there are no connectors" : table(["connector", "", "state", "tasks"], rows));
+}
+
+interface TaskReport {
+  readonly connector: string;
+  readonly task: number;
+  readonly recordsWritten: number;
+  readonly lag: number | null;
+  readonly trouble: string | null;
+  readonly nextAttemptMs: number | null;
+}
+
+/** Kafka Connect's workers have no such reports. */
+async function taskReports(
+  url: string,
+  workers: readonly string[],
+): Promise<ReadonlyMap<string, TaskReport>> {
+  const { protocol } = new URL(url);
+  const urls = new Set([url, ...workers.map((worker) => `${protocol}//${worker}`)]);
+  const all = await Promise.all(
+    [...urls].map((one) => askWorker<TaskReport[]>(one, "GET", "/ottla/tasks").catch(() => [])),
+  );
+  return new Map(all.flat().map((report) => [`${report.connector}-${report.task}`, report]));
+}
+
+export async function status(name: string | undefined, { url, json = false }: UrlOptions): Promise<void> {
+  const found =
+    name === undefined
+      ? Object.values(await askWorker<Expanded>(url, "GET", "/connectors?expand=status")).flatMap((item) =>
+          item.status === undefined ? [] : [item.status],
+        )
+      : [await askWorker<ConnectorStatus>(url, "GET", `${connectorPath(name)}/status`)];
+  const workers = found.flatMap((item) => item.tasks.map((task) => task.worker_id));
+  const reports = await taskReports(url, workers);
+  if (json)
+    return printJson(
+      found.map((item) => ({
+        ...item,
+        tasks: item.tasks.map((task) => ({ ...task, ...reports.get(`${item.name}-${task.id}`) })),
+      })),
+    );
+  if (found.length === 0) return print("there are no connectors");
+  const rows = found.flatMap((item): Cell[][] => [
+    [item.name, item.connector.state, item.connector.worker_id, null, null],
+    ...item.tasks.map((task): Cell[] => {
+      const report = reports.get(`${item.name}-${task.id}`);
+      return [
+        `  task ${task.id}`,
+        task.state,
+        task.worker_id,
+        report?.recordsWritten ?? null,
+        report?.lag ?? null,
+      ];
+    }),
+  ]);
+  const troubles = found.flatMap((item) =>
+    [item.connector, ...item.tasks].flatMap((work) => {
+      const task = "id" in work ? work.id : null;
+      const report = task === null ? undefined : reports.get(`${item.name}-${task}`);
+      const why = work.trace?.split("\n")[0] ?? report?.trouble ?? null;
+      if (why === null) return [];
+      const next = report?.nextAttemptMs;
+      const again =
+        next === undefined || next === null ? "" : ` (next attempt in ${Math.ceil(next / 1_000)} s)`;
+      return [visible(`${item.name}${task === null ? "" : `, task ${task}`}: ${why}${again}`)];
+    }),
+  );
+  print([table(["connector", "state", "worker", "records", "lag"], rows), ...troubles].join("\n\n"));
+}
+
+interface LogLine {
+  readonly id: number;
+  readonly time: string;
+  readonly level: string;
+  readonly connector: string | null;
+  readonly task: number | null;
+  readonly message: string;
+}
+
+export async function logs(
+  name: string | undefined,
+  options: UrlOptions & { follow?: boolean },
+): Promise<void> {
+  const { url, follow = false, json = false } = options;
+  using signals = new EndSignals();
+  const query = name === undefined ? "" : `&connector=${encodeURIComponent(name)}`;
+  const all = await askWorker<Expanded>(url, "GET", "/connectors?expand=status");
+  const workers = Object.values(all).flatMap(
+    (item) => item.status?.tasks.map((task) => task.worker_id) ?? [],
+  );
+  const urls = [...new Set([url, ...workers.map((worker) => `http://${worker}`)])];
+  const after = new Map<string, number>();
+  let isEnded = false;
+  void signals.asked.then(() => {
+    isEnded = true;
+  });
+  do {
+    const found = await Promise.all(
+      urls.map(async (one) => {
+        const path = `/ottla/logs?after=${after.get(one) ?? 0}${query}`;
+        const asked = askWorker<LogLine[]>(one, "GET", path);
+        // Other workers may have died, but the one at --url must respond.
+        const lines = await (one === url ? asked : asked.catch((): LogLine[] => []));
+        after.set(one, lines.at(-1)?.id ?? after.get(one) ?? 0);
+        return lines;
+      }),
+    );
+    // The worker at --url is often also one of the others, under another name.
+    const seen = new Set<string>();
+    for (const line of found.flat().sort((a, b) => a.time.localeCompare(b.time))) {
+      const where =
+        line.connector === null ? "" : ` ${line.connector}${line.task === null ? "" : `-${line.task}`}`;
+      const text = `${line.time} ${line.level}${where} ${line.message}`;
+      if (seen.has(text)) continue;
+      seen.add(text);
+      if (json) print(jsonText(line));
+      else print(visible(text));
+    }
+    if (follow) await Promise.race([signals.asked, new Promise((resolve) => setTimeout(resolve, followMs))]);
+  } while (follow && !isEnded);
+}

@@ -1,0 +1,47 @@
+// test: what counts as a secret, and the forms in which it is found.
+import { expect, it } from "vitest";
+import { secret } from "../options.ts";
+import { concealPartition, revealPartition } from "./resolve-connector.ts";
+import { redactorFor } from "./secrets.ts";
+
+const long = `${"0123456789".repeat(300)}end`;
+const config = {
+  pin: 'p@ss "w/rd"',
+  "db.password": "app",
+  "private.key": long,
+  url: "jdbc:postgresql://user:in/url@db:5432/shop?password=in%20query&ssl=true",
+  other: "http://localhost:8080/users/a@b",
+  headers: "Accept: text/plain|Authorization: Bearer header-token",
+};
+const variables = new Map([
+  ["${env:HOST}", "Private-Host"],
+  ["${env:PORT}", "5432"],
+]);
+const redact = redactorFor(config, { pin: secret("") }, variables);
+
+it.each([
+  [config.pin, "[hidden]"],
+  [JSON.stringify(config.pin), '"[hidden]"'],
+  [encodeURIComponent(config.pin), "[hidden]"],
+  [btoa(config.pin), "[hidden]"],
+  ["login app failed in application", "login [hidden] failed in application"],
+  [`key ${long}.`, "key [hidden]."],
+  [config.url, "jdbc:postgresql://user:[hidden]@db:5432/shop?password=[hidden]&ssl=true"],
+  ["wrong: in query", "wrong: [hidden]"],
+  ["bad header-token", "bad [hidden]"],
+  ["ENOTFOUND private-host:5432", "ENOTFOUND ${env:HOST}:5432"],
+  ["moved to https://a:other@b/?api_key=123&x=1", "moved to https://a:[hidden]@b/?api_key=[hidden]&x=1"],
+  [config.other, config.other],
+])("redacts text %#", (text, expected) => {
+  expect(redact(text)).toBe(expected);
+  expect(redact(expected)).toBe(expected);
+});
+
+it("keeps the value of a variable out of a source partition, and restores it", () => {
+  const raw = { file: "/data/${env:NAME}", user: "${env:USER}", server: "shop" };
+  const resolved = { file: "/data/private", user: "shop", server: "shop" };
+  const partition = { filename: "/data/private", server: "shop", table: "${env:USER}", n: null };
+  const concealed = concealPartition(partition, raw, resolved);
+  expect(concealed).toEqual({ ...partition, filename: { "ottla.option": "file" } });
+  expect(revealPartition(concealed, resolved)).toEqual(partition);
+});
