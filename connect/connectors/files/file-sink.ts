@@ -143,6 +143,7 @@ export const fileSink: Sink = sink({
   name: "file-sink",
   help: "Appends each record to a file as a line of text, JSON or CSV.",
   options: table,
+  restoresTypes: ({ format }) => format === "csv",
   async check({ options }): Promise<Record<string, string>> {
     if (options.format !== "csv" && options["csv.columns"].length > 0)
       return { "csv.columns": "csv.columns requires format=csv." };

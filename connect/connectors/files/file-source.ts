@@ -13,7 +13,7 @@ import { ConfigError, DataError } from "../../errors.ts";
 import { duration, filePath, integer, type OptionsOf, oneOf, text } from "../../options.ts";
 import { charset } from "./charset-option.ts";
 import { contextBytes, type Line, LineDecoder } from "./line-decoder.ts";
-import { LogFile, type LogOffset, type RotatedFile, rotatedFiles } from "./log-file.ts";
+import { FolderChanged, LogFile, type LogOffset, type RotatedFile, rotatedFiles } from "./log-file.ts";
 
 const table = {
   file: filePath("The file to read. Without it, the connector reads standard input.", null, {
@@ -22,7 +22,7 @@ const table = {
   topic: text("The topic to write to."),
   "file.charset": charset("The encoding of a file without a byte order mark. By default UTF-8."),
   "file.invalid.bytes": oneOf(
-    "What to do with a line that has invalid bytes: fail (errors.tolerance applies), or replace them and warn.",
+    "What to do with invalid bytes: fail the line (errors.tolerance applies), or replace them and warn.",
     ["fail", "replace"],
     "fail",
   ),
@@ -250,12 +250,14 @@ class Poll {
   }
 
   /** One unreadable old file must not stop the log for good. */
-  async #openRotated({ path, isCompressed }: RotatedFile): Promise<LogFile | null> {
+  async #openRotated({ path, inode, isCompressed }: RotatedFile): Promise<LogFile | null> {
     try {
       const file = await this.#open(path, isCompressed);
-      await file?.bytes(0, 1);
+      if (file?.inode !== inode) throw new FolderChanged();
+      await file.bytes(0, 1);
       return file;
     } catch (error) {
+      if (error instanceof FolderChanged) throw error;
       this.#context.warn(`The rotated file ${path} is skipped: ${(error as Error).message}`);
       return null;
     }
@@ -300,6 +302,11 @@ export const fileSource: Source = source({
   async *read(context) {
     if (!context.options.file) return yield* readStandardInput(context);
     await using poll = new Poll(context.options.file, context);
-    yield* poll.read();
+    try {
+      yield* poll.read();
+    } catch (error) {
+      // The next poll searches again.
+      if (!(error instanceof FolderChanged)) throw error;
+    }
   },
 });

@@ -31,6 +31,8 @@ afterAll(async () => {
   rmSync(root, { recursive: true });
 });
 
+const exactlyOnce = { "exactly.once.support": "required" };
+
 const jsonLines = (changes: readonly ContractChange[]): string =>
   changes.map((change) => `${JSON.stringify(change)}\n`).join("");
 
@@ -60,6 +62,7 @@ describe.concurrent("the file connectors keep the contract", { timeout: 300_000 
         file: join(mounted, "a.log"),
         "poll.interval.ms": 20,
         "value.converter": "StringConverter",
+        ...(rotation === "copytruncate" ? exactlyOnce : {}),
       },
       write(changes) {
         appendFileSync(path("a.log"), jsonLines(changes));
@@ -99,6 +102,7 @@ describe.concurrent("the file connectors keep the contract", { timeout: 300_000 
         "file.minimum.age.ms": 0,
         "poll.interval.ms": 20,
         "batch.size": 3,
+        ...(policy === "NONE" ? exactlyOnce : {}),
       },
       write(changes) {
         // Names are used again as soon as the folder is empty.

@@ -36,6 +36,8 @@ export interface Listing {
   readonly files: readonly FoundFile[];
   /** Why some files or subfolders could not be listed. */
   readonly problems: readonly string[];
+  /** If false, a file that is not listed may still exist. */
+  readonly isComplete: boolean;
 }
 
 export const finishedFolder = (options: FolderOptions): string =>
@@ -53,12 +55,12 @@ export async function isUnchanged({ path, version }: FoundFile): Promise<boolean
 }
 
 /** What operating systems, editors, browsers and upload tools add to a name. */
-const temporaryMarks =
-  /^(?:\._?|~\$)|(?:\.(?:tmp|temp|part|partial|filepart|crdownload|swp|processing)|~)$|^(?:thumbs\.db|desktop\.ini)$/gi;
+const temporaryMarks = /^(?:\._?|~\$)|(?:\.(?:te?mp|part|partial|filepart|crdownload|swp|processing)|~)$/gi;
+const systemFile = /^(?:thumbs\.db|desktop\.ini)$/i;
 
 /** A hidden or temporary file is read only if the pattern asks for that mark, as `.*\.tmp` does. */
 function isWanted(name: string, pattern: { test(text: string): boolean }): boolean {
-  const plain = name.replace(temporaryMarks, "");
+  const plain = systemFile.test(name) ? "" : name.replace(temporaryMarks, "");
   return pattern.test(name) && (plain === name || !pattern.test(plain));
 }
 
@@ -90,6 +92,7 @@ export async function listFiles({ options, checkPath }: ConnectorContext<FolderO
   );
   const files: FoundFile[] = [];
   const problems: string[] = [];
+  let hasChanged = false;
   const walk = async (folder: string): Promise<void> => {
     const entries = await readdir(join(root, folder), { withFileTypes: true });
     for (const entry of entries.sort((one, other) => (one.name < other.name ? -1 : 1))) {
@@ -111,6 +114,7 @@ export async function listFiles({ options, checkPath }: ConnectorContext<FolderO
         if (systemCode(error) !== "ENOENT") problems.push(`${path} is skipped: ${(error as Error).message}`);
         else if (entry.isSymbolicLink()) problems.push(`${path} is a symbolic link to nothing`);
         else if (entry.name.includes("\ufffd")) problems.push(`${path} is skipped: its name is not UTF-8`);
+        else hasChanged = true;
       }
     }
   };
@@ -118,7 +122,7 @@ export async function listFiles({ options, checkPath }: ConnectorContext<FolderO
   await walk("").catch((error: Error) => problems.push(`${root} cannot be listed: ${error.message}`));
   const orders = [...options["files.sort.attributes"], "NameAsc"] as const;
   files.sort((one, other) => orders.reduce((found, order) => found || comparisons[order](one, other), 0));
-  return { files, problems };
+  return { files, problems, isComplete: problems.length === 0 && !hasChanged };
 }
 
 async function freeName(wanted: string): Promise<string> {

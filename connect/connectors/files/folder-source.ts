@@ -59,10 +59,9 @@ class Poll {
 
   async *read(): Batches {
     const { options, signal, stalled, warn } = this.#context;
-    const { files, problems } = await listFiles(this.#context);
+    const { files, problems, isComplete } = await listFiles(this.#context);
     this.#problems.push(...problems);
-    // A file in a folder that cannot be listed is not gone.
-    const hasShrunk = problems.length === 0 && this.#progress.keepOnly(files.map(({ name }) => name));
+    const hasShrunk = isComplete && this.#progress.keepOnly(files.map(({ name }) => name));
     const unversioned = new Set(this.#context.offset.done);
     for (const { name, version } of files)
       if (unversioned.has(name))
@@ -106,7 +105,7 @@ class Poll {
     const { name, path, version } = file;
     const known = this.#progress.get(name);
     if (known === null && this.#progress.size >= trackedFilesMax) {
-      const problem = `more than ${trackedFilesMax} files that have been read are still in the folder; remove some`;
+      const problem = `the folder has ${trackedFilesMax} files that have been read; remove some to continue`;
       if (!this.#problems.includes(problem)) this.#problems.push(problem);
       return;
     }

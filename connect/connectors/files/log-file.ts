@@ -1,6 +1,6 @@
 // adapter: an open log file, and the files that log rotation has made of it. An offset names its file by the
 // inode and by a checksum of the bytes before the position, so it survives both renaming and copying.
-import { type FileHandle, open, readdir, realpath, stat } from "node:fs/promises";
+import { type FileHandle, lstat, open, readdir, realpath, stat } from "node:fs/promises";
 import { basename, dirname, extname, join } from "node:path";
 import { pipeline, Readable } from "node:stream";
 import { crc32, createGunzip } from "node:zlib";
@@ -125,6 +125,9 @@ export class LogFile {
   }
 }
 
+/** Files were renamed during the search, so it may have missed some. */
+export class FolderChanged extends Error {}
+
 export interface RotatedFile {
   readonly path: string;
   readonly inode: string;
@@ -147,7 +150,10 @@ function certaintyOf(name: string, log: string): boolean | null {
   return rotationMark.test(mark) ? /\d{4}\D?\d\d/.test(mark) : null;
 }
 
-/** The rotated files of a log, oldest first. For a symbolic link, also those beside its target. */
+/**
+ * The rotated files of a log, oldest first. For a symbolic link, also those beside its target. Throws
+ * FolderChanged.
+ */
 export async function rotatedFiles(path: string): Promise<RotatedFile[]> {
   const found = new Map<string, RotatedFile>();
   const target = (await realpath(path).catch(nullIfMissing)) ?? path;
@@ -160,8 +166,9 @@ export async function rotatedFiles(path: string): Promise<RotatedFile[]> {
       // While both exist, the compressed file is incomplete.
       if (isCertain === null || (isCompressed && names.has(plain))) continue;
       const file = join(folder, name);
-      const status = await stat(file, { bigint: true }).catch(nullIfMissing);
-      if (status?.isFile() !== true) continue;
+      const status = await lstat(file, { bigint: true }).catch(nullIfMissing);
+      if (status === null) throw new FolderChanged();
+      if (!status.isFile()) continue;
       const inode = String(status.ino);
       found.set(inode, { path: file, inode, modifiedMs: msOf(status.mtimeNs), isCompressed, isCertain });
     }
@@ -179,8 +186,9 @@ async function namesIn(folder: string): Promise<string[]> {
   try {
     return await readdir(folder);
   } catch (error) {
+    if (systemCode(error) === "ENOENT") throw new FolderChanged();
     // A user may be allowed to read a log without being allowed to list its folder.
-    if (systemCode(error) === "ENOENT" || systemCode(error) === "EACCES") return [];
+    if (systemCode(error) === "EACCES") return [];
     throw error;
   }
 }
