@@ -1,8 +1,15 @@
-// port: a connection to a database, as the JDBC connectors use it.
-import type { Schema } from "../../data/schema.ts";
+// port: a connection to a database, as the JDBC connectors use it. The session's time zone is UTC, and
+// methods reject with the driver's own errors.
 import type { Dialect } from "./jdbc-url.ts";
 
+/**
+ * Values by column name. Integers are numbers or bigints, decimals are Decimals and binary values are bytes.
+ * Dates, times, JSON and all other types are the server's text.
+ */
 export type DatabaseRow = Readonly<Record<string, unknown>>;
+
+/** Unparsed values by position: text in PostgreSQL, bytes in MySQL, and as stored in SQLite. */
+export type RawRow = readonly unknown[];
 
 export interface TableName {
   readonly catalog: string | null;
@@ -10,49 +17,24 @@ export interface TableName {
   readonly table: string;
 }
 
-export interface Column {
-  readonly name: string;
-  /** As the database names it, in lower case. */
-  readonly type: string;
-  readonly isNullable: boolean;
-  readonly isKey: boolean;
-  readonly schema: Schema;
-}
-
-/** Points in time in microseconds since 1970, as text of digits. */
-export type Micros = bigint;
-
-export interface Database extends AsyncDisposable {
-  readonly dialect: Dialect;
-  /** Placeholders are $1, $2, ... in all dialects. */
-  query(sql: string, values?: readonly unknown[]): Promise<DatabaseRow[]>;
-  /** Runs a write statement, and returns how many rows it matched. */
-  execute(sql: string, values?: readonly unknown[]): Promise<{ readonly rows: number }>;
-  /** Some rows at a time, so that memory does not grow with the result. */
-  stream(sql: string, values?: readonly unknown[]): AsyncIterable<readonly DatabaseRow[]>;
-  /** Rolls back if `work` throws. */
-  transaction<T>(work: () => Promise<T>): Promise<T>;
-  tables(): Promise<readonly TableName[]>;
-  columns(table: TableName): Promise<readonly Column[]>;
-  /**
-   * For reading by a growing number: resolves when no transaction is open that may still add a row with a
-   * smaller number than those that are there.
-   */
-  untilCommitted(table: TableName, signal: AbortSignal): Promise<void>;
-  /** For reading by time: all rows with an earlier time are there. */
-  settledTime(): Promise<Micros>;
-  /** An expression for the microseconds of a column. */
-  microsOf(column: string): string;
-  /** What to compare with `timeValue`. */
-  timeColumn(column: string): string;
-  timeValue(micros: Micros): unknown;
-  /** The database cannot be reached, or is busy: the same call can succeed later. */
-  isTransient(error: unknown): boolean;
-  /** The values of a row are at fault. */
-  isRowFault(error: unknown): boolean;
-}
-
 export interface Credentials {
   readonly user: string | null;
   readonly password: string | null;
+}
+
+/** Disposing of it also ends a statement that is still running. */
+export interface Database extends AsyncDisposable {
+  readonly dialect: Dialect;
+  /** Placeholders are `$1`, `$2`, ... in all dialects. Inside quotes, they are ordinary text. */
+  query(sql: string, values?: readonly unknown[]): Promise<DatabaseRow[]>;
+  /** Runs a write statement, and returns how many rows it matched. */
+  execute(sql: string, values?: readonly unknown[]): Promise<{ readonly rows: number }>;
+  /** Sends the statement exactly as it is, so that it can contain a user's SQL. */
+  rawRows(sql: string): Promise<readonly RawRow[]>;
+  /** Like `rawRows`, but in batches, so that memory does not grow with the result. */
+  stream(sql: string): AsyncIterable<readonly RawRow[]>;
+  /** Rolls back if `work` throws. */
+  transaction<T>(work: () => Promise<T>): Promise<T>;
+  /** True for a lost connection, a deadlock or a busy server: the same call may succeed later. */
+  isTransient(error: unknown): boolean;
 }

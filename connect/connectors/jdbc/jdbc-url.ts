@@ -54,12 +54,18 @@ export const defaultConnectTimeoutMs = 10_000;
 const invalid = (text: string): ConfigError => new ConfigError(`connection.url ${text}`, "connection.url");
 
 /** Parameters about authentication, encryption, or the route to the server. */
-const securityParameter =
-  /ssl|tls|cert|store|auth|gss|kerberos|jaas|sspi|spnego|principal|passw|credential|cipher|crypt|key$|binding|socketfactory|socks|proxy|pipe$|localsocket|unixsocket/i;
+const securityWords = [
+  /ssl|tls|cert|store|cipher|crypt|key$|binding/i,
+  /auth|gss|kerberos|jaas|sspi|spnego|principal|passw|credential/i,
+  /socketfactory|socks|proxy|pipe$|localsocket|unixsocket/i,
+];
 
 /** Parameters that describe what the connectors do anyway. */
-const harmlessParameter =
-  /^(useUnicode=true|characterEncoding=utf-?8(mb4)?|(serverTimezone|connectionTimeZone)=UTC|tinyInt1isBit=false|stringtype=unspecified|tcpKeepAlive=true|gssEncMode=(disable|allow)|channelBinding=disable|allowMultiQueries=false|allowLoadLocalInfile=false)$/i;
+const harmlessParameters = [
+  /^(useUnicode=true|characterEncoding=utf-?8(mb4)?|(serverTimezone|connectionTimeZone)=UTC)$/i,
+  /^(tinyInt1isBit|allowMultiQueries|allowLoadLocalInfile)=false$/i,
+  /^(stringtype=unspecified|tcpKeepAlive=true|gssEncMode=(disable|allow)|channelBinding=disable)$/i,
+];
 
 /** Decodes percent escapes. Text that is not valid as such stays as it is. */
 function decoded(text: string): string {
@@ -96,9 +102,11 @@ export function parseJdbcUrl(url: string): DatabaseAddress {
   const address = addressOf(scheme, rest ?? "", parameter);
   const warnings = address.dialect === "sqlite" ? [] : [...address.tls.warnings];
   for (const { name, value } of unread.values()) {
-    if (harmlessParameter.test(`${name}=${value}`)) continue;
+    if (harmlessParameters.some((pattern) => pattern.test(`${name}=${value}`))) continue;
     const what = /^[\w.-]{1,64}$/.test(name) ? `the parameter ${name}` : "a parameter with an invalid name";
-    if (securityParameter.test(name)) throw invalid(`has ${what}, which cannot be honoured${remedy(name)}`);
+    if (securityWords.some((pattern) => pattern.test(name))) {
+      throw invalid(`has ${what}, which cannot be honoured${remedy(name)}`);
+    }
     warnings.push(`connection.url has ${what}, which has no effect.`);
   }
   return { ...address, warnings };

@@ -1,76 +1,47 @@
-// adapter: MySQL and MariaDB, by the package mysql2.
+// adapter: connections to MySQL and MariaDB, using the mysql2 package.
 import { once } from "node:events";
 import { readFile } from "node:fs/promises";
 import { Socket } from "node:net";
 import { setTimeout as wait } from "node:timers/promises";
+import type { Connection as CallbackConnection, QueryError, TypeCast } from "mysql2";
 import type { Connection, ConnectionOptions } from "mysql2/promise";
-import {
-  Decimal,
-  dateSchema,
-  decimalSchema,
-  exactNumber,
-  type Schema,
-  timeSchema,
-  timestampSchema,
-} from "../../data/schema.ts";
+import { Decimal, exactNumber } from "../../data/schema.ts";
 import { RetriableError } from "../../errors.ts";
 import { optionalPackage } from "../optional-package.ts";
-import type { Column, Database, DatabaseRow, Micros, TableName } from "./database.ts";
+import type { Database, DatabaseRow, RawRow } from "./database.ts";
 import type { MysqlAddress } from "./jdbc-url.ts";
-import { bindValues, mysqlLiteral, quoteName } from "./sql.ts";
+import { bindValues, mysqlLiteral } from "./sql.ts";
 import { tlsOptions } from "./tls-options.ts";
 
-const rowsAtOnce = 1_000;
-/** The server refreshes its list of transactions only if nobody has read it for 100 ms. */
-const listMs = 120;
+const batchRows = 1_000;
 
-const schemas: Readonly<Record<string, Schema>> = {
-  tinyint: { type: "int8" },
-  smallint: { type: "int16" },
-  mediumint: { type: "int32" },
-  int: { type: "int32" },
-  bigint: { type: "int64" },
-  float: { type: "float32" },
-  double: { type: "float64" },
-  date: dateSchema,
-  time: timeSchema,
-  datetime: timestampSchema,
-  timestamp: timestampSchema,
-  binary: { type: "bytes" },
-  varbinary: { type: "bytes" },
-  blob: { type: "bytes" },
-  tinyblob: { type: "bytes" },
-  mediumblob: { type: "bytes" },
-  longblob: { type: "bytes" },
-  bit: { type: "bytes" },
-  year: { type: "int32" },
+/** A column definition of the protocol. */
+export interface MysqlField {
+  readonly name: string;
+  readonly columnType: number;
+  readonly columnLength: number;
+  readonly characterSet: number;
+  readonly flags: number;
+  readonly decimals: number;
+  /** Only MariaDB sends it. */
+  readonly extendedFormat?: string;
+}
+
+const parsers: Readonly<Record<string, (text: string) => unknown>> = {
+  NEWDECIMAL: Decimal.parse,
+  LONGLONG: (text) => exactNumber(BigInt(text)),
+  FLOAT: Number,
+  DOUBLE: Number,
 };
 
-/**
- * Dates come as texts, since a Date would lose microseconds, and be read in the time zone of this process.
- */
-function readValue(value: unknown, type: string | undefined): unknown {
-  if (typeof value !== "string") return value;
-  if (type === "NEWDECIMAL" || type === "DECIMAL") return Decimal.parse(value);
-  if (type === "LONGLONG") return exactNumber(BigInt(value));
-  if (type === "DATE") return new Date(`${value}T00:00:00Z`);
-  if (type === "DATETIME" || type === "TIMESTAMP") return new Date(`${value.replace(" ", "T")}Z`);
-  return value;
-}
+const typeCast: TypeCast = (field, next) => {
+  const parse = parsers[field.type];
+  if (parse === undefined) return next();
+  const text = field.string("ascii");
+  return text === null ? null : parse(text);
+};
 
-interface Field {
-  readonly type: string;
-  string(): string | null;
-  buffer(): Buffer | null;
-}
-
-/** Texts and decimals as texts, all others as the driver reads them. */
-function typeCast(field: Field, next: () => unknown): unknown {
-  const isText = ["NEWDECIMAL", "DECIMAL", "LONGLONG", "DATE", "DATETIME", "TIMESTAMP"].includes(field.type);
-  if (!isText) return next();
-  const text = field.string();
-  return text === null ? null : readValue(text, field.type);
-}
+const asBytes = { rowsAsArray: true, typeCast: false };
 
 /** Whether the server's greeting has the CLIENT_SSL capability. The greeting stays in the socket. */
 async function offersTls(socket: Socket): Promise<boolean> {
@@ -96,9 +67,14 @@ const transientCodes = new Set([
   "ER_CLIENT_INTERACTION_TIMEOUT",
 ]);
 
+/** MariaDB's ER_CONNECTION_KILLED, which mysql2 knows under another name. */
+const connectionKilled = 1927;
+
 export function isTransientInMysql(error: unknown): boolean {
-  const { code = "", message = "" } = error as { code?: string; message?: string };
-  return transientCodes.has(code) || /closed state|Connection lost|Connection was killed/.test(message);
+  const { code, errno, sqlState, message = "" } = error as Partial<QueryError>;
+  if (code !== undefined)
+    return transientCodes.has(code) || (errno === connectionKilled && sqlState === "70100");
+  return /^Can't (add new command when connection is in|write in) closed state/.test(message);
 }
 
 async function logIn(socket: Socket, address: MysqlAddress): Promise<Connection> {
@@ -128,21 +104,20 @@ async function logIn(socket: Socket, address: MysqlAddress): Promise<Connection>
     jsonStrings: true,
     supportBigNumbers: true,
     bigNumberStrings: true,
-    typeCast,
   } as ConnectionOptions);
 }
 
 export class MysqlDatabase implements Database {
   readonly dialect = "mysql";
   readonly isTransient = isTransientInMysql;
+  readonly address: MysqlAddress;
   readonly #connection: Connection;
   readonly #socket: Socket;
-  readonly #name: string;
 
-  private constructor(connection: Connection, socket: Socket, name: string) {
+  private constructor(connection: Connection, socket: Socket, address: MysqlAddress) {
     this.#connection = connection;
     this.#socket = socket;
-    this.#name = name;
+    this.address = address;
   }
 
   static async open(address: MysqlAddress): Promise<MysqlDatabase> {
@@ -154,10 +129,15 @@ export class MysqlDatabase implements Database {
       // Without a listener, a lost connection would end the process. The next call reports it.
       connection.on("error", () => {});
       await connection.query("SET NAMES utf8mb4, time_zone = '+00:00', autocommit = 1");
-      return new MysqlDatabase(connection, socket, address.database);
+      return new MysqlDatabase(connection, socket, address);
     } catch (error) {
       socket.destroy();
-      if ((error as { code?: string }).code !== "PUBLIC_KEY_RETRIEVAL_NOT_ALLOWED") throw error;
+      const { code } = error as { code?: string };
+      // Old servers offer only versions of TLS that Node refuses.
+      if (code === "HANDSHAKE_SSL_ERROR" && address.tls.mode === "prefer") {
+        return await MysqlDatabase.open({ ...address, tls: { ...address.tls, mode: "disable" } });
+      }
+      if (code !== "PUBLIC_KEY_RETRIEVAL_NOT_ALLOWED") throw error;
       throw new Error(
         "the user's login (caching_sha2_password) needs TLS or the server's RSA key. Add sslMode=REQUIRED, " +
           "serverRsaPublicKeyFile=FILE or allowPublicKeyRetrieval=true to connection.url.",
@@ -168,7 +148,7 @@ export class MysqlDatabase implements Database {
   }
 
   async query(sql: string, values: readonly unknown[] = []): Promise<DatabaseRow[]> {
-    const [rows] = await this.#connection.query(bindValues(sql, values, mysqlLiteral));
+    const [rows] = await this.#connection.query({ sql: bindValues(sql, values, mysqlLiteral), typeCast });
     return Array.isArray(rows) ? (rows as DatabaseRow[]) : [];
   }
 
@@ -177,22 +157,37 @@ export class MysqlDatabase implements Database {
     return { rows: "affectedRows" in result ? Number(result.affectedRows) : 0 };
   }
 
-  async *stream(sql: string, values: readonly unknown[] = []): AsyncGenerator<readonly DatabaseRow[]> {
-    // The promise interface has no streams; the connection below it does.
-    const { connection } = this.#connection as unknown as {
-      connection: { query(sql: string): { stream(options: object): AsyncIterable<DatabaseRow> } };
-    };
-    const rows = connection
-      .query(bindValues(sql, values, mysqlLiteral))
-      .stream({ highWaterMark: rowsAtOnce });
-    let some: DatabaseRow[] = [];
-    for await (const row of rows) {
-      some.push(row);
-      if (some.length < rowsAtOnce) continue;
-      yield some;
-      some = [];
+  /** The columns of a query's result. */
+  async describe(sql: string): Promise<readonly MysqlField[]> {
+    const [, fields] = await this.#connection.query({ sql, ...asBytes });
+    return fields as unknown as MysqlField[];
+  }
+
+  async rawRows(sql: string): Promise<readonly RawRow[]> {
+    const [rows] = await this.#connection.query({ sql, ...asBytes });
+    return rows as RawRow[];
+  }
+
+  async *stream(sql: string): AsyncGenerator<readonly RawRow[]> {
+    // The server drops a client that reads nothing for a minute, as a paused task does.
+    await this.query("SET net_write_timeout = 86400");
+    // Only the callback interface below the promises has streams.
+    const { connection } = this.#connection as unknown as { connection: CallbackConnection };
+    const rows = connection.query({ sql, ...asBytes }).stream({ highWaterMark: batchRows });
+    // mysql2 reports a lost connection to the connection only, and the stream would wait forever.
+    const fail = (): void => void rows.destroy(new RetriableError("the connection was lost"));
+    this.#socket.once("close", fail);
+    try {
+      let batch: RawRow[] = [];
+      for await (const row of rows) {
+        if (batch.push(row) < batchRows) continue;
+        yield batch;
+        batch = [];
+      }
+      if (batch.length > 0) yield batch;
+    } finally {
+      this.#socket.off("close", fail);
     }
-    if (some.length > 0) yield some;
   }
 
   async transaction<T>(work: () => Promise<T>): Promise<T> {
@@ -205,85 +200,6 @@ export class MysqlDatabase implements Database {
       await this.#connection.rollback().catch(() => {});
       throw error;
     }
-  }
-
-  async tables(): Promise<readonly TableName[]> {
-    const rows = await this.query(
-      "SELECT table_name AS name FROM information_schema.tables WHERE table_schema = $1 ORDER BY table_name",
-      [this.#name],
-    );
-    return rows.map(({ name }) => ({ catalog: this.#name, schema: null, table: String(name) }));
-  }
-
-  async columns({ schema, table }: TableName): Promise<readonly Column[]> {
-    const rows = await this.query(
-      `SELECT column_name AS name, data_type AS type, is_nullable AS nullable, column_key AS place,
-         numeric_scale AS scale FROM information_schema.columns
-       WHERE table_schema = $1 AND table_name = $2 ORDER BY ordinal_position`,
-      [schema ?? this.#name, table],
-    );
-    return rows.map((row) => {
-      const type = String(row.type).toLowerCase();
-      const isNullable = row.nullable === "YES";
-      const plain =
-        type === "decimal"
-          ? decimalSchema(Number(row.scale))
-          : (schemas[type] ?? { type: "string" as const });
-      return {
-        name: String(row.name),
-        type,
-        isNullable,
-        isKey: row.place === "PRI",
-        schema: isNullable ? { ...plain, optional: true } : plain,
-      };
-    });
-  }
-
-  async untilCommitted(_table: TableName, signal: AbortSignal): Promise<void> {
-    const writers = async (): Promise<string[]> => {
-      await wait(listMs);
-      const rows = await this.query(
-        `SELECT trx_id AS id FROM information_schema.innodb_trx
-         WHERE trx_mysql_thread_id <> CONNECTION_ID() AND trx_is_read_only = 0`,
-      );
-      return rows.map(({ id }) => String(id));
-    };
-    let open = await writers();
-    while (open.length > 0 && !signal.aborted) {
-      const now = new Set(await writers());
-      open = open.filter((id) => now.has(id));
-    }
-  }
-
-  async settledTime(): Promise<Micros> {
-    await wait(listMs);
-    // A row gets the time of its statement, which is not before the transaction began.
-    const [row] = await this.query(
-      `SELECT CAST(UNIX_TIMESTAMP(LEAST(NOW(6), COALESCE(MIN(trx_started), NOW(6)))) * 1000000 AS SIGNED)
-         AS time
-       FROM information_schema.innodb_trx WHERE trx_mysql_thread_id <> CONNECTION_ID()`,
-    );
-    return BigInt(String(row!.time));
-  }
-
-  microsOf(column: string): string {
-    return `CAST(UNIX_TIMESTAMP(${quoteName(this.dialect, column)}) * 1000000 AS SIGNED)`;
-  }
-
-  timeColumn(column: string): string {
-    return quoteName(this.dialect, column);
-  }
-
-  timeValue(micros: Micros): string {
-    const seconds = new Date(Number(micros / 1_000_000n) * 1_000)
-      .toISOString()
-      .slice(0, 19)
-      .replace("T", " ");
-    return `${seconds}.${String(micros % 1_000_000n).padStart(6, "0")}`;
-  }
-
-  isRowFault(error: unknown): boolean {
-    return /^(22|23)|^HY000$/.test((error as { sqlState?: string }).sqlState ?? "");
   }
 
   async [Symbol.asyncDispose](): Promise<void> {

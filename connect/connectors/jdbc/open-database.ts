@@ -1,50 +1,11 @@
-// adapter: the connection options of the JDBC connectors, and opening the database that they name.
+// adapter: opens the database that a URL names, and tells transient failures from others.
 import { ConfigError, fullMessage, isPassing, RetriableError } from "../../errors.ts";
-import { ignored, type Option, secret, text, unsupported } from "../../options.ts";
+import type { ConnectionOptions } from "./connection-options.ts";
 import type { Credentials, Database } from "./database.ts";
-import { filesOf, parseJdbcUrl, placeOf } from "./jdbc-url.ts";
+import { parseJdbcUrl, placeOf } from "./jdbc-url.ts";
 import { isTransientInMysql, MysqlDatabase } from "./mysql-database.ts";
 import { isTransientInPostgres, PostgresDatabase } from "./postgres-database.ts";
 import { isTransientInSqlite, SqliteDatabase } from "./sqlite-database.ts";
-
-const high = { importance: "HIGH" } as const;
-
-const urlOption: Option<string> = {
-  ...text("JDBC URL of the database, such as jdbc:postgresql://localhost:5432/shop."),
-  pathsOf(url: string) {
-    try {
-      return filesOf(parseJdbcUrl(url));
-    } catch {
-      // An invalid URL opens no file, and the connector's check reports it.
-      return [];
-    }
-  },
-};
-
-export const connectionOptions = {
-  "connection.url": urlOption,
-  "connection.user": text("Database user. Overrides a user in the URL.", null, high),
-  "connection.password": secret("The user's password. Overrides a password in the URL.", null, high),
-  "connection.attempts": ignored("Connecting is retried until it succeeds."),
-  "connection.backoff.ms": ignored("The delay between attempts grows to at most 30 seconds."),
-  "dialect.name": ignored(
-    "The dialect follows from connection.url.",
-    "",
-    "PostgreSqlDatabaseDialect",
-    "MySqlDatabaseDialect",
-    "SqliteDatabaseDialect",
-  ),
-  "jdbc.credentials.provider.*": unsupported(
-    "Java classes cannot be loaded. Use a config provider for connection.password.",
-    "io.confluent.connect.jdbc.util.DefaultJdbcCredentialsProvider",
-  ),
-};
-
-export interface ConnectionOptions {
-  readonly "connection.url": string;
-  readonly "connection.user": string | null;
-  readonly "connection.password": string | null;
-}
 
 export interface OpenOptions {
   /** Receives a warning for each parameter of the URL that has no effect. */

@@ -3,19 +3,32 @@ import { existsSync } from "node:fs";
 import { homedir } from "node:os";
 import { join } from "node:path";
 import { setTimeout as wait } from "node:timers/promises";
-import type { Client, ClientConfig } from "pg";
+import type { Client, ClientConfig, FieldDef, QueryArrayConfig, QueryArrayResult } from "pg";
+import { Decimal, exactNumber } from "../../data/schema.ts";
 import { optionalPackage } from "../optional-package.ts";
-import { parsePostgres, postgresSchemaOf } from "../postgres-types.ts";
-import type { Column, Database, DatabaseRow, Micros, TableName } from "./database.ts";
+import { parseBytea } from "../postgres-text.ts";
+import type { Database, DatabaseRow, RawRow } from "./database.ts";
 import { defaultConnectTimeoutMs, type PostgresAddress, type ServerAddress } from "./jdbc-url.ts";
-import { quoteName, quoteTable } from "./sql.ts";
 import { tlsOptions } from "./tls-options.ts";
 import { type TlsMode, type TlsSettings, verifiesServer } from "./tls-settings.ts";
 
-const rowsAtOnce = 1_000;
-const lookMs = 50;
+const batchRows = 1_000;
 
-const types = { getTypeParser: (oid: number) => (text: string) => parsePostgres(oid, text) };
+/** By OID: boolean, bytea, int8, int2, int4, oid, float4, float8 and numeric. */
+const parsers: Readonly<Record<number, (text: string) => unknown>> = {
+  16: (text) => text === "t",
+  17: parseBytea,
+  20: (text) => exactNumber(BigInt(text)),
+  21: Number,
+  23: Number,
+  26: Number,
+  700: Number,
+  701: Number,
+  1700: (text) => (/\d/.test(text) ? Decimal.parse(text) : text),
+};
+
+const types = { getTypeParser: (oid: number) => parsers[oid] ?? String };
+const asText = { getTypeParser: () => String };
 
 /** Whether each attempt uses TLS, for the modes that may fall back. */
 const attempts: Partial<Record<TlsMode, readonly boolean[]>> = {
@@ -72,12 +85,12 @@ export async function connectPostgres(
   throw failure;
 }
 
-/** SQLSTATE classes: connection, transaction rollback, resources, operator intervention, and lock timeouts. */
+/** The SQLSTATEs are those of connections, rollbacks, resources, operators and lock timeouts. */
 export function isTransientInPostgres(error: unknown): boolean {
-  const { code = "", message = "" } = error as { code?: string; message?: string };
-  return (
-    /^(08|40|53|57|55P03)/.test(code) || /Connection terminated|not queryable|timeout expired/.test(message)
-  );
+  const { code, message = "" } = error as { code?: string; message?: string };
+  // The server's messages quote values, so only the driver's own, which have no code, are examined.
+  if (code !== undefined) return /^(08|40|53|57|55P03)/.test(code);
+  return /^(Connection terminated|Client .* not queryable|timeout expired)/.test(message);
 }
 
 /** Fixes the text form of values, whatever the server's or the role's defaults are. */
@@ -126,14 +139,29 @@ export class PostgresDatabase implements Database {
     return { rows: (await this.#client.query(sql, values as unknown[])).rowCount ?? 0 };
   }
 
-  async *stream(sql: string, values: readonly unknown[] = []): AsyncGenerator<readonly DatabaseRow[]> {
+  /** The columns of a query's result. */
+  async describe(sql: string): Promise<readonly FieldDef[]> {
+    return (await this.#raw(sql)).fields;
+  }
+
+  /** The extended protocol takes only one statement, whatever a user's SQL contains. */
+  #raw(text: string): Promise<QueryArrayResult> {
+    const query = { text, rowMode: "array", types: asText, queryMode: "extended" };
+    return this.#client.query(query as QueryArrayConfig);
+  }
+
+  async rawRows(sql: string): Promise<readonly RawRow[]> {
+    return (await this.#raw(sql)).rows;
+  }
+
+  async *stream(sql: string): AsyncGenerator<readonly RawRow[]> {
     await this.query("BEGIN READ ONLY");
     try {
-      await this.query(`DECLARE ottla_rows NO SCROLL CURSOR FOR ${sql}`, values);
+      await this.#raw(`DECLARE ottla_rows NO SCROLL CURSOR FOR ${sql}`);
       for (;;) {
-        const rows = await this.query(`FETCH ${rowsAtOnce} FROM ottla_rows`);
+        const rows = await this.rawRows(`FETCH ${batchRows} FROM ottla_rows`);
         if (rows.length > 0) yield rows;
-        if (rows.length < rowsAtOnce) return;
+        if (rows.length < batchRows) return;
       }
     } finally {
       await this.query("ROLLBACK").catch(() => {});
@@ -152,94 +180,6 @@ export class PostgresDatabase implements Database {
       await this.query("ROLLBACK").catch(() => {});
       throw error;
     }
-  }
-
-  async tables(): Promise<readonly TableName[]> {
-    const rows = await this.query(
-      `SELECT table_catalog, table_schema, table_name FROM information_schema.tables
-       WHERE table_type IN ('BASE TABLE', 'VIEW') AND table_schema NOT IN ('pg_catalog', 'information_schema')
-       ORDER BY table_schema, table_name`,
-    );
-    return rows.map((row) => ({
-      catalog: String(row.table_catalog),
-      schema: String(row.table_schema),
-      table: String(row.table_name),
-    }));
-  }
-
-  async columns({ schema, table }: TableName): Promise<readonly Column[]> {
-    const rows = await this.query(
-      `SELECT a.attname AS name, format_type(a.atttypid, NULL) AS type, a.attnotnull AS needed,
-         a.atttypid::int AS oid, a.atttypmod AS modifier,
-         EXISTS (SELECT FROM pg_index i WHERE i.indrelid = c.oid AND i.indisprimary
-           AND a.attnum = ANY (i.indkey)) AS is_key
-       FROM pg_attribute a JOIN pg_class c ON c.oid = a.attrelid JOIN pg_namespace n ON n.oid = c.relnamespace
-       WHERE c.relname = $1 AND a.attnum > 0 AND NOT a.attisdropped
-         AND CASE WHEN $2::text IS NULL THEN pg_table_is_visible(c.oid) ELSE n.nspname = $2 END
-       ORDER BY a.attnum`,
-      [table, schema],
-    );
-    return rows.map((row) => {
-      const type = String(row.type);
-      const isNullable = row.needed !== true;
-      const plain = postgresSchemaOf(Number(row.oid), Number(row.modifier));
-      return {
-        name: String(row.name),
-        type,
-        isNullable,
-        isKey: row.is_key === true,
-        schema: isNullable ? { ...plain, optional: true } : plain,
-      };
-    });
-  }
-
-  /** An insert locks the table before it draws its number. */
-  async untilCommitted(table: TableName, signal: AbortSignal): Promise<void> {
-    const name = quoteTable(this.dialect, table);
-    const holders = async (): Promise<string[]> => {
-      const rows = await this.query(
-        `SELECT virtualtransaction AS id FROM pg_locks WHERE relation = $1::regclass AND granted
-           AND mode = 'RowExclusiveLock' AND pid <> pg_backend_pid()`,
-        [name],
-      );
-      return rows.map(({ id }) => String(id));
-    };
-    let open = await holders();
-    while (open.length > 0 && !signal.aborted) {
-      await wait(lookMs);
-      const now = new Set(await holders());
-      open = open.filter((id) => now.has(id));
-    }
-  }
-
-  /** now() is the beginning of a transaction, so a row can have the time of the oldest one that is open. */
-  async settledTime(): Promise<Micros> {
-    const [row] = await this.query(
-      `SELECT (extract(epoch FROM least(clock_timestamp(), min(xact_start))) * 1000000)::bigint AS time
-       FROM pg_stat_activity WHERE datname = current_database() AND pid <> pg_backend_pid()
-         AND backend_type = 'client backend'`,
-    );
-    return BigInt(String(row!.time));
-  }
-
-  microsOf(column: string): string {
-    return `(extract(epoch FROM ${quoteName(this.dialect, column)}) * 1000000)::bigint`;
-  }
-
-  timeColumn(column: string): string {
-    return quoteName(this.dialect, column);
-  }
-
-  timeValue(micros: Micros): string {
-    const seconds = new Date(Number(micros / 1_000_000n) * 1_000)
-      .toISOString()
-      .slice(0, 19)
-      .replace("T", " ");
-    return `${seconds}.${String(((micros % 1_000_000n) + 1_000_000n) % 1_000_000n).padStart(6, "0")}`;
-  }
-
-  isRowFault(error: unknown): boolean {
-    return /^(22|23)/.test((error as { code?: string }).code ?? "");
   }
 
   async [Symbol.asyncDispose](): Promise<void> {

@@ -1,21 +1,14 @@
-// adapter: SQLite, which Node has.
+// adapter: SQLite files, using node:sqlite.
 import { existsSync } from "node:fs";
-import type { DatabaseSync, SQLInputValue } from "node:sqlite";
-import { exactNumber, type Schema } from "../../data/schema.ts";
-import type { Column, Database, DatabaseRow, Micros, TableName } from "./database.ts";
-import { bindValues, quoteName } from "./sql.ts";
+import type { DatabaseSync, SQLInputValue, StatementSync } from "node:sqlite";
+import { exactNumber } from "../../data/schema.ts";
+import type { Database, DatabaseRow, RawRow } from "./database.ts";
+import { bindValues } from "./sql.ts";
 
-const rowsAtOnce = 1_000;
+const batchRows = 1_000;
+/** How long a statement waits for another process's lock. It blocks the thread meanwhile. */
 const busyMs = 5_000;
-
-/** SQLite's rule: the type follows from parts of the declared name. */
-function schemaFor(declared: string): Schema {
-  if (/INT/i.test(declared)) return { type: "int64" };
-  if (/CHAR|CLOB|TEXT/i.test(declared)) return { type: "string" };
-  if (/BLOB/i.test(declared)) return { type: "bytes" };
-  if (/REAL|FLOA|DOUB/i.test(declared)) return { type: "float64" };
-  return { type: /BOOL/i.test(declared) ? "int64" : "string" };
-}
+const readOnlyCode = 8;
 
 function sqliteValue(value: unknown): SQLInputValue {
   if (typeof value === "boolean") return value ? 1 : 0;
@@ -77,16 +70,29 @@ export class SqliteDatabase implements Database {
     return { rows: Number(prepared.run(...given).changes) };
   }
 
-  async *stream(sql: string, values: readonly unknown[] = []): AsyncGenerator<readonly DatabaseRow[]> {
-    const { prepared, given } = this.#prepare(sql, values);
-    let some: DatabaseRow[] = [];
-    for (const row of prepared.iterate(...given)) {
-      some.push(readRow(row));
-      if (some.length < rowsAtOnce) continue;
-      yield some;
-      some = [];
+  /** The columns of a query's result. An expression has no declared type. */
+  describe(sql: string): readonly { readonly name: string; readonly type: string | null }[] {
+    return this.#database.prepare(sql).columns();
+  }
+
+  #raw(sql: string): StatementSync {
+    const { prepared } = this.#prepare(sql, []);
+    prepared.setReturnArrays(true);
+    return prepared;
+  }
+
+  async rawRows(sql: string): Promise<readonly RawRow[]> {
+    return this.#raw(sql).all() as unknown as RawRow[];
+  }
+
+  async *stream(sql: string): AsyncGenerator<readonly RawRow[]> {
+    let batch: RawRow[] = [];
+    for (const row of this.#raw(sql).iterate()) {
+      if (batch.push(row as unknown as RawRow) < batchRows) continue;
+      yield batch;
+      batch = [];
     }
-    if (some.length > 0) yield some;
+    if (batch.length > 0) yield batch;
   }
 
   async transaction<T>(work: () => Promise<T>): Promise<T> {
@@ -101,55 +107,18 @@ export class SqliteDatabase implements Database {
     }
   }
 
-  async tables(): Promise<readonly TableName[]> {
-    const rows = await this.query(
-      `SELECT name FROM sqlite_schema
-       WHERE type IN ('table', 'view') AND name NOT LIKE 'sqlite_%' ORDER BY name`,
-    );
-    return rows.map(({ name }) => ({ catalog: null, schema: null, table: String(name) }));
-  }
-
-  async columns({ table }: TableName): Promise<readonly Column[]> {
-    const rows = await this.query('SELECT name, type, "notnull" AS needed, pk FROM pragma_table_info($1)', [
-      table,
-    ]);
-    return rows.map((row) => {
-      const isNullable = row.needed === 0 && row.pk === 0;
-      const plain = schemaFor(String(row.type));
-      return {
-        name: String(row.name),
-        type: String(row.type).toLowerCase(),
-        isNullable,
-        isKey: row.pk !== 0,
-        schema: isNullable ? { ...plain, optional: true } : plain,
-      };
-    });
-  }
-
-  /** There is one writer at a time, so rows become visible in the order of their numbers. */
-  async untilCommitted(): Promise<void> {}
-
-  async settledTime(): Promise<Micros> {
-    return BigInt(Date.now()) * 1_000n;
-  }
-
-  /** Times are numbers of milliseconds, or texts. */
-  microsOf(column: string): string {
-    const name = quoteName(this.dialect, column);
-    const parsed = `CAST(round((julianday(${name}) - 2440587.5) * 86400000.0) AS INTEGER)`;
-    return `(CASE typeof(${name}) WHEN 'integer' THEN ${name} ELSE ${parsed} END * 1000)`;
-  }
-
-  timeColumn(column: string): string {
-    return this.microsOf(column);
-  }
-
-  timeValue(micros: Micros): bigint {
-    return micros;
-  }
-
-  isRowFault(error: unknown): boolean {
-    return /constraint|datatype mismatch/i.test((error as Error).message);
+  /** Finds out whether another connection is writing, by taking the write lock for an instant. */
+  writeLockState(): "free" | "held" | "read-only" {
+    try {
+      this.#database.exec("PRAGMA busy_timeout = 0; BEGIN IMMEDIATE; ROLLBACK");
+      return "free";
+    } catch (error) {
+      if (isTransientInSqlite(error)) return "held";
+      if (((error as { errcode: number }).errcode & 0xff) === readOnlyCode) return "read-only";
+      throw error;
+    } finally {
+      this.#database.exec(`PRAGMA busy_timeout = ${busyMs}`);
+    }
   }
 
   async [Symbol.asyncDispose](): Promise<void> {

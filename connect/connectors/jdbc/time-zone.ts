@@ -27,6 +27,10 @@ export class TimeZone {
       fixedOffset(name) ?? new Intl.DateTimeFormat("en-US", { timeZone: name, timeZoneName: "longOffset" });
   }
 
+  get isUtc(): boolean {
+    return this.#rule === 0n;
+  }
+
   #offsetAt(instant: bigint): bigint {
     if (typeof this.#rule === "bigint") return this.#rule;
     const ms = Math.max(-maxMs, Math.min(maxMs, Number(floorDivide(instant, 1_000n))));

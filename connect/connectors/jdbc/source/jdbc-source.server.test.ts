@@ -1,0 +1,197 @@
+// test: the modes, offsets and options of jdbc-source on all four databases, as a user with only SELECT.
+import { existsSync } from "node:fs";
+import { describe, expect, it } from "vitest";
+import {
+  type DatabaseKind,
+  databaseKinds,
+  Poller,
+  useServer,
+} from "../../../../test/connect/jdbc-databases.ts";
+import type { TestDatabase } from "../../../../test/connect/servers/database-server.ts";
+import type { Databases } from "../../../../test/connect/servers/databases.ts";
+import { skipWhen } from "../../../../test/parts/missing.ts";
+
+type Create = (sql: string) => Promise<TestDatabase>;
+
+const byId = { mode: "incrementing", "incrementing.column.name": "id" };
+const byTime = { mode: "timestamp", "timestamp.column.name": "at", "db.timezone": "UTC" };
+const byBoth = { ...byId, ...byTime, mode: "timestamp+incrementing" };
+
+const timed = (type: string, times: readonly string[]): string =>
+  `CREATE TABLE t (id INT PRIMARY KEY, at ${type} NOT NULL);
+   INSERT INTO t VALUES ${times.map((time, index) => `(${index + 1}, '${time}')`).join(", ")}`;
+
+function testIds(create: Create): void {
+  it("reads new rows by id once, including negative ids and those beyond 2^53", async () => {
+    await using db = await create(`CREATE TABLE t (id BIGINT PRIMARY KEY);
+      INSERT INTO t VALUES (-5), (0), (7), (9007199254740992), (9007199254740993)`);
+    const poller = new Poller(db, { mode: "incrementing", "batch.max.rows": 2, "key.columns": "id" });
+    const records = await poller.records();
+    expect(records.map(({ key }) => key)).toEqual([-5, 0, 7, 9007199254740992n, 9007199254740993n]);
+    expect(records[0]).toMatchObject({ topic: "db.t", value: { id: -5 }, offset: { incrementing: -5 } });
+    expect(await poller.ids()).toEqual([]);
+    await db.sql("INSERT INTO t VALUES (9007199254740994)");
+    expect(await poller.ids()).toEqual([9007199254740994n]);
+    expect(await new Poller(db, { ...byId, "incrementing.initial": 7 }).ids()).toHaveLength(3);
+  });
+
+  it("reads a query with repeated ids, placeholder look-alikes, a comment and a LIMIT suffix", async () => {
+    await using db = await create(`CREATE TABLE t (id INT, price$5 INT);
+      INSERT INTO t VALUES (1, 1), (2, 2), (2, 3), (2, 4), (2, 5), (3, 6)`);
+    const query = "SELECT o.id, price$5, '$1 ?' AS mark FROM t o -- it's a comment?";
+    const config = { ...byId, query, "incrementing.column.name": "o.id", "query.suffix": "LIMIT 2" };
+    const poller = new Poller(db, config);
+    const values = [...(await poller.values(1)), ...(await poller.values())];
+    expect(values.map((value) => value.price$5).sort()).toEqual([1, 2, 3, 4, 5, 6]);
+    expect(values[0]).toEqual({ id: 1, price$5: 1, mark: "$1 ?" });
+    const bulk = { mode: "bulk", query: "SELECT id FROM t;", "query.suffix": "ORDER BY id DESC LIMIT 2" };
+    expect(await new Poller(db, bulk).ids()).toEqual([3, 2]);
+  });
+
+  it("refuses a nullable column, and otherwise warns of rows that it cannot place", async () => {
+    await using db = await create(`CREATE TABLE t (id INT); INSERT INTO t VALUES (NULL), (1);
+      CREATE VIEW v AS SELECT * FROM t`);
+    expect(await new Poller(db, byId).check()).toEqual({
+      "validate.non.null": expect.stringMatching("nullable"),
+    });
+    const poller = new Poller(db, { ...byId, "table.whitelist": "v", "validate.non.null": false });
+    expect(await poller.ids()).toEqual([1]);
+    expect([...poller.warnings].join()).toContain("is null or invalid");
+  });
+
+  it("names what is wrong before the connector starts", async () => {
+    await using db = await create("CREATE TABLE orders (id INT PRIMARY KEY, card TEXT)");
+    const problems = async (config: object): Promise<string> =>
+      JSON.stringify(await new Poller(db, { ...byId, ...config }).check());
+    expect(await problems({})).toBe("{}");
+    expect(await problems({ "table.whitelist": "ordres" })).toMatch(/table.whitelist.*can read orders/);
+    expect(await problems({ "incrementing.column.name": "nr" })).toContain("it has id, card");
+    expect(await problems({ "key.columns": "nr" })).toMatch(/key.columns.*no column nr/);
+    expect(await problems({ query: "SELECT nope FROM orders" })).toMatch(/"query".*nope/);
+    const waiting = new Poller(db, { ...byId, "table.include.list": "later.*" });
+    await waiting.records();
+    expect(waiting.stalled).toContain("no table");
+  });
+
+  it("reads a table whose name has a dot, in bulk and in several batches", async () => {
+    const name = (db: TestDatabase): string => (/mysql|mariadb/.test(db.url) ? "`a.b`" : '"a.b"');
+    await using db = await create("SELECT 1");
+    const values = Array.from({ length: 2_500 }, (_, index) => `(${index})`).join();
+    await db.sql(`CREATE TABLE ${name(db)} (id INT); INSERT INTO ${name(db)} VALUES ${values}`);
+    expect(new Set(await new Poller(db, { mode: "bulk" }).ids()).size).toBe(2_500);
+  });
+}
+
+function testTimes(create: Create, { local, now }: DatabaseKind): void {
+  it("keeps rows with equal timestamps together across batches and restarts", async () => {
+    const same = Array<string>(5).fill("2020-01-17 08:00:00.123");
+    await using db = await create(timed(local, ["1969-12-31 23:59:59.5", ...same, "2020-01-17 08:00:07"]));
+    const poller = new Poller(db, { ...byTime, "batch.max.rows": 2 });
+    expect(await poller.ids(1)).toEqual([1]);
+    expect(poller.offset).toEqual({ timestamp: -500, timestamp_nanos: 500_000_000 });
+    expect((await poller.ids()).sort()).toEqual([2, 3, 4, 5, 6, 7]);
+    await db.sql("UPDATE t SET at = '2020-01-17 09:00:00' WHERE id = 5");
+    expect(await poller.ids()).toEqual([5]);
+    expect(await poller.ids()).toEqual([]);
+  });
+
+  it("continues from a stored offset among equal timestamps, and leaves future rows for later", async () => {
+    const same = Array<string>(3).fill("2020-01-17 08:00:00.123");
+    await using db = await create(timed(local, [...same, "2999-01-01 00:00:00"]));
+    const poller = new Poller(db, byBoth);
+    poller.offset = { incrementing: 1, timestamp: 1_579_248_000_123, timestamp_nanos: 123_000_000 };
+    expect(await poller.ids()).toEqual([2, 3]);
+    expect(poller.offset).toEqual({ incrementing: 3, timestamp: 1_579_248_000_123, timestamp_nanos: 123e6 });
+  });
+
+  it.for([
+    ["the Java connectors, which store the instant", Date.UTC(2020, 0, 17, 1)],
+    ["a release that ignored db.timezone", Date.UTC(2020, 0, 17, 10)],
+  ] as const)("continues with db.timezone from an offset of %s", async ([, timestamp]) => {
+    await using db = await create(timed(local, ["2020-01-17 09:00", "2020-01-17 10:00", "2020-01-17 11:00"]));
+    const poller = new Poller(db, { ...byTime, "db.timezone": "Asia/Tokyo" });
+    poller.offset = { timestamp, timestamp_nanos: 0 };
+    expect(await poller.ids()).toEqual([3]);
+    expect(poller.offset).toMatchObject({ timestamp: Date.UTC(2020, 0, 17, 2), zone_offset_seconds: 32_400 });
+  });
+
+  it("fixes the start of timestamp.initial=-1 at the first poll", async () => {
+    await using db = await create(timed(local, ["2020-01-17 09:00:00"]));
+    const zone = db.url.includes("sqlite") ? "UTC" : "America/St_Johns";
+    const poller = new Poller(db, { ...byTime, "db.timezone": zone, "timestamp.initial": -1 });
+    expect(await poller.ids()).toEqual([]);
+    await db.sql(`INSERT INTO t VALUES (2, ${now})`);
+    expect(await poller.ids()).toEqual([2]);
+  });
+
+  it("loses no row that is written in the same second as the last one read", async () => {
+    const type = local.startsWith("DATETIME") ? "DATETIME" : local === "TEXT" ? local : "TIMESTAMP(0)";
+    await using db = await create(`CREATE TABLE t (id INT PRIMARY KEY, at ${type} NOT NULL)`);
+    const poller = new Poller(db, { ...byTime, "db.timezone": null });
+    let written = 0;
+    const write = (): Promise<unknown> => db.sql(`INSERT INTO t VALUES (${++written}, ${now})`);
+    const ids: unknown[] = [];
+    while (ids.length === 0) {
+      await write();
+      let isPolling = true;
+      const poll = poller.ids().finally(() => {
+        isPolling = false;
+      });
+      while (isPolling) await write().then(() => new Promise((resolve) => setTimeout(resolve, 50)));
+      ids.push(...(await poll));
+    }
+    for (let polls = 0; polls < 5 && ids.length < written; polls++) ids.push(...(await poller.ids()));
+    expect(ids.length).toBe(written);
+    expect(new Set(ids).size).toBe(written);
+  });
+}
+
+for (const [name, kind] of Object.entries(databaseKinds)) {
+  describe.concurrent(name, { ...skipWhen(kind.missing), timeout: 60_000 }, () => {
+    const server = useServer<Databases>(kind.start);
+    const create: Create = async (sql) => {
+      const db = await server().createDatabase();
+      await db.sql(sql);
+      return db;
+    };
+    testIds(create);
+    testTimes(create, kind);
+
+    it("names its source partitions as stored offsets do", async () => {
+      await using db = await create("CREATE TABLE t (id INT)");
+      const table = { PostgreSQL: `${db.name}.public.t`, SQLite: "t" }[name] ?? `${db.name}.t`;
+      expect(await new Poller(db, byId).partitions()).toEqual([{ protocol: "1", table }]);
+      expect(await new Poller(db, { ...byId, query: "SELECT 1" }).partitions()).toEqual([{ query: "query" }]);
+    });
+
+    if (name !== "SQLite") {
+      it("reads rows whose timestamp is before all others once", async () => {
+        const first = name === "PostgreSQL" ? "-infinity" : "0000-00-00 00:00:00";
+        await using db = await create(name === "PostgreSQL" ? "SELECT 1" : "SET sql_mode = ''");
+        await db.sql(timed(kind.local, [first, first, first, "2020-01-17 09:00:00.000001"]));
+        const url = `${db.url}?zeroDateTimeBehavior=CONVERT_TO_NULL`;
+        const poller = new Poller(db, { ...byBoth, "connection.url": url, "batch.max.rows": 2 });
+        expect(await poller.ids(1)).toEqual([1, 2]);
+        expect(await poller.ids()).toEqual([3, 4]);
+        expect(await poller.ids()).toEqual([]);
+      });
+      return;
+    }
+
+    it("reads more rows with one timestamp than it holds in memory", async () => {
+      await using db = await create(`CREATE TABLE t (id INT PRIMARY KEY, at INTEGER NOT NULL);
+        WITH RECURSIVE n (id) AS (SELECT 1 UNION ALL SELECT id + 1 FROM n WHERE id < 100010)
+        INSERT INTO t SELECT id, 1000 + (id > 100005) FROM n`);
+      const poller = new Poller(db, { ...byTime, "batch.max.rows": 50_000 });
+      const ids = await poller.ids();
+      expect([ids.length, new Set(ids).size, poller.offset.timestamp]).toEqual([100_010, 100_010, 1_001]);
+    });
+
+    it("does not create a missing file", async () => {
+      await using db = await create("SELECT 1");
+      const poller = new Poller(db, { ...byId, "connection.url": `${db.url}.typo` });
+      await expect(poller.check()).rejects.toThrow("the file does not exist");
+      expect(existsSync(`${db.url.replace("jdbc:sqlite:", "")}.typo`)).toBe(false);
+    });
+  });
+}

@@ -1,0 +1,278 @@
+// core: how to read one table or query: its columns, the order of its rows, and the SQL for a range of them.
+import { tryParseTimestamp } from "../../../data/calendar.ts";
+import { quoted } from "../../../data/quoted.ts";
+import { ConfigError } from "../../../errors.ts";
+import type { RawRow, TableName } from "../database.ts";
+import type { Dialect } from "../jdbc-url.ts";
+import { quoteName, quoteTable, tableText } from "../sql.ts";
+import { beforeAllTimes, type Position } from "./positions.ts";
+import { RowMapper } from "./row-mapper.ts";
+import type { Relation, SourceColumn, SourceDatabase } from "./source-database.ts";
+import type { SourceOptions } from "./source-options.ts";
+import { tableMatcher } from "./table-filter.ts";
+
+export function queryOf(options: SourceOptions): string {
+  const query = (options.query || options["query.masked"]).trim();
+  return query.endsWith(";") ? query.slice(0, -1) : query;
+}
+
+export function relationOf(dialect: Dialect, table: TableName | null, options: SourceOptions): Relation {
+  // The line break ends a trailing comment.
+  return { table, from: `${table === null ? `(${queryOf(options)}\n)` : quoteTable(dialect, table)} AS q` };
+}
+
+/** The columns that a mapping such as `REGEX:[A|B]` assigns to a table, or null if none matches. */
+function mappedColumns(entries: readonly string[], option: string, table: TableName | null): string[] | null {
+  for (const entry of entries) {
+    const at = entry.lastIndexOf(":");
+    if (at < 1) throw new ConfigError(`${quoted(entry)} should look like REGEX:COLUMN`, option);
+    if (table === null || !tableMatcher(entry.slice(0, at), option)(table)) continue;
+    const names = entry.slice(at + 1).trim();
+    return names.replace(/^\[|\]$/g, "").split("|");
+  }
+  return null;
+}
+
+const rowLimit = /\b(?:LIMIT\s+([1-9]\d*)|FETCH\s+(?:FIRST|NEXT)\s+([1-9]\d*)\s+ROWS?\s+ONLY)\b/i;
+const integerKinds = ["int8", "int16", "int32", "int64", "decimal", "anyDecimal", "loose"];
+
+type TimeSql = Pick<SourceDatabase, "timeExpression" | "timeLiteral">;
+
+export class ReadPlan {
+  /** Names the table or query in messages. */
+  readonly name: string;
+  readonly relation: Relation;
+  readonly mapper: RowMapper;
+  readonly idColumn: SourceColumn | null;
+  readonly timeColumns: readonly SourceColumn[];
+  readonly pageSize: number;
+  readonly #columns: readonly SourceColumn[];
+  readonly #sql: TimeSql;
+  readonly #dialect: Dialect;
+  readonly #id: string | null;
+  readonly #time: string | null;
+  readonly #suffix: string;
+
+  /** Throws ConfigError if the options do not fit the columns. */
+  constructor(
+    database: TimeSql & { readonly connection: { readonly dialect: Dialect } },
+    relation: Relation,
+    columns: readonly SourceColumn[],
+    options: SourceOptions,
+  ) {
+    const { table } = relation;
+    this.name = table === null ? "the query" : tableText(table);
+    this.relation = relation;
+    this.#columns = columns;
+    this.#sql = database;
+    this.#dialect = database.connection.dialect;
+    const twice = columns.find(({ name }, index) => columns.findIndex((item) => item.name === name) < index);
+    if (twice !== undefined) {
+      throw new ConfigError(`the query has two columns named ${twice.name}; give one an alias`, "query");
+    }
+    this.idColumn = options.mode.includes("incrementing") ? this.#findIdColumn(options) : null;
+    this.timeColumns = options.mode.includes("timestamp") ? this.#findTimeColumns(options) : [];
+    if (options["validate.non.null"] && table !== null) this.#refuseNullable();
+    this.#id = this.idColumn === null ? null : `q.${quoteName(this.#dialect, this.idColumn.name)}`;
+    const times = this.timeColumns.map((column) => database.timeExpression(column)!);
+    this.#time = times.length > 1 ? `COALESCE(${times.join(", ")})` : (times[0] ?? null);
+    const suffix = options["query.suffix"].trim().replace(/;$/, "");
+    // Only the reader may cut a result short, because it must not stop among rows with the same position.
+    const limit = options.mode === "bulk" ? null : rowLimit.exec(suffix);
+    this.#suffix = limit === null ? suffix : suffix.replace(rowLimit, "");
+    this.pageSize = Number(limit?.[1] ?? limit?.[2] ?? options["batch.max.rows"]);
+    if (options.mode !== "bulk" && /\b(OFFSET|SKIP\s+LOCKED)\b/i.test(suffix)) {
+      throw new ConfigError("with OFFSET or SKIP LOCKED, rows would be skipped for good", "query.suffix");
+    }
+    this.mapper = new RowMapper({
+      topic: options["topic.prefix"] + (table?.table ?? ""),
+      name: table?.table ?? null,
+      columns,
+      keyColumns: options["key.columns"].map((name) => this.#column(name, "key.columns")),
+      mapping: {
+        numeric: options["numeric.precision.mapping"] ? "precision_only" : options["numeric.mapping"],
+        granularity: options["timestamp.granularity"],
+        zone: options["db.timezone"]?.isUtc ? null : options["db.timezone"],
+      },
+    });
+  }
+
+  /** Like the Java connectors, accepts any case, and a qualified name such as `o.id` for a query. */
+  #column(name: string, option: string): SourceColumn {
+    const bare = name.trim().split(".").at(-1)!.toLowerCase();
+    const found =
+      this.#columns.find((column) => column.name === name) ??
+      this.#columns.find((column) => column.name.toLowerCase() === bare);
+    if (found !== undefined) return found;
+    const known = this.#columns.map((column) => column.name).join(", ");
+    throw new ConfigError(`${this.name} has no column ${name}; it has ${known}`, option);
+  }
+
+  #findIdColumn(options: SourceOptions): SourceColumn {
+    const option = "incrementing.column.name";
+    const mapping = options["incrementing.column.mapping"];
+    const name =
+      mappedColumns(mapping, "incrementing.column.mapping", this.relation.table)?.[0] ??
+      options["incrementing.column.name"];
+    const keys = this.#columns.filter(({ isKey }) => isKey);
+    if (name === "" && keys.length !== 1) {
+      throw new ConfigError(`${this.name} has no single-column primary key; set ${option}`, option);
+    }
+    const column = name === "" ? keys[0]! : this.#column(name, option);
+    if (integerKinds.includes(column.type.kind)) return column;
+    throw new ConfigError(`the incrementing column ${column.name} of ${this.name} is not an integer`, option);
+  }
+
+  #findTimeColumns(options: SourceOptions): SourceColumn[] {
+    const option = "timestamp.column.name";
+    const names =
+      mappedColumns(options["timestamp.columns.mapping"], "timestamp.columns.mapping", this.relation.table) ??
+      options["timestamp.column.name"];
+    if (names.length === 0) throw new ConfigError(`mode ${options.mode} requires ${option}`, option);
+    const columns = names.map((name) => this.#column(name, option));
+    const wrong = columns.find((column) => this.#sql.timeExpression(column) === null);
+    if (wrong !== undefined) {
+      throw new ConfigError(`the column ${wrong.name} of ${this.name} is not a timestamp`, option);
+    }
+    const instants = columns.filter(({ type }) => type.kind === "instant").length;
+    if (instants > 0 && instants < columns.length && options["db.timezone"]?.isUtc === false) {
+      throw new ConfigError(
+        `the timestamp columns of ${this.name} must all have a time zone, or none`,
+        option,
+      );
+    }
+    return columns;
+  }
+
+  #refuseNullable(): void {
+    const { idColumn, timeColumns } = this;
+    const nullable = [idColumn, timeColumns.length === 1 ? timeColumns[0] : null].find(
+      (item) => item?.isNullable,
+    );
+    if (!nullable) return;
+    throw new ConfigError(
+      `the column ${nullable.name} of ${this.name} is nullable, and rows with a null there are never read. ` +
+        "Make it NOT NULL, or set validate.non.null=false.",
+      "validate.non.null",
+    );
+  }
+
+  /** Selects all rows, in no particular order. */
+  all(): string {
+    return `SELECT ${this.#expressions().join(", ")} FROM ${this.relation.from} ${this.#suffix}`;
+  }
+
+  #expressions(): string[] {
+    return this.#columns.map(({ expression }) => expression);
+  }
+
+  /** Selects a row that has no position, or is null if there cannot be one. */
+  unpositioned(): string | null {
+    const mayBeNull = ({ isNullable, type }: SourceColumn): boolean =>
+      isNullable || type.kind === "loose" || type.kind === "string";
+    const tests = [
+      ...(this.#time !== null && this.timeColumns.every(mayBeNull) ? [`${this.#time} IS NULL`] : []),
+      ...(this.idColumn?.isNullable ? [`${this.#id} IS NULL`] : []),
+    ];
+    return tests.length === 0
+      ? null
+      : `SELECT 1 FROM ${this.relation.from} WHERE ${tests.join(" OR ")} LIMIT 1`;
+  }
+
+  #compareTime(operator: "=" | ">" | ">=" | "<" | "<=", time: bigint): string {
+    if (time > beforeAllTimes) return `${this.#time} ${operator} ${this.#sql.timeLiteral(time)}`;
+    if (this.#dialect === "postgresql") return `${this.#time} ${operator} '-infinity'`;
+    // In strict mode, MySQL refuses a zero date even in a comparison.
+    const first = "'0001-01-01 00:00:00'";
+    return operator === ">=" ? "TRUE" : `${this.#time} ${operator === ">" ? ">=" : "<"} ${first}`;
+  }
+
+  #after({ time, id }: Position): string[] {
+    const idAfter = id === null || this.#id === null ? null : `${this.#id} > ${id}`;
+    const hasId = this.idColumn?.isNullable ? [`${this.#id} IS NOT NULL`] : [];
+    if (this.#time === null) return idAfter === null ? [] : [idAfter];
+    if (time === null) return hasId;
+    if (idAfter === null) return [...hasId, this.#compareTime(">", time)];
+    return [...hasId, this.#compareTime(">=", time), `(${this.#compareTime(">", time)} OR ${idAfter})`];
+  }
+
+  #at({ time, id }: Position): string[] {
+    return [
+      ...(time === null ? [] : [this.#compareTime("=", time)]),
+      ...(id === null || this.#id === null ? [] : [`${this.#id} = ${id}`]),
+    ];
+  }
+
+  #select(expressions: readonly string[], conditions: readonly string[]): string {
+    const where = conditions.length === 0 ? "" : ` WHERE ${conditions.join(" AND ")}`;
+    return `SELECT ${expressions.join(", ")} FROM ${this.relation.from}${where}`;
+  }
+
+  /** Selects the latest time after `start` and before `limit` or, without a timestamp, the highest id. */
+  top(start: Position, limit: bigint | null): string {
+    const before = limit === null ? [] : [this.#compareTime("<", limit)];
+    const maxima = this.#time === null ? ["NULL", `max(${this.#id})`] : [`max(${this.#time})`, "NULL"];
+    return this.#select(maxima, [...this.#after(start), ...before]);
+  }
+
+  /** Selects the rows after `start` up to and including `top`, in order. */
+  page(start: Position, top: Position, size: number): string {
+    const upTo = top.time === null ? `${this.#id} <= ${top.id}` : this.#compareTime("<=", top.time);
+    const order = [this.#time, this.#id].filter((item) => item !== null).join(", ");
+    const select = this.#select(this.#withPosition(), [...this.#after(start), upTo]);
+    return `${select} ORDER BY ${order} LIMIT ${size} ${this.#suffix}`;
+  }
+
+  rowsAt(position: Position): string {
+    return `${this.#select(this.#withPosition(), this.#at(position))} ${this.#suffix}`;
+  }
+
+  anyRowAt(position: Position): string {
+    return `${this.#select(["1"], this.#at(position))} LIMIT 1`;
+  }
+
+  #withPosition(): string[] {
+    return [...this.#expressions(), this.#time ?? "NULL", this.#id ?? "NULL"];
+  }
+
+  /** For a row of `top`, `page` or `rowsAt`, which all end with the time and the id. */
+  positionOf(row: RawRow): Position {
+    return { time: this.#timeOf(row.at(-2)), id: this.#idOf(row.at(-1)) };
+  }
+
+  #timeOf(raw: unknown): bigint | null {
+    if (raw === null || typeof raw === "bigint") return raw;
+    const text = String(raw);
+    if (text === "-infinity" || text.startsWith("0000-00-00")) return beforeAllTimes;
+    const nanos = tryParseTimestamp(text);
+    if (nanos !== null) return nanos / 1_000n;
+    throw new Error(`the timestamp column of ${this.name} holds ${quoted(text)}, which is not a valid time`);
+  }
+
+  #idOf(raw: unknown): bigint | null {
+    if (raw === null) return null;
+    // SQLite sorts text after all numbers, and "10" before "9".
+    const isText = this.#dialect === "sqlite" && typeof raw === "string";
+    const digits = isText ? undefined : /^(-?\d+)(\.0*)?$/.exec(String(raw))?.[1];
+    if (digits !== undefined) return BigInt(digits);
+    const found = `${isText ? "the text " : ""}${quoted(String(raw))}`;
+    throw new Error(`the incrementing column of ${this.name} holds ${found}, which is not an integer`);
+  }
+
+  /** Tells a row of `page` from others, as far as its position and primary key do. */
+  identityOf(row: RawRow): string {
+    const key = row.filter((_, index) => this.#columns[index]?.isKey ?? true);
+    return key.map((raw) => (raw instanceof Uint8Array ? Buffer.from(raw).toString("hex") : raw)).join();
+  }
+
+  /** Names a row in messages, by its primary key or incrementing column. */
+  describe(row: RawRow): string {
+    const keys = this.#columns.flatMap((column, index) => {
+      const isShown = (column.isKey || column === this.idColumn) && column.type.kind !== "bytes";
+      const raw = row[index];
+      const text = raw instanceof Uint8Array ? Buffer.from(raw).toString() : String(raw);
+      return isShown ? [`${column.name} ${/^-?\d+$/.test(text) ? text : quoted(text)}`] : [];
+    });
+    return keys.length === 0 ? `a row of ${this.name}` : `the row of ${this.name} with ${keys.join(", ")}`;
+  }
+}

@@ -1,0 +1,118 @@
+// shell: SQLite's catalog, and its single writer.
+import { DataError } from "../../../errors.ts";
+import { quoteName } from "../sql.ts";
+import type { SqliteDatabase } from "../sqlite-database.ts";
+import type {
+  ColumnType,
+  DatabaseTime,
+  Listing,
+  Relation,
+  Scope,
+  SourceColumn,
+  SourceDatabase,
+  Table,
+} from "./source-database.ts";
+
+/** Follows SQLite's rules for a column's affinity, and then the usual content of the remaining types. */
+function typeOf(declared: string): ColumnType {
+  const usually = (usual: "int64" | "float64" | "string" | "bytes"): ColumnType => ({ kind: "loose", usual });
+  if (/INT|BOOL|^(NUMERIC|DECIMAL) *\( *\d+ *(, *0 *)?\)/i.test(declared)) return usually("int64");
+  if (/CHAR|CLOB|TEXT/i.test(declared)) return usually("string");
+  if (/BLOB/i.test(declared)) return usually("bytes");
+  return usually(/REAL|FLOA|DOUB|NUM|DEC/i.test(declared) ? "float64" : "string");
+}
+
+/**
+ * The driver silently replaces invalid bytes in text. So text is selected as bytes and decoded here, and
+ * blobs are selected as hex to tell them apart.
+ */
+const swapped = (column: string): string =>
+  `CASE typeof(${column}) WHEN 'text' THEN CAST(${column} AS BLOB) WHEN 'blob' THEN hex(${column}) ` +
+  `ELSE ${column} END`;
+
+function unswapper(encoding: string): (raw: unknown) => unknown {
+  const decoder = new TextDecoder(encoding, { fatal: true, ignoreBOM: true });
+  return (raw) => {
+    if (typeof raw === "string") return Buffer.from(raw, "hex");
+    try {
+      return raw instanceof Uint8Array ? decoder.decode(raw) : raw;
+    } catch {
+      throw new DataError(`the text is not valid ${encoding}`);
+    }
+  };
+}
+
+const microsOf = (time: string): string =>
+  `CAST(round((julianday(${time}) - 2440587.5) * 86400000.0) AS INTEGER) * 1000`;
+
+const readOnlyWarning =
+  "The SQLite file is read-only, so the connector cannot tell whether a transaction is writing to it. A " +
+  "row that commits late with the newest timestamp can be missed. Set timestamp.delay.interval.ms.";
+
+export class SqliteSource implements SourceDatabase {
+  readonly connection: SqliteDatabase;
+
+  constructor(connection: SqliteDatabase) {
+    this.connection = connection;
+  }
+
+  async tables(): Promise<readonly Table[]> {
+    const rows = await this.connection.query(
+      `SELECT name, type FROM sqlite_schema
+       WHERE type IN ('table', 'view') AND name NOT GLOB 'sqlite_*' ORDER BY name`,
+    );
+    return rows.map(({ name, type }) => ({
+      catalog: null,
+      schema: null,
+      table: String(name),
+      type: type === "view" ? "VIEW" : "TABLE",
+      isReadable: true,
+    }));
+  }
+
+  async columns({ table, from }: Relation): Promise<readonly SourceColumn[]> {
+    const database = this.connection;
+    const [file] = await database.query("PRAGMA encoding");
+    const decode = unswapper(String(file!.encoding));
+    const declared = await database.query("SELECT * FROM pragma_table_xinfo($1)", [table?.table ?? ""]);
+    const keys = declared.filter(({ pk }) => pk !== 0);
+    return database.describe(`SELECT * FROM ${from}`).map(({ name, type }) => {
+      const row = declared.find((item) => item.name === name);
+      const isKey = keys.includes(row!);
+      return {
+        name,
+        type: typeOf(type ?? ""),
+        isNullable: row?.notnull !== 1 && !isKey,
+        isKey,
+        expression: swapped(`q.${quoteName("sqlite", name)}`),
+        decode,
+      };
+    });
+  }
+
+  async time(): Promise<DatabaseTime> {
+    const [row] = await this.connection.query(`SELECT ${microsOf("'now'")} AS now`);
+    return { now: BigInt(String(row!.now)), zoneOffset: 0n };
+  }
+
+  /** An integer counts milliseconds. Anything else is read as SQLite's date functions read it. */
+  timeExpression({ name }: SourceColumn): string {
+    const column = `q.${quoteName("sqlite", name)}`;
+    return `(CASE typeof(${column}) WHEN 'integer' THEN ${column} * 1000 ELSE ${microsOf(column)} END)`;
+  }
+
+  timeLiteral(micros: bigint): string {
+    return String(micros);
+  }
+
+  /** With one writer at a time, ids commit in order. But the writer may repeat the newest timestamp. */
+  watch(scope: Scope, warn: (message: string) => void): () => Promise<Listing> {
+    return async () => {
+      const state = scope.by === "id" ? "free" : this.connection.writeLockState();
+      if (state === "read-only") warn(readOnlyWarning);
+      return state === "held"
+        ? [{ id: "writer", description: "the writing transaction", isPrepared: false }]
+        : [];
+    };
+  }
+}

@@ -1,0 +1,77 @@
+// core: which tables a configuration selects.
+import { ConfigError } from "../../../errors.ts";
+import { javaPattern } from "../../../transforms/java-pattern.ts";
+import type { TableName } from "../database.ts";
+import { parseTable, tableText } from "../sql.ts";
+import type { Table, TableType } from "./source-database.ts";
+import type { SourceOptions } from "./source-options.ts";
+
+const usualTypes: readonly string[] = ["TABLE", "PARTITIONED TABLE", "VIEW"] satisfies TableType[];
+const knownTypes = [...usualTypes, "MATERIALIZED VIEW", "FOREIGN TABLE"];
+
+/** In MySQL, the database takes the place of the schema. */
+function isNamed(table: TableName, name: string): boolean {
+  if (name === table.table || name === tableText(table)) return true;
+  const { catalog, schema, table: last } = parseTable(name);
+  const owner = table.schema ?? table.catalog;
+  const isInSchema = schema === null || owner === null || schema === owner;
+  return last === table.table && isInSchema && (catalog === null || catalog === table.catalog);
+}
+
+/** Whether a regular expression matches a table's name, with or without its database. */
+export function tableMatcher(pattern: string, option: string): (table: TableName) => boolean {
+  const compiled = javaPattern(pattern, option);
+  return (table) => compiled.test(tableText(table)) || compiled.test(tableText({ ...table, catalog: null }));
+}
+
+function likeMatcher(pattern: string | null, option: string): (name: string | null) => boolean {
+  if (!pattern) return () => true;
+  const source = pattern.replace(/\\(.)|[^a-z0-9]/gisu, (match, escaped: string | undefined) =>
+    match === "%" ? ".*" : match === "_" ? "." : `\\Q${escaped ?? match}\\E`,
+  );
+  const compiled = javaPattern(source, option);
+  return (name) => compiled.test(name ?? "");
+}
+
+function typesOf(options: SourceOptions): readonly string[] | null {
+  const types = options["table.types"].map((type) => type.toUpperCase());
+  if (types.length === 0) return null;
+  if (!types.some((type) => knownTypes.includes(type))) {
+    throw new ConfigError(`table.types must include one of ${knownTypes.join(", ")}`, "table.types");
+  }
+  return types.includes("TABLE") ? [...types, "PARTITIONED TABLE"] : types;
+}
+
+export interface Selection {
+  readonly tables: readonly Table[];
+  /** The names in `table.whitelist` that match no table, or only tables that other options rule out. */
+  readonly missing: readonly string[];
+}
+
+/** Throws ConfigError. */
+export function selectTables(all: readonly Table[], options: SourceOptions): Selection {
+  const whitelist = options["table.whitelist"];
+  const included = options["table.include.list"].map((item) => tableMatcher(item, "table.include.list"));
+  const excluded = options["table.exclude.list"].map((item) => tableMatcher(item, "table.exclude.list"));
+  const isInSchema = likeMatcher(options["schema.pattern"], "schema.pattern");
+  const isInCatalog = likeMatcher(options["catalog.pattern"], "catalog.pattern");
+  const types = typesOf(options);
+  const tables = all.filter((table) => {
+    if (!isInSchema(table.schema ?? table.catalog) || !isInCatalog(table.catalog)) return false;
+    if (options["table.blacklist"].some((name) => isNamed(table, name))) return false;
+    if (excluded.some((matches) => matches(table)) || types?.includes(table.type) === false) return false;
+    if (whitelist.some((name) => isNamed(table, name))) return true;
+    if (!table.isReadable || !(types ?? usualTypes).includes(table.type)) return false;
+    return included.length > 0 ? included.some((matches) => matches(table)) : whitelist.length === 0;
+  });
+  // A name whose tables are all unreadable keeps them, so that reading reports the missing privilege.
+  const isShadowed = (table: Table): boolean =>
+    !table.isReadable &&
+    whitelist.every(
+      (name) => !isNamed(table, name) || tables.some((other) => other.isReadable && isNamed(other, name)),
+    );
+  return {
+    tables: tables.filter((table) => !isShadowed(table)),
+    missing: whitelist.filter((name) => !tables.some((table) => isNamed(table, name))),
+  };
+}

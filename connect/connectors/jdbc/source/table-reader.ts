@@ -1,0 +1,236 @@
+// shell: one poll of a table or query.
+//
+// A row gets its id or timestamp when it is written, but becomes visible when it is committed, so rows can
+// appear out of order. A poll therefore notes the last position that it can see, waits for the transactions
+// that are open at that moment, and only then reads up to that position.
+import type { SourceContext, SourceRecord } from "../../../connector.ts";
+import { DataError } from "../../../errors.ts";
+import type { RawRow } from "../database.ts";
+import type { TimeZone } from "../time-zone.ts";
+import type { CommitWaiter } from "./commit-waiter.ts";
+import {
+  beforeAllTimes,
+  comparePositions,
+  day,
+  floorTo,
+  offsetOf,
+  type Position,
+  positionsOf,
+  second,
+  type TableOffset,
+} from "./positions.ts";
+import type { ReadPlan } from "./read-plan.ts";
+import type { DatabaseTime, Scope, SourceDatabase } from "./source-database.ts";
+import type { SourceOptions } from "./source-options.ts";
+
+type Records = readonly SourceRecord<TableOffset>[];
+type Context = Pick<SourceContext<SourceOptions, TableOffset>, "options" | "offset" | "warn" | "reject">;
+
+/** Up to this many rows with the same position are emitted together, so that no stop comes between them. */
+const groupMax = 100_000;
+/** Covers the moment between a server reading its clock and registering the transaction. */
+const marginMs = 100;
+/** How long a statement may take to write its row if open transactions cannot be seen. */
+const graceMs = 1_000;
+
+export class TableReader {
+  readonly #database: SourceDatabase;
+  readonly #plan: ReadPlan;
+  readonly #context: Context;
+  readonly #waiter: CommitWaiter;
+  readonly #holdsInstants: boolean;
+  /** The zone of the timestamp column's wall-clock times, if it is known and not UTC. */
+  readonly #zone: TimeZone | null;
+
+  constructor(database: SourceDatabase, plan: ReadPlan, context: Context, waiter: CommitWaiter) {
+    this.#database = database;
+    this.#plan = plan;
+    this.#context = context;
+    this.#waiter = waiter;
+    this.#holdsInstants = plan.timeColumns.every(({ type }) => type.kind === "instant");
+    const zone = context.options["db.timezone"];
+    this.#zone = this.#holdsInstants || zone === null || zone.isUtc ? null : zone;
+  }
+
+  async *allRows(): AsyncGenerator<Records> {
+    for await (const rows of this.#database.connection.stream(this.#plan.all())) {
+      yield rows.flatMap((row) => this.#recordOf(row) ?? []);
+    }
+  }
+
+  async *newRows(): AsyncGenerator<Records> {
+    const plan = this.#plan;
+    const { connection } = this.#database;
+    const time = plan.timeColumns.length === 0 ? null : await this.#database.time();
+    const { start, isDerived } = await this.#start(time);
+    if (isDerived) yield [{ offset: offsetOf(start, this.#zone) }];
+    await this.#warnOfNulls();
+    const [row] = await connection.rawRows(plan.top(start, time === null ? null : this.#timeLimit(time)));
+    const top = plan.positionOf(row!);
+    if (top.time === null && top.id === null) return;
+    if (time !== null) await this.#waiter.sleep(this.#settlingMs(top.time!, time));
+    const instant = this.#holdsInstants && top.time !== beforeAllTimes ? top.time : null;
+    const scope: Scope =
+      time === null
+        ? { by: "id", table: plan.relation.table, column: plan.idColumn!.name }
+        : { by: "time", instant };
+    const isSettled = await this.#waiter.outlast(this.#database.watch(scope, this.#context.warn));
+    if (!isSettled) await this.#waiter.sleep(graceMs);
+    yield* this.#rowsBetween(start, top, !isSettled);
+  }
+
+  /** `isDerived`: working it out again later could give another position, so it must be stored. */
+  async #start(time: DatabaseTime | null): Promise<{ start: Position; isDerived: boolean }> {
+    const { offset, options } = this.#context;
+    const [earlier, later] = positionsOf(offset, this.#zone);
+    if (time === null) {
+      return { start: { time: null, id: earlier.id ?? options["incrementing.initial"] }, isDerived: false };
+    }
+    if (later !== undefined) {
+      // The offset was that of a row. In doubt, repeat rows rather than skip them.
+      const hasRow = async (at: Position): Promise<boolean> =>
+        (await this.#database.connection.rawRows(this.#plan.anyRowAt(at))).length > 0;
+      return { start: !(await hasRow(earlier)) && (await hasRow(later)) ? later : earlier, isDerived: true };
+    }
+    const initial = options["timestamp.initial"] ?? options["timestamp.initial.ms"];
+    if (earlier.time !== null || initial === null) return { start: earlier, isDerived: false };
+    if (initial === -1) {
+      const now = floorTo(this.#resolution(), this.#clockRange(time.now, time).earliest);
+      return { start: { time: now - 1n, id: null }, isDerived: true };
+    }
+    // As in the Java connectors, rows at exactly that time are read only if there is an incrementing column.
+    const instant = BigInt(initial) * 1_000n - (this.#plan.idColumn === null ? 0n : 1n);
+    return { start: { time: this.#zone?.toWallClock(instant) ?? instant, id: null }, isDerived: false };
+  }
+
+  /** Many writers leave out the fraction of a second, whatever the column could hold. */
+  #resolution(): bigint {
+    return this.#plan.timeColumns.some(({ type }) => type.kind === "date") ? day : second;
+  }
+
+  /** True if the column's times may be in UTC or in the server's zone. */
+  #isZoneUnknown({ zoneOffset }: DatabaseTime): boolean {
+    return !this.#holdsInstants && this.#context.options["db.timezone"] === null && zoneOffset !== 0n;
+  }
+
+  /** What a writer's clock may show at an instant. No row written later has a time before `earliest`. */
+  #clockRange(instant: bigint, time: DatabaseTime): { earliest: bigint; latest: bigint } {
+    const shown = this.#zone?.earliestWallClockFrom(instant) ?? instant;
+    const other = this.#isZoneUnknown(time) ? shown + time.zoneOffset : shown;
+    return shown < other ? { earliest: shown, latest: other } : { earliest: other, latest: shown };
+  }
+
+  /** Rows from this time on are left for later, so that a time in the future does not become the offset. */
+  #timeLimit(time: DatabaseTime): bigint {
+    if (this.#isZoneUnknown(time)) {
+      this.#context.warn(
+        `The timestamp column of ${this.#plan.name} has no time zone, and the server's is not UTC. Set ` +
+          "db.timezone to the zone in which the column is written. Otherwise its times are taken as UTC, " +
+          "and rows can be missed when clocks are set back.",
+      );
+    }
+    const delay = BigInt(this.#context.options["timestamp.delay.interval.ms"]) * 1_000n;
+    const { earliest, latest } = this.#clockRange(time.now - delay, time);
+    // The current second can be waited out, but not the current day.
+    return this.#resolution() === day ? floorTo(day, earliest) : latest + 1n;
+  }
+
+  /** How long new statements can still write the time `top`. */
+  #settlingMs(top: bigint, time: DatabaseTime): number {
+    if (this.#holdsInstants) return Number((floorTo(second, top) + second - time.now) / 1_000n) + marginMs;
+    // The writer's clock has reached `top`, whichever zone it is in.
+    const delayMs = this.#context.options["timestamp.delay.interval.ms"];
+    const age = this.#clockRange(time.now, time).earliest - top;
+    const missingMs = this.#isZoneUnknown(time) ? Math.min(delayMs, delayMs - Number(age / 1_000n)) : 0;
+    return 1_000 + marginMs + Math.max(0, missingMs);
+  }
+
+  async #warnOfNulls(): Promise<void> {
+    const sql = this.#plan.unpositioned();
+    if (sql === null || (await this.#database.connection.rawRows(sql)).length === 0) return;
+    this.#context.warn(
+      `${this.#plan.name} has rows whose id or timestamp is null or invalid. They are never read.`,
+    );
+  }
+
+  /** With `looksAhead`, each page is first read with uncommitted rows, and ends before the first of those. */
+  async *#rowsBetween(start: Position, top: Position, looksAhead: boolean): AsyncGenerator<Records> {
+    const plan = this.#plan;
+    let isCautious = looksAhead;
+    let position = start;
+    // The extra row shows whether the page ends among rows with the same position.
+    let size = plan.pageSize + 1;
+    for (;;) {
+      const sql = plan.page(position, top, size);
+      const written = isCautious ? await this.#database.uncommittedRows!(sql) : [];
+      const rows = await this.#database.connection.rawRows(sql);
+      const { end, isBlocked } = pageEnd(plan, rows, written, size);
+      const complete = rows.filter((row) => end === null || comparePositions(plan.positionOf(row), end) < 0);
+      if (complete.length > 0) {
+        this.#waiter.resumed();
+        yield this.#withOffsets(complete);
+        position = plan.positionOf(complete.at(-1)!);
+      }
+      if (end === null) return;
+      if (isBlocked)
+        isCautious = await this.#waiter.pauseFor("an earlier row to be committed or rolled back");
+      else if (complete.length > 0) size = plan.pageSize + 1;
+      else if (size <= groupMax) size = Math.min(size * 4, groupMax + 1);
+      else {
+        yield* this.#hugeGroup(end);
+        position = end;
+      }
+    }
+  }
+
+  async *#hugeGroup(position: Position): AsyncGenerator<Records> {
+    for await (const rows of this.#database.connection.stream(this.#plan.rowsAt(position))) {
+      yield rows.flatMap((row) => this.#recordOf(row) ?? []);
+    }
+    yield [{ offset: offsetOf(position, this.#zone) }];
+  }
+
+  /** Of the rows with the same position, only the last has an offset. */
+  #withOffsets(rows: readonly RawRow[]): Records {
+    const positions = rows.map((row) => this.#plan.positionOf(row));
+    return rows.flatMap((row, index) => {
+      const record = this.#recordOf(row);
+      const next = positions[index + 1];
+      if (next !== undefined && comparePositions(positions[index]!, next) === 0) return record ?? [];
+      return { ...record, offset: offsetOf(positions[index]!, this.#zone) };
+    });
+  }
+
+  /** Returns null for a row that cannot be represented, if `errors.tolerance` allows skipping it. */
+  #recordOf(row: RawRow): SourceRecord<TableOffset> | null {
+    try {
+      return this.#plan.mapper.recordOf(row);
+    } catch (error) {
+      if (!(error instanceof DataError)) throw error;
+      this.#context.reject(`${this.#plan.describe(row)}, ${error.message}`);
+      return null;
+    }
+  }
+}
+
+/**
+ * The first position for which a page may lack rows, or null if it lacks none. `written` is the same page,
+ * read just before and with uncommitted rows. `isBlocked`: one of those is at that position.
+ */
+function pageEnd(
+  plan: ReadPlan,
+  rows: readonly RawRow[],
+  written: readonly RawRow[],
+  size: number,
+): { readonly end: Position | null; readonly isBlocked: boolean } {
+  const [end = null] = [rows, written]
+    .filter((page) => page.length >= size)
+    .map((page) => plan.positionOf(page.at(-1)!))
+    .sort(comparePositions);
+  if (written.length === 0) return { end, isBlocked: false };
+  const committed = Map.groupBy(rows, (row) => plan.identityOf(row));
+  const missing = written.find((row) => committed.get(plan.identityOf(row))?.pop() === undefined);
+  const blocked = missing === undefined ? null : plan.positionOf(missing);
+  const isBlocked = blocked !== null && (end === null || comparePositions(blocked, end) < 0);
+  return { end: isBlocked ? blocked : end, isBlocked };
+}
