@@ -90,6 +90,11 @@ export interface SourceDefinition<T extends OptionTable, Offset> {
     readonly signal: AbortSignal;
   }) => readonly SourcePartition[] | Promise<readonly SourcePartition[]>;
   /**
+   * Other names under which a source partition's offset may be stored, such as that of a Java connector. If
+   * the partition has no offset, the task resumes from the first alias that has one, and keeps that name.
+   */
+  readonly aliases?: (partition: SourcePartition) => readonly SourcePartition[];
+  /**
    * Yields records, or lists of them. When it ends, it is called again after `poll.interval.ms`, with the
    * last offset that it yielded. It may also run forever.
    */

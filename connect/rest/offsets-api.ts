@@ -1,14 +1,28 @@
-// shell: the part of the REST API that shows and changes how far a connector is: offsets of a source, or the
-// committed offsets of a sink's group.
+// shell: the REST routes that show, alter and reset the offsets of a source or the committed offsets of a sink.
+import { AdminClient } from "../../client/admin/admin.ts";
+import { hasBrokerCode } from "../../client/errors.ts";
+import { adminOptions } from "../config/client-settings.ts";
+import type { ConnectorSettings } from "../config/connector-settings.ts";
+import { resolveConnector } from "../config/resolve-connector.ts";
+import type { SourceOffset, SourcePartition } from "../connector.ts";
 import { isObject } from "../data/schema.ts";
-import type { Herder } from "../runtime/herder.ts";
+import {
+  mergeOffsets,
+  type OwnOffsetsTopic,
+  ownOffsetsTopic,
+  withOwnOffsets,
+} from "../runtime/own-offsets.ts";
 import type { ConnectorEntry } from "../state/config-state.ts";
+import type { OffsetTable } from "../state/offset-table.ts";
 import { type ApiAnswer, ApiError, type ApiRequest, notFound, ok } from "./api-error.ts";
 import type { ApiParts } from "./connectors-api.ts";
 
+const stopWaitMs = 30_000;
+
 interface GivenOffset {
-  readonly partition: Readonly<Record<string, unknown>>;
-  readonly offset: Readonly<Record<string, unknown>> | null;
+  readonly partition: SourcePartition;
+  /** Null deletes the offset. */
+  readonly offset: SourceOffset | null;
 }
 
 function readOffsets(body: unknown): GivenOffset[] {
@@ -20,82 +34,151 @@ function readOffsets(body: unknown): GivenOffset[] {
   throw new ApiError(400, `${text}: {"offsets": [{"partition": {...}, "offset": {...}}]}`);
 }
 
+function readSinkOffset({ partition, offset }: GivenOffset) {
+  const whole = (name: string, value: unknown): number => {
+    if (/^\d{1,15}$/.test(String(value))) return Number(value);
+    throw new ApiError(400, `${name} should be a whole number of 0 or more`);
+  };
+  const topic = partition.kafka_topic;
+  if (typeof topic !== "string" || topic === "")
+    throw new ApiError(400, "kafka_topic should be a topic name");
+  return {
+    topic,
+    partition: whole("kafka_partition", partition.kafka_partition),
+    offset: offset === null ? null : whole("kafka_offset", offset.kafka_offset),
+  };
+}
+
 export class OffsetsApi {
-  readonly #parts: ApiParts;
+  readonly #deps: ApiParts;
 
-  constructor(parts: ApiParts) {
-    this.#parts = parts;
-  }
-
-  get #herder(): Herder {
-    return this.#parts.herder;
+  constructor(deps: ApiParts) {
+    this.#deps = deps;
   }
 
   #entry(name: string): ConnectorEntry {
-    const entry = this.#herder.state.configs.get(name);
+    const entry = this.#deps.herder.state.configs.get(name);
     if (entry === null) throw notFound(`Connector ${name} not found`);
     return entry;
   }
 
-  #isSink({ config }: ConnectorEntry): boolean {
-    return this.#parts.facts.types.find(config["connector.class"] ?? "", config)?.connector.kind === "sink";
+  /** Returns null if this worker does not have the connector, which is then treated as a plain source. */
+  #settings({ config }: ConnectorEntry): ConnectorSettings | null {
+    const { facts } = this.#deps;
+    if (facts.types.find(config["connector.class"] ?? "", config) === null) return null;
+    const { settings, problems } = resolveConnector(facts, config);
+    // Other problems do not matter here, but these leave it unclear where the offsets are.
+    const unclear = [...problems].find(([key]) =>
+      /^offsets\.storage|\.(bootstrap\.servers|group\.id)$/.test(key),
+    );
+    if (unclear !== undefined) throw new ApiError(400, unclear[1]);
+    return settings;
   }
 
-  #groupOf({ name, config }: ConnectorEntry): string {
-    return config["consumer.override.group.id"] ?? `connect-${name}`;
+  #ownTopic(settings: ConnectorSettings | null): OwnOffsetsTopic | null {
+    const { bootstrap, config } = this.#deps.facts;
+    return settings === null ? null : ownOffsetsTopic(settings, bootstrap, config);
+  }
+
+  async #withGroup<T>(
+    name: string,
+    { clients }: ConnectorSettings,
+    use: (admin: AdminClient, group: string) => Promise<T>,
+  ): Promise<T> {
+    const { herder, facts } = this.#deps;
+    await using admin = new AdminClient(herder.env, adminOptions(clients, "consumer", facts.bootstrap));
+    return await use(admin, clients.consumer.groupId ?? `connect-${name}`);
   }
 
   get = async ({ params }: ApiRequest): Promise<ApiAnswer> => {
+    const { state, env } = this.#deps.herder;
     const entry = this.#entry(params.name!);
-    const { state } = this.#herder;
-    if (!this.#isSink(entry)) return ok({ offsets: await state.reportedOffsetsOf(entry.name) });
-    const committed = await state.admin.listGroupOffsets(this.#groupOf(entry));
-    const offsets = committed.map(({ topic, partition, offset }) => ({
-      partition: { kafka_topic: topic, kafka_partition: partition },
-      offset: { kafka_offset: offset },
-    }));
-    return ok({ offsets });
+    const settings = this.#settings(entry);
+    if (settings?.type.connector.kind === "sink") {
+      const committed = await this.#withGroup(entry.name, settings, (admin, group) =>
+        admin.listGroupOffsets(group),
+      );
+      const offsets = committed.map(({ topic, partition, offset }) => ({
+        partition: { kafka_topic: topic, kafka_partition: partition },
+        offset: { kafka_offset: offset },
+      }));
+      return ok({ offsets });
+    }
+    const shared = await state.reportedOffsetsOf(entry.name);
+    const own = this.#ownTopic(settings);
+    if (own === null) return ok({ offsets: shared });
+    return ok({
+      offsets: mergeOffsets(
+        shared,
+        await withOwnOffsets(env, own, async ({ table }) => table.of(entry.name)),
+      ),
+    });
   };
 
-  #needStopped(name: string): ConnectorEntry {
-    const entry = this.#entry(name);
-    if (entry.target === "STOPPED" && entry.tasks.length === 0) return entry;
+  /** Waits for the tasks, because their last commit would overwrite the change. */
+  async #needStopped(name: string): Promise<ConnectorEntry> {
+    const isStopped = (): boolean => this.#entry(name).target === "STOPPED";
+    if (isStopped() && !(await this.#deps.herder.untilStopped(name, stopWaitMs))) {
+      throw new ApiError(409, `The tasks of ${name} are still stopping. Try again later.`);
+    }
+    if (isStopped()) return this.#entry(name);
     const text = "Connectors must be in the STOPPED state before their offsets can be modified.";
     const advice = "This can be done for the specified connector by issuing a 'PUT' request to the";
     throw new ApiError(400, `${text} ${advice} '/connectors/${name}/stop' endpoint`);
   }
 
+  /**
+   * Changes the worker's topic first: an offset that is deleted only from the connector's own topic would
+   * come back from there.
+   */
+  async #changeSource(
+    name: string,
+    settings: ConnectorSettings | null,
+    changesOf: (table: OffsetTable) => readonly GivenOffset[],
+  ): Promise<void> {
+    const { state, env } = this.#deps.herder;
+    const records = (table: OffsetTable) =>
+      changesOf(table).map(({ partition, offset }) => table.record(name, partition, offset));
+    const own = this.#ownTopic(settings);
+    await state.offsetsOf(name);
+    await state.writeOffsets(records(state.offsets));
+    if (own === null) return;
+    await withOwnOffsets(env, own, async (topic) => {
+      await topic.offsetsOf(name);
+      await topic.write(records(topic.table));
+    });
+  }
+
   alter = async ({ params, body }: ApiRequest): Promise<ApiAnswer> => {
-    const entry = this.#needStopped(params.name!);
+    const entry = await this.#needStopped(params.name!);
     const offsets = readOffsets(body);
-    const { state } = this.#herder;
-    if (this.#isSink(entry)) {
-      const group = this.#groupOf(entry);
-      const places = offsets.map(({ partition, offset }) => ({
-        topic: String(partition.kafka_topic),
-        partition: Number(partition.kafka_partition),
-        offset: offset === null ? null : Number(offset.kafka_offset),
-      }));
-      const set = places.flatMap(({ offset, ...place }) => (offset === null ? [] : [{ ...place, offset }]));
-      const deleted = places.filter(({ offset }) => offset === null);
-      if (set.length > 0) await state.admin.alterGroupOffsets(group, set);
-      if (deleted.length > 0) await state.admin.deleteGroupOffsets(group, deleted);
+    const settings = this.#settings(entry);
+    if (settings?.type.connector.kind === "sink") {
+      const changes = offsets.map(readSinkOffset);
+      const set = changes.flatMap(({ offset, ...place }) => (offset === null ? [] : [{ ...place, offset }]));
+      const deleted = changes.filter(({ offset }) => offset === null);
+      await this.#withGroup(entry.name, settings, async (admin, group) => {
+        if (set.length > 0) await admin.alterGroupOffsets(group, set);
+        if (deleted.length > 0) await admin.deleteGroupOffsets(group, deleted);
+      });
     } else {
-      await state.writeOffsets(
-        offsets.map(({ partition, offset }) => state.offsets.record(entry.name, partition, offset)),
-      );
+      await this.#changeSource(entry.name, settings, () => offsets);
     }
     return ok({ message: "The offsets for this connector have been altered successfully" });
   };
 
   reset = async ({ params }: ApiRequest): Promise<ApiAnswer> => {
-    const entry = this.#needStopped(params.name!);
-    const { state } = this.#herder;
-    if (this.#isSink(entry)) await state.admin.deleteGroups([this.#groupOf(entry)]);
-    else {
-      const stored = await state.offsetsOf(entry.name);
-      await state.writeOffsets(
-        stored.map(({ partition }) => state.offsets.record(entry.name, partition, null)),
+    const entry = await this.#needStopped(params.name!);
+    const settings = this.#settings(entry);
+    if (settings?.type.connector.kind === "sink") {
+      await this.#withGroup(entry.name, settings, (admin, group) => admin.deleteGroups([group])).catch(
+        (error) => {
+          if (!hasBrokerCode(error, "GROUP_ID_NOT_FOUND")) throw error;
+        },
+      );
+    } else {
+      await this.#changeSource(entry.name, settings, (table) =>
+        table.of(entry.name).map(({ partition }) => ({ partition, offset: null })),
       );
     }
     return ok({ message: "The offsets for this connector have been reset successfully" });

@@ -1,51 +1,38 @@
-// shell: what all workers of a group know: configurations, offsets and statuses, in topics. A worker that is
-// alone has only the offsets there.
+// shell: the state that the workers of a group share through topics: configurations, offsets and statuses. A
+// standalone worker keeps only the offsets in a topic.
 import type { ClientEnv } from "../../base/ports/env.ts";
 import { AdminClient } from "../../client/admin/admin.ts";
 import { ProducerClient } from "../../client/producer/producer.ts";
 import type { WorkerSettings } from "../config/worker-settings.ts";
-import {
-  type ConfigCommand,
-  ConfigState,
-  type ConfigTopicRecord,
-  configRecords,
-} from "../state/config-state.ts";
-import { OffsetTable, offsetRecord, type StoredSourceOffset } from "../state/offset-table.ts";
-import { StatusTable, workKey } from "../state/status-table.ts";
-import { type TableRecord, TableTopic } from "./table-topic.ts";
+import { type ConfigCommand, ConfigState, type ConfigTopicRecord } from "../state/config-state.ts";
+import { OffsetTable, type StoredSourceOffset } from "../state/offset-table.ts";
+import { StatusTable } from "../state/status-table.ts";
+import { barrierKeys, type TableRecord, TableTopic } from "./table-topic.ts";
 
-export interface ConnectStateParts {
+export interface ConnectStateDeps {
   readonly env: ClientEnv;
   readonly settings: WorkerSettings;
   readonly onConfigChange: (command: ConfigCommand | null) => void;
   readonly onError: (error: Error) => void;
 }
 
-/** A barrier is a deletion for a connector of this name, which does not exist. */
-const barrierName = "__ottla-read-barrier";
-const barrierKeys = {
-  offsets: offsetRecord(barrierName, {}, null).key,
-  configs: configRecords.target(barrierName, "STARTED").key,
-  statuses: workKey({ connector: barrierName, task: null }),
-};
-
 export class ConnectState {
   readonly configs = new ConfigState();
   readonly statuses = new StatusTable();
   readonly offsets = new OffsetTable();
   readonly admin: AdminClient;
-  readonly #parts: ConnectStateParts;
+  readonly #deps: ConnectStateDeps;
   readonly #producer: ProducerClient;
   readonly #offsetTopic: TableTopic;
-  /** Null: in memory. */
+  /** These are null for a standalone worker. */
   readonly #configTopic: TableTopic | null;
   readonly #statusTopic: TableTopic | null;
   #isOpen = false;
 
-  constructor(parts: ConnectStateParts) {
-    const { env, settings, onError } = parts;
+  constructor(deps: ConnectStateDeps) {
+    const { env, settings, onError } = deps;
     const { bootstrap, topics, replicas, partitions, groupId } = settings;
-    this.#parts = parts;
+    this.#deps = deps;
     this.admin = new AdminClient(env, { bootstrap });
     this.#producer = new ProducerClient(env, { bootstrap });
     const table = (
@@ -68,19 +55,19 @@ export class ConnectState {
     this.#offsetTopic = table("offsets", partitions.offsets, ({ key, value }) =>
       this.offsets.apply(key, value),
     );
-    const isAlone = groupId === null;
-    this.#configTopic = isAlone
+    const isStandalone = groupId === null;
+    this.#configTopic = isStandalone
       ? null
       : table("configs", 1, (record, offset) => this.#applyConfig(offset, parsed(record)));
-    this.#statusTopic = isAlone
+    this.#statusTopic = isStandalone
       ? null
       : table("statuses", partitions.statuses, (record) => this.statuses.apply(parsed(record)));
   }
 
   #applyConfig(offset: number, record: ConfigTopicRecord): void {
     const command = this.configs.apply(offset, record);
-    // Commands of the past have been carried out.
-    if (this.#isOpen) this.#parts.onConfigChange(command);
+    // Commands from before the start are not carried out again.
+    if (this.#isOpen) this.#deps.onConfigChange(command);
   }
 
   async open(): Promise<void> {
@@ -88,7 +75,7 @@ export class ConnectState {
     this.#isOpen = true;
   }
 
-  /** Resolves when this worker has read the records again. */
+  /** Resolves when this worker has read the records back. */
   async writeConfigs(records: readonly ConfigTopicRecord[]): Promise<void> {
     if (this.#configTopic !== null) return await this.#configTopic.append(records.map(written));
     for (const record of records) this.#applyConfig(this.configs.version, record);

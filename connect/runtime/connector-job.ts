@@ -1,89 +1,96 @@
-// shell: what the owner of a connector does: it decides which tasks the connector has, and looks again from
-// time to time.
+// shell: a connector on the worker that owns it. It plans the connector's tasks, writes them to the config
+// topic, and plans again when source partitions, topics or the lag may have changed.
 import type { Timer } from "../../base/ports/clock.ts";
 import type { ClientEnv } from "../../base/ports/env.ts";
+import { withTimeout } from "../../base/with-timeout.ts";
+import { AdminClient } from "../../client/admin/admin.ts";
 import { hasBrokerCode } from "../../client/errors.ts";
+import { adminOptions } from "../config/client-settings.ts";
 import type { ConnectorSettings } from "../config/connector-settings.ts";
 import { concealPartition, redactorOf, resolveConnector } from "../config/resolve-connector.ts";
-import type { SourcePartition } from "../connector.ts";
+import type { Source } from "../connector.ts";
 import { type Config, throwFirstProblem } from "../options.ts";
 import { type ConnectorEntry, configRecords } from "../state/config-state.ts";
 import type { ConnectState } from "./connect-state.ts";
 import { RestartRules } from "./restart-rules.ts";
 import { failureOf, type WorkerFacts } from "./start-task.ts";
+import type { ReportStatus } from "./status-reporter.ts";
 import type { ConnectorTaskFailure } from "./task-host.ts";
-import { isSameTasks, SinkScaler, sinkTasks, sourceTasks } from "./task-plan.ts";
+import { isSameTasks, SinkScaler, sinkTasks, sourceTasks, taskClassOf } from "./task-plan.ts";
 
-const lookMs = 60_000;
-const lagLookMs = 10_000;
+const replanMs = 60_000;
+const scalingMs = 10_000;
+const slowPlanMs = 10_000;
+const stopMs = 2_000;
+/** Beyond this many tasks, a sink gets no more than it has partitions, because each task is a thread. */
+const idleTasksMax = 16;
 
-export interface JobParts {
+export interface JobDeps {
   readonly env: ClientEnv;
   readonly facts: WorkerFacts;
   readonly state: ConnectState;
-  readonly onState: (
-    state: "RUNNING" | "FAILED" | "PAUSED" | "STOPPED",
-    failure: ConnectorTaskFailure | null,
-  ) => void;
+  readonly report: ReportStatus;
 }
 
 export class ConnectorJob {
-  readonly #parts: JobParts;
+  readonly #deps: JobDeps;
   readonly #name: string;
   readonly #rules = new RestartRules();
+  readonly #scaler = new SinkScaler();
   readonly #stopping = new AbortController();
   #timer: Timer | null = null;
-  #working: Promise<void> = Promise.resolve();
-  readonly #scaler = new SinkScaler();
-  #hasFailed = false;
-  #isFirst = true;
+  #planning: Promise<void> = Promise.resolve();
+  #failure: ConnectorTaskFailure | null = null;
+  #hasWarned = false;
 
-  constructor(parts: JobParts, name: string) {
-    this.#parts = parts;
+  constructor(deps: JobDeps, name: string) {
+    this.#deps = deps;
     this.#name = name;
-    this.look();
+    void this.restart();
   }
 
-  get hasFailed(): boolean {
-    return this.#hasFailed;
+  get failure(): ConnectorTaskFailure | null {
+    return this.#failure;
   }
 
-  /** Plans the tasks anew. */
-  look(): void {
+  /** Plans the tasks again. Never rejects. */
+  restart(): Promise<void> {
     this.#timer?.cancel();
-    this.#working = this.#working.then(() => this.#look());
+    this.#planning = this.#planning.then(() => this.#run());
+    return this.#planning;
   }
 
-  async #look(): Promise<void> {
-    const { state, env, onState } = this.#parts;
+  async #run(): Promise<void> {
+    const { state, env, facts, report } = this.#deps;
+    const { signal } = this.#stopping;
     const entry = state.configs.get(this.#name);
-    if (entry === null || this.#stopping.signal.aborted) return;
+    if (entry === null || signal.aborted) return;
     const { clock } = env;
+    const slow = clock.after(slowPlanMs, () => {
+      if (this.#failure === null) report("RUNNING", "still planning its tasks");
+    });
+    let delayMs: number | null;
     try {
       this.#rules.started(clock.monotonicMs());
-      const againMs = await this.#plan(entry);
-      this.#hasFailed = false;
-      onState(entry.target === "STARTED" ? "RUNNING" : entry.target, null);
-      if (againMs !== null) this.#again(againMs);
+      delayMs = await this.#plan(entry);
+      this.#failure = null;
+      report(entry.target === "STARTED" ? "RUNNING" : entry.target, null);
     } catch (error) {
-      if (this.#stopping.signal.aborted) return;
-      const failure = failureOf(error, redactorOf(this.#parts.facts, entry.config));
-      this.#hasFailed = true;
-      env.log.error({ connector: this.#name }, failure.message);
-      onState("FAILED", failure);
-      const pauseMs = this.#rules.failed(failure, clock.monotonicMs());
-      if (pauseMs !== null) this.#again(pauseMs);
+      if (signal.aborted) return;
+      this.#failure = failureOf(error, redactorOf(facts, entry.config));
+      env.log.error({ connector: this.#name }, this.#failure.message);
+      report("FAILED", `${this.#failure.message}\n${this.#failure.stack}`);
+      delayMs = this.#rules.failed(this.#failure, clock.monotonicMs());
+    } finally {
+      slow.cancel();
     }
-  }
-
-  #again(delayMs: number): void {
     this.#timer?.cancel();
-    this.#timer = this.#parts.env.clock.after(delayMs, () => this.look());
+    if (delayMs !== null && !signal.aborted) this.#timer = clock.after(delayMs, () => void this.restart());
   }
 
-  /** Resolves with the time until the next look; null: only after a change. */
+  /** Resolves with the delay until the next plan, or with null if only a new configuration needs one. */
   async #plan(entry: ConnectorEntry): Promise<number | null> {
-    const { state, facts, env } = this.#parts;
+    const { state, facts, env } = this.#deps;
     if (entry.target === "STOPPED") {
       if (entry.tasks.length > 0 || entry.isInconsistent) {
         await state.writeConfigs(configRecords.tasks(entry.name, []));
@@ -93,66 +100,80 @@ export class ConnectorJob {
     if (entry.target === "PAUSED") return null;
     const { config, settings, problems, warnings } = resolveConnector(facts, entry.config);
     throwFirstProblem(problems);
-    if (this.#isFirst) {
-      this.#isFirst = false;
+    if (!this.#hasWarned) {
+      this.#hasWarned = true;
       for (const warning of warnings.values()) env.log.warn({ connector: entry.name }, warning);
     }
-    const { connector } = settings.type;
+    const { type, tasksMax } = settings;
+    const { connector } = type;
+    const taskClass = taskClassOf(type, config["connector.class"] ?? "");
     const tasks =
       connector.kind === "source"
-        ? await this.#sourceTasks(entry, settings, config)
-        : await this.#sinkTasks(entry, settings);
+        ? await this.#sourceTasks(entry, connector, settings, config, taskClass)
+        : sinkTasks(entry.config, taskClass, await this.#sinkTaskCount(entry, settings));
+    // A late plan must not overwrite that of the next configuration.
+    this.#stopping.signal.throwIfAborted();
     const isChanged = entry.isInconsistent || !isSameTasks(tasks, entry.tasks);
     if (isChanged) await state.writeConfigs(configRecords.tasks(entry.name, tasks));
     if (settings.isExactlyOnce && (isChanged || entry.fencedTasks === null)) {
-      await this.#fence(entry.name, Math.max(entry.tasks.length, tasks.length));
+      await this.#fence(settings, Math.max(entry.possibleWriters, tasks.length), tasks.length);
     }
-    if (connector.kind === "source") return connector.definition.partitions === undefined ? null : lookMs;
-    return settings.tasksMax === "auto" ? lagLookMs : null;
+    if (connector.kind === "source") return connector.definition.partitions === undefined ? null : replanMs;
+    if (tasksMax === "auto") return scalingMs;
+    return tasksMax > idleTasksMax ? replanMs : null;
   }
 
-  async #sourceTasks(entry: ConnectorEntry, settings: ConnectorSettings, config: Config): Promise<Config[]> {
-    const { type, options, tasksMax } = settings;
-    const { signal } = this.#stopping;
-    const definition = type.connector.kind === "source" ? type.connector.definition : null;
-    const partitions: readonly SourcePartition[] = (await definition?.partitions?.({ options, signal })) ?? [
-      {},
-    ];
-    const most = tasksMax === "auto" ? Math.max(1, partitions.length) : tasksMax;
-    const concealed = partitions.map((partition) => concealPartition(partition, entry.config, config));
-    return sourceTasks(entry.config, type.className, concealed, most, entry.tasks);
+  async #sourceTasks(
+    entry: ConnectorEntry,
+    { definition }: Source,
+    { options, tasksMax }: ConnectorSettings,
+    resolved: Config,
+    taskClass: string,
+  ): Promise<Config[]> {
+    const partitions = (await definition.partitions?.({ options, signal: this.#stopping.signal })) ?? [{}];
+    const count = tasksMax === "auto" ? Math.max(1, partitions.length) : tasksMax;
+    const concealed = partitions.map((partition) => concealPartition(partition, entry.config, resolved));
+    return sourceTasks(entry.config, taskClass, concealed, count, entry.tasks);
   }
 
-  async #sinkTasks(entry: ConnectorEntry, { type, tasksMax }: ConnectorSettings): Promise<Config[]> {
-    if (tasksMax !== "auto") return sinkTasks(entry.config, type.className, tasksMax);
-    const { state, env } = this.#parts;
-    const found = await state.admin.groupLag(`connect-${entry.name}`).catch(() => null);
-    const nowMs = env.clock.monotonicMs();
-    const count = this.#scaler.wantedTasks(entry.tasks.length, found?.partitions ?? [], nowMs);
-    return sinkTasks(entry.config, type.className, count);
+  async #sinkTaskCount(
+    entry: ConnectorEntry,
+    { tasksMax, topics, clients }: ConnectorSettings,
+  ): Promise<number> {
+    if (tasksMax !== "auto" && tasksMax <= idleTasksMax) return tasksMax;
+    const { env, facts } = this.#deps;
+    await using admin = new AdminClient(env, adminOptions(clients, "consumer", facts.bootstrap));
+    if (tasksMax === "auto") {
+      const group = clients.consumer.groupId ?? `connect-${entry.name}`;
+      const found = await admin.groupLag(group).catch(() => null);
+      return this.#scaler.wantedTasks(entry.tasks.length, found?.partitions ?? [], env.clock.monotonicMs());
+    }
+    const partitions = (await admin.listTopics())
+      .filter(({ name }) => ("test" in topics ? topics.test(name) : topics.includes(name)))
+      .reduce((sum, topic) => sum + topic.partitions, 0);
+    return Math.min(tasksMax, Math.max(idleTasksMax, partitions));
   }
 
-  /** After this, tasks of an earlier configuration can write nothing more. */
-  async #fence(name: string, tasks: number): Promise<void> {
-    const { state, facts } = this.#parts;
-    const ids = Array.from({ length: tasks }, (_, index) => `${facts.groupId}-${name}-${index}`);
+  /** Afterwards, no task of an earlier configuration can write any more. */
+  async #fence({ clients }: ConnectorSettings, fenced: number, tasks: number): Promise<void> {
+    const { state, facts, env } = this.#deps;
+    await using admin = new AdminClient(env, adminOptions(clients, "producer", facts.bootstrap));
+    const ids = Array.from({ length: fenced }, (_, index) => `${facts.groupId}-${this.#name}-${index}`);
     await Promise.all(
       ids.map((id) =>
-        state.admin.fenceProducers([id]).catch((error: unknown) => {
-          // No task has used it yet.
+        admin.fenceProducers([id]).catch((error: unknown) => {
+          // No task has used this id yet.
           if (!hasBrokerCode(error, "TRANSACTIONAL_ID_NOT_FOUND")) throw error;
         }),
       ),
     );
-    await state.writeConfigs([configRecords.fencing(name, tasks)]);
+    this.#stopping.signal.throwIfAborted();
+    await state.writeConfigs([configRecords.fencing(this.#name, tasks)]);
   }
 
   async stop(): Promise<void> {
     this.#stopping.abort();
     this.#timer?.cancel();
-    await Promise.race([
-      this.#working,
-      new Promise<void>((resolve) => void this.#parts.env.clock.after(2_000, resolve)),
-    ]);
+    await withTimeout(this.#deps.env.clock, stopMs, this.#planning);
   }
 }

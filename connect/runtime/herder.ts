@@ -1,156 +1,97 @@
-// shell: a worker: a member of its group that runs the connectors and tasks it was given. What should run
-// follows from the configurations and from the group's assignment; a single loop makes it so.
-import type { Timer } from "../../base/ports/clock.ts";
+// shell: the heart of a worker. What should run follows from the config topic and the group's assignment, and
+// a single loop starts and stops connectors and tasks until that is what runs.
 import type { ClientEnv } from "../../base/ports/env.ts";
+import { sleep } from "../../base/with-timeout.ts";
 import { asError } from "../../client/errors.ts";
-import { connectionRules } from "../../client/options/connection-options.ts";
-import { readOptions } from "../../client/options/read-options.ts";
 import { WakeSignal } from "../../client/wake-signal.ts";
+import type { ConnectorSettings } from "../config/connector-settings.ts";
+import { resolveConnector } from "../config/resolve-connector.ts";
+import { resolveVariables } from "../config/variables.ts";
 import type { WorkerSettings } from "../config/worker-settings.ts";
+import type { Config } from "../options.ts";
 import type { ConfigCommand, ConnectorEntry } from "../state/config-state.ts";
-import { statusRecord, topicRecord, type WorkName, type WorkState } from "../state/status-table.ts";
-import { WorkAssignor } from "../state/work-assignor.ts";
+import { topicRecord, type WorkName } from "../state/status-table.ts";
 import { ConnectState } from "./connect-state.ts";
 import { ConnectorJob } from "./connector-job.ts";
+import { GroupAssignment, unitOf } from "./group-assignment.ts";
 import type { WorkerFacts } from "./start-task.ts";
-import type { ConnectorTaskFailure, TaskHost } from "./task-host.ts";
+import { StatusReporter } from "./status-reporter.ts";
+import type { TaskHost } from "./task-host.ts";
 import { TaskJob } from "./task-job.ts";
-import { partitionsOf } from "./task-plan.ts";
-import { type GroupMemberData, WorkerGroup } from "./worker-group.ts";
+import { isPlannedFrom, partitionsOf, userSettingsOf } from "./task-plan.ts";
 
-/** How often a worker looks whether the others are still there. */
-const watchMs = 400;
-/** A worker counts as gone after so many refusals in a row. */
-const refusalsMax = 2;
-const tidyMs = 1_000;
+const maintenanceMs = 1_000;
+/** How often the values of variables are read again, for `config.action.reload`. */
+const reloadMs = 5_000;
 
 export interface HerderParts {
   readonly env: ClientEnv;
   readonly settings: WorkerSettings;
   readonly facts: WorkerFacts;
   readonly host: TaskHost;
-  /** `host:port`, as in statuses. */
+  /** `host:port`, as shown in statuses. */
   readonly workerId: string;
   readonly url: string;
-  /** Whether nothing listens at the address, although its machine answers. */
+  /** True if a connection to the address is refused. */
   readonly isRefused: (url: string) => Promise<boolean>;
   readonly onError: (error: Error) => void;
   /** Called when a log level is set for the whole group. */
   readonly onLogLevel?: (logger: string, level: string) => void;
 }
 
-/** What a member tells the leader. */
-interface MemberNews {
-  readonly workerId: string;
-  readonly url: string;
-  readonly version: number;
-  readonly owned: readonly string[];
+/** A connector or task that this worker should run. */
+interface Wanted extends WorkName {
+  readonly entry: ConnectorEntry;
+  readonly config: Config;
+  /** The job is replaced when this changes. */
+  readonly version: string;
 }
 
-interface Peer {
-  readonly memberId: string;
-  readonly url: string;
-}
-
-/** What the leader tells a member. */
-interface Orders {
-  readonly leader: Peer;
-  readonly peers: readonly Peer[];
-  readonly version: number;
-  readonly work: readonly string[];
-}
-
-const encoder = new TextEncoder();
-const decoder = new TextDecoder();
-const encode = (value: MemberNews | Orders): Uint8Array => encoder.encode(JSON.stringify(value));
-
-const connectorUnit = (name: string): string => `connector:${name}`;
-const taskUnit = (name: string, task: number): string => `task:${name}-${task}`;
-
-function workOf(entries: readonly ConnectorEntry[]): string[] {
-  return entries.flatMap(({ name, tasks, target }) => [
-    connectorUnit(name),
-    ...(target === "STOPPED" ? [] : tasks.map((_task, index) => taskUnit(name, index))),
-  ]);
+interface Running extends Omit<Wanted, "entry"> {
+  readonly job: ConnectorJob | TaskJob;
+  /** The configuration with the values of its variables, as of the last start. */
+  resolved: string | null;
 }
 
 export class Herder {
   readonly state: ConnectState;
-  readonly #parts: HerderParts;
-  readonly #assignor: WorkAssignor;
-  readonly #group: WorkerGroup | null;
+  readonly #deps: HerderParts;
+  /** Null for a standalone worker. */
+  readonly #group: GroupAssignment | null;
+  readonly #statuses: StatusReporter;
   readonly #wake = new WakeSignal();
-  readonly #connectors = new Map<string, { readonly version: string; readonly job: ConnectorJob }>();
-  readonly #tasks = new Map<string, { readonly version: string; readonly job: TaskJob }>();
-  /** What this worker has to do; null: everything. */
-  #work: ReadonlySet<string> | null;
-  #orders: Orders | null = null;
-  #isLeader: boolean;
-  /** Of the last round that this worker has divided. */
-  #divided: ReadonlySet<string> = new Set();
-  #delay: Timer | null = null;
-  #refusals = new Map<string, number>();
+  readonly #maintenance = new WakeSignal();
+  readonly #running = new Map<string, Running>();
+  readonly #settings = new WeakMap<Config, ConnectorSettings | null>();
   #isStopping = false;
-  #working: Promise<void> = Promise.resolve();
-  #watching: Promise<unknown> = Promise.resolve();
+  #reconciling: Promise<void> = Promise.resolve();
+  #background: Promise<unknown> = Promise.resolve();
   #lastTurnMs = 0;
-  #isReady = false;
+  #isOpen = false;
 
-  constructor(parts: HerderParts) {
-    const { env, settings } = parts;
-    this.#parts = parts;
-    this.#assignor = new WorkAssignor(settings.rebalanceDelayMs);
-    this.state = new ConnectState({
-      env,
-      settings,
-      onConfigChange: (command) => this.#configChanged(command),
-      onError: parts.onError,
-    });
-    this.#isLeader = settings.groupId === null;
-    this.#work = settings.groupId === null ? null : new Set();
-    this.#group = settings.groupId === null ? null : this.#createGroup(settings.groupId);
-  }
-
-  #createGroup(groupId: string): WorkerGroup {
-    const { env, settings, onError, workerId } = this.#parts;
-    const given = { bootstrap: settings.bootstrap, clientId: `connect-${workerId}` };
-    return new WorkerGroup({
-      env,
-      connection: readOptions("worker", connectionRules, given),
-      groupId,
-      sessionTimeoutMs: settings.sessionTimeoutMs,
-      heartbeatMs: settings.heartbeatMs,
-      data: () => this.#news(),
-      divide: (members, ownId) => this.#divide(members, ownId),
-      onAssigned: (assignment, { isLeader }) => {
-        this.#isLeader = isLeader;
-        this.#orders = JSON.parse(decoder.decode(assignment)) as Orders;
-        this.#work = new Set(this.#orders.work);
-        this.#isReady = true;
-        // A new leader may have read more since it divided the work.
-        this.#rejoinForNewWork();
-        this.#wake.wake();
-      },
-      onLost: (reason) => {
-        env.log.warn({ reason }, "this worker has lost its place in the group, and stops its work");
-        this.#work = new Set();
-        this.#orders = null;
-        this.#isLeader = false;
-        this.#wake.wake();
-      },
-      onError,
-    });
+  constructor(deps: HerderParts) {
+    const { env, settings, workerId, onError } = deps;
+    const onConfigChange = (command: ConfigCommand | null): void => this.#configChanged(command);
+    const state = new ConnectState({ env, settings, onConfigChange, onError });
+    this.#deps = deps;
+    this.state = state;
+    this.#statuses = new StatusReporter({ env, state, workerId, generation: () => this.generation });
+    const running = (): Running[] => [...this.#running.values()];
+    const onChange = (): void => this.#wake.wake();
+    const { groupId } = settings;
+    this.#group =
+      groupId === null ? null : new GroupAssignment({ ...deps, groupId, state, running, onChange });
   }
 
   // ---- For the REST API ----
 
   get isLeader(): boolean {
-    return this.#isLeader;
+    return this.#group?.isLeader ?? true;
   }
 
-  /** Null: not known at the moment. */
+  /** Null while the leader is unknown. */
   get leaderUrl(): string | null {
-    return this.#isLeader ? this.#parts.url : (this.#orders?.leader.url ?? null);
+    return this.isLeader ? this.#deps.url : this.#group!.leaderUrl;
   }
 
   get generation(): number {
@@ -158,326 +99,252 @@ export class Herder {
   }
 
   get isReady(): boolean {
-    return this.#isReady;
+    return this.#isOpen && (this.#group?.hasJoined ?? true);
   }
 
-  /** Resolves when the worker has its first work from the group, or after `timeoutMs`. */
+  get env(): ClientEnv {
+    return this.#deps.env;
+  }
+
+  /** Resolves when the worker has its first assignment, or after the timeout. */
   async untilReady(timeoutMs: number): Promise<void> {
-    const { clock } = this.#parts.env;
+    await this.#until(() => this.isReady, timeoutMs);
+  }
+
+  /** Resolves with true when no worker runs a task of a stopped connector, and with false after the timeout. */
+  untilStopped(connector: string, timeoutMs: number): Promise<boolean> {
+    return this.#until(() => {
+      const entry = this.state.configs.get(connector);
+      return entry === null || (entry.tasks.length === 0 && this.#havePredecessorsStopped(entry));
+    }, timeoutMs);
+  }
+
+  async #until(isReached: () => boolean, timeoutMs: number): Promise<boolean> {
+    const { clock } = this.#deps.env;
     const endMs = clock.monotonicMs() + timeoutMs;
-    while (!this.#isReady && clock.monotonicMs() < endMs) {
-      await new Promise<void>((resolve) => void clock.after(5, resolve));
-    }
+    while (!isReached() && clock.monotonicMs() < endMs) await sleep(clock, 5);
+    return isReached();
   }
 
-  /** Since the loop had its last turn. */
+  /** The time since the loop last ran. */
   get silentMs(): number {
-    return this.#parts.env.clock.monotonicMs() - this.#lastTurnMs;
+    return this.#deps.env.clock.monotonicMs() - this.#lastTurnMs;
   }
 
+  /** The tasks of this worker, by `CONNECTOR-TASK`. */
   get jobs(): ReadonlyMap<string, TaskJob> {
-    return new Map([...this.#tasks].map(([unit, { job }]) => [unit.slice("task:".length), job]));
+    const all = [...this.#running.values()];
+    return new Map(
+      all.flatMap(({ connector, task, job }) =>
+        job instanceof TaskJob ? [[`${connector}-${task}`, job]] : [],
+      ),
+    );
   }
 
   get connectorCount(): number {
-    return this.#connectors.size;
+    return [...this.#running.values()].filter(({ task }) => task === null).length;
   }
 
   kindOf(connector: string): "source" | "sink" | "unknown" {
-    const config = this.state.configs.get(connector)?.config ?? {};
-    return this.#parts.facts.types.find(config["connector.class"] ?? "", config)?.connector.kind ?? "unknown";
+    const config = this.state.configs.get(connector)?.config;
+    return (config && this.#settingsOf(config)?.type.connector.kind) ?? "unknown";
   }
 
-  owns({ connector, task }: WorkName): boolean {
-    return task === null
-      ? this.#connectors.has(connectorUnit(connector))
-      : this.#tasks.has(taskUnit(connector, task));
+  owns(work: WorkName): boolean {
+    return this.#running.has(unitOf(work));
   }
 
   async restartTask(connector: string, task: number): Promise<void> {
-    await this.#tasks.get(taskUnit(connector, task))?.job.restart();
+    await this.#running.get(unitOf({ connector, task }))?.job.restart();
   }
 
-  restartConnector(connector: string): void {
-    this.#connectors.get(connectorUnit(connector))?.job.look();
-  }
-
-  // ---- Its life ----
+  // ---- Lifecycle ----
 
   async start(): Promise<void> {
     await this.state.open();
-    this.#lastTurnMs = this.#parts.env.clock.monotonicMs();
-    this.#isReady = this.#group === null;
-    this.#group?.start();
-    const reported = (work: Promise<void>): Promise<void> =>
-      work.catch((error) => this.#parts.onError(asError(error)));
-    this.#working = reported(this.#loop());
-    this.#watching = Promise.all([
-      this.#group === null ? null : reported(this.#watchPeers()),
-      reported(this.#tidy()),
-    ]);
+    if (this.#isStopping) return;
+    this.#lastTurnMs = this.#deps.env.clock.monotonicMs();
+    this.#isOpen = true;
+    const reported = (work: Promise<void> | undefined): Promise<void> =>
+      Promise.resolve(work).catch((error) => this.#deps.onError(asError(error)));
+    this.#background = Promise.all([reported(this.#group?.run()), reported(this.#maintain())]);
+    this.#reconciling = reported(this.#loop());
   }
 
   async stop(): Promise<void> {
     this.#isStopping = true;
-    this.#delay?.cancel();
+    this.#maintenance.wake();
     this.#wake.wake();
-    await this.#working;
+    await this.#reconciling;
     await this.#group?.close();
     // This also ends writes that no broker answers.
     await this.state.close();
-    await this.#watching;
+    await this.#background;
   }
 
   #configChanged(command: ConfigCommand | null): void {
-    if (command?.kind === "restart") void this.#restart(command);
+    if (command?.kind === "restart") {
+      for (const { connector, task, job } of this.#running.values()) {
+        const isMeant = connector === command.connector && (task === null || command.withTasks);
+        if (isMeant && (!command.onlyFailed || job.failure !== null)) void job.restart();
+      }
+    }
     // As in Kafka Connect, levels that were set before this worker started do not apply to it.
-    if (command?.kind === "logger" && this.#isReady) this.#parts.onLogLevel?.(command.name, command.level);
-    this.#rejoinForNewWork();
+    if (command?.kind === "logger" && this.isReady) this.#deps.onLogLevel?.(command.name, command.level);
+    this.#group?.rebalanceIfOutdated();
     this.#wake.wake();
   }
 
-  #rejoinForNewWork(): void {
-    // Without a group nobody else has to know.
-    const isNews = workOf(this.state.configs.connectors).some((unit) => !this.#divided.has(unit));
-    if (this.#isLeader && isNews) this.#group?.rejoin();
+  async #maintain(): Promise<void> {
+    const { clock } = this.#deps.env;
+    for (let round = 1; ; round++) {
+      await this.#maintenance.waitAtMost(clock, maintenanceMs);
+      if (this.#isStopping) return;
+      for (const job of this.jobs.values()) job.reportStall();
+      this.#statuses.repair();
+      if ((round * maintenanceMs) % reloadMs === 0) this.#reloadVariables();
+      if (this.isLeader)
+        this.#statuses.tidy((work, workerId) => this.#group?.isAbandoned(work, workerId) === true);
+    }
   }
 
-  async #restart({
-    connector,
-    withTasks,
-    onlyFailed,
-  }: Extract<ConfigCommand, { kind: "restart" }>): Promise<void> {
-    const own = this.#connectors.get(connectorUnit(connector))?.job;
-    if (own !== undefined && (!onlyFailed || own.hasFailed)) own.look();
-    if (!withTasks) return;
-    const pattern = `task:${connector}-`;
-    const jobs = [...this.#tasks].filter(
-      ([unit, { job }]) =>
-        unit.startsWith(pattern) &&
-        /^\d+$/.test(unit.slice(pattern.length)) &&
-        (!onlyFailed || job.failure !== null),
-    );
-    await Promise.all(jobs.map(([, { job }]) => job.restart()));
+  #reloadVariables(): void {
+    for (const running of this.#running.values()) {
+      const { connector, task, config, job } = running;
+      if (this.#settingsOf(config)?.reloadsVariables !== true) continue;
+      const resolved = this.#resolve(config);
+      if (resolved === null || resolved === running.resolved) continue;
+      running.resolved = resolved;
+      this.#deps.env.log.info({ connector, task }, "restarting, because the value of a variable has changed");
+      void job.restart();
+    }
   }
 
-  // ---- The group ----
-
-  #news(): Uint8Array {
-    const { workerId, url } = this.#parts;
-    const owned = [...this.#connectors.keys(), ...this.#tasks.keys()];
-    return encode({ workerId, url, version: this.state.configs.version, owned });
+  /** Returns null if a variable has no value, as while its file is being replaced. */
+  #resolve(config: Config): string | null {
+    const resolved = resolveVariables(userSettingsOf(config), this.#deps.facts);
+    return resolved.problems.size > 0 ? null : JSON.stringify(resolved.config);
   }
 
-  async #divide(members: readonly GroupMemberData[], ownId: string): Promise<Map<string, Uint8Array>> {
-    const { env, url } = this.#parts;
-    const news = members.map(({ memberId, data }) => ({
-      memberId,
-      ...(JSON.parse(decoder.decode(data)) as MemberNews),
-    }));
-    const latest = Math.max(...news.map(({ version }) => version));
-    // No barrier: a rebalance must end even if the topic refuses writes. Work that is read later causes
-    // another rebalance.
-    if (latest > this.state.configs.version) await this.state.readReportedConfigs();
-    const work = workOf(this.state.configs.connectors);
-    const round = this.#assignor.assign(work, news, env.clock.monotonicMs());
-    this.#divided = new Set(work);
-    this.#delay?.cancel();
-    this.#delay = round.delayMs > 0 ? env.clock.after(round.delayMs, () => this.#group?.rejoin()) : null;
-    const peers = news.map((item): Peer => ({ memberId: item.memberId, url: item.url }));
-    const leader = { memberId: ownId, url };
-    const { version } = this.state.configs;
-    return new Map(
-      round.assignments.map((item) => [item.memberId, encode({ leader, peers, version, work: item.work })]),
-    );
-  }
-
-  /**
-   * The group notices a dead worker after its session. When its process has died, its port refuses
-   * connections at once: then it is removed, and others go on with its work.
-   */
-  async #watchPeers(): Promise<void> {
-    const { env, url: ownUrl, isRefused, settings } = this.#parts;
-    while (!this.#isStopping) {
-      await new Promise<void>((resolve) => void env.clock.after(watchMs, resolve));
-      const orders = this.#orders;
-      if (orders === null) continue;
-      const watched = this.#isLeader ? orders.peers : [orders.leader];
-      const refusals = new Map<string, number>();
-      for (const { memberId, url } of watched) {
-        if (url === ownUrl || !(await isRefused(url).catch(() => false))) continue;
-        refusals.set(memberId, (this.#refusals.get(memberId) ?? 0) + 1);
+  /** Returns null if this worker does not have the connector. Other problems fail the job when it starts. */
+  #settingsOf(config: Config): ConnectorSettings | null {
+    if (!this.#settings.has(config)) {
+      try {
+        this.#settings.set(config, resolveConnector(this.#deps.facts, userSettingsOf(config)).settings);
+      } catch {
+        this.#settings.set(config, null);
       }
-      this.#refusals = refusals;
-      const gone = [...refusals]
-        .filter(([, count]) => count >= refusalsMax)
-        .map(([memberId]) => ({ memberId }));
-      if (gone.length === 0 || this.#isStopping) continue;
-      env.log.warn({ members: gone.length }, "a worker has died, and others take over its work");
-      const removal = { members: gone, reason: "nothing listens at the worker's address" };
-      await this.state.admin.removeGroupMembers(settings.groupId!, removal).catch(() => {});
-      this.#refusals.clear();
     }
+    return this.#settings.get(config)!;
   }
 
-  /** As leader: removes statuses of connectors and tasks that are not configured. */
-  async #tidy(): Promise<void> {
-    while (!this.#isStopping) {
-      await new Promise<void>((resolve) => void this.#parts.env.clock.after(tidyMs, resolve));
-      if (!this.#isLeader || this.#isStopping) continue;
-      const orphans = this.state.statuses.orphans(({ connector, task }) => {
-        const entry = this.state.configs.get(connector);
-        return entry !== null && (task === null || task < entry.tasks.length);
-      });
-      await this.state.writeStatuses(orphans).catch(() => {});
-    }
-  }
-
-  // ---- Its work ----
+  // ---- Connectors and tasks ----
 
   async #loop(): Promise<void> {
-    const { clock } = this.#parts.env;
+    const { clock } = this.#deps.env;
     for (;;) {
       this.#lastTurnMs = clock.monotonicMs();
-      const hasGivenUp = await this.#reconcile();
-      // Others get the work in the next round.
-      if (hasGivenUp && !this.#isStopping) this.#group?.rejoin();
-      if (this.#isStopping && this.#connectors.size + this.#tasks.size === 0) return;
+      if (await this.#stopUnwanted()) continue;
+      if (this.#isStopping) return await this.#statuses.reportUnassigned();
+      this.#startWanted();
       await this.#wake.waitAtMost(clock, 1_000);
     }
   }
 
-  /** While the worker stops, the group may still give it work. */
-  #isMine(unit: string): boolean {
-    return !this.#isStopping && (this.#work === null || this.#work.has(unit));
-  }
-
-  /** Resolves with true if work was stopped that this worker does not have any more. */
-  async #reconcile(): Promise<boolean> {
-    const entries = new Map(this.state.configs.connectors.map((entry) => [entry.name, entry]));
-    const connectors = new Map<string, ConnectorEntry>();
-    const tasks = new Map<string, { readonly entry: ConnectorEntry; readonly task: number }>();
-    for (const entry of entries.values()) {
-      if (this.#isMine(connectorUnit(entry.name))) connectors.set(connectorUnit(entry.name), entry);
-      if (entry.target === "STOPPED" || !this.#isFenced(entry)) continue;
-      for (const task of entry.tasks.keys()) {
-        const unit = taskUnit(entry.name, task);
-        if (this.#isMine(unit)) tasks.set(unit, { entry, task });
-      }
-    }
-    const taskVersion = ({ entry, task }: { entry: ConnectorEntry; task: number }): string =>
-      JSON.stringify(entry.tasks[task]);
-    const connectorVersion = (entry: ConnectorEntry): string => `${entry.configVersion} ${entry.target}`;
-    const stopped = await Promise.all([
-      ...[...this.#tasks].map(async ([unit, { version, job }]) => {
-        const wanted = tasks.get(unit);
-        if (wanted !== undefined && taskVersion(wanted) === version) return false;
-        await job.stop();
-        this.#tasks.delete(unit);
-        return !this.#isMine(unit);
-      }),
-      ...[...this.#connectors].map(async ([unit, { version, job }]) => {
-        const wanted = connectors.get(unit);
-        if (wanted !== undefined && connectorVersion(wanted) === version) return false;
-        await job.stop();
-        this.#connectors.delete(unit);
-        return !this.#isMine(unit);
-      }),
-    ]);
-    if (this.#isStopping) {
-      await this.#reportUnassigned();
-      return false;
-    }
-    for (const [unit, entry] of connectors) {
-      const known = this.#connectors.get(unit);
-      if (known !== undefined) continue;
-      const job = new ConnectorJob(this.#jobParts({ connector: entry.name, task: null }), entry.name);
-      this.#connectors.set(unit, { version: connectorVersion(entry), job });
-    }
-    for (const [unit, wanted] of tasks) {
-      const isPaused = wanted.entry.target === "PAUSED";
-      const known = this.#tasks.get(unit);
-      if (known === undefined) this.#startTask(unit, wanted, taskVersion(wanted), isPaused);
-      else known.job.setPaused(isPaused);
-    }
-    return stopped.includes(true);
-  }
-
-  /** Tasks that write exactly once begin when those of the configuration before can write nothing more. */
-  #isFenced({ config, fencedTasks }: ConnectorEntry): boolean {
-    return config["exactly.once.support"]?.toLowerCase() !== "required" || fencedTasks !== null;
-  }
-
-  #startTask(
-    unit: string,
-    { entry, task }: { readonly entry: ConnectorEntry; readonly task: number },
-    version: string,
-    isPaused: boolean,
-  ): void {
-    const { host, env } = this.#parts;
-    const config = entry.tasks[task]!;
-    const parts = {
-      ...this.#jobParts({ connector: entry.name, task }),
-      host,
-      loadOffsets: async () => {
-        // After the task has fenced the one before: whoever changes the configuration later fences this one.
-        await this.state.readConfigs();
-        const latest = this.state.configs.get(entry.name)?.tasks[task];
-        if (JSON.stringify(latest) !== version)
-          throw new Error("the connector has another configuration by now");
-        return await this.state.offsetsOf(entry.name);
-      },
-      restartsFailed: config["errors.restart"]?.toLowerCase() !== "never",
-      onTopic: (topic: string) => {
-        if (this.state.statuses.topicsOf(entry.name).includes(topic)) return;
-        const record = topicRecord(entry.name, topic, task, env.clock.wallMs());
-        this.state.writeStatuses([record]).catch(() => {});
-      },
-    };
-    const spec = { connector: entry.name, task, config, partitions: partitionsOf(config) };
-    this.#tasks.set(unit, { version, job: new TaskJob(parts, spec, isPaused) });
-  }
-
-  #jobParts(work: WorkName) {
-    const { env, facts } = this.#parts;
-    return {
-      env,
-      facts,
-      state: this.state,
-      onState: (state: WorkState, failure: ConnectorTaskFailure | null) => this.#report(work, state, failure),
-    };
-  }
-
-  #report(work: WorkName, state: WorkState, failure: ConnectorTaskFailure | null): void {
-    const { workerId, env } = this.#parts;
-    const version = this.#versionOf(work.connector);
-    const trace = failure === null ? null : `${failure.message}\n${failure.stack}`;
-    const record = statusRecord(work, { state, trace, workerId, generation: this.generation, version });
-    this.state.writeStatuses([record]).catch((error) => {
-      env.log.warn({ reason: asError(error).message }, "a status could not be written");
+  #wanted(): Map<string, Wanted> {
+    if (this.#isStopping) return new Map();
+    const all = this.state.configs.connectors.flatMap((entry): Wanted[] => {
+      const { name: connector, config, configVersion, target } = entry;
+      const tasks = target === "STOPPED" ? [] : entry.tasks;
+      return [
+        { entry, connector, task: null, config, version: `${configVersion} ${target}` },
+        ...tasks.map((own, task) => ({ entry, connector, task, config: own, version: JSON.stringify(own) })),
+      ];
     });
+    const assigned = all.filter((work) => this.#group?.isAssigned(work) ?? true);
+    return new Map(assigned.map((work) => [unitOf(work), work]));
   }
 
-  #versionOf(connector: string): string | null {
-    const config = this.state.configs.get(connector)?.config;
-    return config === undefined
-      ? null
-      : (this.#parts.facts.types.find(config["connector.class"] ?? "", config)?.version ?? null);
-  }
-
-  async #reportUnassigned(): Promise<void> {
-    const { workerId } = this.#parts;
-    const records = this.state.configs.connectors.flatMap(({ name, tasks }) =>
-      [null, ...tasks.keys()].flatMap((task) => {
-        const work = { connector: name, task };
-        const status = this.state.statuses.get(work);
-        if (status?.workerId !== workerId || status.state === "FAILED") return [];
-        return [statusRecord(work, { ...status, state: "UNASSIGNED" })];
+  /** Resolves with true if anything was stopped. */
+  async #stopUnwanted(): Promise<boolean> {
+    const wanted = this.#wanted();
+    const unwanted = [...this.#running].filter(([unit, { version, task }]) => {
+      const work = wanted.get(unit);
+      return work?.version !== version || (task !== null && this.#awaitsFencing(work));
+    });
+    if (unwanted.length === 0) return false;
+    await Promise.all(
+      unwanted.map(async ([unit, running]) => {
+        await running.job.stop();
+        this.#statuses.close(running);
+        this.#running.delete(unit);
       }),
     );
-    await Promise.race([
-      this.state.writeStatuses(records).catch(() => {}),
-      new Promise<void>((resolve) => void this.#parts.env.clock.after(1_000, resolve)),
-    ]);
+    // The next rebalance hands over revoked work, and lets the successors of stopped tasks start.
+    const isAwaited = unwanted.some(([unit, { task }]) => task !== null || !wanted.has(unit));
+    if (isAwaited && !this.#isStopping) this.#group?.rejoin();
+    return true;
+  }
+
+  #startWanted(): void {
+    for (const [unit, work] of this.#wanted()) {
+      const { entry, task, config } = work;
+      const known = this.#running.get(unit)?.job;
+      const isPaused = entry.target === "PAUSED";
+      if (known instanceof TaskJob) {
+        // A connector that was reconfigured while paused must not resume with its old tasks.
+        if (isPaused || isPlannedFrom(config, entry.config)) known.setPaused(isPaused);
+      } else if (known === undefined && (task === null || this.#mayStart(work))) {
+        const job =
+          task === null ? new ConnectorJob(this.#jobDeps(work), entry.name) : this.#taskJob(work, task);
+        this.#running.set(unit, { ...work, job, resolved: this.#resolve(config) });
+      }
+    }
+  }
+
+  #awaitsFencing({ entry, config }: Wanted): boolean {
+    return this.#settingsOf(config)?.isExactlyOnce === true && entry.fencedTasks === null;
+  }
+
+  /** A source partition may move between tasks, and its new task needs the last offset of the old one. */
+  #mayStart(work: Wanted): boolean {
+    if (this.#awaitsFencing(work)) return false;
+    return this.kindOf(work.connector) !== "source" || this.#havePredecessorsStopped(work.entry);
+  }
+
+  #havePredecessorsStopped(entry: ConnectorEntry): boolean {
+    const isOutdated = ({ connector, task, version }: Running): boolean =>
+      connector === entry.name && task !== null && version !== JSON.stringify(entry.tasks[task]);
+    return ![...this.#running.values()].some(isOutdated) && (this.#group?.hasDrained(entry) ?? true);
+  }
+
+  #jobDeps(work: Wanted) {
+    const { env, facts } = this.#deps;
+    const report = this.#statuses.open(work, this.#settingsOf(work.config)?.type.version ?? null);
+    return { env, facts, state: this.state, report };
+  }
+
+  #taskJob(work: Wanted, task: number): TaskJob {
+    const { host, env, settings } = this.#deps;
+    const { connector, config, version, entry } = work;
+    const deps = {
+      ...this.#jobDeps(work),
+      host,
+      restartsFailed: this.#settingsOf(config)?.restartsFailed ?? true,
+      loadOffsets: async () => {
+        // The task has fenced its predecessor by now, and any later configuration will fence this task.
+        await this.state.readConfigs();
+        if (JSON.stringify(this.state.configs.get(connector)?.tasks[task]) !== version) {
+          throw new Error("the connector has been reconfigured");
+        }
+        return await this.state.offsetsOf(connector);
+      },
+      onTopic: (topic: string) => {
+        if (!settings.policy.tracksTopics || this.state.statuses.topicsOf(connector).includes(topic)) return;
+        this.state.writeStatuses([topicRecord(connector, topic, task, env.clock.wallMs())]).catch(() => {});
+      },
+    };
+    const spec = { connector, task, config, partitions: partitionsOf(config) };
+    return new TaskJob(deps, spec, entry.target === "PAUSED");
   }
 }

@@ -1,12 +1,14 @@
 // shell: runs tasks in the thread of the caller: for tests, simulations, and programs that embed a worker.
 import type { ClientEnv } from "../../base/ports/env.ts";
 import { withTimeout } from "../../base/with-timeout.ts";
+import { readTaskPolicy } from "../config/task-policy.ts";
 import type { RunningTask } from "../task/task.ts";
 import { newMetrics } from "../task/task-metrics.ts";
 import { failureOf, startTask, type WorkerFacts } from "./start-task.ts";
 import type { HostedTask, TaskEvents, TaskHost, TaskSpec } from "./task-host.ts";
 
-const stopMs = 10_000;
+/** The time for closing its clients, after a task has given up waiting for its connector. */
+const closeMs = 5_000;
 
 export class HereHost implements TaskHost {
   readonly #env: ClientEnv;
@@ -38,7 +40,8 @@ export class HereHost implements TaskHost {
       resume: () => running.resume(),
       stop: async () => {
         running.stop();
-        await withTimeout(this.#env.clock, stopMs, ended);
+        const { stopTimeoutMs } = readTaskPolicy(this.#facts.config).policy;
+        await withTimeout(this.#env.clock, stopTimeoutMs + closeMs, ended);
       },
     };
   }

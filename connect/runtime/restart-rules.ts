@@ -1,11 +1,11 @@
-// core: when a failed task starts again: after growing pauses, and not if the same would happen again.
+// core: when a failed task restarts: with exponential backoff, and not if it would only fail again.
 import type { ConnectorTaskFailure } from "./task-host.ts";
 
 const firstMs = 1_000;
 const longestMs = 300_000;
-/** A task that has worked for so long begins with short pauses again. */
-const soundMs = 60_000;
-/** The same record may fail so often. */
+/** The backoff is reset for a task that has run this long. */
+const healthyMs = 60_000;
+/** How often the same record may fail the task. */
 const samePlaceMax = 3;
 
 export class RestartRules {
@@ -18,14 +18,14 @@ export class RestartRules {
     this.#startedMs = nowMs;
   }
 
-  /** The pause before the next attempt; null: none, until the configuration changes or a user restarts it. */
+  /** Returns the delay before the restart, or null if a user has to restart or reconfigure the task. */
   failed({ isConfig, place }: ConnectorTaskFailure, nowMs: number): number | null {
-    if (nowMs - this.#startedMs > soundMs) this.#failures = 0;
+    if (nowMs - this.#startedMs > healthyMs) this.#failures = 0;
     this.#samePlace = place !== null && place === this.#place ? this.#samePlace + 1 : 1;
     this.#place = place;
     if (isConfig || (place !== null && this.#samePlace >= samePlaceMax)) return null;
-    const pauseMs = Math.min(longestMs, firstMs * 2 ** Math.min(this.#failures, 16));
+    const delayMs = Math.min(longestMs, firstMs * 2 ** Math.min(this.#failures, 16));
     this.#failures++;
-    return pauseMs;
+    return delayMs;
   }
 }

@@ -33,13 +33,13 @@ class TaskFailed extends Error {
 
 export function failureOf(error: unknown, redact: Redact = (text) => text): ConnectorTaskFailure {
   if (error instanceof TaskFailed) return error.failure;
-  const place = error instanceof StageError ? error.details.place : null;
+  const badRecord = error instanceof StageError ? error : null;
   return {
     message: redact(fullMessage(error)),
     stack: redact(error instanceof Error ? (error.stack ?? error.message) : String(error)),
     // By name, because a user's module can have its own copy of the class.
-    isConfig: error instanceof Error && error.name === "ConfigError",
-    place: place === null ? null : `${place.topic}-${place.partition}@${place.offset}`,
+    isConfig: (error instanceof Error && error.name === "ConfigError") || badRecord?.isPermanent === true,
+    place: badRecord?.recordId ?? null,
   };
 }
 

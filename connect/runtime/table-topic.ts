@@ -7,9 +7,19 @@ import { ConsumerClient } from "../../client/consumer/consumer.ts";
 import { asError, hasBrokerCode, isRetriable } from "../../client/errors.ts";
 import type { ProducerClient } from "../../client/producer/producer.ts";
 import { ConfigError } from "../errors.ts";
+import { configRecords } from "../state/config-state.ts";
+import { offsetRecord } from "../state/offset-table.ts";
+import { workKey } from "../state/status-table.ts";
 
-/** Time between two looks whether the end was reached. */
-const lookMs = 10;
+const pollMs = 10;
+
+/** A barrier is a tombstone for a connector of this name, which does not exist. */
+const barrierName = "__ottla-read-barrier";
+export const barrierKeys = {
+  offsets: offsetRecord(barrierName, {}, null).key,
+  configs: configRecords.target(barrierName, "STARTED").key,
+  statuses: workKey({ connector: barrierName, task: null }),
+};
 
 export interface TableRecord {
   readonly key: string;
@@ -17,42 +27,42 @@ export interface TableRecord {
   readonly value: string | null;
 }
 
-export interface TableTopicParts {
+export interface TableTopicDeps {
   readonly env: ClientEnv;
   readonly bootstrap: string;
   readonly admin: AdminClient;
   readonly producer: ProducerClient;
   readonly topic: string;
   readonly partitions: number;
-  /** -1: the broker's default. */
+  /** -1 stands for the broker's default. */
   readonly replicationFactor: number;
   /** A key that is never in use, and whose tombstone Kafka Connect accepts without a warning. */
   readonly barrierKey: string;
   /** Called for each record, barriers included, in order. */
   readonly onRecord: (record: TableRecord, offset: number) => void;
-  /** Reading has failed for good. */
+  /** Reading has failed permanently. */
   readonly onError: (error: Error) => void;
 }
 
 const decoder = new TextDecoder();
 
 export class TableTopic {
-  readonly #parts: TableTopicParts;
+  readonly #deps: TableTopicDeps;
   readonly #consumer: ConsumerClient;
   /** Tasks that start together share a barrier. */
   readonly #barriers = new SharedRounds(() => this.#passBarrier());
   #isClosed = false;
   #following: Promise<void> = Promise.resolve();
 
-  constructor(parts: TableTopicParts) {
-    this.#parts = parts;
-    const { env, bootstrap } = parts;
+  constructor(deps: TableTopicDeps) {
+    this.#deps = deps;
+    const { env, bootstrap } = deps;
     this.#consumer = new ConsumerClient(env, { bootstrap, isolation: "readCommitted", maxWaitMs: 500 });
   }
 
-  /** Creates the topic if there is none. Resolves when all of it was read. */
+  /** Creates the topic if it is missing. Resolves when it has been read to its end. */
   async open(): Promise<void> {
-    const { topic } = this.#parts;
+    const { topic } = this.#deps;
     await this.#create();
     await this.#consumer.assign([{ topic }]);
     for await (const record of this.#consumer.readToEnd()) this.#apply(record);
@@ -60,7 +70,7 @@ export class TableTopic {
   }
 
   async #create(): Promise<void> {
-    const { admin, topic, partitions, replicationFactor } = this.#parts;
+    const { admin, topic, partitions, replicationFactor } = this.#deps;
     const known = (await admin.listTopics({ internal: true })).find(({ name }) => name === topic);
     if (known !== undefined) {
       if (partitions !== 1 || known.partitions === 1) return;
@@ -83,8 +93,8 @@ export class TableTopic {
         for await (const record of this.#consumer.records()) this.#apply(record);
       } catch (error) {
         if (this.#isClosed) return;
-        if (!isRetriable(error)) return this.#parts.onError(asError(error));
-        await sleep(this.#parts.env.clock, 200);
+        if (!isRetriable(error)) return this.#deps.onError(asError(error));
+        await sleep(this.#deps.env.clock, 200);
       }
     }
   }
@@ -97,13 +107,13 @@ export class TableTopic {
     const { offset, key, value } = record;
     if (key === null) return;
     const read = { key: decoder.decode(key), value: value === null ? null : decoder.decode(value) };
-    this.#parts.onRecord(read, offset);
+    this.#deps.onRecord(read, offset);
   }
 
-  /** Resolves when the records are written, and were read here again. */
+  /** Resolves when the records have been written and read back. */
   async append(records: readonly (TableRecord & { readonly partition?: number })[]): Promise<void> {
     if (records.length === 0) return;
-    const { producer, topic } = this.#parts;
+    const { producer, topic } = this.#deps;
     const ends = await new Promise<Map<number, number>>((resolve, reject) => {
       const accepted = producer.enqueueAll(topic, records, (error, deliveries) => {
         if (error !== null) reject(error);
@@ -115,14 +125,14 @@ export class TableTopic {
   }
 
   /**
-   * Resolves when everything was read that is in the topic at the time of the call. Records after the begin
-   * of an open transaction of any task can only be read once that has ended, so it waits for this too.
+   * Resolves when every record that is in the topic now has been read. That includes waiting for the open
+   * transactions of all tasks, because they hold back the records after them.
    *
    * It trusts the ends that the brokers report. In Apache Kafka, a leader that does not know of its successor
    * reports an old one, so use `readToBarrier` before acting on the result.
    */
   async readToEnd(): Promise<void> {
-    const { admin, topic } = this.#parts;
+    const { admin, topic } = this.#deps;
     const ends = await admin.listOffsets({ topic, at: "latest" });
     await this.#until(new Map(ends.map(({ partition, offset }) => [partition, offset])));
   }
@@ -136,17 +146,21 @@ export class TableTopic {
   }
 
   async #passBarrier(): Promise<void> {
-    const { admin, topic, barrierKey: key } = this.#parts;
+    const { admin, topic, barrierKey: key } = this.#deps;
     const { partitions } = (await admin.describeTopics([topic]))[0]!;
     await this.append(partitions.map(({ partition }) => ({ key, value: null, partition })));
   }
 
   async #until(ends: ReadonlyMap<number, number>): Promise<void> {
-    const { topic, env } = this.#parts;
-    // The position also passes the markers of transactions, which no reader gets.
+    const { topic, env } = this.#deps;
+    // The position also passes transaction markers, which are never returned.
     const isReached = ([partition, end]: [number, number]): boolean =>
       end <= 0 || this.#consumer.position({ topic, partition }) >= end;
-    while (!this.#isClosed && ![...ends].every(isReached)) await sleep(env.clock, lookMs);
+    for (;;) {
+      if (this.#isClosed) throw new Error(`the worker stopped before it had read ${topic} to its end`);
+      if ([...ends].every(isReached)) return;
+      await sleep(env.clock, pollMs);
+    }
   }
 
   async close(): Promise<void> {

@@ -8,7 +8,7 @@ import type { TaskMetrics } from "../task/task-metrics.ts";
 export interface TaskSpec {
   readonly connector: string;
   readonly task: number;
-  /** With variables, as the user wrote it. */
+  /** Its variables are not resolved yet. */
   readonly config: Config;
   readonly partitions: readonly SourcePartition[];
 }
@@ -16,9 +16,9 @@ export interface TaskSpec {
 export interface ConnectorTaskFailure {
   readonly message: string;
   readonly stack: string;
-  /** The configuration is at fault: the same would happen again. */
+  /** True if only a change of the configuration can help. */
   readonly isConfig: boolean;
-  /** The record that could not go on, as a text; null: another reason. */
+  /** Identifies the bad record, if that is what failed the task. */
   readonly place: string | null;
 }
 
@@ -26,7 +26,7 @@ export interface TaskEvents {
   readonly loadOffsets: (connector: string) => Promise<readonly StoredSourceOffset[]>;
   readonly onRunning: () => void;
   readonly onTopic: (topic: string) => void;
-  /** Called once. Null: the task was stopped. */
+  /** Called once, with null if the task was stopped. */
   readonly onEnd: (failure: ConnectorTaskFailure | null) => void;
 }
 
@@ -34,7 +34,7 @@ export interface HostedTask {
   readonly metrics: TaskMetrics;
   pause(): void;
   resume(): void;
-  /** Resolves when nothing of the task runs, whatever its connector does. */
+  /** Resolves when the task has ended or has been abandoned, whatever its connector does. */
   stop(): Promise<void>;
 }
 

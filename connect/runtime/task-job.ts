@@ -1,12 +1,15 @@
-// shell: one task on this worker: starts it, reports its state, and starts it again after a failure.
+// shell: a task on this worker. It starts the task, reports its status, and restarts it after a failure.
 import type { Timer } from "../../base/ports/clock.ts";
 import type { StoredSourceOffset } from "../state/offset-table.ts";
 import type { TaskMetrics } from "../task/task-metrics.ts";
-import type { JobParts } from "./connector-job.ts";
+import type { JobDeps } from "./connector-job.ts";
 import { RestartRules } from "./restart-rules.ts";
 import type { ConnectorTaskFailure, HostedTask, TaskHost, TaskSpec } from "./task-host.ts";
 
-export interface TaskJobParts extends JobParts {
+/** A reason whose wording keeps changing is written to the status topic no more often than this. */
+const rewordMs = 3_000;
+
+export interface TaskJobDeps extends JobDeps {
   readonly host: TaskHost;
   readonly onTopic: (topic: string) => void;
   /** Rejects if the task belongs to an earlier configuration. */
@@ -15,7 +18,7 @@ export interface TaskJobParts extends JobParts {
 }
 
 export class TaskJob {
-  readonly #parts: TaskJobParts;
+  readonly #deps: TaskJobDeps;
   readonly #spec: TaskSpec;
   readonly #rules = new RestartRules();
   #hosted: HostedTask | null = null;
@@ -24,10 +27,13 @@ export class TaskJob {
   #failure: ConnectorTaskFailure | null = null;
   #isPaused: boolean;
   #isStopped = false;
+  /** True from a start until the task ends. */
+  #isAlive = false;
+  #stall: { readonly reason: string | null; readonly atMs: number } = { reason: null, atMs: 0 };
   #restarting: Promise<void> | null = null;
 
-  constructor(parts: TaskJobParts, spec: TaskSpec, isPaused: boolean) {
-    this.#parts = parts;
+  constructor(deps: TaskJobDeps, spec: TaskSpec, isPaused: boolean) {
+    this.#deps = deps;
     this.#spec = spec;
     this.#isPaused = isPaused;
     this.#start();
@@ -41,17 +47,19 @@ export class TaskJob {
     return this.#failure;
   }
 
-  /** Milliseconds until a failed task starts again; null: it does not. */
+  /** Milliseconds until a failed task restarts, or null if no restart is scheduled. */
   get nextAttemptMs(): number | null {
     if (this.#nextAttemptMs === null) return null;
-    return Math.max(0, Math.round(this.#nextAttemptMs - this.#parts.env.clock.monotonicMs()));
+    return Math.max(0, Math.round(this.#nextAttemptMs - this.#deps.env.clock.monotonicMs()));
   }
 
   #start(): void {
-    const { env, host, loadOffsets, onState, onTopic } = this.#parts;
+    const { env, host, loadOffsets, onTopic } = this.#deps;
     this.#timer = null;
     this.#nextAttemptMs = null;
+    this.#stall = { reason: null, atMs: 0 };
     this.#rules.started(env.clock.monotonicMs());
+    this.#isAlive = true;
     let hosted: HostedTask | null = null;
     const isCurrent = (): boolean => this.#hosted === hosted && !this.#isStopped;
     hosted = host.start(this.#spec, this.#isPaused, {
@@ -59,9 +67,8 @@ export class TaskJob {
       onTopic,
       onRunning: () => {
         if (!isCurrent()) return;
-        this.#failure = null;
         env.log.info({ connector: this.#spec.connector, task: this.#spec.task }, "task started");
-        onState(this.#isPaused ? "PAUSED" : "RUNNING", null);
+        this.#reportAlive(null);
       },
       onEnd: (failure) => {
         if (isCurrent() && failure !== null) this.#failed(failure);
@@ -71,18 +78,19 @@ export class TaskJob {
   }
 
   #failed(failure: ConnectorTaskFailure): void {
-    const { env, onState, restartsFailed } = this.#parts;
+    const { env, report, restartsFailed } = this.#deps;
     const { connector, task } = this.#spec;
     this.#failure = failure;
+    this.#isAlive = false;
     const nowMs = env.clock.monotonicMs();
-    const pauseMs = restartsFailed ? this.#rules.failed(failure, nowMs) : null;
+    const delayMs = restartsFailed ? this.#rules.failed(failure, nowMs) : null;
     const next =
-      pauseMs === null ? "it stays stopped until it is restarted" : `it starts again in ${pauseMs} ms`;
+      delayMs === null ? "the task stays failed until you restart it" : `restarting in ${delayMs} ms`;
     env.log.error({ connector, task }, `${failure.message}; ${next}`);
-    onState("FAILED", failure);
-    if (pauseMs === null) return;
-    this.#nextAttemptMs = nowMs + pauseMs;
-    this.#timer = env.clock.after(pauseMs, () => this.#start());
+    report("FAILED", `${failure.message}\n${failure.stack}`);
+    if (delayMs === null) return;
+    this.#nextAttemptMs = nowMs + delayMs;
+    this.#timer = env.clock.after(delayMs, () => this.#start());
   }
 
   setPaused(isPaused: boolean): void {
@@ -90,10 +98,26 @@ export class TaskJob {
     this.#isPaused = isPaused;
     if (isPaused) this.#hosted?.pause();
     else this.#hosted?.resume();
-    if (this.#failure === null) this.#parts.onState(isPaused ? "PAUSED" : "RUNNING", null);
+    if (this.#failure === null) this.#reportAlive(null);
   }
 
-  /** A call during a restart is part of it: two would start the task twice. */
+  #reportAlive(reason: string | null): void {
+    this.#failure = null;
+    this.#stall = { reason, atMs: this.#deps.env.clock.monotonicMs() };
+    this.#deps.report(this.#isPaused ? "PAUSED" : "RUNNING", reason);
+  }
+
+  /** Puts the reason why the task makes no progress into its status, or removes it. Call it periodically. */
+  reportStall(): void {
+    if (!this.#isAlive || this.#isStopped) return;
+    const reason = this.#isPaused ? null : (this.metrics?.trouble ?? null);
+    const { reason: reported, atMs } = this.#stall;
+    if (reason === reported || (reason === null && this.#failure !== null)) return;
+    const isReworded = reason !== null && reported !== null;
+    if (!isReworded || this.#deps.env.clock.monotonicMs() - atMs >= rewordMs) this.#reportAlive(reason);
+  }
+
+  /** A call during a restart joins it, because two restarts would start the task twice. */
   restart(): Promise<void> {
     this.#restarting ??= this.#restart().finally(() => {
       this.#restarting = null;
@@ -105,11 +129,12 @@ export class TaskJob {
     this.#timer?.cancel();
     const hosted = this.#hosted;
     this.#hosted = null;
+    this.#isAlive = false;
     await hosted?.stop();
     if (!this.#isStopped) this.#start();
   }
 
-  /** Resolves when nothing of the task runs. */
+  /** Resolves when the task has ended. */
   async stop(): Promise<void> {
     this.#isStopped = true;
     this.#timer?.cancel();

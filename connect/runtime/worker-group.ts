@@ -1,5 +1,4 @@
-// shell: membership in the group of workers: a classic group of Kafka with the protocol type `connect`. The
-// leader divides the work, the others get their part from the coordinator.
+// shell: membership in the group of workers, a classic Kafka group with the protocol type `connect`.
 import type { Backoff } from "../../base/backoff.ts";
 import type { ClientEnv } from "../../base/ports/env.ts";
 import { Cluster } from "../../client/cluster/cluster.ts";
@@ -12,9 +11,7 @@ import { ErrorCode } from "../../proto/errors.ts";
 import { apis } from "../../proto/kafka/apis.ts";
 
 const protocolType = "connect";
-/**
- * A worker of Kafka Connect has others, and so is refused by the broker instead of getting work it cannot do.
- */
+/** Java workers use other names, so the broker refuses them instead of letting them get tasks. */
 const protocolName = "ottla";
 
 export interface GroupMemberData {
@@ -22,25 +19,25 @@ export interface GroupMemberData {
   readonly data: Uint8Array;
 }
 
-export interface WorkerGroupParts {
+export interface WorkerGroupDeps {
   readonly env: ClientEnv;
   readonly connection: ConnectionOptions;
   readonly groupId: string;
   readonly sessionTimeoutMs: number;
   readonly heartbeatMs: number;
-  /** What this member tells the leader, at each join. */
+  /** What this member sends to the leader whenever it joins. */
   readonly data: () => Uint8Array;
-  /** As leader: what each member gets. */
-  readonly divide: (members: readonly GroupMemberData[], ownId: string) => Promise<Map<string, Uint8Array>>;
+  /** Called on the leader. Resolves with the assignment of each member. */
+  readonly assign: (members: readonly GroupMemberData[], ownId: string) => Promise<Map<string, Uint8Array>>;
   readonly onAssigned: (assignment: Uint8Array, member: { id: string; isLeader: boolean }) => void;
-  /** Others may do the work of this member from now on. */
+  /** Other members may already have this member's tasks. */
   readonly onLost: (reason: string) => void;
-  /** The group refuses this member for good. */
+  /** The group has refused this member permanently. */
   readonly onError: (error: Error) => void;
 }
 
 export class WorkerGroup {
-  readonly #parts: WorkerGroupParts;
+  readonly #deps: WorkerGroupDeps;
   readonly #cluster: Cluster;
   readonly #coordinator: CoordinatorConnection;
   readonly #wake = new WakeSignal();
@@ -52,9 +49,9 @@ export class WorkerGroup {
   #lastAnswerMs = 0;
   #running: Promise<void> = Promise.resolve();
 
-  constructor(parts: WorkerGroupParts) {
-    const { env, connection, groupId } = parts;
-    this.#parts = parts;
+  constructor(deps: WorkerGroupDeps) {
+    const { env, connection, groupId } = deps;
+    this.#deps = deps;
     this.#cluster = new Cluster(env, connection);
     this.#coordinator = new CoordinatorConnection(env, this.#cluster, connection, groupId);
     this.#backoff = this.#coordinator.backoff();
@@ -65,26 +62,26 @@ export class WorkerGroup {
   }
 
   start(): void {
-    this.#running = this.#run().catch((error) => this.#parts.onError(asError(error)));
+    this.#running = this.#run().catch((error) => this.#deps.onError(asError(error)));
   }
 
-  /** All members join again, and the work is divided anew. */
+  /** Triggers a rebalance. */
   rejoin(): void {
     this.#isJoinDue = true;
     this.#wake.wake();
   }
 
   async #run(): Promise<void> {
-    const { env, heartbeatMs, sessionTimeoutMs } = this.#parts;
+    const { env, heartbeatMs, sessionTimeoutMs } = this.#deps;
     this.#lastAnswerMs = env.clock.monotonicMs();
     while (!this.#isStopped) {
-      const action = this.#isJoinDue || this.#generation < 0 ? await this.#join() : await this.#beat();
+      const action = this.#isJoinDue || this.#generation < 0 ? await this.#join() : await this.#heartbeat();
       if (this.#isStopped) return;
       const nowMs = env.clock.monotonicMs();
       if (action.kind === "none") this.#lastAnswerMs = nowMs;
       else this.#apply(action);
       if (nowMs - this.#lastAnswerMs > sessionTimeoutMs && this.#generation >= 0) {
-        this.#lose("the group's coordinator has not answered for a session");
+        this.#lose("the group's coordinator has not responded within the session timeout");
       }
       if (action.kind === "none") {
         this.#backoff.reset();
@@ -105,11 +102,11 @@ export class WorkerGroup {
   #lose(reason: string): void {
     this.#generation = -1;
     this.#isJoinDue = true;
-    this.#parts.onLost(reason);
+    this.#deps.onLost(reason);
   }
 
   async #join(): Promise<ErrorAction> {
-    const { groupId, sessionTimeoutMs, env } = this.#parts;
+    const { groupId, sessionTimeoutMs, env } = this.#deps;
     this.#isJoinDue = false;
     const rebalanceTimeoutMs = Math.max(sessionTimeoutMs, 10_000);
     try {
@@ -119,7 +116,7 @@ export class WorkerGroup {
         ...(version >= 1 ? { rebalanceTimeoutMs } : {}),
         memberId: this.#memberId,
         protocolType,
-        protocols: [{ name: protocolName, metadata: this.#parts.data() }],
+        protocols: [{ name: protocolName, metadata: this.#deps.data() }],
       });
       const timeoutMs = rebalanceTimeoutMs + 5_000;
       const joined = await this.#coordinator.waitingRequest(apis.JoinGroup, body, { timeoutMs });
@@ -128,12 +125,12 @@ export class WorkerGroup {
         return await this.#join();
       }
       const action = actionFor(`join group ${groupId}`, joined.errorCode);
-      if (action.kind !== "none") return this.#again(action);
+      if (action.kind !== "none") return this.#joinAgain(action);
       this.#memberId = joined.memberId;
       this.#generation = joined.generationId;
       const isLeader = joined.leader === joined.memberId;
       const assignments = isLeader
-        ? await this.#parts.divide(
+        ? await this.#deps.assign(
             joined.members.map(({ memberId, metadata }) => ({ memberId, data: metadata })),
             joined.memberId,
           )
@@ -141,17 +138,17 @@ export class WorkerGroup {
       return await this.#sync(isLeader, assignments);
     } catch (error) {
       env.log.debug({ reason: asError(error).message }, "the worker could not join its group");
-      return this.#again(actionForFailure(error));
+      return this.#joinAgain(actionForFailure(error));
     }
   }
 
-  #again(action: ErrorAction): ErrorAction {
+  #joinAgain(action: ErrorAction): ErrorAction {
     this.#isJoinDue = true;
     return action;
   }
 
   async #sync(isLeader: boolean, assignments: ReadonlyMap<string, Uint8Array>): Promise<ErrorAction> {
-    const { groupId, sessionTimeoutMs } = this.#parts;
+    const { groupId, sessionTimeoutMs } = this.#deps;
     const body = (version: number) => ({
       groupId,
       generationId: this.#generation,
@@ -162,13 +159,13 @@ export class WorkerGroup {
     const timeoutMs = Math.max(sessionTimeoutMs, 10_000) + 5_000;
     const synced = await this.#coordinator.waitingRequest(apis.SyncGroup, body, { timeoutMs });
     const action = actionFor(`sync with group ${groupId}`, synced.errorCode);
-    if (action.kind !== "none") return this.#again(action);
-    this.#parts.onAssigned(synced.assignment, { id: this.#memberId, isLeader });
+    if (action.kind !== "none") return this.#joinAgain(action);
+    this.#deps.onAssigned(synced.assignment, { id: this.#memberId, isLeader });
     return action;
   }
 
-  async #beat(): Promise<ErrorAction> {
-    const { groupId, sessionTimeoutMs } = this.#parts;
+  async #heartbeat(): Promise<ErrorAction> {
+    const { groupId, sessionTimeoutMs } = this.#deps;
     const body = { groupId, generationId: this.#generation, memberId: this.#memberId };
     try {
       const timeoutMs = Math.max(1_000, sessionTimeoutMs / 3);
@@ -183,7 +180,7 @@ export class WorkerGroup {
   async close(): Promise<void> {
     this.#isStopped = true;
     this.#wake.wake();
-    const { groupId } = this.#parts;
+    const { groupId } = this.#deps;
     const memberId = this.#memberId;
     if (memberId !== "") {
       const body = (version: number) =>

@@ -13,7 +13,7 @@ interface Shown {
 const shown: readonly Shown[] = [
   {
     name: "source_task_source_record_poll_total",
-    help: "Records that the source gave.",
+    help: "Records read from the source.",
     kind: "source",
     value: ({ recordsRead }) => recordsRead,
   },
@@ -49,7 +49,7 @@ const shown: readonly Shown[] = [
   },
   {
     name: "sink_task_sink_record_lag_max",
-    help: "Records that wait in the topics of the task.",
+    help: "Records that the task has yet to read.",
     kind: "sink",
     value: ({ lag }) => lag,
   },
@@ -73,7 +73,7 @@ const shown: readonly Shown[] = [
   },
   {
     name: "task_error_total_record_errors",
-    help: "Failures of records, calls of the connector and writes.",
+    help: "Bad records, and failed calls and writes.",
     kind: "both",
     value: ({ errors }) => errors,
   },
@@ -85,13 +85,13 @@ const shown: readonly Shown[] = [
   },
   {
     name: "task_error_total_retries",
-    help: "Calls that were made again.",
+    help: "Retries after transient errors.",
     kind: "both",
     value: ({ retries }) => retries,
   },
   {
     name: "task_error_deadletterqueue_produce_requests",
-    help: "Records in the dead letter topic.",
+    help: "Records written to the dead-letter topic.",
     kind: "both",
     value: ({ deadLetters }) => deadLetters,
   },
@@ -107,7 +107,7 @@ const shown: readonly Shown[] = [
 export interface TaskReport extends TaskMetrics {
   readonly connector: string;
   readonly task: number;
-  /** Milliseconds until a failed task starts again; null: it does not. */
+  /** Milliseconds until a failed task restarts, or null if no restart is scheduled. */
   readonly nextAttemptMs: number | null;
 }
 
@@ -147,7 +147,7 @@ export function observeWorker(metrics: Metrics, herder: Herder): void {
   }
   const count = (name: string, help: string, counted: () => number): void =>
     metrics.observed(`kafka_connect_worker_${name}`, help, [], () => [{ labels: {}, value: counted() }]);
-  count("connector_count", "Connectors that this worker looks after.", () => herder.connectorCount);
+  count("connector_count", "Connectors assigned to this worker.", () => herder.connectorCount);
   count("task_count", "Tasks on this worker.", () => herder.jobs.size);
   count("failed_task_count", "Tasks on this worker that have failed.", () => {
     return [...herder.jobs.values()].filter(({ failure }) => failure !== null).length;

@@ -1,5 +1,4 @@
-// core: connectors, their tasks and wanted states, replayed from the topic of configurations in Kafka
-// Connect's format.
+// core: connectors, their tasks and their target states, replayed from Kafka Connect's config topic.
 import { isObject } from "../data/schema.ts";
 import type { Config } from "../options.ts";
 
@@ -9,19 +8,21 @@ export interface ConnectorEntry {
   readonly name: string;
   readonly config: Config;
   readonly target: TargetState;
-  /** Settings of each task, of the last complete round. */
+  /** The task configurations as of the last commit record. */
   readonly tasks: readonly Config[];
   /** Changes with each change of `tasks`. */
   readonly tasksVersion: number;
   /** Changes with each change of `config`. */
   readonly configVersion: number;
-  /** Compaction has removed some of its tasks: they have to be made again. */
+  /** True if compaction has removed some of its tasks, which then have to be planned again. */
   readonly isInconsistent: boolean;
-  /** For exactly once: as many tasks as may still have a producer, fenced since `tasks` changed. */
+  /** The task count of the last fencing, or null if there was none since `tasks` changed. */
   readonly fencedTasks: number | null;
+  /** The highest task count since the last fencing. Each of these tasks may still have a producer. */
+  readonly possibleWriters: number;
 }
 
-/** A command that came while the worker follows the topic. */
+/** A record that asks the running workers to do something. */
 export type ConfigCommand =
   | {
       readonly kind: "restart";
@@ -33,7 +34,7 @@ export type ConfigCommand =
 
 export interface ConfigTopicRecord {
   readonly key: string;
-  /** Null: a tombstone. */
+  /** Null for a tombstone. */
   readonly value: unknown;
 }
 
@@ -41,12 +42,13 @@ interface MutableEntry {
   config: Config | null;
   configVersion: number;
   target: TargetState;
-  /** Tasks since the last commit. */
-  coming: Map<number, Config>;
+  /** Task configurations that wait for their commit record. */
+  uncommitted: Map<number, Config>;
   tasks: Config[];
   tasksVersion: number;
   isInconsistent: boolean;
   fencedTasks: number | null;
+  possibleWriters: number;
 }
 
 const isText = (value: unknown): value is string => typeof value === "string";
@@ -81,6 +83,7 @@ export class ConfigState {
       configVersion,
       isInconsistent,
       fencedTasks,
+      possibleWriters: entry.possibleWriters,
     };
   }
 
@@ -91,11 +94,12 @@ export class ConfigState {
         config: null,
         configVersion: 0,
         target: "STARTED",
-        coming: new Map(),
+        uncommitted: new Map(),
         tasks: [],
         tasksVersion: 0,
         isInconsistent: false,
         fencedTasks: null,
+        possibleWriters: 0,
       };
       this.#entries.set(name, entry);
     }
@@ -125,11 +129,12 @@ export class ConfigState {
     const fenced = after("tasks-fencing-");
     if (fenced !== null && typeof fields?.["task-count"] === "number") {
       this.#entry(fenced).fencedTasks = fields["task-count"];
+      this.#entry(fenced).possibleWriters = fields["task-count"];
     }
     // The name may contain hyphens too.
     const task = /^task-(.+)-(\d+)$/.exec(key);
     if (task !== null && isObject(fields?.properties)) {
-      this.#entry(task[1]!).coming.set(Number(task[2]), fields.properties as Config);
+      this.#entry(task[1]!).uncommitted.set(Number(task[2]), fields.properties as Config);
     }
     return null;
   }
@@ -144,19 +149,21 @@ export class ConfigState {
     entry.configVersion = this.#version;
   }
 
-  /** Tasks count only once all of a round are there. */
+  /** Task configurations take effect together, with their commit record. */
   #commitTasks(name: string, count: number): void {
     const entry = this.#entry(name);
-    const tasks = Array.from({ length: count }, (_, index) => entry.coming.get(index));
+    const length = Math.min(count, entry.uncommitted.size + 1);
+    const tasks = Array.from({ length }, (_, index) => entry.uncommitted.get(index));
     entry.isInconsistent = tasks.includes(undefined);
+    entry.possibleWriters = Math.max(entry.possibleWriters, length);
     if (!entry.isInconsistent) entry.tasks = tasks as Config[];
-    entry.coming = new Map();
+    entry.uncommitted = new Map();
     entry.tasksVersion = this.#version;
     entry.fencedTasks = null;
   }
 }
 
-/** A stopped connector is also a paused one, for workers that know no stop. */
+/** STOPPED is stored in `state.v2`, and as PAUSED in `state` for older Java workers. */
 function targetOf(fields: Readonly<Record<string, unknown>> | null): TargetState {
   const state = fields?.["state.v2"] ?? fields?.state;
   return state === "PAUSED" || state === "STOPPED" ? state : "STARTED";
@@ -167,7 +174,6 @@ export const configRecords = {
     key: `connector-${name}`,
     value: { properties: config },
   }),
-  /** With the last record the tasks count. */
   tasks: (name: string, tasks: readonly Config[]): ConfigTopicRecord[] => [
     ...tasks.map((properties, index) => ({ key: `task-${name}-${index}`, value: { properties } })),
     { key: `commit-${name}`, value: { tasks: tasks.length } },

@@ -1,5 +1,4 @@
-// core: offsets of sources, replayed from the topic of offsets in Kafka Connect's format.
-
+// core: source offsets, replayed from Kafka Connect's offset topic.
 import type { SourceOffset, SourcePartition } from "../connector.ts";
 import { jsonText, parseJson } from "../data/json-text.ts";
 import { isObject } from "../data/schema.ts";
@@ -9,7 +8,7 @@ export interface StoredSourceOffset {
   readonly offset: SourceOffset;
 }
 
-/** The same for the same fields in any order. */
+/** JSON with sorted keys, so that the order of fields does not matter. */
 export function canonicalText(value: unknown): string {
   if (Array.isArray(value)) return `[${value.map(canonicalText).join(",")}]`;
   if (!isObject(value)) return jsonText(value ?? null);
@@ -17,7 +16,6 @@ export function canonicalText(value: unknown): string {
   return `{${names.map((name) => `${JSON.stringify(name)}:${canonicalText(value[name])}`).join(",")}}`;
 }
 
-/** A record for the topic. */
 export interface SourceOffsetRecord {
   readonly key: string;
   readonly value: string | null;
@@ -52,14 +50,14 @@ export class OffsetTable {
     return stored.map(({ partition, offset }) => ({ partition, offset }));
   }
 
-  /** `offset` null deletes it. */
+  /** A null offset makes a tombstone. */
   record(connector: string, partition: SourcePartition, offset: SourceOffset | null): SourceOffsetRecord {
     const known = this.#offsets.get(connector)?.get(canonicalText(partition));
     return offsetRecord(connector, partition, offset, known?.key);
   }
 }
 
-/** `key`: as it is in the topic. */
+/** Pass `key` to keep the bytes of a key that is already in the topic. */
 export function offsetRecord(
   connector: string,
   partition: SourcePartition,

@@ -1,4 +1,4 @@
-// core: what runs where, replayed from the topic of statuses in Kafka Connect's format.
+// core: what runs where, replayed from Kafka Connect's status topic.
 import { isObject } from "../data/schema.ts";
 import type { ConfigTopicRecord } from "./config-state.ts";
 
@@ -6,7 +6,7 @@ export type WorkState = "UNASSIGNED" | "RUNNING" | "PAUSED" | "FAILED" | "RESTAR
 
 export interface WorkStatus {
   readonly state: WorkState;
-  /** Why it failed; null: it did not. */
+  /** Why it has failed or makes no progress. */
   readonly trace: string | null;
   readonly workerId: string;
   readonly generation: number;
@@ -16,7 +16,7 @@ export interface WorkStatus {
 /** A connector, or one of its tasks. */
 export interface WorkName {
   readonly connector: string;
-  /** Null: the connector itself. */
+  /** Null for the connector itself. */
   readonly task: number | null;
 }
 
@@ -59,7 +59,7 @@ export class StatusTable {
     return [...(this.#topics.get(connector) ?? [])].sort();
   }
 
-  /** Statuses of what is no longer configured. `isKnown` decides. */
+  /** Returns tombstones for the statuses of connectors and tasks that no longer exist. */
   orphans(isKnown: (work: WorkName) => boolean): ConfigTopicRecord[] {
     return [...this.#statuses.keys()].flatMap((key) => {
       const task = /^status-task-(.+)-(\d+)$/.exec(key);

@@ -1,43 +1,41 @@
-// core: divides connectors and tasks among the workers of a group. Work runs on through a rebalance: what has
-// to move is first taken away, and given out in the next round, when its old worker has stopped it.
+// core: assigns connectors and tasks to the workers of a group, incrementally. Work keeps running during a
+// rebalance. What has to move is revoked first, and assigned in the next round, once its worker has stopped it.
 
 export interface WorkerMember {
   readonly memberId: string;
-  /** Stays the same when the worker starts again. */
+  /** Stays the same across restarts of the worker. */
   readonly workerId: string;
-  /** Names of the work that it does. */
+  /** The connectors and tasks that it runs. */
   readonly owned: readonly string[];
 }
 
 export interface WorkAssignment {
   readonly memberId: string;
   readonly work: readonly string[];
-  /** What the worker has to stop. It joins again then. */
+  /** What the worker has to stop before it rejoins. */
   readonly revoked: readonly string[];
 }
 
 export interface WorkRound {
   readonly assignments: readonly WorkAssignment[];
-  /** Until the work of workers that have left is given to others; 0: nothing waits. */
+  /** The time until the work of departed workers is reassigned, or 0 if there is none. */
   readonly delayMs: number;
 }
 
-/** A connector, without the number of a task. */
 const isTask = (work: string): boolean => /^task:/.test(work);
 
 export class WorkAssignor {
   readonly #maxDelayMs: number;
-  /** By worker: what it had in the last round. */
+  /** The last round's assignment, by worker id. */
   #last: ReadonlyMap<string, readonly string[]> = new Map();
-  /** Work of workers that have left, and until when it waits for them. */
+  /** Work that waits for its departed worker to return. */
   readonly #held = new Map<string, { readonly workerId: string; readonly untilMs: number }>();
 
-  /** How long the work of a worker waits for its return. */
+  /** `maxDelayMs` is how long work waits for its worker to return. */
   constructor(maxDelayMs: number) {
     this.#maxDelayMs = maxDelayMs;
   }
 
-  /** `work`: all that has to run. */
   assign(work: readonly string[], members: readonly WorkerMember[], nowMs: number): WorkRound {
     const wanted = new Set(work);
     const owners = new Map<string, string[]>();
@@ -45,25 +43,25 @@ export class WorkAssignor {
       for (const item of owned) owners.set(item, [...(owners.get(item) ?? []), memberId]);
     }
     this.#holdLost(members, owners, wanted, nowMs);
-    const given = new Map(members.map(({ memberId }): [string, string[]] => [memberId, []]));
-    // Work that two workers report is taken from both, and given out in the next round.
+    const assigned = new Map(members.map(({ memberId }): [string, string[]] => [memberId, []]));
+    // Work that two workers report is revoked from both, and assigned in the next round.
     for (const [item, [owner, another]] of owners) {
-      if (wanted.has(item) && another === undefined) given.get(owner!)!.push(item);
+      if (wanted.has(item) && another === undefined) assigned.get(owner!)!.push(item);
     }
     const isFree = (item: string): boolean => !owners.has(item) && !this.#held.has(item);
     for (const kind of [false, true]) {
       const ofKind = [...wanted].filter((item) => isTask(item) === kind);
-      const returned = this.#giveBack(ofKind, members, given);
-      if (this.#held.size === 0) level(ofKind.length, members, given, kind);
+      const returned = this.#restore(ofKind, members, assigned);
+      if (this.#held.size === 0) revokeExcess(ofKind.length, members, assigned, kind);
       const free = ofKind.filter((item) => isFree(item) && !returned.has(item));
-      giveOut(free, members, given, kind);
+      assignFree(free, members, assigned, kind);
     }
-    this.#last = new Map(members.map(({ memberId, workerId }) => [workerId, given.get(memberId)!]));
+    this.#last = new Map(members.map(({ memberId, workerId }) => [workerId, assigned.get(memberId)!]));
     const times = [...this.#held.values()].map(({ untilMs }) => untilMs - nowMs);
     return {
       delayMs: times.length === 0 ? 0 : Math.max(0, ...times),
       assignments: members.map(({ memberId, owned }) => {
-        const kept = new Set(given.get(memberId));
+        const kept = new Set(assigned.get(memberId));
         return { memberId, work: [...kept], revoked: owned.filter((item) => !kept.has(item)) };
       }),
     };
@@ -89,17 +87,17 @@ export class WorkAssignor {
     }
   }
 
-  /** A worker that has started again gets its work at once. */
-  #giveBack(
+  /** A restarted worker gets its work back at once. */
+  #restore(
     items: readonly string[],
     members: readonly WorkerMember[],
-    given: ReadonlyMap<string, string[]>,
+    assigned: ReadonlyMap<string, string[]>,
   ): Set<string> {
     const returned = new Set<string>();
     for (const item of items) {
       const member = members.find(({ workerId }) => workerId === this.#held.get(item)?.workerId);
       if (member === undefined) continue;
-      given.get(member.memberId)!.push(item);
+      assigned.get(member.memberId)!.push(item);
       this.#held.delete(item);
       returned.add(item);
     }
@@ -110,18 +108,18 @@ export class WorkAssignor {
 const countOf = (items: readonly string[], kind: boolean): number =>
   items.filter((item) => isTask(item) === kind).length;
 
-/** Takes away what is above an equal share. */
-function level(
+/** Revokes whatever exceeds an equal share. */
+function revokeExcess(
   total: number,
   members: readonly WorkerMember[],
-  given: ReadonlyMap<string, string[]>,
+  assigned: ReadonlyMap<string, string[]>,
   kind: boolean,
 ): void {
   const share = Math.floor(total / members.length);
   let larger = total % members.length;
-  const byLoad = sortedBy(members, ({ memberId }) => -countOf(given.get(memberId)!, kind));
+  const byLoad = sortedBy(members, ({ memberId }) => -countOf(assigned.get(memberId)!, kind));
   for (const { memberId } of byLoad) {
-    const items = given.get(memberId)!;
+    const items = assigned.get(memberId)!;
     const most = share + (larger > 0 ? 1 : 0);
     larger--;
     for (let left = countOf(items, kind) - most; left > 0; left--) {
@@ -133,17 +131,17 @@ function level(
   }
 }
 
-/** To those who have least, in the order of their ids. */
-function giveOut(
+/** Assigns to the least loaded members, in the order of their ids. */
+function assignFree(
   free: readonly string[],
   members: readonly WorkerMember[],
-  given: ReadonlyMap<string, string[]>,
+  assigned: ReadonlyMap<string, string[]>,
   kind: boolean,
 ): void {
   const sorted = sortedBy(members, ({ memberId }) => memberId);
   for (const item of [...free].sort()) {
-    const [least] = sortedBy(sorted, ({ memberId }) => countOf(given.get(memberId)!, kind));
-    given.get(least!.memberId)!.push(item);
+    const [least] = sortedBy(sorted, ({ memberId }) => countOf(assigned.get(memberId)!, kind));
+    assigned.get(least!.memberId)!.push(item);
   }
 }
 

@@ -1,77 +1,192 @@
-// shell: writes records that failed, as they were, to the dead letter topic of a sink.
+// shell: writes the bad records of a sink, unchanged, to its dead-letter topic. Letters are queued until the
+// task flushes them, so that a write that is retried or abandoned does not produce them twice.
 import { AdminClient } from "../../client/admin/admin.ts";
 import { ConsumerClient } from "../../client/consumer/consumer.ts";
+import { hasBrokerCode, hasClientCode } from "../../client/errors.ts";
 import { ProducerClient } from "../../client/producer/producer.ts";
+import { adminOptions } from "../config/client-settings.ts";
+import type { DeadLetterSettings } from "../config/framework-settings.ts";
+import { createTopic, topicExists } from "./output-topics.ts";
 import type { ReadBytes } from "./record-path.ts";
+import type { OwnedPartition } from "./sink-input.ts";
 import { deadLetterHeaders, type RecordPosition, type StageDetails } from "./stage-error.ts";
+import type { Stalls } from "./stalls.ts";
 import type { TaskParts } from "./task.ts";
-import { TopicCreator } from "./topic-creator.ts";
 
-interface Clients {
-  readonly admin: AdminClient;
-  readonly producer: ProducerClient;
-  readonly creator: TopicCreator;
+/** The client's maximum, which leaves the decision to the topic's `max.message.bytes`. */
+const maxRequestBytes = 100 * 1024 * 1024;
+const stubHeaderLength = 200;
+
+interface Letter {
+  readonly owner: OwnedPartition;
+  readonly place: RecordPosition;
+  readonly details: StageDetails;
+  /** Null if the sink rejected the record after its batch was written. */
+  readonly original: ReadBytes | null;
+}
+
+function isTooLarge(error: unknown): boolean {
+  return (
+    hasClientCode(error, "RECORD_TOO_LARGE") ||
+    hasBrokerCode(error, "MESSAGE_TOO_LARGE") ||
+    hasBrokerCode(error, "RECORD_LIST_TOO_LARGE")
+  );
 }
 
 export class DeadLetterWriter {
-  readonly #parts: TaskParts;
-  #clients: Clients | null = null;
+  readonly #task: TaskParts;
+  readonly #stalls: Stalls;
+  /** The offsets of the bad records that no commit has passed yet. */
+  readonly #known = new Map<OwnedPartition, Set<number>>();
+  readonly #pending = new Set<Letter>();
+  #flushing: Promise<unknown> = Promise.resolve();
+  #producer: ProducerClient | null = null;
+  #isClosed = false;
 
-  constructor(parts: TaskParts) {
-    this.#parts = parts;
+  constructor(task: TaskParts, stalls: Stalls) {
+    this.#task = task;
+    this.#stalls = stalls;
   }
 
-  async #open(): Promise<Clients> {
-    const { env, bootstrap, settings, onTopic } = this.#parts;
-    if (this.#clients !== null) return this.#clients;
-    const admin = new AdminClient(env, { bootstrap });
-    const { brokers } = await admin.describeCluster();
-    const replicas = settings.deadLetters?.replicas ?? Math.min(3, brokers.length);
-    const creator = new TopicCreator(admin, () => ({ partitions: 1, replicas, configs: {} }), onTopic);
-    this.#clients = { admin, creator, producer: new ProducerClient(env, { bootstrap }) };
-    return this.#clients;
+  get hasPending(): boolean {
+    return this.#pending.size > 0;
   }
 
-  /** Without a dead letter topic, the record is only skipped. */
-  async write(details: StageDetails): Promise<void> {
-    const { settings, connector, task, metrics } = this.#parts;
-    const { deadLetters } = settings;
-    if (deadLetters === null || details.place === null) return;
-    const { producer, creator } = await this.#open();
-    await creator.ready(deadLetters.topic);
-    const original = await this.#original(details.place);
-    const added = deadLetters.hasHeaders ? deadLetterHeaders(details, connector, task) : {};
-    await producer.send({
-      topic: deadLetters.topic,
-      key: original.key,
-      value: original.value,
-      timestamp: original.timestamp < 0 ? undefined : original.timestamp,
-      headers: [...original.headers, ...Object.entries(added).map(([key, value]) => ({ key, value }))],
+  has(owner: OwnedPartition, offset: number): boolean {
+    return this.#known.get(owner)?.has(offset) === true;
+  }
+
+  add(owner: OwnedPartition, details: StageDetails, original: ReadBytes | null): void {
+    const place = details.place!;
+    this.#known.set(owner, (this.#known.get(owner) ?? new Set<number>()).add(place.offset));
+    if (this.#task.settings.deadLetters !== null) this.#pending.add({ owner, place, details, original });
+  }
+
+  /** Call it with the offset that was committed, or without one when the partition is revoked. */
+  forget(owner: OwnedPartition, below = Number.POSITIVE_INFINITY): void {
+    const known = this.#known.get(owner);
+    if (known === undefined) return;
+    for (const offset of known) if (offset < below) known.delete(offset);
+    if (known.size === 0) this.#known.delete(owner);
+    if (below !== Number.POSITIVE_INFINITY) return;
+    for (const letter of this.#pending) if (letter.owner === owner) this.#pending.delete(letter);
+  }
+
+  /** Resolves when Kafka has acknowledged the letters below these offsets. Those that fail stay queued. */
+  async flush(below: (owner: OwnedPartition) => number = () => Number.POSITIVE_INFINITY): Promise<void> {
+    const settings = this.#task.settings.deadLetters;
+    if (settings === null || !this.hasPending) return;
+    const flushed = this.#flushing.then(() => {
+      const due = [...this.#pending].filter(({ owner, place }) => place.offset < below(owner));
+      return due.length === 0 ? undefined : this.#write(due, settings);
     });
-    metrics.deadLetters++;
+    this.#flushing = flushed.catch(() => {});
+    try {
+      await this.#stalls.during(
+        `waiting for Kafka to acknowledge dead letters in ${settings.topic}`,
+        flushed,
+      );
+    } catch (cause) {
+      throw new Error(`could not write to the dead-letter topic ${settings.topic}`, { cause });
+    }
   }
 
-  /** The record as it is in its topic; the task may have only what transforms made of it. */
-  async #original(place: RecordPosition): Promise<ReadBytes> {
-    if ("headers" in place) return place as ReadBytes;
-    const { env, bootstrap } = this.#parts;
-    const { topic, partition, offset } = place;
-    const consumer = new ConsumerClient(env, { bootstrap });
+  async #write(letters: readonly Letter[], settings: DeadLetterSettings): Promise<void> {
+    const producer = await this.#open(settings);
+    const originals: (ReadBytes | null)[] = [];
+    for (const { original, place } of letters) originals.push(original ?? (await this.#readAgain(place)));
+    const results = await Promise.allSettled(
+      letters.map(async (letter, index) => {
+        await this.#send(producer, settings, letter.details, originals[index]!);
+        this.#pending.delete(letter);
+      }),
+    );
+    for (const result of results) if (result.status === "rejected") throw result.reason;
+  }
+
+  /** If the record is too large or gone, a stub with only the context headers says where it was. */
+  async #send(
+    producer: ProducerClient,
+    { topic, hasHeaders }: DeadLetterSettings,
+    details: StageDetails,
+    original: ReadBytes | null,
+  ): Promise<void> {
+    const { connector, task, metrics, env, redact } = this.#task;
+    const context = Object.entries(deadLetterHeaders(details, connector, task));
+    const headers = context.map(([key, value]) => ({
+      key,
+      value: key.includes(".exception.") ? redact(value) : value,
+    }));
+    const fits = (sending: Promise<unknown>): Promise<boolean> =>
+      sending.then(
+        () => {
+          metrics.deadLetters++;
+          return true;
+        },
+        (error: unknown) => (isTooLarge(error) ? false : Promise.reject(error)),
+      );
+    if (original !== null) {
+      const { key, value } = original;
+      const timestamp = original.timestamp < 0 ? undefined : original.timestamp;
+      const all = [...original.headers, ...(hasHeaders ? headers : [])];
+      if (await fits(producer.send({ topic, key, value, timestamp, headers: all }))) return;
+    }
+    const omitted = original === null ? "no longer in its topic" : "too large";
+    const brief = headers
+      .filter(({ key }) => !key.endsWith(".stacktrace"))
+      .map(({ key, value }) => ({ key, value: value.slice(0, stubHeaderLength) }));
+    const stub = {
+      topic,
+      key: null,
+      value: "",
+      headers: [...brief, { key: "__ottla.omitted", value: omitted }],
+    };
+    const outcome = (await fits(producer.send(stub))) ? "has only headers" : "was dropped";
+    const { topic: from, partition, offset } = details.place!;
+    env.log.warn(
+      {},
+      `the dead letter for ${from}-${partition} at offset ${offset} ${outcome}: it is ${omitted}`,
+    );
+  }
+
+  async #open({ topic, replicas }: DeadLetterSettings): Promise<ProducerClient> {
+    if (this.#producer !== null) return this.#producer;
+    const { env, bootstrap, settings, onTopic } = this.#task;
+    await using admin = new AdminClient(env, adminOptions(settings.clients, "producer", bootstrap));
+    if (!(await topicExists(admin, topic))) {
+      const count = replicas ?? Math.min(3, (await admin.describeCluster()).brokers.length);
+      await createTopic(admin, topic, { partitions: 1, replicas: count, configs: {} });
+    }
+    if (this.#isClosed) throw new Error("the task has stopped");
+    onTopic(topic);
+    this.#producer = new ProducerClient(env, {
+      bootstrap,
+      maxRequestBytes,
+      deliveryTimeoutMs: 2_147_483_647,
+      onEvent: this.#stalls.onProducerEvent,
+      ...settings.clients.producer,
+    });
+    return this.#producer;
+  }
+
+  /** The sink has only what converters and transforms made of the record. Returns null if it is gone. */
+  async #readAgain({ topic, partition, offset }: RecordPosition): Promise<ReadBytes | null> {
+    const { env, bootstrap, settings } = this.#task;
+    await using consumer = new ConsumerClient(env, {
+      bootstrap: settings.clients.consumer.bootstrap ?? bootstrap,
+    });
     try {
       await consumer.assign([{ topic, partition, from: { offset }, to: { offset: offset + 1 } }]);
       for await (const record of consumer) return record;
-    } finally {
-      await consumer.close();
+    } catch (error) {
+      if (!hasClientCode(error, "OFFSET_OUT_OF_RANGE")) throw error;
     }
-    throw new Error(`the record at ${topic}-${partition}, offset ${offset}, is not in the topic`);
+    return null;
   }
 
-  async flush(): Promise<void> {
-    await this.#clients?.producer.flush();
-  }
-
+  /** Letters that are still queued are dropped: no commit has passed their records. */
   async close(): Promise<void> {
-    const clients = this.#clients;
-    await Promise.all([clients?.producer.close(), clients?.admin.close()]);
+    this.#isClosed = true;
+    await this.#producer?.close({ timeoutMs: 0 });
   }
 }

@@ -16,7 +16,7 @@ export class PauseGate {
     this.#open = null;
   }
 
-  /** Null: it is open. */
+  /** Returns null if the gate is open. */
   passed(): Promise<void> | null {
     return this.#open?.promise ?? null;
   }

@@ -1,63 +1,62 @@
-// shell: a task of a sink. It reads topics as a member of the connector's group, gives the records to the
-// sink, and commits offsets once they are stored.
-import { Backoff } from "../../base/backoff.ts";
-import { ConsumerClient } from "../../client/consumer/consumer.ts";
-import type { ConsumerOptions } from "../../client/consumer/consumer-options.ts";
-import type { ConsumerBatch } from "../../client/consumer/consumer-record.ts";
+// shell: a sink task. It passes the records of its partitions to the connector, and commits their offsets once
+// they are stored. Calls of the connector are serialised, and a rebalance takes its turn between two of them.
+import { withTimeout } from "../../base/with-timeout.ts";
 import { asError, hasClientCode } from "../../client/errors.ts";
 import type { OffsetCommit } from "../../client/group/offset-commit.ts";
-import { type TopicPartition, topicPartitionKey } from "../../client/topic-partition.ts";
-import type { RawTopic } from "../../client/topics/topic.ts";
-import { WakeSignal } from "../../client/wake-signal.ts";
 import type { Sink, SinkContext, SinkWriter } from "../connector.ts";
-import { fullMessage, isPassing, RetriableError } from "../errors.ts";
+import { DataError, fullMessage, isPassing } from "../errors.ts";
 import type { SinkRecord } from "../record.ts";
 import { connectorContext } from "./connector-context.ts";
 import { DeadLetterWriter } from "./dead-letter-writer.ts";
+import { ErrorPolicy } from "./error-policy.ts";
 import { PauseGate } from "./pause-gate.ts";
-import { RecordPath } from "./record-path.ts";
+import { type ReadBytes, RecordPath } from "./record-path.ts";
+import { type InputBatch, type OwnedPartition, SinkInput } from "./sink-input.ts";
 import { StageError } from "./stage-error.ts";
+import { patienceMs, Stalls } from "./stalls.ts";
 import type { RunningTask, TaskParts } from "./task.ts";
 
-/** Records that the sink gets in one call, at most; a fetched batch is not divided. */
-const recordsMax = 5_000;
-const commitMs = 1_000;
 const tickMs = 1_000;
-
-/** What the task knows of a partition. */
-interface PartitionState extends TopicPartition {
-  /** After the last record that the sink has got, or that was dropped. */
-  next: number;
-  committed: number;
-  note: string;
-}
+/** A call of the connector that takes longer shows in the status. */
+const slowCallMs = 30_000;
+/** The share of the stop timeout that a running call gets before the connector's signal is aborted. */
+const graceShare = 0.6;
 
 export class SinkTask implements RunningTask {
   readonly ended: Promise<void>;
-  readonly #parts: TaskParts;
+  readonly #task: TaskParts;
   readonly #path: RecordPath;
+  readonly #stalls: Stalls;
+  readonly #errors: ErrorPolicy;
+  readonly #input: SinkInput;
+  readonly #deadLetters: DeadLetterWriter;
   readonly #gate = new PauseGate();
   readonly #stopping = new AbortController();
-  readonly #wake = new WakeSignal();
-  readonly #backoff: Backoff;
-  readonly #deadLetters: DeadLetterWriter;
-  readonly #partitions = new Map<string, PartitionState>();
-  #consumer!: ConsumerClient;
-  #writer!: SinkWriter;
-  /** The call of the sink that is under way, with the commit after it. */
-  #working: Promise<void> = Promise.resolve();
+  /** The connector's signal. Aborting a write halfway would repeat its records, so this comes later. */
+  readonly #ending = new AbortController();
+  readonly #stopped = Promise.withResolvers<void>();
+  #writer: SinkWriter | null = null;
+  #lastCall: Promise<unknown> = Promise.resolve();
+  /** The batches that are being written. */
+  #batches: readonly InputBatch[] = [];
   #lastCommitMs = 0;
+  #isClosing = false;
+  #failure: Error | null = null;
 
-  constructor(parts: TaskParts) {
-    this.#parts = parts;
-    this.#path = RecordPath.forSink(parts.steps, parts.settings);
-    this.#backoff = new Backoff({ baseMs: 300, maxMs: 30_000 }, parts.env.random);
-    this.#deadLetters = new DeadLetterWriter(parts);
+  constructor(task: TaskParts) {
+    const stalls = new Stalls(task);
+    this.#task = task;
+    this.#stalls = stalls;
+    this.#path = RecordPath.forSink(task.steps, task.settings);
+    this.#errors = new ErrorPolicy(task, stalls, this.#stopping.signal);
+    this.#deadLetters = new DeadLetterWriter(task, stalls);
+    const onRevoked = (partitions: readonly OwnedPartition[]): Promise<void> => this.#release(partitions);
+    this.#input = new SinkInput({ task, stalls, onRevoked, onError: this.#fail });
     this.ended = this.#run();
   }
 
   pause(): void {
-    this.#gate.close();
+    if (!this.#stopping.signal.aborted) this.#gate.close();
   }
 
   resume(): void {
@@ -65,277 +64,317 @@ export class SinkTask implements RunningTask {
   }
 
   stop(): void {
+    if (this.#stopping.signal.aborted) return;
     this.#stopping.abort();
-    this.#wake.wake();
+    this.#stopped.resolve();
+    this.#input.wake();
     this.#gate.open();
+    try {
+      if (this.#writer === null) this.#ending.abort();
+      else this.#writer.stop?.();
+    } catch (error) {
+      this.#fail(error);
+    }
   }
 
-  get #sink(): Sink {
-    return this.#parts.settings.type.connector as Sink;
-  }
+  readonly #fail = (error: unknown): void => {
+    if (this.#failure === null && !this.#stopping.signal.aborted) this.#failure = asError(error);
+    else if (error !== this.#failure && error !== this.#stopping.signal.reason) {
+      this.#task.env.log.warn(
+        { reason: fullMessage(error) },
+        "an error occurred while the task was stopping",
+      );
+    }
+    this.stop();
+  };
 
   async #run(): Promise<void> {
+    const { env, settings } = this.#task;
+    const { stopTimeoutMs } = settings.policy;
+    const working = this.#work().catch(this.#fail);
+    await this.#stopped.promise;
+    const deadlineMs = env.clock.monotonicMs() + stopTimeoutMs;
+    const inTime = (work: Promise<unknown>): Promise<unknown> =>
+      withTimeout(env.clock, deadlineMs - env.clock.monotonicMs(), work.catch(this.#fail));
+    await withTimeout(env.clock, stopTimeoutMs * graceShare, working, () => this.#ending.abort());
+    await inTime(working.then(() => this.#inTurn(() => this.#commit(this.#input.partitions))));
+    this.#isClosing = true;
+    this.#ending.abort();
+    await this.#input.close();
+    await inTime(working.then(() => this.#inTurn(() => this.#writer?.[Symbol.asyncDispose]?.())));
+    this.#stalls.close();
+    await this.#deadLetters.close();
+    if (this.#failure !== null) throw this.#failure;
+  }
+
+  async #work(): Promise<void> {
+    const { settings, metrics, onRunning } = this.#task;
     const { signal } = this.#stopping;
-    this.#consumer = this.#createConsumer();
-    try {
-      this.#writer = await this.#open();
-      const { topics } = this.#parts.settings;
-      await this.#consumer.subscribe(topics as readonly string[] | RegExp);
-      if (Array.isArray(topics)) for (const topic of topics) this.#parts.onTopic(topic);
-      this.#parts.onRunning();
-      await this.#work();
-    } catch (error) {
-      if (!signal.aborted) throw error;
-    } finally {
-      await this.#working.catch(() => {});
-      // A consumer that is being closed commits nothing more.
-      await this.#commitAll().catch((error) => this.#noteCommitFailure(error));
-      await this.#consumer.close({ leaveGroup: true });
-      await this.#writer?.[Symbol.asyncDispose]?.();
-      await this.#deadLetters.close();
+    const writer = await this.#call("open the sink", () => this.#open());
+    this.#writer = writer;
+    signal.throwIfAborted();
+    await this.#input.start();
+    onRunning();
+    for (let waitMs = tickMs; ; ) {
+      await this.#input.wait(waitMs);
+      if (this.#gate.isClosed) {
+        await this.#inTurn(() => this.#commit(this.#input.partitions));
+        await this.#gate.passed();
+      }
+      if (signal.aborted) return;
+      await this.#startPartitions(writer);
+      if (signal.aborted) return;
+      const batches = this.#input.take();
+      if (batches.length > 0) await this.#deliver(writer, batches);
+      if (writer.tick !== undefined) await this.#call("flush the sink", () => writer.tick?.());
+      if (this.#deadLetters.hasPending)
+        await this.#call("write dead letters", () => this.#deadLetters.flush());
+      metrics.lag = this.#input.lag;
+      await this.#commitIfDue();
+      waitMs = batches.length > 0 ? settings.policy.commitIntervalMs : tickMs;
     }
   }
 
-  #createConsumer(): ConsumerClient {
-    const { env, bootstrap, settings, connector, task, groupId } = this.#parts;
-    const { maxPollRecords: _, ...options } = settings.clients.consumer;
-    return new ConsumerClient<RawTopic>(env, {
-      bootstrap,
-      groupId: `connect-${connector}`,
-      // A task that starts elsewhere takes the place of the one before at once.
-      groupInstanceId: `${groupId}-${connector}-${task}`,
-      groupProtocol: "classic",
-      assignors: ["cooperativeSticky"],
-      sessionTimeoutMs: 10_000,
-      offsetReset: "earliest",
-      autoCommit: false,
-      maxPollIntervalMs: 2_147_483_647,
-      rebalanceTimeoutMs: 60_000,
-      onAssigned: (partitions) => this.#assigned(partitions),
-      onRevoked: (partitions) => this.#giveUp(partitions, true),
-      onLost: (partitions) => this.#giveUp(partitions, false),
-      ...options,
-    } as ConsumerOptions<RawTopic>);
+  // ---- Calls of the connector ----
+
+  #inTurn<T>(call: () => T | PromiseLike<T>): Promise<T> {
+    const result = this.#lastCall.then(call);
+    this.#lastCall = result.catch(() => {});
+    return result;
   }
 
-  /** Tries again while the other side is down. */
+  /** Retries after transient errors. Rebalances, commits and pauses happen between the attempts. */
+  #call<T>(action: string, call: () => T | Promise<T>): Promise<T> {
+    const attempt = async (): Promise<T> => {
+      const reason = `still trying to ${action} after ${slowCallMs / 1_000} s`;
+      try {
+        return await this.#stalls.during(reason, this.#inTurn(call), slowCallMs);
+      } catch (error) {
+        const { signal } = this.#stopping;
+        if (!signal.aborted) throw error;
+        // A sink may end its call by throwing once it has been asked to stop.
+        const isExpected = this.#writer?.stop !== undefined || this.#ending.signal.aborted;
+        throw isExpected || isPassing(error) ? signal.reason : error;
+      }
+    };
+    return this.#errors.retries(action).run(attempt, async (delayMs) => {
+      await this.#commitIfDue();
+      await this.#errors.wait(delayMs);
+      await this.#gate.passed();
+      this.#stopping.signal.throwIfAborted();
+    });
+  }
+
   async #open(): Promise<SinkWriter> {
-    const { definition } = this.#sink;
+    const { open, write } = (this.#task.settings.type.connector as Sink).definition;
     const context = this.#context();
-    if (definition.open === undefined) {
-      const write = definition.write;
-      if (write === undefined) throw new Error("the sink has neither write nor open");
-      return { write: (records) => write(records, context) };
-    }
-    const open = definition.open;
-    return await this.#repeated("open the sink", async () => await open(context));
+    if (open !== undefined) return await open(context);
+    if (write === undefined) throw new Error("the sink has neither write nor open");
+    return { write: (records) => write(records, context) };
   }
 
-  // biome-ignore lint/suspicious/noExplicitAny: each sink has its own options.
-  #context(): SinkContext<any> {
-    const { settings, connector, task } = this.#parts;
+  #context(): SinkContext<never> {
+    const { connector, task, settings } = this.#task;
     return {
-      ...connectorContext(this.#parts, this.#stopping.signal),
+      ...connectorContext(this.#task, this.#ending.signal),
+      options: settings.options as never,
       connector,
       task,
-      reject: async (record, reason) => {
-        const details = {
-          stage: "TASK_PUT",
-          className: settings.type.className,
-          cause: new Error(reason),
-          place: record.origin,
-          content: record.value,
-        } as const;
-        await this.#failed(new StageError(details), record.origin);
-      },
-      commit: () => this.#commitAll().catch((error) => this.#noteCommitFailure(error)),
-      noteOf: (topic, partition) => this.#partitions.get(topicPartitionKey({ topic, partition }))?.note ?? "",
+      stalled: (reason) => this.#stalls.set("connector", reason),
+      reject: (record, reason) => this.#reject(record, reason),
+      noteOf: (topic, partition) => this.#input.find({ topic, partition })?.note ?? "",
+      commit: () => this.#commit(this.#input.partitions),
     };
   }
 
-  /** Resolves with what `run` does; while it fails with passing errors, it is called again. */
-  async #repeated<T>(what: string, run: () => Promise<T>): Promise<T> {
-    const { env, metrics } = this.#parts;
-    for (;;) {
-      try {
-        const result = await run();
-        metrics.trouble = null;
-        this.#backoff.reset();
-        return result;
-      } catch (error) {
-        if (!isPassing(error) || this.#stopping.signal.aborted) throw error;
-        const ownMs = error instanceof RetriableError ? error.afterMs : null;
-        const againInMs = ownMs ?? Math.round(this.#backoff.nextMs());
-        metrics.retries++;
-        metrics.errors++;
-        metrics.lastErrorMs = env.clock.wallMs();
-        metrics.trouble = `${what}: ${fullMessage(error)}`;
-        env.log.warn({ reason: fullMessage(error), againInMs }, `could not ${what}, trying again`);
-        if (!this.#stopping.signal.aborted) await this.#wake.waitAtMost(env.clock, againInMs);
-      }
+  // ---- Partitions ----
+
+  async #startPartitions(writer: SinkWriter): Promise<void> {
+    const { consumer } = this.#input;
+    const added = this.#input.partitions.filter(({ isStarted }) => !isStarted);
+    if (added.length === 0) return;
+    const found = await this.#call("fetch the committed offsets", () => consumer.committed(added));
+    for (const [index, owner] of added.entries()) {
+      const { topic, partition } = owner;
+      owner.committed = found[index]?.offset ?? -1;
+      owner.note = found[index]?.metadata ?? "";
+      await this.#call(`find where to resume ${topic}-${partition}`, async () => {
+        if (!owner.isOwned) return;
+        const own = (await writer.startOf?.(topic, partition)) ?? null;
+        if (own !== null && own > owner.committed) await this.#checkStart(owner, own);
+        if (!owner.isOwned) return;
+        if (own !== null) await consumer.seek(owner, { offset: own });
+        owner.finished = own ?? owner.committed;
+        owner.delivered = owner.finished;
+        this.#input.begin(owner);
+      });
     }
   }
 
-  // ---- Its partitions ----
-
-  async #assigned(partitions: readonly TopicPartition[]): Promise<void> {
-    const committed = await this.#consumer.committed(partitions);
-    for (const [index, { topic, partition }] of partitions.entries()) {
-      const found = committed[index] ?? null;
-      const state = {
-        topic,
-        partition,
-        next: found?.offset ?? -1,
-        committed: found?.offset ?? -1,
-        note: found?.metadata ?? "",
-      };
-      this.#partitions.set(topicPartitionKey(state), state);
-      const own = await this.#writer.startOf?.(topic, partition);
-      if (own !== undefined && own !== null) {
-        state.next = own;
-        await this.#consumer.seek({ topic, partition }, { offset: own });
-      }
-    }
-    this.#parts.metrics.partitions = this.#partitions.size;
+  async #checkStart(owner: OwnedPartition, offset: number): Promise<void> {
+    const end = await this.#input.logEnd(owner);
+    if (offset <= end) return;
+    const problem = `the sink has stored offset ${offset} for ${owner.topic}-${owner.partition}, which ends at ${end}`;
+    throw new Error(`${problem}. If the topic was recreated, delete that offset in the destination`);
   }
 
-  async #giveUp(partitions: readonly TopicPartition[], isStillOwner: boolean): Promise<void> {
-    await this.#working.catch(() => {});
-    if (isStillOwner && !this.#stopping.signal.aborted)
-      await this.#commit(partitions).catch((error) => this.#noteCommitFailure(error));
-    for (const { topic, partition } of partitions) {
-      this.#partitions.delete(topicPartitionKey({ topic, partition }));
-      await this.#writer.release?.(topic, partition);
-    }
-    this.#parts.metrics.partitions = this.#partitions.size;
-  }
-
-  #noteCommitFailure(error: unknown): void {
-    const { metrics, env } = this.#parts;
-    metrics.commitFailures++;
-    env.log.warn({ reason: asError(error).message }, "offsets could not be committed");
-  }
-
-  async #commit(of: readonly TopicPartition[]): Promise<void> {
-    const due = of.flatMap(({ topic, partition }): OffsetCommit[] => {
-      const state = this.#partitions.get(topicPartitionKey({ topic, partition }));
-      if (state === undefined || state.next < 0) return [];
-      const offset = this.#writer.safe === undefined ? state.next : this.#writer.safe(topic, partition);
-      const note = this.#writer.note?.(topic, partition) ?? "";
-      if (offset === null || (offset === state.committed && note === state.note)) return [];
-      return [{ topic, partition, offset, metadata: note }];
-    });
-    if (due.length === 0) return;
-    await this.#consumer.commit(due);
-    this.#parts.metrics.commits++;
-    for (const { topic, partition, offset, metadata } of due) {
-      const state = this.#partitions.get(topicPartitionKey({ topic, partition }));
-      if (state !== undefined) Object.assign(state, { committed: offset, note: metadata });
-    }
-  }
-
-  async #commitAll(): Promise<void> {
-    await this.#deadLetters.flush();
-    await this.#commit([...this.#partitions.values()]);
-  }
-
-  // ---- Its loop ----
-
-  async #work(): Promise<void> {
-    const { signal } = this.#stopping;
-    const batches = this.#consumer.batches({ signal });
-    let next = batches.next();
-    next.catch(() => {});
-    while (!signal.aborted) {
-      await this.#gate.passed();
-      const first = await this.#atMost(next, tickMs);
-      if (first?.done === true) return;
-      const gathered: ConsumerBatch<RawTopic>[] = [];
-      let count = 0;
-      let item: IteratorResult<ConsumerBatch<RawTopic>> | null = first;
-      while (item !== null && item.done !== true) {
-        gathered.push(item.value);
-        count += item.value.records.length;
-        next = batches.next();
-        next.catch(() => {});
-        item = count < recordsMax ? await this.#atMost(next, 0) : null;
-      }
-      this.#working = this.#deliver(gathered);
-      await this.#working;
-    }
-  }
-
-  /** Null: it has not settled in time. Zero: until the end of this turn. */
-  async #atMost<T>(work: Promise<T>, timeoutMs: number): Promise<T | null> {
-    const { clock } = this.#parts.env;
-    return await new Promise<T | null>((resolve, reject) => {
-      const late = (): void => resolve(null);
-      const timer = timeoutMs === 0 ? null : clock.after(timeoutMs, late);
-      if (timeoutMs === 0) clock.endOfTurn(late);
-      work.then(resolve, reject).finally(() => timer?.cancel());
-    });
-  }
-
-  async #deliver(batches: readonly ConsumerBatch<RawTopic>[]): Promise<void> {
-    const { env, metrics } = this.#parts;
-    const records: SinkRecord[] = [];
-    const ends: [PartitionState, number][] = [];
-    for (const batch of batches) {
-      const state = this.#partitions.get(topicPartitionKey(batch));
-      // Read before the partition was taken away: its new owner reads them again.
-      if (state === undefined) continue;
-      for (const read of batch.records) {
-        metrics.recordsRead++;
+  #release(partitions: readonly OwnedPartition[]): Promise<void> {
+    return this.#inTurn(async () => {
+      if (!this.#isClosing) await this.#commit(partitions).catch(this.#fail);
+      for (const owner of partitions) {
+        owner.isOwned = false;
+        this.#deadLetters.forget(owner);
         try {
-          const record = this.#path.toSink(read);
-          if (record !== null) records.push(record);
+          await this.#writer?.release?.(owner.topic, owner.partition);
         } catch (error) {
-          if (!(error instanceof StageError)) throw error;
-          await this.#failed(error, read);
+          this.#fail(error);
         }
       }
-      ends.push([state, batch.nextOffset]);
-    }
-    if (records.length > 0) await this.#write(records);
-    for (const [state, next] of ends) state.next = next;
-    await this.#writer.tick?.();
-    this.#measureLag();
-    const nowMs = env.clock.monotonicMs();
-    if (nowMs - this.#lastCommitMs < commitMs) return;
-    this.#lastCommitMs = nowMs;
-    await this.#commitAll().catch((error) => {
-      // Another member has the partition: it goes on from the last commit.
-      if (!hasClientCode(error, "COMMIT_FENCED") && !isPassing(error)) throw error;
-      this.#noteCommitFailure(error);
     });
   }
 
-  async #write(records: readonly SinkRecord[]): Promise<void> {
-    const { env, metrics } = this.#parts;
-    const startMs = env.clock.monotonicMs();
-    await this.#repeated("write to the sink", async () => await this.#writer.write(records));
-    const tookMs = env.clock.monotonicMs() - startMs;
-    metrics.calls++;
-    metrics.callMs += tookMs;
-    metrics.callMaxMs = Math.max(metrics.callMaxMs, tookMs);
-    metrics.recordsWritten += records.length;
+  // ---- Records ----
+
+  async #deliver(writer: SinkWriter, batches: readonly InputBatch[]): Promise<void> {
+    const { env, metrics } = this.#task;
+    this.#batches = batches;
+    let records = await this.#convert(batches);
+    await this.#call("write to the sink", async () => {
+      if (this.#batches.some(({ owner }) => !owner.isOwned)) {
+        this.#batches = this.#batches.filter(({ owner }) => owner.isOwned);
+        const kept = new Set(this.#batches.map(({ owner }) => owner));
+        records = records.filter(({ origin }) => kept.has(this.#input.find(origin)!));
+      }
+      // Such a sink moves its own offsets past the bad records, without a commit that would wait for them.
+      if (writer.startOf !== undefined) await this.#deadLetters.flush();
+      for (const { owner, nextOffset } of this.#batches) owner.delivered = nextOffset;
+      if (records.length > 0) {
+        const startMs = env.clock.monotonicMs();
+        await writer.write(records);
+        const tookMs = env.clock.monotonicMs() - startMs;
+        metrics.calls++;
+        metrics.callMs += tookMs;
+        metrics.callMaxMs = Math.max(metrics.callMaxMs, tookMs);
+        metrics.recordsWritten += records.length;
+      }
+      for (const { owner, nextOffset } of this.#batches) owner.finished = nextOffset;
+    });
+    this.#batches = [];
   }
 
-  async #failed(
-    error: StageError,
-    place: { topic: string; partition: number; offset: number },
-  ): Promise<void> {
-    const { metrics, settings, env } = this.#parts;
-    metrics.errors++;
-    metrics.lastErrorMs = env.clock.wallMs();
-    if (settings.logsErrors || !settings.toleratesErrors) env.log.warn({ ...place }, error.message);
-    if (!settings.toleratesErrors) throw error;
-    metrics.skipped++;
-    await this.#deadLetters.write(error.details);
+  /**
+   * If a bad record fails the task, the records before it are still returned. They are then written and
+   * committed, so that the task restarts at the bad record.
+   */
+  async #convert(batches: readonly InputBatch[]): Promise<SinkRecord[]> {
+    const records: SinkRecord[] = [];
+    for (const [index, { owner, records: reads }] of batches.entries()) {
+      for (const read of reads) {
+        this.#task.metrics.recordsRead++;
+        let record: SinkRecord | null = null;
+        try {
+          record = this.#path.toSink(read);
+        } catch (first) {
+          try {
+            record = await this.#errors.convertAgain(first, () => this.#path.toSink(read));
+          } catch (error) {
+            if (!(error instanceof StageError)) throw error;
+            if (this.#skip(owner, error, read)) continue;
+            this.#batches = [...batches.slice(0, index), { owner, records: reads, nextOffset: read.offset }];
+            return records;
+          }
+        }
+        if (record !== null) records.push(record);
+      }
+    }
+    return records;
   }
 
-  #measureLag(): void {
-    const lags = this.#consumer.lag().map(({ lag }) => lag);
-    this.#parts.metrics.lag = lags.includes(null) ? null : lags.reduce<number>((sum, lag) => sum + lag!, 0);
+  /** Returns false if the bad record is not tolerated. The task then fails, whatever the connector does. */
+  #skip(owner: OwnedPartition, error: StageError, original: ReadBytes | null): boolean {
+    const { offset } = error.details.place!;
+    if (this.#deadLetters.has(owner, offset)) return true;
+    try {
+      this.#errors.skip(error);
+    } catch {
+      owner.failedAt = Math.min(owner.failedAt, offset);
+      this.#fail(error);
+      return false;
+    }
+    if (owner.isOwned) this.#deadLetters.add(owner, error.details, original);
+    return true;
+  }
+
+  async #reject({ origin, value }: SinkRecord, reason: string): Promise<void> {
+    const owner = this.#input.find(origin);
+    // The partition's new owner gets the record again.
+    if (owner === null) return;
+    const error = new StageError({
+      stage: "TASK_PUT",
+      className: "org.apache.kafka.connect.sink.SinkTask",
+      cause: new DataError(reason),
+      place: origin,
+      content: value,
+    });
+    const batch = this.#batches.find((item) => item.owner === owner && item.nextOffset > origin.offset);
+    const original = batch?.records.find(({ offset }) => offset === origin.offset) ?? null;
+    if (!this.#skip(owner, error, original)) throw error;
+    if (this.#writer?.startOf !== undefined) await this.#deadLetters.flush();
+  }
+
+  // ---- Commits ----
+
+  /** Returns -1 if nothing can be committed. */
+  #storedOffset({ topic, partition, delivered, finished, failedAt }: OwnedPartition): number {
+    const safe = this.#writer?.safe === undefined ? finished : (this.#writer.safe(topic, partition) ?? -1);
+    if (safe > delivered) return Math.min(finished, failedAt);
+    if (Number.isInteger(safe)) return Math.min(safe, failedAt);
+    throw new Error(`the sink's safe() returned ${safe} for ${topic}-${partition}, which is not an offset`);
+  }
+
+  async #commitIfDue(): Promise<void> {
+    const { env, settings } = this.#task;
+    if (env.clock.monotonicMs() - this.#lastCommitMs < settings.policy.commitIntervalMs) return;
+    this.#lastCommitMs = env.clock.monotonicMs();
+    await this.#inTurn(() => this.#commit(this.#input.partitions));
+  }
+
+  /** A transient or fenced failure is only reported, because the next commit or owner makes up for it. */
+  async #commit(partitions: readonly OwnedPartition[]): Promise<void> {
+    const { metrics, env } = this.#task;
+    const due = new Map<OwnedPartition, OffsetCommit & { readonly metadata: string }>();
+    for (const owner of partitions) {
+      const { topic, partition } = owner;
+      if (!owner.isOwned || owner.delivered < 0) continue;
+      const offset = this.#storedOffset(owner);
+      const metadata = this.#writer?.note?.(topic, partition) ?? "";
+      const isNew = offset !== owner.committed || metadata !== owner.note;
+      if (offset >= 0 && isNew) due.set(owner, { topic, partition, offset, metadata });
+    }
+    try {
+      if (due.size > 0) {
+        await this.#deadLetters.flush((owner) => due.get(owner)?.offset ?? 0);
+        const commits = [...due].flatMap(([owner, commit]) => (owner.isOwned ? [commit] : []));
+        await this.#stalls.during(
+          "waiting for Kafka to commit offsets",
+          this.#input.consumer.commit(commits),
+        );
+        metrics.commits++;
+      }
+    } catch (error) {
+      if (!hasClientCode(error, "COMMIT_FENCED") && !isPassing(error)) throw error;
+      const reason = fullMessage(error);
+      metrics.commitFailures++;
+      this.#stalls.set("commit", `could not commit offsets: ${reason}`, patienceMs);
+      env.log.warn({ reason }, "could not commit offsets");
+      return;
+    }
+    this.#stalls.set("commit", null);
+    for (const [owner, { offset, metadata }] of due) {
+      if (!owner.isOwned) continue;
+      owner.committed = offset;
+      owner.note = metadata;
+      this.#deadLetters.forget(owner, offset);
+    }
   }
 }

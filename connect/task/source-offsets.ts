@@ -1,10 +1,9 @@
-// core: which offsets of a source may be stored: those whose records, and all before them, are written. Parts
-// of the source do not wait for each other.
+// core: tracks which source offsets may be stored: those for which all earlier records of the same source
+// partition have been acknowledged. Source partitions do not wait for each other.
 
 /** Records that were sent together, with the offset after them. */
 export interface Submission<Offset> {
-  readonly part: string;
-  /** Null: the records have none. */
+  readonly partitionKey: string;
   readonly offset: Offset | null;
 }
 
@@ -16,37 +15,38 @@ export class SourceOffsets<Offset> {
   readonly #open = new Map<string, Open<Offset>[]>();
   readonly #ready = new Map<string, Offset>();
 
-  /** Submissions of a part are stored in the order of these calls. */
-  submit(part: string, offset: Offset | null): Submission<Offset> {
-    const submission = { part, offset, isWritten: false };
-    const queue = this.#open.get(part);
-    if (queue === undefined) this.#open.set(part, [submission]);
+  /** The submissions of a source partition are stored in the order of these calls. */
+  submit(partitionKey: string, offset: Offset | null): Submission<Offset> {
+    const submission = { partitionKey, offset, isWritten: false };
+    const queue = this.#open.get(partitionKey);
+    if (queue === undefined) this.#open.set(partitionKey, [submission]);
     else queue.push(submission);
     return submission;
   }
 
   written(submission: Submission<Offset>): void {
     (submission as Open<Offset>).isWritten = true;
-    const queue = this.#open.get(submission.part) ?? [];
+    const queue = this.#open.get(submission.partitionKey) ?? [];
     let count = 0;
     while (queue[count]?.isWritten === true) {
-      const { part, offset } = queue[count]!;
-      if (offset !== null) this.#ready.set(part, offset);
+      const { partitionKey, offset } = queue[count]!;
+      if (offset !== null) this.#ready.set(partitionKey, offset);
       count++;
     }
     queue.splice(0, count);
-    if (queue.length === 0) this.#open.delete(submission.part);
+    if (queue.length === 0) this.#open.delete(submission.partitionKey);
   }
 
-  /** The last offset of each part that can be stored, and was not taken yet. */
+  /** Removes and returns the latest offset of each source partition that may be stored. */
   take(): Map<string, Offset> {
     const taken = new Map(this.#ready);
     this.#ready.clear();
     return taken;
   }
 
-  /** They could not be stored: the next call returns them, unless there are later ones. */
+  /** For offsets that could not be stored. `take` returns them again, unless there are later ones. */
   putBack(offsets: ReadonlyMap<string, Offset>): void {
-    for (const [part, offset] of offsets) if (!this.#ready.has(part)) this.#ready.set(part, offset);
+    for (const [partitionKey, offset] of offsets)
+      if (!this.#ready.has(partitionKey)) this.#ready.set(partitionKey, offset);
   }
 }

@@ -1,222 +1,216 @@
-// shell: writes the records of a source to topics, and then its offsets; or both in one transaction.
-import { sleep } from "../../base/with-timeout.ts";
-import type { AdminClient } from "../../client/admin/admin.ts";
-import { asError, hasClientCode } from "../../client/errors.ts";
+// shell: writes the records of a source and then their offsets, or both in one transaction.
+import { asError } from "../../client/errors.ts";
 import type { ProducerClient } from "../../client/producer/producer.ts";
-import type { SourceOffset, SourcePartition } from "../connector.ts";
-import { offsetRecord } from "../state/offset-table.ts";
+import { WakeSignal } from "../../client/wake-signal.ts";
+import type { SourceOffset } from "../connector.ts";
+import type { SourceOffsetRecord } from "../state/offset-table.ts";
 import type { ConvertedRecord } from "./record-path.ts";
-import { SourceOffsets, type Submission } from "./source-offsets.ts";
+import { SourceOffsets } from "./source-offsets.ts";
+import { patienceMs, type Stalls } from "./stalls.ts";
 import type { TaskParts } from "./task.ts";
-import { TopicCreator } from "./topic-creator.ts";
 
-/** More records that wait for a transaction hold up the source. */
+/** The source is blocked while more records than this wait for a transaction. */
 const waitingMax = 20_000;
+const unacknowledged = "waiting for Kafka to acknowledge records";
 
-/** Records of one part of a source, and the offset after them. */
+/** Records of one source partition, and the last offset among them. */
 export interface Chunk {
-  readonly part: string;
+  /** The canonical JSON of the source partition. */
+  readonly partitionKey: string;
   readonly records: readonly ConvertedRecord[];
-  /** Null: the records have none. */
   readonly offset: SourceOffset | null;
 }
 
+/** Neither method throws or rejects. A failure goes to `onError`, and later chunks are discarded. */
 export interface SourceWriter {
-  /** Null: there is room for more. */
+  /** Returns null if there is room for more, and otherwise a promise for that. */
   write(chunk: Chunk): Promise<void> | null;
-  /** Resolves when all records and offsets are stored. */
-  finish(): Promise<void>;
+  /** Resolves when the chunks so far have been written or have failed, and their offsets are stored. */
+  drain(): Promise<void>;
 }
 
-export interface WriterParts {
+/** Offsets by source partition. */
+export type Offsets = ReadonlyMap<string, SourceOffset>;
+
+export interface WriterDeps {
   readonly task: TaskParts;
-  readonly admin: AdminClient;
+  readonly stalls: Stalls;
   readonly producer: ProducerClient;
-  /** Parts of the source by the names that chunks use. */
-  readonly partitions: ReadonlyMap<string, SourcePartition>;
-  /** By part: called when an offset is stored. */
-  readonly listeners: ReadonlyMap<string, (offset: SourceOffset) => void>;
+  readonly offsetsTopic: string;
+  readonly offsetRecords: (offsets: Offsets) => SourceOffsetRecord[];
+  readonly onStored: (offsets: Offsets) => void;
   readonly onError: (error: Error) => void;
 }
 
-type OffsetRecords = { readonly key: string; readonly value: string | null }[];
-
-function offsetRecords(
-  { task, partitions }: WriterParts,
-  offsets: ReadonlyMap<string, SourceOffset>,
-): OffsetRecords {
-  return [...offsets].map(([part, offset]) => offsetRecord(task.connector, partitions.get(part)!, offset));
-}
-
-function notifySource({ listeners }: WriterParts, offsets: ReadonlyMap<string, SourceOffset>): void {
-  for (const [part, offset] of offsets) listeners.get(part)?.(offset);
-}
-
 function byTopic(records: readonly ConvertedRecord[]): ReadonlyMap<string, readonly ConvertedRecord[]> {
-  const first = records[0]!.topic;
-  if (records.every(({ topic }) => topic === first)) return new Map([[first, records]]);
+  const first = records[0]?.topic;
+  if (first !== undefined && records.every(({ topic }) => topic === first))
+    return new Map([[first, records]]);
   return Map.groupBy(records, ({ topic }) => topic);
 }
 
-/** Offsets follow the records, so after a crash the last records can come again. */
+export function sendAll(
+  producer: ProducerClient,
+  topic: string,
+  records: readonly SourceOffsetRecord[],
+): Promise<void> {
+  return new Promise((resolve, reject) => {
+    producer
+      .enqueueAll(topic, records, (error) => (error === null ? resolve() : reject(error)))
+      ?.catch(reject);
+  });
+}
+
+/** At least once: offsets are stored after their records, so a crash can repeat the last ones. */
 export class PlainSourceWriter implements SourceWriter {
-  readonly #parts: WriterParts;
-  readonly #creator: TopicCreator;
+  readonly #deps: WriterDeps;
+  readonly #offsetsProducer: ProducerClient;
   readonly #offsets = new SourceOffsets<SourceOffset>();
   #storing: Promise<void> = Promise.resolve();
+  #inFlight = 0;
+  #hasFailed = false;
 
-  constructor(parts: WriterParts) {
-    const { settings, onTopic } = parts.task;
-    this.#parts = parts;
-    this.#creator = new TopicCreator(parts.admin, settings.creationOf, onTopic);
+  constructor(deps: WriterDeps, offsetsProducer: ProducerClient) {
+    this.#deps = deps;
+    this.#offsetsProducer = offsetsProducer;
   }
 
-  write({ part, records, offset }: Chunk): Promise<void> | null {
-    const submission = this.#offsets.submit(part, offset);
-    if (records.length === 0) {
-      this.#offsets.written(submission);
-      return null;
-    }
+  write({ partitionKey, records, offset }: Chunk): Promise<void> | null {
+    if (this.#hasFailed) return null;
+    const { task, producer, stalls } = this.#deps;
+    const submission = this.#offsets.submit(partitionKey, offset);
     const groups = byTopic(records);
-    const missing = [...groups.keys()]
-      .map((topic) => this.#creator.ready(topic))
-      .filter((item) => item !== null);
-    if (missing.length > 0) {
-      return Promise.all(missing).then(async () => {
-        await this.#enqueue(groups, submission);
-      });
-    }
-    return this.#enqueue(groups, submission);
-  }
-
-  #enqueue(
-    groups: ReadonlyMap<string, readonly ConvertedRecord[]>,
-    submission: Submission<SourceOffset>,
-  ): Promise<void> | null {
-    const { task, producer } = this.#parts;
     let left = groups.size;
-    const done = (count: number, error: Error | null): void => {
-      if (error === null) task.metrics.recordsWritten += count;
-      else if (!this.#isTolerated(error)) return;
-      left--;
-      if (left === 0) this.#offsets.written(submission);
-    };
-    let waiting: Promise<void> | null = null;
-    for (const [topic, records] of groups) {
-      const accepted = producer.enqueueAll(topic, records, (error) => done(records.length, error));
-      if (accepted !== undefined)
-        waiting = waiting === null ? accepted : Promise.all([waiting, accepted]).then();
+    if (left === 0) this.#offsets.written(submission);
+    const waiting: Promise<void>[] = [];
+    try {
+      for (const [topic, group] of groups) {
+        const accepted = producer.enqueueAll(topic, group, (error) => {
+          stalls.set(unacknowledged, null);
+          if (--this.#inFlight > 0) stalls.set(unacknowledged, unacknowledged, patienceMs);
+          if (error !== null) return this.#fail(error);
+          task.metrics.recordsWritten += group.length;
+          if (--left === 0) this.#offsets.written(submission);
+        });
+        this.#inFlight++;
+        stalls.set(unacknowledged, unacknowledged, patienceMs);
+        if (accepted !== undefined) waiting.push(accepted);
+      }
+    } catch (error) {
+      this.#fail(error);
     }
-    return waiting;
+    return waiting.length === 0 ? null : Promise.all(waiting).then(() => {}, this.#fail);
   }
 
-  #isTolerated(error: Error): boolean {
-    const { task, onError } = this.#parts;
-    task.metrics.errors++;
-    const passes = "retriable" in error && error.retriable === true;
-    // A missing topic is not the fault of one record: skipping would drop all of them.
-    if (!task.settings.toleratesErrors || passes || hasClientCode(error, "UNKNOWN_TOPIC")) {
-      onError(error);
-      return false;
-    }
-    task.metrics.skipped++;
-    task.env.log.warn({ reason: error.message }, "a record was refused and is skipped");
-    return true;
-  }
+  /** Bad records never get here, so no refusal is tolerated: it may have hit good records too. */
+  readonly #fail = (error: unknown): void => {
+    this.#hasFailed = true;
+    this.#deps.task.metrics.errors++;
+    this.#deps.onError(asError(error));
+  };
 
-  /** Stores offsets whose records are written. */
+  /** Stores the offsets of the records that have been acknowledged. Never rejects. */
   store(): Promise<void> {
     this.#storing = this.#storing.then(() => this.#store());
     return this.#storing;
   }
 
   async #store(): Promise<void> {
-    const { task, producer } = this.#parts;
+    const { task, stalls, offsetsTopic, offsetRecords, onStored } = this.#deps;
     const offsets = this.#offsets.take();
     if (offsets.size === 0) return;
     try {
-      const { promise, resolve, reject } = Promise.withResolvers<void>();
-      const records = offsetRecords(this.#parts, offsets);
-      const accepted = producer.enqueueAll(task.offsetsTopic, records, (error) =>
-        error === null ? resolve() : reject(error),
-      );
-      await Promise.all([promise, accepted]);
-      task.metrics.commits++;
-      notifySource(this.#parts, offsets);
+      const sent = sendAll(this.#offsetsProducer, offsetsTopic, offsetRecords(offsets));
+      await stalls.during(`waiting for Kafka to store offsets in ${offsetsTopic}`, sent);
     } catch (error) {
+      const reason = asError(error).message;
       task.metrics.commitFailures++;
       this.#offsets.putBack(offsets);
-      task.env.log.warn({ reason: asError(error).message }, "offsets of the source could not be stored");
+      stalls.set("offsets", `could not store offsets, retrying: ${reason}`);
+      task.env.log.warn({ reason }, "could not store offsets");
+      return;
     }
+    stalls.set("offsets", null);
+    task.metrics.commits++;
+    onStored(offsets);
   }
 
-  async finish(): Promise<void> {
-    await this.#parts.producer.flush();
+  async drain(): Promise<void> {
+    // A partition that is stuck must not keep the offsets of the others from being stored.
+    void this.store();
+    await this.#deps.producer.flush();
     await this.store();
   }
 }
 
-/** Records and offsets become visible together. */
+/** Exactly once: records and their offsets become visible together. */
 export class TransactionalSourceWriter implements SourceWriter {
-  readonly #parts: WriterParts;
-  readonly #creator: TopicCreator;
+  readonly #deps: WriterDeps;
+  readonly #wake = new WakeSignal();
   #queue: Chunk[] = [];
-  #waiting = 0;
-  #working: Promise<void> | null = null;
+  #queuedRecords = 0;
+  /** These resolve when the queued chunks, and those of the open transaction, are committed or have failed. */
+  #queued = Promise.withResolvers<void>();
+  #open: Promise<void> | null = null;
+  #isWorking = false;
   #hasFailed = false;
-  #isFinishing = false;
 
-  constructor(parts: WriterParts) {
-    const { settings, onTopic } = parts.task;
-    this.#parts = parts;
-    this.#creator = new TopicCreator(parts.admin, settings.creationOf, onTopic);
+  constructor(deps: WriterDeps) {
+    this.#deps = deps;
   }
 
   write(chunk: Chunk): Promise<void> | null {
     if (this.#hasFailed) return null;
     this.#queue.push(chunk);
-    this.#waiting += chunk.records.length;
-    this.#working ??= this.#work();
-    return this.#waiting > waitingMax ? this.#working : null;
+    this.#queuedRecords += chunk.records.length;
+    if (!this.#isWorking) void this.#work();
+    if (this.#queuedRecords <= waitingMax) return null;
+    this.#wake.wake();
+    return this.#open ?? this.#queued.promise;
   }
 
   async #work(): Promise<void> {
-    try {
-      while (this.#queue.length > 0) {
-        const chunks = this.#queue;
+    const { task, stalls, onError } = this.#deps;
+    this.#isWorking = true;
+    while (this.#queue.length > 0) {
+      const chunks = this.#queue.splice(0);
+      const done = this.#queued;
+      this.#queuedRecords = 0;
+      this.#queued = Promise.withResolvers();
+      this.#open = done.promise;
+      try {
+        await stalls.during("waiting for Kafka to commit a transaction", this.#commit(chunks));
+      } catch (error) {
+        this.#hasFailed = true;
         this.#queue = [];
-        await this.#commit(chunks);
-        this.#waiting -= chunks.reduce((sum, { records }) => sum + records.length, 0);
-        // So that single records do not need a transaction each.
-        const { settings, env } = this.#parts.task;
-        if (!this.#isFinishing) await sleep(env.clock, settings.transactionIntervalMs);
+        this.#queued.resolve();
+        onError(asError(error));
       }
-    } catch (error) {
-      this.#hasFailed = true;
-      this.#parts.onError(asError(error));
-    } finally {
-      this.#working = null;
+      this.#open = null;
+      done.resolve();
+      if (this.#hasFailed) return;
+      await this.#wake.waitAtMost(task.env.clock, task.settings.transactionIntervalMs);
     }
+    this.#isWorking = false;
   }
 
   async #commit(chunks: readonly Chunk[]): Promise<void> {
-    const { task, producer } = this.#parts;
+    const { task, producer, offsetsTopic, offsetRecords, onStored } = this.#deps;
     const records = chunks.flatMap((chunk) => chunk.records);
-    const offsets = new Map(chunks.flatMap(({ part, offset }) => (offset === null ? [] : [[part, offset]])));
-    const groups = records.length === 0 ? new Map<string, readonly ConvertedRecord[]>() : byTopic(records);
-    for (const topic of groups.keys()) await this.#creator.ready(topic);
+    const offsets = new Map(
+      chunks.flatMap(({ partitionKey, offset }) => (offset === null ? [] : [[partitionKey, offset]])),
+    );
     await producer.transaction(async (transaction) => {
-      for (const [topic, ofTopic] of groups) await transaction.enqueueAll(topic, ofTopic);
-      if (offsets.size > 0)
-        await transaction.enqueueAll(task.offsetsTopic, offsetRecords(this.#parts, offsets));
+      for (const [topic, group] of byTopic(records)) await transaction.enqueueAll(topic, group);
+      if (offsets.size > 0) await transaction.enqueueAll(offsetsTopic, offsetRecords(offsets));
     });
     task.metrics.recordsWritten += records.length;
     task.metrics.commits++;
-    notifySource(this.#parts, offsets);
+    onStored(offsets);
   }
 
-  async finish(): Promise<void> {
-    this.#isFinishing = true;
-    await this.#working;
+  async drain(): Promise<void> {
+    this.#wake.wake();
+    await (this.#queue.length > 0 ? this.#queued.promise : this.#open);
   }
 }

@@ -1,7 +1,12 @@
-// core: why a record could not go on: where it was, at which step, what it begins with, and which setting
-// helps.
+// core: the error for a bad record. It says where the record is, which stage failed, how the record begins, and
+// which setting helps.
+
+import type { SourceOffset, SourcePartition } from "../connector.ts";
 import { jsonClass } from "../data/converters.ts";
-import { ConfigError, DataError, fullMessage } from "../errors.ts";
+import { excerptText } from "../data/json-form.ts";
+import { jsonText } from "../data/json-text.ts";
+import { quoted } from "../data/quoted.ts";
+import { fullMessage, isPassing } from "../errors.ts";
 
 /** Kafka Connect's names. */
 export type Stage =
@@ -19,7 +24,8 @@ export interface RecordPosition {
   readonly offset: number;
 }
 
-const shownBytes = 60;
+/** Enough for the characters that `quoted` shows. */
+const excerptBytes = 256;
 
 const stageTexts: Readonly<Record<Stage, string>> = {
   KEY_CONVERTER: "its key does not fit the converter",
@@ -28,38 +34,32 @@ const stageTexts: Readonly<Record<Stage, string>> = {
   TRANSFORMATION: "a transform failed",
   TASK_POLL: "the connector could not read a record",
   TASK_PUT: "the connector refused it",
-  KAFKA_PRODUCE: "it could not be written",
+  KAFKA_PRODUCE: "Kafka does not accept it",
 };
 
 export interface StageDetails {
   readonly stage: Stage;
-  /** Of the converter, transform or connector. */
+  /** The class that Kafka Connect would name: a converter, a transform or a task. */
   readonly className: string;
   /** The name that the configuration gives to the transform. */
   readonly alias?: string;
   readonly cause: unknown;
-  /** Null: a record of a source. */
+  /** Null for the record of a source, which has `source` instead. */
   readonly place: RecordPosition | null;
-  /** The bytes, or a value, at which it failed. */
+  readonly source?: { readonly partition: SourcePartition; readonly after: SourceOffset | null };
+  /** The bytes or the value that failed, if there are any. */
   readonly content: unknown;
 }
 
 /** The beginning of a value, as text without control characters. */
 export function excerptOf(content: unknown): string {
   if (content === null || content === undefined) return "null";
-  const text =
-    content instanceof Uint8Array
-      ? Buffer.from(content.subarray(0, shownBytes * 2)).toString("utf8")
-      : typeof content === "string"
-        ? content.slice(0, shownBytes * 2)
-        : String(
-            JSON.stringify(content, (_key, part) => (typeof part === "bigint" ? String(part) : part)),
-          ).slice(0, shownBytes * 2);
-  const cut = text.length > shownBytes ? `${text.slice(0, shownBytes)}…` : text;
-  return JSON.stringify(cut);
+  if (content instanceof Uint8Array)
+    return quoted(Buffer.from(content.subarray(0, excerptBytes)).toString("utf8"));
+  return quoted(typeof content === "string" ? content : excerptText(content));
 }
 
-function adviceFor({ stage, className, cause }: StageDetails): string {
+function adviceFor({ stage, className, cause, place }: StageDetails): string {
   const part = stage === "KEY_CONVERTER" ? "key" : "value";
   if (className === jsonClass && (stage === "KEY_CONVERTER" || stage === "VALUE_CONVERTER")) {
     const message = fullMessage(cause);
@@ -68,32 +68,62 @@ function adviceFor({ stage, className, cause }: StageDetails): string {
       return `If it is plain text, set ${part}.converter=org.apache.kafka.connect.storage.StringConverter.`;
     }
   }
+  if (place === null) return "errors.tolerance=all skips such records.";
   return "errors.tolerance=all skips such records, and errors.deadletterqueue.topic.name keeps them.";
+}
+
+function positionOf({ place, source }: StageDetails): string | null {
+  if (place !== null) return `${place.topic}-${place.partition} at offset ${place.offset}`;
+  if (source === undefined) return null;
+  const of = Object.keys(source.partition).length === 0 ? "the source" : jsonText(source.partition);
+  return source.after === null
+    ? `a record of ${of}`
+    : `a record of ${of} after offset ${jsonText(source.after)}`;
 }
 
 export class StageError extends Error {
   override readonly name = "StageError";
   readonly details: StageDetails;
+  /** The stage and the cause. */
+  readonly summary: string;
+  /** The summary with the record's position and first characters. */
+  readonly located: string;
 
   constructor(details: StageDetails) {
-    const { place, stage, className, cause, content } = details;
-    const where = place === null ? "" : `${place.topic}-${place.partition} at offset ${place.offset}: `;
+    const { stage, className, alias, cause, content } = details;
     const simple = className.slice(className.lastIndexOf(".") + 1);
-    const short = details.alias === undefined ? simple : `${simple} ${details.alias}`;
-    const what = `${where}${stageTexts[stage]} (${stage}, ${short}): ${fullMessage(cause)}`;
-    super(`${what}. It begins with ${excerptOf(content)}. ${adviceFor(details)}`, { cause });
+    const step = alias === undefined ? simple : `${simple} ${alias}`;
+    const summary = `${stageTexts[stage]} (${stage}, ${step}): ${fullMessage(cause).replace(/\.$/, "")}.`;
+    const position = positionOf(details);
+    const start = position === null ? "" : `${position}: `;
+    const located = start + summary + (content === undefined ? "" : ` It begins with ${excerptOf(content)}.`);
+    super(`${located} ${adviceFor(details)}`, { cause });
     this.details = details;
+    this.summary = summary;
+    this.located = located;
+  }
+
+  /** Identifies the record across restarts. Null if the same record may well succeed later. */
+  get recordId(): string | null {
+    const { place, cause } = this.details;
+    const isRecord = place === null ? nameOf(cause) === "DataError" : !isPassing(cause);
+    return isRecord ? positionOf(this.details) : null;
+  }
+
+  /** True if a restart could only repeat the records before this one. */
+  get isPermanent(): boolean {
+    return this.details.stage === "KAFKA_PRODUCE";
   }
 }
 
-const errorsPackage = "org.apache.kafka.connect.errors.";
+/** Errors are recognised by name, because a user's module may have its own copy of the classes. */
+const nameOf = (error: unknown): string => (error instanceof Error ? error.name : "");
 
-/** What Kafka Connect calls such an error. */
-function exceptionClass(error: unknown): string {
-  if (error instanceof DataError) return `${errorsPackage}DataException`;
-  if (error instanceof ConfigError) return "org.apache.kafka.common.config.ConfigException";
-  return `${errorsPackage}ConnectException`;
-}
+const exceptionClasses: Readonly<Record<string, string>> = {
+  DataError: "org.apache.kafka.connect.errors.DataException",
+  RetriableError: "org.apache.kafka.connect.errors.RetriableException",
+  ConfigError: "org.apache.kafka.common.config.ConfigException",
+};
 
 /** Kafka Connect's headers of a dead letter. */
 export function deadLetterHeaders(
@@ -111,7 +141,8 @@ export function deadLetterHeaders(
     [`${prefix}task.id`]: String(task),
     [`${prefix}stage`]: stage,
     [`${prefix}class.name`]: className,
-    [`${prefix}exception.class.name`]: exceptionClass(cause),
+    [`${prefix}exception.class.name`]:
+      exceptionClasses[error.name] ?? "org.apache.kafka.connect.errors.ConnectException",
     [`${prefix}exception.message`]: fullMessage(cause),
     [`${prefix}exception.stacktrace`]: error.stack ?? error.message,
   };

@@ -1,11 +1,11 @@
-// core: what a task counts. Plain numbers, so that a thread can send them.
+// core: the metrics of a task, as plain data, so that a thread can send them.
 
 export interface TaskMetrics {
-  /** Given by the source, or read from topics. */
+  /** Read from the source or from topics. */
   recordsRead: number;
-  /** Written to topics, or taken by the sink. */
+  /** Written to topics or to the sink. */
   recordsWritten: number;
-  /** Longest and summed time of a call to the connector, and the number of calls. */
+  /** The total and the maximum duration of the connector's `read` or `write` calls, and their number. */
   callMs: number;
   callMaxMs: number;
   calls: number;
@@ -13,14 +13,13 @@ export interface TaskMetrics {
   skipped: number;
   retries: number;
   deadLetters: number;
-  /** Null: none. */
   lastErrorMs: number | null;
   commits: number;
   commitFailures: number;
-  /** Of a sink: records that wait in its topics; null: not known. */
+  /** The records that a sink has yet to read, or null if that is unknown. */
   lag: number | null;
   partitions: number;
-  /** The last error that the task tries to overcome; null: none. */
+  /** Why the task makes no progress, or null. */
   trouble: string | null;
 }
 

@@ -1,4 +1,4 @@
-// port: a task of a connector: what it is given, and what it reports.
+// port: what a running task depends on, and how it is controlled.
 import type { ClientEnv } from "../../base/ports/env.ts";
 import type { ConnectorSettings } from "../config/connector-settings.ts";
 import type { RecordSteps } from "../config/record-steps.ts";
@@ -14,19 +14,19 @@ export interface TaskParts {
   readonly task: number;
   readonly settings: ConnectorSettings;
   readonly steps: RecordSteps;
-  /** With the values of its variables. */
+  /** Its variables are resolved. */
   readonly config: Config;
   readonly worker: Config;
-  /** Of a source: the parts that this task reads. */
+  /** The source partitions that this task reads. Empty for a sink. */
   readonly partitions: readonly SourcePartition[];
   readonly offsetsTopic: string;
-  /** `connect-cluster`, for example: begins the names of transactional ids. */
+  /** The workers' group, which is the prefix of transactional ids and instance ids. */
   readonly groupId: string;
-  /** Of the connector, as of the moment of the call. */
+  /** Resolves with every offset of the connector that was stored in the worker's topic before the call. */
   readonly loadOffsets: () => Promise<readonly StoredSourceOffset[]>;
-  /** The task has begun to work. */
+  /** Called when the task has started. */
   readonly onRunning: () => void;
-  /** A topic that it reads or writes, once. */
+  /** Called for each topic that the task reads or writes. */
   readonly onTopic: (topic: string) => void;
   readonly metrics: TaskMetrics;
   /** Hides secrets in text that leaves the task other than through `env.log` or as its failure. */
@@ -39,6 +39,6 @@ export interface RunningTask {
   readonly ended: Promise<void>;
   pause(): void;
   resume(): void;
-  /** Finishes what is under way, and stores offsets. */
+  /** Finishes what is in progress and commits its offsets. */
   stop(): void;
 }

@@ -37,7 +37,7 @@ it.each([
     sessionTimeoutMs: 10_000,
     heartbeatMs: 100,
     data: () => Buffer.from(JSON.stringify({ workerId: "other", url: leader.localUrl, version, owned: [] })),
-    divide: () => expect.unreachable("the worker that joined first leads"),
+    assign: () => expect.unreachable("the worker that joined first leads"),
     onAssigned: assigned.resolve,
     onLost: (reason) => assigned.reject(new Error(reason)),
     onError: assigned.reject,

@@ -1,6 +1,6 @@
 // test: a task never runs twice on a worker, however often it is restarted.
 import { expect, it } from "vitest";
-import { TaskJob, type TaskJobParts } from "../../connect/runtime/task-job.ts";
+import { TaskJob, type TaskJobDeps } from "../../connect/runtime/task-job.ts";
 
 it("a restart during a restart starts the task once, and a stop waits for both", async () => {
   let running = 0;
@@ -16,7 +16,7 @@ it("a restart during a restart starts the task once, and a stop waits for both",
     },
   };
   const env = { clock: { monotonicMs: () => 0 } };
-  const parts = { env, host, onState() {}, restartsFailed: true } as unknown as TaskJobParts;
+  const parts = { env, host, report() {}, restartsFailed: true } as unknown as TaskJobDeps;
   const job = new TaskJob(parts, { connector: "c", task: 0, config: {}, partitions: [] }, false);
   await Promise.all([job.restart(), job.restart()]);
   expect([running, most]).toEqual([1, 1]);

@@ -1,0 +1,89 @@
+// shell: the offsets of a source that does not keep them in the worker's topic. For a source partition that
+// has none there yet, the worker's topic still counts.
+import type { ClientEnv } from "../../base/ports/env.ts";
+import { AdminClient } from "../../client/admin/admin.ts";
+import { ProducerClient } from "../../client/producer/producer.ts";
+import { adminOptions, type ClientSettings } from "../config/client-settings.ts";
+import type { FrameworkSettings } from "../config/framework-settings.ts";
+import { readWorkerSettings } from "../config/worker-settings.ts";
+import { ConfigError } from "../errors.ts";
+import type { Config } from "../options.ts";
+import { canonicalText, OffsetTable, type StoredSourceOffset } from "../state/offset-table.ts";
+import { barrierKeys, type TableRecord, TableTopic } from "./table-topic.ts";
+
+export interface OwnOffsetsTopic {
+  readonly topic: string;
+  /** The cluster that the connector writes to. */
+  readonly bootstrap: string;
+  readonly clients: ClientSettings;
+  readonly partitions: number;
+  readonly replicationFactor: number;
+}
+
+export interface OpenOffsets {
+  readonly table: OffsetTable;
+  /** Includes every offset that was stored before the call. */
+  offsetsOf(connector: string): Promise<readonly StoredSourceOffset[]>;
+  write(records: readonly TableRecord[]): Promise<void>;
+}
+
+/** Returns null if the connector uses the worker's topic. Throws ConfigError. */
+export function ownOffsetsTopic(
+  { ownOffsetsTopic: named, isExactlyOnce, clients }: FrameworkSettings,
+  workerBootstrap: string,
+  worker: Config,
+): OwnOffsetsTopic | null {
+  const bootstrap = String(clients.producer.bootstrap ?? workerBootstrap);
+  const isElsewhere = bootstrap !== workerBootstrap;
+  // A transaction cannot span two clusters.
+  if (named === null && !(isExactlyOnce && isElsewhere)) return null;
+  const { topics, partitions, replicas } = readWorkerSettings(worker);
+  const topic = named ?? topics.offsets;
+  if (!isElsewhere && topic === topics.offsets) return null;
+  if (!isElsewhere && (topic === topics.configs || topic === topics.statuses)) {
+    const message = `offsets.storage.topic is ${topic}, which the worker uses for something else`;
+    throw new ConfigError(message, "offsets.storage.topic");
+  }
+  return { topic, bootstrap, clients, partitions: partitions.offsets, replicationFactor: replicas.offsets };
+}
+
+/** Opens the topic for the duration of `use`, and creates it if it is missing. */
+export async function withOwnOffsets<T>(
+  env: ClientEnv,
+  { clients, ...own }: OwnOffsetsTopic,
+  use: (offsets: OpenOffsets) => Promise<T>,
+  signal?: AbortSignal,
+): Promise<T> {
+  signal?.throwIfAborted();
+  const table = new OffsetTable();
+  const failed = Promise.withResolvers<never>();
+  signal?.addEventListener("abort", () => failed.reject(signal.reason), { once: true });
+  const admin = new AdminClient(env, adminOptions(clients, "producer", own.bootstrap));
+  const producer = new ProducerClient(env, { bootstrap: own.bootstrap });
+  const topic = new TableTopic({
+    ...own,
+    env,
+    admin,
+    producer,
+    barrierKey: barrierKeys.offsets,
+    onRecord: ({ key, value }) => table.apply(key, value),
+    onError: failed.reject,
+  });
+  const offsets: OpenOffsets = {
+    table,
+    offsetsOf: (connector) => topic.readToBarrier().then(() => table.of(connector)),
+    write: (records) => topic.append(records),
+  };
+  try {
+    return await Promise.race([topic.open().then(() => use(offsets)), failed.promise]);
+  } finally {
+    await Promise.all([topic.close(), producer.close({ timeoutMs: 0 }), admin.close()]);
+  }
+}
+
+export function mergeOffsets(
+  shared: readonly StoredSourceOffset[],
+  own: readonly StoredSourceOffset[],
+): StoredSourceOffset[] {
+  return [...new Map([...shared, ...own].map((item) => [canonicalText(item.partition), item])).values()];
+}

@@ -1,0 +1,255 @@
+// shell: the consumer of a sink task. It polls all the time and pauses its partitions when the backlog is
+// full, so that a rebalance never waits for a sink that is paused or retrying.
+import { AdminClient } from "../../client/admin/admin.ts";
+import { ConsumerClient } from "../../client/consumer/consumer.ts";
+import { asError } from "../../client/errors.ts";
+import { type TopicPartition, topicPartitionKey } from "../../client/topic-partition.ts";
+import { WakeSignal } from "../../client/wake-signal.ts";
+import { adminOptions, sinkSessionTimeoutMs } from "../config/client-settings.ts";
+import { sleepUnlessAborted } from "./error-policy.ts";
+import type { ReadBytes } from "./record-path.ts";
+import { patienceMs, type Stalls } from "./stalls.ts";
+import type { TaskParts } from "./task.ts";
+
+/** The backlog ends with the fetched batch that exceeds one of these. */
+const backlogMax = { records: 5_000, bytes: 16 * 1024 * 1024 };
+const topicCheckMs = 1_500;
+
+/** One assignment of a partition. If it is revoked and assigned again, it gets a new object. */
+export interface OwnedPartition extends TopicPartition {
+  isOwned: boolean;
+  /** False until the task has determined where to resume. */
+  isStarted: boolean;
+  /** The offset after the records that were passed to `write`, and after those that it has finished. */
+  delivered: number;
+  finished: number;
+  /** The offset of a bad record that failed the task. No commit may pass it. */
+  failedAt: number;
+  committed: number;
+  note: string;
+}
+
+export interface InputBatch {
+  readonly owner: OwnedPartition;
+  readonly records: readonly ReadBytes[];
+  readonly nextOffset: number;
+}
+
+export interface SinkInputDeps {
+  readonly task: TaskParts;
+  readonly stalls: Stalls;
+  /** Lost partitions already have `isOwned` false. */
+  readonly onRevoked: (partitions: readonly OwnedPartition[]) => Promise<void>;
+  readonly onError: (error: Error) => void;
+}
+
+export class SinkInput {
+  readonly consumer: ConsumerClient;
+  readonly #admin: AdminClient;
+  readonly #deps: SinkInputDeps;
+  readonly #partitions = new Map<string, OwnedPartition>();
+  readonly #wake = new WakeSignal();
+  readonly #closing = new AbortController();
+  readonly #maxPollRecords: number;
+  readonly #backlog: (InputBatch & { readonly bytes: number })[] = [];
+  #size = { records: 0, bytes: 0 };
+  #isPaused = false;
+  #subscribed: readonly string[] = [];
+
+  constructor(deps: SinkInputDeps) {
+    const { env, bootstrap, settings, connector, task, groupId } = deps.task;
+    const { maxPollRecords = Number.POSITIVE_INFINITY, ...options } = settings.clients.consumer;
+    this.#deps = deps;
+    this.#maxPollRecords = maxPollRecords;
+    this.#admin = new AdminClient(env, adminOptions(settings.clients, "consumer", bootstrap));
+    this.consumer = new ConsumerClient(env, {
+      bootstrap,
+      groupId: `connect-${connector}`,
+      // Static membership lets a task replace its dead predecessor at once.
+      groupInstanceId: `${groupId}-${connector}-${task}`,
+      groupProtocol: "classic",
+      assignors: ["cooperativeSticky"],
+      sessionTimeoutMs: sinkSessionTimeoutMs,
+      offsetReset: "earliest",
+      autoCommit: false,
+      maxPollIntervalMs: 2_147_483_647,
+      rebalanceTimeoutMs: 60_000,
+      onAssigned: (partitions) => this.#assigned(partitions),
+      onRevoked: (partitions) => this.#revoked(partitions, false),
+      onLost: (partitions) => this.#revoked(partitions, true),
+      onEvent: (event) => {
+        if (event.kind === "metadataUpdated") deps.stalls.set("cluster", null);
+        if (event.kind !== "metadataFailed") return;
+        deps.stalls.set("cluster", `cannot reach Kafka: ${event.error.message}`, patienceMs);
+      },
+      ...options,
+    });
+  }
+
+  get partitions(): OwnedPartition[] {
+    return [...this.#partitions.values()].filter(({ isOwned }) => isOwned);
+  }
+
+  find(partition: TopicPartition): OwnedPartition | null {
+    return this.#partitions.get(topicPartitionKey(partition)) ?? null;
+  }
+
+  /** The number of records behind the log end, or null while that is unknown. */
+  get lag(): number | null {
+    const lags = this.consumer.lag().map(({ lag }) => lag);
+    return lags.includes(null) ? null : lags.reduce<number>((sum, lag) => sum + lag!, this.#size.records);
+  }
+
+  async start(): Promise<void> {
+    const { topics } = this.#deps.task.settings;
+    if (!("test" in topics)) await this.#subscribe(topics);
+    this.#watchTopics().catch(this.#fail);
+  }
+
+  readonly #fail = (error: unknown): void => {
+    if (!this.#closing.signal.aborted) this.#deps.onError(asError(error));
+  };
+
+  async #subscribe(topics: readonly string[]): Promise<void> {
+    const before = this.#subscribed;
+    const added = topics.filter((topic) => !before.includes(topic));
+    if (topics.length === 0 || (added.length === 0 && topics.length === before.length)) return;
+    this.#subscribed = topics;
+    await this.consumer.subscribe(topics);
+    for (const topic of added) this.#deps.task.onTopic(topic);
+    if (before.length === 0) this.#poll().catch(this.#fail);
+  }
+
+  /** Follows `topics.regex`, which has Java's syntax and so is matched here, and reports missing topics. */
+  async #watchTopics(): Promise<void> {
+    const { task, stalls } = this.#deps;
+    const { topics } = task.settings;
+    const { signal } = this.#closing;
+    const isRead = (name: string): boolean =>
+      !this.consumer.isTopicMissing(name) && this.partitions.some(({ topic }) => topic === name);
+    while (!signal.aborted) {
+      let reason: string | null = null;
+      if ("test" in topics || !topics.every(isRead)) {
+        const listing = this.#admin.listTopics({ internal: !("test" in topics) });
+        const known = await stalls.during("waiting for Kafka to list its topics", listing).catch(asError);
+        if (known instanceof Error) {
+          reason = `could not list the topics: ${known.message}`;
+        } else if ("test" in topics) {
+          const matching = known.map(({ name }) => name).filter((name) => topics.test(name));
+          if (matching.length === 0) reason = "no topic matches topics.regex";
+          await this.#subscribe(matching);
+        } else {
+          const missing = topics.filter((topic) => !known.some(({ name }) => name === topic));
+          if (missing.length > 0) reason = `waiting for a topic that does not exist: ${missing.join(", ")}`;
+        }
+      }
+      stalls.set("topics", reason, topicCheckMs + 500);
+      await sleepUnlessAborted(task.env.clock, topicCheckMs, signal);
+    }
+  }
+
+  #assigned(partitions: readonly TopicPartition[]): void {
+    for (const { topic, partition } of partitions) {
+      const earlier = this.find({ topic, partition });
+      // Its revocation timed out while a write was in progress.
+      if (earlier !== null) earlier.isOwned = false;
+      this.#partitions.set(topicPartitionKey({ topic, partition }), {
+        topic,
+        partition,
+        isOwned: true,
+        isStarted: false,
+        delivered: -1,
+        finished: -1,
+        failedAt: Number.POSITIVE_INFINITY,
+        committed: -1,
+        note: "",
+      });
+    }
+    this.consumer.pause(partitions);
+    this.#deps.task.metrics.partitions = this.#partitions.size;
+    this.wake();
+  }
+
+  async #revoked(partitions: readonly TopicPartition[], isLost: boolean): Promise<void> {
+    const revoked = partitions.flatMap((partition) => this.find(partition) ?? []);
+    if (isLost) for (const owner of revoked) owner.isOwned = false;
+    await this.#deps.onRevoked(revoked);
+    for (const owner of revoked) {
+      if (this.find(owner) === owner) this.#partitions.delete(topicPartitionKey(owner));
+    }
+    this.#deps.task.metrics.partitions = this.#partitions.size;
+  }
+
+  async logEnd({ topic, partition }: TopicPartition): Promise<number> {
+    const ends = await this.#admin.listOffsets({ topic, at: "latest" });
+    return ends.find((end) => end.partition === partition)?.offset ?? 0;
+  }
+
+  /** Lets the records of a newly assigned partition through. */
+  begin(owner: OwnedPartition): void {
+    owner.isStarted = true;
+    if (!this.#isPaused) this.#resume();
+  }
+
+  #resume(): void {
+    this.#isPaused = false;
+    this.consumer.resume(this.consumer.assignment().filter((partition) => this.find(partition)?.isStarted));
+  }
+
+  get #isFull(): boolean {
+    return this.#size.records >= backlogMax.records || this.#size.bytes >= backlogMax.bytes;
+  }
+
+  async #poll(): Promise<void> {
+    for await (const batch of this.consumer.batches()) {
+      const owner = this.find(batch);
+      if (owner === null) continue;
+      const { records, nextOffset } = batch;
+      let bytes = 0;
+      for (const { value } of records) bytes += value?.length ?? 0;
+      this.#backlog.push({ owner, records, nextOffset, bytes });
+      this.#size = { records: this.#size.records + records.length, bytes: this.#size.bytes + bytes };
+      if (this.#isFull) {
+        this.#isPaused = true;
+        this.consumer.pause(this.consumer.assignment());
+      }
+      this.wake();
+    }
+  }
+
+  wake(): void {
+    this.#wake.wake();
+  }
+
+  /** Resolves when there are records or new partitions, after `wake`, or after the timeout. */
+  async wait(timeoutMs: number): Promise<void> {
+    const { clock } = this.#deps.task.env;
+    if (this.#backlog.length === 0) await this.#wake.waitAtMost(clock, timeoutMs);
+    // The other batches of the same fetch arrive within this turn.
+    await new Promise<void>((resolve) => clock.endOfTurn(resolve));
+  }
+
+  /** Removes up to `max.poll.records` from the backlog. */
+  take(): InputBatch[] {
+    const taken: InputBatch[] = [];
+    for (let room = this.#maxPollRecords; room > 0 && this.#backlog.length > 0; ) {
+      const batch = this.#backlog.shift()!;
+      const records = batch.records.slice(0, room);
+      const rest = batch.records.slice(room);
+      if (rest.length > 0) this.#backlog.unshift({ ...batch, records: rest });
+      else this.#size.bytes -= batch.bytes;
+      this.#size.records -= records.length;
+      if (!batch.owner.isOwned) continue;
+      taken.push({ owner: batch.owner, records, nextOffset: rest[0]?.offset ?? batch.nextOffset });
+      room -= records.length;
+    }
+    if (this.#isPaused && !this.#isFull) this.#resume();
+    return taken;
+  }
+
+  /** Revokes the remaining partitions and leaves the group. */
+  async close(): Promise<void> {
+    this.#closing.abort();
+    await Promise.all([this.consumer.close({ leaveGroup: true }), this.#admin.close()]);
+  }
+}

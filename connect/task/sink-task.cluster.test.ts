@@ -1,0 +1,299 @@
+// test: a sink task commits only what is stored, and repeats nothing after a stop or a rebalance.
+import { afterAll, beforeAll, describe, expect, it } from "vitest";
+import { recordsOf, soon, TestWorker } from "../../test/connect/test-worker.ts";
+import { Cluster } from "../../testing/index.ts";
+import { type Sink, type SinkWriter, sink } from "../connector.ts";
+import { retriable } from "../errors.ts";
+import type { SinkRecord } from "../record.ts";
+
+let cluster: Cluster;
+
+beforeAll(async () => {
+  cluster = await Cluster.start({ brokers: 1 });
+});
+afterAll(() => cluster?.[Symbol.asyncDispose]());
+
+let count = 0;
+
+/** Runs a sink on a new topic of the same name, with these values in each partition. */
+async function run(connector: Sink, values: readonly string[], config = {}, partitions = 1) {
+  const name = `sink-${count++}`;
+  await cluster.createTopic(name, { partitions });
+  await using producer = cluster.producer();
+  for (let partition = 0; partition < partitions; partition++) {
+    await producer.sendBatch(values.map((value) => ({ topic: name, partition, value })));
+  }
+  const worker = await TestWorker.start(cluster, { [name]: connector });
+  await worker.put(name, { topics: name, "errors.retry.delay.max.ms": 20, ...config });
+  const committed = async (): Promise<number[]> =>
+    ((await worker.offsets(name)) as { kafka_offset: number }[]).map((offset) => offset.kafka_offset);
+  return Object.assign(worker, { name, committed, shown: () => worker.state(name) });
+}
+
+const opened = (writer: Partial<SinkWriter>): Sink => sink({ open: () => ({ write() {}, ...writer }) });
+const valuesIn = (records: readonly SinkRecord[]): unknown[] => records.map(({ value }) => value);
+const tolerant = (topic: string) => ({
+  "errors.tolerance": "all",
+  "errors.deadletterqueue.topic.name": topic,
+  "errors.deadletterqueue.context.headers.enable": true,
+});
+
+describe("the offsets of a sink", () => {
+  it("never pass what it has consumed", async () => {
+    await using task = await run(opened({ safe: () => 1_000 }), ["1", "2"]);
+    await soon(task.committed).toEqual([2]);
+  });
+
+  it("do not follow a stored offset beyond the end of the partition", async () => {
+    await using task = await run(opened({ startOf: () => 1_000 }), ["1", "2"]);
+    await soon(task.shown).toMatch(
+      /^FAILED: the sink has stored offset 1000 for sink-\d+-0, which ends at 2/,
+    );
+    expect(await task.committed()).toEqual([]);
+  });
+
+  it("stop at a bad record, even if the sink swallows the error", async () => {
+    const careless = sink({
+      write: (records, { reject }) => reject(records[1]!, "too long").catch(() => {}),
+    });
+    await using task = await run(careless, ["1", "2", "3"]);
+    await soon(task.shown).toMatch(/^FAILED: .* at offset 1: .*too long/);
+    expect(await task.committed()).toEqual([1]);
+  });
+
+  it("cover the records before one that cannot be converted", async () => {
+    const stored: unknown[] = [];
+    const config = { "value.converter.schemas.enable": false };
+    await using task = await run(
+      sink({ write: (all) => void stored.push(...valuesIn(all)) }),
+      ["1", "{"],
+      config,
+    );
+    await soon(task.shown).toMatch(/^FAILED: .* at offset 1/);
+    expect([stored, await task.committed()]).toEqual([[1], [1]]);
+  });
+
+  it("can be committed with a note from inside write", async () => {
+    const notes: string[] = [];
+    const noting = sink({
+      open: ({ commit, noteOf }) => ({
+        safe: () => 1,
+        note: () => "cut=2",
+        async write([first]) {
+          await commit();
+          notes.push(noteOf(first!.topic, 0));
+        },
+      }),
+    });
+    await using task = await run(noting, ["1", "2"]);
+    await soon(() => notes).toEqual(["cut=2"]);
+    expect(await task.committed()).toEqual([1]);
+  });
+});
+
+describe("a sink that is stopped", () => {
+  it("finishes its write and commits it", async () => {
+    const release = Promise.withResolvers<void>();
+    const events: string[] = [];
+    const slow = sink({
+      open: ({ signal }) => ({
+        async write() {
+          events.push("writing");
+          await release.promise;
+          signal.throwIfAborted();
+        },
+        stop: () => release.resolve(),
+        release: () => void events.push("released"),
+        [Symbol.asyncDispose]: async () => void events.push("disposed"),
+      }),
+    });
+    await using task = await run(slow, ["1", "2"]);
+    await soon(() => events).toEqual(["writing"]);
+    await task.stop(task.name);
+    expect([events, await task.committed()]).toEqual([["writing", "released", "disposed"], [2]]);
+  });
+
+  it("commits the part of a write that is safe, with only that part's dead letters", async () => {
+    const stopping = Promise.withResolvers<void>();
+    let isWriting = false;
+    const partial = sink({
+      open: ({ reject }) => ({
+        async write(records) {
+          await reject(records[0]!, "bad");
+          await reject(records[2]!, "bad");
+          isWriting = true;
+          await stopping.promise;
+          throw new Error("stopped");
+        },
+        safe: () => (isWriting ? 2 : null),
+        stop: () => stopping.resolve(),
+      }),
+    });
+    await using task = await run(partial, ["1", "2", "3"], tolerant("partial-letters"));
+    await soon(() => isWriting).toBe(true);
+    await task.stop(task.name);
+    expect(await task.committed()).toEqual([2]);
+    expect((await recordsOf(cluster, "partial-letters")).map(({ value }) => String(value))).toEqual(["1"]);
+  });
+
+  it("leaves its group although release and dispose fail", async () => {
+    const broken = opened({
+      release: () => Promise.reject(new Error("cannot release")),
+      [Symbol.asyncDispose]: () => Promise.reject(new Error("cannot dispose")),
+    });
+    await using task = await run(broken, ["1"]);
+    await soon(task.committed).toEqual([1]);
+    await task.stop(task.name);
+    expect(await task.log(task.name)).toMatch(/cannot release.*cannot dispose/s);
+    expect(await cluster.admin().describeGroups([`connect-${task.name}`])).toMatchObject([{ members: [] }]);
+  });
+});
+
+describe("a transient error", () => {
+  it("of startOf or tick is retried", async () => {
+    const failures = { startOf: 2, tick: 2 };
+    const stored: unknown[] = [];
+    const flaky = opened({
+      startOf: () => (failures.startOf-- > 0 ? Promise.reject(retriable("down")) : 1),
+      tick: () => (failures.tick-- > 0 ? Promise.reject(retriable("down")) : undefined),
+      write: (records) => void stored.push(...valuesIn(records)),
+    });
+    await using task = await run(flaky, ["1", "2"]);
+    await soon(task.committed).toEqual([2]);
+    expect([stored, await task.log(task.name)]).toEqual([[2], expect.not.stringContaining("restarting")]);
+  });
+
+  it("fails the task after errors.retry.timeout, and is never a bad record", async () => {
+    const down = opened({ write: () => Promise.reject(retriable("down")) });
+    await using task = await run(down, ["1"], { "errors.retry.timeout": 100, "errors.tolerance": "all" });
+    await soon(task.shown).toBe("FAILED: could not write to the sink within errors.retry.timeout=100: down");
+    expect(await task.committed()).toEqual([]);
+  });
+
+  it("does not hold up a rebalance, after which each record is written once", async () => {
+    let isDown = true;
+    const stored: string[] = [];
+    const outage = sink({
+      write(records) {
+        if (isDown) throw retriable("down");
+        stored.push(...records.map(({ partition, offset }) => `${partition}@${offset}`));
+      },
+    });
+    await using task = await run(outage, ["1", "2"], {}, 2);
+    await soon(task.shown).toBe("RUNNING: could not write to the sink, retrying: down");
+    await using other = cluster.consumer({
+      groupId: `connect-${task.name}`,
+      assignors: ["cooperativeSticky"],
+      autoCommit: false,
+    });
+    await other.subscribe([task.name]);
+    await soon(() => other.assignment().length).toBe(1);
+    await other.close();
+    isDown = false;
+    await soon(task.committed).toEqual([2, 2]);
+    expect(stored.sort()).toEqual(["0@0", "0@1", "1@0", "1@1"]);
+    await soon(task.shown).toBe("RUNNING");
+  });
+});
+
+describe("a dead letter", () => {
+  it("is written once although the write is retried, with Kafka's class names", async () => {
+    let attempts = 0;
+    const flaky = sink({
+      async write(records, { reject }) {
+        await reject(records[0]!, "too long");
+        if (attempts++ < 2) throw retriable("down");
+      },
+    });
+    await using task = await run(flaky, ['"secret"'], { ...tolerant("once"), "errors.log.enable": true });
+    await soon(task.committed).toEqual([1]);
+    const letters = await recordsOf(cluster, "once");
+    expect(
+      letters.map(({ headers }) => Object.fromEntries(headers.map((h) => [h.key, String(h.value)]))),
+    ).toEqual([
+      expect.objectContaining({
+        "__connect.errors.class.name": "org.apache.kafka.connect.sink.SinkTask",
+        "__connect.errors.exception.class.name": "org.apache.kafka.connect.errors.DataException",
+      }),
+    ]);
+    const log = await task.log(task.name);
+    expect([log.includes("too long"), log.includes("secret")]).toEqual([true, false]);
+  });
+
+  const rejecting = sink({
+    async write(records, { reject }) {
+      for (const record of records) await reject(record, "bad");
+    },
+  });
+
+  it("that is too large is replaced by its headers", async () => {
+    const configs = { "max.message.bytes": "5000" };
+    await cluster.admin().createTopics([{ name: "small", partitions: 1, configs }]);
+    await using task = await run(rejecting, [`"${"x".repeat(9_000)}"`, "2"], tolerant("small"));
+    await soon(task.committed).toEqual([2]);
+    const letters = (await recordsOf(cluster, "small")).map(({ value, headers }) => [
+      String(value),
+      headers.find(({ key }) => key === "__ottla.omitted")?.value?.toString(),
+    ]);
+    expect(letters.sort()).toEqual([
+      ["", "too large"],
+      ["2", undefined],
+    ]);
+  });
+
+  it("that Kafka refuses keeps the offset from being committed", async () => {
+    const configs = { "cleanup.policy": "compact" };
+    await cluster.admin().createTopics([{ name: "keyed", partitions: 1, configs }]);
+    await using task = await run(rejecting, ["1"], tolerant("keyed"));
+    await soon(task.shown).toMatch(/^FAILED: could not write to the dead-letter topic keyed/);
+    expect(await task.committed()).toEqual([]);
+  });
+
+  it("follows the client overrides, as do the offsets of the REST API", async () => {
+    await using other = await Cluster.start({ brokers: 1 });
+    await other.createTopic("abroad", { partitions: 1 });
+    await other.producer().send({ topic: "abroad", value: "1" });
+    await using task = await run(rejecting, [], {
+      ...tolerant("abroad-letters"),
+      topics: "abroad",
+      "consumer.override.bootstrap.servers": other.bootstrap,
+      "producer.override.bootstrap.servers": other.bootstrap,
+    });
+    await soon(task.committed).toEqual([1]);
+    expect(await recordsOf(other, "abroad-letters")).toHaveLength(1);
+  });
+});
+
+describe("a sink", () => {
+  it("gets at most max.poll.records at a time", async () => {
+    const calls: unknown[][] = [];
+    const config = { "consumer.override.max.poll.records": 2 };
+    await using task = await run(
+      sink({ write: (all) => void calls.push(valuesIn(all)) }),
+      ["1", "2", "3"],
+      config,
+    );
+    await soon(task.committed).toEqual([3]);
+    expect(calls).toEqual([[1, 2], [3]]);
+  });
+
+  it.each([
+    {
+      config: { topics: "late-a" },
+      topic: "late-a",
+      reason: "waiting for a topic that does not exist: late-a",
+    },
+    {
+      config: { topics: "", "topics.regex": "late-[b]" },
+      topic: "late-b",
+      reason: "no topic matches topics.regex",
+    },
+  ])("says that $topic is missing, and reads it once it exists", async ({ config, topic, reason }) => {
+    await using task = await run(opened({}), [], config);
+    await soon(task.shown).toBe(`RUNNING: ${reason}`);
+    await cluster.createTopic(topic, { partitions: 1 });
+    await cluster.producer().send({ topic, value: "1" });
+    await soon(task.committed).toEqual([1]);
+    await soon(task.shown).toBe("RUNNING");
+  });
+});

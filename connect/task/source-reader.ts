@@ -1,0 +1,351 @@
+// shell: reads one source partition, such as a table or a file. It converts what the connector yields, hands
+// it to the task's writer in chunks, and calls `read` again when it ends or fails transiently.
+import type { Timer } from "../../base/ports/clock.ts";
+import { withTimeout } from "../../base/with-timeout.ts";
+import { asError } from "../../client/errors.ts";
+import type {
+  ConnectorContext,
+  Source,
+  SourceContext,
+  SourceOffset,
+  SourcePartition,
+  SourceRecord,
+} from "../connector.ts";
+import { DataError, fullMessage } from "../errors.ts";
+import { type ErrorPolicy, type Retries, sleepUnlessAborted } from "./error-policy.ts";
+import type { OutputTopics } from "./output-topics.ts";
+import type { PauseGate } from "./pause-gate.ts";
+import { type ConvertedRecord, RecordPath } from "./record-path.ts";
+import { ReplayFilter } from "./replay-filter.ts";
+import type { SourceWriter } from "./source-writers.ts";
+import { StageError } from "./stage-error.ts";
+import type { Stalls } from "./stalls.ts";
+import type { TaskParts } from "./task.ts";
+
+/** After this many records, the event loop gets a turn. */
+const chunkMax = 1_000;
+/** With exactly-once, records wait for the offset that covers them, up to these limits. */
+const held = { recordsMax: 50_000, bytesMax: 64 * 1024 * 1024, timeoutMs: 5_000 };
+/** A `read` may never end and yield nothing, so one that has lasted this long counts as recovered. */
+const recovery = { hiddenAfterMs: 10_000, resetAfterMs: 60_000 };
+/** The shares of the stop timeout for reading up to the next offset, and for storing it. */
+const stopShares = { reading: 0.2, storing: 0.5 };
+
+export interface SourceReaderDeps {
+  readonly task: TaskParts;
+  readonly context: ConnectorContext;
+  readonly writer: SourceWriter;
+  readonly topics: OutputTopics;
+  readonly errors: ErrorPolicy;
+  readonly stalls: Stalls;
+  readonly gate: PauseGate;
+  /** Aborted when the task begins to stop. */
+  readonly stopping: AbortSignal;
+  readonly onError: (error: Error) => void;
+}
+
+export class SourceReader {
+  readonly #deps: SourceReaderDeps;
+  /** The canonical JSON of the partition. */
+  readonly #key: string;
+  readonly #partition: SourcePartition;
+  readonly #path: RecordPath;
+  readonly #retries: Retries;
+  readonly #replay = new ReplayFilter();
+  /** The connector's signal, which is aborted only after the last offset is stored. */
+  readonly #ending = new AbortController();
+  /** Resolves when a stopping reader may end its connector. */
+  readonly #reachedEnd = Promise.withResolvers<void>();
+  readonly #notifications = new Set<Promise<void>>();
+  #listener: ((offset: SourceOffset) => unknown) | null = null;
+  #running: Promise<void> = Promise.resolve();
+  #offset: SourceOffset | null;
+  #records: ConvertedRecord[] = [];
+  /** The last offset that the writer does not have yet, and how many of `#records` it covers. */
+  #newOffset: SourceOffset | null = null;
+  #covered = 0;
+  #heldBytes = 0;
+  #holdTimer: Timer | null = null;
+  /** True while the connector has yielded records after its last offset, and may still yield theirs. */
+  #awaitsOffset = false;
+  #isTaking = false;
+  #isOverdue = false;
+  #isFlushScheduled = false;
+  #blocked: Promise<void> | null = null;
+
+  constructor(deps: SourceReaderDeps, key: string, partition: SourcePartition, offset: SourceOffset | null) {
+    const { settings, steps } = deps.task;
+    this.#deps = deps;
+    this.#key = key;
+    this.#partition = partition;
+    this.#offset = offset ?? this.#definition.start ?? null;
+    this.#path = new RecordPath(steps, settings.topic);
+    this.#retries = deps.errors.retries(key === "{}" ? "read from the source" : `read ${key}`);
+  }
+
+  get #definition(): Source["definition"] {
+    return (this.#deps.task.settings.type.connector as Source).definition;
+  }
+
+  start(): void {
+    this.#running = this.#run()
+      .catch((error: unknown) => this.#deps.onError(asError(error)))
+      .finally(() => this.#reachedEnd.resolve());
+  }
+
+  /** Stores the last offset while the connector can still react to that, and then ends it. */
+  async stop(): Promise<void> {
+    const { env, settings } = this.#deps.task;
+    const timer = env.clock.after(settings.policy.stopTimeoutMs * stopShares.reading, () => {
+      this.#isOverdue = true;
+      this.#reachedEnd.resolve();
+    });
+    if (!this.#awaitsOffset) await this.#store();
+    // The connector may also have yielded more in the meantime.
+    if (this.#awaitsOffset) {
+      await this.#reachedEnd.promise;
+      await this.#store();
+    }
+    this.#ending.abort();
+    await this.#running;
+    timer.cancel();
+    this.#holdTimer?.cancel();
+    await this.#store();
+  }
+
+  /** Calls the connector's `onStored` listener. A slow listener delays only the stop. */
+  notifyStored(offset: SourceOffset): void {
+    const listener = this.#listener;
+    if (listener === null) return;
+    const { task } = this.#deps;
+    const done: Promise<void> = (async () => void (await listener(offset)))()
+      .catch((error: unknown) => task.env.log.warn({ reason: fullMessage(error) }, "onStored failed"))
+      .finally(() => this.#notifications.delete(done));
+    this.#notifications.add(done);
+  }
+
+  async #store(): Promise<void> {
+    const { task, writer } = this.#deps;
+    const store = async (): Promise<void> => {
+      this.#flush();
+      while (this.#blocked !== null) await this.#blocked;
+      await writer.drain();
+      await Promise.all(this.#notifications);
+    };
+    await withTimeout(task.env.clock, task.settings.policy.stopTimeoutMs * stopShares.storing, store());
+  }
+
+  async #run(): Promise<void> {
+    const { task, gate } = this.#deps;
+    const { clock } = task.env;
+    const signal = this.#deps.stopping;
+    for (;;) {
+      await gate.passed();
+      if (signal.aborted) return;
+      const startMs = clock.monotonicMs();
+      const timer = clock.after(recovery.hiddenAfterMs, () => this.#retries.hide());
+      let delayMs = task.settings.pollIntervalMs;
+      try {
+        await this.#read();
+        this.#retries.reset();
+        this.#replay.clear();
+        // A connector that returns because of its signal has not finished its records.
+        if (!this.#ending.signal.aborted) this.#release();
+      } catch (error) {
+        // Held records stay held, because the next `read` or the next task yields them again.
+        this.#holdTimer?.cancel();
+        this.#holdTimer = null;
+        if (signal.aborted) return;
+        if (clock.monotonicMs() - startMs > recovery.resetAfterMs) this.#retries.reset();
+        delayMs = this.#retries.failed(error);
+        this.#replay.rewind();
+      } finally {
+        timer.cancel();
+        this.#awaitsOffset = false;
+      }
+      await sleepUnlessAborted(clock, delayMs, signal);
+    }
+  }
+
+  #context(): SourceContext<never> {
+    const { task, context, stalls, errors } = this.#deps;
+    return {
+      ...context,
+      options: task.settings.options as never,
+      signal: this.#ending.signal,
+      offset: copyOf(this.#offset ?? {}),
+      partition: this.#partition,
+      stalled: (reason) => stalls.set(`connector ${this.#key}`, reason),
+      onStored: (listener) => {
+        this.#listener = listener;
+      },
+      reject: (reason) => {
+        const { className } = task.settings.type;
+        const cause = new DataError(reason);
+        errors.skip(this.#located({ stage: "TASK_POLL", className, cause, place: null, content: undefined }));
+      },
+    };
+  }
+
+  /** Runs one call of the connector's `read`. */
+  async #read(): Promise<void> {
+    const { task, gate, stopping, onError } = this.#deps;
+    const { metrics, env } = task;
+    const startMs = env.clock.monotonicMs();
+    let taken = 0;
+    for await (const item of this.#definition.read(this.#context())) {
+      const records = (Array.isArray(item) ? item : [item]) as readonly SourceRecord[];
+      let hasFailed = false;
+      // A list is not flushed halfway, so that it goes into one transaction.
+      this.#isTaking = true;
+      try {
+        for (const record of records) {
+          const pending = this.#take(record);
+          if (pending !== null) await pending;
+        }
+      } catch (error) {
+        hasFailed = true;
+        if (!stopping.aborted) onError(asError(error));
+      }
+      this.#isTaking = false;
+      this.#scheduleFlush();
+      taken += records.length || 1;
+      if (!hasFailed && (taken >= chunkMax || this.#blocked !== null)) {
+        taken = 0;
+        await this.#makeRoom();
+      }
+      if (gate.isClosed) await gate.passed();
+      if (hasFailed || (stopping.aborted && (!this.#awaitsOffset || this.#isOverdue))) {
+        this.#reachedEnd.resolve();
+        await this.#store();
+        this.#ending.abort();
+        break;
+      }
+    }
+    const tookMs = env.clock.monotonicMs() - startMs;
+    metrics.calls++;
+    metrics.callMs += tookMs;
+    metrics.callMaxMs = Math.max(metrics.callMaxMs, tookMs);
+  }
+
+  /** Returns null in the common case, in which there is nothing to wait for. */
+  #take(record: SourceRecord): Promise<void> | null {
+    let converted: ConvertedRecord | null = null;
+    if (record.value !== undefined || record.key !== undefined) {
+      this.#deps.task.metrics.recordsRead++;
+      try {
+        converted = this.#path.toTopic(record);
+      } catch (error) {
+        return this.#takeSlowly(
+          record,
+          this.#deps.errors.convertAgain(error, () => this.#path.toTopic(record)),
+        );
+      }
+      if (converted !== null && !this.#deps.topics.isAdmitted(converted)) {
+        return this.#takeSlowly(record, converted);
+      }
+    }
+    this.#add(converted, record.offset);
+    return null;
+  }
+
+  async #takeSlowly(
+    { offset }: SourceRecord,
+    converting: ConvertedRecord | Promise<ConvertedRecord | null>,
+  ): Promise<void> {
+    const { topics, errors, stalls } = this.#deps;
+    let converted: ConvertedRecord | null;
+    try {
+      converted = await converting;
+      if (converted !== null) {
+        await stalls.during(`waiting for the topic ${converted.topic}`, topics.admit(converted));
+      }
+    } catch (error) {
+      if (!(error instanceof StageError)) throw error;
+      errors.skip(this.#located(error.details));
+      converted = null;
+    }
+    this.#add(converted, offset);
+  }
+
+  #located(details: StageError["details"]): StageError {
+    return new StageError({ ...details, source: { partition: this.#partition, after: this.#offset } });
+  }
+
+  #add(record: ConvertedRecord | null, offset: SourceOffset | undefined): void {
+    const hasOffset = offset !== undefined;
+    // A source without offsets does not resume anywhere, so nothing that it yields is a replay.
+    const isResumable = this.#offset !== null;
+    if (record !== null && (!isResumable || this.#replay.isNew(record, hasOffset))) {
+      this.#records.push(record);
+      this.#heldBytes += record.value?.length ?? 0;
+      this.#retries.reset();
+    }
+    if (!hasOffset) {
+      this.#awaitsOffset ||= isResumable && record !== null;
+      return;
+    }
+    this.#offset = copyOf(offset);
+    this.#newOffset = this.#offset;
+    this.#covered = this.#records.length;
+    this.#heldBytes = 0;
+    this.#awaitsOffset = false;
+    this.#replay.advance();
+    this.#retries.reset();
+    this.#holdTimer?.cancel();
+    this.#holdTimer = null;
+  }
+
+  /** Stops waiting for an offset for the records so far. */
+  #release(): void {
+    this.#holdTimer?.cancel();
+    this.#holdTimer = null;
+    this.#covered = this.#records.length;
+    this.#heldBytes = 0;
+    this.#flush();
+  }
+
+  #scheduleFlush(): void {
+    const { settings, env } = this.#deps.task;
+    if (settings.isExactlyOnce && this.#records.length > this.#covered) {
+      if (this.#records.length >= held.recordsMax || this.#heldBytes >= held.bytesMax) this.#release();
+      else this.#holdTimer ??= env.clock.after(held.timeoutMs, () => this.#release());
+    }
+    if (this.#isFlushScheduled) return;
+    this.#isFlushScheduled = true;
+    env.clock.endOfTurn(() => {
+      this.#isFlushScheduled = false;
+      if (!this.#isTaking) this.#flush();
+    });
+  }
+
+  #flush(): void {
+    const { task, writer } = this.#deps;
+    const holdsBack = task.settings.isExactlyOnce && this.#offset !== null;
+    const count = holdsBack ? this.#covered : this.#records.length;
+    if (this.#blocked !== null || (count === 0 && this.#newOffset === null)) return;
+    const chunk = {
+      partitionKey: this.#key,
+      records: this.#records.splice(0, count),
+      offset: this.#newOffset,
+    };
+    this.#newOffset = null;
+    this.#covered = 0;
+    this.#blocked =
+      writer.write(chunk)?.then(() => {
+        this.#blocked = null;
+        if (!this.#isTaking) this.#flush();
+      }) ?? null;
+  }
+
+  async #makeRoom(): Promise<void> {
+    this.#flush();
+    while (this.#blocked !== null) await this.#blocked;
+    await new Promise<void>((resolve) => this.#deps.task.env.clock.endOfTurn(resolve));
+  }
+}
+
+/** A source may keep changing the object that it yielded, which would store an offset ahead of the records. */
+function copyOf(offset: SourceOffset): SourceOffset {
+  return offset?.constructor === Object ? { ...offset } : offset;
+}

@@ -1,0 +1,106 @@
+// test: a worker whose tasks run in this thread, with the calls that tests of the runtime need.
+import { expect } from "vitest";
+import { realClientEnv } from "../../base/real/client-env.ts";
+import type { Connector } from "../../connect/connector.ts";
+import { ConnectWorker } from "../../connect/worker.ts";
+import type { Cluster } from "../../testing/index.ts";
+
+type Settings = Readonly<Record<string, string | number | boolean>>;
+
+export interface ShownStatus {
+  readonly state: string;
+  readonly worker_id: string;
+  readonly trace?: string;
+}
+
+export const soon = <T>(read: () => T) => expect.poll(read, { timeout: 30_000, interval: 25 });
+
+export class TestWorker implements AsyncDisposable {
+  readonly worker: ConnectWorker;
+
+  private constructor(worker: ConnectWorker) {
+    this.worker = worker;
+  }
+
+  static async start(
+    { bootstrap }: Cluster,
+    connectors: Readonly<Record<string, Connector>>,
+    settings: Settings = {},
+  ): Promise<TestWorker> {
+    const common = { "bootstrap.servers": bootstrap, listeners: "http://127.0.0.1:0" };
+    const worker = await ConnectWorker.start({
+      settings: { ...common, "offset.storage.partitions": 1, "offset.flush.interval.ms": 50, ...settings },
+      tasks: "here",
+      connectors,
+      env: realClientEnv({ logLevel: "error" }),
+    });
+    return new TestWorker(worker);
+  }
+
+  async ask<T>(method: string, path: string, body?: unknown): Promise<T> {
+    const headers = { "content-type": "application/json" };
+    const init = { method, headers, ...(body === undefined ? {} : { body: JSON.stringify(body) }) };
+    const answer = await fetch(this.worker.localUrl + path, init);
+    const text = await answer.text();
+    if (!answer.ok) throw new Error((JSON.parse(text) as { message: string }).message);
+    return (text === "" ? null : JSON.parse(text)) as T;
+  }
+
+  /** The connector's class defaults to its name. */
+  async put(name: string, config: Settings): Promise<void> {
+    await this.ask("PUT", `/connectors/${name}/config`, { "connector.class": name, ...config });
+  }
+
+  /** Resolves when its tasks have ended. */
+  async stop(name: string): Promise<void> {
+    await this.ask("PUT", `/connectors/${name}/stop`);
+    expect(await this.worker.herder.untilStopped(name, 30_000)).toBe(true);
+  }
+
+  async tasks(name: string): Promise<readonly ShownStatus[]> {
+    return (await this.ask<{ tasks: ShownStatus[] }>("GET", `/connectors/${name}/status`)).tasks;
+  }
+
+  /** The first task's state and the first line of its trace. */
+  async state(name: string): Promise<string> {
+    const [task] = await this.tasks(name);
+    return [task?.state, task?.trace?.split("\n")[0]].filter((text) => text !== undefined).join(": ");
+  }
+
+  async offsets(name: string): Promise<unknown[]> {
+    const { offsets } = await this.ask<{ offsets: { offset: unknown }[] }>(
+      "GET",
+      `/connectors/${name}/offsets`,
+    );
+    return offsets.map(({ offset }) => offset);
+  }
+
+  async log(name: string): Promise<string> {
+    const lines = await this.ask<{ message: string }[]>("GET", `/ottla/logs?connector=${name}`);
+    return lines.map(({ message }) => message).join("\n");
+  }
+
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.worker.close();
+  }
+}
+
+/** The committed records of a topic, or none if it does not exist. */
+export async function recordsOf(cluster: Cluster, topic: string) {
+  await using admin = cluster.admin();
+  if (!(await admin.listTopics()).some(({ name }) => name === topic)) return [];
+  await using consumer = cluster.consumer({ isolation: "readCommitted" });
+  await consumer.assign([{ topic }]);
+  return await Array.fromAsync(consumer.readToEnd());
+}
+
+export async function valuesOf(cluster: Cluster, topic: string): Promise<unknown[]> {
+  return (await recordsOf(cluster, topic)).map(({ value }) => JSON.parse(String(value)));
+}
+
+export function untilAborted(signal: AbortSignal): Promise<void> {
+  return new Promise((resolve) => {
+    if (signal.aborted) resolve();
+    signal.addEventListener("abort", () => resolve());
+  });
+}
