@@ -1,0 +1,118 @@
+// adapter: reads tables, columns, types and publications from PostgreSQL's system catalogs.
+import type { PostgresType } from "./column-types.ts";
+import type { RelationColumn, ReplicaIdentity } from "./pgoutput.ts";
+import type { Session } from "./session.ts";
+import type { TableDetails } from "./table-format.ts";
+import type { Published, Table } from "./table-selection.ts";
+
+/** The tables that can be published, by OID and in that order. */
+export async function readTables(session: Session): Promise<Map<number, Table>> {
+  const tables = await session.query<Table>(
+    `SELECT c.oid, n.nspname AS schema, c.relname AS name, i.inhparent AS parent,
+       c.relkind = 'p' AS "isPartitioned"
+     FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace
+       LEFT JOIN pg_inherits i ON i.inhrelid = c.oid AND c.relispartition
+     WHERE c.relkind IN ('r', 'p') AND c.relpersistence = 'p'
+       AND n.nspname NOT IN ('pg_catalog', 'information_schema')
+     ORDER BY c.oid`,
+  );
+  return new Map(tables.map((table) => [table.oid, table]));
+}
+
+export interface Publication {
+  readonly operations: Readonly<Record<"insert" | "update" | "delete" | "truncate", boolean>>;
+  /** By OID. Partitions are listed either one by one, or as their partitioned table. */
+  readonly tables: ReadonlyMap<number, Published>;
+}
+
+export async function readPublication(session: Session, name: string): Promise<Publication | null> {
+  const [operations] = await session.query<Publication["operations"]>(
+    `SELECT pubinsert AS insert, pubupdate AS update, pubdelete AS delete, pubtruncate AS truncate
+     FROM pg_publication WHERE pubname = $1`,
+    [name],
+  );
+  if (operations === undefined) return null;
+  // Through JSON, because servers before version 15 have neither column lists nor row filters.
+  const tables = await session.query<Published & { oid: number }>(
+    `SELECT c.oid, to_jsonb(p) -> 'attnames' AS columns, to_jsonb(p) ->> 'rowfilter' AS "rowFilter"
+     FROM pg_publication_tables p JOIN pg_namespace n ON n.nspname = p.schemaname
+       JOIN pg_class c ON c.relnamespace = n.oid AND c.relname = p.tablename
+     WHERE p.pubname = $1`,
+    [name],
+  );
+  return { operations, tables: new Map(tables.map((table) => [table.oid, table])) };
+}
+
+export interface TableDefinition extends TableDetails {
+  readonly oid: number;
+  readonly identity: ReplicaIdentity;
+  readonly columns: readonly (RelationColumn & { readonly isGenerated: boolean })[];
+}
+
+/** Columns that an index merely INCLUDEs come after the first `indnkeyatts`. */
+const indexColumns = (condition: string): string => `COALESCE((
+  SELECT (SELECT json_agg(a.attname ORDER BY k.place) FROM unnest(i.indkey) WITH ORDINALITY k (attnum, place)
+          JOIN pg_attribute a ON a.attrelid = c.oid AND a.attnum = k.attnum WHERE k.place <= i.indnkeyatts)
+  FROM pg_index i JOIN pg_class x ON x.oid = i.indexrelid WHERE i.indrelid = c.oid AND ${condition}
+  ORDER BY i.indisreplident DESC, x.relname LIMIT 1), '[]')`;
+
+const identifiesRows = `i.indisunique AND i.indisvalid AND i.indpred IS NULL AND i.indexprs IS NULL
+  AND NOT EXISTS (SELECT FROM pg_attribute a WHERE a.attrelid = c.oid AND NOT a.attnotnull
+                  AND a.attnum = ANY ((i.indkey::int2[])[0:i.indnkeyatts - 1]))`;
+
+/** Tables that no longer exist are missing from the result. */
+export async function readDefinitions(
+  session: Session,
+  oids: readonly number[],
+): Promise<Map<number, TableDefinition>> {
+  const live = "FROM pg_attribute a WHERE a.attrelid = c.oid AND a.attnum > 0 AND NOT a.attisdropped";
+  const definitions = await session.query<TableDefinition>(
+    `SELECT c.oid, c.relreplident AS identity, ${indexColumns("i.indisprimary")} AS "primaryKey",
+       ${indexColumns(identifiesRows)} AS "uniqueKey",
+       (SELECT COALESCE(json_agg(a.attname), '[]') ${live} AND a.attndims > 1) AS matrices,
+       (SELECT COALESCE(json_agg(json_build_object(
+          'name', a.attname, 'typeOid', a.atttypid::int8, 'typeModifier', a.atttypmod,
+          'isGenerated', a.attgenerated <> '',
+          'isIdentity', c.relreplident = 'f' OR EXISTS (
+            SELECT FROM pg_index i WHERE i.indrelid = c.oid AND i.indimmediate
+              AND a.attnum = ANY ((i.indkey::int2[])[0:i.indnkeyatts - 1])
+              AND CASE c.relreplident WHEN 'd' THEN i.indisprimary WHEN 'i' THEN i.indisreplident END)
+        ) ORDER BY a.attnum), '[]') ${live}) AS columns
+     FROM pg_class c WHERE c.oid = ANY ($1::oid[])`,
+    [oids],
+  );
+  return new Map(definitions.map((definition) => [definition.oid, definition]));
+}
+
+/** Includes the base types of domains and the element types of arrays. */
+export async function readTypes(
+  session: Session,
+  oids: readonly number[],
+): Promise<Map<number, PostgresType>> {
+  const types = await session.query<PostgresType>(
+    `WITH RECURSIVE used (oid) AS (
+       SELECT unnest($1::oid[])
+       UNION SELECT unnest(ARRAY[t.typbasetype, t.typelem]) FROM pg_type t JOIN used USING (oid))
+     SELECT t.oid, t.typname AS name, t.typnamespace = 'pg_catalog'::regnamespace AS "isBuiltIn",
+       t.typbasetype AS base, t.typtypmod AS "baseModifier", t.typdelim AS delimiter,
+       CASE WHEN t.typoutput = 'pg_catalog.array_out'::regproc THEN t.typelem ELSE 0::oid END AS element,
+       (SELECT json_agg(enumlabel ORDER BY enumsortorder) FROM pg_enum WHERE enumtypid = t.oid) AS labels
+     FROM pg_type t JOIN used USING (oid)`,
+    [oids],
+  );
+  return new Map(types.map((type) => [type.oid, type]));
+}
+
+export interface Server {
+  readonly version: string;
+  readonly walLevel: string;
+  readonly moneyScale: number;
+}
+
+export async function readServer(session: Session): Promise<Server> {
+  const [server] = await session.query<Server>(
+    `SELECT current_setting('server_version') AS version, current_setting('wal_level') AS "walLevel",
+       scale(0::money::numeric) AS "moneyScale"`,
+  );
+  return server!;
+}

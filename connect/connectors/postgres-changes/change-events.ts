@@ -1,0 +1,213 @@
+// core: turns rows and their changes into Debezium's change events.
+import type { SourceRecord } from "../../connector.ts";
+import { enumSchema } from "../../data/logical-types.ts";
+import { asOptional, exactNumber, type Field, type Schema, type SchemaType } from "../../data/schema.ts";
+import { ConfigError } from "../../errors.ts";
+import type { ChangeOptions } from "./change-options.ts";
+import type { RowMessage, Tuple } from "./pgoutput.ts";
+import type { Row, TableFormat } from "./table-format.ts";
+
+type Operation = "r" | "c" | "u" | "d" | "t";
+
+const snapshotMarkers = [
+  "true",
+  "first",
+  "first_in_data_collection",
+  "last_in_data_collection",
+  "last",
+  "false",
+  "incremental",
+] as const;
+
+/** Where and when a change was made. */
+export interface Origin {
+  readonly snapshot: (typeof snapshotMarkers)[number];
+  readonly lsn: bigint | null;
+  /** The end of the transaction before. */
+  readonly previousLsn: bigint | null;
+  readonly xid: number | null;
+  readonly commitMicros: bigint;
+  /** When the connector read the change. */
+  readonly nowMs: number;
+}
+
+const required = (field: string, type: SchemaType): Field => ({ field, schema: { type } });
+const optional = (field: string, type: SchemaType): Field => ({ field, schema: { type, optional: true } });
+
+const sourceSchema: Schema = {
+  type: "struct",
+  name: "io.debezium.connector.postgresql.Source",
+  version: 1,
+  fields: [
+    required("version", "string"),
+    required("connector", "string"),
+    required("name", "string"),
+    required("ts_ms", "int64"),
+    { field: "snapshot", schema: { ...enumSchema(snapshotMarkers), optional: true, default: "false" } },
+    required("db", "string"),
+    optional("sequence", "string"),
+    optional("ts_us", "int64"),
+    optional("ts_ns", "int64"),
+    required("schema", "string"),
+    required("table", "string"),
+    optional("txId", "int64"),
+    optional("lsn", "int64"),
+    optional("xmin", "int64"),
+  ],
+};
+
+const transactionSchema: Schema = {
+  type: "struct",
+  name: "event.block",
+  version: 1,
+  optional: true,
+  fields: [
+    required("id", "string"),
+    required("total_order", "int64"),
+    required("data_collection_order", "int64"),
+  ],
+};
+
+function envelopeSchema(topic: string, row: Schema): Schema {
+  return {
+    type: "struct",
+    name: `${topic}.Envelope`,
+    version: 2,
+    fields: [
+      { field: "before", schema: row },
+      { field: "after", schema: row },
+      { field: "source", schema: sourceSchema },
+      { field: "transaction", schema: transactionSchema },
+      required("op", "string"),
+      optional("ts_ms", "int64"),
+      optional("ts_us", "int64"),
+      optional("ts_ns", "int64"),
+    ],
+  };
+}
+
+/** Throws ConfigError. */
+export function skippedOperations(options: ChangeOptions): ReadonlySet<string> {
+  const skipped = options["skipped.operations"].map((item) => item.toLowerCase());
+  const unknown = skipped.find((item) => !["c", "u", "d", "t", "r", "none"].includes(item));
+  if (unknown === undefined) return new Set(skipped);
+  const message = `skipped.operations has ${JSON.stringify(unknown)}; expected c, u, d, t or none`;
+  throw new ConfigError(message, "skipped.operations");
+}
+
+interface Change {
+  readonly operation: Operation;
+  readonly key: Row | null;
+  readonly before: Tuple | null;
+  readonly after: Tuple | null;
+  readonly headers?: Readonly<Record<string, unknown>>;
+}
+
+export class ChangeEvents {
+  readonly #options: ChangeOptions;
+  readonly #version: string;
+  readonly #skipped: ReadonlySet<string>;
+  readonly #envelopes = new WeakMap<TableFormat, { readonly strict: Schema; readonly lenient: Schema }>();
+
+  constructor(options: ChangeOptions, version: string) {
+    this.#options = options;
+    this.#version = version;
+    this.#skipped = skippedOperations(options);
+  }
+
+  get skipsTruncates(): boolean {
+    return this.#skipped.has("t");
+  }
+
+  read(format: TableFormat, row: Tuple, origin: Origin): SourceRecord {
+    return this.#record(format, { operation: "r", key: format.key(row), before: null, after: row }, origin);
+  }
+
+  truncate(format: TableFormat, origin: Origin): SourceRecord[] {
+    return this.#records(format, { operation: "t", key: null, before: null, after: null }, origin);
+  }
+
+  change(format: TableFormat, message: RowMessage, origin: Origin): SourceRecord[] {
+    const { operation, before } = message;
+    const emit = (change: Change): SourceRecord[] => this.#records(format, change, origin);
+    if (message.after === null) return emit({ operation, key: format.oldKey(before!), before, after: null });
+    if (before === null)
+      return emit({ operation, key: format.key(message.after), before, after: message.after });
+    // The old row has the TOAST values of its replica identity.
+    const after = message.after.map((text, index) => (text === undefined ? (before[index] ?? text) : text));
+    const key = format.key(after);
+    const oldKey = format.changesKey(before, after) ? format.oldKey(before) : null;
+    if (oldKey !== null) {
+      return [
+        ...emit({ operation: "d", key: oldKey, before, after: null, headers: { "__debezium.newkey": key } }),
+        ...emit({ operation: "c", key, before: null, after, headers: { "__debezium.oldkey": oldKey } }),
+      ];
+    }
+    if (this.#options["skip.messages.without.change"] && !format.changesValue(before, after)) return [];
+    return emit({ operation, key, before, after });
+  }
+
+  #records(format: TableFormat, change: Change, origin: Origin): SourceRecord[] {
+    if (this.#skipped.has(change.operation)) return [];
+    const record = this.#record(format, change, origin);
+    const hasTombstone =
+      change.operation === "d" && change.key !== null && this.#options["tombstones.on.delete"];
+    return hasTombstone ? [record, { ...record, value: null, valueSchema: null }] : [record];
+  }
+
+  #envelope(format: TableFormat, { before, after }: Change): Schema {
+    let envelopes = this.#envelopes.get(format);
+    if (envelopes === undefined) {
+      const { topic, rowSchema } = format;
+      const fields = rowSchema.fields!.map(({ field, schema }) => ({ field, schema: asOptional(schema) }));
+      envelopes = {
+        strict: envelopeSchema(topic, rowSchema),
+        lenient: envelopeSchema(topic, { ...rowSchema, fields }),
+      };
+      this.#envelopes.set(format, envelopes);
+    }
+    const isComplete =
+      (before === null || format.isComplete(before)) && (after === null || format.isComplete(after));
+    return isComplete ? envelopes.strict : envelopes.lenient;
+  }
+
+  #record(format: TableFormat, change: Change, origin: Origin): SourceRecord {
+    const { operation, key, before, after, headers } = change;
+    const { snapshot, lsn, previousLsn, xid, commitMicros, nowMs } = origin;
+    const commitMs = Number(commitMicros / 1_000n);
+    const source = {
+      version: this.#version,
+      connector: "postgresql",
+      name: this.#options["topic.prefix"],
+      ts_ms: commitMs,
+      snapshot,
+      db: this.#options["database.dbname"],
+      sequence: lsn === null ? null : `[${previousLsn === null ? null : `"${previousLsn}"`},"${lsn}"]`,
+      ts_us: exactNumber(commitMicros),
+      ts_ns: commitMicros * 1_000n,
+      schema: format.target.schema,
+      table: format.target.name,
+      txId: xid,
+      lsn: lsn === null ? null : exactNumber(lsn),
+      xmin: null,
+    };
+    return {
+      topic: format.topic,
+      timestamp: commitMs,
+      key,
+      keySchema: key === null ? null : format.keySchema,
+      value: {
+        before: before && format.row(before),
+        after: after && format.row(after),
+        source,
+        transaction: null,
+        op: operation,
+        ts_ms: nowMs,
+        ts_us: nowMs * 1_000,
+        ts_ns: BigInt(nowMs) * 1_000_000n,
+      },
+      valueSchema: this.#envelope(format, change),
+      ...(headers && { headers }),
+    };
+  }
+}

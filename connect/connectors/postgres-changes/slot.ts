@@ -1,0 +1,142 @@
+// adapter: the replication slot, and whether it still has every change after the stored offset.
+import { ConfigError, retriable } from "../../errors.ts";
+import type { Capture } from "./capture.ts";
+import type { Position, StoredState } from "./offsets.ts";
+import { lsnText, parseLsn } from "./pgoutput.ts";
+import { Session, type SessionContext } from "./session.ts";
+
+export interface Slot {
+  /** The server no longer sends transactions that committed before this. */
+  readonly confirmed: bigint;
+  /** Whether the server has removed WAL that the slot needs. */
+  readonly isLost: boolean;
+  /** The process that is reading the slot. */
+  readonly reader: number | null;
+  readonly walEnd: bigint;
+}
+
+interface SlotRow {
+  readonly confirmed: string | null;
+  readonly status: string | null;
+  readonly reader: number | null;
+  readonly plugin: string | null;
+  readonly database: string | null;
+  readonly isHere: boolean | null;
+  readonly walEnd: string;
+}
+
+/** Throws ConfigError if the slot has been created for something else. */
+export async function readSlot({ session, options }: Capture): Promise<Slot | null> {
+  const name = options["slot.name"];
+  const [row] = await session.query<SlotRow>(
+    `SELECT confirmed_flush_lsn AS confirmed, wal_status AS status, active_pid AS reader, plugin, database,
+       database = current_database() AS "isHere",
+       CASE WHEN pg_is_in_recovery() THEN pg_last_wal_replay_lsn() ELSE pg_current_wal_flush_lsn() END AS "walEnd"
+     FROM pg_replication_slots WHERE slot_name = $1`,
+    [name],
+  );
+  if (row === undefined) return null;
+  if (row.plugin !== "pgoutput" || !row.isHere) {
+    const use =
+      row.plugin === null ? "physical replication" : `${row.plugin} in the database ${row.database}`;
+    throw new ConfigError(`the slot ${name} is for ${use}; choose another slot.name`, "slot.name");
+  }
+  const { confirmed, status, reader, walEnd } = row;
+  return {
+    confirmed: parseLsn(confirmed ?? "0/0"),
+    isLost: status === "lost",
+    reader,
+    walEnd: parseLsn(walEnd),
+  };
+}
+
+/** Starts the transaction of a snapshot, if there is one, while the slot's own snapshot is still valid. */
+export async function createSlot(
+  context: SessionContext & { readonly stalled: (reason: string | null) => void },
+  importSnapshot: ((name: string) => Promise<void>) | null,
+): Promise<Position> {
+  const name = context.options["slot.name"];
+  await using creator = await Session.open(context, "replication");
+  const reason = `creating the slot ${name} waits for the server's open transactions to end`;
+  const timer = setTimeout(() => context.stalled(reason), 1_000);
+  try {
+    const [row] = await creator.query<{ consistent_point: string; snapshot_name: string }>(
+      `CREATE_REPLICATION_SLOT "${name}" LOGICAL pgoutput ${importSnapshot ? "" : "NO"}EXPORT_SNAPSHOT`,
+    );
+    await importSnapshot?.(row!.snapshot_name);
+    return { lsn: parseLsn(row!.consistent_point), partial: null };
+  } finally {
+    clearTimeout(timer);
+    context.stalled(null);
+  }
+}
+
+/** Records start at multiples of 8, so a slot that is one byte ahead has not been advanced by anyone else. */
+export function isAhead(slot: Slot, lsn: bigint): boolean {
+  return slot.confirmed > lsn + 1n;
+}
+
+/** Describes why the changes after `position` are not all available, or returns null if they are. */
+function gapAfter({ lsn }: Position, slot: Slot | null): string | null {
+  if (slot === null) return "no longer exists";
+  if (slot.isLost) return "has been invalidated, probably by max_slot_wal_keep_size";
+  // Offsets can be a few bytes past the last record.
+  if (lsn > slot.walEnd + 7n) {
+    return `is on a server whose WAL ends at ${lsnText(slot.walEnd)}, before the stored offset ${lsnText(lsn)}`;
+  }
+  if (lsn === 0n || !isAhead(slot, lsn)) return null;
+  return `is at ${lsnText(slot.confirmed)}, past the stored offset ${lsnText(lsn)} (it was recreated or advanced)`;
+}
+
+export interface Resumption {
+  /** Null if the slot has to be created. */
+  readonly position: Position | null;
+  /** Whether changes were missed, so that a snapshot has to start from scratch. */
+  readonly hasGap: boolean;
+}
+
+/** Decides where to stream from. Throws if changes are missing and the configuration does not accept that. */
+export async function resumeSlot(capture: Capture, stored: StoredState): Promise<Resumption> {
+  const { options, session, warn } = capture;
+  const name = options["slot.name"];
+  const slot = await readSlot(capture);
+  if (slot !== null && slot.reader !== null) {
+    throw retriable(
+      `the slot ${name} is in use by process ${slot.reader}; each connector needs its own slot.name`,
+    );
+  }
+  const atSlot = slot === null || slot.isLost ? null : { lsn: slot.confirmed, partial: null };
+  const { position } = stored;
+  const gap =
+    position === null && !slot?.isLost ? null : gapAfter(position ?? { lsn: 0n, partial: null }, slot);
+  const strategy = options["offset.mismatch.strategy"];
+  const problem = `the replication slot ${name} ${gap}`;
+  if (position !== null && atSlot !== null && (gap === null || atSlot.lsn > position.lsn)) {
+    const isExplained = stored.mayTrailSlot && options["snapshot.mode"] !== "when_needed";
+    if (gap === null || isExplained || strategy !== "trust_offset") {
+      if (gap !== null) warn(`Changes may be missing: ${problem}. Streaming continues from the slot.`);
+      return { position: strategy === "trust_slot" ? atSlot : caughtUp(position, atSlot), hasGap: false };
+    }
+  }
+  if (gap === null) return { position: atSlot, hasGap: false };
+  const mode = options["snapshot.mode"];
+  if (mode !== "when_needed" && mode !== "always") {
+    const drop = slot === null ? "" : `drop the slot (SELECT pg_drop_replication_slot('${name}')) and `;
+    const message =
+      `${problem}, so changes are missing. For a new snapshot, set snapshot.mode=when_needed. To start ` +
+      `from scratch, ${drop}reset the connector's offsets`;
+    // The previous task may just have stored a later offset. A restart reads that one.
+    throw atSlot === null ? new ConfigError(message, "slot.name") : new Error(message);
+  }
+  warn(`Taking a new snapshot, because ${problem}. Rows that were deleted meanwhile get no delete event.`);
+  if (slot?.isLost) await session.query("SELECT pg_drop_replication_slot($1)", [name]);
+  return { position: atSlot, hasGap: true };
+}
+
+function caughtUp(position: Position, atSlot: Position): Position {
+  if (atSlot.lsn <= position.lsn) return position;
+  const { partial } = position;
+  // "The next transaction" may be one that the slot has passed. Skipping changes of another would lose them.
+  const isNamed = partial !== null && ("xid" in partial || partial.commitLsn !== null);
+  return { lsn: atSlot.lsn, partial: isNamed ? partial : null };
+}

@@ -1,0 +1,213 @@
+// adapter: reads the rows that the tables already have, in primary key order so that it can be resumed.
+import type { SourceOffset, SourceRecord } from "../../connector.ts";
+import { ConfigError, fullMessage, retriable } from "../../errors.ts";
+import type { Capture, Survey, Target } from "./capture.ts";
+import type { Origin } from "./change-events.ts";
+import { type Position, type SnapshotProgress, snapshotOffset, streamOffset } from "./offsets.ts";
+import type { Tuple } from "./pgoutput.ts";
+import { type Session, sqlStateOf } from "./session.ts";
+import { fullName, NameList, sqlIdentifier, sqlName } from "./table-selection.ts";
+
+interface TableQuery {
+  readonly target: Target;
+  readonly select: string;
+  /** The positions of the primary key's columns. Empty if the table cannot be resumed. */
+  readonly order: readonly number[];
+}
+
+function overrideOf({ options }: Capture, table: string): string | null {
+  const option = "snapshot.select.statement.overrides";
+  const listed = options["snapshot.select.statement.overrides"].find(
+    (name) => name.replaceAll('"', "") === table,
+  );
+  const statements = options["snapshot.select.statement.overrides.*"];
+  const statement = statements[`${option}.${table}`] ?? statements[`${option}.${listed}`];
+  if ((listed === undefined) === (statement === undefined)) return statement?.replace(/;\s*$/, "") ?? null;
+  throw new ConfigError(`a custom query needs both ${option}=${table} and ${option}.${table}`, option);
+}
+
+/** Reads partitions through their target, on which the privilege was granted, and applies row filters. */
+function rowsOf({ table, members }: Target, { publication }: Survey): string {
+  const groups = Map.groupBy(
+    members,
+    ({ publishedAs }) => publication?.tables.get(publishedAs?.oid ?? 0)?.rowFilter ?? "true",
+  );
+  const conditions = [...groups].map(([filter, group]) =>
+    table.isPartitioned
+      ? `tableoid IN (${group.map((each) => each.table.oid).join(", ")}) AND ${filter}`
+      : filter,
+  );
+  // Without ONLY, the rows of inheriting tables would be read twice.
+  return `${table.isPartitioned ? "" : "ONLY "}${sqlName(table)} WHERE (${conditions.join(" OR ")})`;
+}
+
+function queryOf(capture: Capture, survey: Survey, target: Target): TableQuery {
+  const { table, relation, definition, format } = target;
+  const override = overrideOf(capture, fullName(table));
+  // Columns that no event has are not read, so they need no privilege.
+  const columns = relation.columns.map(({ name }, index) =>
+    format.uses(index) ? sqlIdentifier(name) : "NULL",
+  );
+  const from = override === null ? rowsOf(target, survey) : `(${override}\n) AS custom`;
+  const order = definition.primaryKey.map((name) =>
+    relation.columns.findIndex((column) => column.name === name),
+  );
+  // The key becomes part of the offset, where a masked value must not appear.
+  const isResumable = override === null && order.every((index) => format.reveals(index));
+  return { target, select: `SELECT ${columns.join(", ")} FROM ${from}`, order: isResumable ? order : [] };
+}
+
+function queriesOf(capture: Capture, survey: Survey, targets: readonly Target[]): TableQuery[] {
+  const { options, warn } = capture;
+  const names = targets.map(({ table }) => fullName(table));
+  const listed = new NameList(
+    "snapshot.include.collection.list",
+    options["snapshot.include.collection.list"],
+  );
+  const overridden = options["snapshot.select.statement.overrides"].map((name) => name.replaceAll('"', ""));
+  for (const entry of [...listed.unmatched(names), ...overridden.filter((name) => !names.includes(name))]) {
+    warn(`${entry} is named in the snapshot's options, but matches no captured table.`);
+  }
+  return targets
+    .filter(({ table }) => listed.isEmpty || listed.matches(fullName(table)))
+    .map((target) => queryOf(capture, survey, target));
+}
+
+/** Fails unless the role can see every row. In a transaction, it also locks the table. */
+async function select({ session, options }: Capture, query: TableQuery, limit: number): Promise<Tuple[]> {
+  return await session.tuples(`${query.select} LIMIT ${limit}`).catch((error: unknown) => {
+    if (!sqlStateOf(error).startsWith("42")) throw error;
+    const { table } = query.target;
+    const role = sqlIdentifier(options["database.user"]);
+    const remedy = /row-level security/.test(fullMessage(error))
+      ? `ALTER ROLE ${role} BYPASSRLS`
+      : `GRANT USAGE ON SCHEMA ${sqlIdentifier(table.schema)} TO ${role}; GRANT SELECT ON ${sqlName(table)} TO ${role}`;
+    const advice = sqlStateOf(error) === "42501" ? `; exclude the table, or run: ${remedy}` : "";
+    throw new Error(`the snapshot cannot read ${fullName(table)}: ${fullMessage(error)}${advice}`);
+  });
+}
+
+/** Runs before the slot is created, so that a connector that cannot start does not retain WAL. */
+export async function checkReadable(
+  capture: Capture,
+  survey: Survey,
+  targets: readonly Target[],
+): Promise<void> {
+  for (const query of queriesOf(capture, survey, targets)) await select(capture, query, 0);
+}
+
+/** `exported` names the snapshot of a new slot. */
+export async function beginSnapshot(session: Session, exported: string | null): Promise<void> {
+  await session.query("BEGIN ISOLATION LEVEL REPEATABLE READ READ ONLY");
+  if (exported !== null) await session.query(`SET TRANSACTION SNAPSHOT '${exported}'`);
+}
+
+/** To a transaction that began before TRUNCATE or a rewriting ALTER TABLE, the table looks empty. */
+async function lockTables(capture: Capture, queries: readonly TableQuery[]): Promise<void> {
+  for (const query of queries) await select(capture, query, 0);
+  const [rewritten] = await capture.session.query<{ name: string }>(
+    `SELECT relname AS name FROM pg_class
+     WHERE oid = ANY ($1::oid[]) AND relfilenode IS DISTINCT FROM pg_relation_filenode(oid)`,
+    [queries.flatMap(({ target }) => target.members.map(({ table }) => table.oid))],
+  );
+  if (rewritten !== undefined) throw retriable(`${rewritten.name} was rewritten while the snapshot began`);
+}
+
+function keyText({ target, order }: TableQuery, row: Tuple): string | null {
+  if (order.length === 0) return null;
+  return JSON.stringify(order.map((index) => [target.relation.columns[index]!.name, row[index]]));
+}
+
+async function* pagesOf(
+  { session, options }: Capture,
+  query: TableQuery,
+  after: string | null,
+): AsyncGenerator<Tuple[]> {
+  const names = query.order.map((index) => query.target.relation.columns[index]!.name);
+  const key = names.map(sqlIdentifier).join(", ");
+  const stored: [string, string][] = JSON.parse(after ?? "[]");
+  // If the primary key has changed since, the table starts again.
+  const resumes = names.length > 0 && stored.map(([name]) => sqlIdentifier(name)).join(", ") === key;
+  const condition = resumes
+    ? ` AND (${key}) > (${names.map((_name, index) => `$${index + 1}`).join(", ")})`
+    : "";
+  await session.query(
+    `DECLARE snapshot_rows NO SCROLL CURSOR FOR ${query.select}${condition}${key && ` ORDER BY ${key}`}`,
+    resumes ? stored.map(([, value]) => value) : [],
+  );
+  for (;;) {
+    const page = await session.tuples(`FETCH ${options["snapshot.fetch.size"]} FROM snapshot_rows`);
+    if (page.length === 0) break;
+    yield page;
+  }
+  await session.query("CLOSE snapshot_rows");
+}
+
+function originAt(position: Position | null): Origin {
+  const nowMs = Date.now();
+  const commitMicros = BigInt(nowMs) * 1_000n;
+  return { snapshot: "true", lsn: position?.lsn ?? null, previousLsn: null, xid: null, commitMicros, nowMs };
+}
+
+interface HeldRow {
+  readonly query: TableQuery;
+  readonly row: Tuple;
+  readonly marker: Origin["snapshot"];
+}
+
+/** Continues the transaction of `beginSnapshot`. `position` is where streaming will start afterwards. */
+export async function* readSnapshot(
+  capture: Capture,
+  position: Position | null,
+  progress: SnapshotProgress | null,
+  log: (message: string) => void,
+): AsyncGenerator<readonly SourceRecord[]> {
+  const survey = await capture.survey();
+  const queries = queriesOf(capture, survey, await capture.targets(survey)).filter(
+    ({ target }) => target.table.oid >= (progress?.table ?? 0),
+  );
+  await lockTables(capture, queries);
+  const origin = originAt(position);
+  const eventOf = (
+    { query, row }: HeldRow,
+    snapshot: Origin["snapshot"],
+    offset: SourceOffset,
+  ): SourceRecord => ({
+    ...capture.events.read(query.target.format, row, { ...origin, snapshot, nowMs: Date.now() }),
+    offset,
+  });
+  // A row's marker and offset depend on what follows it, so one row is always held back.
+  let held = null as HeldRow | null;
+  for (const query of queries) {
+    const { table } = query.target;
+    const after = table.oid === progress?.table ? progress.key : null;
+    log(`${after === null ? "starting" : "resuming"} the snapshot of ${fullName(table)}`);
+    for await (const page of pagesOf(capture, query, after)) {
+      const records: SourceRecord[] = [];
+      for (const row of page) {
+        const continues: boolean = held?.query === query;
+        if (held !== null) {
+          const key = continues ? keyText(query, held.row) : null;
+          const marker = continues || held.marker === "first" ? held.marker : "last_in_data_collection";
+          records.push(eventOf(held, marker, snapshotOffset(position, { table: table.oid, key })));
+        }
+        const first: Origin["snapshot"] =
+          held === null && progress === null ? "first" : "first_in_data_collection";
+        held = { query, row, marker: continues || after !== null ? "true" : first };
+      }
+      if (records.length > 0) yield records;
+    }
+  }
+  await capture.session.query("COMMIT");
+  const offset = streamOffset(position);
+  yield [held === null ? { offset } : eventOf(held, "last", offset)];
+}
+
+/** The first rows of each table. Creates neither a slot nor a publication. */
+export async function* sampleRows(capture: Capture): AsyncGenerator<readonly SourceRecord[]> {
+  const survey = await capture.survey();
+  for (const query of queriesOf(capture, survey, await capture.targets(survey))) {
+    const rows = await select(capture, query, 10);
+    yield rows.map((row) => capture.events.read(query.target.format, row, originAt(null)));
+  }
+}

@@ -1,0 +1,233 @@
+// core: the topic, key and value schemas of one table, and the conversion of its rows.
+import { asOptional, type Field, type Schema, setField } from "../../data/schema.ts";
+import { ConfigError, DataError } from "../../errors.ts";
+import { type ColumnRules, placeholderFor } from "./column-rules.ts";
+import { type ColumnType, columnType, type TypeContext, textType } from "./column-types.ts";
+import type { Relation, RelationColumn, Tuple } from "./pgoutput.ts";
+import { fullName, type TableName } from "./table-selection.ts";
+
+/** What only the catalog knows about a table. It may be newer than the changes that are being read. */
+export interface TableDetails {
+  readonly primaryKey: readonly string[];
+  /** The columns of the replica identity index, or else of a unique index on NOT NULL columns. */
+  readonly uniqueKey: readonly string[];
+  /** Columns declared as arrays of several dimensions, for which Connect has no schema. */
+  readonly matrices: readonly string[];
+}
+
+export interface FormatContext extends TypeContext {
+  readonly rules: ColumnRules;
+  readonly warn: (message: string) => void;
+}
+
+export interface TableSource {
+  readonly relation: Relation;
+  /** Names the events. */
+  readonly target: TableName;
+  /** The relation and the partitioned tables above it. */
+  readonly lineage: readonly TableName[];
+  readonly details: TableDetails | null;
+}
+
+export type Row = Readonly<Record<string, unknown>>;
+
+interface Column {
+  readonly name: string;
+  /** The position in a tuple. */
+  readonly index: number;
+  readonly schema: Schema;
+  readonly read: (text: string | null | undefined) => unknown;
+}
+
+/** The columns that identify a row. The relation is authoritative where it says which they are. */
+function naturalKey({ relation, target, details }: TableSource): readonly string[] {
+  const identity = relation.columns.filter(({ isIdentity }) => isIdentity).map(({ name }) => name);
+  const { primaryKey = [], uniqueKey = [] } = details ?? {};
+  const declared = primaryKey.length > 0 ? primaryKey : uniqueKey;
+  // A partition's own key need not be unique in its partitioned table.
+  if (fullName(target) !== fullName(relation)) return declared;
+  const isPrimaryKey = relation.identity === "d" && identity.length > 0;
+  if (!isPrimaryKey && (relation.identity !== "i" || primaryKey.length > 0)) return declared;
+  return declared.length === identity.length && declared.every((name) => identity.includes(name))
+    ? declared
+    : identity;
+}
+
+function rowOf(columns: readonly Column[], tuple: Tuple): Row {
+  const row: Record<string, unknown> = {};
+  for (const { name, index, read } of columns) setField(row, name, read(tuple[index]));
+  return row;
+}
+
+export class TableFormat {
+  readonly target: TableName;
+  readonly topic: string;
+  readonly keySchema: Schema | null;
+  readonly rowSchema: Schema;
+  readonly #context: FormatContext;
+  readonly #source: TableSource;
+  readonly #key: readonly Column[];
+  readonly #values: readonly Column[];
+  /** Positions of the key columns that the schemas do not allow to be null. */
+  readonly #required: readonly number[];
+  /** Whether deletes report all key columns. */
+  readonly #hasOldKeys: boolean;
+
+  /** Throws ConfigError if a mask cannot be applied. */
+  constructor(context: FormatContext, source: TableSource) {
+    const { options, rules } = context;
+    const { relation, target } = source;
+    this.#context = context;
+    this.#source = source;
+    this.target = target;
+    this.topic = [options["topic.prefix"], target.schema, target.name]
+      .join(options["topic.delimiter"])
+      .replace(/[^\w.-]/g, "_")
+      .slice(0, 249);
+    const natural = this.#present(naturalKey(source));
+    const custom = rules.keys.flatMap((rule) =>
+      relation.columns.filter((column) => rule.matches(...this.#namesOf(column))),
+    );
+    const key = custom.length > 0 ? [...new Set(custom)] : natural;
+    const captured = relation.columns.filter((column) => rules.isCaptured(this.#namesOf(column)));
+    this.#key = key.map((column) => this.#column(column, true));
+    this.#values = captured.map((column) => this.#column(column, false));
+    this.#hasOldKeys = key.every(({ isIdentity }) => isIdentity);
+    this.#required = key.filter((column) => natural.includes(column)).map((c) => relation.columns.indexOf(c));
+    const fields = (columns: readonly Column[], mayRequire: boolean): Field[] =>
+      columns.map(({ name, index, schema }) => ({
+        field: name,
+        schema: mayRequire && this.#required.includes(index) ? schema : asOptional(schema),
+      }));
+    this.keySchema =
+      key.length === 0
+        ? null
+        : { type: "struct", name: `${this.topic}.Key`, fields: fields(this.#key, true) };
+    const rowFields = fields(this.#values, this.#hasOldKeys);
+    this.rowSchema = { type: "struct", name: `${this.topic}.Value`, optional: true, fields: rowFields };
+    this.#warnAboutKey(key, captured);
+  }
+
+  #namesOf(column: { readonly name: string }): string[] {
+    return this.#source.lineage.map((table) => `${fullName(table)}.${column.name}`);
+  }
+
+  #present(names: readonly string[]): RelationColumn[] {
+    const { relation, target, details } = this.#source;
+    const found = names.flatMap((name) => relation.columns.filter((column) => column.name === name));
+    const isUnknown = details === null && relation.identity !== "d" && names.length === 0;
+    if (found.length === names.length && !isUnknown) return found;
+    this.#context.warn(
+      `Events of ${fullName(target)} have no key unless message.key.columns names one: the table was ` +
+        "dropped, or the server does not send all columns of its current primary key.",
+    );
+    return [];
+  }
+
+  #warnAboutKey(key: readonly RelationColumn[], captured: readonly RelationColumn[]): void {
+    const { warn } = this.#context;
+    const { relation, target } = this.#source;
+    for (const { name } of key.filter((column) => !captured.includes(column))) {
+      warn(`${fullName(target)}.${name} is omitted from values, but it remains in the key.`);
+    }
+    if (!this.#hasOldKeys && relation.columns.some(({ isIdentity }) => isIdentity)) {
+      warn(
+        `The replica identity of ${fullName(target)} does not cover its key, so deletes have no key and no ` +
+          "tombstone. Use REPLICA IDENTITY FULL, or name the identity's columns in message.key.columns.",
+      );
+    }
+  }
+
+  #masked(column: RelationColumn, type: ColumnType, isKey: boolean): ColumnType & { constant?: unknown } {
+    const mask = this.#context.rules.maskOf(this.#namesOf(column));
+    if (mask === undefined || (mask.kind === "truncate" && isKey)) return type;
+    const place = `${fullName(this.target)}.${column.name}`;
+    const { type: base, name } = type.schema;
+    const isText = base === "string" || (base === "bytes" && name === undefined && mask.kind === "truncate");
+    if (!isText || (mask.kind === "mask" && isKey)) {
+      const reason = isText ? "all rows would have the same key; hash it instead" : "it is not a string";
+      const message = `${mask.option} cannot be applied to ${place}: ${reason}`;
+      if (mask.kind !== "truncate") throw new ConfigError(message, mask.option);
+      this.#context.warn(`${message}.`);
+      return type;
+    }
+    return {
+      // The result is no longer a valid UUID, JSON document or enum label.
+      schema: { type: base, parameters: mask.parameters },
+      parse: (text) => mask.apply(type.parse(text) as string | Uint8Array, type),
+      ...(mask.kind === "mask" ? { constant: mask.apply("", type) } : {}),
+    };
+  }
+
+  #column(column: RelationColumn, isKey: boolean): Column {
+    const { options, warn } = this.#context;
+    const { relation, details } = this.#source;
+    const plain = details?.matrices.includes(column.name)
+      ? textType
+      : columnType(this.#context, column.typeOid, column.typeModifier);
+    const { schema, parse, constant } = this.#masked(column, plain, isKey);
+    const placeholder = placeholderFor(schema, options["unavailable.value.placeholder"]);
+    const mode = options["event.converting.failure.handling.mode"];
+    const place = `${fullName(this.target)}.${column.name}`;
+    const read: Column["read"] = (text) => {
+      if (constant !== undefined) return constant;
+      if (typeof text !== "string") return text === null ? null : placeholder;
+      try {
+        return parse(text);
+      } catch (error) {
+        if (!(error instanceof DataError)) throw error;
+        if (mode === "warn" && !isKey) warn(`Values of ${place} that cannot be converted become null.`);
+        if (mode !== "fail" && !isKey) return null;
+        const alternative = isKey ? "" : " (event.converting.failure.handling.mode=warn emits null instead)";
+        throw new DataError(`cannot convert a value of ${place}: ${error.message}${alternative}`);
+      }
+    };
+    return { name: column.name, index: relation.columns.indexOf(column), schema, read };
+  }
+
+  /** Whether events have the column at this position. */
+  uses(index: number): boolean {
+    return [...this.#key, ...this.#values].some((column) => column.index === index);
+  }
+
+  /** Whether events have the column at this position, and without a mask. */
+  reveals(index: number): boolean {
+    return (
+      this.uses(index) && !this.#context.rules.maskOf(this.#namesOf(this.#source.relation.columns[index]!))
+    );
+  }
+
+  row(tuple: Tuple): Row {
+    return rowOf(this.#values, tuple);
+  }
+
+  /** False if a required column is null, as in a change from before the primary key was added. */
+  isComplete(tuple: Tuple): boolean {
+    return this.#required.every((index) => tuple[index] !== null);
+  }
+
+  /** Null if the table has no key. Throws DataError if the server left out a part of it. */
+  key(tuple: Tuple): Row | null {
+    if (this.keySchema === null || !this.isComplete(tuple)) return null;
+    const missing = this.#key.find(({ index }) => tuple[index] === undefined);
+    if (missing === undefined) return rowOf(this.#key, tuple);
+    throw new DataError(
+      `the server did not send the unchanged TOAST value of the key column ${fullName(this.target)}.` +
+        `${missing.name}; choose columns of the replica identity with message.key.columns`,
+    );
+  }
+
+  /** The key of a row before an update or delete, if the server reports it. */
+  oldKey(before: Tuple): Row | null {
+    return this.#hasOldKeys ? this.key(before) : null;
+  }
+
+  changesKey(before: Tuple, after: Tuple): boolean {
+    return this.#hasOldKeys && this.#key.some(({ index }) => before[index] !== after[index]);
+  }
+
+  changesValue(before: Tuple, after: Tuple): boolean {
+    const isKnown = this.#source.relation.identity === "f";
+    return !isKnown || this.#values.some(({ index }) => before[index] !== after[index]);
+  }
+}

@@ -1,0 +1,114 @@
+// core: decides which tables are captured, and under which name a partition's rows appear.
+import { javaPattern } from "../../transforms/java-pattern.ts";
+import type { ChangeOptions } from "./change-options.ts";
+
+/** The patterns of one option. As in Debezium, they match whole names and ignore case. */
+export class NameList {
+  readonly option: string;
+  readonly #patterns: readonly { readonly source: string; readonly test: (name: string) => boolean }[];
+
+  /** Throws ConfigError. */
+  constructor(option: string, sources: readonly string[]) {
+    this.option = option;
+    this.#patterns = sources.map((source) => {
+      const pattern = javaPattern(`(?i)${source}`, option);
+      return { source, test: (name) => pattern.test(name) };
+    });
+  }
+
+  get isEmpty(): boolean {
+    return this.#patterns.length === 0;
+  }
+
+  matches(...names: readonly string[]): boolean {
+    return this.#patterns.some(({ test }) => names.some(test));
+  }
+
+  /** The patterns that match none of the names. */
+  unmatched(names: readonly string[]): string[] {
+    return this.#patterns.filter(({ test }) => !names.some(test)).map(({ source }) => source);
+  }
+}
+
+export interface TableName {
+  readonly schema: string;
+  readonly name: string;
+}
+
+export interface Table extends TableName {
+  readonly oid: number;
+  /** The partitioned table that this is a partition of. */
+  readonly parent: number | null;
+  readonly isPartitioned: boolean;
+}
+
+/** What a publication sends of a table. */
+export interface Published {
+  readonly columns: readonly string[] | null;
+  readonly rowFilter: string | null;
+}
+
+/** A table that holds rows, and whose rows are captured. */
+export interface CapturedTable {
+  readonly table: Table;
+  /** Events carry this table's name: the table itself, or one that it is a partition of. */
+  readonly target: Table;
+  /** The table under whose name the server sends the changes, if it sends any. */
+  readonly publishedAs: Table | null;
+}
+
+export const fullName = ({ schema, name }: TableName): string => `${schema}.${name}`;
+export const sqlIdentifier = (name: string): string => `"${name.replaceAll('"', '""')}"`;
+export const sqlName = ({ schema, name }: TableName): string =>
+  `${sqlIdentifier(schema)}.${sqlIdentifier(name)}`;
+
+/** The table followed by the partitioned tables above it. */
+export function lineageOf(table: Table, tables: ReadonlyMap<number, Table>): Table[] {
+  const parent = table.parent === null ? undefined : tables.get(table.parent);
+  return parent === undefined ? [table] : [table, ...lineageOf(parent, tables)];
+}
+
+export class TableSelection {
+  readonly included: NameList;
+  readonly #excluded: NameList;
+  readonly #schemas: NameList;
+  readonly #excludedSchemas: NameList;
+
+  /** Throws ConfigError. */
+  constructor(options: ChangeOptions) {
+    this.included = new NameList("table.include.list", options["table.include.list"]);
+    this.#excluded = new NameList("table.exclude.list", options["table.exclude.list"]);
+    this.#schemas = new NameList("schema.include.list", options["schema.include.list"]);
+    this.#excludedSchemas = new NameList("schema.exclude.list", options["schema.exclude.list"]);
+  }
+
+  isExcluded(table: TableName): boolean {
+    return this.#excluded.matches(fullName(table)) || this.#excludedSchemas.matches(table.schema);
+  }
+
+  isSelected(table: TableName): boolean {
+    return (
+      (this.included.isEmpty || this.included.matches(fullName(table))) &&
+      (this.#schemas.isEmpty || this.#schemas.matches(table.schema)) &&
+      !this.isExcluded(table)
+    );
+  }
+
+  /** The first selected table of a lineage, unless an excluded one comes before it. */
+  targetOf<T extends TableName>(lineage: readonly T[]): T | null {
+    const decisive = lineage.find((table) => this.isExcluded(table) || this.isSelected(table));
+    return decisive !== undefined && this.isSelected(decisive) ? decisive : null;
+  }
+
+  captured(tables: ReadonlyMap<number, Table>, isPublished: (table: Table) => boolean): CapturedTable[] {
+    return [...tables.values()].flatMap((table): CapturedTable[] => {
+      if (table.isPartitioned) return [];
+      const lineage = lineageOf(table, tables);
+      const level = lineage.findLastIndex(isPublished);
+      const streamed = level < 0 ? null : this.targetOf(lineage.slice(level));
+      if (streamed !== null) return [{ table, target: streamed, publishedAs: lineage[level]! }];
+      const target = this.targetOf(lineage);
+      return target === null ? [] : [{ table, target, publishedAs: null }];
+    });
+  }
+}
