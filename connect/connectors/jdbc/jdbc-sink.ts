@@ -47,6 +47,7 @@ export const jdbcSink: Sink = sink({
   name: "jdbc-sink",
   help: "Writes records to tables in PostgreSQL, MySQL, MariaDB or SQLite.",
   options: table,
+  restoresTypes: true,
   async check({ options }): Promise<Problems> {
     try {
       sinkSettings(options);

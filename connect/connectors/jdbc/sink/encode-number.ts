@@ -1,7 +1,8 @@
 // core: encodes values for numeric columns. Servers round silently, so every limit is checked here.
+import { fromBase64 } from "../../../data/bytes.ts";
 import { bitsText, debezium, decimalOf, temporalNanos, temporalType } from "../../../data/logical-types.ts";
 import { quoted } from "../../../data/quoted.ts";
-import { type Data, Decimal, kindOf } from "../../../data/schema.ts";
+import { type Data, Decimal, isObject, kindOf } from "../../../data/schema.ts";
 import { DataError } from "../../../errors.ts";
 import type { Dialect } from "../jdbc-url.ts";
 import type { DecimalType, FloatType, IntegerType } from "./column-type.ts";
@@ -26,9 +27,18 @@ export function numberOf({ value, schema }: Data): number | Decimal {
   if (value instanceof Uint8Array && schema?.name === debezium.bits.name) {
     return new Decimal(BigInt(`0b${bitsText(value, 1)}`), 0);
   }
-  const decimal = decimalOf(value, schema);
+  const decimal = decimalOf(value, schema) ?? variableScaleJson(value);
   if (decimal === null) throw new DataError(`expected a number, found ${kindOf(value)}`);
   return decimal;
+}
+
+/** Debezium's VariableScaleDecimal, as JSON without a schema has it. */
+function variableScaleJson(json: unknown): Decimal | null {
+  if (!isObject(json) || Object.keys(json).length !== 2) return null;
+  const { scale, value } = json;
+  if (!Number.isInteger(scale) || Math.abs(scale as number) > 16_383 || typeof value !== "string")
+    return null;
+  return Decimal.fromBytes(fromBase64(value), scale as number);
 }
 
 const shown = (number: number | Decimal): string => quoted(String(number)).slice(1, -1);

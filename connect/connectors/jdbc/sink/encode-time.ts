@@ -9,7 +9,13 @@ import {
   parseTimestamp,
   secondNanos,
 } from "../../../data/calendar.ts";
-import { isHeldInDate, temporalNanos, temporalText, temporalType } from "../../../data/logical-types.ts";
+import {
+  debezium,
+  isHeldInDate,
+  temporalNanos,
+  temporalText,
+  temporalType,
+} from "../../../data/logical-types.ts";
 import { quoted } from "../../../data/quoted.ts";
 import { type Data, kindOf } from "../../../data/schema.ts";
 import { DataError } from "../../../errors.ts";
@@ -44,7 +50,7 @@ export function encodeTemporal(given: Data, type: TemporalColumnType, encoding: 
   const data = isIso ? { value: String(given.value).replace(/Z$/, ""), schema: null } : given;
   if (type.kind === "time") return encodeTime(data, type, encoding);
   if (type.kind === "interval") return encodeInterval(data, type, encoding);
-  const special = specialText(data, encoding.dialect);
+  const special = specialText(data, type, encoding.dialect);
   if (special !== null) return special;
   const { nanos, isInstant } = momentOf(data, type, encoding);
   const { dialect, zone } = encoding;
@@ -74,9 +80,11 @@ function toInstant(nanos: bigint, zone: TimeZone | null): bigint {
 }
 
 /** Values that are not on the calendar: PostgreSQL's infinities, and MySQL's dates with zeros. */
-function specialText({ value, schema }: Data, dialect: Dialect): string | null {
-  if (value instanceof Date) return null;
-  const text = typeof value === "string" ? value : temporalText(value, schema);
+function specialText({ value, schema }: Data, { kind }: TemporalColumnType, dialect: Dialect): string | null {
+  // The counts that Debezium reserves for the infinities are no plausible times without a schema either.
+  const counted = schema ?? (kind === "date" ? debezium.date : debezium.microTimestamp);
+  const isLarge = typeof value === "bigint" || (Number.isInteger(value) && Math.abs(value as number) > 2e9);
+  const text = typeof value === "string" ? value : isLarge ? temporalText(value, counted) : null;
   if (text === null) return null;
   if (dialect === "mysql" && /^(0000-\d\d-\d\d|\d{4}-(00-\d\d|\d\d-00))( [\d:]{8}(\.0+)?)?$/.test(text)) {
     return text;
