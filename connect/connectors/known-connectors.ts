@@ -13,8 +13,9 @@ import { jdbcSink } from "./jdbc/jdbc-sink.ts";
 import { debeziumSinkDefaults } from "./jdbc/sink/sink-options.ts";
 import { jdbcSource } from "./jdbc/source/jdbc-source.ts";
 import { postgresChanges } from "./postgres-changes/postgres-changes.ts";
+import { hdfsSink } from "./storage/hdfs-sink.ts";
+import { s3Sink } from "./storage/s3-sink.ts";
 import { s3Source } from "./storage/s3-source.ts";
-import { hdfsSink, s3Sink } from "./storage/storage-sinks.ts";
 
 interface Listed {
   readonly connector: Connector;

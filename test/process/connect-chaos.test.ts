@@ -3,12 +3,11 @@
 import { mkdirSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
-import { GetObjectCommand, ListObjectsV2Command } from "@aws-sdk/client-s3";
+import { GetObjectCommand, ListObjectsV2Command, S3Client } from "@aws-sdk/client-s3";
 import S3rver from "s3rver";
 import { expect, it } from "vitest";
 import type { Database } from "../../connect/connectors/jdbc/database.ts";
 import { openDatabase } from "../../connect/connectors/jdbc/open-database.ts";
-import { openS3 } from "../../connect/connectors/storage/stores.ts";
 import { missingPostgres, startPostgres } from "../connect/servers.ts";
 import { skipWhen } from "../parts/missing.ts";
 import { Workers } from "./connect/workers.ts";
@@ -55,12 +54,11 @@ interface StoredRow {
 
 /** Replays the files in the order of their offsets. */
 async function rowsInS3(url: string): Promise<Map<number, number>> {
-  const client = await openS3({
+  const client = new S3Client({
     region: "us-west-2",
-    url,
-    usesPaths: true,
-    keyId: keys.accessKeyId,
-    secret: keys.secretAccessKey,
+    endpoint: url,
+    forcePathStyle: true,
+    credentials: keys,
   });
   const found = new Map<number, number>();
   const offsets = new Set<string>();

@@ -1,111 +1,197 @@
-// adapter: the content of files: JSON lines, bytes, or Parquet.
+// adapter: the formats of files: JSON lines, text, bytes, CSV and Parquet. A record is converted when it
+// arrives, so one that does not fit is a single bad record and never spoils a file.
 import { promisify } from "node:util";
-import { gzip } from "node:zlib";
-import { JsonConverter } from "../../data/json-converter.ts";
-import { isObject } from "../../data/schema.ts";
+import { brotliCompressSync, constants, gzip, gzipSync, zstdCompressSync } from "node:zlib";
+import { jsonFormText } from "../../data/json-form.ts";
+import { quoted } from "../../data/quoted.ts";
+import { type Data, isObject, type Schema } from "../../data/schema.ts";
 import { ConfigError } from "../../errors.ts";
-import type { SinkRecord } from "../../record.ts";
+import { type OptionsOf, oneOf, text } from "../../options.ts";
+import { type CsvRow, CsvWriter, csvFile, csvOptions, csvRow } from "../csv-writer.ts";
 import { optionalPackage } from "../optional-package.ts";
+import { simpleName } from "./file-paths.ts";
+import { inferredTable, type Table, tableOf } from "./parquet-columns.ts";
 
-export interface FileFormat {
+export const formatOptions = {
+  "format.class": text(
+    "The file format: JsonFormat, CsvFormat, ParquetFormat, StringFormat or ByteArrayFormat.",
+    "JsonFormat",
+  ),
+  "parquet.codec": oneOf(
+    "The compression inside Parquet files.",
+    ["snappy", "gzip", "zstd", "brotli", "none", "uncompressed"],
+    "snappy",
+  ),
+  "format.bytearray.extension": text("The file extension of ByteArrayFormat.", ".bin"),
+  "format.bytearray.separator": text(
+    "What follows each record in ByteArrayFormat, with Java's escapes.",
+    "\\n",
+  ),
+  ...csvOptions,
+};
+
+export type FormatOptions = OptionsOf<typeof formatOptions>;
+
+export interface Row<Content = unknown> {
+  readonly content: Content;
+  /** An estimate of its memory. */
+  readonly bytes: number;
+  /** Only rows of the same layout can share a file. */
+  readonly layout: string;
+}
+
+export interface FileFormat<Content = unknown> {
   readonly extension: string;
   readonly contentType: string;
-  encode(records: readonly SinkRecord[]): Promise<Uint8Array>;
+  /** Throws DataError. */
+  row(data: Data): Row<Content>;
+  /** The same rows always give the same bytes. */
+  encode(rows: readonly Content[]): Promise<Uint8Array>;
 }
 
-const converter = new JsonConverter({ schemas: false, decimals: "NUMERIC", replacesNull: true });
-const lineEnd = Buffer.from("\n");
+/** What the objects around a buffered value take, roughly. */
+const overheadBytes = 100;
+/** Parsed values take several times the memory of their JSON. */
+const treeBytes = (json: string): number => overheadBytes + 3 * json.length;
 
-const json: FileFormat = {
-  extension: ".json",
-  contentType: "application/json",
-  async encode(records) {
-    return Buffer.concat(
-      records.flatMap(({ value, valueSchema }) => [
-        converter.write({ schema: valueSchema, value }) ?? Buffer.from("null"),
-        lineEnd,
-      ]),
-    );
-  },
-};
+const jsonOf = ({ schema, value }: Data): string => jsonFormText(value, schema, "numbers");
 
-const bytes: FileFormat = {
-  extension: ".bin",
-  contentType: "application/octet-stream",
-  async encode(records) {
-    return Buffer.concat(
-      records.flatMap(({ value }) => [
-        value instanceof Uint8Array ? value : Buffer.from(String(value)),
-        lineEnd,
-      ]),
-    );
-  },
-};
-
-/** Columns in the order in which they first appear. Objects and lists become JSON. */
-const parquet: FileFormat = {
-  extension: ".parquet",
-  contentType: "application/vnd.apache.parquet",
-  async encode(records) {
-    const { parquetWriteBuffer } = await optionalPackage(
-      "hyparquet-writer",
-      () => import("hyparquet-writer"),
-    );
-    const rows = records.map(({ value, valueSchema }) => {
-      const plain = converter.toJson(valueSchema, value);
-      return isObject(plain) ? plain : { value: plain };
-    });
-    const names = [...new Set(rows.flatMap((row) => Object.keys(row)))];
-    const columnData = names.map((name) => {
-      const data = rows.map((row) => row[name] ?? null);
-      const kinds = new Set(data.flatMap((value) => (value === null ? [] : [kindOf(value)])));
-      const type =
-        kinds.size === 1
-          ? [...kinds][0]!
-          : kinds.isSubsetOf(new Set(["INT64", "DOUBLE"])) && kinds.size > 0
-            ? "DOUBLE"
-            : "STRING";
-      return { name, type, data: data.map((value) => (value === null ? null : columnValue(value, type))) };
-    });
-    return new Uint8Array(parquetWriteBuffer({ columnData: columnData as never }));
-  },
-};
-
-function kindOf(value: unknown): string {
-  if (typeof value === "boolean") return "BOOLEAN";
-  if (typeof value === "bigint" || Number.isInteger(value)) return "INT64";
-  return typeof value === "number" ? "DOUBLE" : "STRING";
+function lineFormat(
+  extension: string,
+  contentType: string,
+  separator: string,
+  lineOf: (data: Data) => Uint8Array | string,
+): FileFormat<Uint8Array> {
+  const end = Buffer.from(separator);
+  return {
+    extension,
+    contentType,
+    row(data) {
+      // A copy, because bytes may be a view that would keep a whole fetch response alive.
+      const content = Buffer.from(lineOf(data));
+      return { content, bytes: content.length + overheadBytes, layout: "" };
+    },
+    encode: async (rows) => Buffer.concat(rows.flatMap((row) => [row, end])),
+  };
 }
 
-function columnValue(value: unknown, type: string): unknown {
-  if (type === "INT64") return BigInt(value as number);
-  if (type === "DOUBLE") return Number(value);
-  return type === "STRING" && typeof value !== "string" ? JSON.stringify(value) : value;
+function rawOf(data: Data): Uint8Array | string {
+  return data.value instanceof Uint8Array || typeof data.value === "string" ? data.value : jsonOf(data);
 }
 
-const formats: Readonly<Record<string, FileFormat>> = {
-  JsonFormat: json,
-  StringFormat: { ...bytes, extension: ".txt", contentType: "text/plain" },
-  ByteArrayFormat: bytes,
-  ParquetFormat: parquet,
+const escapes: Readonly<Record<string, string>> = { n: "\n", r: "\r", t: "\t", b: "\b", f: "\f", 0: "\0" };
+
+function unescaped(given: string): string {
+  return given.replace(/\\(?:u([\da-fA-F]{4})|(.))/g, (_all, hex: string | undefined, letter: string) =>
+    hex === undefined ? (escapes[letter] ?? letter) : String.fromCharCode(Number.parseInt(hex, 16)),
+  );
+}
+
+function csvFormat(options: FormatOptions): FileFormat<CsvRow> {
+  const columns = options["csv.columns"];
+  const fixed = columns.length === 0 ? null : new CsvWriter(columns, options);
+  return {
+    extension: ".csv",
+    contentType: "text/csv; charset=utf-8",
+    row(data) {
+      const content = csvRow(data);
+      // Throws for a field that has no column.
+      fixed?.line(content);
+      return { content, bytes: treeBytes(jsonOf(data)), layout: "" };
+    },
+    encode: async (rows) => Buffer.from(csvFile(rows, options)),
+  };
+}
+
+interface ParquetRow {
+  /** Null without a schema. The fields are then converted once all rows of the file are known. */
+  readonly table: Table | null;
+  readonly fields: Readonly<Record<string, unknown>>;
+}
+
+const compressors = {
+  GZIP: (bytes: Uint8Array) => gzipSync(bytes),
+  ZSTD: (bytes: Uint8Array) => zstdCompressSync(bytes),
+  // The default quality takes seconds per megabyte.
+  BROTLI: (bytes: Uint8Array) =>
+    brotliCompressSync(bytes, { params: { [constants.BROTLI_PARAM_QUALITY]: 4 } }),
 };
+
+function parquetFormat({ "parquet.codec": codec }: FormatOptions): FileFormat<ParquetRow> {
+  const tables = new WeakMap<Schema, { readonly table: Table; readonly layout: string }>();
+  return {
+    extension: ".parquet",
+    contentType: "application/vnd.apache.parquet",
+    row(data) {
+      const { schema, value } = data;
+      const bytes = treeBytes(jsonOf(data));
+      if (schema === null || value === null) {
+        const content = { table: null, fields: isObject(value) ? value : { value } };
+        return { content, bytes, layout: isObject(value) ? "objects" : "values" };
+      }
+      if (!tables.has(schema)) {
+        const table = tableOf(schema);
+        tables.set(schema, { table, layout: JSON.stringify(table.elements) });
+      }
+      const { table, layout } = tables.get(schema)!;
+      return { content: { table, fields: table.rowOf(value) }, bytes, layout };
+    },
+    async encode(rows) {
+      const { parquetWriteBuffer } = await optionalPackage(
+        "hyparquet-writer",
+        () => import("hyparquet-writer"),
+      );
+      const given = rows.map(({ fields }) => fields);
+      const table = rows[0]?.table ?? inferredTable(given);
+      const converted = rows[0]?.table ? given : given.map(table.rowOf);
+      const file = parquetWriteBuffer({
+        schema: table.elements as never,
+        columnData: table.names.map((name) => ({ name, data: converted.map((row) => row[name]) })),
+        codec: (codec === "none" ? "UNCOMPRESSED" : codec.toUpperCase()) as never,
+        compressors,
+      });
+      return new Uint8Array(file);
+    },
+  };
+}
+
+function plainFormat(name: string, options: FormatOptions): FileFormat | null {
+  if (name === "JsonFormat") return lineFormat(".json", "application/json", "\n", jsonOf);
+  if (name === "StringFormat") return lineFormat(".txt", "text/plain", "\n", rawOf);
+  if (name === "CsvFormat") return csvFormat(options);
+  if (name === "ParquetFormat") return parquetFormat(options);
+  if (name !== "ByteArrayFormat") return null;
+  const separator = unescaped(options["format.bytearray.separator"]);
+  return lineFormat(options["format.bytearray.extension"], "application/octet-stream", separator, rawOf);
+}
+
+/** Formats with typed columns need the schema that the default converter keeps in a header. */
+export function restoresTypes(options: FormatOptions): boolean {
+  return ["ParquetFormat", "CsvFormat"].includes(simpleName(options["format.class"]));
+}
 
 const compress = promisify(gzip);
 
-/** Throws ConfigError. */
-export function findFormat(className: string, compression: string): FileFormat {
-  const name = className.slice(className.lastIndexOf(".") + 1);
-  const format = formats[name];
-  if (format === undefined) {
+/** `gzipLevel` is null for no compression. Throws a ConfigError about `option`. */
+export function findFormat(
+  className: string,
+  option: string,
+  options: FormatOptions,
+  gzipLevel: number | null,
+): FileFormat {
+  const format = plainFormat(simpleName(className), options);
+  if (format === null) {
     throw new ConfigError(
-      `format.class is ${name}; it should be one of ${Object.keys(formats).join(", ")}`,
-      "format.class",
+      `${quoted(simpleName(className))} is not a supported format. Set ${option} to JsonFormat, CsvFormat, ` +
+        "ParquetFormat, StringFormat or ByteArrayFormat.",
+      option,
     );
   }
-  if (compression !== "gzip") return format;
+  if (gzipLevel === null) return format;
   return {
     extension: `${format.extension}.gz`,
     contentType: "application/gzip",
-    encode: async (records) => await compress(await format.encode(records)),
+    row: format.row,
+    encode: async (rows) => await compress(await format.encode(rows), { level: gzipLevel }),
   };
 }

@@ -1,99 +1,219 @@
-// core: names of files as the connectors for S3 and HDFS make them: by partition, by fields, or by time.
-import { JavaDateFormat } from "../../data/java-date-format.ts";
-import { isObject } from "../../data/schema.ts";
+// core: the folders and names of files, which are those of Confluent's S3 and HDFS sinks.
+import { dayMs, floorDivide, tryParseTimestamp } from "../../data/calendar.ts";
+import { decimalOf, temporalNanos, temporalText, temporalType } from "../../data/logical-types.ts";
+import { quoted } from "../../data/quoted.ts";
+import { type Data, getField, isObject, kindOf } from "../../data/schema.ts";
 import { ConfigError, DataError } from "../../errors.ts";
+import { integer, list, type OptionsOf, oneOf, text } from "../../options.ts";
 import type { SinkRecord } from "../../record.ts";
+import { timeFolders, ZoneOffsets } from "./time-folders.ts";
 
-export interface PathOptions {
-  readonly partitioner: string;
-  readonly pathFormat: string;
-  readonly durationMs: number;
-  readonly zone: string;
-  readonly extractor: string;
-  readonly timeField: string;
-  readonly fields: readonly string[];
-  readonly delimiter: string;
-}
-
-const presets: Readonly<Record<string, string>> = {
-  DailyPartitioner: "'year'=YYYY/'month'=MM/'day'=dd",
-  HourlyPartitioner: "'year'=YYYY/'month'=MM/'day'=dd/'hour'=HH",
+export const pathOptions = {
+  "topics.dir": text("The folder that holds the folders of all topics.", "topics"),
+  "partitioner.class": text(
+    "How folders are named: DefaultPartitioner, FieldPartitioner, TimeBasedPartitioner, DailyPartitioner " +
+      "or HourlyPartitioner.",
+    "DefaultPartitioner",
+  ),
+  "partition.field.name": list("The fields whose values name the folders of FieldPartitioner.", []),
+  "path.format": text("The folders of TimeBasedPartitioner, such as 'year'=YYYY/'month'=MM.", ""),
+  "partition.duration.ms": integer(
+    "The time that one folder of TimeBasedPartitioner covers. With -1, path.format alone decides.",
+    -1,
+    { min: -1 },
+  ),
+  "timestamp.extractor": oneOf(
+    "Which time names a folder: the worker's clock, the record's timestamp, or timestamp.field.",
+    ["Wallclock", "Record", "RecordField"],
+    "Wallclock",
+  ),
+  "timestamp.field": text("The field that holds the time, for the RecordField extractor.", "timestamp"),
+  timezone: text("The time zone of folder names and scheduled rotation, such as Europe/Berlin.", "UTC"),
+  locale: text("The language of month and weekday names in path.format. English by default.", ""),
+  "directory.delim": text("The separator between the parts of a path.", "/"),
+  "file.delim": text("The separator between topic, partition and offset in a file name.", "+"),
+  "filename.offset.zero.pad.width": integer("The minimum number of digits of an offset in a name.", 10, {
+    max: 64,
+  }),
 };
 
-const simpleName = (name: string): string => name.slice(name.lastIndexOf(".") + 1);
+export type PathOptions = OptionsOf<typeof pathOptions>;
 
-function fieldOf(record: SinkRecord, path: string): unknown {
-  let value = record.value;
-  for (const name of path.split(".")) value = isObject(value) ? value[name] : undefined;
-  if (value !== undefined && value !== null) return value;
-  throw new DataError(`the value has no field ${path}, which decides on the file's folder`);
+/** What a store demands of names. */
+export interface NamingRules {
+  /** Whether a name also has the last offset of its file. */
+  readonly hasLastOffset: boolean;
+  /** Turns a field's value into a part of one folder name. */
+  readonly escape: (value: string) => string;
+  /** Why the store cannot hold this path, or null if it can. */
+  readonly problemOf: (path: string) => string | null;
 }
 
-function timeOf(record: SinkRecord, { extractor, timeField }: PathOptions, nowMs: number): number {
-  if (extractor === "Wallclock") return nowMs;
-  if (extractor === "Record") {
-    if (record.timestamp !== null) return record.timestamp;
-    throw new DataError("the record has no time, which decides on the file's folder");
-  }
-  const value = fieldOf(record, timeField);
-  const time =
-    value instanceof Date
-      ? value.getTime()
-      : typeof value === "string" && !/^\d+$/.test(value)
-        ? Date.parse(value)
-        : Number(value);
-  if (Number.isNaN(time)) throw new DataError(`${String(value)} in the field ${timeField} is not a time`);
-  return time;
-}
-
-/** Texts of records stay within one folder's name. */
-const safe = (value: unknown): string => String(value).replace(/[/\\]|^\.{1,2}$/g, "_");
-
-/** Returns the folder of a record, within that of its topic. Throws ConfigError. */
-export function folderNames(options: PathOptions): (record: SinkRecord, nowMs: number) => string {
-  const name = simpleName(options.partitioner);
-  if (name === "DefaultPartitioner") return ({ origin }) => `partition=${origin.partition}`;
-  if (name === "FieldPartitioner") {
-    if (options.fields.length === 0)
-      throw new ConfigError("FieldPartitioner needs fields", "partition.field.name");
-    return (record) =>
-      options.fields.map((field) => `${field}=${safe(fieldOf(record, field))}`).join(options.delimiter);
-  }
-  const pattern = presets[name] ?? options.pathFormat;
-  if (name !== "TimeBasedPartitioner" && presets[name] === undefined) {
-    const known =
-      "DefaultPartitioner, FieldPartitioner, TimeBasedPartitioner, DailyPartitioner, HourlyPartitioner";
-    throw new ConfigError(`partitioner.class is ${name}; it should be one of ${known}`, "partitioner.class");
-  }
-  if (pattern === "") throw new ConfigError("TimeBasedPartitioner needs a path.format", "path.format");
-  const format = new JavaDateFormat(pattern, options.zone);
-  const { durationMs } = options;
-  return (record, nowMs) => {
-    const time = timeOf(record, options, nowMs);
-    return format.format(durationMs > 0 ? Math.floor(time / durationMs) * durationMs : time);
-  };
-}
-
-const digits = (offset: number): string => String(offset).padStart(10, "0");
-
-export interface NamedFile {
+/** The records of one partition that share a file. */
+export interface FileRange {
   readonly topic: string;
   readonly partition: number;
-  readonly path: string;
+  readonly folder: string;
   readonly firstOffset: number;
   readonly lastOffset: number;
 }
 
-/** `hasEnd`: as for HDFS, with the last offset too. */
-export function fileName(
-  file: NamedFile,
-  folder: string,
-  delimiter: string,
-  extension: string,
-  hasEnd: boolean,
-): string {
-  const { topic, partition, path, firstOffset, lastOffset } = file;
-  const end = hasEnd ? `+${digits(lastOffset)}` : "";
-  const name = `${topic}+${partition}+${digits(firstOffset)}${end}${extension}`;
-  return [...(folder === "" ? [] : [folder]), topic, path, name].join(delimiter);
+const dayParts = ["'year'=YYYY", "'month'=MM", "'day'=dd"];
+const presets = new Map([
+  ["DailyPartitioner", { parts: dayParts, durationMs: dayMs }],
+  ["HourlyPartitioner", { parts: [...dayParts, "'hour'=HH"], durationMs: 3_600_000 }],
+]);
+
+/** The years 1 to 9999. Anything else is most likely in the wrong unit. */
+const earliestMs = -62_135_596_800_000;
+const latestMs = 253_402_300_799_999;
+
+/** The name of a Java class without its package. */
+export const simpleName = (name: string): string => name.slice(name.lastIndexOf(".") + 1).trim();
+
+/** Follows a dotted path. A field that is there but null, or whose parent is, gives null. */
+function fieldOf(record: SinkRecord, path: string): Data {
+  let { value, valueSchema: schema } = record;
+  for (const name of path.split(".")) {
+    if (value === null) break;
+    schema = schema?.fields?.find(({ field }) => field === name)?.schema ?? schema?.values ?? null;
+    value = isObject(value) ? getField(value, name) : undefined;
+    if (value === undefined) throw new DataError(`The value has no field ${path}, which names its folder.`);
+  }
+  return { schema, value };
+}
+
+function fieldText({ schema, value }: Data, path: string): string {
+  if (value === null || typeof value !== "object") return String(value);
+  const exact = temporalText(value, schema) ?? decimalOf(value, schema)?.toString();
+  if (exact !== undefined) return exact;
+  throw new DataError(`The field ${path} is ${kindOf(value)}, which cannot name a folder.`);
+}
+
+const nanosToMs = (nanos: bigint): number => Number(floorDivide(nanos, 1_000_000n));
+
+/** NaN if the value is not a time. A date, or a text without an offset, is a local time of `zone`. */
+function instantOf({ schema, value }: Data, zone: ZoneOffsets): number {
+  const fromLocal = (ms: number): number => (ms >= earliestMs && ms <= latestMs ? zone.instantOf(ms) : ms);
+  if (typeof value === "string") {
+    if (/^-?\d+$/.test(value)) return Number(value);
+    const hasOffset = /:\d\d(?:[.,]\d+)?\s*(?:Z|GMT|UTC|[+-]\d\d)/i.test(value);
+    const nanos = tryParseTimestamp(value);
+    if (nanos !== null) return hasOffset ? nanosToMs(nanos) : fromLocal(nanosToMs(nanos));
+    // Without an offset, Date would use the time zone of whichever worker runs the task.
+    return hasOffset ? Date.parse(value) : Number.NaN;
+  }
+  const kind = temporalType(schema)?.kind;
+  if (kind === "time" || kind === "duration") return Number.NaN;
+  const nanos = temporalNanos(value, schema);
+  if (nanos !== null) return kind === "date" ? fromLocal(nanosToMs(nanos)) : nanosToMs(nanos);
+  const isNumber = typeof value === "number" || typeof value === "bigint";
+  return Math.floor(isNumber ? Number(value) : (decimalOf(value, schema)?.toNumber() ?? Number.NaN));
+}
+
+function timeFoldersOf(partitioner: string, options: PathOptions): ((timeMs: number) => string) | null {
+  const { timezone: timeZone, locale, "directory.delim": delimiter } = options;
+  const preset = presets.get(partitioner);
+  if (preset !== undefined) {
+    const pattern = preset.parts.join(delimiter);
+    return timeFolders({ pattern, durationMs: preset.durationMs, timeZone, locale });
+  }
+  if (partitioner === "TimeBasedPartitioner") {
+    const given = options["path.format"];
+    const pattern = given.endsWith(delimiter) ? given.slice(0, given.length - delimiter.length) : given;
+    if (pattern === "") throw new ConfigError("TimeBasedPartitioner needs a path.format.", "path.format");
+    return timeFolders({ pattern, durationMs: options["partition.duration.ms"], timeZone, locale });
+  }
+  if (partitioner === "FieldPartitioner" && options["partition.field.name"].length === 0) {
+    throw new ConfigError("FieldPartitioner needs partition.field.name.", "partition.field.name");
+  }
+  if (partitioner === "DefaultPartitioner" || partitioner === "FieldPartitioner") return null;
+  throw new ConfigError(
+    `${quoted(partitioner)} is not a known partitioner. Use DefaultPartitioner, FieldPartitioner, ` +
+      "TimeBasedPartitioner, DailyPartitioner or HourlyPartitioner.",
+    "partitioner.class",
+  );
+}
+
+export class FilePaths {
+  readonly zone: ZoneOffsets;
+  /** The folder of a wall-clock time, or null if folders do not depend on the clock. */
+  readonly clockFolder: ((timeMs: number) => string) | null;
+  readonly #options: PathOptions;
+  readonly #rules: NamingRules;
+  readonly #usesFields: boolean;
+  readonly #timeFolder: ((timeMs: number) => string) | null;
+
+  /** Throws ConfigError. */
+  constructor(options: PathOptions, rules: NamingRules) {
+    const partitioner = simpleName(options["partitioner.class"]);
+    this.#options = options;
+    this.#rules = rules;
+    this.#usesFields = partitioner === "FieldPartitioner";
+    this.#timeFolder = timeFoldersOf(partitioner, options);
+    this.zone = new ZoneOffsets(options.timezone || "UTC");
+    this.clockFolder = options["timestamp.extractor"] === "Wallclock" ? this.#timeFolder : null;
+    const check = (option: string, folder: string): void => {
+      const sample = { topic: "topic", partition: 0, folder, firstOffset: 0, lastOffset: 0 };
+      const problem = rules.problemOf(this.nameOf(sample, ""));
+      if (problem !== null) throw new ConfigError(`${option} leads to an invalid path: ${problem}.`, option);
+    };
+    check("topics.dir", "folder");
+    if (this.#timeFolder !== null) check("path.format", this.#timeFolder(0));
+    if (this.#usesFields)
+      for (const field of options["partition.field.name"]) check("partition.field.name", `${field}=`);
+  }
+
+  /** The time by which `rotate.interval.ms` counts. Throws DataError. */
+  timeOf(record: SinkRecord): number | null {
+    const { "timestamp.extractor": extractor, "timestamp.field": path } = this.#options;
+    if (this.#timeFolder === null || extractor !== "RecordField") return record.timestamp;
+    const field = fieldOf(record, path);
+    const timeMs = instantOf(field, this.zone);
+    if (timeMs >= earliestMs && timeMs <= latestMs) return timeMs;
+    const shown = typeof field.value === "object" ? kindOf(field.value) : quoted(String(field.value));
+    throw new DataError(
+      `The field ${path} is ${shown}. It should be an ISO timestamp or milliseconds since 1970, ` +
+        "in the years 1 to 9999.",
+    );
+  }
+
+  /** The record's folder within that of its topic. Throws DataError. */
+  folderOf(record: SinkRecord, clockMs: number): string {
+    if (this.clockFolder !== null) return this.clockFolder(clockMs);
+    if (this.#usesFields) return this.#fieldFolder(record);
+    if (this.#timeFolder === null) return `partition=${record.origin.partition}`;
+    const timeMs = this.timeOf(record);
+    if (timeMs !== null && timeMs >= 0 && timeMs <= latestMs) return this.#timeFolder(timeMs);
+    if (timeMs !== null && this.#options["timestamp.extractor"] === "RecordField")
+      return this.#timeFolder(timeMs);
+    throw new DataError(`The record's timestamp, which names its folder, is ${timeMs ?? "missing"}.`);
+  }
+
+  #fieldFolder(record: SinkRecord): string {
+    const { "partition.field.name": fields, "directory.delim": delimiter } = this.#options;
+    const { escape: escaped, problemOf } = this.#rules;
+    const folder = fields
+      .map((path) => `${path}=${escaped(fieldText(fieldOf(record, path), path).toWellFormed())}`)
+      .join(delimiter);
+    // The longest offsets and extension, so that any file of this folder fits.
+    const { topic, partition } = record.origin;
+    const range = { topic, partition, firstOffset: Number.MAX_SAFE_INTEGER, lastOffset: 0 };
+    const problemIn = (name: string): string | null =>
+      problemOf(this.nameOf({ ...range, folder: name }, ".headers.parquet.gz"));
+    const problem = problemIn(folder);
+    // A name that is invalid whatever the folder is no fault of the record.
+    if (problem === null || problemIn("folder") !== null) return folder;
+    throw new DataError(`The value of ${fields.join(", ")} cannot name a folder: ${problem}.`);
+  }
+
+  nameOf({ topic, partition, folder, firstOffset, lastOffset }: FileRange, extension: string): string {
+    const options = this.#options;
+    const offsets = (this.#rules.hasLastOffset ? [firstOffset, lastOffset] : [firstOffset]).map((offset) =>
+      String(offset).padStart(options["filename.offset.zero.pad.width"], "0"),
+    );
+    const name = [topic, partition, ...offsets].join(options["file.delim"]) + extension;
+    const root = options["topics.dir"] === "" ? [] : [options["topics.dir"]];
+    return [...root, topic, folder, name].join(options["directory.delim"]);
+  }
 }

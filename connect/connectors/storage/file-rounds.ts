@@ -1,117 +1,229 @@
-// core: gathers the records of a partition into files, and decides where they end. A round of files ends for
-// all of them at one offset, so that a repetition after a crash makes the same files with the same names.
-import type { SinkRecord } from "../../record.ts";
+// core: groups the records of one partition into files, and decides where they end.
+//
+// All open files of a partition end at the same offset, the cut, and together they are a round. A cut may
+// depend on the clock or on memory, so it is committed as a note, beside the offset of the round's first
+// record, before any file of the round is written. Whoever continues after a crash cuts where the note says,
+// and so writes the same records to the same names.
 
 export interface RoundRules {
-  /** Records of a round. */
+  /** The number of records that ends a round. */
   readonly flushSize: number;
-  /** By the time of the records; -1: not. */
+  /** A record that is this much later than the round's first starts a new round. Negative turns it off. */
   readonly rotateMs: number;
-  /** By the clock; -1: not. */
-  readonly scheduleMs: number;
+  /** Whether the schedule ends a round that started at `startedMs`. */
+  readonly isDue: (startedMs: number, nowMs: number) => boolean;
+  /** Set if the clock names the folders. A round then covers one folder, and its note includes the time. */
+  readonly clockFolder: ((timeMs: number) => string) | null;
 }
 
-export interface GatheredFile {
-  /** Its folder, as the partitioner names it. */
-  readonly path: string;
+/** A record in the form in which it waits for its file. */
+export interface Entry<Row> {
+  readonly offset: number;
+  readonly timeMs: number | null;
+  readonly folder: string;
+  /** Rows of different layouts, such as Parquet schemas, cannot share a file. */
+  readonly layout: string;
+  readonly bytes: number;
+  readonly row: Row;
+}
+
+export interface BufferedFile<Row> {
+  readonly folder: string;
+  readonly layout: string;
   readonly firstOffset: number;
   lastOffset: number;
-  readonly records: SinkRecord[];
+  readonly rows: Row[];
 }
 
-/** Files that are written together, and the offset after them. */
-export interface Round {
-  readonly files: readonly GatheredFile[];
-  readonly nextOffset: number;
+interface Cut {
+  /** The offset after the round. */
+  readonly offset: number;
+  /** The wall-clock time that names the round's folder. */
+  readonly clockMs: number | null;
 }
 
-const cutPattern = /^cut=(\d+)$/;
+export interface Round<Row> {
+  readonly files: readonly BufferedFile<Row>[];
+  readonly firstOffset: number;
+  readonly firstTimeMs: number | null;
+  readonly bytes: number;
+  readonly cut: Cut;
+  /** Whether its file names are known to be free, or to belong to an earlier attempt at this round. */
+  isClaimed: boolean;
+}
 
-export class FileRounds {
-  readonly #rules: RoundRules;
-  #files = new Map<string, GatheredFile>();
-  #count = 0;
-  #nextOffset: number | null = null;
-  #firstTime: number | null = null;
-  #startedMs = 0;
+interface OpenRound<Row> {
+  readonly files: BufferedFile<Row>[];
+  readonly lastFileOf: Map<string, BufferedFile<Row>>;
+  readonly firstOffset: number;
+  firstTimeMs: number | null;
+  readonly startedMs: number;
+  count: number;
+  bytes: number;
+}
+
+/** Keeps a note well within Kafka's default offset.metadata.max.bytes of 4096. */
+const cutsPerNote = 50;
+
+/**
+ * `cuts=200,300@1768638600000 from=100`, or `cuts=` between rounds. The short form `cut=200` is only read.
+ */
+const notePattern = /^cuts?=([\d@,]*)(?: from=(\d+))?$/;
+
+export const idleNote = "cuts=";
+
+const cutText = ({ offset, clockMs }: Cut): string =>
+  clockMs === null ? `${offset}` : `${offset}@${clockMs}`;
+
+function readNote(note: string): { readonly cuts: Cut[]; readonly from: number } {
+  const [, list = "", from = 0] = notePattern.exec(note) ?? [];
+  const cuts = (list === "" ? [] : list.split(",")).map((text) => {
+    const [offset, clockMs] = text.split("@");
+    return { offset: Number(offset), clockMs: clockMs === undefined ? null : Number(clockMs) };
+  });
+  return { cuts, from: Number(from) };
+}
+
+export class FileRounds<Row> {
   /**
-   * Where the clock has ended the round. That is first committed beside the offset of the round's first
-   * record: whoever continues after a crash ends it at the same place.
+   * True while the committed offset may be that of a writer that does not note its cuts, such as Confluent's
+   * connector. It may have left files beyond that offset.
    */
-  #cut: number | null;
+  followsUnnotedFiles: boolean;
+  readonly #rules: RoundRules;
+  /** Cuts of the committed note that the records have not reached yet. They override all rules. */
+  #replayed: Cut[];
+  readonly #replayedFrom: number;
+  #open: OpenRound<Row> | null = null;
+  readonly #ended: Round<Row>[] = [];
+  #nextOffset: number | null = null;
 
-  /** `note`: what was committed with the offset at which the partition goes on. */
+  /** `note` is what was committed with the offset at which the partition continues. */
   constructor(rules: RoundRules, note: string) {
+    const { cuts, from } = readNote(note);
     this.#rules = rules;
-    const found = cutPattern.exec(note)?.[1];
-    this.#cut = found === undefined ? null : Number(found);
+    this.#replayed = cuts;
+    this.#replayedFrom = from;
+    this.followsUnnotedFiles = !note.startsWith(idleNote);
+  }
+
+  /** The offset after the last record, or null before the first. */
+  get nextOffset(): number | null {
+    return this.#nextOffset;
+  }
+
+  /** The offset of the first record that is not stored, or null if all are. */
+  get firstUnstored(): number | null {
+    return (this.#ended[0] ?? this.#open)?.firstOffset ?? null;
+  }
+
+  /** The memory that `end` would release. */
+  get openBytes(): number {
+    return this.#replayed.length > 0 ? 0 : (this.#open?.bytes ?? 0);
+  }
+
+  get endedBytes(): number {
+    return this.#ended.reduce((sum, { bytes }) => sum + bytes, 0);
+  }
+
+  /** The rounds to write next, in order. */
+  get pending(): readonly Round<Row>[] {
+    return this.#ended.slice(0, cutsPerNote);
   }
 
   get note(): string {
-    return this.#cut === null ? "" : `cut=${this.#cut}`;
+    const { pending } = this;
+    const unclaimed = pending.findIndex(({ isClaimed }) => !isClaimed);
+    const claimed = unclaimed < 0 ? pending : pending.slice(0, unclaimed);
+    const cuts = [...claimed.map(({ cut }) => cut), ...this.#replayed];
+    if (cuts.length === 0) return this.followsUnnotedFiles ? "" : idleNote;
+    return `cuts=${cuts.map(cutText).join(",")} from=${this.firstUnstored ?? this.#replayedFrom}`;
   }
 
-  get isEmpty(): boolean {
-    return this.#count === 0;
+  /** The rounds that may be written, because the committed note has their cuts. */
+  writable(committedNote: string): readonly Round<Row>[] {
+    const noted = new Set(readNote(committedNote).cuts.map(cutText));
+    const { pending } = this;
+    const end = pending.findIndex(({ cut, isClaimed }) => !isClaimed || !noted.has(cutText(cut)));
+    return end < 0 ? pending : pending.slice(0, end);
   }
 
-  /** Returns the round that has to be written before this record is added; null: none. */
-  add(record: SinkRecord, path: string, nowMs: number): Round | null {
-    const ended = this.#endsBefore(record) ? this.take() : null;
-    if (this.#count === 0) {
-      this.#firstTime = record.timestamp;
-      this.#startedMs = nowMs;
-    }
-    const { offset } = record.origin;
-    const file = this.#files.get(path);
-    if (file === undefined)
-      this.#files.set(path, { path, firstOffset: offset, lastOffset: offset, records: [record] });
-    else {
-      file.records.push(record);
-      file.lastOffset = offset;
-    }
-    this.#count++;
+  /** All files of the oldest ended round are stored. */
+  stored(): void {
+    this.#ended.shift();
+  }
+
+  /** Call this first for each record. Returns the wall-clock time that applies to it. */
+  begin(offset: number, nowMs: number): number {
+    // The note is about other records if the consumer had to reset its offset.
+    if (this.#nextOffset === null && offset < this.#replayedFrom) this.#replayed = [];
+    this.#reach(offset);
+    return this.#replayed[0]?.clockMs ?? nowMs;
+  }
+
+  /** The record at this offset goes into no file. */
+  skip(offset: number): void {
     this.#nextOffset = offset + 1;
-    return ended;
+    this.#reach(offset + 1);
   }
 
-  /** After `add`: the round is full. */
-  get isFull(): boolean {
-    return (
-      this.#count >= this.#rules.flushSize || (this.#cut !== null && (this.#nextOffset ?? 0) >= this.#cut)
-    );
+  add(entry: Entry<Row>, nowMs: number): void {
+    const { offset, folder, layout } = entry;
+    if (this.#startsRound(entry, nowMs)) this.end();
+    this.#open ??= {
+      files: [],
+      lastFileOf: new Map(),
+      firstOffset: offset,
+      firstTimeMs: entry.timeMs,
+      startedMs: nowMs,
+      count: 0,
+      bytes: 0,
+    };
+    const open = this.#open;
+    let file = open.lastFileOf.get(folder);
+    if (file?.layout !== layout) {
+      file = { folder, layout, firstOffset: offset, lastOffset: offset, rows: [] };
+      open.files.push(file);
+      open.lastFileOf.set(folder, file);
+    }
+    file.rows.push(entry.row);
+    file.lastOffset = offset;
+    open.firstTimeMs ??= entry.timeMs;
+    open.count++;
+    open.bytes += entry.bytes;
+    this.skip(offset);
+    if (open.count >= this.#rules.flushSize) this.end();
   }
 
-  #endsBefore({ timestamp, origin }: SinkRecord): boolean {
-    if (this.#count === 0) return false;
-    if (this.#cut !== null && origin.offset >= this.#cut) return true;
-    const { rotateMs } = this.#rules;
-    return (
-      rotateMs >= 0 &&
-      timestamp !== null &&
-      this.#firstTime !== null &&
-      timestamp - this.#firstTime >= rotateMs
-    );
+  #startsRound({ timeMs }: Entry<Row>, nowMs: number): boolean {
+    if (this.#open === null) return false;
+    const { rotateMs, clockFolder } = this.#rules;
+    const { firstTimeMs, startedMs } = this.#open;
+    if (clockFolder !== null && clockFolder(startedMs) !== clockFolder(nowMs)) return true;
+    return rotateMs >= 0 && timeMs !== null && firstTimeMs !== null && timeMs - firstTimeMs >= rotateMs;
   }
 
-  /**
-   * By the clock. Returns a round once its end has been committed: `committedNote` is what is stored with the
-   * offset.
-   */
-  tick(nowMs: number, committedNote: string): Round | null {
-    const { scheduleMs } = this.#rules;
-    if (this.#count === 0 || scheduleMs < 0) return null;
-    if (this.#cut === null && nowMs - this.#startedMs >= scheduleMs) this.#cut = this.#nextOffset;
-    return this.#cut !== null && committedNote === this.note && this.#nextOffset! >= this.#cut
-      ? this.take()
-      : null;
+  tick(nowMs: number): void {
+    if (this.#open !== null && this.#rules.isDue(this.#open.startedMs, nowMs)) this.end();
   }
 
-  take(): Round {
-    const round = { files: [...this.#files.values()], nextOffset: this.#nextOffset! };
-    this.#files = new Map();
-    this.#count = 0;
-    this.#cut = null;
-    return round;
+  /** Ends the open round, unless it is a replay that has to reach its noted cut. */
+  end(): void {
+    if (this.#open === null || this.#replayed.length > 0) return;
+    const clockMs = this.#rules.clockFolder === null ? null : this.#open.startedMs;
+    this.#close({ offset: this.#nextOffset!, clockMs }, false);
+  }
+
+  #reach(offset: number): void {
+    while (this.#replayed[0] !== undefined && this.#replayed[0].offset <= offset) {
+      this.#close(this.#replayed.shift()!, true);
+    }
+  }
+
+  #close(cut: Cut, isClaimed: boolean): void {
+    if (this.#open === null) return;
+    const { files, firstOffset, firstTimeMs, bytes } = this.#open;
+    this.#ended.push({ files, firstOffset, firstTimeMs, bytes, cut, isClaimed });
+    this.#open = null;
   }
 }

@@ -1,93 +1,262 @@
-// adapter: reads files from S3: the lines of each object become records, in the order of the objects' names.
-import { createInterface } from "node:readline";
-import type { Readable } from "node:stream";
-import { createGunzip } from "node:zlib";
-import { type Source, source } from "../../connector.ts";
+// adapter: s3-source, which turns the lines of the objects in S3 into records. read-objects.ts explains its
+// offset.
+import { type Source, type SourceContext, type SourceRecord, source } from "../../connector.ts";
 import { parseJson } from "../../data/json-text.ts";
-import { DataError } from "../../errors.ts";
-import { duration, oneOf, text } from "../../options.ts";
-import { s3Options, s3Settings } from "./storage-sinks.ts";
-import { openS3, s3Error } from "./stores.ts";
+import { quoted } from "../../data/quoted.ts";
+import { ConfigError, DataError } from "../../errors.ts";
+import { duration, ignored, integer, list, type OptionsOf, text, unsupported } from "../../options.ts";
+import { javaPattern } from "../../transforms/java-pattern.ts";
+import { charset } from "../files/charset-option.ts";
+import type { Line } from "../files/line-decoder.ts";
+import { problemsOf } from "./file-layout.ts";
+import { simpleName } from "./file-paths.ts";
+import { objectLines } from "./object-lines.ts";
+import {
+  endSweep,
+  fromNameOffset,
+  type ObjectOffset,
+  startSweep,
+  uploadsMax,
+  visit,
+} from "./read-objects.ts";
+import { S3Bucket } from "./s3-bucket.ts";
+import { checkS3Options, s3Error, s3Options } from "./s3-client.ts";
 
-const recordsAtOnce = 1_000;
+const anyFolders = ignored("All objects are read, whatever their folders are called.");
+const ownBatches = ignored("One task streams the objects one after the other.");
 
-/** The object that was read last, and how many of its lines. */
-type ObjectOffset = { readonly object?: string; readonly lines?: number };
+const options = {
+  ...s3Options,
+  "topics.dir": text("The prefix of the keys to read.", "topics"),
+  topic: text("The topic. By default, the folder below topics.dir, as s3-sink names it.", null),
+  "topic.regex.list": list(
+    "Pairs of TOPIC:REGEX that route objects by their whole key. Others are skipped.",
+    [],
+  ),
+  "format.class": text("What a line is: JsonFormat or StringFormat.", "JsonFormat"),
+  "file.encoding": charset("The encoding of objects without a byte order mark. By default, UTF-8."),
+  "file.discovery.starting.timestamp": integer(
+    "A new connector skips objects modified before this time, in milliseconds since 1970.",
+    0,
+  ),
+  "poll.interval.ms": duration("Polling interval in milliseconds.", 60_000),
+  "upload.duration.max.ms": duration(
+    "How long after its modification time an object may appear, unless it is a multipart upload.",
+    900_000,
+  ),
+  mode: ignored("Records are not restored to their original partitions.", "GENERIC"),
+  "s3.poll.interval.ms": ignored("Use poll.interval.ms."),
+  "behavior.on.error": ignored("Use errors.tolerance.", "fail"),
+  "filename.regex": unsupported("Use topic.regex.list to select objects."),
+  "directory.delim": unsupported("Folders are separated by slashes.", "/"),
+  "file.metadata.headers.enable": ignored("Records have no headers.", "false"),
+  "partitioner.class": anyFolders,
+  "partition.*": anyFolders,
+  "path.format": anyFolders,
+  "file.delim": anyFolders,
+  "timestamp.*": anyFolders,
+  timezone: anyFolders,
+  locale: anyFolders,
+  "record.batch.max.size": ownBatches,
+  "task.batch.size": ownBatches,
+  "bucket.listing.max.objects.threshold": ignored("Listings are streamed, whatever their length."),
+  "schema.cache.size": ignored("Records have no schemas."),
+  "format.json.schema.enable": unsupported("Each line is a value, without a schema.", "false"),
+  "confluent.*": ignored("The connector needs no license."),
+};
+
+type Options = OptionsOf<typeof options>;
+type Context = SourceContext<Options, ObjectOffset>;
+type Records = SourceRecord<ObjectOffset>[];
+
+/** The files of keys and headers that s3-sink writes beside those of values. */
+const keysOrHeaders = /\+\d+\+\d+\.(?:keys|headers)\.\w+(?:\.gz)?$/;
+
+/** Which objects are read, where they go, and how. */
+interface Selection {
+  readonly prefix: string;
+  readonly isJson: boolean;
+  /** Null if the object is not read. */
+  readonly topicOf: (key: string) => string | null;
+}
+
+function routesOf(given: Options): ((key: string) => string | null) | null {
+  const routes = given["topic.regex.list"].map((route) => {
+    const at = route.indexOf(":");
+    if (at < 1) throw new ConfigError(`${quoted(route)} should be TOPIC:REGEX.`, "topic.regex.list");
+    return { topic: route.slice(0, at), pattern: javaPattern(route.slice(at + 1), "topic.regex.list") };
+  });
+  if (routes.length > 0) return (key) => routes.find(({ pattern }) => pattern.test(key))?.topic ?? null;
+  return given.topic ? () => given.topic : null;
+}
+
+/** Throws ConfigError. */
+function selectionOf(given: Options): Selection {
+  checkS3Options(given);
+  const format = /^(?:CloudStorage)?(Json|String)Format$/i.exec(simpleName(given["format.class"]))?.[1];
+  if (format === undefined) {
+    throw new ConfigError(
+      "s3-source reads lines. Set format.class to JsonFormat or StringFormat.",
+      "format.class",
+    );
+  }
+  const routed = routesOf(given);
+  const folder = given["topics.dir"];
+  // For topics that are named after folders, "topics" must not match "topics-old/".
+  const prefix = routed !== null || folder === "" || folder.endsWith("/") ? folder : `${folder}/`;
+  const ofFolder = (key: string): string => {
+    const topic = /^\/*([\w.-]+)\//.exec(key.slice(prefix.length))?.[1];
+    if (topic !== undefined) return topic;
+    throw new Error(
+      `${quoted(key)} is not in a folder that can name a topic. Set topic or topic.regex.list.`,
+    );
+  };
+  return {
+    prefix,
+    isJson: format.toLowerCase() === "json",
+    topicOf: (key) => (keysOrHeaders.test(key) ? null : (routed ?? ofFolder)(key)),
+  };
+}
+
+/** Undefined for a blank line. Throws DataError. */
+function lineValue({ text: line, isValid }: Line, isJson: boolean): unknown {
+  if (!isValid) throw new DataError("has invalid bytes; set file.encoding if the object is not UTF-8");
+  if ((isJson ? line.trim() : line) === "") return undefined;
+  try {
+    return isJson ? parseJson(line) : line;
+  } catch (error) {
+    throw new DataError(`is not JSON: ${(error as Error).message}`);
+  }
+}
+
+/** Yields the rest of the object in `offset.reading`, and returns the offset after it. */
+async function* readObject(
+  context: Context,
+  bucket: S3Bucket,
+  { topicOf, isJson }: Selection,
+  { reading, ...finished }: ObjectOffset,
+): AsyncGenerator<Records, ObjectOffset> {
+  if (reading === undefined) return finished;
+  const { key, etag } = reading;
+  const name = JSON.stringify(bucket.root + key);
+  const topic = topicOf(key);
+  const body = topic === null ? null : await bucket.open(key, etag);
+  if (body === null || topic === null) {
+    if (topic !== null)
+      context.log(`${name} was deleted or replaced after ${reading.lines} lines were read.`);
+    yield [{ offset: finished }];
+    return finished;
+  }
+  async function* batches(): AsyncGenerator<readonly Line[]> {
+    try {
+      yield* objectLines(body!, context.options["file.encoding"]);
+    } catch (error) {
+      throw s3Error(`read ${name}`, error);
+    } finally {
+      body!.destroy();
+    }
+  }
+  let lines = 0;
+  for await (const batch of batches()) {
+    let records: Records = [];
+    for (const line of batch) {
+      if (++lines <= reading.lines) continue;
+      const offset = { ...finished, reading: { key, etag, lines } };
+      try {
+        const value = lineValue(line, isJson);
+        if (value !== undefined) records.push({ topic, value, offset });
+      } catch (error) {
+        // The lines before it go out first, because rejecting may end the task.
+        if (records.length > 0) yield records;
+        context.reject(`Line ${lines} of ${name} ${(error as Error).message}`);
+        records = [{ offset }];
+      }
+    }
+    if (records.length > 0) yield records;
+  }
+  yield [{ offset: finished }];
+  return finished;
+}
+
+async function withSweep(
+  context: Context,
+  bucket: S3Bucket,
+  prefix: string,
+  offset: ObjectOffset,
+): Promise<ObjectOffset> {
+  const { uploads, timeMs } = await bucket.uploads(prefix);
+  const horizonMs = timeMs - context.options["upload.duration.max.ms"];
+  const slow = (uploads ?? []).filter(({ startedMs }) => startedMs < horizonMs);
+  const risk = "A multipart upload that takes longer than upload.duration.max.ms may be missed.";
+  if (uploads === null) context.warn(`${risk} Grant s3:ListBucketMultipartUploads.`);
+  if (slow.length > uploadsMax)
+    context.warn(`${risk} Abort the abandoned uploads: there are over ${uploadsMax}.`);
+  const newest = slow.sort((a, b) => b.startedMs - a.startedMs).slice(0, uploadsMax);
+  return startSweep(
+    offset,
+    horizonMs,
+    newest.map(({ keyId }) => keyId),
+  );
+}
+
+async function startingOffset(
+  { offset, options: given, warn }: Context,
+  bucket: S3Bucket,
+): Promise<ObjectOffset> {
+  if (offset.object === undefined) return { before: given["file.discovery.starting.timestamp"], ...offset };
+  const last = await bucket.find(offset.object);
+  if (last === null)
+    warn(`${quoted(offset.object)} is gone, so all objects that sort before it count as read.`);
+  return fromNameOffset(offset.object, offset.lines ?? 0, last, bucket.nowMs);
+}
+
+/** What an offset remembers besides its watermark. */
+const listsOf = ({ recent = {}, uploads = {}, sweep, reading, object }: ObjectOffset): string =>
+  JSON.stringify([recent, uploads, sweep, reading, object]);
+
+/** Yields the unread objects in the rest of the listing, and returns the offset after them. */
+async function* finishSweep(
+  context: Context,
+  bucket: S3Bucket,
+  selection: Selection,
+  start: ObjectOffset,
+): AsyncGenerator<Records, ObjectOffset> {
+  let offset = start;
+  let hasRead = false;
+  for await (const object of bucket.objects(selection.prefix, start.sweep?.after)) {
+    const visited = visit(offset, object);
+    if (!visited.isUnread) offset = visited.offset;
+    else if (selection.topicOf(object.key) !== null) {
+      const reading = { key: object.key, etag: object.etag, lines: 0 };
+      offset = yield* readObject(context, bucket, selection, { ...visited.offset, reading });
+      hasRead = true;
+    }
+  }
+  offset = endSweep(offset);
+  // An idle connector keeps its watermark instead of storing an offset at every poll.
+  if (hasRead || listsOf(offset) !== listsOf(context.offset)) yield [{ offset }];
+  return offset;
+}
 
 export const s3Source: Source = source({
   name: "s3-source",
-  help: "Lines of the files in S3 become records.",
-  options: {
-    ...s3Options,
-    "topics.dir": text("Only objects whose names begin like this", "topics"),
-    "format.class": oneOf("What a line is", ["JsonFormat", "StringFormat"], "JsonFormat"),
-    topic: text("The topic; by default the folder after topics.dir, as the sink names it", null),
-    "poll.interval.ms": duration("Time between two looks", 60_000),
-  },
+  help: "Reads the lines of the objects in S3 as records.",
+  options,
   start: {} as ObjectOffset,
-  partitions: ({ options }) => [{ bucket: options["s3.bucket.name"], folder: options["topics.dir"] }],
-  async *read({ options, offset, signal }) {
-    const { GetObjectCommand, ListObjectsV2Command } = await import("@aws-sdk/client-s3");
-    const client = await openS3(s3Settings(options));
-    const Bucket = options["s3.bucket.name"];
-    const Prefix = options["topics.dir"];
-    try {
-      let token: string | undefined;
-      do {
-        const page = await client.send(
-          new ListObjectsV2Command({
-            Bucket,
-            Prefix,
-            ...(token === undefined ? {} : { ContinuationToken: token }),
-          }),
-          { abortSignal: signal },
-        );
-        for (const { Key: object = "" } of page.Contents ?? []) {
-          if (offset.object !== undefined && object < offset.object) continue;
-          const skip = object === offset.object ? (offset.lines ?? 0) : 0;
-          const { Body } = await client.send(new GetObjectCommand({ Bucket, Key: object }), {
-            abortSignal: signal,
-          });
-          const body = Body as Readable;
-          const input = object.endsWith(".gz") ? body.pipe(createGunzip()) : body;
-          const ofPath = object
-            .slice(Prefix.length)
-            .split("/")
-            .filter((part) => part !== "")[0];
-          const topic = options.topic ?? ofPath;
-          if (topic === undefined)
-            throw new DataError(`${object} is in no folder that names a topic; set topic`);
-          let lines = 0;
-          let records = [];
-          for await (const line of createInterface({ input, crlfDelay: Number.POSITIVE_INFINITY })) {
-            lines++;
-            if (lines <= skip || line === "") continue;
-            records.push({
-              topic,
-              value: lineValue(line, object, lines, options["format.class"]),
-              offset: { object, lines },
-            });
-            if (records.length < recordsAtOnce) continue;
-            yield records;
-            records = [];
-          }
-          if (records.length > 0) yield records;
-        }
-        token = page.NextContinuationToken;
-      } while (token !== undefined);
-    } catch (error) {
-      throw s3Error(error);
-    } finally {
-      client.destroy();
-    }
+  check: (context) => problemsOf(() => selectionOf(context.options)),
+  partitions: (context) => [
+    { bucket: context.options["s3.bucket.name"], folder: context.options["topics.dir"] },
+  ],
+  async *read(context) {
+    const selection = selectionOf(context.options);
+    using bucket = await S3Bucket.open(context.options, context.signal);
+    let offset = yield* readObject(context, bucket, selection, await startingOffset(context, bucket));
+    if (offset.sweep !== undefined) offset = yield* finishSweep(context, bucket, selection, offset);
+    yield* finishSweep(
+      context,
+      bucket,
+      selection,
+      await withSweep(context, bucket, selection.prefix, offset),
+    );
   },
 });
-
-function lineValue(line: string, object: string, number: number, format: string): unknown {
-  if (format === "StringFormat") return line;
-  try {
-    return parseJson(line);
-  } catch (error) {
-    throw new DataError(`${object}, line ${number} is not JSON: ${(error as Error).message}`);
-  }
-}

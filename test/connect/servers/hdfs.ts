@@ -13,8 +13,8 @@ export interface HdfsServer extends AsyncDisposable {
   request(method: string, path: string, query: string): Promise<Response>;
   /** Creates a folder that belongs to the ordinary user `writer`, and returns its path. */
   createFolder(path?: string): Promise<string>;
-  /** The contents of all files below a folder, by their full paths. */
-  files(folder: string): Promise<Map<string, Buffer>>;
+  /** The contents of all files below a folder, by their full paths. `isWanted` filters all names. */
+  files(folder: string, isWanted?: (name: string) => boolean): Promise<Map<string, Buffer>>;
   setSafeMode(isOn: boolean): Promise<void>;
 }
 
@@ -41,14 +41,15 @@ export async function startHdfs(): Promise<HdfsServer> {
       throw new Error(`${method} ${path}?${query}: ${response.status} ${await response.text()}`);
     return response;
   };
-  const files: HdfsServer["files"] = async (parent) => {
+  const files: HdfsServer["files"] = async (parent, isWanted = () => true) => {
     const found = new Map<string, Buffer>();
     const listing = (await (await request("GET", parent, "op=LISTSTATUS")).json()) as Listing;
     for (const { pathSuffix, type } of listing.FileStatuses.FileStatus) {
+      if (!isWanted(pathSuffix)) continue;
       const path = `${parent}/${pathSuffix}`;
       if (type === "FILE")
         found.set(path, Buffer.from(await (await request("GET", path, "op=OPEN")).bytes()));
-      else for (const [inner, bytes] of await files(path)) found.set(inner, bytes);
+      else for (const [inner, bytes] of await files(path, isWanted)) found.set(inner, bytes);
     }
     return found;
   };

@@ -1,7 +1,13 @@
 // test: SeaweedFS from conda-forge as an S3 server that checks signatures and permissions.
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { CreateBucketCommand, PutObjectCommand, S3Client } from "@aws-sdk/client-s3";
+import {
+  CreateBucketCommand,
+  DeleteBucketPolicyCommand,
+  PutBucketPolicyCommand,
+  PutObjectCommand,
+  S3Client,
+} from "@aws-sdk/client-s3";
 import { freePort, install, ServerProcess, serverFolder } from "./server.ts";
 
 // The SDK must never ask a cloud's metadata service for credentials, in child processes either.
@@ -26,6 +32,8 @@ export interface S3Server extends AsyncDisposable {
   createBucket(name?: string): Promise<string>;
   /** The bucket, endpoint, region and keys, as the S3 connectors' options. `port` is that of a relay. */
   configFor(role: S3Role, bucket: string, port?: number): Record<string, string>;
+  /** A bucket policy that denies an action on all objects, as a contract test's `refusal`. */
+  denial(action: string, bucket: string): { begin(): Promise<unknown>; end(): Promise<unknown> };
 }
 
 const secretOf = (role: string): string => `${role}-secret`;
@@ -76,6 +84,14 @@ export async function startS3(): Promise<S3Server> {
       "aws.access.key.id": role,
       "aws.secret.access.key": secretOf(role),
     }),
+    denial(Action, Bucket) {
+      const Statement = [{ Effect: "Deny", Principal: "*", Action, Resource: `arn:aws:s3:::${Bucket}/*` }];
+      const Policy = JSON.stringify({ Version: "2012-10-17", Statement });
+      return {
+        begin: () => client.send(new PutBucketPolicyCommand({ Bucket, Policy })),
+        end: () => client.send(new DeleteBucketPolicyCommand({ Bucket })),
+      };
+    },
     async [Symbol.asyncDispose]() {
       client.destroy();
       await server.remove(folder);

@@ -1,0 +1,231 @@
+// adapter: the options that the S3 and HDFS sinks share, and what they make of a record: its folder, and its
+// row in the file of values, keys or headers.
+import type { Problems } from "../../connector.ts";
+import { jsonForm } from "../../data/json-form.ts";
+import type { Data, Schema } from "../../data/schema.ts";
+import { ConfigError, DataError } from "../../errors.ts";
+import { flag, ignored, integer, type OptionsOf, oneOf, text } from "../../options.ts";
+import type { SinkRecord } from "../../record.ts";
+import { type FileFormat, findFormat, formatOptions } from "./file-formats.ts";
+import { FilePaths, type NamingRules, pathOptions } from "./file-paths.ts";
+import type { BufferedFile, Entry, RoundRules } from "./file-rounds.ts";
+
+const noAvro = ignored("It applies to Avro files, which are not supported.");
+
+export const storageOptions = {
+  "flush.size": integer("The number of records of a partition after which its files are written."),
+  "rotate.interval.ms": integer(
+    "Writes a partition's files when a record is this much later than their first. -1 turns it off.",
+    -1,
+    { min: -1 },
+  ),
+  "rotate.schedule.interval.ms": integer(
+    "Writes all files at this interval of the clock, even if no more records arrive. -1 turns it off.",
+    -1,
+    { min: -1 },
+  ),
+  "max.buffered.bytes": integer(
+    "The memory for a task's unfinished files. Beyond it, the largest are written early.",
+    134_217_728,
+    { min: 1, max: 1_073_741_824 },
+  ),
+  ...formatOptions,
+  ...pathOptions,
+  "store.kafka.keys": flag("Writes the keys to a second file beside each file of values.", false),
+  "keys.format.class": text("The format of the files of keys.", "JsonFormat"),
+  "store.kafka.headers": flag("Writes the headers to another file beside each file of values.", false),
+  "headers.format.class": text("The format of the files of headers.", "JsonFormat"),
+  "behavior.on.null.values": oneOf(
+    "Whether a tombstone is a bad record, is skipped, or has its key written (needs store.kafka.keys).",
+    ["fail", "ignore", "write"],
+    "fail",
+  ),
+  "tombstone.encoded.partition": text("The folder for the keys of tombstones.", "tombstone"),
+  "behavior.on.existing.files": oneOf(
+    "What to do if a file of the same name has other content, as after a topic was recreated.",
+    ["fail", "overwrite"],
+    "fail",
+  ),
+  "schema.compatibility": ignored(
+    "Records are never projected to another schema. A schema change starts a new Parquet file.",
+    "NONE",
+  ),
+  "retry.backoff.ms": ignored("The pause between retries grows up to 30 seconds."),
+  "shutdown.timeout.ms": ignored("A task that stops cancels its uploads, and its successor repeats them."),
+  "allow.optional.map.keys": ignored("A null key in a map is a bad record in Parquet.", "false"),
+  "avro.codec": noAvro,
+  "connect.meta.data": noAvro,
+  "enhanced.avro.schema.support": noAvro,
+  "schemas.cache.config": noAvro,
+  "schema.cache.size": noAvro,
+};
+
+export type StorageOptions = OptionsOf<typeof storageOptions>;
+
+/** A record's row in each of its files. A tombstone has none in the file of values. */
+export type Rows = readonly unknown[];
+
+/** A file that is ready to be written. */
+export interface OutputFile {
+  readonly name: string;
+  readonly contentType: string;
+  readonly firstOffset: number;
+  readonly lastOffset: number;
+  readonly recordCount: number;
+  readonly content: () => Promise<Uint8Array>;
+}
+
+interface RecordPart {
+  /** Goes before the format's extension. */
+  readonly infix: "" | ".keys" | ".headers";
+  readonly format: FileFormat;
+  readonly dataOf: (record: SinkRecord) => Data | null;
+}
+
+const headersSchema: Schema = {
+  type: "array",
+  items: {
+    type: "struct",
+    fields: [
+      { field: "key", schema: { type: "string" } },
+      { field: "value", schema: { type: "string", optional: true } },
+    ],
+  },
+};
+
+function headersOf({ headers }: SinkRecord): Data {
+  const value = headers.map((header) => {
+    const form = jsonForm(header.value, header.schema);
+    return {
+      key: header.key,
+      value: form === null || typeof form === "string" ? form : JSON.stringify(form),
+    };
+  });
+  return { schema: headersSchema, value };
+}
+
+function partsOf(options: StorageOptions, gzipLevel: number | null): RecordPart[] {
+  const parts: RecordPart[] = [
+    {
+      infix: "",
+      format: findFormat(options["format.class"], "format.class", options, gzipLevel),
+      dataOf: ({ value, valueSchema }) => (value === null ? null : { schema: valueSchema, value }),
+    },
+  ];
+  // csv.columns describes the values.
+  const others = { ...options, "csv.columns": [] };
+  if (options["store.kafka.keys"]) {
+    const format = findFormat(options["keys.format.class"], "keys.format.class", others, gzipLevel);
+    parts.push({
+      infix: ".keys",
+      format,
+      dataOf: ({ key, keySchema }) => ({ schema: keySchema, value: key }),
+    });
+  } else if (options["behavior.on.null.values"] === "write") {
+    const message = "behavior.on.null.values=write stores the keys of tombstones. Set store.kafka.keys=true.";
+    throw new ConfigError(message, "behavior.on.null.values");
+  }
+  if (options["store.kafka.headers"]) {
+    const format = findFormat(options["headers.format.class"], "headers.format.class", others, gzipLevel);
+    parts.push({ infix: ".headers", format, dataOf: headersOf });
+  }
+  return parts;
+}
+
+export class FileLayout {
+  readonly rules: RoundRules;
+  readonly #options: StorageOptions;
+  readonly #paths: FilePaths;
+  readonly #parts: readonly RecordPart[];
+
+  /** `gzipLevel` is null for no compression. Throws ConfigError. */
+  constructor(options: StorageOptions, naming: NamingRules, gzipLevel: number | null) {
+    this.#options = options;
+    this.#paths = new FilePaths(options, naming);
+    this.#parts = partsOf(options, gzipLevel);
+    const { zone, clockFolder } = this.#paths;
+    const scheduleMs = options["rotate.schedule.interval.ms"];
+    this.rules = {
+      flushSize: options["flush.size"],
+      rotateMs: options["rotate.interval.ms"],
+      clockFolder,
+      isDue: (startedMs, nowMs) =>
+        scheduleMs >= 0 &&
+        (nowMs - startedMs >= scheduleMs ||
+          zone.periodStart(startedMs, scheduleMs) !== zone.periodStart(nowMs, scheduleMs)),
+    };
+  }
+
+  /** True if whole Parquet files are compressed, which query engines cannot read. */
+  get hasGzippedParquet(): boolean {
+    return this.#parts.some(({ format }) => format.extension === ".parquet.gz");
+  }
+
+  /** Null for a record that is skipped. Throws DataError for a bad one. */
+  entryOf(record: SinkRecord, clockMs: number): Entry<Rows> | null {
+    const isTombstone = record.value === null;
+    const onTombstone = this.#options["behavior.on.null.values"];
+    if (isTombstone && onTombstone === "ignore") return null;
+    if (isTombstone && onTombstone === "fail") {
+      throw new DataError(
+        "The record is a tombstone. Set behavior.on.null.values=ignore to skip tombstones.",
+      );
+    }
+    const rows = this.#parts.map(({ format, dataOf }) => {
+      const data = dataOf(record);
+      return data === null ? null : format.row(data);
+    });
+    return {
+      offset: record.origin.offset,
+      timeMs: isTombstone ? null : this.#paths.timeOf(record),
+      folder: isTombstone
+        ? this.#options["tombstone.encoded.partition"]
+        : this.#paths.folderOf(record, clockMs),
+      layout: rows.length === 1 ? rows[0]!.layout : rows.map((row) => row?.layout ?? "none").join(),
+      bytes: rows.reduce((sum, row) => sum + (row?.bytes ?? 0), 0),
+      row: rows.map((row) => row?.content),
+    };
+  }
+
+  /** The files of values, keys and headers for these records. */
+  outputsOf(topic: string, partition: number, file: BufferedFile<Rows>): OutputFile[] {
+    return this.#parts.flatMap(({ infix, format }, index) => {
+      if (file.rows[0]![index] === undefined) return [];
+      return {
+        name: this.#paths.nameOf({ ...file, topic, partition }, infix + format.extension),
+        contentType: format.contentType,
+        firstOffset: file.firstOffset,
+        lastOffset: file.lastOffset,
+        recordCount: file.rows.length,
+        content: () => format.encode(file.rows.map((rows) => rows[index])),
+      };
+    });
+  }
+
+  /** For each record, the file that it would start. */
+  explain(records: readonly SinkRecord[], root: string): string[] {
+    return records.map((record) => {
+      try {
+        const entry = this.entryOf(record, Date.now());
+        if (entry === null) return "skipped: the record is a tombstone";
+        const { topic, partition, offset } = record.origin;
+        const file = { ...entry, firstOffset: offset, lastOffset: offset, rows: [entry.row] };
+        return root + this.outputsOf(topic, partition, file)[0]!.name;
+      } catch (error) {
+        if (!(error instanceof DataError)) throw error;
+        return `bad record: ${error.message}`;
+      }
+    });
+  }
+}
+
+/** Turns the ConfigError of `build` into the answer of a connector's `check`. */
+export function problemsOf(build: () => unknown): Problems {
+  try {
+    build();
+    return {};
+  } catch (error) {
+    if (!(error instanceof ConfigError) || error.option === null) throw error;
+    return { [error.option]: error.message };
+  }
+}

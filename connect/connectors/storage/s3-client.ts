@@ -1,0 +1,111 @@
+// adapter: the connection to S3 that the sink and the source share: its options, its client and its errors.
+import type { S3Client } from "@aws-sdk/client-s3";
+import { ConfigError, fullMessage, isPassing, RetriableError } from "../../errors.ts";
+import { flag, ignored, type OptionsOf, secret, text, unsupported } from "../../options.ts";
+import { optionalPackage } from "../optional-package.ts";
+
+const noProviders =
+  "Credentials come from aws.access.key.id or from the AWS SDK's default chain. To assume a role, give the " +
+  "worker an AWS profile or a web identity that does.";
+const retries = ignored("Failed requests are retried until they succeed, with pauses of up to 30 seconds.");
+
+export const s3Options = {
+  "s3.bucket.name": text("The bucket."),
+  "s3.region": text("The bucket's region.", "us-west-2"),
+  "store.url": text("The URL of an S3-compatible server. By default, Amazon S3.", null),
+  "s3.path.style.access.enabled": flag("Puts the bucket into the URL's path instead of its host name.", true),
+  "aws.access.key.id": text("The access key. By default, the AWS SDK finds the worker's credentials.", null),
+  "aws.secret.access.key": secret("The secret of the access key.", null),
+  "s3.sse.customer.key": secret("A key of 256 bits in base64, for encryption with SSE-C.", null),
+  "s3.credentials.provider.class": unsupported(
+    noProviders,
+    "com.amazonaws.auth.DefaultAWSCredentialsProviderChain",
+    "software.amazon.awssdk.auth.credentials.DefaultCredentialsProvider",
+  ),
+  "s3.credentials.provider.*": unsupported(noProviders, ""),
+  "s3.proxy.*": unsupported("Proxies are not supported.", ""),
+  "s3.wan.mode": unsupported("Set store.url to the accelerated endpoint instead.", "false"),
+  "storage.class": ignored("The connector always uses S3.", "", "io.confluent.connect.s3.storage.S3Storage"),
+  "s3.http.send.expect.continue": ignored("The AWS SDK decides when to send Expect: 100-continue.", "true"),
+  "s3.part.retries": retries,
+  "s3.retry.backoff.ms": retries,
+};
+
+export type S3Options = OptionsOf<typeof s3Options>;
+
+/** Throws ConfigError. */
+export function checkS3Options(options: S3Options): void {
+  const { "store.url": url, "aws.access.key.id": keyId, "aws.secret.access.key": secretKey } = options;
+  if (url && !/^https?:$/.test(URL.parse(url)?.protocol ?? "")) {
+    throw new ConfigError("store.url should be a URL that starts with http:// or https://.", "store.url");
+  }
+  // With only one of them, the SDK would fall back to the worker's own credentials.
+  if (Boolean(keyId) !== Boolean(secretKey)) {
+    const missing = keyId ? "aws.secret.access.key" : "aws.access.key.id";
+    throw new ConfigError(
+      `${missing} is missing. Set both the access key and its secret, or neither.`,
+      missing,
+    );
+  }
+  customerKeyOf(options);
+}
+
+/** The parameters that every request for an object needs with SSE-C. Throws ConfigError. */
+export function customerKeyOf(options: S3Options): {
+  SSECustomerAlgorithm?: string;
+  SSECustomerKey?: string;
+} {
+  const key = options["s3.sse.customer.key"];
+  if (!key) return {};
+  if (/^[A-Za-z\d+/]{43}=$/.test(key)) return { SSECustomerAlgorithm: "AES256", SSECustomerKey: key };
+  throw new ConfigError("s3.sse.customer.key should be 32 bytes in base64.", "s3.sse.customer.key");
+}
+
+export type S3Sdk = typeof import("@aws-sdk/client-s3");
+
+/** Throws ConfigError. The caller destroys the client. */
+export async function openS3(
+  options: S3Options,
+): Promise<{ readonly sdk: S3Sdk; readonly client: S3Client }> {
+  checkS3Options(options);
+  const sdk = await optionalPackage("@aws-sdk/client-s3", () => import("@aws-sdk/client-s3"));
+  const { "store.url": endpoint, "aws.access.key.id": accessKeyId } = options;
+  const secretAccessKey = options["aws.secret.access.key"];
+  const client = new sdk.S3Client({
+    region: options["s3.region"],
+    forcePathStyle: options["s3.path.style.access.enabled"],
+    // Many S3-compatible servers lack the newer checksums.
+    requestChecksumCalculation: "WHEN_REQUIRED",
+    responseChecksumValidation: "WHEN_REQUIRED",
+    // By default, the SDK waits forever for a server that has stopped responding.
+    requestHandler: { connectionTimeout: 10_000, socketTimeout: 60_000 },
+    ...(endpoint ? { endpoint } : {}),
+    ...(accessKeyId && secretAccessKey ? { credentials: { accessKeyId, secretAccessKey } } : {}),
+  });
+  return { sdk, client };
+}
+
+/** The HTTP status of a failed request, or 0 if there was no response. */
+export function statusOf(error: unknown): number {
+  return (error as { $metadata?: { httpStatusCode?: number } } | null)?.$metadata?.httpStatusCode ?? 0;
+}
+
+const transientStatuses = new Set([408, 429, 500, 502, 503, 504]);
+const transientNames = new Set([
+  "TimeoutError",
+  "RequestTimeout",
+  "SlowDown",
+  "OperationAborted",
+  "BadDigest",
+]);
+
+/** Describes a failed request, such as "write s3://lake/a". A transient failure becomes a RetriableError. */
+export function s3Error(action: string, error: unknown): Error {
+  const status = statusOf(error);
+  const { name } = error as Error;
+  const code = status >= 300 ? ` (${status} ${name})` : "";
+  const advice = status === 301 ? " Check s3.region." : "";
+  const message = `Could not ${action}: ${fullMessage(error)}${code}${advice}`;
+  const isTransient = transientStatuses.has(status) || transientNames.has(name) || isPassing(error);
+  return isTransient ? new RetriableError(message, { cause: error }) : new Error(message, { cause: error });
+}

@@ -1,0 +1,226 @@
+// adapter: s3-sink, which writes the records of topics to files in S3.
+import { createHash } from "node:crypto";
+import type { PutObjectCommandInput, S3Client } from "@aws-sdk/client-s3";
+import { type Sink, type SinkContext, sink } from "../../connector.ts";
+import { quoted } from "../../data/quoted.ts";
+import { ConfigError } from "../../errors.ts";
+import { flag, ignored, integer, list, type OptionsOf, oneOf, text, unsupported } from "../../options.ts";
+import { restoresTypes } from "./file-formats.ts";
+import { FileLayout, type OutputFile, problemsOf, storageOptions } from "./file-layout.ts";
+import type { NamingRules } from "./file-paths.ts";
+import {
+  checkS3Options,
+  customerKeyOf,
+  openS3,
+  type S3Sdk,
+  s3Error,
+  s3Options,
+  statusOf,
+} from "./s3-client.ts";
+import { type FileStore, StorageWriter, type StoredFile } from "./storage-writer.ts";
+
+const aiven = (instead: string) => unsupported(`It belongs to Aiven's connector. ${instead}`);
+const aivenConnection = aiven("Use s3.bucket.name, s3.region, store.url, topics.dir and s3.ssea.name.");
+const aivenFormat = aiven("Use format.class, store.kafka.keys and store.kafka.headers.");
+const aivenNames = aiven("Use partitioner.class, path.format and timezone.");
+const aivenRoles = aiven("To assume a role, give the worker an AWS profile or a web identity that does.");
+const wholeFiles = ignored(
+  "A file is buffered in memory and uploaded in one request. See max.buffered.bytes.",
+);
+
+const options = {
+  ...storageOptions,
+  ...s3Options,
+  "s3.compression.type": oneOf("The compression of whole files.", ["none", "gzip"], "none"),
+  "s3.compression.level": integer("The gzip level, from 0 to 9. -1 is zlib's default.", -1, {
+    min: -1,
+    max: 9,
+  }),
+  "s3.ssea.name": oneOf("Server-side encryption. By default, the bucket's.", ["", "AES256", "aws:kms"], ""),
+  "s3.sse.kms.key.id": text("The KMS key for s3.ssea.name=aws:kms.", ""),
+  "s3.acl.canned": oneOf(
+    "The canned ACL of new objects.",
+    [
+      "",
+      "private",
+      "public-read",
+      "public-read-write",
+      "authenticated-read",
+      "aws-exec-read",
+      "bucket-owner-read",
+      "bucket-owner-full-control",
+    ],
+    "",
+  ),
+  "s3.object.tagging": flag("Tags each object with startOffset, endOffset and recordCount.", false),
+  "s3.object.tagging.key.value.pairs": list("More tags for s3.object.tagging, as key:value pairs.", []),
+  "s3.object.behavior.on.tagging.error": ignored(
+    "Tags are part of the upload, which fails with them.",
+    "fail",
+  ),
+  "s3.schema.partition.affix.type": unsupported("Folders cannot be named after schemas.", "NONE"),
+  "s3.send.digest": ignored("Every upload has a Content-MD5 header.", "true"),
+  "s3.part.size": wholeFiles,
+  "s3.elastic.buffer.*": wholeFiles,
+  "partitioner.max.open.files": ignored("max.buffered.bytes limits the unfinished files.", "-1"),
+  "rotate.file.on.partition.change": ignored("Each folder has its own open file.", "false"),
+  "json.decimal.format": ignored("Decimals are always written as exact numbers.", "NUMERIC"),
+  "report.null.values.to.dlq": ignored("A tombstone is a dead letter only as a bad record.", "false"),
+  "enable.conditional.writes": ignored("See behavior.on.existing.files.", "true"),
+  "max.files.scan.limit": ignored("The connector never searches for a free file name."),
+  "max.write.duration.ms": ignored("A slow upload does not remove the task from its consumer group."),
+  "aws.s3.*": aivenConnection,
+  "aws_*": aivenConnection,
+  "aws.sts.*": aivenRoles,
+  "aws.credentials.provider": aivenRoles,
+  "file.name.*": aivenNames,
+  "timestamp.source": aivenNames,
+  "timestamp.timezone": aivenNames,
+  "file.max.records": aiven("Use flush.size."),
+  "file.compression.type": aiven("Use s3.compression.type."),
+  "format.output.*": aivenFormat,
+  "output_*": aivenFormat,
+};
+
+type Options = OptionsOf<typeof options>;
+
+const keyBytesMax = 1_024;
+
+const naming: NamingRules = {
+  hasLastOffset: false,
+  // Listings are XML, which cannot hold control characters.
+  escape: (value) => value.replace(/[/\\\p{Cc}]|^\.{1,2}$/gu, "_"),
+  problemOf(key) {
+    if (/(?:^|\/)\.\.?\//.test(key)) return "clients remove . and .. from a key";
+    return Buffer.byteLength(key) > keyBytesMax ? `S3 keys have at most ${keyBytesMax} bytes` : null;
+  },
+};
+
+function layoutOf(given: Options): FileLayout {
+  const gzipLevel = given["s3.compression.type"] === "gzip" ? given["s3.compression.level"] : null;
+  return new FileLayout(given, naming, gzipLevel);
+}
+
+/** The encryption and the ACL of every upload. Throws ConfigError. */
+function protectionOf(given: Options): Partial<PutObjectCommandInput> {
+  const { "s3.ssea.name": algorithm, "s3.sse.kms.key.id": kmsKey, "s3.acl.canned": ACL } = given;
+  const customerKey = customerKeyOf(given);
+  const hasCustomerKey = customerKey.SSECustomerKey !== undefined;
+  if (kmsKey !== "" && algorithm !== "aws:kms") {
+    throw new ConfigError("s3.sse.kms.key.id needs s3.ssea.name=aws:kms.", "s3.sse.kms.key.id");
+  }
+  if (hasCustomerKey && algorithm === "aws:kms") {
+    throw new ConfigError("s3.sse.customer.key cannot be combined with aws:kms.", "s3.sse.customer.key");
+  }
+  return {
+    ...customerKey,
+    ...(algorithm === "" || hasCustomerKey ? {} : { ServerSideEncryption: algorithm }),
+    ...(kmsKey === "" ? {} : { SSEKMSKeyId: kmsKey }),
+    ...(ACL === "" ? {} : { ACL }),
+  };
+}
+
+/** Throws ConfigError. */
+function extraTagsOf(given: Options): [string, string][] {
+  const option = "s3.object.tagging.key.value.pairs";
+  return given["s3.object.tagging.key.value.pairs"].map((pair) => {
+    const at = pair.indexOf(":");
+    if (at < 1) throw new ConfigError(`${quoted(pair)} in ${option} should be key:value.`, option);
+    if (!given["s3.object.tagging"]) throw new ConfigError(`${option} needs s3.object.tagging=true.`, option);
+    return [pair.slice(0, at), pair.slice(at + 1)];
+  });
+}
+
+class S3Store implements FileStore {
+  readonly root: string;
+  readonly #context: SinkContext<Options>;
+  readonly #sdk: S3Sdk;
+  readonly #client: S3Client;
+
+  constructor(context: SinkContext<Options>, sdk: S3Sdk, client: S3Client) {
+    this.root = `s3://${context.options["s3.bucket.name"]}/`;
+    this.#context = context;
+    this.#sdk = sdk;
+    this.#client = client;
+  }
+
+  #object(Key: string): { Bucket: string; Key: string } {
+    const { options: given } = this.#context;
+    return { Bucket: given["s3.bucket.name"], Key, ...customerKeyOf(given) };
+  }
+
+  async stat(name: string): Promise<StoredFile | null> {
+    try {
+      const command = new this.#sdk.HeadObjectCommand(this.#object(name));
+      const found = await this.#client.send(command, { abortSignal: this.#context.signal });
+      return { size: found.ContentLength ?? 0, modifiedMs: found.LastModified?.getTime() ?? 0 };
+    } catch (error) {
+      const status = statusOf(error);
+      if (status !== 403 && status !== 404) throw s3Error(`look up ${this.root}${name}`, error);
+      if (status === 403) {
+        this.#context.warn(
+          "Existing files may be overwritten: the connector is not allowed to look for them. Grant " +
+            "s3:GetObject and s3:ListBucket, or set behavior.on.existing.files=overwrite.",
+        );
+      }
+      return null;
+    }
+  }
+
+  async read(name: string): Promise<Uint8Array> {
+    try {
+      const command = new this.#sdk.GetObjectCommand(this.#object(name));
+      const { Body } = await this.#client.send(command, { abortSignal: this.#context.signal });
+      return await Body!.transformToByteArray();
+    } catch (error) {
+      throw s3Error(`read ${this.root}${name}`, error);
+    }
+  }
+
+  async write(file: OutputFile, content: Uint8Array): Promise<void> {
+    const { options: given, signal } = this.#context;
+    const { name, firstOffset: startOffset, lastOffset: endOffset, recordCount } = file;
+    const tags = [...Object.entries({ startOffset, endOffset, recordCount }), ...extraTagsOf(given)];
+    const Tagging = tags.map((pair) => pair.map(encodeURIComponent).join("=")).join("&");
+    const command = new this.#sdk.PutObjectCommand({
+      ...protectionOf(given),
+      ...(given["s3.object.tagging"] ? { Tagging } : {}),
+      ...this.#object(name),
+      Body: content,
+      ContentType: file.contentType,
+      ContentMD5: createHash("md5").update(content).digest("base64"),
+    });
+    try {
+      await this.#client.send(command, { abortSignal: signal });
+    } catch (error) {
+      throw s3Error(`write ${this.root}${name}`, error);
+    }
+  }
+
+  [Symbol.dispose](): void {
+    this.#client.destroy();
+  }
+}
+
+/** Throws ConfigError. */
+function checkedLayout(given: Options): FileLayout {
+  checkS3Options(given);
+  protectionOf(given);
+  extraTagsOf(given);
+  return layoutOf(given);
+}
+
+export const s3Sink: Sink = sink({
+  name: "s3-sink",
+  help: "Writes records to files in S3.",
+  options,
+  restoresTypes,
+  check: (context) => problemsOf(() => checkedLayout(context.options)),
+  async open(context) {
+    const layout = checkedLayout(context.options);
+    const { sdk, client } = await openS3(context.options);
+    return new StorageWriter(context, layout, new S3Store(context, sdk, client));
+  },
+  explain: (records, context) =>
+    layoutOf(context.options).explain(records, `s3://${context.options["s3.bucket.name"]}/`),
+});

@@ -1,0 +1,277 @@
+// test: s3-sink and s3-source against SeaweedFS, with keys that may only write or only read.
+import { gzipSync } from "node:zlib";
+import * as sdk from "@aws-sdk/client-s3";
+import { afterAll, beforeAll, describe, expect, it } from "vitest";
+import { missingS3, type S3Server, startS3 } from "../../../test/connect/servers/s3.ts";
+import { skipWhen } from "../../../test/parts/missing.ts";
+import type { SourceOffset } from "../../connector.ts";
+import { Decimal } from "../../data/schema.ts";
+import { tryOut } from "../../try-out.ts";
+import { inChains } from "../http-client.ts";
+import { s3Sink } from "./s3-sink.ts";
+import { s3Source } from "./s3-source.ts";
+
+let server: S3Server;
+
+beforeAll(async () => {
+  if (missingS3 === null) server = await startS3();
+}, 200_000);
+
+afterAll(() => server?.[Symbol.asyncDispose]());
+
+async function openBucket() {
+  const Bucket = await server.createBucket();
+  const { client } = server;
+  let offset: SourceOffset | null = null;
+  return {
+    Bucket,
+    put: (Key: string, Body: string | Buffer) => client.send(new sdk.PutObjectCommand({ Bucket, Key, Body })),
+    remove: (Key: string) => client.send(new sdk.DeleteObjectCommand({ Bucket, Key })),
+    text: async (Key: string) =>
+      await (await client.send(new sdk.GetObjectCommand({ Bucket, Key }))).Body!.transformToString(),
+    write: (values: readonly unknown[], more: object = {}, partition = 0) =>
+      tryOut(s3Sink, {
+        options: { ...server.configFor("writer", Bucket), "flush.size": values.length, ...more },
+        records: values.map((value) => ({ topic: "t", partition, key: "k", value })),
+      }),
+    resumeAt(given: SourceOffset): void {
+      offset = given;
+    },
+    /** One poll of the source, from the offset of the one before. */
+    async poll(more: object = {}, max = Number.POSITIVE_INFINITY) {
+      const options = { ...server.configFor("reader", Bucket), ...more };
+      const result = await tryOut(s3Source, { options, max, ...(offset === null ? {} : { offset }) });
+      offset = JSON.parse(JSON.stringify(result.offset));
+      return { ...result, values: result.records.map(({ value }) => value) };
+    },
+  };
+}
+
+const suite = { ...skipWhen(missingS3), timeout: 300_000 };
+const first = "topics/t/partition=0/t+0+0000000000.json";
+
+describe("s3-sink", suite, () => {
+  it("accepts an identical file, and replaces another only on request", async () => {
+    const bucket = await openBucket();
+    expect((await bucket.write([{ id: 1 }, { id: 2 }])).warnings).toEqual([]);
+    await bucket.write([{ id: 1 }, { id: 2 }]);
+    await expect(bucket.write([{ id: 3 }, { id: 4 }])).rejects.toThrow(`${first} already exists`);
+    expect(await bucket.text(first)).toBe('{"id":1}\n{"id":2}\n');
+    await bucket.write([{ id: 3 }], { "behavior.on.existing.files": "overwrite" });
+    expect(await bucket.text(first)).toBe('{"id":3}\n');
+  });
+
+  it("keeps a field's value within one folder", async () => {
+    const bucket = await openBucket();
+    const names = { "../../x": ".._.._x", "5%2F +?#&": "5%2F +?#&", "a\nb": "a_b", "日本😀": "日本😀" };
+    const values = Object.keys(names).map((name) => ({ name }));
+    await bucket.write(values, { "partitioner.class": "FieldPartitioner", "partition.field.name": "name" });
+    for (const [at, name] of Object.values(names).entries()) {
+      expect(JSON.parse(await bucket.text(`topics/t/name=${name}/t+0+000000000${at}.json`))).toEqual(
+        values[at],
+      );
+    }
+    expect((await bucket.poll()).values).toEqual(expect.arrayContaining(values));
+  });
+
+  it.each([
+    [
+      "a key that may only read",
+      { "aws.access.key.id": "reader", "aws.secret.access.key": "reader-secret" },
+      "403",
+    ],
+    ["a wrong secret", { "aws.secret.access.key": "wrong" }, "SignatureDoesNotMatch"],
+    ["a missing bucket", { "s3.bucket.name": "missing" }, "s3://missing/"],
+  ])("fails with %s, and blames no record", async (_case, more, text) => {
+    const writing = (await openBucket()).write([1], more);
+    await expect(writing).rejects.toMatchObject({ name: "Error", message: expect.stringContaining(text) });
+  });
+
+  it("encrypts with a customer's key", async () => {
+    const bucket = await openBucket();
+    const key = { "s3.sse.customer.key": Buffer.alloc(32, 7).toString("base64") };
+    await bucket.write([1], key);
+    await bucket.write([1], key);
+    await expect(bucket.text(first)).rejects.toThrow();
+    expect((await bucket.poll(key)).values).toEqual([1]);
+  });
+
+  it("asks for encryption, an ACL and tags", async () => {
+    const { Bucket, write } = await openBucket();
+    await write([1, 2], {
+      ...server.configFor("admin", Bucket),
+      "s3.ssea.name": "AES256",
+      "s3.acl.canned": "bucket-owner-full-control",
+      "s3.object.tagging": true,
+      "s3.object.tagging.key.value.pairs": "team:a b",
+    });
+    const object = { Bucket, Key: first };
+    expect((await server.client.send(new sdk.HeadObjectCommand(object))).ServerSideEncryption).toBe("AES256");
+    const { TagSet = [] } = await server.client.send(new sdk.GetObjectTaggingCommand(object));
+    expect(TagSet.map(({ Key, Value }) => `${Key}=${Value}`).sort()).toEqual([
+      "endOffset=1",
+      "recordCount=2",
+      "startOffset=0",
+      "team=a b",
+    ]);
+  });
+});
+
+describe("s3-source", suite, () => {
+  const settled = { "upload.duration.max.ms": 0 };
+
+  /** Polls until the watermark has passed everything that exists now. */
+  async function settle(bucket: Awaited<ReturnType<typeof openBucket>>): Promise<unknown[]> {
+    const values: unknown[] = [];
+    const recentAfterPoll = async (): Promise<unknown> => {
+      const result = await bucket.poll(settled);
+      values.push(...result.values);
+      return result.offset?.recent;
+    };
+    await expect.poll(recentAfterPoll, { timeout: 60_000, interval: 200 }).toEqual({});
+    return values;
+  }
+
+  it("reads what s3-sink wrote, also new files that sort first", async () => {
+    const bucket = await openBucket();
+    const values = [{ id: 2n ** 63n - 1n, price: Decimal.parse("0.12345678901234567890123") }, "a\u2028b"];
+    await bucket.write(values, { "s3.compression.type": "gzip", "store.kafka.keys": true }, 1);
+    await bucket.put("topics-old/t/x.json", "0");
+    expect(await bucket.poll()).toMatchObject({
+      values,
+      records: [{ topic: "t" }, { topic: "t" }],
+      warnings: [],
+    });
+    await bucket.write([3]);
+    expect((await bucket.poll()).values).toEqual([3]);
+    expect(await settle(bucket)).toEqual([]);
+    await bucket.write([4], { "topics.dir": "topics/a" });
+    expect((await bucket.poll()).records).toMatchObject([{ topic: "a", value: 4 }]);
+  });
+
+  it("reads an object again only if its content changes", async () => {
+    const bucket = await openBucket();
+    await bucket.put(first, "1\n2\n3");
+    expect((await bucket.poll({}, 1)).values).toEqual([1]);
+    expect((await bucket.poll()).values).toEqual([2, 3]);
+    await bucket.put(first, "1\n2\n3");
+    expect((await bucket.poll()).values).toEqual([]);
+    await bucket.put(first, "4\n5");
+    expect((await bucket.poll({}, 1)).values).toEqual([4]);
+    await bucket.put(first, "6\n7");
+    expect((await bucket.poll()).values).toEqual([6, 7]);
+  });
+
+  it("continues after an object that vanished halfway", async () => {
+    const bucket = await openBucket();
+    await bucket.put("topics/t/a", "1\n2");
+    await bucket.put("topics/t/b", "3");
+    await bucket.poll({}, 1);
+    await bucket.remove("topics/t/a");
+    expect((await bucket.poll()).values).toEqual([3]);
+  });
+
+  it("reads more objects than a listing or its offset holds", async () => {
+    const bucket = await openBucket();
+    const numbers = Array.from({ length: 1_050 }, (_, at) => at);
+    const keyOf = (at: number): string => `topics/t/${String(at).padStart(4, "0")}`;
+    await inChains(
+      numbers.map((at) => [at]),
+      8,
+      async (at) => void (await bucket.put(keyOf(at), `${at}`)),
+    );
+    const start = [...(await bucket.poll({}, 500)).values];
+    const { values, offset } = await bucket.poll();
+    expect(values).toHaveLength(500);
+    expect(JSON.stringify(offset).length).toBeLessThan(30_000);
+    expect([...start, ...values, ...(await settle(bucket))]).toEqual(numbers);
+  });
+
+  it("watches a multipart upload until it is complete", async () => {
+    const bucket = await openBucket();
+    const object = { Bucket: bucket.Bucket, Key: first };
+    const { UploadId } = await server.client.send(new sdk.CreateMultipartUploadCommand(object));
+    const part = { ...object, UploadId, PartNumber: 1 };
+    const { ETag } = await server.client.send(new sdk.UploadPartCommand({ ...part, Body: "1\n" }));
+    const watched = async (): Promise<string[]> =>
+      Object.keys((await bucket.poll(settled)).offset?.uploads ?? {});
+    await expect.poll(watched, { timeout: 30_000, interval: 200 }).toHaveLength(1);
+    const MultipartUpload = { Parts: [{ ETag, PartNumber: 1 }] };
+    await server.client.send(
+      new sdk.CompleteMultipartUploadCommand({ ...object, UploadId, MultipartUpload }),
+    );
+    expect(await settle(bucket)).toEqual([1]);
+    expect(await watched()).toEqual([]);
+  });
+
+  it("continues from an offset that names only an object and a line", async () => {
+    const bucket = await openBucket();
+    await bucket.put("topics/t/a", "1\n");
+    await bucket.put("topics/t/c", "2\n\n3\n4\n");
+    expect(await settle(bucket)).toHaveLength(4);
+    await bucket.put("topics/t/b", "5\n");
+    await bucket.put("topics/t/d", "6\n");
+    bucket.resumeAt({ object: "topics/t/c", lines: 3 });
+    expect((await bucket.poll()).values).toEqual([4, 5, 6]);
+    expect(await settle(bucket)).toEqual([]);
+  });
+
+  it("rejects single lines, and fails for an object that it cannot read", async () => {
+    const bucket = await openBucket();
+    await bucket.put("topics/t/a", Buffer.from('1\n{"a":\n"\xe4"\n2', "latin1"));
+    expect(await bucket.poll()).toMatchObject({
+      values: [1, 2],
+      warnings: [
+        expect.stringMatching(/^Line 2 of .*t\/a" is not JSON/),
+        expect.stringMatching(/^Line 3 .*file.encoding/),
+      ],
+    });
+    await bucket.put("topics/t/b.gz", gzipSync("1\n2\n").subarray(0, 15));
+    await expect(bucket.poll()).rejects.toMatchObject({
+      name: "Error",
+      message: expect.stringContaining("t/b.gz"),
+    });
+  });
+
+  it("routes objects by topic.regex.list", async () => {
+    const bucket = await openBucket();
+    await bucket.put("in/a.log", Buffer.from("K\xf6ln\r\n", "latin1"));
+    await bucket.put("in/b.png", "no");
+    const { records } = await bucket.poll({
+      "topics.dir": "in",
+      "topic.regex.list": "logs:.*\\.log",
+      "format.class": "io.confluent.connect.s3.format.string.StringFormat",
+      "file.encoding": "windows-1252",
+    });
+    expect(records).toMatchObject([{ topic: "logs", value: "Köln" }]);
+  });
+
+  it("skips objects before file.discovery.starting.timestamp", async () => {
+    const bucket = await openBucket();
+    await bucket.put(first, "1");
+    expect((await bucket.poll({ "file.discovery.starting.timestamp": Date.now() + 60_000 })).values).toEqual(
+      [],
+    );
+  });
+
+  it("fails while it may not read an object, and skips nothing", async () => {
+    const bucket = await openBucket();
+    await bucket.put(first, "1");
+    const denial = server.denial("s3:GetObject", bucket.Bucket);
+    await denial.begin();
+    await expect(bucket.poll()).rejects.toMatchObject({
+      name: "Error",
+      message: expect.stringContaining("403"),
+    });
+    await denial.end();
+    expect((await bucket.poll()).values).toEqual([1]);
+  });
+
+  it("fails without a bucket", async () => {
+    const polling = (await openBucket()).poll({ "s3.bucket.name": "missing" });
+    await expect(polling).rejects.toMatchObject({
+      name: "Error",
+      message: expect.stringContaining("NoSuchBucket"),
+    });
+  });
+});

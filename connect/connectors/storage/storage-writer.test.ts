@@ -1,0 +1,325 @@
+// test: the storage writer puts each record into exactly one file, whatever fails and whenever.
+import fc from "fast-check";
+import { afterEach, describe, expect, it } from "vitest";
+import type { SinkContext } from "../../connector.ts";
+import { RetriableError } from "../../errors.ts";
+import { configTexts, needOptions } from "../../options.ts";
+import type { SinkRecord } from "../../record.ts";
+import { FileLayout, type StorageOptions, storageOptions } from "./file-layout.ts";
+import { type FileStore, StorageWriter } from "./storage-writer.ts";
+
+const { now } = Date;
+afterEach(() => {
+  Date.now = now;
+});
+
+function recordAt(offset: number, value: unknown = { id: offset }, partition = 0): SinkRecord {
+  const origin = { topic: "t", partition, offset };
+  const rest = { key: null, keySchema: null, valueSchema: null, headers: [] };
+  return { ...origin, ...rest, origin, id: `t-${partition}-${offset}`, timestamp: offset * 1_000, value };
+}
+
+const range = (from: number, to: number): SinkRecord[] =>
+  Array.from({ length: to - from }, (_, at) => recordAt(from + at));
+
+/** A store and the committed offsets of two partitions, which outlive the writers. */
+class World {
+  readonly files = new Map<string, string>();
+  readonly committed = [0, 1].map(() => ({ offset: 0, note: "" }));
+  readonly rejected: number[] = [];
+  readonly warnings: string[] = [];
+  nowMs = Date.UTC(2026, 0, 17, 8);
+  /** The number of uploads that succeed before one fails. */
+  uploadsLeft = Number.POSITIVE_INFINITY;
+  canCommit = true;
+  writer!: StorageWriter;
+  #finished = [0, 0];
+
+  constructor() {
+    Date.now = () => this.nowMs;
+  }
+
+  start(config: Record<string, unknown>, hasLastOffset = false): void {
+    const options = needOptions(storageOptions, configTexts(config));
+    const context: Partial<SinkContext<StorageOptions>> = {
+      options,
+      warn: (message) => void this.warnings.push(message),
+      reject: async ({ offset }) => void this.rejected.push(offset),
+      noteOf: (_topic, partition) => this.committed[partition]!.note,
+      commit: async () => this.commit(),
+    };
+    const store: FileStore = {
+      root: "/",
+      stat: async (name) =>
+        this.files.has(name) ? { size: this.files.get(name)!.length, modifiedMs: this.nowMs } : null,
+      read: async (name) => Buffer.from(this.files.get(name)!),
+      write: async ({ name }, content) => {
+        // The worse kind of failure: the file is stored, and the response is lost.
+        this.files.set(name, `${content}`);
+        if (this.uploadsLeft-- === 0) throw new RetriableError("the store is down");
+      },
+      [Symbol.dispose]() {},
+    };
+    const layout = new FileLayout(options, { hasLastOffset, escape: String, problemOf: () => null }, null);
+    this.#finished = this.committed.map(({ offset }) => offset);
+    this.writer = new StorageWriter(context as SinkContext<StorageOptions>, layout, store);
+  }
+
+  async write(records: readonly SinkRecord[]): Promise<void> {
+    await this.writer.write(records);
+    for (const { partition, offset } of records) this.#finished[partition] = offset + 1;
+  }
+
+  commit(): void {
+    for (const partition of this.canCommit ? [0, 1] : []) {
+      const safe = this.writer.safe("t", partition);
+      if (safe === null) continue;
+      const offset = Number.isFinite(safe) ? safe : this.#finished[partition]!;
+      this.committed[partition] = { offset, note: this.writer.note("t", partition) };
+    }
+  }
+
+  /** The ids in each file, by the last part of its name. */
+  get ids(): Record<string, number[]> {
+    const idsOf = (text: string): number[] => [...text.matchAll(/"id":(\d+)/g)].map(([, id]) => Number(id));
+    return Object.fromEntries(
+      [...this.files].map(([name, text]) => [name.slice("topics/t/".length), idsOf(text)]),
+    );
+  }
+}
+
+const partitioners = [
+  {},
+  { "partitioner.class": "FieldPartitioner", "partition.field.name": "kind" },
+  { "partitioner.class": "TimeBasedPartitioner", "path.format": "HH/mm" },
+  { "partitioner.class": "TimeBasedPartitioner", "path.format": "ss", "timestamp.extractor": "Record" },
+];
+
+const rules = fc.record({
+  "flush.size": fc.integer({ min: 1, max: 9 }),
+  "rotate.interval.ms": fc.constantFrom(-1, 3_000),
+  "rotate.schedule.interval.ms": fc.constant(30_000),
+  "max.buffered.bytes": fc.constantFrom(700, 100_000),
+});
+
+const step = fc.record({
+  partition: fc.nat(1),
+  count: fc.nat(8),
+  passedMs: fc.constantFrom(0, 0, 20_000, 70_000),
+  uploadsLeft: fc.constantFrom(-1, -1, 0, 1, 3),
+  canCommit: fc.constantFrom(true, true, false),
+  commitsAfter: fc.boolean(),
+  restartsWith: fc.option(rules, { freq: 2 }),
+});
+
+const total = 40;
+/** Transforms drop some records, and some are tombstones, which are bad records. */
+const isDropped = (offset: number): boolean => offset % 7 === 3;
+const isBad = (offset: number): boolean => offset % 11 === 5;
+
+function logOf(partition: number, from: number, to: number): SinkRecord[] {
+  return range(from, to)
+    .filter(({ offset }) => !isDropped(offset))
+    .map(({ offset }) =>
+      recordAt(
+        offset,
+        isBad(offset) ? null : { id: partition * total + offset, kind: offset % 3 },
+        partition,
+      ),
+    );
+}
+
+const goodIds = (partition: number, to: number): number[] =>
+  logOf(partition, 0, to).flatMap(({ value }) => (value as { id: number } | null)?.id ?? []);
+
+it("puts each record into exactly one file, through crashes, lost commits and changed rules", async () => {
+  const scenario = fc.tuple(
+    fc.constantFrom(...partitioners),
+    fc.boolean(),
+    rules,
+    fc.array(step, { maxLength: 30, size: "max" }),
+  );
+  await fc.assert(
+    fc.asyncProperty(scenario, async ([partitioner, hasLastOffset, firstRules, steps]) => {
+      const world = new World();
+      let positions = [0, 0];
+      const restart = (given: object): void => {
+        world.start({ ...partitioner, ...given }, hasLastOffset);
+        positions = world.committed.map(({ offset }) => offset);
+      };
+      restart(firstRules);
+      for (const { partition, count, passedMs, commitsAfter, restartsWith, ...faults } of steps) {
+        Object.assign(world, faults, { nowMs: world.nowMs + passedMs });
+        const end = Math.min(total, positions[partition]! + count);
+        const records = logOf(partition, positions[partition]!, end);
+        positions[partition] = end;
+        const failure = await world.write(records).catch(async (error) => {
+          if (restartsWith !== null || !(error instanceof RetriableError)) return error;
+          return await world.write(records).catch((again) => again);
+        });
+        if (failure === undefined)
+          await world.writer.tick().catch((error) => expect(error.name).toBe("RetriableError"));
+        else expect(failure.message).toMatch(/is down|max.buffered.bytes/);
+        if (commitsAfter) world.commit();
+        const stored = new Set(Object.values(world.ids).flat());
+        expect(
+          goodIds(partition, world.committed[partition]!.offset).filter((id) => !stored.has(id)),
+        ).toEqual([]);
+        if (failure !== undefined || restartsWith !== null) restart(restartsWith ?? firstRules);
+      }
+      Object.assign(world, { uploadsLeft: -1, canCommit: true });
+      await world.write([0, 1].flatMap((partition) => logOf(partition, positions[partition]!, total)));
+      world.nowMs += 30_000;
+      await world.writer.tick();
+      const ids = Object.values(world.ids).flat();
+      expect(ids.sort((a, b) => a - b)).toEqual([...goodIds(0, total), ...goodIds(1, total)]);
+    }),
+    { numRuns: 100 },
+  );
+});
+
+describe("a writer", () => {
+  it("uploads nothing before the end of the file is committed", async () => {
+    const world = new World();
+    world.start({ "flush.size": 2 });
+    world.canCommit = false;
+    await world.write(range(0, 3));
+    expect(world.ids).toEqual({});
+    world.canCommit = true;
+    await world.writer.tick();
+    expect(world.ids).toEqual({ "partition=0/t+0+0000000000.json": [0, 1] });
+    expect(world.writer.safe("t", 0)).toBe(2);
+  });
+
+  it("commits a stored file although the same write fails for another partition", async () => {
+    const world = new World();
+    world.start({ "flush.size": 1 });
+    world.uploadsLeft = 1;
+    await expect(world.write([recordAt(0), recordAt(0, { id: 1 }, 1)])).rejects.toThrow("down");
+    world.commit();
+    expect(world.committed).toEqual([
+      { offset: 1, note: "cuts=" },
+      { offset: 0, note: "cuts=1 from=0" },
+    ]);
+  });
+
+  it("keeps its note short, however many files a batch fills", async () => {
+    const world = new World();
+    world.start({ "flush.size": 1, "partitioner.class": "DailyPartitioner" });
+    world.uploadsLeft = 70;
+    await expect(world.write(range(0, 400))).rejects.toThrow("down");
+    expect(world.committed[0]!.note.length).toBeLessThan(2_000);
+    await world.write(range(0, 400));
+    expect(Object.values(world.ids).flat()).toEqual(range(0, 400).map(({ offset }) => offset));
+  });
+
+  it("continues from a note with a single cut, and replaces the files that followed it", async () => {
+    const world = new World();
+    world.committed[0] = { offset: 10, note: "cut=12" };
+    world.files.set("topics/t/partition=0/t+0+0000000010.json", "in another form");
+    world.files.set("topics/t/partition=0/t+0+0000000012.json", "in another form");
+    world.start({ "flush.size": 3 });
+    await world.write(range(10, 15));
+    expect(Object.values(world.ids)).toEqual([
+      [10, 11],
+      [12, 13, 14],
+    ]);
+  });
+
+  it("never replaces the files of a recreated topic, also after a restart", async () => {
+    const world = new World();
+    world.start({ "flush.size": 2 });
+    await world.write(range(0, 2));
+    // The consumer resets an offset that is out of range, and its note is still there.
+    world.committed[0] = { offset: 0, note: "cuts=2 from=1" };
+    for (const _attempt of [1, 2]) {
+      world.start({ "flush.size": 2 });
+      await expect(world.write([recordAt(0, { id: 7 }), recordAt(1, { id: 8 })])).rejects.toThrow(
+        "recreated",
+      );
+      world.commit();
+    }
+    expect(Object.values(world.ids)).toEqual([[0, 1]]);
+  });
+
+  it("skips no record when the offsets go back while it runs", async () => {
+    const world = new World();
+    world.start({ "flush.size": 2 });
+    await world.write(range(10, 13));
+    await world.write(range(0, 2));
+    expect(Object.values(world.ids).flat()).toEqual([10, 11, 0, 1]);
+    expect(world.warnings).toEqual([expect.stringContaining("went back")]);
+  });
+
+  it("writes the largest files early when memory is short", async () => {
+    const world = new World();
+    world.start({ "flush.size": 1_000, "max.buffered.bytes": 1_000 });
+    await world.write([recordAt(0, { id: 99 }, 1), ...range(0, 5)]);
+    expect(world.ids).toEqual({});
+    await world.write(range(5, 9));
+    expect(Object.keys(world.ids)).toEqual(["partition=0/t+0+0000000000.json"]);
+  });
+
+  it("rotates by the records' time, and on a schedule that starts at local midnight", async () => {
+    const world = new World();
+    const schedule = { "rotate.schedule.interval.ms": 3_600_000, timezone: "Asia/Kolkata" };
+    world.start({ "flush.size": 100, "rotate.interval.ms": 2_000, ...schedule });
+    await world.write(range(0, 3));
+    world.nowMs += 29 * 60_000;
+    await world.writer.tick();
+    expect(Object.values(world.ids)).toEqual([[0, 1]]);
+    world.nowMs += 60_000;
+    await world.writer.tick();
+    expect(Object.values(world.ids)).toEqual([[0, 1], [2]]);
+  });
+
+  it("keeps partitions apart that a transform routes to one topic", async () => {
+    const world = new World();
+    world.start({ "flush.size": 1 });
+    await world.write([0, 1].map((at) => ({ ...recordAt(0, { id: at }, at), topic: "all", partition: 0 })));
+    expect(world.ids).toEqual({
+      "partition=0/t+0+0000000000.json": [0],
+      "partition=1/t+1+0000000000.json": [1],
+    });
+    expect(world.warnings[0]).toContain("renames the topic");
+  });
+
+  it("rejects a bad record once, although the write is retried", async () => {
+    const world = new World();
+    world.start({ "flush.size": 2 });
+    world.uploadsLeft = 0;
+    const records = [recordAt(0), recordAt(1, { at: new Date(Number.NaN) }), recordAt(2)];
+    await world.write(records).catch(() => world.write(records));
+    expect([world.rejected, Object.values(world.ids)]).toEqual([[1], [[0, 2]]]);
+  });
+
+  it("writes keys and headers beside the values, and the keys of tombstones apart", async () => {
+    const world = new World();
+    const parts = {
+      "store.kafka.keys": true,
+      "store.kafka.headers": true,
+      "behavior.on.null.values": "write",
+    };
+    world.start({ "flush.size": 2, ...parts });
+    const headers = [{ key: "h", value: 1, schema: null }];
+    await world.write([
+      { ...recordAt(0), key: "a", headers },
+      { ...recordAt(1, null), key: "b" },
+    ]);
+    expect(Object.fromEntries(world.files)).toEqual({
+      "topics/t/partition=0/t+0+0000000000.json": '{"id":0}\n',
+      "topics/t/partition=0/t+0+0000000000.keys.json": '"a"\n',
+      "topics/t/partition=0/t+0+0000000000.headers.json": '[{"key":"h","value":"1"}]\n',
+      "topics/t/tombstone/t+0+0000000001.keys.json": '"b"\n',
+      "topics/t/tombstone/t+0+0000000001.headers.json": "[]\n",
+    });
+  });
+
+  it("starts a new Parquet file when the schema changes, and only then", async () => {
+    const world = new World();
+    world.start({ "flush.size": 4, "format.class": "ParquetFormat" });
+    const types = ["int32", "int32", "int64", "int32"] as const;
+    await world.write(types.map((type, offset) => ({ ...recordAt(offset, 1), valueSchema: { type } })));
+    expect(Object.keys(world.ids)).toEqual([0, 2, 3].map((at) => `partition=0/t+0+000000000${at}.parquet`));
+  });
+});

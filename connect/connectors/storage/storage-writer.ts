@@ -1,0 +1,206 @@
+// adapter: the writer of the S3 and HDFS sinks. It buffers records, and stores each round of files in three
+// steps: it checks that their names are free, commits where the round ends, and uploads the files whole.
+// file-rounds.ts explains why that puts each record into exactly one file.
+import type { SinkContext, SinkWriter } from "../../connector.ts";
+import { DataError } from "../../errors.ts";
+import type { SinkRecord } from "../../record.ts";
+import { inChains } from "../http-client.ts";
+import type { FileLayout, OutputFile, Rows, StorageOptions } from "./file-layout.ts";
+import { FileRounds, idleNote, type Round } from "./file-rounds.ts";
+
+export interface StoredFile {
+  readonly size: number;
+  readonly modifiedMs: number;
+}
+
+/** Its methods throw RetriableError for a transient failure, and never DataError. */
+export interface FileStore extends Disposable {
+  /** Goes before a file's name in messages. */
+  readonly root: string;
+  /** Null if there is no such file. */
+  stat(name: string): Promise<StoredFile | null>;
+  read(name: string): Promise<Uint8Array>;
+  /** Creates or replaces a file. Readers never see a part of it. */
+  write(file: OutputFile, content: Uint8Array): Promise<void>;
+}
+
+interface Partition {
+  readonly topic: string;
+  readonly partition: number;
+  readonly rounds: FileRounds<Rows>;
+}
+
+const partitionsAtOnce = 4;
+const filesAtOnce = 4;
+/** How far the clocks of a producer and the store may differ. */
+const clockSkewMs = 60_000;
+
+const keyOf = (topic: string, partition: number): string => `${topic}-${partition}`;
+const singly = <T>(items: readonly T[]): T[][] => items.map((item) => [item]);
+
+export class StorageWriter implements SinkWriter {
+  readonly #context: SinkContext<StorageOptions>;
+  readonly #layout: FileLayout;
+  readonly #store: FileStore;
+  readonly #partitions = new Map<string, Partition>();
+  /** True from the start of `write` until it succeeds, so also between a failure and its retry. */
+  #isWriting = false;
+
+  constructor(context: SinkContext<StorageOptions>, layout: FileLayout, store: FileStore) {
+    this.#context = context;
+    this.#layout = layout;
+    this.#store = store;
+    if (layout.hasGzippedParquet) {
+      context.warn("Query engines cannot read .parquet.gz files. Use parquet.codec to compress Parquet.");
+    }
+  }
+
+  #partitionOf(topic: string, partition: number, note?: string): Partition {
+    let found = this.#partitions.get(keyOf(topic, partition));
+    if (found === undefined) {
+      const rounds = new FileRounds<Rows>(this.#layout.rules, note ?? this.#context.noteOf(topic, partition));
+      found = { topic, partition, rounds };
+      this.#partitions.set(keyOf(topic, partition), found);
+    }
+    return found;
+  }
+
+  async write(records: readonly SinkRecord[]): Promise<void> {
+    const isRetry = this.#isWriting;
+    this.#isWriting = true;
+    await this.#storeEnded();
+    const limit = this.#context.options["max.buffered.bytes"];
+    const all = (): FileRounds<Rows>[] => [...this.#partitions.values()].map(({ rounds }) => rounds);
+    if (all().reduce((sum, { endedBytes }) => sum + endedBytes, 0) > limit) {
+      throw new Error("The files that wait for an offset commit exceed max.buffered.bytes.");
+    }
+    for (const record of records) {
+      const { topic, partition, offset } = record.origin;
+      if (offset < (this.#partitionOf(topic, partition).rounds.nextOffset ?? 0)) {
+        if (isRetry) continue;
+        this.#restart(topic, partition);
+      }
+      const { rounds } = this.#partitionOf(topic, partition);
+      const reason = this.#buffer(record, rounds);
+      if (reason === null) continue;
+      await this.#context.reject(record, reason);
+      rounds.skip(offset);
+    }
+    let kept = 0;
+    for (const rounds of all().sort((a, b) => a.openBytes - b.openBytes)) {
+      kept += rounds.openBytes;
+      if (kept > limit) rounds.end();
+    }
+    await this.#storeEnded();
+    this.#isWriting = false;
+  }
+
+  /** The consumer has reset its offset, so the buffered records no longer exist under their offsets. */
+  #restart(topic: string, partition: number): void {
+    this.#context.warn(
+      `The offsets of ${keyOf(topic, partition)} went back. Its unfinished files are discarded.`,
+    );
+    this.release(topic, partition);
+    this.#partitionOf(topic, partition, idleNote);
+  }
+
+  /** Returns why the record is a bad one, or null. */
+  #buffer(record: SinkRecord, rounds: FileRounds<Rows>): string | null {
+    const { topic, offset } = record.origin;
+    if (record.topic !== topic) {
+      this.#context.warn("A transform renames the topic, but files are named after the original one.");
+    }
+    const nowMs = Date.now();
+    try {
+      const entry = this.#layout.entryOf(record, rounds.begin(offset, nowMs));
+      if (entry === null) rounds.skip(offset);
+      else rounds.add(entry, nowMs);
+      return null;
+    } catch (error) {
+      if (!(error instanceof DataError)) throw error;
+      return error.message;
+    }
+  }
+
+  async tick(): Promise<void> {
+    for (const { rounds } of this.#partitions.values()) rounds.tick(Date.now());
+    await this.#storeEnded();
+  }
+
+  /** Returns early if the commit fails, as it can during a rebalance. The next tick tries again. */
+  async #storeEnded(): Promise<void> {
+    const { commit, noteOf } = this.#context;
+    for (;;) {
+      const due = [...this.#partitions.values()].filter(({ rounds }) => rounds.pending.length > 0);
+      if (due.length === 0) return;
+      await inChains(singly(due), partitionsAtOnce, (partition) => this.#claim(partition));
+      await commit();
+      const chains = due.map((owner) =>
+        owner.rounds.writable(noteOf(owner.topic, owner.partition)).map((round) => ({ owner, round })),
+      );
+      if (chains.every((chain) => chain.length === 0)) return;
+      await inChains(chains, partitionsAtOnce, async ({ owner, round }) => {
+        await inChains(this.#filesOf(owner, round), filesAtOnce, async (file) =>
+          this.#store.write(file, await file.content()),
+        );
+        owner.rounds.stored();
+      });
+    }
+  }
+
+  /** One chain per folder, so that the files of a folder appear in the order of their offsets. */
+  #filesOf({ topic, partition }: Partition, round: Round<Rows>): OutputFile[][] {
+    return [...Map.groupBy(round.files, ({ folder }) => folder).values()].map((files) =>
+      files.flatMap((file) => this.#layout.outputsOf(topic, partition, file)),
+    );
+  }
+
+  /** Throws if a new round would replace a file that holds other records. */
+  async #claim(owner: Partition): Promise<void> {
+    const { rounds } = owner;
+    const isChecked = this.#context.options["behavior.on.existing.files"] === "fail";
+    for (const round of rounds.pending.filter(({ isClaimed }) => !isClaimed)) {
+      let isAnyTaken = false;
+      await inChains(isChecked ? this.#filesOf(owner, round) : [], filesAtOnce, async (file) => {
+        const stored = await this.#store.stat(file.name);
+        if (stored === null) return;
+        isAnyTaken = true;
+        // A recreated topic starts at zero, or with records that are newer than the file.
+        const isSameTopic =
+          round.firstOffset > 0 && stored.modifiedMs + clockSkewMs >= (round.firstTimeMs ?? 0);
+        if (!(rounds.followsUnnotedFiles && isSameTopic)) await this.#checkIdentical(file, stored);
+      });
+      round.isClaimed = true;
+      rounds.followsUnnotedFiles &&= isAnyTaken && round.firstOffset > 0;
+    }
+  }
+
+  async #checkIdentical(file: OutputFile, stored: StoredFile): Promise<void> {
+    const content = await file.content();
+    if (content.length === stored.size && Buffer.compare(content, await this.#store.read(file.name)) === 0)
+      return;
+    throw new Error(
+      `${this.#store.root}${file.name} already exists with other content. ` +
+        "The topic may have been recreated, or the connector's offsets reset. Move the old files or " +
+        "change topics.dir to keep them, or set behavior.on.existing.files=overwrite.",
+    );
+  }
+
+  safe(topic: string, partition: number): number | null {
+    const { firstUnstored, nextOffset } = this.#partitionOf(topic, partition).rounds;
+    // Infinity also covers records that transforms dropped, but not those of an unfinished `write`.
+    return firstUnstored ?? (this.#isWriting ? nextOffset : Number.POSITIVE_INFINITY);
+  }
+
+  note(topic: string, partition: number): string {
+    return this.#partitionOf(topic, partition).rounds.note;
+  }
+
+  release(topic: string, partition: number): void {
+    this.#partitions.delete(keyOf(topic, partition));
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    this.#store[Symbol.dispose]();
+  }
+}
