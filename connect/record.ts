@@ -1,19 +1,19 @@
-// core: a record on its way through transforms: between a source and a topic, or a topic and a sink.
+// core: a record as transforms and sinks see it.
 import type { Schema } from "./data/schema.ts";
 
 export interface Header {
   readonly key: string;
   readonly value: unknown;
   readonly schema: Schema | null;
-  /** The header as it was in the topic. Written again unless a transform replaces it. */
+  /** The header's bytes in the topic. If present, they are written instead of `value`. */
   readonly bytes?: Uint8Array | null;
 }
 
 export interface ConnectRecord {
   readonly topic: string;
-  /** Null: chosen by the key, when it is written. */
+  /** If null, the producer chooses the partition by the key. */
   readonly partition: number | null;
-  /** Milliseconds since 1970; null: none. */
+  /** Milliseconds since 1970, or null if the record has no timestamp. */
   readonly timestamp: number | null;
   readonly key: unknown;
   readonly keySchema: Schema | null;
@@ -26,9 +26,9 @@ export interface ConnectRecord {
 export interface SinkRecord extends ConnectRecord {
   readonly partition: number;
   readonly offset: number;
-  /** The same for each attempt: topic, partition and offset, as they are in Kafka. */
+  /** The original topic, partition and offset. It is the same on every delivery, so it can deduplicate. */
   readonly id: string;
-  /** Where it is in Kafka. A transform may have changed `topic`. */
+  /** The record's position in Kafka, even if a transform has changed `topic`. */
   readonly origin: { readonly topic: string; readonly partition: number; readonly offset: number };
 }
 

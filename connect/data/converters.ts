@@ -74,8 +74,19 @@ export function utf8Bytes(string: string): Uint8Array {
   return encoded(string, utf8);
 }
 
-/** Configurations often set this for every converter. Turning it off is harmless. */
-const noEnvelope = { "schemas.enable": ignored("Only JsonConverter has an envelope.", "false") };
+/** Left over from converters that use a registry. No connection is made, so ignoring them exposes nothing. */
+const noRegistry = ignored("This converter does not use a schema registry.");
+const registryOptions = {
+  "schema.registry.*": noRegistry,
+  "basic.auth.*": noRegistry,
+  "bearer.auth.*": noRegistry,
+};
+
+/** Configurations often set `schemas.enable` for every converter. Turning it off is harmless. */
+const noEnvelope = {
+  "schemas.enable": ignored("Only JsonConverter has an envelope.", "false"),
+  ...registryOptions,
+};
 
 const jsonOptions = {
   "schemas.enable": flag("Wrap each record in an envelope with its schema.", true),
@@ -83,6 +94,7 @@ const jsonOptions = {
   "decimal.format": oneOf("How to write decimals. Both forms are read.", ["BASE64", "NUMERIC"], "BASE64"),
   "replace.null.with.default": flag("Replace null with the field's default value, if it has one.", true),
   "schemas.cache.size": integer("Maximum number of parsed schemas to keep.", 1_000, { max: 2_147_483_647 }),
+  ...registryOptions,
 };
 
 const json = converterType(jsonClass, jsonOptions, (options) => {

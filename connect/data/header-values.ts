@@ -16,8 +16,6 @@ import {
   timestampSchema,
 } from "./schema.ts";
 
-export { valueText } from "./value-text.ts";
-
 const temporalForms: readonly (readonly [RegExp, Schema])[] = [
   [/^\d{4}-\d{2}-\d{2}$/, dateSchema],
   [/^\d{2}:\d{2}:\d{2}\.\d{3}Z$/, timeSchema],

@@ -48,9 +48,8 @@ function write({ schema, value }: Data, style: Style, depth: number): string {
   }
   for (const [key, item] of value instanceof Map ? value : Object.entries(value)) {
     const name = write({ schema: schema?.keys ?? null, value: key }, style, depth + 1);
-    parts.push(
-      `${name}:${write({ schema: style.memberSchema(schema, key), value: item }, style, depth + 1)}`,
-    );
+    const own = style.memberSchema(schema, key);
+    parts.push(`${name}:${write({ schema: own, value: item ?? own?.default }, style, depth + 1)}`);
   }
   return `{${parts.join(",")}}`;
 }

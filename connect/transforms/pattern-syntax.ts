@@ -32,6 +32,8 @@ const controls: Readonly<Record<string, number>> = { t: 9, n: 10, f: 12, r: 13, 
 const isWordLike = propertyClass("javaLetterOrDigit", "")!;
 
 const anchor = (test: Anchor): Node => ({ kind: "anchor", test });
+/** What `(?i)` leaves in the tree. It cannot be repeated. */
+const flagChange: Node = { kind: "sequence", nodes: [] };
 const splitsLineBreak: Anchor = (text, at) => text[at - 1] === carriageReturn && text[at] === lineFeed;
 
 const isWordBoundary: Anchor = (text, at) => {
@@ -116,6 +118,7 @@ class Parser {
   }
 
   #repeat(body: Node): Node {
+    if (body === flagChange) return body;
     const found = this.#token(/^(?:([*+?])|\{(\d+)(,(\d*))?\})/);
     if (found === null) return body;
     const [, sign, from, comma, to] = found;
@@ -177,7 +180,7 @@ class Parser {
       const [, on = "", off = "", end] = flags;
       const all = new Set(outerFlags + on.replace("U", "Uu"));
       this.#flags = [...all.difference(new Set(off.replace("U", "Uu")))].join("");
-      return end === ":" ? body() : { kind: "sequence", nodes: [] };
+      return end === ":" ? body() : flagChange;
     }
     const name = this.#take(/^\?<(\w+)>/)?.[1];
     if (this.#rest.startsWith("?"))

@@ -1,8 +1,11 @@
 // core: how a transform or predicate is defined: its options, and a function that is applied to each record.
+import { jsonFormText } from "../data/json-form.ts";
 import type { Schema } from "../data/schema.ts";
 import { adaptSchema } from "../data/schema-inference.ts";
 import type { OptionsOf, OptionTable } from "../options.ts";
 import { type PartName, type Predicate, schemaOf, type Transform, withPart } from "../record.ts";
+
+const schemasMax = 100;
 
 /** Reports an option that is valid but probably a mistake. The message follows the option's key. */
 export type Warn = (option: string, message: string) => void;
@@ -69,6 +72,16 @@ export function forParts<T extends OptionTable>(
  * the schema, so they would otherwise drop new fields and reject changed ones.
  */
 export function withSchemaUpdates(apply: Transform): Transform {
+  // Converters and sinks cache by identity, so equal schemas should be one object.
+  const known = new Map<string, Schema | null>();
+  const adapted = (before: Schema, value: unknown): Schema | null => {
+    const schema = adaptSchema(before, value);
+    if (schema === before) return before;
+    const text = jsonFormText(schema);
+    if (known.size >= schemasMax) known.clear();
+    if (!known.has(text)) known.set(text, schema);
+    return known.get(text) ?? null;
+  };
   return (record) => {
     let result = apply(record);
     if (result === undefined)
@@ -78,7 +91,7 @@ export function withSchemaUpdates(apply: Transform): Transform {
       const schema: Schema | null = schemaOf(result, part) ?? null;
       const value = result[part] ?? null;
       const isStale = schema !== null && schema === schemaOf(record, part) && value !== null;
-      result = withPart(result, part, isStale ? adaptSchema(schema, value) : schema, value);
+      result = withPart(result, part, isStale ? adapted(schema, value) : schema, value);
     }
     return result;
   };

@@ -1,10 +1,17 @@
 // test: transforms, predicates, converters and headers do what Kafka Connect's do.
 import { describe, expect, it } from "vitest";
-import { createConverter } from "../../connect/data/converters.ts";
-import { ConfigError, DataError } from "../../connect/errors.ts";
-import { needOptions } from "../../connect/options.ts";
-import { findType, predicates, transforms } from "../../connect/transforms/known-transforms.ts";
-import { type Case, casesOf, expectData, expectLike, plainData, recordOf } from "./case-data.ts";
+import {
+  type Case,
+  casesOf,
+  expectData,
+  expectLike,
+  plainData,
+  recordOf,
+} from "../../test/connect/case-data.ts";
+import { createConverter } from "../data/converters.ts";
+import { ConfigError, DataError } from "../errors.ts";
+import { needOptions } from "../options.ts";
+import { findType, predicates, transforms } from "./known-transforms.ts";
 
 const errorKinds: Readonly<Record<string, unknown>> = {
   DataException: DataError,

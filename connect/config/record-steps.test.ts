@@ -1,0 +1,79 @@
+// test: every setting of a transform, predicate or converter is honoured or reported.
+import { expect, it } from "vitest";
+import type { Config } from "../options.ts";
+import { transforms } from "../transforms/known-transforms.ts";
+import { readRecordSteps } from "./record-steps.ts";
+
+/** `text` is a list of key=value pairs, in which `t.` stands for `transforms.t.`. */
+function configOf(text: string): Config {
+  return Object.fromEntries(text.split(" ").map((pair) => pair.replace(/^t\./, "transforms.t.").split("=")));
+}
+
+const read = (text: string, worker: Config = {}) =>
+  readRecordSteps(configOf(text), { config: worker, transforms });
+
+it.each([
+  ["transforms=t t.type=ReplaceField$Value t.exlude=a", "transforms.t.exlude", "mean transforms.t.exclude?"],
+  ["transforms=t t.type=MaskField$Value t.feilds=a", "transforms.t.feilds", "mean transforms.t.fields?"],
+  ["transforms=t t.type=Filter t.predicat=p", "transforms.t.predicat", "mean transforms.t.predicate?"],
+  ["transforms=t t.type=ReplaceField$Value t.drop=a", "transforms.t.drop", "could expose data"],
+  ["transforms=t t.type=MaskField$Value t.fields=", "transforms.t.fields", "transforms.t.fields is empty"],
+  [
+    "transforms=t t.type=MaskField$Key t.fields=a t.field.syntax.version=V2",
+    "transforms.t.field.syntax.version",
+    "Flatten",
+  ],
+  ["t.type=MaskField$Value t.fields=card", "transforms.t.type", "Add t to transforms"],
+  ["transforms=t t.type=Filter t.negate=yes", "transforms.t.negate", "true or false"],
+  ["transforms=t t.type=RegexRouter t.regex=(", "transforms.t.regex", "configuration transforms.t.regex"],
+  [
+    "predicates=p predicates.p.type=TopicNameMatches predicates.p.patern=a",
+    "predicates.p.patern",
+    "p.pattern?",
+  ],
+  [
+    "value.converter=JsonConverter value.converter.schema.enable=false",
+    "value.converter.schema.enable",
+    "schemas.enable?",
+  ],
+  [
+    "key.converter=StringConverter key.converter.converter.encoding=EBCDIC",
+    "key.converter.converter.encoding",
+    "UTF-8",
+  ],
+])("refuses %s", (text, option, advice) => {
+  const message = expect.stringContaining(advice);
+  expect(() => read(text)).toThrow(expect.objectContaining({ name: "ConfigError", option, message }));
+});
+
+it.each([
+  ["transforms=t t.type=Flatten$Value t.colour=red", "transforms.t.colour"],
+  ["t.type=ReplaceField$Value t.renames=a:b", "transforms.t.type"],
+  ["predicates=p predicates.p.type=RecordIsTombstone", "predicates.p.type"],
+  ["transforms=t t.type=TimestampRouter t.timestamp.format=YYYYMMdd", "transforms.t.timestamp.format"],
+  ["value.converter=StringConverter value.converter.schemas.enable=true", "value.converter.schemas.enable"],
+  [
+    "value.converter=JsonConverter value.converter.schema.registry.url=x",
+    "value.converter.schema.registry.url",
+  ],
+  [
+    "key.converter=StringConverter key.converter.basic.auth.user.info=x",
+    "key.converter.basic.auth.user.info",
+  ],
+])("warns once of %s", (text, key) => {
+  expect([...read(text).warnings.keys()]).toEqual([key]);
+});
+
+it.each([
+  "key.converter=StringConverter key.converter.schemas.enable=false",
+  "transforms=t,t.a t.type=Filter t.a.type=HoistField$Key t.a.field=id",
+])("accepts %s silently", (text) => {
+  expect(read(text).warnings.size).toBe(0);
+});
+
+it("a connector's converter options override those of the worker's converter", () => {
+  const worker = configOf("value.converter=JsonConverter value.converter.schemas.enable=true");
+  const data = { schema: null, value: 1 };
+  expect(String(read("name=a", worker).value.write(data))).toBe('{"schema":null,"payload":1}');
+  expect(String(read("value.converter.schemas.enable=false", worker).value.write(data))).toBe("1");
+});

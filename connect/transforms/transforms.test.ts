@@ -1,0 +1,80 @@
+// test: where the transforms go beyond Kafka's in order to keep values exact and hidden fields hidden.
+import { expect, it } from "vitest";
+import { debezium } from "../data/logical-types.ts";
+import { type Data, dateSchema, type Schema, timestampSchema } from "../data/schema.ts";
+import { ConfigError } from "../errors.ts";
+import { type Config, needOptions } from "../options.ts";
+import type { Transform } from "../record.ts";
+import { findType, transforms } from "./known-transforms.ts";
+import { withSchemaUpdates } from "./transform-type.ts";
+
+function applied(apply: Transform, value: unknown, valueSchema: Schema | null): Data {
+  const position = { topic: "t", partition: 0, timestamp: 0 };
+  const record = apply({ ...position, key: null, keySchema: null, value, valueSchema, headers: [] })!;
+  return { schema: record.valueSchema, value: record.value };
+}
+
+function run(name: string, config: Config, value: unknown, schema: Schema | null = null): unknown {
+  const { options, create } = findType(transforms, `${name}$Value`, "type");
+  return applied(create(needOptions(options, config)), value, schema).value;
+}
+
+const nanos = { "unix.precision": "nanoseconds" };
+const asText = { "target.type": "string", format: "yyyy-MM-dd HH:mm:ss.SSS" };
+
+it.each<[Config, unknown, Schema | null, unknown]>([
+  [{ ...nanos, "target.type": "Timestamp" }, 1_700_000_000_123_999_999n, null, new Date(1_700_000_000_123)],
+  [{ ...nanos, "target.type": "unix" }, 1_700_000_000_123_456_789n, null, 1_700_000_000_123_456_789n],
+  [{ "target.type": "Date", format: "yyyy-MM-dd" }, "0099-01-01", null, new Date("0099-01-01")],
+  [asText, 1_700_000_000_123_456, debezium.microTimestamp, "2023-11-14 22:13:20.123"],
+  [asText, "2023-11-14T22:13:20.123456+01:00", debezium.zonedTimestamp, "2023-11-14 21:13:20.123"],
+  [asText, 1, debezium.date, "1970-01-02 00:00:00.000"],
+])("TimestampConverter keeps the time (%#)", (config, value, schema, expected) => {
+  expect(run("TimestampConverter", config, value, schema)).toEqual(expected);
+});
+
+it("TimestampConverter refuses a time that its target cannot hold", () => {
+  const config = { ...nanos, "target.type": "unix" };
+  expect(() => run("TimestampConverter", config, new Date("2300-01-01"))).toThrow("does not fit");
+  expect(() => run("TimestampConverter", asText, "infinity", debezium.zonedTimestamp)).toThrow();
+});
+
+it("Cast keeps the date of a time before 1970", () => {
+  expect(run("Cast", { spec: "string" }, new Date(-1), timestampSchema)).toBe("1969-12-31T23:59:59.999Z");
+  expect(run("Cast", { spec: "string" }, new Date(0), dateSchema)).toBe("1970-01-01");
+});
+
+it("a nested field that cannot be hidden stops the transform", () => {
+  const value = { after: { card: "4111" } };
+  expect(() => run("MaskField", { fields: "after.card" }, value)).toThrow(ConfigError);
+  expect(() => run("ReplaceField", { exclude: "after.card" }, value)).toThrow(ConfigError);
+  expect(run("MaskField", { fields: "after.card" }, { "after.card": "4111" })).toEqual({ "after.card": "" });
+  expect(run("MaskField", { fields: "card" }, new Map([["card", "4111"]]))).toEqual({ card: "" });
+});
+
+it("a field named __proto__ is a field like any other", () => {
+  const renamed = run("ReplaceField", { renames: "a:__proto__" }, { a: { b: 1 } });
+  expect(JSON.stringify(renamed)).toBe('{"__proto__":{"b":1}}');
+  expect(run("ExtractField", { field: "constructor" }, {})).toBe(null);
+});
+
+it("the schema follows a user's transform that changes only the value", () => {
+  const fields = ["at", "id", "secret"].map((field) => ({ field, schema: debezium.microTimestamp }));
+  const schema: Schema = { type: "struct", name: "row", fields };
+  const to = (value: unknown): Data =>
+    applied(
+      withSchemaUpdates((record) => ({ ...record, value })),
+      { at: 1, id: 2, secret: 3 },
+      schema,
+    );
+  expect(to({ at: 4, id: 5, secret: 6 }).schema).toBe(schema);
+  expect(to({ at: 1, id: "two", tags: ["a"] }).schema).toEqual({
+    ...schema,
+    fields: [
+      fields[0],
+      { field: "id", schema: { type: "string", optional: true } },
+      { field: "tags", schema: { type: "array", optional: true, items: { type: "string", optional: true } } },
+    ],
+  });
+  expect(to({ at: 1, mixed: [1, "a"] }).schema).toBe(null);
+});
