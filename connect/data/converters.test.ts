@@ -117,3 +117,8 @@ it.each<[string, unknown]>([
 ])("a header loses nothing (%#)", (text, value) => {
   expect(converter("SimpleHeader", {}, "header").read(Buffer.from(text)).value).toEqual(value);
 });
+
+it.each([0.1, 1e-45, 3.4028235e38, Number.NaN])("FloatConverter writes %s", (value) => {
+  const bytes = converter("Float").write({ schema: null, value })!;
+  expect(Buffer.from(bytes).readFloatBE()).toBe(Math.fround(value));
+});

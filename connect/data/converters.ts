@@ -201,9 +201,11 @@ function fitNumber({ schema, value: given }: Data, type: SchemaType): number | b
   }
   if (!isFloatType(type)) return fitInteger(value instanceof Date ? dateCount(value, schema) : value, type);
   const number = fitFloat(value, type);
-  const isHeld =
-    type === "float64" || Object.is(Math.fround(number), number) || roundToFloat32(number) === number;
-  if (isHeld) return number;
+  if (type === "float64" || schema?.type === "float32") return number;
+  // Any other number must be a float32, or the digits with which one is printed.
+  const float = Math.fround(number);
+  const digits = number.toExponential().replace(/e.*|\D/g, "").length;
+  if (Object.is(float, number) || Number(float.toPrecision(digits)) === number) return number;
   throw typeMismatch(value, type);
 }
 
