@@ -76,6 +76,8 @@ export interface SourceDefinition<T extends OptionTable, Offset> {
   readonly options?: T;
   /** The offset of a new connector. Declare it, even as `{}`, if the source yields offsets. */
   readonly start?: Offset;
+  /** The polling interval if `poll.interval.ms` is not set, for a source with an option of its own for it. */
+  readonly pollIntervalMs?: (options: OptionsOf<T>) => number;
   /** Validates the options against the external system, such as a server, a table or a file. */
   readonly check?: (context: {
     readonly options: OptionsOf<T>;

@@ -44,7 +44,11 @@ export function readConnectorSettings(
     if (!(error instanceof ConfigError) && !(error instanceof DataError)) throw error;
     problems.set((error instanceof ConfigError ? error.option : null) ?? "connector.class", error.message);
   }
-  const pollIntervalMs = own.values["poll.interval.ms"] ?? framework.settings.pollIntervalMs;
+  const ownIntervalMs =
+    type.connector.kind === "source" && config["poll.interval.ms"] === undefined
+      ? type.connector.definition.pollIntervalMs?.(own.values)
+      : undefined;
+  const pollIntervalMs = ownIntervalMs ?? own.values["poll.interval.ms"] ?? framework.settings.pollIntervalMs;
   return {
     settings: { ...framework.settings, type, options: own.values, pollIntervalMs },
     problems,

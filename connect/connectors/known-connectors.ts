@@ -1,14 +1,14 @@
 // adapter: the connectors that come with Ottla, and the Java classes whose configurations they understand.
 import { type ConnectorType, ConnectorTypes } from "../config/connector-types.ts";
 import type { Connector } from "../connector.ts";
-import { elasticsearchSink } from "./elasticsearch-sink.ts";
+import { elasticsearchSink } from "./elasticsearch/elasticsearch-sink.ts";
 import { fileSink } from "./files/file-sink.ts";
 import { fileSource } from "./files/file-source.ts";
 import { spooldirDefaults } from "./files/folder-options.ts";
 import { folderSource } from "./files/folder-source.ts";
 import { generator } from "./generator.ts";
-import { httpSink } from "./http-sink.ts";
-import { httpSource } from "./http-source.ts";
+import { httpSink } from "./http/http-sink.ts";
+import { httpSource } from "./http/http-source.ts";
 import { jdbcSink } from "./jdbc/jdbc-sink.ts";
 import { debeziumSinkDefaults } from "./jdbc/sink/sink-options.ts";
 import { jdbcSource } from "./jdbc/source/jdbc-source.ts";

@@ -1,0 +1,151 @@
+// test: elasticsearch-sink against OpenSearch.
+import { afterAll, beforeAll, describe, expect, it } from "vitest";
+import { startHttp } from "../../../test/connect/servers/http.ts";
+import {
+  missingOpensearch,
+  type SearchServer,
+  startOpensearch,
+} from "../../../test/connect/servers/opensearch.ts";
+import { skipWhen } from "../../../test/parts/missing.ts";
+import { Decimal } from "../../data/schema.ts";
+import { configTexts, needOptions } from "../../options.ts";
+import type { SinkRecord } from "../../record.ts";
+import { tryOut } from "../../try-out.ts";
+import { elasticsearchSink } from "./elasticsearch-sink.ts";
+
+const lenient = { "behavior.on.malformed.documents": "ignore", "drop.invalid.message": true };
+
+describe("elasticsearch-sink", skipWhen(missingOpensearch), () => {
+  let server: SearchServer;
+  const write = (topic: string, records: Partial<SinkRecord>[], more: object = {}) =>
+    tryOut(elasticsearchSink, {
+      options: { "connection.url": server.url, "behavior.on.null.values": "delete", ...more },
+      records: records.map((record) => ({ topic, ...record })),
+    });
+  const documents = async (index: string) => Object.fromEntries(await server.documents(index));
+
+  beforeAll(async () => {
+    server = await startOpensearch();
+  }, 200_000);
+
+  afterAll(() => server?.[Symbol.asyncDispose]());
+
+  it("writes and deletes documents, and rejects only the bad records", async () => {
+    const { rejected } = await write("People", [
+      { key: "a", value: { age: 1 } },
+      { key: "wrong type", value: { age: "x" } },
+      { key: "", value: { age: 2 } },
+      { key: "k".repeat(513), value: { age: 2 } },
+      { key: "text", value: "plain" },
+      { key: "metadata", value: { _id: 1 } },
+      { key: "b", value: { age: 3 } },
+      { key: "a", value: null },
+      { key: "never there", value: null },
+    ]);
+    expect(await documents("people")).toEqual({ b: { age: 3 } });
+    expect(rejected.map(({ record }) => record.offset).toSorted()).toEqual([1, 2, 3, 4, 5]);
+  });
+
+  it.each([
+    ["a write block", { settings: { "index.blocks.write": true } }, "cluster_block_exception"],
+    ["a full disk", { settings: { "index.blocks.read_only_allow_delete": true } }, "cluster_block_exception"],
+    ["a missing pipeline", { settings: { "index.default_pipeline": "gone" } }, "pipeline with id [gone]"],
+    ["a full mapping", { settings: { "index.mapping.total_fields.limit": 1 } }, "Limit of total fields"],
+  ])("does not take %s for a bad record", async (name, body, reason) => {
+    const index = name.replaceAll(" ", "-");
+    await server.request("PUT", `/${index}`, body);
+    await expect(write(index, [{ key: "1", value: { a: 1, b: 2 } }], lenient)).rejects.toThrow(reason);
+  });
+
+  it("does not take a closed index, or an alias without a write index, for a bad record", async () => {
+    for (const index of ["one", "two"]) await server.request("PUT", `/${index}`, { aliases: { both: {} } });
+    await expect(write("both", [{ key: "1", value: { a: 1 } }], lenient)).rejects.toThrow("no write index");
+    await server.request("POST", "/one/_close");
+    await expect(write("one", [{ key: "1", value: { a: 1 } }], lenient)).rejects.toThrow("index_closed");
+  });
+
+  it("keeps every digit, and refuses an upsert that would round", async () => {
+    const value = { id: 2n ** 63n - 1n, price: Decimal.parse("0.12345678901234567891") };
+    await write("exact", [{ key: 2n ** 60n, value: { ...value, raw: Buffer.from([255]) } }]);
+    expect(await documents("exact")).toEqual({ [String(2n ** 60n)]: { ...value, raw: "/w==" } });
+    const { rejected } = await write("exact", [{ key: "b", value }], { "write.method": "upsert" });
+    expect(rejected).toMatchObject([{ reason: expect.stringContaining('"price"') }]);
+  });
+
+  it("merges the fields of two upserts in one request", async () => {
+    await write(
+      "merged",
+      [
+        { key: "1", value: { a: 1 } },
+        { key: "1", value: { b: 2 } },
+      ],
+      { "write.method": "upsert" },
+    );
+    expect(await documents("merged")).toEqual({ 1: { a: 1, b: 2 } });
+  });
+
+  it.each([1, 2_000])("follows a topic whose offsets start again, with batch.size=%i", async (size) => {
+    const index = `recreated-${size}`;
+    await write(
+      index,
+      ["a", "b", "c"].map((key) => ({ key, value: { n: 0 }, offset: key === "c" ? 3 : 500 })),
+    );
+    const again = [
+      { key: "a", value: { n: 1 } },
+      { key: "c", value: { n: 1 } },
+      { key: "a", value: { n: 2 } },
+      { key: "c", value: { n: 2 } },
+      { key: "b", value: null },
+    ];
+    await write(index, again, { "batch.size": size });
+    expect(await documents(index)).toEqual({ a: { n: 2 }, c: { n: 2 } });
+  });
+
+  it("leaves a newer document alone if the task can no longer commit", async () => {
+    await write("fenced", [{ key: "a", value: { n: 2 }, offset: 2 }]);
+    const options = needOptions(elasticsearchSink.options, configTexts({ "connection.url": server.url }));
+    const context = {
+      options,
+      signal: new AbortController().signal,
+      commit: async () => {},
+      noteOf: () => "",
+    };
+    const writer = await elasticsearchSink.definition.open!(context as never);
+    const origin = { topic: "fenced", partition: 0, offset: 1 };
+    const record = { ...origin, origin, key: "a", value: { n: 1 }, valueSchema: null, headers: [] };
+    await expect(writer.write([record as never])).rejects.toThrow("may have lost its partitions");
+    expect(await documents("fenced")).toEqual({ a: { n: 2 } });
+  });
+
+  it("skips older versions from external.version.header, beyond 2^53 too", async () => {
+    const records = [2n ** 60n + 1n, 2n ** 60n, "soon"].map((value, n) => ({
+      key: "a",
+      value: { n },
+      headers: [{ key: "v", value, schema: null }],
+    }));
+    const { rejected } = await write("versioned", records, { "external.version.header": "v" });
+    expect(await documents("versioned")).toEqual({ a: { n: 0 } });
+    expect(rejected).toMatchObject([{ record: { offset: 2 } }]);
+  });
+
+  it("splits a request that is too large for a proxy", async () => {
+    await using proxy = await startHttp(async ({ body }) => {
+      if (body.length > 400) return { status: 413 };
+      const init = { method: "POST", body, headers: { "content-type": "application/x-ndjson" } };
+      return { body: await (await fetch(`${server.url}/_bulk`, init)).text() };
+    });
+    const records = [100, 100, 500, 100].map((length, key) => ({ key, value: { text: "x".repeat(length) } }));
+    const { rejected } = await write("split", records, { "connection.url": proxy.url });
+    expect(Object.keys(await documents("split"))).toEqual(["0", "1", "3"]);
+    expect(rejected).toMatchObject([{ record: { key: 2 } }]);
+  });
+
+  it.each([{ body: "<html>Please log in</html>" }, { body: { errors: false, items: [] } }, { status: 401 }])(
+    "fails on the response %j",
+    async (reply) => {
+      await using other = await startHttp(() => reply);
+      const more = { ...lenient, "connection.url": other.url };
+      await expect(write("a", [{ key: "1", value: { a: 1 } }], more)).rejects.toThrow(`${other.url}/_bulk`);
+    },
+  );
+});

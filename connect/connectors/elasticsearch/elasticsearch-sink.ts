@@ -1,0 +1,231 @@
+// adapter: elasticsearch-sink writes records as documents to Elasticsearch or OpenSearch.
+//
+// A document's version is its record's offset. The index can hold a higher version for two reasons: another
+// task has taken over the partition, or the offsets have started again (a replay, a recreated topic, a key
+// that moved to another partition). Only the partition's owner can commit, so a commit tells the two apart.
+// The owner then writes the document under the version that it already has.
+import { randomUUID } from "node:crypto";
+import { type Problems, type Sink, type SinkContext, type SinkWriter, sink } from "../../connector.ts";
+import { ConfigError, DataError, fullMessage, retriable } from "../../errors.ts";
+import type { SinkRecord } from "../../record.ts";
+import {
+  basicAuthorization,
+  failureText,
+  type HttpRequest,
+  parseUrl,
+  send,
+  shownUrl,
+} from "../http/request.ts";
+import {
+  type BulkItem,
+  bulkLines,
+  ignoresKey,
+  type Operation,
+  type Outcome,
+  operationOf,
+  outcomeOf,
+} from "./bulk.ts";
+import { type ElasticsearchOptions, elasticsearchOptions } from "./options.ts";
+
+const checkTimeoutMs = 5_000;
+
+/** A GET request for the root of each server. Throws ConfigError. */
+function serversOf(options: ElasticsearchOptions, signal: AbortSignal): HttpRequest[] {
+  const urls = options["connection.url"].map((url) => parseUrl(url.replace(/\/?$/, "/"), "connection.url"));
+  if (urls.length === 0) throw new ConfigError("connection.url names no server", "connection.url");
+  if (
+    options["elastic.security.protocol"]?.toUpperCase() === "SSL" &&
+    urls.some((url) => url.protocol !== "https:")
+  ) {
+    throw new ConfigError(
+      "with elastic.security.protocol=SSL, connection.url must use https",
+      "connection.url",
+    );
+  }
+  const headers = new Headers({ "content-type": "application/x-ndjson" });
+  const { "connection.username": user, "connection.password": password } = options;
+  if (user !== null) headers.set("authorization", basicAuthorization(user, password ?? ""));
+  const timeoutMs = options["connection.timeout.ms"] + options["read.timeout.ms"];
+  return urls.map((url) => ({ url, method: "GET", headers, signal, timeoutMs }));
+}
+
+function* inBulks(operations: readonly Operation[], options: ElasticsearchOptions): Generator<Operation[]> {
+  const bytesMax = options["bulk.size.bytes"] < 0 ? Number.POSITIVE_INFINITY : options["bulk.size.bytes"];
+  let bulk: Operation[] = [];
+  let bytes = 0;
+  for (const operation of operations) {
+    const size = Buffer.byteLength(bulkLines(operation));
+    if (bulk.length > 0 && (bulk.length >= options["batch.size"] || bytes + size > bytesMax)) {
+      yield bulk;
+      bulk = [];
+      bytes = 0;
+    }
+    bulk.push(operation);
+    bytes += size;
+  }
+  if (bulk.length > 0) yield bulk;
+}
+
+const partitionName = ({ topic, partition }: { topic: string; partition: number }): string =>
+  `${topic}-${partition}`;
+
+class ElasticsearchWriter implements SinkWriter {
+  readonly #context: SinkContext<ElasticsearchOptions>;
+  readonly #servers: readonly HttpRequest[];
+  #server = 0;
+  /** The first offset of each partition in the write that is in progress. */
+  readonly #writing = new Map<string, number>();
+  /** Changes with each test of ownership, so that there is something to commit. */
+  #token = "";
+
+  constructor(context: SinkContext<ElasticsearchOptions>) {
+    this.#context = context;
+    this.#servers = serversOf(context.options, context.signal);
+  }
+
+  safe(topic: string, partition: number): number {
+    return this.#writing.get(partitionName({ topic, partition })) ?? Number.POSITIVE_INFINITY;
+  }
+
+  note(): string {
+    return this.#token;
+  }
+
+  release(topic: string, partition: number): void {
+    this.#writing.delete(partitionName({ topic, partition }));
+  }
+
+  async write(records: readonly SinkRecord[]): Promise<void> {
+    for (const { origin } of records.toReversed()) this.#writing.set(partitionName(origin), origin.offset);
+    const operations: Operation[] = [];
+    for (const record of records) {
+      const operation = await this.#operationOf(record);
+      if (operation !== null) operations.push(operation);
+    }
+    for (const bulk of inBulks(operations, this.#context.options)) {
+      const outdated = await this.#write(bulk);
+      if (outdated.length === 0) continue;
+      await this.#confirmOwnership(outdated);
+      if ((await this.#write(outdated)).length > 0)
+        throw retriable("another writer is changing the same documents");
+    }
+    this.#writing.clear();
+  }
+
+  /** Null if the record is skipped. */
+  async #operationOf(record: SinkRecord): Promise<Operation | null> {
+    const { options, reject, warn } = this.#context;
+    if (record.value === null) {
+      const behavior = options["behavior.on.null.values"];
+      if (behavior === "fail") await reject(record, "it is a tombstone; see behavior.on.null.values");
+      if (behavior !== "delete") return null;
+      if (record.key === null || ignoresKey(record, options)) {
+        warn(`tombstones in ${record.topic} delete nothing, because their key is missing or ignored`);
+        return null;
+      }
+    }
+    try {
+      return operationOf(record, options);
+    } catch (error) {
+      if (!(error instanceof DataError)) throw error;
+      if (options["drop.invalid.message"]) warn(`dropped a record of ${record.topic}: ${error.message}`);
+      else await reject(record, error.message);
+      return null;
+    }
+  }
+
+  /**
+   * Returns the last operation on each document whose version was too low, with the version that it needs.
+   */
+  async #write(bulk: readonly Operation[]): Promise<Operation[]> {
+    const { options, reject, warn } = this.#context;
+    const outcomes = await this.#send(bulk);
+    const outdated = new Map<string, Operation>();
+    for (const [at, outcome] of outcomes.entries()) {
+      if (outcome.kind === "transient")
+        throw retriable(`the index ${bulk[at]!.index} is busy: ${outcome.reason}`);
+      if (outcome.kind === "refused")
+        throw new Error(`the index ${bulk[at]!.index} refuses writes: ${outcome.reason}`);
+    }
+    for (const [at, outcome] of outcomes.entries()) {
+      const operation = bulk[at]!;
+      const name = `${operation.index}/${operation.id}`;
+      if (outcome.kind === "stored") outdated.delete(name);
+      else if (outcome.kind === "outdated") outdated.set(name, { ...operation, version: outcome.current });
+      else if (options["behavior.on.malformed.documents"] === "fail")
+        await reject(operation.record, outcome.reason);
+      else if (options["behavior.on.malformed.documents"] === "warn")
+        warn(`skipped ${operation.record.id}: ${outcome.reason}`);
+    }
+    return [...outdated.values()];
+  }
+
+  async #confirmOwnership(operations: readonly Operation[]): Promise<void> {
+    const { commit, noteOf } = this.#context;
+    this.#token = randomUUID();
+    await commit();
+    if (operations.every(({ record: { origin } }) => noteOf(origin.topic, origin.partition) === this.#token))
+      return;
+    throw retriable("the index has newer documents, and this task may have lost its partitions");
+  }
+
+  async #send(bulk: readonly Operation[]): Promise<Outcome[]> {
+    const server = this.#servers[this.#server % this.#servers.length]!;
+    const url = new URL("_bulk", server.url);
+    const response = await send({ ...server, url, method: "POST", body: bulk.map(bulkLines).join("") }).catch(
+      (error: unknown) => {
+        this.#server++;
+        throw error;
+      },
+    );
+    if (response.status === 413) {
+      if (bulk.length === 1) return [{ kind: "malformed", reason: failureText(response) }];
+      const half = Math.ceil(bulk.length / 2);
+      return [...(await this.#send(bulk.slice(0, half))), ...(await this.#send(bulk.slice(half)))];
+    }
+    if (!response.isOk) throw new Error(failureText(response));
+    const items = itemsOf(response.body);
+    if (items?.length !== bulk.length) {
+      throw new Error(`${shownUrl(url)} did not return a result for each document. Is it a search server?`);
+    }
+    return items.map((item, at) => outcomeOf(bulk[at]!, item));
+  }
+}
+
+function itemsOf(body: Buffer): BulkItem[] | null {
+  try {
+    const { items } = JSON.parse(body.toString("utf8")) as { items: Record<string, BulkItem>[] };
+    return items.map((item) => Object.values(item)[0]!);
+  } catch {
+    return null;
+  }
+}
+
+export const elasticsearchSink: Sink = sink({
+  name: "elasticsearch-sink",
+  help: "Writes records as documents to Elasticsearch or OpenSearch.",
+  options: elasticsearchOptions,
+  async check({ options, signal }): Promise<Problems> {
+    try {
+      const servers = serversOf(options, signal);
+      const response = await Promise.any(
+        servers.map((server) => send({ ...server, timeoutMs: checkTimeoutMs })),
+      );
+      // 403 is no problem: writing does not need the privilege to read the root.
+      return response.status === 401 ? { "connection.username": failureText(response) } : {};
+    } catch (error) {
+      return { "connection.url": fullMessage(error instanceof AggregateError ? error.errors[0] : error) };
+    }
+  },
+  open: (context) => new ElasticsearchWriter(context),
+  explain: (records, { options }) =>
+    records.map((record) => {
+      if (record.value === null && options["behavior.on.null.values"] !== "delete") return "nothing";
+      try {
+        const { action, index, id, document } = operationOf(record, options);
+        return `${action} ${index}/${id}  ${document ?? ""}`.trimEnd();
+      } catch (error) {
+        return `nothing: ${fullMessage(error)}`;
+      }
+    }),
+});

@@ -1,0 +1,180 @@
+// test: http-source against listings in either order that grow, shrink and have pages.
+import fc from "fast-check";
+import { describe, expect, it } from "vitest";
+import { startHttp } from "../../../test/connect/servers/http.ts";
+import { readConnectorSettings } from "../../config/connector-settings.ts";
+import type { SourceOffset } from "../../connector.ts";
+import { jsonFormText } from "../../data/json-form.ts";
+import { tryOut } from "../../try-out.ts";
+import { knownConnectors } from "../known-connectors.ts";
+import { httpSource } from "./http-source.ts";
+import { rememberedMax } from "./listing.ts";
+
+interface Listed {
+  readonly id: number | string;
+  readonly at?: string;
+}
+
+/** Each call polls once, from the offset of the call before, and returns the ids. */
+function poller(url: string, pointer: string, more: object = {}, start?: SourceOffset) {
+  const options = { "http.request.url": url, "http.response.record.offset.pointer": pointer, ...more };
+  let offset = start;
+  return async () => {
+    const result = await tryOut(httpSource, { options, ...(offset === undefined ? {} : { offset }) });
+    offset = result.offset ?? undefined;
+    return result.records.map(({ value }) => (value as Listed).id);
+  };
+}
+
+const at = (second: number): string => new Date(second * 1_000).toISOString();
+const range = (from: number, to: number): number[] => Array.from({ length: to - from }, (_, n) => from + n);
+
+function page(items: readonly Listed[], url: URL, size: number) {
+  const from = Number(url.searchParams.get("from") ?? 0);
+  const headers = from + size < items.length ? { link: `</?from=${from + size}>; rel="next"` } : {};
+  return { headers, body: items.slice(from, from + size) };
+}
+
+describe("a listing", () => {
+  it("yields each item once, whatever its order, keys, pages and deletions", async () => {
+    let reply = (url: URL) => page([], url, 1);
+    await using server = await startHttp(({ url }) => reply(url));
+    const shape = fc.record({
+      isNewestFirst: fc.boolean(),
+      hasNumericIds: fc.boolean(),
+      pointer: fc.constantFrom("key=/id", "key=/id,timestamp=/at", "timestamp=/at"),
+      size: fc.integer({ min: 2, max: 9 }),
+      polls: fc.array(fc.record({ adds: fc.nat(6), deletesNewest: fc.boolean() }), { maxLength: 5 }),
+    });
+    const property = fc.asyncProperty(
+      shape,
+      async ({ isNewestFirst, hasNumericIds, pointer, size, polls }) => {
+        const items: Listed[] = [];
+        reply = (url) => page(isNewestFirst ? items.toReversed() : items, url, size);
+        const poll = poller(server.url, pointer);
+        let count = 0;
+        for (const { adds, deletesNewest } of polls) {
+          if (deletesNewest) items.pop();
+          const added = range(count, (count += adds)).map((n) => ({
+            id: hasNumericIds ? n : `id-${(n * 7) % 31}`,
+            at: at(Math.floor(n / 3)),
+          }));
+          items.push(...added);
+          expect((await poll()).toSorted()).toEqual(added.map(({ id }) => id).toSorted());
+        }
+      },
+    );
+    await fc.assert(property, { numRuns: 40 });
+  });
+
+  it.each([true, false])(
+    "that is longer than the offset remembers continues (newest first: %s)",
+    async (isNewestFirst) => {
+      let count = 2 * rememberedMax + 500;
+      await using server = await startHttp(({ url }) => {
+        const items = range(0, count).map((id) => ({ id }));
+        return page(isNewestFirst ? items.toReversed() : items, url, 700);
+      });
+      const poll = poller(server.url, "key=/id");
+      expect(await poll()).toEqual(range(0, count));
+      expect(await poll()).toEqual([]);
+      const before = server.requests.length;
+      count += 3;
+      expect(await poll()).toEqual(range(count - 3, count));
+      expect(server.requests.length - before).toBe(isNewestFirst ? 1 : 4);
+    },
+  );
+
+  it("yields an item that appears late", async () => {
+    const items = [1, 3].map((id) => ({ id, at: at(id) }));
+    await using server = await startHttp(() => ({ body: items }));
+    const poll = poller(server.url, "key=/id,timestamp=/at");
+    await poll();
+    items.splice(1, 0, { id: 2, at: at(2) });
+    expect(await poll()).toEqual([2]);
+  });
+
+  it("warns when a newest-first page no longer reaches back to known items", async () => {
+    await using server = await startHttp(() => ({ body: [{ id: 9 }, { id: 8 }] }));
+    const options = { "http.request.url": server.url, "http.response.record.offset.pointer": "key=/id" };
+    const { warnings } = await tryOut(httpSource, { options, offset: { key: 3 } });
+    expect(warnings).toEqual([expect.stringContaining("may have been missed")]);
+  });
+
+  it.each([
+    ["the last release", { key: 4, timestamp: at(4) }],
+    ["the Java connector", { key: "4", timestamp: "1970-01-01T00:00:04Z" }],
+  ])("continues from an offset of %s", async (_name, offset) => {
+    const items = [3, 4, 5].map((id) => ({ id, at: at(id) }));
+    await using server = await startHttp(() => ({ body: items }));
+    const poll = poller(server.url, "key=/id,timestamp=/at", {}, offset);
+    expect(await poll()).toEqual([5]);
+    expect(await poll()).toEqual([]);
+  });
+});
+
+describe("a request", () => {
+  it("has long ids and decimals with all their digits, in the records too", async () => {
+    const item = '{"id":1234567890123456789,"price":0.12345678901234567891}';
+    await using server = await startHttp(() => ({ body: `\ufeff{"data":[${item}]}` }));
+    const options = {
+      "http.request.url": server.url,
+      "http.request.params": "since=${offset.key}",
+      "http.offset.initial": "key=0",
+      "http.response.list.pointer": "/data",
+      "http.response.record.offset.pointer": "key=/id",
+    };
+    const { records, offset } = await tryOut(httpSource, { options });
+    expect(records.map(({ key, value }) => [key, jsonFormText(value)])).toEqual([
+      ["1234567890123456789", item],
+    ]);
+    await tryOut(httpSource, { options, offset: offset! });
+    expect(server.requests.map(({ url }) => url.search)).toEqual(["?since=0", "?since=1234567890123456789"]);
+  });
+
+  it("keeps a field of the offset inside its place in the URL and the body", async () => {
+    await using server = await startHttp(() => ({ body: [] }));
+    const offset = { key: 'a&b="c"#', timestamp: "2026-01-17T09:00:00+01:00" };
+    const url = `${server.url}/?key=\${offset.key}&at=\${offset.timestamp}`;
+    const body = '{"after":"${offset.key}","ms":${offset.timestamp?datetime.iso?long}}';
+    await poller(url, "key=/id", { "http.request.method": "POST", "http.request.body": body }, offset)();
+    expect([...server.requests[0]!.url.searchParams.values()]).toEqual([offset.key, offset.timestamp]);
+    expect(JSON.parse(server.requests[0]!.body)).toEqual({
+      after: offset.key,
+      ms: Date.parse(offset.timestamp),
+    });
+  });
+
+  it("for a page on another origin has no credentials", async () => {
+    await using other = await startHttp(() => ({ body: [{ id: 2 }] }));
+    await using server = await startHttp(() => ({
+      body: [{ id: 1 }],
+      headers: { link: `<${other.url}>; rel=next` },
+    }));
+    const more = { "http.auth.type": "Bearer", "http.auth.password": "a", "http.request.headers": "X-Key:b" };
+    expect(await poller(server.url, "key=/id", more)()).toEqual([1, 2]);
+    expect(server.requests[0]!.headers).toMatchObject({ authorization: "Bearer a", "x-key": "b" });
+    expect(JSON.stringify(other.requests[0]!.headers)).not.toMatch(/authorization|x-key/);
+  });
+
+  it("fails on bytes that are not in the response's charset", async () => {
+    const body = Buffer.from('[{"id":"é"}]', "latin1");
+    await using server = await startHttp(({ url }) => ({
+      body,
+      headers: url.pathname === "/declared" ? { "content-type": "application/json; charset=iso-8859-1" } : {},
+    }));
+    expect(await poller(`${server.url}/declared`, "key=/id")()).toEqual(["é"]);
+    await expect(poller(server.url, "key=/id")()).rejects.toThrow('not valid "utf-8" text');
+  });
+
+  it.each([
+    [{}, 60_000],
+    [{ "http.timer.interval.millis": "250" }, 250],
+    [{ "http.timer.interval.millis": "250", "poll.interval.ms": "10" }, 10],
+  ])("is repeated at the interval of %j", (more, intervalMs) => {
+    const config = { name: "a", "connector.class": "http-source", "http.request.url": "http://a", ...more };
+    const worker = { config: {}, transforms: new Map(), predicates: new Map() };
+    const { settings } = readConnectorSettings(knownConnectors.need(config), config, worker as never);
+    expect(settings.pollIntervalMs).toBe(intervalMs);
+  });
+});

@@ -1,0 +1,96 @@
+// core: the options of http-sink, under the names of Aiven's and Confluent's connectors.
+import {
+  flag,
+  ignored,
+  integer,
+  list,
+  type Option,
+  type OptionsOf,
+  oneOf,
+  secret,
+  text,
+  unsupported,
+} from "../../options.ts";
+
+const retries = "Transient failures are retried until they succeed, with a backoff of up to 30 seconds.";
+const noProxy = "Proxies are not configured per connector. Start the worker with NODE_USE_ENV_PROXY=1.";
+const noStores =
+  "Java key stores are not supported. Start the worker with NODE_EXTRA_CA_CERTS to trust a CA.";
+
+function statuses(help: string, fallback: readonly string[]): Option<readonly string[]> {
+  const plain = list(help, fallback);
+  const parse = (given: string): readonly string[] => {
+    const items = plain.parse(given);
+    if (items.every((item) => /^[34]\d\d$/.test(item))) return items;
+    throw new Error("a list of status codes from 300 to 499");
+  };
+  return { ...plain, parse };
+}
+
+export const httpSinkOptions = {
+  "http.url": text("The URL. ${topic} and ${key} are replaced for each record.", null, {
+    importance: "HIGH",
+  }),
+  "http.api.url": text("Confluent's name for http.url.", null),
+  "request.method": oneOf("The HTTP method.", ["POST", "PUT", "PATCH"], "POST"),
+  "http.authorization.type": oneOf("How requests are authorized.", ["none", "static", "oauth2"], "none"),
+  "http.headers.authorization": secret("The Authorization header, for the type static.", null),
+  "auth.type": oneOf("Confluent's name for the type of authorization.", ["none", "basic", "oauth2"], "none"),
+  "connection.user": text("The user name, for auth.type=basic.", null),
+  "connection.password": secret("The password, for auth.type=basic.", null),
+  "http.headers.content.type": text("The Content-Type header.", "application/json"),
+  "http.headers.additional": secret("More headers, as name:value pairs separated by commas.", null),
+  headers: secret("Confluent's option for more headers, separated by header.separator.", null),
+  "header.separator": text("Separates the items of the option headers.", "|"),
+  "oauth2.access.token.url": text("The token endpoint.", null),
+  "oauth2.token.url": text("Confluent's name for oauth2.access.token.url.", null),
+  "oauth2.client.id": text("The OAuth client's id.", null),
+  "oauth2.client.secret": secret("The OAuth client's secret.", null),
+  "oauth2.client.scope": text("The scope to request.", null),
+  "oauth2.client.authorization.mode": oneOf(
+    "Whether the client's credentials are sent in a header or in the form.",
+    ["header", "url"],
+    "header",
+  ),
+  "oauth2.response.token.property": text("The field of the response that holds the token.", "access_token"),
+  "batching.enabled": flag("Send several records in one request.", false),
+  "batch.max.size": integer("The maximum number of records in a batch.", 500, { min: 1 }),
+  "batch.prefix": text("The text before a batch.", "["),
+  "batch.suffix": text("The text after a batch.", "]"),
+  "batch.separator": text("The text between the records of a batch.", ","),
+  "behavior.on.null.values": oneOf(
+    "What to do with a tombstone. With send, its body is the JSON value null.",
+    ["send", "ignore", "log", "fail"],
+    "send",
+  ),
+  "rejected.statuses": statuses("Status codes that mean that the record is bad.", [
+    "400",
+    "409",
+    "413",
+    "422",
+  ]),
+  "accepted.statuses": statuses("Status codes besides 2xx that mean that the record was stored.", []),
+  "http.timeout": integer("The request timeout in seconds.", 30, { min: 1, max: 86_400 }),
+  "requests.max": integer(
+    "The maximum number of concurrent requests without batching. Records of one key stay in order.",
+    8,
+    { min: 1 },
+  ),
+  "max.retries": ignored(retries),
+  "retry.backoff.ms": ignored(retries),
+  "kafka.retry.backoff.ms": ignored(retries),
+  "retry.on.status.codes": ignored("The status codes 408, 425, 429, 500, 502, 503 and 504 are retried."),
+  "behavior.on.error": ignored("Use errors.tolerance to skip bad records.", "fail"),
+  "decimal.format": ignored("Decimals are written as JSON numbers.", "numeric"),
+  "request.body.format": ignored("Text and bytes are sent as they are, and other values as JSON.", "json"),
+  "oauth2.token.renew.on.status.codes": ignored("A token is renewed after the status code 401.", "401"),
+  "oauth2.grant.type": unsupported("Only the client credentials grant is supported.", "client_credentials"),
+  "regex.patterns": unsupported("Use transforms to change the body.", ""),
+  "reporter.*": ignored("Responses are not written to topics. Bad records go to the dead-letter topic."),
+  "http.proxy.*": unsupported(noProxy, ""),
+  "http.ssl.trust.all.certs": unsupported("Certificates are always verified.", "false"),
+  "http.ssl.truststore.*": unsupported(noStores, ""),
+  "https.ssl.*": unsupported(noStores, ""),
+};
+
+export type HttpSinkOptions = OptionsOf<typeof httpSinkOptions>;

@@ -1,0 +1,72 @@
+// core: the options of http-source, under the names of castorm's connector.
+import {
+  duration,
+  ignored,
+  integer,
+  type OptionsOf,
+  oneOf,
+  secret,
+  text,
+  unsupported,
+} from "../../options.ts";
+
+const castorm = "com.github.castorm.kafka.connect.";
+const noPlugins = "Java classes cannot be plugged in.";
+
+export const httpSourceOptions = {
+  "http.request.url": text("The URL. ${offset.NAME} is replaced by a field of the offset."),
+  "http.request.method": text("The HTTP method.", "GET"),
+  "http.request.headers": secret("Headers, as name:value pairs separated by commas.", null),
+  "http.request.params": text("Query parameters, as name=value pairs separated by &.", ""),
+  "http.request.body": text("The request body.", ""),
+  "http.auth.type": oneOf("How requests are authorized.", ["None", "Basic", "Bearer"], "None"),
+  "http.auth.user": text("The user name, for the type Basic.", null),
+  "http.auth.password": secret("The password for the type Basic, or the token for Bearer.", null),
+  "http.offset.initial": text(
+    "The offset of the first request, as name=value pairs separated by commas.",
+    "",
+  ),
+  "http.response.list.pointer": text("A JSON pointer to the items in the response, such as /data/items.", ""),
+  "http.response.list.order.direction": oneOf(
+    "Whether the oldest or the newest item comes first. IMPLICIT infers it from timestamps or numeric keys.",
+    ["IMPLICIT", "ASC", "DESC"],
+    "IMPLICIT",
+  ),
+  "http.response.record.pointer": text("A JSON pointer to the record's value in an item.", ""),
+  "http.response.record.offset.pointer": text(
+    "The fields of the offset, such as key=/id,timestamp=/updatedAt. Without any, each poll emits all items.",
+    "",
+  ),
+  "http.response.next.pointer": text("A JSON pointer to the URL of the next page in the response.", ""),
+  "http.timer.interval.millis": duration(
+    "The polling interval in milliseconds. poll.interval.ms overrides it.",
+    60_000,
+  ),
+  "http.client.read.timeout.millis": integer("The request timeout in milliseconds.", 30_000, {
+    min: 1,
+    max: 86_400_000,
+  }),
+  "kafka.topic": text("The topic to write to.", null, { importance: "HIGH" }),
+  topic: text("Another name for kafka.topic.", null),
+  "http.timer.catchup.interval.millis": ignored("Pages are requested without a pause."),
+  "http.client.connection.*": ignored("http.client.read.timeout.millis covers the whole request."),
+  "http.response.policy.codes.*": ignored("2xx responses are read, 304 is skipped, and others are failures."),
+  "http.response.record.timestamp.parser*": ignored("Timestamps are read as ISO 8601 or epoch milliseconds."),
+  "http.response.record.mapper": ignored(
+    "The value is the item itself, without an envelope.",
+    `${castorm}http.record.StringKvSourceRecordMapper`,
+  ),
+  "http.record.schema.*": ignored("The value is the item itself, without an envelope."),
+  "http.timer": ignored(noPlugins, `${castorm}timer.FixedIntervalTimer`),
+  "http.record.filter.factory": ignored(noPlugins, `${castorm}http.record.OffsetRecordFilterFactory`),
+  "http.auth": unsupported(
+    `${noPlugins} Set http.auth.type.`,
+    `${castorm}http.auth.ConfigurableHttpAuthenticator`,
+  ),
+  "http.client.proxy.*": unsupported(
+    "Proxies are not configured per connector. Start the worker with NODE_USE_ENV_PROXY=1.",
+    "",
+  ),
+};
+
+export type HttpSourceOptions = OptionsOf<typeof httpSourceOptions>;
