@@ -44,7 +44,6 @@ interface SourceSettings {
 }
 
 export interface FrameworkSettings extends SinkSettings, SourceSettings {
-  readonly name: string;
   readonly tasksMax: number | "auto";
   readonly toleratesErrors: boolean;
   /** -1 is unlimited. */
@@ -287,7 +286,6 @@ export function readFrameworkSettings(
   const { clients } = report.add(readClientSettings(worker, config));
   const toleratesErrors = values["errors.tolerance"] === "all";
   const settings: FrameworkSettings = {
-    name: values.name ?? "",
     tasksMax: readTasksMax(values["tasks.max"], report),
     toleratesErrors,
     retryTimeoutMs: values["errors.retry.timeout"],

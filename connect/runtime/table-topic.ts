@@ -73,7 +73,7 @@ export class TableTopic {
     const { admin, topic, partitions, replicationFactor } = this.#deps;
     const known = (await admin.listTopics({ internal: true })).find(({ name }) => name === topic);
     if (known !== undefined) {
-      if (partitions !== 1 || known.partitions === 1) return;
+      if (partitions !== 1 || known.partitions === 1) return await this.#checkCompaction();
       const text = `the topic ${topic} has ${known.partitions} partitions, and configurations need exactly 1`;
       throw new ConfigError(`${text}; set config.storage.topic to another name`, "config.storage.topic");
     }
@@ -85,6 +85,17 @@ export class TableTopic {
       if (!hasBrokerCode(error, "TOPIC_ALREADY_EXISTS")) throw error;
     }
     await admin.waitForTopic(topic);
+  }
+
+  async #checkCompaction(): Promise<void> {
+    const { admin, topic, env } = this.#deps;
+    const [found] = await admin.describeConfigs([{ type: "topic", name: topic }]).catch(() => []);
+    const policy = found?.configs.find(({ name }) => name === "cleanup.policy")?.value;
+    if (!policy?.includes("delete")) return;
+    env.log.warn(
+      {},
+      `the topic ${topic} has cleanup.policy=${policy} and will lose state; set it to compact`,
+    );
   }
 
   async #follow(): Promise<void> {

@@ -77,7 +77,7 @@ const named: readonly Part[] = [
     files: [
       "cli/watch/gather.test.ts",
       "cluster/log/cleaning/{clean-log,transactions}.test.ts",
-      "test/connect/{examples,worker}.test.ts",
+      "test/connect/examples.test.ts",
       "test/broker/cut-off-broker.test.ts",
       "test/sim/runner.test.ts",
       "test/streams/cluster-cases.test.ts",

@@ -3,9 +3,9 @@ import { expect, it } from "vitest";
 import { realClientEnv } from "../../base/real/client-env.ts";
 import { connectionRules } from "../../client/options/connection-options.ts";
 import { readOptions } from "../../client/options/read-options.ts";
-import { WorkerGroup } from "../../connect/runtime/worker-group.ts";
-import { ConnectWorker } from "../../connect/worker.ts";
 import { Cluster } from "../../testing/index.ts";
+import { ConnectWorker } from "../worker.ts";
+import { WorkerGroup } from "./worker-group.ts";
 
 const topic = "connect-configs";
 

@@ -4,11 +4,11 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
-import { ConnectWorker } from "../../connect/worker.ts";
-import { Cluster } from "../../testing/index.ts";
+import { Cluster } from "../testing/index.ts";
+import { ConnectWorker } from "./worker.ts";
 
 const folder = mkdtempSync(join(tmpdir(), "ottla-worker-"));
-const modules = fileURLToPath(new URL("own-connectors.ts", import.meta.url));
+const modules = fileURLToPath(new URL("../test/connect/own-connectors.ts", import.meta.url));
 let cluster: Cluster;
 let worker: ConnectWorker;
 

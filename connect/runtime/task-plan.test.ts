@@ -1,6 +1,7 @@
 // test: the tasks of a connector follow its parts and, with tasks.max=auto, the lag of a sink.
 import { describe, expect, it } from "vitest";
-import { partitionsOf, SinkScaler, sourceTasks } from "../../connect/runtime/task-plan.ts";
+import { knownConnectors } from "../connectors/known-connectors.ts";
+import { partitionsOf, SinkScaler, sourceTasks, taskClassOf } from "./task-plan.ts";
 
 const lookMs = 10_000;
 
@@ -64,4 +65,13 @@ describe("parts of a source", () => {
   it("have no more tasks than parts", () => {
     expect(sourceTasks({}, "jdbc-source", tables("a"), 8, [])).toHaveLength(1);
   });
+});
+
+it.each([
+  ["file-source", "org.apache.kafka.connect.file.FileStreamSourceTask"],
+  ["JdbcSinkConnector", "io.confluent.connect.jdbc.sink.JdbcSinkTask"],
+  ["io.debezium.connector.jdbc.JdbcSinkConnector", "io.debezium.connector.jdbc.JdbcSinkConnectorTask"],
+  ["Hdfs3Sink", "io.confluent.connect.hdfs3.Hdfs3SinkTask"],
+])("the task.class of %s is %s", (given, taskClass) => {
+  expect(taskClassOf(knownConnectors.find(given)!, given)).toBe(taskClass);
 });

@@ -3,12 +3,12 @@
 import { expect, it, vi } from "vitest";
 import type { ClientEnv } from "../../base/ports/env.ts";
 import { realClientEnv } from "../../base/real/client-env.ts";
-import { readWorkerSettings } from "../../connect/config/worker-settings.ts";
-import { ConnectState } from "../../connect/runtime/connect-state.ts";
-import { configRecords } from "../../connect/state/config-state.ts";
-import { offsetRecord } from "../../connect/state/offset-table.ts";
+import { DeposedLeaders } from "../../test/fakes/deposed-leaders.ts";
 import { Cluster } from "../../testing/index.ts";
-import { DeposedLeaders } from "../fakes/deposed-leaders.ts";
+import { readWorkerSettings } from "../config/worker-settings.ts";
+import { configRecords } from "../state/config-state.ts";
+import { offsetRecord } from "../state/offset-table.ts";
+import { ConnectState } from "./connect-state.ts";
 
 function stateOf(env: ClientEnv, { bootstrap }: Cluster): ConnectState & AsyncDisposable {
   const settings = readWorkerSettings({ "bootstrap.servers": bootstrap, "group.id": "connect" });

@@ -1,6 +1,6 @@
 // test: a task never runs twice on a worker, however often it is restarted.
 import { expect, it } from "vitest";
-import { TaskJob, type TaskJobDeps } from "../../connect/runtime/task-job.ts";
+import { TaskJob, type TaskJobDeps } from "./task-job.ts";
 
 it("a restart during a restart starts the task once, and a stop waits for both", async () => {
   let running = 0;
