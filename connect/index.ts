@@ -38,6 +38,8 @@ export {
   type ContractReport,
 } from "./contract/contract-run.ts";
 export { Relay } from "./contract/relay.ts";
+export { jsonFormText } from "./data/json-form.ts";
+export { parseJson } from "./data/json-text.ts";
 export { Decimal, type Schema, type SchemaType } from "./data/schema.ts";
 export { ConfigError, DataError, RetriableError, retriable } from "./errors.ts";
 export {

@@ -49,8 +49,9 @@ export function readConnectorSettings(
       ? type.connector.definition.pollIntervalMs?.(own.values)
       : undefined;
   const pollIntervalMs = ownIntervalMs ?? own.values["poll.interval.ms"] ?? framework.settings.pollIntervalMs;
+  const topic = framework.settings.topic ?? (typeof own.values.topic === "string" ? own.values.topic : null);
   return {
-    settings: { ...framework.settings, type, options: own.values, pollIntervalMs },
+    settings: { ...framework.settings, type, options: own.values, pollIntervalMs, topic },
     problems,
     warnings,
   };

@@ -11,6 +11,7 @@ const config = {
   "private.key": long,
   url: "jdbc:postgresql://user:in/url@db:5432/shop?password=in%20query&ssl=true",
   other: "http://localhost:8080/users/a@b",
+  "transforms.cast.spec": "token:string",
   headers: "Accept: text/plain|Authorization: Bearer header-token",
 };
 const variables = new Map([
@@ -32,6 +33,7 @@ it.each([
   ["ENOTFOUND private-host:5432", "ENOTFOUND ${env:HOST}:5432"],
   ["moved to https://a:other@b/?api_key=123&x=1", "moved to https://a:[hidden]@b/?api_key=[hidden]&x=1"],
   [config.other, config.other],
+  ["not a string", "not a string"],
 ])("redacts text %#", (text, expected) => {
   expect(redact(text)).toBe(expected);
   expect(redact(expected)).toBe(expected);

@@ -15,13 +15,19 @@ const secretWord =
   "(?:secret|api|access|private|customer)[._-]?key|jaas\\.config|user\\.info";
 const secretName = new RegExp(`(?:${secretWord})$`, "i");
 
-/** Each pattern captures a secret within a value: in a URL, a connection string or a list of headers. */
+/** Each pattern captures a secret within a value: in a URL, a connection string or JSON. */
 const embeddedSecrets = [
   // A password may contain "/" and "@" if nobody encoded it. A port is not a password.
-  /:\/\/[^\s/:@]*:(?!\d+[/?#,])([^\s]{1,1024})@/g,
-  new RegExp(`(?:${secretWord})"?\\s?[=:]\\s?"?(?:(?:bearer|basic|apikey) )?([^\\s&;,|"]+)`, "gi"),
+  /:\/\/[^\s/:@]*:(?!\d+[/?#,])(\S{1,256})@/g,
+  new RegExp(`(?:${secretWord})(?:="?|": ?")([^\\s&;"]+)`, "gi"),
   /[?&](?:key|sig)=([^\s&#]+)/gi,
 ];
+
+/** Only for lists of headers. Elsewhere, `token:string` is a field with its type or its new name. */
+const headerSecret = new RegExp(
+  `(?:${secretWord}|cookie) ?: ?(?:(?:bearer|basic|apikey|token) )?([^\\s,|]+)`,
+  "gi",
+);
 
 /** These also catch URLs that are not in the configuration, such as the target of a redirect. */
 const urlPassword = /(:\/\/[^\s/:@]*:)[^\s/]+@/g;
@@ -52,8 +58,9 @@ function spellings(value: string): string[] {
   return [text, ...forms, base64].filter((form) => form !== "");
 }
 
-function secretsWithin(value: string): string[] {
-  return embeddedSecrets.flatMap((pattern) => [...value.matchAll(pattern)].map((found) => found[1]!));
+function secretsWithin(key: string, value: string): string[] {
+  const patterns = /headers?$/i.test(key) ? [...embeddedSecrets, headerSecret] : embeddedSecrets;
+  return patterns.flatMap((pattern) => [...value.matchAll(pattern)].map((found) => found[1]!));
 }
 
 /** Maps each secret, in lower case because URLs change the case of hosts, to what is shown instead. */
@@ -69,7 +76,7 @@ function replacementsFor(
   };
   for (const [key, value] of Object.entries(config)) {
     if (isSecretOption(table, key) && !/^(true|false)$/i.test(value)) add(value, hidden);
-    for (const secret of secretsWithin(value)) add(secret, hidden);
+    for (const secret of secretsWithin(key, value)) add(secret, hidden);
   }
   for (const [variable, value] of variables) {
     const items = value.split(/[,\n]/).filter((item) => item.trim().length >= embeddedLengthMin);

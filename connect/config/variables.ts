@@ -29,7 +29,7 @@ export interface ResolvedVariables {
  * Only a plain word before the colon is a provider, so that ${topic} stays as it is. So does a template with
  * quotes or spaces, such as ${offset.at?string['HH:mm']}.
  */
-const variablePattern = /\$\{([A-Za-z][\w-]{0,255}):([^}'"\s]{0,4096})\}/g;
+const variablePattern = /\$\{([A-Za-z][\w-]{0,255}):([^}'"\s]{0,1024})\}/g;
 
 export function hasVariables(text: string): boolean {
   return text.search(variablePattern) >= 0;

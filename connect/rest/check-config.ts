@@ -28,13 +28,21 @@ export async function checkConfig(
   clock: Clock,
   isOffline = false,
 ): Promise<Findings> {
-  const { settings, problems, warnings, redact } = resolveConnector(worker, raw);
+  const { settings, problems, redact, ...resolved } = resolveConnector(worker, raw);
+  const warnings = new Map(resolved.warnings);
   const { definition } = settings.type.connector;
   if (problems.size > 0 || isOffline || definition.check === undefined) return { problems, warnings };
   const stopping = new AbortController();
+  // A warning belongs to the option with which it starts.
+  const warn = (message: string): void => {
+    const [word = ""] = message.split(/[\s:]/, 1);
+    const key = Object.hasOwn(raw, word) ? word : "connector.class";
+    warnings.set(key, `${warnings.get(key) ?? ""} ${redact(message)}`.trim());
+  };
+  const context = { options: settings.options, signal: stopping.signal, warn };
   let found: Problems;
   try {
-    const check = Promise.resolve(definition.check({ options: settings.options, signal: stopping.signal }));
+    const check = Promise.resolve(definition.check(context));
     found = await withTimeout(clock, checkMs, check, () => ({
       "connector.class": `the external system did not respond within ${checkMs} ms`,
     }));

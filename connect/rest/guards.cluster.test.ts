@@ -22,7 +22,8 @@ export const careless = source({
     pin: secret("", ""), url: text("", ""), tag: text("", ""), failsIn: text("", ""), found: text("", null),
     file: filePath("", null), retries: ignored("It never retries."),
   },
-  check({ options }) {
+  check({ options, warn }) {
+    if (options.url.includes("?")) warn("url: its parameters have no effect");
     if (options.file !== null) writeFileSync(options.file, "checked");
     return options.failsIn === "check" ? { url: "refused: " + JSON.stringify(options) } : {};
   },
@@ -171,12 +172,16 @@ it("a setting without effect shows in validation, and once in the log", async ()
   const config = {
     retries: "3",
     colour: "red",
+    url: "db://a?b",
     "value.converter": "StringConverter",
     "value.converter.size": "1",
   };
   const answer = JSON.parse((await validate(config)).text) as ValidationAnswer;
   const warned = answer.configs.filter(({ value }) => value.warnings).map(({ value }) => value.name);
-  expect([answer.error_count, warned.sort()]).toEqual([0, ["colour", "retries", "value.converter.size"]]);
+  expect([answer.error_count, warned.sort()]).toEqual([
+    0,
+    ["colour", "retries", "url", "value.converter.size"],
+  ]);
   await put("warned", config);
   await expect.poll(() => linesWith('"warned","task":0} polled')).not.toEqual([]);
   expect(linesWith("retries has no effect")).toHaveLength(1);
