@@ -1,4 +1,4 @@
-// test: the `ottla connect` commands as a user types them: a first file, a preview, plan and apply, status and logs.
+// test: `ottla connect` as a user types it: a first file, a preview, plan and apply, status and logs.
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";

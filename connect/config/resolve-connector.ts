@@ -117,7 +117,7 @@ export function redactorOf(worker: ResolveContext, raw: Config): Redact {
   return redactorFor(config, allOptions(type, config, worker), variables);
 }
 
-/** In a task's configuration, `{ [optionKey]: "file" }` stands for the resolved value of the option `file`. */
+/** In a source partition, `{ [optionKey]: "file" }` stands for the resolved value of the option `file`. */
 const optionKey = "ottla.option";
 
 /** Keeps the values of variables out of the config topic when a source partition repeats an option. */

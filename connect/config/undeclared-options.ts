@@ -8,8 +8,12 @@ const typosMax = 2;
 const comparedLengths = { min: 5, max: 200 };
 
 /** Words in the names of settings for encryption, authentication, masking and leaving data out. */
-const protectiveWord =
-  /^(ssl\w*|tls\w*|sasl|security|kerberos|keytab|(trust|key)store|sse|kms|encrypt\w*|o?auth2?|authentication|proxy|mask\w*|redact\w*|exclude|(black|white|allow|deny)list)$/;
+const protectiveWords = [
+  "ssl\\w*|tls\\w*|security|(trust|key)store|sse|kms|encrypt\\w*",
+  "sasl|kerberos|keytab|o?auth2?|authentication|proxy",
+  "mask\\w*|redact\\w*|exclude|(black|white|allow|deny)list",
+];
+const protectiveWord = new RegExp(`^(${protectiveWords.join("|")})$`);
 
 /** Values that switch such a setting off. */
 const offValue = /^(|false|none|disabled?|plaintext)$/i;
