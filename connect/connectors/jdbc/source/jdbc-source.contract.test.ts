@@ -23,7 +23,7 @@ for (const name of ["PostgreSQL", "MariaDB", "MySQL", "SQLite"] as const) {
     it.for(modes[name])("keeps the contract in mode %s", async (mode) => {
       await using db = await server().createDatabase();
       await using relay = name === "SQLite" ? null : await Relay.start(server().port);
-      const table = `${name}-${mode}`.replace(/\W/g, "_").toLowerCase();
+      const table = `${mode}-${name}`.replace(/\W/g, "_").toLowerCase();
       await db.sql(
         `CREATE TABLE ${table} (seq ${serial} PRIMARY KEY, id INT UNIQUE, text TEXT, at ${local} NOT NULL)`,
       );

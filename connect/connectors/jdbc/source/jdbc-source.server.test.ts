@@ -10,6 +10,7 @@ import {
 import type { TestDatabase } from "../../../../test/connect/servers/database-server.ts";
 import type { Databases } from "../../../../test/connect/servers/databases.ts";
 import { skipWhen } from "../../../../test/parts/missing.ts";
+import { jdbcSource } from "./jdbc-source.ts";
 
 type Create = (sql: string) => Promise<TestDatabase>;
 
@@ -64,6 +65,11 @@ function testIds(create: Create): void {
     const problems = async (config: object): Promise<string> =>
       JSON.stringify(await new Poller(db, { ...byId, ...config }).check());
     expect(await problems({})).toBe("{}");
+    const delayed = new Poller(db, { ...byId, "timestamp.delay.interval.ms": 5 });
+    await delayed.check();
+    expect([...delayed.warnings]).toEqual([
+      "timestamp.delay.interval.ms has no effect in mode incrementing.",
+    ]);
     expect(await problems({ "table.whitelist": "ordres" })).toMatch(/table.whitelist.*can read orders/);
     expect(await problems({ "incrementing.column.name": "nr" })).toContain("it has id, card");
     expect(await problems({ "key.columns": "nr" })).toMatch(/key.columns.*no column nr/);
@@ -115,6 +121,17 @@ function testTimes(create: Create, { local, now }: DatabaseKind): void {
     expect(poller.offset).toMatchObject({ timestamp: Date.UTC(2020, 0, 17, 2), zone_offset_seconds: 32_400 });
   });
 
+  it("finds each table's columns in the mappings, and starts at timestamp.initial", async () => {
+    await using db = await create(timed(local, ["2020-01-17 09:00", "2020-01-17 10:00", "2020-01-17 11:00"]));
+    const poller = new Poller(db, {
+      mode: "timestamp+incrementing",
+      "timestamp.columns.mapping": "other:[a|b],t|.*\\.t:[at]",
+      "incrementing.column.mapping": ".*:id",
+      "timestamp.initial": Date.UTC(2020, 0, 17, 10),
+    });
+    expect(await poller.ids()).toEqual([2, 3]);
+  });
+
   it("fixes the start of timestamp.initial=-1 at the first poll", async () => {
     await using db = await create(timed(local, ["2020-01-17 09:00:00"]));
     const zone = db.url.includes("sqlite") ? "UTC" : "America/St_Johns";
@@ -161,6 +178,8 @@ for (const [name, kind] of Object.entries(databaseKinds)) {
       await using db = await create("CREATE TABLE t (id INT)");
       const table = { PostgreSQL: `${db.name}.public.t`, SQLite: "t" }[name] ?? `${db.name}.t`;
       expect(await new Poller(db, byId).partitions()).toEqual([{ protocol: "1", table }]);
+      const ofJava = name === "PostgreSQL" ? [{ protocol: "1", table: "public.t" }] : [];
+      expect(jdbcSource.definition.aliases!({ protocol: "1", table })).toEqual([...ofJava, { table: "t" }]);
       expect(await new Poller(db, { ...byId, query: "SELECT 1" }).partitions()).toEqual([{ query: "query" }]);
     });
 

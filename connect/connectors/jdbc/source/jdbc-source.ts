@@ -14,7 +14,7 @@ import type { TableOffset } from "./positions.ts";
 import { PostgresSource, sourceApplicationName } from "./postgres-source.ts";
 import { queryOf, ReadPlan, relationOf } from "./read-plan.ts";
 import type { SourceDatabase, Table } from "./source-database.ts";
-import { type SourceOptions, sourceOptions } from "./source-options.ts";
+import { inapplicableOptions, type SourceOptions, sourceOptions } from "./source-options.ts";
 import { SqliteSource } from "./sqlite-source.ts";
 import { selectTables } from "./table-filter.ts";
 import { TableReader } from "./table-reader.ts";
@@ -37,6 +37,7 @@ async function open({
   signal,
   warn,
 }: Caller): Promise<{ database: SourceDatabase } & AsyncDisposable> {
+  for (const warning of inapplicableOptions(options)) warn?.(warning);
   const how = { warn, mayCreate: false, applicationName: sourceApplicationName };
   const connection = await openConfigured(options, how);
   const close = async (): Promise<void> => {
@@ -139,16 +140,26 @@ async function partitions(caller: Caller): Promise<SourcePartition[]> {
     : [{ waiting: "no table that the user can read matches the configuration" }];
 }
 
+/** The Java connectors leave out PostgreSQL's database, and their oldest versions the schema too. */
+function aliases({ table }: SourcePartition): SourcePartition[] {
+  const parts = typeof table === "string" ? table.split(".") : [];
+  if (parts.length === 0 || parts.length > 3) return [];
+  const withoutDatabase = parts.length === 3 ? [{ protocol: "1", table: parts.slice(1).join(".") }] : [];
+  return [...withoutDatabase, { table: parts.at(-1) }];
+}
+
 export const jdbcSource: Source = source<typeof sourceOptions, TableOffset>({
   name: "jdbc-source",
   help: "Polls tables or a query in PostgreSQL, MySQL, MariaDB or SQLite, and emits each row as a record.",
   options: sourceOptions,
+  // There is no `start`, because bulk mode yields no offsets.
   check: (caller) =>
     check(caller).catch((error: unknown) => {
       if (error instanceof ConfigError) return { [error.option ?? "connection.url"]: error.message };
       throw error;
     }),
   partitions,
+  aliases,
   async *read(context) {
     const { options, partition } = context;
     if (typeof partition.waiting === "string") return context.stalled(partition.waiting);

@@ -104,7 +104,8 @@ const hiddenWarning =
 
 const replicaWarning =
   "The server is read-only. If it is a replica, the open transactions of its primary are invisible, and " +
-  "rows that commit late can be missed. Read from the primary, or set timestamp.delay.interval.ms.";
+  "rows that commit late can be missed. Read from the primary, or use a timestamp mode with " +
+  "timestamp.delay.interval.ms.";
 
 /** `trx_id` is not stable: a transaction gets a new one with its first write. */
 function openTransaction({ thread, started }: DatabaseRow): OpenTransaction {

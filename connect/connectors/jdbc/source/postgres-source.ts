@@ -122,7 +122,8 @@ const timeWriters = lockHolders(`l.pid IS NULL AND ${isWriteLock}
 const standbyWarning =
   "The server is a standby, which knows of a transaction on the primary only once a later one has " +
   "committed. A row is missed if its transaction took the row's timestamp or id before it first wrote " +
-  "anything, and another overtook it. Read from the primary, or set timestamp.delay.interval.ms.";
+  "anything, and another overtook it. Read from the primary, or use a timestamp mode with " +
+  "timestamp.delay.interval.ms.";
 
 function openTransaction({ id, pid, name }: DatabaseRow): OpenTransaction {
   const description =

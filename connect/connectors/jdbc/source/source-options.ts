@@ -93,3 +93,31 @@ export const sourceOptions = {
 };
 
 export type SourceOptions = OptionsOf<typeof sourceOptions>;
+
+/** A warning for each option that is set, but does not apply to the mode or to a query. */
+export function inapplicableOptions(options: SourceOptions): string[] {
+  const { mode } = options;
+  const hasNoId = !mode.includes("incrementing");
+  const hasNoTime = !mode.includes("timestamp");
+  const isQuery = options.query !== "" || options["query.masked"] !== "";
+  const inMode = {
+    "incrementing.column.name": hasNoId && options["incrementing.column.name"] !== "",
+    "incrementing.column.mapping": hasNoId && options["incrementing.column.mapping"].length > 0,
+    "incrementing.initial": mode !== "incrementing" && options["incrementing.initial"] !== null,
+    "timestamp.column.name": hasNoTime && options["timestamp.column.name"].length > 0,
+    "timestamp.columns.mapping": hasNoTime && options["timestamp.columns.mapping"].length > 0,
+    "timestamp.initial": hasNoTime && options["timestamp.initial"] !== null,
+    "timestamp.initial.ms": hasNoTime && options["timestamp.initial.ms"] !== null,
+    "timestamp.delay.interval.ms": hasNoTime && options["timestamp.delay.interval.ms"] > 0,
+  };
+  const withQuery = {
+    "table.blacklist": isQuery && options["table.blacklist"].length > 0,
+    "table.exclude.list": isQuery && options["table.exclude.list"].length > 0,
+    "table.types": isQuery && options["table.types"].length > 0,
+    "schema.pattern": isQuery && options["schema.pattern"] !== null,
+    "catalog.pattern": isQuery && options["catalog.pattern"] !== null,
+  };
+  const warnings = (found: Readonly<Record<string, boolean>>, where: string): string[] =>
+    Object.keys(found).flatMap((name) => (found[name] ? `${name} has no effect ${where}.` : []));
+  return [...warnings(inMode, `in mode ${mode}`), ...warnings(withQuery, "with query")];
+}
