@@ -152,8 +152,8 @@ const named: readonly Part[] = [
   },
   {
     name: "connectors",
-    about: "each connector against its real server",
-    files: ["connect/**/*.server.test.ts"],
+    about: "each connector against its real server, also after an upgrade from the last release",
+    files: ["connect/**/*.server.test.ts", "test/connect/upgrade.test.ts"],
     needs: ["databases", "servers"],
     covers: ["connect/connectors/"],
     seconds: 300,

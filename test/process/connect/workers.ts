@@ -1,7 +1,7 @@
 // test: workers of Connect as processes, which can be killed and started again.
 import { type ChildProcess, spawn } from "node:child_process";
 import { fileURLToPath } from "node:url";
-import { freePort } from "../../connect/servers.ts";
+import { freePort } from "../../connect/servers/server.ts";
 
 const command = fileURLToPath(new URL("../../../bin/ottla.mjs", import.meta.url));
 
@@ -11,8 +11,9 @@ export class Workers implements AsyncDisposable {
   /** What the workers have written since their start, by port. */
   readonly output = new Map<number, string>();
 
-  constructor(bootstrap: string, args: readonly string[]) {
-    this.#args = ["connect", "run", "--bootstrap", bootstrap, ...args];
+  /** `launcher` is the `bin/ottla.mjs` of the release to run. */
+  constructor(bootstrap: string, args: readonly string[], launcher = command) {
+    this.#args = [launcher, "connect", "run", "--bootstrap", bootstrap, ...args];
   }
 
   get ports(): number[] {
@@ -22,7 +23,7 @@ export class Workers implements AsyncDisposable {
   /** Resolves with the port when the worker answers. */
   async start(port?: number): Promise<number> {
     const own = port ?? (await freePort());
-    const child = spawn(process.execPath, [command, ...this.#args, "--listen", `127.0.0.1:${own}`], {
+    const child = spawn(process.execPath, [...this.#args, "--listen", `127.0.0.1:${own}`], {
       env: { ...process.env, OTTLA_CHILD: "1" },
       stdio: ["ignore", "pipe", "pipe"],
     });
