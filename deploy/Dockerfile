@@ -20,7 +20,7 @@ COPY package.json package-lock.json ./
 RUN [ "$PACKAGE" = context ] || npm ci --ignore-scripts --no-audit --no-fund
 COPY . .
 # For the connectors of databases and S3.
-ARG CONNECTORS="pg@8 pg-logical-replication@2 mysql2@3 @aws-sdk/client-s3@3 hyparquet-writer@0.17"
+ARG CONNECTORS="pg@8 mysql2@3 @aws-sdk/client-s3@3 hyparquet-writer@0.17"
 RUN [ "$PACKAGE" = context ] || { npm run build && npm pkg delete devDependencies \
  && npm install --no-save --ignore-scripts --no-audit --no-fund $CONNECTORS; }
 # Types, maps and other machines' binaries are a third of it.

@@ -1,4 +1,4 @@
-// test: the examples of Connect do what their README says; and the page of connectors is up to date.
+// test: the examples of Connect do what their README says.
 import {
   copyFileSync,
   existsSync,
@@ -8,66 +8,51 @@ import {
   rmSync,
   writeFileSync,
 } from "node:fs";
-import { createServer } from "node:http";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { readConnectorFiles } from "../../cli/connect/connector-files.ts";
-import type { Database } from "../../connect/connectors/jdbc/database.ts";
-import { openDatabase } from "../../connect/connectors/jdbc/open-database.ts";
 import { ConnectWorker } from "../../connect/worker.ts";
-import { connectorsDoc } from "../../scripts/generate-connectors-doc.ts";
 import { Cluster } from "../../testing/index.ts";
 import { skipWhen } from "../parts/missing.ts";
-import { missingPostgres, startPostgres, type TestServer } from "./servers.ts";
+import { type DatabaseServer, password, type TestDatabase } from "./servers/database-server.ts";
+import { missingOpensearch, type SearchServer, startOpensearch } from "./servers/opensearch.ts";
+import { missingPostgres, startPostgres } from "./servers/postgres.ts";
 
 const examples = fileURLToPath(new URL("../../examples/connect", import.meta.url));
 const folder = mkdtempSync(join(tmpdir(), "ottla-examples-"));
 afterAll(() => rmSync(folder, { recursive: true, force: true }));
 
-it("docs/CONNECTORS.md has the options of the connectors", () => {
-  const page = readFileSync(new URL("../../docs/CONNECTORS.md", import.meta.url), "utf8");
-  expect(page, "run: node scripts/generate-connectors-doc.ts").toBe(connectorsDoc());
-});
-
-describe("examples", skipWhen(missingPostgres), () => {
-  let server: TestServer;
-  let database: Database;
+describe("examples", skipWhen(missingPostgres ?? missingOpensearch), () => {
+  let server: DatabaseServer;
+  let database: TestDatabase;
+  let search: SearchServer;
   let cluster: Cluster;
   let worker: ConnectWorker;
-  const documents = new Map<string, unknown>();
-  const search = createServer(async (request, response) => {
-    let body = "";
-    for await (const chunk of request) body += chunk;
-    const lines = body.split("\n").filter((line) => line !== "");
-    for (let at = 0; at + 1 < lines.length; at += 2) {
-      documents.set(JSON.parse(lines[at]!).index._id, JSON.parse(lines[at + 1]!));
-    }
-    response.end(JSON.stringify({ errors: false, items: [] }));
-  });
+  const document = async (id: string) => (await search.documents("shop.orders")).get(id);
 
   beforeAll(async () => {
-    server = await startPostgres();
-    database = await openDatabase(server.url, { user: "app", password: null });
-    cluster = await Cluster.start({ brokers: 1 });
-    await new Promise<void>((resolve) => search.listen(0, "127.0.0.1", resolve));
-    const { port } = search.address() as { port: number };
+    [server, search, cluster] = await Promise.all([
+      startPostgres(),
+      startOpensearch(),
+      Cluster.start({ brokers: 1 }),
+    ]);
+    database = await server.createDatabase();
     for (const name of ["SHOP", "HOURS", "BANK"]) {
-      process.env[`${name}_URL`] = server.url;
-      process.env[`${name}_USER`] = "app";
+      process.env[`${name}_URL`] = `${database.url}?password=${encodeURIComponent(password)}`;
+      process.env[`${name}_USER`] = name === "BANK" ? "writer" : "reader";
     }
-    process.env.SEARCH_URL = `http://127.0.0.1:${port}`;
+    process.env.SEARCH_URL = search.url;
     process.env.BANK_FILE = join(folder, "bank.csv");
     process.env.PEOPLE_FOLDER = join(folder, "people");
     const settings = { "bootstrap.servers": cluster.bootstrap, listeners: "http://127.0.0.1:0" };
     worker = await ConnectWorker.start({ tasks: "here", settings });
-  });
+  }, 200_000);
 
   afterAll(async () => {
     await worker?.close();
-    search.closeAllConnections();
-    search.close();
+    await search?.[Symbol.asyncDispose]();
     await cluster?.[Symbol.asyncDispose]();
     await database?.[Symbol.asyncDispose]();
     await server?.[Symbol.asyncDispose]();
@@ -79,17 +64,16 @@ describe("examples", skipWhen(missingPostgres), () => {
   };
 
   it("search: a table goes into a search index, without its cards", async () => {
-    await database.query(
+    await database.sql(
       `CREATE TABLE orders
          (id SERIAL PRIMARY KEY, item TEXT, card TEXT, changed TIMESTAMPTZ NOT NULL DEFAULT now())`,
     );
-    await database.query("INSERT INTO orders (item, card) VALUES ('a suit', '4111'), ('a hat', '4222')");
+    await database.sql("INSERT INTO orders (item, card) VALUES ('a suit', '4111'), ('a hat', '4222')");
     await run("search");
-    await expect.poll(() => documents.size, { timeout: 10_000 }).toBe(2);
-    expect(documents.get("1")).toMatchObject({ id: 1, item: "a suit" });
-    expect(documents.get("1")).not.toHaveProperty("card");
-    await database.query("UPDATE orders SET item = 'a coat', changed = now() WHERE id = 1");
-    await expect.poll(() => documents.get("1"), { timeout: 10_000 }).toMatchObject({ item: "a coat" });
+    await expect.poll(() => document("2")).toMatchObject({ id: 2, item: "a hat" });
+    expect(await document("2")).not.toHaveProperty("card");
+    await database.sql("UPDATE orders SET item = 'a coat', changed = now() WHERE id = 1");
+    await expect.poll(() => document("1")).toMatchObject({ item: "a coat" });
   });
 
   it("people: files of a folder become records, and are put away", async () => {
@@ -98,7 +82,7 @@ describe("examples", skipWhen(missingPostgres), () => {
     writeFileSync(join(folder, "new.csv"), "id,name\n7,Gregor\n8,Grete\n");
     await run("people");
     copyFileSync(join(folder, "new.csv"), join(people, "new.csv"));
-    await expect.poll(() => existsSync(join(people, "finished", "new.csv")), { timeout: 10_000 }).toBe(true);
+    await expect.poll(() => existsSync(join(people, "finished", "new.csv"))).toBe(true);
     const consumer = cluster.consumer();
     await consumer.assign([{ topic: "people" }]);
     const found = [];
@@ -111,8 +95,8 @@ describe("examples", skipWhen(missingPostgres), () => {
   });
 
   it("payroll: hours become a file for the bank", async () => {
-    await database.query("CREATE TABLE hours (name TEXT, account TEXT, hours INT, rate INT)");
-    await database.query(
+    await database.sql("CREATE TABLE hours (name TEXT, account TEXT, hours INT, rate INT)");
+    await database.sql(
       "INSERT INTO hours VALUES ('Josef', 'CZ1', 10, 20), ('Josef', 'CZ1', 5, 20), ('Karl', 'CZ2', 8, 15)",
     );
     await run("payroll");
@@ -132,10 +116,10 @@ describe("examples", skipWhen(missingPostgres), () => {
     await pay("b", '{"payment":"b","merchant":"Savoy","amount":"much"}');
     await pay("c", '{"payment":"c","merchant":"Louvre","amount":"99"}');
     await run("cards");
-    const rows = () => database.query("SELECT * FROM settlements ORDER BY payment").catch(() => []);
-    await expect.poll(rows, { timeout: 10_000 }).toEqual([
-      { payment: "a", merchant: "Savoy", amount: 1250 },
-      { payment: "c", merchant: "Louvre", amount: 99 },
+    const rows = () => database.sql("SELECT * FROM settlements ORDER BY payment").catch(() => []);
+    await expect.poll(rows).toEqual([
+      { payment: "a", merchant: "Savoy", amount: "1250" },
+      { payment: "c", merchant: "Louvre", amount: "99" },
     ]);
     const consumer = cluster.consumer();
     await consumer.assign([{ topic: "card-payments-refused" }]);

@@ -77,7 +77,6 @@ const named: readonly Part[] = [
     files: [
       "cli/watch/gather.test.ts",
       "cluster/log/cleaning/{clean-log,transactions}.test.ts",
-      "test/connect/examples.test.ts",
       "test/broker/cut-off-broker.test.ts",
       "test/sim/runner.test.ts",
       "test/streams/cluster-cases.test.ts",
@@ -138,7 +137,7 @@ const named: readonly Part[] = [
     name: "connect",
     about: "connectors of databases and S3 whose workers and brokers are killed; workers that come and go",
     files: ["test/process/connect-*.test.ts"],
-    needs: ["databases"],
+    needs: ["databases", "servers"],
     covers: ["connect/", "client/"],
     seconds: 150,
   },
@@ -157,6 +156,14 @@ const named: readonly Part[] = [
     needs: ["databases", "servers"],
     covers: ["connect/connectors/"],
     seconds: 300,
+  },
+  {
+    name: "connect-manual",
+    about: "the examples in Connect's manual, from the packed package, and those in examples/connect",
+    files: ["test/connect/manual/manual.test.ts", "test/connect/examples.test.ts"],
+    needs: ["databases", "servers"],
+    covers: ["docs/connect/", "docs/CONNECT.md", "examples/connect/", "cli/connect/"],
+    seconds: 150,
   },
   {
     name: "type-matrix",

@@ -1,45 +1,36 @@
 // test: rows of PostgreSQL go through a topic into a second database and into S3, while rows change, and
 // workers and brokers are killed. In the end both must equal the source.
-import { mkdirSync } from "node:fs";
-import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
-import { GetObjectCommand, ListObjectsV2Command, S3Client } from "@aws-sdk/client-s3";
-import S3rver from "s3rver";
+import { GetObjectCommand, ListObjectsV2Command } from "@aws-sdk/client-s3";
 import { expect, it } from "vitest";
-import type { Database } from "../../connect/connectors/jdbc/database.ts";
-import { openDatabase } from "../../connect/connectors/jdbc/open-database.ts";
-import { missingPostgres, startPostgres } from "../connect/servers.ts";
+import { password, type Session } from "../connect/servers/database-server.ts";
+import { missingPostgres, startPostgres } from "../connect/servers/postgres.ts";
+import { missingS3, type S3Server, startS3 } from "../connect/servers/s3.ts";
 import { skipWhen } from "../parts/missing.ts";
 import { Workers } from "./connect/workers.ts";
-import { createTopic, runCluster, temporaryFolder } from "./running-cluster.ts";
+import { createTopic, runCluster } from "./running-cluster.ts";
 
 const rows = 200_000;
 const changeForMs = 25_000;
 const topic = "bank.public.orders";
-const keys = { accessKeyId: "S3RVER", secretAccessKey: "S3RVER" };
 
 /** Inserts, updates and deletes in small transactions. */
-async function change(database: Database): Promise<void> {
+async function change(database: Session): Promise<void> {
   const endMs = Date.now() + changeForMs;
   for (let round = 0; Date.now() < endMs; round++) {
     const first = rows + round * 100;
-    await database.transaction(async () => {
-      await database.query(
-        `INSERT INTO orders SELECT n, 'card ' || n, n % 997, now()
-         FROM generate_series($1::int, $1::int + 99) AS n`,
-        [first],
-      );
-      await database.query("UPDATE orders SET amount = amount + 1, at = now() WHERE id % 5003 = $1", [
-        round % 5003,
-      ]);
-      await database.query("DELETE FROM orders WHERE id % 7001 = $1", [round % 7001]);
-    });
+    await database.sql(`BEGIN;
+      INSERT INTO orders SELECT n, 'card ' || n, n % 997, now()
+        FROM generate_series(${first}, ${first + 99}) AS n;
+      UPDATE orders SET amount = amount + 1, at = now() WHERE id % 5003 = ${round % 5003};
+      DELETE FROM orders WHERE id % 7001 = ${round % 7001};
+      COMMIT`);
     await sleep(5);
   }
 }
 
-async function contentOf(database: Database): Promise<unknown> {
-  const [row] = await database.query(
+async function contentOf(database: Session): Promise<unknown> {
+  const [row] = await database.sql(
     `SELECT count(*) AS count, sum(amount) AS sum,
        md5(string_agg(id || ':' || amount, ',' ORDER BY id)) AS hash FROM orders`,
   );
@@ -53,23 +44,17 @@ interface StoredRow {
 }
 
 /** Replays the files in the order of their offsets. */
-async function rowsInS3(url: string): Promise<Map<number, number>> {
-  const client = new S3Client({
-    region: "us-west-2",
-    endpoint: url,
-    forcePathStyle: true,
-    credentials: keys,
-  });
+async function rowsInS3({ client }: S3Server, Bucket: string): Promise<Map<number, number>> {
   const found = new Map<number, number>();
   const offsets = new Set<string>();
   let token: string | undefined;
   do {
     const more = token === undefined ? {} : { ContinuationToken: token };
-    const page = await client.send(new ListObjectsV2Command({ Bucket: "lake", ...more }));
+    const page = await client.send(new ListObjectsV2Command({ Bucket, ...more }));
     for (const { Key = "" } of page.Contents ?? []) {
       expect(offsets.has(Key)).toBe(false);
       offsets.add(Key);
-      const { Body } = await client.send(new GetObjectCommand({ Bucket: "lake", Key }));
+      const { Body } = await client.send(new GetObjectCommand({ Bucket, Key }));
       for (const line of (await Body!.transformToString()).trimEnd().split("\n")) {
         const row = JSON.parse(line) as StoredRow;
         if (row.__deleted === "true") found.delete(row.id);
@@ -78,7 +63,6 @@ async function rowsInS3(url: string): Promise<Map<number, number>> {
     }
     token = page.NextContinuationToken;
   } while (token !== undefined);
-  client.destroy();
   return found;
 }
 
@@ -88,27 +72,19 @@ const unwrap = {
 };
 
 it("both ends equal the source while workers and brokers are killed", {
-  ...skipWhen(missingPostgres),
+  ...skipWhen(missingPostgres ?? missingS3),
   timeout: 200_000,
 }, async () => {
-  using folder = temporaryFolder("ottla-lake-");
-  mkdirSync(join(folder.path, "s3"));
-  const s3 = new S3rver({
-    port: 0,
-    address: "127.0.0.1",
-    silent: true,
-    directory: join(folder.path, "s3"),
-    configureBuckets: [{ name: "lake", configs: [] }],
-  });
-  const { port: s3Port } = await s3.run();
+  await using s3 = await startS3();
+  const bucket = await s3.createBucket();
   await using server = await startPostgres();
-  await using database = await openDatabase(server.url, { user: "app", password: null });
-  await database.query("CREATE TABLE orders (id BIGINT PRIMARY KEY, card TEXT, amount INT, at TIMESTAMPTZ)");
-  await database.query(
+  await using database = await server.createDatabase();
+  await database.sql("CREATE TABLE orders (id BIGINT PRIMARY KEY, card TEXT, amount INT, at TIMESTAMPTZ)");
+  await database.sql(
     `INSERT INTO orders SELECT n, 'card ' || n, n % 997, now() FROM generate_series(0, ${rows - 1}) AS n`,
   );
-  await database.query("CREATE DATABASE copy");
-  const copyUrl = server.url.replace(/postgres$/, "copy");
+  await database.sql("CREATE PUBLICATION dbz_publication FOR TABLE orders");
+  await using copy = await server.createDatabase();
   await using running = await runCluster({ brokers: 3 });
   const { cluster, admin } = running;
   await createTopic(admin, topic, 4, 3);
@@ -118,16 +94,16 @@ it("both ends equal the source while workers and brokers are killed", {
     "connector.class": "io.debezium.connector.postgresql.PostgresConnector",
     "database.hostname": "127.0.0.1",
     "database.port": server.port,
-    "database.user": "app",
-    "database.dbname": "postgres",
+    "database.user": "reader",
+    "database.password": password,
+    "database.dbname": database.name,
     "topic.prefix": "bank",
     "table.include.list": "public.orders",
     "plugin.name": "pgoutput",
   });
   await workers.create("orders-copy", {
     "connector.class": "io.confluent.connect.jdbc.JdbcSinkConnector",
-    "connection.url": copyUrl,
-    "connection.user": "app",
+    ...copy.configFor("writer"),
     topics: topic,
     "tasks.max": 2,
     "insert.mode": "upsert",
@@ -140,10 +116,7 @@ it("both ends equal the source while workers and brokers are killed", {
   });
   await workers.create("orders-lake", {
     "connector.class": "io.confluent.connect.s3.S3SinkConnector",
-    "s3.bucket.name": "lake",
-    "store.url": `http://127.0.0.1:${s3Port}`,
-    "aws.access.key.id": keys.accessKeyId,
-    "aws.secret.access.key": keys.secretAccessKey,
+    ...s3.configFor("writer", bucket),
     "flush.size": 5_000,
     "rotate.schedule.interval.ms": 1_000,
     topics: topic,
@@ -167,19 +140,17 @@ it("both ends equal the source while workers and brokers are killed", {
     }
   }
   await changing;
-  await using copy = await openDatabase(copyUrl, { user: "app", password: null });
   const expected = await contentOf(database);
   await expect.poll(() => contentOf(copy), { timeout: 60_000, interval: 500 }).toEqual(expected);
   const source = new Map(
-    (await database.query("SELECT id, amount FROM orders")).map(({ id, amount }) => [id, amount]),
+    (await database.sql("SELECT id, amount FROM orders")).map(({ id, amount }) => [Number(id), amount]),
   );
   const isSame = (found: ReadonlyMap<unknown, unknown>): boolean =>
     found.size === source.size && [...source].every(([id, amount]) => found.get(id) === amount);
   await expect
-    .poll(async () => isSame(await rowsInS3(`http://127.0.0.1:${s3Port}`)), {
+    .poll(async () => isSame(await rowsInS3(s3, bucket)), {
       timeout: 60_000,
       interval: 2_000,
     })
     .toBe(true);
-  await s3.close();
 });

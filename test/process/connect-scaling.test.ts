@@ -3,8 +3,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { expect, it } from "vitest";
 import { Consumer } from "../../client/index.ts";
-import { openDatabase } from "../../connect/connectors/jdbc/open-database.ts";
-import { missingPostgres, startPostgres } from "../connect/servers.ts";
+import { missingPostgres, startPostgres } from "../connect/servers/postgres.ts";
 import { skipWhen } from "../parts/missing.ts";
 import { Workers } from "./connect/workers.ts";
 import { createTopic, runCluster } from "./running-cluster.ts";
@@ -18,8 +17,8 @@ it("grow and shrink, and lose and repeat nothing", {
   timeout: 200_000,
 }, async () => {
   await using server = await startPostgres();
-  await using database = await openDatabase(server.url, { user: "app", password: null });
-  await database.query("CREATE TABLE made (source TEXT, orderid BIGINT)");
+  await using database = await server.createDatabase();
+  await database.sql("CREATE TABLE made (source TEXT, orderid BIGINT)");
   await using running = await runCluster({ brokers: 3 });
   const { cluster, admin } = running;
   await createTopic(admin, topic, 6, 3);
@@ -43,8 +42,7 @@ it("grow and shrink, and lose and repeat nothing", {
   }
   await workers.create("table", {
     "connector.class": "jdbc-sink",
-    "connection.url": server.url,
-    "connection.user": "app",
+    ...database.configFor("writer"),
     topics: topic,
     "tasks.max": 3,
     "table.name.format": "made",
@@ -64,12 +62,12 @@ it("grow and shrink, and lose and repeat nothing", {
 
   const total = sources * recordsEach;
   const count = async (): Promise<number> =>
-    Number((await database.query("SELECT count(*) AS count FROM made"))[0]!.count);
+    Number((await database.sql("SELECT count(*) AS count FROM made"))[0]!.count);
   await expect.poll(count, { timeout: 40_000, interval: 500 }).toBeGreaterThanOrEqual(total);
-  const [unique] = await database.query(
+  const [unique] = await database.sql(
     "SELECT count(*) AS count FROM (SELECT DISTINCT source, orderid FROM made) AS found",
   );
-  expect([await count(), unique!.count]).toEqual([total, total]);
+  expect([await count(), Number(unique!.count)]).toEqual([total, total]);
 
   await using consumer = new Consumer({ bootstrap: cluster.bootstrap, isolation: "readCommitted" });
   await consumer.assign([{ topic }]);
