@@ -1,9 +1,8 @@
-// core: translates the worker's `producer.*`, `consumer.*` and `admin.*` and a connector's `*.override.*` into
-// options of Ottla's clients. Each setting is honoured, or else reported.
-import { type AdminOptions, readAdminOptions } from "../../client/admin/admin-calls.ts";
+// core: translates the worker's `producer.*`, `consumer.*` and `admin.*` and a connector's `*.override.*`
+// into options of Ottla's clients. Each setting is honoured, or else reported.
 import { type ConsumerOptions, readConsumerOptions } from "../../client/consumer/consumer-options.ts";
 import { asError } from "../../client/errors.ts";
-import { parseBootstrap } from "../../client/options/connection-options.ts";
+import { type ConnectionOptions, parseBootstrap } from "../../client/options/connection-options.ts";
 import { type ProducerOptions, readProducerOptions } from "../../client/producer/producer-options.ts";
 import type { RawTopic } from "../../client/topics/topic.ts";
 import {
@@ -23,7 +22,7 @@ import {
 export interface ClientSettings {
   readonly producer: Partial<ProducerOptions>;
   readonly consumer: Partial<ConsumerOptions<RawTopic>> & { readonly maxPollRecords?: number };
-  readonly admin: Partial<AdminOptions>;
+  readonly admin: Partial<ConnectionOptions> & { readonly apiTimeoutMs?: number };
 }
 
 type ClientKind = keyof ClientSettings;
@@ -140,7 +139,7 @@ function refusalOf(kind: ClientKind, given: Readonly<Record<string, unknown>>): 
   try {
     parseBootstrap(options.bootstrap);
     if (kind === "producer") readProducerOptions(options);
-    else if (kind === "admin") readAdminOptions(options);
+    // A consumer has all options of an admin client, with the same ranges.
     else readConsumerOptions({ groupId: "group", sessionTimeoutMs: sinkSessionTimeoutMs, ...options });
     return null;
   } catch (error) {
@@ -191,6 +190,6 @@ export function adminOptions(
   clients: ClientSettings,
   of: "producer" | "consumer",
   workerBootstrap: string,
-): AdminOptions {
+): ClientSettings["admin"] & Pick<ConnectionOptions, "bootstrap"> {
   return { ...clients.admin, bootstrap: clients[of].bootstrap ?? workerBootstrap };
 }

@@ -1,4 +1,5 @@
-// shell: the REST routes that show, alter and reset the offsets of a source or the committed offsets of a sink.
+// shell: the REST routes that show, alter and reset the offsets of a source or the committed offsets of a
+// sink.
 import { AdminClient } from "../../client/admin/admin.ts";
 import { hasBrokerCode } from "../../client/errors.ts";
 import { adminOptions } from "../config/client-settings.ts";

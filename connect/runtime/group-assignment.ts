@@ -211,7 +211,7 @@ export class GroupAssignment {
       );
       const { dead, misconfigured } = probes.record(results, env.clock.monotonicMs());
       for (const { url } of misconfigured) {
-        const problem = `another worker advertises ${url}, where nothing listens, so requests cannot be forwarded to it`;
+        const problem = `cannot forward requests to the worker that advertises ${url}: nothing listens there`;
         env.log.warn({}, `${problem}; correct its rest.advertised.host.name and rest.advertised.port`);
       }
       if (dead.length === 0 || this.#isClosed) continue;

@@ -103,7 +103,7 @@ describe("a group of workers", () => {
     expect(stored).toHaveLength(written.length);
   }, 120_000);
 
-  it("shows why a task is stalled on every worker, also after a late status of its previous owner", async () => {
+  it("shows why a task is stalled on every worker, also after a late status overwrote it", async () => {
     const down = source({
       read: () => {
         throw retriable("the server is down");
@@ -137,7 +137,7 @@ describe("a worker", () => {
   });
   const config = { "connector.class": "echo", topic: "echo", "poll.interval.ms": 20 };
 
-  it("restarts a task when the value of a variable changes, unless config.action.reload is none", async () => {
+  it("restarts a task when a variable changes, unless config.action.reload is none", async () => {
     const folder = mkdtempSync(join(tmpdir(), "ottla-reload-"));
     onTestFinished(() => rmSync(folder, { recursive: true }));
     const file = join(folder, "words.properties");

@@ -111,7 +111,9 @@ export class Herder {
     await this.#until(() => this.isReady, timeoutMs);
   }
 
-  /** Resolves with true when no worker runs a task of a stopped connector, and with false after the timeout. */
+  /**
+   * Resolves with true when no worker runs a task of a stopped connector, and with false after the timeout.
+   */
   untilStopped(connector: string, timeoutMs: number): Promise<boolean> {
     return this.#until(() => {
       const entry = this.state.configs.get(connector);

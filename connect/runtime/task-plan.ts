@@ -1,5 +1,5 @@
-// core: the task configurations of a connector. A source's partitions are spread over its tasks, and the tasks
-// of a sink are identical.
+// core: the task configurations of a connector. A source's partitions are spread over its tasks, and the
+// tasks of a sink are identical.
 import type { ConnectorType } from "../config/connector-types.ts";
 import type { SourcePartition } from "../connector.ts";
 import { jsonText, parseJson } from "../data/json-text.ts";

@@ -1,5 +1,6 @@
 // core: assigns connectors and tasks to the workers of a group, incrementally. Work keeps running during a
-// rebalance. What has to move is revoked first, and assigned in the next round, once its worker has stopped it.
+// rebalance. What has to move is revoked first, and assigned in the next round, once its worker has stopped
+// it.
 
 export interface WorkerMember {
   readonly memberId: string;

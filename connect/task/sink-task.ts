@@ -1,5 +1,6 @@
-// shell: a sink task. It passes the records of its partitions to the connector, and commits their offsets once
-// they are stored. Calls of the connector are serialised, and a rebalance takes its turn between two of them.
+// shell: a sink task. It passes the records of its partitions to the connector, and commits their offsets
+// once they are stored. Calls of the connector are serialised, and a rebalance takes its turn between two of
+// them.
 import { withTimeout } from "../../base/with-timeout.ts";
 import { asError, hasClientCode } from "../../client/errors.ts";
 import type { OffsetCommit } from "../../client/group/offset-commit.ts";
@@ -214,7 +215,8 @@ export class SinkTask implements RunningTask {
   async #checkStart(owner: OwnedPartition, offset: number): Promise<void> {
     const end = await this.#input.logEnd(owner);
     if (offset <= end) return;
-    const problem = `the sink has stored offset ${offset} for ${owner.topic}-${owner.partition}, which ends at ${end}`;
+    const name = `${owner.topic}-${owner.partition}`;
+    const problem = `the sink has stored offset ${offset} for ${name}, which ends at ${end}`;
     throw new Error(`${problem}. If the topic was recreated, delete that offset in the destination`);
   }
 

@@ -345,7 +345,9 @@ export class SourceReader {
   }
 }
 
-/** A source may keep changing the object that it yielded, which would store an offset ahead of the records. */
+/**
+ * A source may keep changing the object that it yielded, which would store an offset ahead of the records.
+ */
 function copyOf(offset: SourceOffset): SourceOffset {
   return offset?.constructor === Object ? { ...offset } : offset;
 }

@@ -170,7 +170,8 @@ export class SourceTask implements RunningTask {
     const { settings, connector, bootstrap, env } = task;
     const offsetRecords = (offsets: Offsets) =>
       [...offsets].map(([key, offset]) => offsetRecord(connector, partitions.get(key)!, offset));
-    // As in Kafka Connect, the worker's topic gets a copy, so that offsets.storage.topic can be removed again.
+    // As in Kafka Connect, the worker's topic gets a copy, so that offsets.storage.topic can be removed
+    // again.
     const mirror = own === null || own.topic === task.offsetsTopic ? null : this.#producer({});
     const deps = {
       task,

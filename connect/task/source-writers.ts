@@ -149,7 +149,9 @@ export class TransactionalSourceWriter implements SourceWriter {
   readonly #wake = new WakeSignal();
   #queue: Chunk[] = [];
   #queuedRecords = 0;
-  /** These resolve when the queued chunks, and those of the open transaction, are committed or have failed. */
+  /**
+   * These resolve when the queued chunks, and those of the open transaction, are committed or have failed.
+   */
   #queued = Promise.withResolvers<void>();
   #open: Promise<void> | null = null;
   #isWorking = false;

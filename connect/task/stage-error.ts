@@ -1,5 +1,5 @@
-// core: the error for a bad record. It says where the record is, which stage failed, how the record begins, and
-// which setting helps.
+// core: the error for a bad record. It says where the record is, which stage failed, how the record begins,
+// and which setting helps.
 
 import type { SourceOffset, SourcePartition } from "../connector.ts";
 import { jsonClass } from "../data/converters.ts";
