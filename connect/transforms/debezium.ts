@@ -1,11 +1,88 @@
-// core: the two transforms of Debezium that most pipelines with database changes use.
-import { isObject, type Schema } from "../data/schema.ts";
+// core: Debezium's ExtractNewRecordState and outbox EventRouter transforms.
+import { floorDivide, tryParseTimestamp } from "../data/calendar.ts";
+import { parseJson } from "../data/json-text.ts";
+import { temporalNanos } from "../data/logical-types.ts";
+import { quoted } from "../data/quoted.ts";
+import { asOptional, getField, isObject, kindOf, type Schema } from "../data/schema.ts";
+import { adaptSchema } from "../data/schema-inference.ts";
 import { ConfigError, DataError } from "../errors.ts";
-import { flag, list, oneOf, text } from "../options.ts";
-import type { ConnectRecord, Header } from "../record.ts";
+import { flag, ignored, list, type Option, type OptionsOf, oneOf, text } from "../options.ts";
+import { type ConnectRecord, type Header, type PartName, schemaOf, withPart } from "../record.ts";
+import {
+  entriesOf,
+  type FieldEntry,
+  type Fields,
+  objectOf,
+  replacesNull,
+  SchemaCache,
+  structOf,
+} from "./field-entries.ts";
+import { javaPattern } from "./java-pattern.ts";
 import { type TransformType, transform } from "./transform-type.ts";
 
-type Row = Readonly<Record<string, unknown>>;
+/** Debezium goes by the schema's name. Without one, a column named `op` is not enough. */
+function envelopeOf({ value, valueSchema }: ConnectRecord): Fields | null {
+  if (!isObject(value) || typeof value.op !== "string") return null;
+  if (valueSchema?.name?.endsWith(".Envelope")) return value;
+  return "before" in value || "after" in value || isObject(value.source) ? value : null;
+}
+
+function fieldSchema(schema: Schema | null, name: string): Schema | null {
+  return schema?.fields?.find(({ field }) => field === name)?.schema ?? null;
+}
+
+/** Undefined if there is no such field. */
+function entryOf(schema: Schema | null, fields: unknown, name: string): FieldEntry | undefined {
+  const value = isObject(fields) ? getField(fields, name) : undefined;
+  const own = fieldSchema(schema, name);
+  return own === null && value === undefined ? undefined : { name, schema: own, value: value ?? null };
+}
+
+/** An option whose absence means something else than any of its values. */
+const unset = <T>(option: Option<T>): Option<T | null> => ({
+  ...option,
+  defaultText: null,
+  defaultValue: null,
+});
+
+interface FieldReference {
+  readonly struct: string | null;
+  readonly field: string;
+  readonly name: string;
+}
+
+/** Parses `op`, `lsn`, `source.ts_ms` or `table:origin`. */
+function referenceOf(item: string, prefix: string, option: string): FieldReference {
+  const [, struct, field, alias] = /^(?:([^.:]+)\.)?([^.:]+)(?::([^:]+))?$/.exec(item) ?? [];
+  if (field === undefined) {
+    throw new ConfigError(`${option} has ${quoted(item)}; expected [struct.]field[:name]`, option);
+  }
+  const isOfTransaction = ["id", "total_order", "data_collection_order"].includes(field);
+  const implied = /^(op|ts_[mun]s)$/.test(field) ? null : isOfTransaction ? "transaction" : "source";
+  return {
+    struct: struct ?? implied,
+    field,
+    name: prefix + (alias ?? (struct ? `${struct}_${field}` : field)),
+  };
+}
+
+/** Leaves out the fields that the event does not have. */
+function referenced(
+  references: readonly FieldReference[],
+  envelope: Fields,
+  schema: Schema | null,
+): FieldEntry[] {
+  return references.flatMap(({ struct, field, name }): FieldEntry[] => {
+    const parent = struct === null ? undefined : entryOf(schema, envelope, struct);
+    const entry = (parent && entryOf(parent.schema, parent.value, field)) ?? entryOf(schema, envelope, field);
+    // Without a schema, a struct that is null may still have the field.
+    if (entry === undefined)
+      return schema === null && parent?.value === null ? [{ name, schema, value: null }] : [];
+    if (entry.schema === null) return [{ ...entry, name }];
+    const { default: _default, ...own } = entry.schema;
+    return [{ name, schema: asOptional(own), value: entry.value }];
+  });
+}
 
 const deleteModes = [
   "tombstone",
@@ -15,161 +92,295 @@ const deleteModes = [
   "delete-to-tombstone",
 ] as const;
 
-function fieldSchema(schema: Schema | null, path: readonly string[]): Schema | null {
-  let at: Schema | null = schema;
-  for (const name of path) at = at?.fields?.find(({ field }) => field === name)?.schema ?? null;
-  return at;
+const unwrapOptions = {
+  "delete.tombstone.handling.mode": unset(
+    oneOf(
+      "What a delete becomes: a tombstone (the default), nothing (drop), or the old row with __deleted=true.",
+      deleteModes,
+      "tombstone",
+    ),
+  ),
+  "delete.handling.mode": unset(
+    oneOf("Deprecated. What a delete event becomes; none is a tombstone.", ["none", ...deleteModes], "drop"),
+  ),
+  "drop.tombstones": unset(flag("Deprecated. Drop the tombstones that follow delete events.", true)),
+  "add.fields": list("Fields of the event to add to the row, such as op,table,source.ts_ms:time.", []),
+  "add.headers": list("Fields of the event to add as headers.", []),
+  "add.fields.prefix": text("Prefix for the names of added fields.", "__"),
+  "add.headers.prefix": text("Prefix for the names of added headers.", "__"),
+  "route.by.field": text("A column whose value becomes the topic.", null),
+  "drop.fields.header.name": text("A header that lists fields to remove from the row.", null),
+  "drop.fields.from.key": flag("Remove those fields from the key, too.", false),
+  "drop.fields.keep.schema.compatible": flag("Remove only the fields that are optional.", true),
+  ...replacesNull,
+};
+
+type UnwrapOptions = OptionsOf<typeof unwrapOptions>;
+
+interface DeleteHandling {
+  readonly deletes: "drop" | "rewrite" | "tombstone";
+  readonly keepsTombstones: boolean;
 }
 
-interface AddedField {
-  readonly name: string;
-  readonly schema: Schema | null;
-  readonly value: unknown;
+/** The two deprecated options apply only if the current one is not set. */
+function deleteHandling(options: UnwrapOptions): DeleteHandling {
+  const current = options["delete.tombstone.handling.mode"];
+  const dropsTombstones = current === null ? options["drop.tombstones"] : null;
+  const mode =
+    current ?? options["delete.handling.mode"] ?? (dropsTombstones === null ? "tombstone" : "drop");
+  return {
+    deletes: mode === "drop" ? mode : mode.startsWith("rewrite") ? "rewrite" : "tombstone",
+    keepsTombstones: mode === "rewrite-with-tombstone" || dropsTombstones === false,
+  };
 }
 
-/** `op`, `source.lsn` or `ts_ms:time` of a change. */
-function readAdded(
-  names: readonly string[],
-  prefix: string,
-  value: Row,
-  schema: Schema | null,
-): AddedField[] {
-  return names.map((item) => {
-    const [path = "", renamed] = item.split(":");
-    const direct = path.split(".");
-    const isOfSource =
-      direct.length === 1 && !(path in value) && isObject(value.source) && path in value.source;
-    const steps = isOfSource ? ["source", path] : direct;
-    let found: unknown = value;
-    for (const step of steps) found = isObject(found) ? (found[step] ?? null) : null;
-    const name = renamed ?? direct.join("_");
-    return { name: prefix + name, schema: fieldSchema(schema, steps), value: found };
+function withoutListedFields<R extends ConnectRecord>(record: R, options: UnwrapOptions): R {
+  const listed = record.headers.find(({ key }) => key === options["drop.fields.header.name"])?.value ?? [];
+  if (!Array.isArray(listed)) {
+    throw new DataError(
+      `the header ${options["drop.fields.header.name"]} must be a list, but is ${kindOf(listed)}`,
+    );
+  }
+  const without = (from: R, part: PartName): R => {
+    const schema = schemaOf(from, part);
+    const fields = from[part];
+    if (listed.length === 0 || !isObject(fields)) return from;
+    const isKept = ({ name, schema: own }: FieldEntry): boolean =>
+      !listed.includes(name) ||
+      (options["drop.fields.keep.schema.compatible"] && own !== null && !own.optional);
+    const entries = entriesOf(schema, fields, false).filter(isKept);
+    return withPart(from, part, schema && structOf(schema, entries), objectOf(entries));
+  };
+  return without(options["drop.fields.from.key"] ? without(record, "key") : record, "value");
+}
+
+function topicIn(row: Fields, field: string): string {
+  const value = getField(row, field);
+  if (value === undefined)
+    throw new DataError(`the row has no column ${quoted(field)}; check route.by.field`);
+  return value === null ? "" : String(value);
+}
+
+const extractNewRecordState = transform(unwrapOptions, (options) => {
+  const { deletes, keepsTombstones } = deleteHandling(options);
+  const fields = options["add.fields"].map((item) =>
+    referenceOf(item, options["add.fields.prefix"], "add.fields"),
+  );
+  const headers = options["add.headers"].map((item) =>
+    referenceOf(item, options["add.headers.prefix"], "add.headers"),
+  );
+  const routeField = options["route.by.field"];
+  const schemas = new SchemaCache();
+  const withHeaders = <R extends ConnectRecord>(record: R, added: readonly FieldEntry[]): R => ({
+    ...record,
+    headers: [...record.headers, ...added.map(({ name, schema, value }) => ({ key: name, schema, value }))],
   });
+  return (record) => {
+    if (record.value === null) {
+      const added = headers.filter(({ field }) => field === "op");
+      const schema: Schema = { type: "string" };
+      return keepsTombstones
+        ? withHeaders(
+            record,
+            added.map(({ name }) => ({ name, schema, value: "d" })),
+          )
+        : null;
+    }
+    const envelope = envelopeOf(record);
+    if (envelope === null) return record;
+    const { valueSchema } = record;
+    const isDelete = !isObject(envelope.after);
+    const row = isDelete ? envelope.before : envelope.after;
+    // A truncate has no row.
+    if (!isObject(row) && envelope.op !== "d") return null;
+    if (isDelete && deletes === "drop") return null;
+    const topic =
+      routeField && isObject(row) ? topicIn(row, routeField).trim() || record.topic : record.topic;
+    const routed = withHeaders({ ...record, topic }, referenced(headers, envelope, valueSchema));
+    if (!isObject(row) || (isDelete && deletes === "tombstone")) {
+      return withoutListedFields(withPart(routed, "value", null, null), options);
+    }
+    const rowSchema = fieldSchema(valueSchema, isDelete ? "before" : "after");
+    const rewrites = deletes === "rewrite";
+    const entries = [
+      ...entriesOf(rowSchema, row, rewrites && options["replace.null.with.default"]),
+      ...(rewrites
+        ? [{ name: "__deleted", schema: { type: "string", optional: true } as const, value: `${isDelete}` }]
+        : []),
+      ...referenced(fields, envelope, valueSchema),
+    ];
+    const schema = rowSchema && schemas.of(valueSchema!, () => structOf(rowSchema, entries));
+    return withoutListedFields(withPart(routed, "value", schema, objectOf(entries)), options);
+  };
+});
+
+const routerOptions = {
+  "table.field.event.id": text("The column that becomes the header id.", "id"),
+  "table.field.event.key": text("The column that becomes the key.", "aggregateid"),
+  "table.field.event.payload": text("The column that becomes the value.", "payload"),
+  "table.field.event.timestamp": text("The column that becomes the record's timestamp.", null),
+  "table.field.event.schema.version": text("The column with the version of the envelope's schema.", null),
+  "table.fields.additional.placement": list(
+    "Further columns, as column:header[:name], column:envelope[:name] or column:partition.",
+    [],
+  ),
+  "table.field.additional.missing": oneOf(
+    "What to do if such a column does not exist.",
+    ["error", "ignore"],
+    "error",
+  ),
+  "table.expand.json.payload": flag("Parse a payload that is a JSON object or array.", false),
+  "table.json.payload.null.behavior": oneOf(
+    "Whether a parsed payload loses (ignore) or keeps its null fields.",
+    ["ignore", "optional_bytes"],
+    "ignore",
+  ),
+  "table.json.payload.empty.array.behavior": oneOf(
+    "Whether a parsed payload loses (ignore) or keeps its empty arrays.",
+    ["ignore", "optional_string"],
+    "ignore",
+  ),
+  "table.op.invalid.behavior": oneOf(
+    "What to do with an update of the outbox table: warn and error skip it, fatal fails.",
+    ["warn", "error", "fatal"],
+    "warn",
+  ),
+  "route.by.field": text("The column that determines the topic.", "aggregatetype"),
+  "route.topic.regex": text("A regular expression for that column's value.", "(?<routedByValue>.*)"),
+  "route.topic.replacement": text("The topic, if the expression matches.", "outbox.event.${routedByValue}"),
+  "route.tombstone.on.empty.payload": flag("Emit a tombstone if the payload is null or blank.", false),
+  "table.field.event.type": ignored("Use table.fields.additional.placement to emit the type.", "type"),
+  "field.name.adjustment.mode": ignored("Field names are not adjusted.", "none"),
+  "tracing.*": ignored("Tracing is not supported."),
+};
+
+type RouterOptions = OptionsOf<typeof routerOptions>;
+
+function placementOf(item: string): { column: string; place: string; name: string } {
+  const option = "table.fields.additional.placement";
+  const [, column, place, name] = /^([^:]+):(header|envelope|partition)(?::([^:]+))?$/i.exec(item) ?? [];
+  if (column === undefined || place === undefined) {
+    const expected = "column:header, column:envelope or column:partition";
+    throw new ConfigError(`${option} has ${quoted(item)}; expected ${expected}`, option);
+  }
+  return { column, place: place.toLowerCase(), name: name ?? column };
 }
 
-const extractNewRecordState = transform(
-  {
-    "delete.tombstone.handling.mode": oneOf("What becomes of deleted rows", deleteModes, "tombstone"),
-    "delete.handling.mode": text("The old name of that option", null),
-    "drop.tombstones": flag("The old option for records without a value", true),
-    "add.fields": list("Fields of the change to add, such as op,table,ts_ms", []),
-    "add.headers": list("The same as headers", []),
-    "add.fields.prefix": text("Stands before the names of added fields", "__"),
-    "add.headers.prefix": text("Stands before the names of added headers", "__"),
-    "route.by.field": text("A field whose value becomes the topic", null),
-  },
-  (options) => {
-    const mode = options["delete.handling.mode"] ?? options["delete.tombstone.handling.mode"];
-    const isRewritten = mode.startsWith("rewrite");
-    return (record) => {
-      const { value, valueSchema } = record;
-      if (value === null) return mode === "tombstone" ? null : record;
-      if (!isObject(value) || !("op" in value)) return record;
-      const headers = readAdded(
-        options["add.headers"],
-        options["add.headers.prefix"],
-        value,
-        valueSchema,
-      ).map(({ name, schema, value: found }): Header => ({ key: name, schema, value: found }));
-      const told = { ...record, headers: [...record.headers, ...headers] };
-      const isDeleted = value.op === "d" || value.after === null;
-      if (isDeleted && mode === "drop") return null;
-      if (isDeleted && !isRewritten) return { ...told, value: null, valueSchema: null };
-      const part = isDeleted ? "before" : "after";
-      const row = value[part];
-      if (!isObject(row)) return { ...told, value: null, valueSchema: null };
-      const added = readAdded(options["add.fields"], options["add.fields.prefix"], value, valueSchema);
-      if (isRewritten) {
-        added.push({ name: "__deleted", schema: { type: "string" }, value: String(isDeleted) });
-      }
-      const field = options["route.by.field"];
-      return {
-        ...told,
-        topic: field === null ? told.topic : String(row[field]),
-        ...withAdded(row, fieldSchema(valueSchema, [part]), added),
-      };
-    };
-  },
-);
-
-function withAdded(row: Row, schema: Schema | null, added: readonly AddedField[]) {
-  const value = Object.fromEntries([...Object.entries(row), ...added.map((item) => [item.name, item.value])]);
-  if (schema === null) return { value, valueSchema: null };
-  const more = added.map(({ name, schema: own }) => ({
-    field: name,
-    schema: { ...(own ?? { type: "string" as const }), optional: true },
-  }));
-  return { value, valueSchema: { ...schema, fields: [...(schema.fields ?? []), ...more] } };
+/** Removes the fields for which Debezium cannot derive a schema. */
+function pruned(value: unknown, options: RouterOptions): unknown {
+  if (Array.isArray(value)) return value.map((item) => pruned(item, options));
+  if (!isObject(value)) return value;
+  const isDropped = (item: unknown): boolean =>
+    item === null
+      ? options["table.json.payload.null.behavior"] === "ignore"
+      : Array.isArray(item) &&
+        item.length === 0 &&
+        options["table.json.payload.empty.array.behavior"] === "ignore";
+  const entries = Object.entries(value).filter(([, item]) => !isDropped(item));
+  return Object.fromEntries(entries.map(([name, item]) => [name, pruned(item, options)]));
 }
 
-const eventRouter = transform(
-  {
-    "table.field.event.id": text("The column with the event's id", "id"),
-    "table.field.event.key": text("The column that becomes the key", "aggregateid"),
-    "table.field.event.type": text("The column with the event's type", "type"),
-    "table.field.event.payload": text("The column that becomes the value", "payload"),
-    "table.field.event.timestamp": text("The column with the event's time", null),
-    "route.by.field": text("The column that names the topic", "aggregatetype"),
-    "route.topic.replacement": text("The topic", "outbox.event.${routedByValue}"),
-    "table.fields.additional.placement": list("Other columns, as column:header or column:envelope:name", []),
-    "table.expand.json.payload": flag("Read a payload of JSON text as an object", false),
-  },
-  (options) => {
-    const places = options["table.fields.additional.placement"].map((item) => {
-      const [column = "", place = "", name = column] = item.split(":");
-      if (place !== "header" && place !== "envelope") {
-        throw new ConfigError(
-          `${item} should be column:header or column:envelope`,
-          "table.fields.additional.placement",
-        );
-      }
-      return { column, place, name };
-    });
-    return <R extends ConnectRecord>(record: R): R | null => {
-      const { value } = record;
-      if (value === null || !isObject(value)) return null;
-      // Rows of an outbox are often deleted at once: only their insertion is an event.
-      if ("op" in value && value.op !== "c" && value.op !== "r") return null;
-      const row = "op" in value ? value.after : value;
-      if (!isObject(row)) return null;
-      const routedBy = options["route.by.field"];
-      if (row[routedBy] === undefined) {
-        throw new DataError(
-          `the row has no column ${routedBy}; set route.by.field to the column with the topic`,
-        );
-      }
-      const payload = row[options["table.field.event.payload"]] ?? null;
-      const expands = options["table.expand.json.payload"] && typeof payload === "string";
-      const event = expands ? JSON.parse(payload) : payload;
-      const inside = places.filter(({ place }) => place === "envelope");
-      const headers = [
-        { key: "id", value: row[options["table.field.event.id"]] ?? null, schema: null },
-        ...places
-          .filter(({ place }) => place === "header")
-          .map(({ column, name }) => ({ key: name, value: row[column] ?? null, schema: null })),
-      ];
-      const time = options["table.field.event.timestamp"];
-      const stamp = time === null ? record.timestamp : row[time];
-      return {
-        ...record,
-        topic: options["route.topic.replacement"].replaceAll("${routedByValue}", () => String(row[routedBy])),
-        partition: null,
-        timestamp: stamp instanceof Date ? stamp.getTime() : Number(stamp),
-        key: row[options["table.field.event.key"]] ?? null,
-        keySchema: null,
-        value:
-          inside.length === 0
-            ? event
-            : {
-                payload: event,
-                ...Object.fromEntries(inside.map(({ column, name }) => [name, row[column]])),
-              },
-        valueSchema: null,
-        headers: [...record.headers, ...headers],
-      };
+/** A payload that is not JSON stays a string. */
+function expanded(payload: FieldEntry, options: RouterOptions): FieldEntry {
+  if (typeof payload.value !== "string" || !/^\s*[{[]/.test(payload.value)) return payload;
+  try {
+    const value = pruned(parseJson(payload.value), options);
+    const schema = payload.schema && adaptSchema(null, value);
+    return {
+      ...payload,
+      value,
+      schema: schema?.type === "struct" ? { ...schema, name: payload.name } : schema,
     };
-  },
-);
+  } catch (error) {
+    if (error instanceof SyntaxError) return payload;
+    throw error;
+  }
+}
+
+/** A number without a logical type counts milliseconds. */
+function timestampIn({ name, schema, value }: FieldEntry): number | null {
+  if (value === null) return null;
+  const nanos = temporalNanos(value, schema) ?? (typeof value === "string" ? tryParseTimestamp(value) : null);
+  const ms = nanos === null ? value : Number(floorDivide(nanos, 1_000_000n));
+  // Larger numbers are microseconds or nanoseconds that have lost their schema.
+  if (typeof ms === "number" && Number.isInteger(ms) && ms < 1e14) return ms;
+  throw new DataError(`the column ${quoted(name)} holds neither a timestamp nor milliseconds`);
+}
+
+function integerIn({ name, value }: FieldEntry): number | null {
+  if (value === null || Number.isInteger(value)) return value as number | null;
+  throw new DataError(`the column ${quoted(name)} must be an integer, but is ${kindOf(value)}`);
+}
+
+const eventRouter = transform(routerOptions, (options, warn) => {
+  const placements = options["table.fields.additional.placement"].map(placementOf);
+  const pattern = javaPattern(options["route.topic.regex"], "route.topic.regex");
+  const route = pattern.replacer(options["route.topic.replacement"], "route.topic.replacement");
+  const onUpdate = options["table.op.invalid.behavior"];
+  if (onUpdate === "error")
+    warn("table.op.invalid.behavior", "is error, but skipped updates are not logged.");
+  return (record) => {
+    const envelope = envelopeOf(record);
+    if (envelope?.op === "u" && onUpdate === "fatal")
+      throw new DataError("a row of the outbox table was updated");
+    // Outbox rows are usually deleted right away. Only their insertion is an event.
+    if (record.value === null || (envelope !== null && envelope.op !== "c" && envelope.op !== "r"))
+      return null;
+    const row = envelope === null ? record.value : envelope.after;
+    const schema = envelope === null ? record.valueSchema : fieldSchema(record.valueSchema, "after");
+    if (envelope === null && entryOf(schema, row, options["route.by.field"]) === undefined) return record;
+    const column = (name: string, option: string): FieldEntry => {
+      const entry = entryOf(schema, row, name);
+      if (entry !== undefined) return entry;
+      // An outbox need not have an id or a key, unless the configuration names one.
+      if (name === "id" || name === "aggregateid") return { name, schema: null, value: null };
+      throw new DataError(`the outbox row has no column ${quoted(name)}; check ${option}`);
+    };
+    const routedBy = column(options["route.by.field"], "route.by.field");
+    if (routedBy.value === null)
+      throw new DataError(`the column ${quoted(routedBy.name)} is null, so there is no topic`);
+    const routeValue = String(routedBy.value);
+    const given = column(options["table.field.event.payload"], "table.field.event.payload");
+    const payload = options["table.expand.json.payload"] ? expanded(given, options) : given;
+    const placed = (wanted: string): FieldEntry[] =>
+      placements
+        .filter(({ place }) => place === wanted)
+        .filter(
+          (each) =>
+            options["table.field.additional.missing"] === "error" || entryOf(schema, row, each.column),
+        )
+        .map((each) => ({ ...column(each.column, "table.fields.additional.placement"), name: each.name }));
+    const id = { ...column(options["table.field.event.id"], "table.field.event.id"), name: "id" };
+    const key = column(options["table.field.event.key"], "table.field.event.key");
+    const timeColumn = options["table.field.event.timestamp"];
+    const time = timeColumn ? timestampIn(column(timeColumn, "table.field.event.timestamp")) : null;
+    let value: Omit<FieldEntry, "name"> = payload;
+    if (options["route.tombstone.on.empty.payload"] && String(given.value ?? "").trim() === "") {
+      value = { schema: null, value: null };
+    } else if (placements.some(({ place }) => place === "envelope")) {
+      const entries = [{ ...payload, name: "payload" }, ...placed("envelope")];
+      const versionColumn = options["table.field.event.schema.version"];
+      const version = versionColumn
+        ? integerIn(column(versionColumn, "table.field.event.schema.version"))
+        : null;
+      const name = schema?.name?.replace(/[^.]*$/, (last) => `${routeValue}.${last}`) ?? routeValue;
+      const base = { name, ...(version === null ? {} : { version }) };
+      value = { schema: payload.schema && structOf(base, entries), value: objectOf(entries) };
+    }
+    const headers = [id, ...placed("header")].map(({ name, ...data }): Header => ({ key: name, ...data }));
+    return {
+      ...record,
+      topic: pattern.test(routeValue) ? route(routeValue) : routeValue,
+      partition: placed("partition").map(integerIn).at(-1) ?? null,
+      timestamp: time ?? (typeof envelope?.ts_ms === "number" ? envelope.ts_ms : record.timestamp),
+      key: key.value,
+      keySchema: key.value === null ? null : key.schema,
+      value: value.value,
+      valueSchema: value.value === null ? null : value.schema,
+      headers: [...record.headers, ...headers],
+    };
+  };
+});
 
 export const debeziumTypes: readonly (readonly [string, TransformType])[] = [
   ["io.debezium.transforms.ExtractNewRecordState", extractNewRecordState],

@@ -134,22 +134,12 @@ export class Capture {
 
   /** The format for a relation of the stream, or null if it is not captured. */
   async formatOf(relation: Relation): Promise<TableFormat | null> {
-    if (!this.#tables.has(relation.oid)) await this.survey();
+    // It may have been created, or attached as a partition, since the last survey.
+    for (const [oid, each] of await readTables(this.session, relation.oid)) this.#tables.set(oid, each);
     const table = this.#tables.get(relation.oid);
     const lineage = [relation, ...(table === undefined ? [] : lineageOf(table, this.#tables).slice(1))];
     const target = this.selection.targetOf(lineage);
-    if (target === null) {
-      if (
-        table === undefined &&
-        this.#captured.some((each) => each.publishedAs === each.table && each.target !== each.table)
-      ) {
-        this.warn(
-          `Changes to ${fullName(relation)} are skipped: it has been dropped, and may have been a partition ` +
-            "of a captured table. Use a publication with publish_via_partition_root.",
-        );
-      }
-      return null;
-    }
+    if (target === null) return null;
     await this.#define([target.oid]);
     const details = this.#definitions.get(target.oid) ?? null;
     const source = { relation, target, lineage, details };

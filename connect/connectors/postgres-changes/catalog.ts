@@ -5,8 +5,8 @@ import type { Session } from "./session.ts";
 import type { TableDetails } from "./table-format.ts";
 import type { Published, Table } from "./table-selection.ts";
 
-/** The tables that can be published, by OID and in that order. */
-export async function readTables(session: Session): Promise<Map<number, Table>> {
+/** The tables that can be published, in order of their OIDs. With `oid`, only it and its ancestors. */
+export async function readTables(session: Session, oid: number | null = null): Promise<Map<number, Table>> {
   const tables = await session.query<Table>(
     `SELECT c.oid, n.nspname AS schema, c.relname AS name, i.inhparent AS parent,
        c.relkind = 'p' AS "isPartitioned"
@@ -14,7 +14,9 @@ export async function readTables(session: Session): Promise<Map<number, Table>> 
        LEFT JOIN pg_inherits i ON i.inhrelid = c.oid AND c.relispartition
      WHERE c.relkind IN ('r', 'p') AND c.relpersistence = 'p'
        AND n.nspname NOT IN ('pg_catalog', 'information_schema')
+       AND ($1::oid IS NULL OR c.oid = ANY (ARRAY(SELECT relid::oid FROM pg_partition_ancestors($1)) || $1))
      ORDER BY c.oid`,
+    [oid],
   );
   return new Map(tables.map((table) => [table.oid, table]));
 }

@@ -137,7 +137,8 @@ describe("change events", { ...skipWhen(missingPostgres), timeout: 60_000 }, () 
 
   it.each(modes)("maps types alike in the snapshot and the stream, with %j", async (options, cases) => {
     const insert = `INSERT INTO t VALUES (${cases.map(([, text]) => `$$${text}$$`).join(", ")})`;
-    const setup = `CREATE EXTENSION hstore; CREATE TYPE mood AS ENUM ('ok', 'sad'); CREATE DOMAIN price numeric(8, 2);
+    const setup = `CREATE EXTENSION hstore; CREATE TYPE mood AS ENUM ('ok', 'sad');
+      CREATE DOMAIN price numeric(8, 2);
       CREATE TABLE t (${cases.map(([type], index) => `c${index} ${type}`).join(", ")}); ${insert}`;
     const { records } = await capture(setup, [insert, "INSERT INTO t DEFAULT VALUES"], options);
     const [read, created, empty] = records;
@@ -197,8 +198,8 @@ describe("change events", { ...skipWhen(missingPostgres), timeout: 60_000 }, () 
   });
 
   describe("keys", () => {
-    const table =
-      "CREATE TABLE t (id int PRIMARY KEY, code text NOT NULL UNIQUE, note text); INSERT INTO t VALUES (1, 'a')";
+    const table = `CREATE TABLE t (id int PRIMARY KEY, code text NOT NULL UNIQUE, note text);
+      INSERT INTO t VALUES (1, 'a')`;
     const changes = ["UPDATE t SET note = 'n'", "UPDATE t SET id = 2", "DELETE FROM t"];
 
     it.each(["DEFAULT", "FULL"])(
@@ -236,7 +237,8 @@ describe("change events", { ...skipWhen(missingPostgres), timeout: 60_000 }, () 
 
     it("uses the primary key under NOTHING, and a unique index if there is none", async () => {
       const setup = `${table}; ALTER TABLE t REPLICA IDENTITY NOTHING;
-        CREATE TABLE u (a int UNIQUE, b int NOT NULL, c int, UNIQUE (b) INCLUDE (c)); INSERT INTO u VALUES (1, 2, 3)`;
+        CREATE TABLE u (a int UNIQUE, b int NOT NULL, c int, UNIQUE (b) INCLUDE (c));
+        INSERT INTO u VALUES (1, 2, 3)`;
       const { summaries, warnings } = await capture(setup, [
         "INSERT INTO t VALUES (2, 'b'); INSERT INTO u VALUES (4, 5, 6)",
       ]);
@@ -256,8 +258,12 @@ describe("change events", { ...skipWhen(missingPostgres), timeout: 60_000 }, () 
 
   describe("unchanged TOAST values", () => {
     const long = "k".repeat(2_500);
-    const setup = `CREATE TABLE t (id text, n int, note text, data bytea, tags text[], counts int[], PRIMARY KEY (id));
-      ${["id", "note", "data", "tags", "counts"].map((name) => `ALTER TABLE t ALTER ${name} SET STORAGE EXTERNAL`).join(";")};
+    const external = ["id", "note", "data", "tags", "counts"].map(
+      (name) => `ALTER ${name} SET STORAGE EXTERNAL`,
+    );
+    const setup = `
+      CREATE TABLE t (id text PRIMARY KEY, n int, note text, data bytea, tags text[], counts int[]);
+      ALTER TABLE t ${external.join()};
       INSERT INTO t VALUES ('${long}', 0, '${long}', '${long}', '{${long}}', array_fill(7, '{1000}'))`;
 
     it("become placeholders of the column's type, but stay whole in keys", async () => {
@@ -284,7 +290,8 @@ describe("change events", { ...skipWhen(missingPostgres), timeout: 60_000 }, () 
       "CREATE TABLE t (id int PRIMARY KEY, a int, g int GENERATED ALWAYS AS (a) STORED)",
       [
         `INSERT INTO t VALUES (1, 1); ALTER TABLE t DROP g, ADD b date; ALTER TABLE t ALTER a TYPE text;
-       INSERT INTO t VALUES (2, 2, '1970-01-02'); ALTER TABLE t RENAME TO u; DELETE FROM u WHERE id = 1; DROP TABLE u`,
+       INSERT INTO t VALUES (2, 2, '1970-01-02');
+       ALTER TABLE t RENAME TO u; DELETE FROM u WHERE id = 1; DROP TABLE u`,
       ],
     );
     expect(records.map(summary)).toEqual(["c t 1", "c t 2", "d u 1", "- u 1"]);
@@ -314,8 +321,10 @@ describe("change events", { ...skipWhen(missingPostgres), timeout: 60_000 }, () 
   });
 
   describe("masks", () => {
-    const setup = `CREATE TABLE p (id text PRIMARY KEY, card text, name varchar(10), bio text, pin int) PARTITION BY HASH (id);
-      CREATE TABLE p0 PARTITION OF p FOR VALUES WITH (MODULUS 1, REMAINDER 0); ALTER TABLE p0 REPLICA IDENTITY FULL;
+    const setup = `CREATE TABLE p (id text PRIMARY KEY, card text, name varchar(10), bio text, pin int)
+        PARTITION BY HASH (id);
+      CREATE TABLE p0 PARTITION OF p FOR VALUES WITH (MODULUS 1, REMAINDER 0);
+      ALTER TABLE p0 REPLICA IDENTITY FULL;
       INSERT INTO p VALUES ('a', '4111', 'test', '😀😀😀', 1234)`;
 
     it("apply to the snapshot, the preview, both row images, keys and partitions", async () => {

@@ -87,7 +87,7 @@ const replication = {
     false,
   ),
   "heartbeat.interval.ms": duration(
-    "How often to advance the slot while the tables are idle, and to check for new tables. 0 means the default.",
+    "How often to advance an idle slot and to check for new tables. 0 means the default.",
     10_000,
   ),
   "status.update.interval.ms": duration("How often to report progress to the server.", 10_000, {

@@ -130,7 +130,7 @@ function uuidOf(bytes: Uint8Array): string {
   return digest.toString("hex").replace(/^(.{8})(.{4})(.{4})(.{4})/, "$1-$2-$3-$4-");
 }
 
-/** What stands for an unchanged TOAST value under this schema. It is never null, which would erase the value. */
+/** What stands for an unchanged TOAST value under this schema. Null would erase the value downstream. */
 export function placeholderFor(schema: Schema, placeholder: string): unknown {
   const isHex = placeholder.startsWith("hex:");
   const bytes = isHex ? Buffer.from(placeholder.slice(4), "hex") : Buffer.from(placeholder);

@@ -11,7 +11,8 @@ const table = "CREATE TABLE t (id int PRIMARY KEY, note text)";
 const partitioned = `
   CREATE TABLE p (id int PRIMARY KEY, note text) PARTITION BY RANGE (id);
   CREATE TABLE p1 PARTITION OF p FOR VALUES FROM (0) TO (10);
-  CREATE TABLE p2 (note text, id int NOT NULL); ALTER TABLE p ATTACH PARTITION p2 FOR VALUES FROM (10) TO (20);
+  CREATE TABLE p2 (note text, id int NOT NULL);
+  ALTER TABLE p ATTACH PARTITION p2 FOR VALUES FROM (10) TO (20);
   INSERT INTO p VALUES (1, 'a'), (11, 'b')`;
 
 describe("postgres-changes", { ...skipWhen(missingPostgres), timeout: 60_000 }, () => {
@@ -57,7 +58,7 @@ describe("postgres-changes", { ...skipWhen(missingPostgres), timeout: 60_000 }, 
       expect((await shop.run(options, offset)).summaries).toEqual([]);
     });
 
-    it("reads a large transaction through a small buffer, and keeps the connection while it waits", async () => {
+    it("keeps the connection while a large transaction waits for room in the buffer", async () => {
       await using shop = await shopWith(table);
       await shop.db.sql(`ALTER ROLE reader IN DATABASE ${shop.db.name} SET wal_sender_timeout = '1s'`);
       await using reader = shop.start({ "max.queue.size": 10 });
@@ -405,6 +406,15 @@ describe("postgres-changes", { ...skipWhen(missingPostgres), timeout: 60_000 }, 
       expect(reader.hasWarned(/A partition of public\.p was truncated/)).toBe(true);
     });
 
+    it("captures a table that is attached as a partition while it runs", async () => {
+      await using shop = await shopWith(`${partitioned}; CREATE TABLE p3 (LIKE p)`);
+      await using reader = shop.start({ "table.include.list": "public.p" });
+      await reader.drain();
+      await shop.db.sql("ALTER TABLE p ATTACH PARTITION p3 DEFAULT; INSERT INTO p VALUES (21)");
+      expect(await reader.summaries()).toEqual(["c p 21"]);
+      expect(reader.hasWarned(/Set publish_via_partition_root/)).toBe(true);
+    });
+
     it("keeps the changes of a partition that is dropped before they are read", async () => {
       await using shop = await shopWith(partitioned, null);
       const options = { "database.user": "admin", "table.include.list": "public.p" };
@@ -412,6 +422,48 @@ describe("postgres-changes", { ...skipWhen(missingPostgres), timeout: 60_000 }, 
       await shop.db.sql("INSERT INTO p VALUES (2)");
       await shop.db.sql("DROP TABLE p1");
       expect((await shop.run(options, offset)).summaries).toEqual(["c p 2"]);
+    });
+  });
+
+  describe("failures of the server", () => {
+    it("continues after a crash, which can set the slot back", async () => {
+      await using shop = await shopWith(table);
+      const reader = shop.start();
+      await reader.drain();
+      await shop.db.sql("INSERT INTO t VALUES (1)");
+      expect(await reader.summaries()).toEqual(["c t 1"]);
+      await shop.db[Symbol.asyncDispose]();
+      await server.restart();
+      await expect(reader.take(1)).rejects.toMatchObject({ name: "RetriableError" });
+      await shop.db.sql("INSERT INTO t VALUES (2)");
+      expect((await shop.run({}, reader.offset)).summaries).toEqual(["c t 2"]);
+    });
+
+    it("gives up on a connection that has gone silent", async () => {
+      await using shop = await shopWith(table);
+      await using reader = shop.start({ "database.query.timeout.ms": 3_000 });
+      await reader.drain();
+      const [row] = await shop.db.sql("SELECT pid FROM pg_stat_replication");
+      process.kill(Number(row!.pid), "SIGSTOP");
+      try {
+        await expect(reader.take(1)).rejects.toThrow(/the server has sent nothing for/);
+      } finally {
+        process.kill(Number(row!.pid), "SIGCONT");
+      }
+    });
+
+    it("reports problems in validation", async () => {
+      await using shop = await shopWith(table);
+      const check = (more: object) =>
+        postgresChanges.definition.check!({
+          options: needOptions(postgresChanges.options, configTexts({ ...shop.options, ...more })),
+          signal: new AbortController().signal,
+        });
+      expect(await check({})).toEqual({});
+      expect(Object.values(await check({ "database.user": "writer" })).join()).toMatch(/replication/i);
+      expect(await check({ "table.include.list": "t" })).toHaveProperty(["table.include.list"]);
+      expect(await check({ "column.exclude.list": "(" })).toHaveProperty(["column.exclude.list"]);
+      expect(await check({ "skipped.operations": "x" })).toHaveProperty(["skipped.operations"]);
     });
   });
 

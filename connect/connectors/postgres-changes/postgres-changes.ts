@@ -23,7 +23,7 @@ import { streamChanges } from "./streaming.ts";
 type Context = SourceContext<ChangeOptions>;
 type Batches = AsyncGenerator<readonly SourceRecord[]>;
 
-/** The signals of tasks that have finished a snapshot. snapshot.mode=always does not repeat it on a reconnect. */
+/** The signals of the tasks that have finished a snapshot, so that `always` survives a reconnect. */
 const snapshotTaken = new WeakSet<AbortSignal>();
 
 function requireLogicalWal({ server }: Capture): void {
@@ -57,16 +57,14 @@ async function* snapshotAndStream(context: Context, stored: StoredState): Batche
     readsRows && (previous !== "complete" || (mode === "always" && !snapshotTaken.has(signal)));
   if (!readsRows && stored.snapshot !== null && previous !== "complete") {
     warn(
-      `snapshot.mode=${mode} neither finishes the earlier snapshot nor covers the time since one without a slot.`,
+      `Rows may be missing: the last snapshot was unfinished or had no slot, and snapshot.mode is ${mode}.`,
     );
   }
   const survey = await capture.survey();
   const targets = await capture.targets(survey);
   if (needsSnapshot) await checkReadable(capture, survey, targets);
   if (survey.publication === null && resumed.position !== null) {
-    warn(
-      `The publication ${options["publication.name"]} is missing, so the slot cannot deliver earlier changes.`,
-    );
+    warn(`The slot cannot deliver changes from before the creation of ${options["publication.name"]}.`);
   }
   await preparePublication(capture, survey);
   const position =

@@ -88,7 +88,8 @@ function unpublishedMessage(capture: Capture, survey: Survey, missing: readonly 
   const remedy = isViaRoot
     ? "it publishes partitions under the name of their partitioned table, so include that table"
     : `exclude them, or have their owner run: ${addStatement(capture, rootsOf(capture, survey, missing))}`;
-  return `the publication ${capture.options["publication.name"]} does not send the changes to ${names}; ${remedy}`;
+  const publication = capture.options["publication.name"];
+  return `the publication ${publication} does not send the changes to ${names}; ${remedy}`;
 }
 
 function warnAboutGaps(capture: Capture, survey: Survey): void {
@@ -99,7 +100,13 @@ function warnAboutGaps(capture: Capture, survey: Survey): void {
   for (const pattern of selection.included.unmatched([...survey.tables.values()].map(fullName))) {
     warn(`${pattern} in table.include.list matches no table. Views and unlogged tables cannot be captured.`);
   }
-  for (const { table, target } of survey.captured) {
+  for (const { table, target, publishedAs } of survey.captured) {
+    if (publishedAs === table && target !== table) {
+      warn(
+        `Changes to a partition of ${fullName(target)} are missed if it is dropped or detached before they ` +
+          "are read. Set publish_via_partition_root on the publication.",
+      );
+    }
     if (!selection.isExcluded(table)) continue;
     warn(`${fullName(table)} cannot be excluded, because it is published as a part of ${fullName(target)}.`);
   }

@@ -31,12 +31,13 @@ export async function readSlot({ session, options }: Capture): Promise<Slot | nu
   const [row] = await session.query<SlotRow>(
     `SELECT confirmed_flush_lsn AS confirmed, wal_status AS status, active_pid AS reader, plugin, database,
        database = current_database() AS "isHere",
-       CASE WHEN pg_is_in_recovery() THEN pg_last_wal_replay_lsn() ELSE pg_current_wal_flush_lsn() END AS "walEnd"
+       CASE WHEN pg_is_in_recovery() THEN pg_last_wal_replay_lsn() ELSE pg_current_wal_flush_lsn() END
+         AS "walEnd"
      FROM pg_replication_slots WHERE slot_name = $1`,
     [name],
   );
   if (row === undefined) return null;
-  if (row.plugin !== "pgoutput" || !row.isHere) {
+  if (row.plugin !== options["plugin.name"] || !row.isHere) {
     const use =
       row.plugin === null ? "physical replication" : `${row.plugin} in the database ${row.database}`;
     throw new ConfigError(`the slot ${name} is for ${use}; choose another slot.name`, "slot.name");
@@ -58,10 +59,11 @@ export async function createSlot(
   const name = context.options["slot.name"];
   await using creator = await Session.open(context, "replication");
   const reason = `creating the slot ${name} waits for the server's open transactions to end`;
+  const snapshot = importSnapshot === null ? "NOEXPORT_SNAPSHOT" : "EXPORT_SNAPSHOT";
   const timer = setTimeout(() => context.stalled(reason), 1_000);
   try {
     const [row] = await creator.query<{ consistent_point: string; snapshot_name: string }>(
-      `CREATE_REPLICATION_SLOT "${name}" LOGICAL pgoutput ${importSnapshot ? "" : "NO"}EXPORT_SNAPSHOT`,
+      `CREATE_REPLICATION_SLOT "${name}" LOGICAL ${context.options["plugin.name"]} ${snapshot}`,
     );
     await importSnapshot?.(row!.snapshot_name);
     return { lsn: parseLsn(row!.consistent_point), partial: null };
@@ -80,12 +82,13 @@ export function isAhead(slot: Slot, lsn: bigint): boolean {
 function gapAfter({ lsn }: Position, slot: Slot | null): string | null {
   if (slot === null) return "no longer exists";
   if (slot.isLost) return "has been invalidated, probably by max_slot_wal_keep_size";
+  const stored = `the stored offset ${lsnText(lsn)}`;
   // Offsets can be a few bytes past the last record.
   if (lsn > slot.walEnd + 7n) {
-    return `is on a server whose WAL ends at ${lsnText(slot.walEnd)}, before the stored offset ${lsnText(lsn)}`;
+    return `is on a server whose WAL ends at ${lsnText(slot.walEnd)}, before ${stored}`;
   }
   if (lsn === 0n || !isAhead(slot, lsn)) return null;
-  return `is at ${lsnText(slot.confirmed)}, past the stored offset ${lsnText(lsn)} (it was recreated or advanced)`;
+  return `is at ${lsnText(slot.confirmed)}, past ${stored} (it was recreated or advanced)`;
 }
 
 export interface Resumption {

@@ -81,7 +81,8 @@ async function select({ session, options }: Capture, query: TableQuery, limit: n
     const role = sqlIdentifier(options["database.user"]);
     const remedy = /row-level security/.test(fullMessage(error))
       ? `ALTER ROLE ${role} BYPASSRLS`
-      : `GRANT USAGE ON SCHEMA ${sqlIdentifier(table.schema)} TO ${role}; GRANT SELECT ON ${sqlName(table)} TO ${role}`;
+      : `GRANT USAGE ON SCHEMA ${sqlIdentifier(table.schema)} TO ${role}; ` +
+        `GRANT SELECT ON ${sqlName(table)} TO ${role}`;
     const advice = sqlStateOf(error) === "42501" ? `; exclude the table, or run: ${remedy}` : "";
     throw new Error(`the snapshot cannot read ${fullName(table)}: ${fullMessage(error)}${advice}`);
   });
@@ -205,6 +206,7 @@ export async function* readSnapshot(
 
 /** The first rows of each table. Creates neither a slot nor a publication. */
 export async function* sampleRows(capture: Capture): AsyncGenerator<readonly SourceRecord[]> {
+  await beginSnapshot(capture.session, null);
   const survey = await capture.survey();
   for (const query of queriesOf(capture, survey, await capture.targets(survey))) {
     const rows = await select(capture, query, 10);

@@ -1,0 +1,214 @@
+// test: Debezium's transforms, with and without schemas.
+import { describe, expect, it } from "vitest";
+import { debezium } from "../data/logical-types.ts";
+import type { Schema } from "../data/schema.ts";
+import { type Config, needOptions } from "../options.ts";
+import type { ConnectRecord } from "../record.ts";
+import { debeziumTypes } from "./debezium.ts";
+
+const [unwrap, route] = debeziumTypes.map(
+  ([, type]) =>
+    (config: Config, record: ConnectRecord) =>
+      type.create(needOptions(type.options, config))(record),
+) as [Apply, Apply];
+type Apply = (config: Config, record: ConnectRecord) => ConnectRecord | null;
+
+const string: Schema = { type: "string", optional: true };
+const struct = (name: string, fields: Record<string, Schema>): Schema => ({
+  type: "struct",
+  name,
+  optional: true,
+  fields: Object.entries(fields).map(([field, schema]) => ({ field, schema })),
+});
+const namesOf = (schema: Schema | null | undefined) => schema?.fields?.map(({ field }) => field);
+const headersOf = (record: ConnectRecord | null) => record?.headers.map(({ key, value }) => [key, value]);
+
+function eventsOf(row: Record<string, unknown>, columns: Record<string, Schema>) {
+  const rowSchema = struct("shop.t.Value", columns);
+  const valueSchema = struct("shop.t.Envelope", {
+    before: rowSchema,
+    after: rowSchema,
+    source: struct("Source", { table: string, ts_ms: { type: "int64" } }),
+    transaction: struct("block", { id: string }),
+    op: string,
+    ts_ms: { type: "int64" },
+  });
+  return (op: string, changed: object = {}): ConnectRecord => ({
+    topic: "shop.t",
+    partition: null,
+    timestamp: 0,
+    key: { id: 1 },
+    keySchema: struct("Key", { id: { type: "int32" } }),
+    value: {
+      before: op === "d" ? { ...row, ...changed } : null,
+      after: op === "d" || op === "t" ? null : { ...row, ...changed },
+      source: { table: "t", ts_ms: 1 },
+      transaction: null,
+      op,
+      ts_ms: 2,
+    },
+    valueSchema,
+    headers: [],
+  });
+}
+
+describe("ExtractNewRecordState", () => {
+  const row = { id: 1, region: "eu" };
+  const event = eventsOf(row, { id: { type: "int32" }, region: { ...string, default: "us" } });
+  const tombstone = { ...event("d"), value: null, valueSchema: null };
+  const deleted = { ...row, __deleted: "true" };
+
+  it.each<[Config, unknown[]]>([
+    [{}, [null]],
+    [{ "delete.tombstone.handling.mode": "delete-to-tombstone" }, [null]],
+    [{ "delete.tombstone.handling.mode": "drop" }, []],
+    [{ "delete.tombstone.handling.mode": "rewrite", "drop.tombstones": "false" }, [deleted]],
+    [{ "delete.tombstone.handling.mode": "rewrite-with-tombstone" }, [deleted, null]],
+    [{ "delete.handling.mode": "rewrite" }, [deleted]],
+    [{ "delete.handling.mode": "rewrite", "drop.tombstones": "false" }, [deleted, null]],
+    [{ "delete.handling.mode": "none" }, [null]],
+    [{ "drop.tombstones": "false" }, [null]],
+    [{ "drop.tombstones": "true" }, []],
+  ])("handles a delete and its tombstone with %j, and drops a truncate", (config, expected) => {
+    const results = [event("d"), tombstone, event("t")].flatMap((record) => unwrap(config, record) ?? []);
+    expect(results.map(({ value }) => value)).toEqual(expected);
+  });
+
+  it("adds the fields and headers that exist, with or without a schema", () => {
+    const config = {
+      "add.fields": "op,table,ts_ms,source.ts_ms,table:from,id,nothing",
+      "add.headers": "op,table",
+    };
+    const added = { __op: "c", __table: "t", __ts_ms: 2, __source_ts_ms: 1, __from: "t", __id: null };
+    const result = unwrap(config, event("c"));
+    expect(result!.value).toEqual({ ...row, ...added });
+    expect(namesOf(result!.valueSchema)).toEqual(Object.keys(result!.value as object));
+    expect(headersOf(result)).toEqual([
+      ["__op", "c"],
+      ["__table", "t"],
+    ]);
+    expect(unwrap(config, { ...event("c"), valueSchema: null })).toMatchObject({
+      value: result!.value,
+      valueSchema: null,
+    });
+    expect(headersOf(unwrap({ ...config, "drop.tombstones": "false" }, tombstone))).toEqual([["__op", "d"]]);
+    expect(() => unwrap({ "add.fields": "a:b:c" }, event("c"))).toThrow(/add\.fields has "a:b:c"/);
+  });
+
+  it("passes on a row that merely has a column named op", () => {
+    const record = { ...event("c"), value: { id: 1, op: "d" }, valueSchema: null };
+    expect(unwrap({}, record)).toBe(record);
+  });
+
+  it("routes deletes too, and keeps the topic if the column is null", () => {
+    const config = { "route.by.field": "region" };
+    const topics = [event("c"), event("d"), event("c", { region: null })].map(
+      (each) => unwrap(config, each)!.topic,
+    );
+    expect(topics).toEqual(["eu", "eu", "shop.t"]);
+    expect(() => unwrap({ "route.by.field": "regio" }, event("c"))).toThrow(/no column "regio"/);
+  });
+
+  it("fills in defaults only when it rewrites", () => {
+    const rewrite = { "delete.tombstone.handling.mode": "rewrite" };
+    const values = [{}, rewrite, { ...rewrite, "replace.null.with.default": "false" }].map(
+      (config) => unwrap(config, event("c", { region: null }))!.value,
+    );
+    expect(values).toMatchObject([{ region: null }, { region: "us", __deleted: "false" }, { region: null }]);
+  });
+
+  it("removes the fields that a header lists", () => {
+    const record = { ...event("u"), headers: [{ key: "same", value: ["id", "region"], schema: null }] };
+    const config = { "drop.fields.header.name": "same", "drop.fields.from.key": "true" };
+    const compatible = unwrap(config, record)!;
+    expect([compatible.key, compatible.value, namesOf(compatible.valueSchema)]).toEqual([
+      { id: 1 },
+      { id: 1 },
+      ["id"],
+    ]);
+    const all = unwrap({ ...config, "drop.fields.keep.schema.compatible": "false" }, record)!;
+    expect([all.key, all.value]).toEqual([{}, {}]);
+  });
+});
+
+describe("EventRouter", () => {
+  const payload = '{"id": 9007199254740993, "gone": null, "tags": []}';
+  const event = eventsOf(
+    { id: "e1", aggregatetype: "order", aggregateid: "7", payload, at: 5_000_999, n: 3 },
+    {
+      id: string,
+      aggregatetype: string,
+      aggregateid: string,
+      payload: debezium.json,
+      at: debezium.microTimestamp,
+      n: { type: "int32" },
+    },
+  );
+
+  it("routes inserts, skips other changes, and passes on what is no event", () => {
+    const result = route({}, event("c"));
+    expect(result).toMatchObject({ topic: "outbox.event.order", key: "7", keySchema: string, timestamp: 2 });
+    expect([result!.value, result!.valueSchema, headersOf(result)]).toEqual([
+      payload,
+      debezium.json,
+      [["id", "e1"]],
+    ]);
+    expect(["u", "d", "t"].map((op) => route({}, event(op)))).toEqual([null, null, null]);
+    expect(() => route({ "table.op.invalid.behavior": "fatal" }, event("u"))).toThrow(/was updated/);
+    const heartbeat = { ...event("c"), value: { ts_ms: 1 }, valueSchema: null };
+    expect(route({}, heartbeat)).toBe(heartbeat);
+    expect(route({}, unwrap({}, event("c"))!)!.topic).toBe("outbox.event.order");
+  });
+
+  it("places columns in the envelope, the headers, the partition and the timestamp", () => {
+    const result = route(
+      {
+        "table.fields.additional.placement": "id:envelope:event,n:header:count,n:partition,absent:header",
+        "table.field.additional.missing": "ignore",
+        "table.field.event.timestamp": "at",
+        "table.field.event.schema.version": "n",
+        "route.topic.regex": "or(.*)",
+        "route.topic.replacement": "$1.events",
+      },
+      event("c"),
+    );
+    expect(result).toMatchObject({
+      topic: "der.events",
+      partition: 3,
+      timestamp: 5_000,
+      value: { payload, event: "e1" },
+    });
+    expect(result!.valueSchema).toMatchObject({ name: "shop.t.order.Value", version: 3 });
+    expect(headersOf(result)).toEqual([
+      ["id", "e1"],
+      ["count", 3],
+    ]);
+  });
+
+  it("expands JSON without rounding, and leaves other text alone", () => {
+    const config = { "table.expand.json.payload": "true" };
+    const result = route(config, event("c"))!;
+    expect([result.value, namesOf(result.valueSchema)]).toEqual([{ id: 9_007_199_254_740_993n }, ["id"]]);
+    const keeping = {
+      ...config,
+      "table.json.payload.null.behavior": "optional_bytes",
+      "table.json.payload.empty.array.behavior": "optional_string",
+    };
+    expect(route(keeping, event("c"))!.value).toMatchObject({ gone: null, tags: [] });
+    expect(route(config, event("c", { payload: "{broken" }))!.value).toBe("{broken");
+    expect(
+      route({ "route.tombstone.on.empty.payload": "true" }, event("c", { payload: " " }))!.value,
+    ).toBeNull();
+  });
+
+  it("names a column that is missing or unusable", () => {
+    expect(() => route({ "table.field.event.payload": "body" }, event("c"))).toThrow(
+      /"body"; check table\.field/,
+    );
+    expect(() => route({}, event("c", { aggregatetype: null }))).toThrow(/is null/);
+    expect(() => route({ "table.field.event.timestamp": "id" }, event("c"))).toThrow(/neither a timestamp/);
+    expect(() => route({ "table.fields.additional.placement": "id:footer" }, event("c"))).toThrow(
+      /expected column:/,
+    );
+  });
+});
