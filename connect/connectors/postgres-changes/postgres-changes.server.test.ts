@@ -33,11 +33,13 @@ describe("postgres-changes", { ...skipWhen(missingPostgres), timeout: 60_000 }, 
       const first = await shop.run();
       await other.sql("BEGIN; INSERT INTO t VALUES (1)");
       await shop.db.sql("INSERT INTO t VALUES (2)");
-      const second = await shop.run({}, first.offset);
-      expect(second.summaries).toEqual(["c t 2"]);
-      expect((await shop.slot())!.confirmed).toBeLessThanOrEqual(Number(second.offset.lsn));
+      const reader = shop.start({}, first.offset);
+      expect(await reader.summaries()).toEqual(["c t 2"]);
+      await until(async () => (await shop.slot())!.confirmed >= Number(reader.offset.lsn));
+      await reader[Symbol.asyncDispose]();
       await other.sql("COMMIT");
-      expect((await shop.run({}, second.offset)).summaries).toEqual(["c t 1"]);
+      expect((await shop.run({}, reader.offset)).summaries).toEqual(["c t 1"]);
+      expect((await shop.slot())!.confirmed % 8).toBe(0);
     });
 
     it("continues after every single change of interleaved transactions", async () => {
