@@ -1,5 +1,6 @@
 // adapter: applies the configuration to the database's current tables. The snapshot, the stream and the
 // preview all get their table formats here.
+import { createHash, getHashes } from "node:crypto";
 import {
   type Publication,
   readDefinitions,
@@ -12,11 +13,17 @@ import {
 } from "./catalog.ts";
 import { ChangeEvents } from "./change-events.ts";
 import type { ChangeOptions } from "./change-options.ts";
-import { ColumnRules } from "./column-rules.ts";
+import { ColumnRules, type Digests } from "./column-rules.ts";
 import type { Relation } from "./pgoutput.ts";
 import type { Session, SessionContext } from "./session.ts";
 import { type FormatContext, TableFormat } from "./table-format.ts";
 import { type CapturedTable, fullName, lineageOf, type Table, TableSelection } from "./table-selection.ts";
+
+const digests: Digests = {
+  algorithms: getHashes(),
+  of: (algorithm, ...parts) =>
+    parts.reduce((hash, part) => hash.update(part), createHash(algorithm)).digest(),
+};
 
 export interface Survey {
   readonly tables: ReadonlyMap<number, Table>;
@@ -54,7 +61,7 @@ export class Capture {
     this.server = server;
     this.selection = new TableSelection(options);
     this.events = new ChangeEvents(options, server.version);
-    this.#rules = new ColumnRules(options);
+    this.#rules = new ColumnRules(options, digests);
   }
 
   /** Throws ConfigError. */
@@ -77,7 +84,7 @@ export class Capture {
     const oids = new Set(relations.flatMap(({ columns }) => columns.map(({ typeOid }) => typeOid)));
     const types = await readTypes(this.session, [...oids]);
     const { options, warn, server } = this;
-    return { options, warn, types, moneyScale: server.moneyScale, rules: this.#rules };
+    return { options, warn, types, moneyScale: server.moneyScale, rules: this.#rules, digests };
   }
 
   async #define(oids: readonly number[]): Promise<void> {

@@ -1,11 +1,16 @@
 // core: what the configuration says about a column: whether it is captured, masked or part of the key.
-import { createHash, getHashes } from "node:crypto";
 import { dateOrCount, debezium, isHeldInDate, variableScaleValue } from "../../data/logical-types.ts";
 import { Decimal, decimalName, type Schema } from "../../data/schema.ts";
 import { ConfigError } from "../../errors.ts";
 import type { ChangeOptions } from "./change-options.ts";
 import type { ColumnType } from "./column-types.ts";
 import { NameList } from "./table-selection.ts";
+
+export interface Digests {
+  /** OpenSSL's names, such as sha256. */
+  readonly algorithms: readonly string[];
+  of(algorithm: string, ...parts: readonly (string | Uint8Array)[]): Buffer;
+}
 
 export interface Mask {
   readonly kind: "mask" | "hash" | "truncate";
@@ -52,20 +57,19 @@ function javaSerialized(text: string): Uint8Array {
   return Buffer.concat([Buffer.from(`aced0005${header}`, "hex"), Buffer.from(bytes)]);
 }
 
-function hashMask(key: string, patterns: readonly string[]): Mask {
+function hashMask(key: string, patterns: readonly string[], digests: Digests): Mask {
   const [, v2, name = "", salt = ""] =
     /^column\.mask\.hash\.(v2\.)?([^.]+)\.with\.salt\.(.+)$/s.exec(key) ?? [];
   const option = key.replace(/\.with\.salt\..*/s, ".with.salt.*");
   const algorithm = name.toLowerCase().replace(/^sha-/, "sha").replace("/", "-");
-  if (!getHashes().includes(algorithm)) {
+  if (!digests.algorithms.includes(algorithm)) {
     const example = "column.mask.hash.v2.SHA-256.with.salt.SALT";
     throw new ConfigError(`${option} must name a known algorithm and a salt, as in ${example}`, option);
   }
   const apply: Mask["apply"] = (value, { maxLength }) =>
-    createHash(algorithm)
-      .update(salt)
-      .update(v2 === undefined && typeof value === "string" ? javaSerialized(value) : value)
-      .digest("hex")
+    digests
+      .of(algorithm, salt, v2 === undefined && typeof value === "string" ? javaSerialized(value) : value)
+      .toString("hex")
       .slice(0, maxLength);
   return {
     kind: "hash",
@@ -100,9 +104,9 @@ export class ColumnRules {
   readonly keys: readonly NameList[];
 
   /** Throws ConfigError. */
-  constructor(options: ChangeOptions) {
+  constructor(options: ChangeOptions, digests: Digests) {
     const each = (members: Readonly<Record<string, readonly string[]>>, create: typeof hashMask): Mask[] =>
-      Object.entries(members).map(([key, patterns]) => create(key, patterns));
+      Object.entries(members).map(([key, patterns]) => create(key, patterns, digests));
     this.masks = [
       ...each(options["column.mask.with.*.chars"], constantMask),
       ...each(options["column.mask.hash.*"], hashMask),
@@ -123,19 +127,19 @@ export class ColumnRules {
 }
 
 /** Java's UUID.nameUUIDFromBytes. */
-function uuidOf(bytes: Uint8Array): string {
-  const digest = createHash("md5").update(bytes).digest();
+function uuidOf(bytes: Uint8Array, digests: Digests): string {
+  const digest = digests.of("md5", bytes);
   digest[6] = (digest[6]! & 0x0f) | 0x30;
   digest[8] = (digest[8]! & 0x3f) | 0x80;
   return digest.toString("hex").replace(/^(.{8})(.{4})(.{4})(.{4})/, "$1-$2-$3-$4-");
 }
 
 /** What stands for an unchanged TOAST value under this schema. Null would erase the value downstream. */
-export function placeholderFor(schema: Schema, placeholder: string): unknown {
+export function placeholderFor(schema: Schema, placeholder: string, digests: Digests): unknown {
   const isHex = placeholder.startsWith("hex:");
   const bytes = isHex ? Buffer.from(placeholder.slice(4), "hex") : Buffer.from(placeholder);
   const text = bytes.toString();
-  if (schema.name === debezium.uuid.name) return uuidOf(bytes);
+  if (schema.name === debezium.uuid.name) return uuidOf(bytes, digests);
   if (schema.name === decimalName) return Decimal.fromBytes(bytes, Number(schema.parameters?.scale));
   if (schema.type === "struct") return variableScaleValue(Decimal.fromBytes(bytes, 0));
   if (schema.type === "string") return text;
@@ -144,6 +148,6 @@ export function placeholderFor(schema: Schema, placeholder: string): unknown {
   const { items } = schema;
   if (items === undefined) return Number.NaN;
   if (items.type === "boolean") return [...bytes].map((byte) => byte % 2 === 1);
-  if (!/^(int|float)/.test(items.type)) return [placeholderFor(items, placeholder)];
+  if (!/^(int|float)/.test(items.type)) return [placeholderFor(items, placeholder, digests)];
   return [...bytes].map((byte) => (isHeldInDate(items) ? dateOrCount(byte, items) : byte));
 }

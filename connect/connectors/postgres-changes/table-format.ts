@@ -1,7 +1,7 @@
 // core: the topic, key and value schemas of one table, and the conversion of its rows.
 import { asOptional, type Field, type Schema, setField } from "../../data/schema.ts";
 import { ConfigError, DataError } from "../../errors.ts";
-import { type ColumnRules, placeholderFor } from "./column-rules.ts";
+import { type ColumnRules, type Digests, placeholderFor } from "./column-rules.ts";
 import { type ColumnType, columnType, type TypeContext, textType } from "./column-types.ts";
 import type { Relation, RelationColumn, Tuple } from "./pgoutput.ts";
 import { fullName, type TableName } from "./table-selection.ts";
@@ -17,6 +17,7 @@ export interface TableDetails {
 
 export interface FormatContext extends TypeContext {
   readonly rules: ColumnRules;
+  readonly digests: Digests;
   readonly warn: (message: string) => void;
 }
 
@@ -160,13 +161,13 @@ export class TableFormat {
   }
 
   #column(column: RelationColumn, isKey: boolean): Column {
-    const { options, warn } = this.#context;
+    const { options, warn, digests } = this.#context;
     const { relation, details } = this.#source;
     const plain = details?.matrices.includes(column.name)
       ? textType
       : columnType(this.#context, column.typeOid, column.typeModifier);
     const { schema, parse, constant } = this.#masked(column, plain, isKey);
-    const placeholder = placeholderFor(schema, options["unavailable.value.placeholder"]);
+    const placeholder = placeholderFor(schema, options["unavailable.value.placeholder"], digests);
     const mode = options["event.converting.failure.handling.mode"];
     const place = `${fullName(this.target)}.${column.name}`;
     const read: Column["read"] = (text) => {
