@@ -77,6 +77,7 @@ const named: readonly Part[] = [
     files: [
       "cli/watch/gather.test.ts",
       "cluster/log/cleaning/{clean-log,transactions}.test.ts",
+      "test/connect/unread-options/unread-options.test.ts",
       "test/broker/cut-off-broker.test.ts",
       "test/sim/runner.test.ts",
       "test/streams/cluster-cases.test.ts",
