@@ -16,6 +16,10 @@ let own: string;
 
 const withFile = (value: unknown): unknown => JSON.parse(JSON.stringify(value).replaceAll("/a.txt", file));
 
+/** Besides Kafka's `position`, file-source stores these in its offset to follow a rotated log. */
+const withoutFileIdentity = (key: string, value: unknown): unknown =>
+  key === "inode" || key === "checksum" ? undefined : value;
+
 async function call(method: string, path: string, body?: unknown): Promise<Response> {
   const headers = { "content-type": "application/json" };
   return await fetch(own + path, {
@@ -98,7 +102,7 @@ describe("REST", () => {
       expect(response.status, text).toBe(status);
       for (const [name, value] of Object.entries(headers)) expectLike(response.headers.get(name), value);
       if (expected === undefined) expect(text).toBe("");
-      else expectLike(JSON.parse(text), withFile(expected));
+      else expectLike(JSON.parse(text, withoutFileIdentity), withFile(expected));
     } finally {
       await clear();
     }
