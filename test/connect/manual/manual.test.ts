@@ -1,7 +1,7 @@
 // test: every example in the Connect pages works, from the packed package and against the real servers.
 import { globSync, readFileSync } from "node:fs";
 import { join } from "node:path";
-import { afterAll, beforeAll, describe, expect, it } from "vitest";
+import { afterAll, beforeAll, describe, it } from "vitest";
 import { Cluster } from "../../../testing/index.ts";
 import { InstalledProject, type PackageFolder, pack, root } from "../../package/installed-project.ts";
 import { skipWhen } from "../../parts/missing.ts";
@@ -69,7 +69,7 @@ describe.concurrent("the examples", skipWhen(missing), () => {
 
   afterAll(() => packed?.remove());
 
-  it.for(pages)("in $path work", { timeout: 400_000 }, async ({ path, text }, { onTestFailed }) => {
+  it.for(pages)("in $path work", { timeout: 400_000 }, async ({ path, text }, { expect, onTestFailed }) => {
     expect(text, "indented code is not run, so use a fenced block").not.toMatch(/\n\n {4}\S/);
     await using stack = new AsyncDisposableStack();
     const blocks = blocksOf(text);
@@ -77,7 +77,7 @@ describe.concurrent("the examples", skipWhen(missing), () => {
     const files = { "package.json": '{ "name": "example", "type": "commonjs" }' };
     const project = new InstalledProject(packed, { name: path, files, tools: optionalPackages });
     const surroundings = await surroundingsOf(blocks.map((block) => block.text).join(), stack);
-    const runner = stack.use(new PageRunner(project.path, surroundings));
+    const runner = stack.use(new PageRunner(project.path, surroundings, expect));
     onTestFailed(() => void process.stderr.write(`${path}:\n${runner.transcript.slice(-6_000)}\n`));
     for (const block of blocks) await runner.run(block);
   });

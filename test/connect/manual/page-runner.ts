@@ -10,7 +10,7 @@ import { once } from "node:events";
 import { chmodSync, mkdirSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { stripVTControlCharacters } from "node:util";
-import { expect } from "vitest";
+import type { ExpectStatic } from "vitest";
 
 export interface Block {
   readonly language: string;
@@ -55,9 +55,12 @@ interface Command {
 export class PageRunner implements AsyncDisposable {
   readonly #folder: string;
   readonly #surroundings: Surroundings;
+  /** The test's own, because pages run concurrently. */
+  readonly #expect: ExpectStatic;
   readonly #commands: Command[] = [];
 
-  constructor(folder: string, surroundings: Surroundings) {
+  constructor(folder: string, surroundings: Surroundings, expect: ExpectStatic) {
+    this.#expect = expect;
     this.#folder = folder;
     this.#surroundings = surroundings;
     this.#save("node_modules/.bin/npx", npx);
@@ -121,7 +124,7 @@ export class PageRunner implements AsyncDisposable {
         await command.closed;
         return command.child.exitCode === 0 ? null : `${line}: ${command.output}`;
       };
-      return await expect.poll(succeeds, patience).toBeNull();
+      return await this.#expect.poll(succeeds, patience).toBeNull();
     }
     if (line.includes("connect run") && !line.includes("--listen")) {
       // The reader ends the page's earlier worker with Ctrl-C.
@@ -132,10 +135,10 @@ export class PageRunner implements AsyncDisposable {
     const command = this.#start(line);
     if (!line.includes("connect run")) return;
     const ready = /\.(json|properties)\b/.test(line.replace(/--worker \S+/, "")) ? "is running" : "is ready";
-    await expect
+    await this.#expect
       .poll(() => command.output.includes(ready) || command.child.exitCode !== null, patience)
       .toBe(true);
-    expect(command.child.exitCode, command.output).toBeNull();
+    this.#expect(command.child.exitCode, command.output).toBeNull();
   }
 
   async #expectOutput(text: string): Promise<void> {
@@ -156,7 +159,7 @@ export class PageRunner implements AsyncDisposable {
       }
       return command.output;
     };
-    await expect.poll(output, patience).toMatch(pattern);
+    await this.#expect.poll(output, patience).toMatch(pattern);
   }
 
   async #end({ child, closed }: Command, signal: NodeJS.Signals): Promise<void> {
