@@ -20,7 +20,7 @@ it("hdfs-sink stores each record exactly once", { ...skipWhen(missingHdfs), time
       "hdfs.url": `http://127.0.0.1:${relay.port}${folder}`,
       "hdfs.user": "writer",
       "flush.size": 50,
-      "rotate.schedule.interval.ms": 500,
+      "rotate.schedule.interval.ms": 2_000,
     },
     outage: relay,
     refusal: { begin: setOwner("other"), end: setOwner("writer") },

@@ -17,17 +17,24 @@ describe("the contract on S3", { ...skipWhen(missingS3), timeout: 300_000 }, () 
 
   afterAll(() => Promise.all([server?.[Symbol.asyncDispose](), cluster?.stop()]));
 
+  const changesByEtag = new Map<string, ContractChange[]>();
+
+  async function changesOf(Bucket: string, Key: string): Promise<ContractChange[]> {
+    const { Body } = await server.client.send(new GetObjectCommand({ Bucket, Key }));
+    const bytes = new Uint8Array(await Body!.transformToByteArray());
+    const lines = (): string[] => Buffer.from(bytes).toString().split("\n").slice(0, -1);
+    const rows = Key.endsWith(".parquet")
+      ? await parquetReadObjects({ file: bytes.buffer })
+      : lines().map((line) => JSON.parse(line));
+    return rows.map(({ id, text }) => ({ id: Number(id), text }));
+  }
+
   async function changesIn(Bucket: string): Promise<ContractChange[]> {
     const changes: ContractChange[] = [];
     for await (const page of paginateListObjectsV2({ client: server.client }, { Bucket })) {
-      for (const { Key = "" } of page.Contents ?? []) {
-        const { Body } = await server.client.send(new GetObjectCommand({ Bucket, Key }));
-        const bytes = new Uint8Array(await Body!.transformToByteArray());
-        const lines = (): string[] => Buffer.from(bytes).toString().split("\n").slice(0, -1);
-        const rows = Key.endsWith(".parquet")
-          ? await parquetReadObjects({ file: bytes.buffer })
-          : lines().map((line) => JSON.parse(line));
-        changes.push(...rows.map(({ id, text }) => ({ id: Number(id), text })));
+      for (const { Key = "", ETag = "" } of page.Contents ?? []) {
+        if (!changesByEtag.has(ETag)) changesByEtag.set(ETag, await changesOf(Bucket, Key));
+        changes.push(...changesByEtag.get(ETag)!);
       }
     }
     return changes;
