@@ -2,12 +2,12 @@
 import { gzipSync } from "node:zlib";
 import * as sdk from "@aws-sdk/client-s3";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
+import { forEachAtOnce } from "../../../base/for-each-at-once.ts";
 import { missingS3, type S3Server, startS3 } from "../../../test/connect/servers/s3.ts";
 import { skipWhen } from "../../../test/parts/missing.ts";
 import type { SourceOffset } from "../../connector.ts";
 import { Decimal } from "../../data/schema.ts";
 import { tryOut } from "../../try-out.ts";
-import { inChains } from "../http-client.ts";
 import { s3Sink } from "./s3-sink.ts";
 import { s3Source } from "./s3-source.ts";
 
@@ -175,11 +175,7 @@ describe("s3-source", suite, () => {
     const bucket = await openBucket();
     const numbers = Array.from({ length: 1_050 }, (_, at) => at);
     const keyOf = (at: number): string => `topics/t/${String(at).padStart(4, "0")}`;
-    await inChains(
-      numbers.map((at) => [at]),
-      8,
-      async (at) => void (await bucket.put(keyOf(at), `${at}`)),
-    );
+    await forEachAtOnce(numbers, 8, async (at) => void (await bucket.put(keyOf(at), `${at}`)));
     const start = [...(await bucket.poll({}, 500)).values];
     const { values, offset } = await bucket.poll();
     expect(values).toHaveLength(500);

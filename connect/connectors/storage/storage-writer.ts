@@ -1,10 +1,10 @@
 // adapter: the writer of the S3 and HDFS sinks. It buffers records, and stores each round of files in three
 // steps: it checks that their names are free, commits where the round ends, and uploads the files whole.
 // file-rounds.ts explains why that puts each record into exactly one file.
+import { forEachAtOnce } from "../../../base/for-each-at-once.ts";
 import type { SinkContext, SinkWriter } from "../../connector.ts";
 import { DataError } from "../../errors.ts";
 import type { SinkRecord } from "../../record.ts";
-import { inChains } from "../http-client.ts";
 import type { FileLayout, OutputFile, Rows, StorageOptions } from "./file-layout.ts";
 import { FileRounds, idleNote, type Round } from "./file-rounds.ts";
 
@@ -36,7 +36,6 @@ const filesAtOnce = 4;
 const clockSkewMs = 60_000;
 
 const keyOf = (topic: string, partition: number): string => `${topic}-${partition}`;
-const singly = <T>(items: readonly T[]): T[][] => items.map((item) => [item]);
 
 export class StorageWriter implements SinkWriter {
   readonly #context: SinkContext<StorageOptions>;
@@ -133,26 +132,33 @@ export class StorageWriter implements SinkWriter {
     for (;;) {
       const due = [...this.#partitions.values()].filter(({ rounds }) => rounds.pending.length > 0);
       if (due.length === 0) return;
-      await inChains(singly(due), partitionsAtOnce, (partition) => this.#claim(partition));
+      await forEachAtOnce(due, partitionsAtOnce, (partition) => this.#claim(partition));
       await commit();
-      const chains = due.map((owner) =>
-        owner.rounds.writable(noteOf(owner.topic, owner.partition)).map((round) => ({ owner, round })),
-      );
-      if (chains.every((chain) => chain.length === 0)) return;
-      await inChains(chains, partitionsAtOnce, async ({ owner, round }) => {
-        await inChains(this.#filesOf(owner, round), filesAtOnce, async (file) =>
-          this.#store.write(file, await file.content()),
-        );
-        owner.rounds.stored();
+      const writable = ({ topic, partition, rounds }: Partition): readonly Round<Rows>[] =>
+        rounds.writable(noteOf(topic, partition));
+      if (due.every((owner) => writable(owner).length === 0)) return;
+      await forEachAtOnce(due, partitionsAtOnce, async (owner) => {
+        for (const round of writable(owner)) {
+          await this.#forEachFile(owner, round, async (file) =>
+            this.#store.write(file, await file.content()),
+          );
+          owner.rounds.stored();
+        }
       });
     }
   }
 
-  /** One chain per folder, so that the files of a folder appear in the order of their offsets. */
-  #filesOf({ topic, partition }: Partition, round: Round<Rows>): OutputFile[][] {
-    return [...Map.groupBy(round.files, ({ folder }) => folder).values()].map((files) =>
-      files.flatMap((file) => this.#layout.outputsOf(topic, partition, file)),
-    );
+  /** Works on several folders at once, so that the files of each appear in the order of their offsets. */
+  async #forEachFile(
+    { topic, partition }: Partition,
+    round: Round<Rows>,
+    run: (file: OutputFile) => Promise<void>,
+  ): Promise<void> {
+    const folders = [...Map.groupBy(round.files, ({ folder }) => folder).values()];
+    await forEachAtOnce(folders, filesAtOnce, async (files) => {
+      for (const file of files.flatMap((item) => this.#layout.outputsOf(topic, partition, item)))
+        await run(file);
+    });
   }
 
   /** Throws if a new round would replace a file that holds other records. */
@@ -161,8 +167,8 @@ export class StorageWriter implements SinkWriter {
     const isChecked = this.#context.options["behavior.on.existing.files"] === "fail";
     for (const round of rounds.pending.filter(({ isClaimed }) => !isClaimed)) {
       let isAnyTaken = false;
-      await inChains(isChecked ? this.#filesOf(owner, round) : [], filesAtOnce, async (file) => {
-        const stored = await this.#store.stat(file.name);
+      await this.#forEachFile(owner, round, async (file) => {
+        const stored = isChecked ? await this.#store.stat(file.name) : null;
         if (stored === null) return;
         isAnyTaken = true;
         // A recreated topic starts at zero, or with records that are newer than the file.
