@@ -184,6 +184,16 @@ for (const [name, kind] of Object.entries(databaseKinds)) {
     });
 
     if (name !== "SQLite") {
+      it("reads a date only once its day is over", async () => {
+        await using db = await create(`${timed("DATE", ["2020-01-17"])}, (2, CURRENT_DATE)`);
+        const poller = new Poller(db, { ...byTime, "db.timezone": "America/St_Johns" });
+        const [before] = await db.sql("SELECT CURRENT_DATE AS day");
+        const ids = await poller.ids();
+        const [after] = await db.sql("SELECT CURRENT_DATE AS day");
+        const isPastMidnight = String(before!.day) !== String(after!.day);
+        expect(isPastMidnight ? ids.slice(0, 1) : ids).toEqual([1]);
+      });
+
       it("reads rows whose timestamp is before all others once", async () => {
         const first = name === "PostgreSQL" ? "-infinity" : "0000-00-00 00:00:00";
         await using db = await create(name === "PostgreSQL" ? "SELECT 1" : "SET sql_mode = ''");
