@@ -289,8 +289,12 @@ function serverFailures(sink: SinkFixture): void {
   });
 
   it("retries after a lock timeout", async () => {
-    await sink.db.sql(`CREATE TABLE t (id INT PRIMARY KEY, n INT); INSERT INTO t VALUES (1, 0);
-      ${isPostgres ? `ALTER DATABASE ${sink.db.name} SET lock_timeout = 50` : "SET GLOBAL innodb_lock_wait_timeout = 1"}`);
+    await sink.db.sql(`CREATE TABLE t (id INT PRIMARY KEY, n INT); INSERT INTO t VALUES (1, 0)`);
+    await sink.db.sql(
+      isPostgres
+        ? `ALTER DATABASE ${sink.db.name} SET lock_timeout = 50`
+        : "SET GLOBAL innodb_lock_wait_timeout = 1",
+    );
     await using open = await sink.open(upsert);
     await sink.db.sql("BEGIN; UPDATE t SET n = 5");
     const records = recordsOf([{ key: 1, value: { n: 1 } }]);
@@ -326,8 +330,8 @@ function serverFailures(sink: SinkFixture): void {
   });
 
   it("fails for a full table, and for a record beyond max_allowed_packet", async () => {
-    await sink.db.sql(`SET max_heap_table_size = 16384; CREATE TABLE t (n INT, pad VARCHAR(9000)) ENGINE = MEMORY;
-      CREATE TABLE big (doc LONGBLOB)`);
+    await sink.db.sql(`SET max_heap_table_size = 16384;
+      CREATE TABLE t (n INT, pad VARCHAR(9000)) ENGINE = MEMORY; CREATE TABLE big (doc LONGBLOB)`);
     await using open = await sink.open();
     const many = recordsOf(Array.from({ length: 200 }, (_, n) => ({ value: { n } })));
     await expect(open.writer.write(many)).rejects.toThrow("is full");
@@ -499,8 +503,8 @@ function offsets(sink: SinkFixture): void {
   it("continues from an existing offsets table, and stops if the topic's offsets go back", async () => {
     const text = sink.kind.dialect === "mysql" ? "VARCHAR(249)" : "TEXT";
     await sink.db.sql(`CREATE TABLE t (n INT); CREATE TABLE ottla_offsets (connector ${text} NOT NULL,
-      topic ${text} NOT NULL, part INT NOT NULL, next_offset BIGINT NOT NULL, PRIMARY KEY (connector, topic, part));
-      INSERT INTO ottla_offsets VALUES ('sink', 't', 0, 7)`);
+      topic ${text} NOT NULL, part INT NOT NULL, next_offset BIGINT NOT NULL,
+      PRIMARY KEY (connector, topic, part)); INSERT INTO ottla_offsets VALUES ('sink', 't', 0, 7)`);
     if (sink.kind.dialect === "postgresql") await sink.db.sql("REVOKE CREATE ON SCHEMA public FROM writer");
     await using open = await sink.open(exactlyOnce);
     expect(await open.writer.startOf!("t", 0)).toBe(7);

@@ -7,7 +7,9 @@ import { DataError } from "../../../errors.ts";
 import type { Dialect } from "../jdbc-url.ts";
 import type { DecimalType, FloatType, IntegerType } from "./column-type.ts";
 
-const nonFinite = new Map([
+const words = new Map([
+  ["true", 1],
+  ["false", 0],
   ["nan", Number.NaN],
   ["infinity", Number.POSITIVE_INFINITY],
   ["positive_infinity", Number.POSITIVE_INFINITY],
@@ -20,7 +22,7 @@ export function numberOf({ value, schema }: Data): number | Decimal {
   if (typeof value === "number") return value;
   if (typeof value === "bigint") return new Decimal(value, 0);
   if (typeof value === "boolean") return value ? 1 : 0;
-  if (typeof value === "string") return nonFinite.get(value.toLowerCase()) ?? Decimal.parse(value);
+  if (typeof value === "string") return words.get(value.toLowerCase()) ?? Decimal.parse(value);
   if (value instanceof Date) {
     return new Decimal(temporalNanos(value, schema)! / (temporalType(schema)?.unit ?? 1_000_000n), 0);
   }

@@ -146,9 +146,10 @@ function encodeTime(data: Data, type: TemporalColumnType, { dialect, zone, unit 
   if (!type.isZoned && offset !== "" && (/[1-9]/.test(offset) || toWallClock(0n, zone) !== 0n)) {
     throw new DataError(`${text}${offset} would lose its time zone`);
   }
-  const [min, max] = dialect === "postgresql" ? [0n, dayNanos] : [-mysqlTimeMax, mysqlTimeMax];
+  // A plain number is taken as Kafka's Time, which is a time of day.
+  const isGuess = !isText && unit === null && temporalType(schema) === null;
+  const [min, max] = dialect === "postgresql" || isGuess ? [0n, dayNanos] : [-mysqlTimeMax, mysqlTimeMax];
   if (nanos < min || nanos > max) {
-    const isGuess = !isText && unit === null && temporalType(schema) === null;
     throw new DataError(`${text} is out of range${isGuess ? `; ${unitAdvice}` : ""}`);
   }
   return checkDigits(text, type) + (type.isZoned ? offset : "");

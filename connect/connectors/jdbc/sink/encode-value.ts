@@ -179,7 +179,7 @@ const unlimitedBits = 2_147_483_647;
 
 function digitsOf(data: Data): string {
   const { value, schema } = data;
-  if (typeof value !== "string" && !(value instanceof Uint8Array)) {
+  if (typeof value === "string" ? /^(true|false)$/.test(value) : !(value instanceof Uint8Array)) {
     return encodeInteger(data, integerType(64, true)).toString(2);
   }
   if (typeof value === "string" && !/[^01]/.test(value)) return value;

@@ -24,8 +24,9 @@ export class OffsetsTable {
     const table = await ensureTable(database, name, async () => {
       const isMysql = database.dialect === "mysql";
       const text = isMysql ? `VARCHAR(249) COLLATE ${await exactCollation(database)}` : "TEXT";
-      return `CREATE TABLE ottla_offsets (connector ${text} NOT NULL, topic ${text} NOT NULL, part INT NOT NULL,
-        next_offset BIGINT NOT NULL, PRIMARY KEY (connector, topic, part))${isMysql ? " ENGINE = InnoDB" : ""}`;
+      return `CREATE TABLE ottla_offsets (
+        connector ${text} NOT NULL, topic ${text} NOT NULL, part INT NOT NULL, next_offset BIGINT NOT NULL,
+        PRIMARY KEY (connector, topic, part))${isMysql ? " ENGINE = InnoDB" : ""}`;
     });
     checkTransactional(table);
     this.#isReady = true;
@@ -47,7 +48,8 @@ export class OffsetsTable {
     if (row.connector === this.#connector && row.topic === topic) return Number(row.next_offset);
     throw new Error(
       `ottla_offsets cannot tell the connector ${this.#connector} and topic ${topic} from ${row.connector} ` +
-        `and ${row.topic}; run ALTER TABLE ottla_offsets CONVERT TO CHARACTER SET utf8mb4 COLLATE utf8mb4_bin`,
+        `and ${row.topic}; run ALTER TABLE ottla_offsets ` +
+        "CONVERT TO CHARACTER SET utf8mb4 COLLATE utf8mb4_bin",
     );
   }
 
@@ -86,8 +88,8 @@ export class OffsetsTable {
     const expected = this.#expected.get(keyOf(origin)) ?? 0;
     if (origin.offset >= expected) return;
     throw new ConfigError(
-      `partition ${origin.partition} of ${origin.topic} went back from offset ${expected} to ${origin.offset}; ` +
-        "if the topic was recreated, delete its rows from ottla_offsets and restart the task",
+      `partition ${origin.partition} of ${origin.topic} went back from offset ${expected} ` +
+        `to ${origin.offset}; if the topic was recreated, delete its rows from ottla_offsets and restart`,
       "exactly.once",
     );
   }

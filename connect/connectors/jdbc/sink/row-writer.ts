@@ -86,8 +86,8 @@ export class RowWriter {
     await this.#run([row], insertStatement([complete], dialect));
     for (const column of row.unavailable?.keys() ?? []) {
       this.#warn(
-        `A new row has Debezium's placeholder in ${columnText(column, row.table)}, because its record lacks ` +
-          "the value. REPLICA IDENTITY FULL on the source table prevents this.",
+        `A new row has Debezium's placeholder in ${columnText(column, row.table)}, because its record ` +
+          "lacks the value. REPLICA IDENTITY FULL on the source table prevents this.",
       );
     }
   }

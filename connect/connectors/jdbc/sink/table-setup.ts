@@ -6,11 +6,12 @@ import { quoted } from "../../../data/quoted.ts";
 import { fullMessage } from "../../../errors.ts";
 import type { Database, TableName } from "../database.ts";
 import { parseTable, tableText } from "../sql.ts";
+import { describeTable } from "./describe-table.ts";
 import type { RowChange } from "./row-change.ts";
 import { RowEncoder } from "./row-encoder.ts";
 import type { SinkSettings } from "./sink-options.ts";
 import { TableDefinition } from "./table-definition.ts";
-import { describeTable, type TargetTable } from "./target-table.ts";
+import type { TargetTable } from "./target-table.ts";
 
 export async function exactCollation(database: Database): Promise<string> {
   const [row] = await database.query("SELECT VERSION() AS version");
