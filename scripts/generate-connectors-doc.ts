@@ -2,6 +2,8 @@
 // an option; a test fails until then.
 import { readFileSync, writeFileSync } from "node:fs";
 import type { ConnectorType } from "../connect/config/connector-types.ts";
+import { frameworkTable } from "../connect/config/framework-options.ts";
+import { workerOptions } from "../connect/config/worker-settings.ts";
 import { knownConnectors } from "../connect/connectors/known-connectors.ts";
 import type { Option, OptionTable } from "../connect/options.ts";
 
@@ -43,29 +45,47 @@ function unimplementedTable(options: OptionTable, isRefused: boolean, introducti
   return rows.length === 0 ? [] : [introduction, ["| options | reason |", "|---|---|", ...rows].join("\n")];
 }
 
-function optionsSection({ name, className, aliases, connector: { options } }: ConnectorType): string {
+function optionsSection({ name, className, aliases, connector: { options } }: ConnectorType): string[] {
   const classes = [name, className, ...aliases].map(code).join(", ");
-  const parts = [
-    notice,
-    "## Options",
-    `\`connector.class\` is one of ${classes}. The [common settings](settings.md) apply too.`,
+  const common = "The [common settings](settings.md#connector-settings) apply too.";
+  return ["## Options", `\`connector.class\` is one of ${classes}. ${common}`, ...tablesOf(options)];
+}
+
+function tablesOf(options: OptionTable): string[] {
+  return [
     optionTable(options),
     ...unimplementedTable(options, true, "These options are refused, and prevent the start:"),
     ...unimplementedTable(options, false, "These options have no effect, and cause a warning:"),
   ];
-  return `${parts.join("\n\n")}\n`;
+}
+
+function settingsSections(): string[] {
+  const source = frameworkTable("source");
+  const sink = frameworkTable("sink");
+  const filtered = (table: OptionTable, other: OptionTable, isShared: boolean): OptionTable =>
+    Object.fromEntries(Object.entries(table).filter(([name]) => name in other === isShared));
+  return [
+    ...tablesOf(workerOptions),
+    "## Connector settings",
+    ...tablesOf(filtered(source, sink, true)),
+    "### Sources",
+    ...tablesOf(filtered(source, sink, false)),
+    "### Sinks",
+    ...tablesOf(filtered(sink, source, false)),
+  ];
+}
+
+function pageWith(name: string, sections: readonly string[]): [string, string] {
+  const path = `docs/connect/${name}.md`;
+  const page = readFileSync(new URL(path, root), "utf8");
+  if (!page.includes(marker)) throw new Error(`${path} needs the line ${marker}`);
+  return [path, `${page.slice(0, page.indexOf(marker))}${marker}${[notice, ...sections].join("\n\n")}\n`];
 }
 
 /** What each page should contain, by its path in the project. */
 export function generatedPages(): Map<string, string> {
-  return new Map(
-    knownConnectors.all.map((type) => {
-      const path = `docs/connect/${type.name}.md`;
-      const page = readFileSync(new URL(path, root), "utf8");
-      if (!page.includes(marker)) throw new Error(`${path} needs the line ${marker}`);
-      return [path, page.slice(0, page.indexOf(marker)) + marker + optionsSection(type)];
-    }),
-  );
+  const connectors = knownConnectors.all.map((type) => pageWith(type.name, optionsSection(type)));
+  return new Map([...connectors, pageWith("settings", settingsSections())]);
 }
 
 if (import.meta.main) for (const [path, text] of generatedPages()) writeFileSync(new URL(path, root), text);
