@@ -1,7 +1,7 @@
-// core: the errors of connectors, converters and transforms. Their kind decides what happens next: a
-// retriable one is tried again, one of the configuration is not.
+// core: the errors of connectors, converters and transforms. The class decides what happens next: a
+// transient error is retried, a bad record can be skipped, and a bad configuration stops the task.
 
-/** A record that does not fit: its data, not the connector, are at fault. */
+/** A bad record: its data is at fault, not the connector or the destination. */
 export class DataError extends Error {
   override readonly name = "DataError";
 }
@@ -20,7 +20,7 @@ export class ConfigError extends Error {
 /** The same call can succeed later. */
 export class RetriableError extends Error {
   override readonly name = "RetriableError";
-  /** The other side has said how long to wait. */
+  /** The delay that the server has asked for, in milliseconds. */
   readonly afterMs: number | null;
 
   constructor(message: string, { cause, afterMs = null }: { cause?: unknown; afterMs?: number | null } = {}) {
@@ -29,13 +29,13 @@ export class RetriableError extends Error {
   }
 }
 
-/** For `throw retriable("the server is down")`: the connector calls again later, and loses nothing. */
+/** For `throw retriable("the server is down")`: the task retries the call with backoff. */
 export function retriable(message: string, cause?: unknown): RetriableError {
   return new RetriableError(message, { cause });
 }
 
-/** Codes of Node for networks and servers that may come back. */
-const passingCodes = new Set([
+/** Node's codes for network failures. */
+const transientCodes = new Set([
   "ECONNREFUSED",
   "ECONNRESET",
   "ECONNABORTED",
@@ -51,10 +51,10 @@ const passingCodes = new Set([
   "UND_ERR_BODY_TIMEOUT",
 ]);
 
-/** Whether to try again: the connector says so, the client does, or the network failed. */
-export function isPassing(error: unknown): boolean {
+/** True if the connector or the client has marked the error as retriable, or the network has failed. */
+export function isTransient(error: unknown): boolean {
   if (typeof error !== "object" || error === null) return false;
-  // By name: the user's module may have another copy of these classes.
+  // Compared by name, because the user's module may have another copy of these classes.
   const { name } = error as { name?: unknown };
   if (name === "RetriableError") return true;
   if (name === "DataError" || name === "ConfigError") return false;
@@ -67,8 +67,8 @@ export function isPassing(error: unknown): boolean {
     retriable?: unknown;
     cause?: unknown;
   };
-  if (isRetriable === true || (typeof code === "string" && passingCodes.has(code))) return true;
-  return cause !== undefined && isPassing(cause);
+  if (isRetriable === true || (typeof code === "string" && transientCodes.has(code))) return true;
+  return cause !== undefined && isTransient(cause);
 }
 
 /** The message of an error with those of its causes, each once. */

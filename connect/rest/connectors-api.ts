@@ -19,7 +19,7 @@ import { checkConfig, nameProblem } from "./check-config.ts";
 /** How long a standalone worker waits for the tasks of a new connector, which it lists in its response. */
 const tasksMs = 3_000;
 
-export interface ApiParts {
+export interface ApiDeps {
   readonly herder: Herder;
   readonly facts: WorkerFacts;
   readonly clock: Clock;
@@ -38,9 +38,9 @@ const targetOfState: Readonly<Record<InitialState, TargetState>> = {
 const conflict = "Cannot complete request because of a conflicting operation (e.g. worker rebalance)";
 
 export class ConnectorsApi {
-  readonly #deps: ApiParts;
+  readonly #deps: ApiDeps;
 
-  constructor(deps: ApiParts) {
+  constructor(deps: ApiDeps) {
     this.#deps = deps;
   }
 

@@ -6,7 +6,7 @@ import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { type Case, casesOf, expectLike } from "../../test/connect/case-data.ts";
 import { Cluster } from "../../testing/index.ts";
 import { ConnectWorker } from "../worker.ts";
-import { type ApiParts, ConnectorsApi } from "./connectors-api.ts";
+import { type ApiDeps, ConnectorsApi } from "./connectors-api.ts";
 
 const folder = mkdtempSync(join(tmpdir(), "ottla-connect-"));
 const file = join(folder, "a.txt");
@@ -88,7 +88,7 @@ afterAll(async () => {
 
 function withoutLeader(): ConnectorsApi {
   const herder = { isLeader: false, leaderUrl: null };
-  return new ConnectorsApi({ herder } as unknown as ApiParts);
+  return new ConnectorsApi({ herder } as unknown as ApiDeps);
 }
 
 describe("REST", () => {

@@ -16,7 +16,7 @@ import {
 import type { ConnectorEntry } from "../state/config-state.ts";
 import type { OffsetTable } from "../state/offset-table.ts";
 import { type ApiAnswer, ApiError, type ApiRequest, notFound, ok } from "./api-error.ts";
-import type { ApiParts } from "./connectors-api.ts";
+import type { ApiDeps } from "./connectors-api.ts";
 
 const stopWaitMs = 30_000;
 
@@ -51,9 +51,9 @@ function readSinkOffset({ partition, offset }: GivenOffset) {
 }
 
 export class OffsetsApi {
-  readonly #deps: ApiParts;
+  readonly #deps: ApiDeps;
 
-  constructor(deps: ApiParts) {
+  constructor(deps: ApiDeps) {
     this.#deps = deps;
   }
 

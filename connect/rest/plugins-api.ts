@@ -9,13 +9,13 @@ import { configRecords } from "../state/config-state.ts";
 import { predicates } from "../transforms/known-transforms.ts";
 import { type ApiAnswer, ApiError, type ApiRequest, notFound, ok } from "./api-error.ts";
 import { checkConfig, nameProblem } from "./check-config.ts";
-import type { ApiParts } from "./connectors-api.ts";
+import type { ApiDeps } from "./connectors-api.ts";
 
 /** The Kafka Connect release whose API this matches. Tools use it to decide which features to offer. */
 const apiVersion = "4.0.0";
 const stuckMs = 10_000;
 
-export interface PluginsDeps extends ApiParts {
+export interface PluginsDeps extends ApiDeps {
   readonly version: string;
   readonly lines: LogLines;
   /** Returns the names of the loggers that changed. */

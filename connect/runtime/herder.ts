@@ -24,7 +24,7 @@ const maintenanceMs = 1_000;
 /** How often the values of variables are read again, for `config.action.reload`. */
 const reloadMs = 5_000;
 
-export interface HerderParts {
+export interface HerderDeps {
   readonly env: ClientEnv;
   readonly settings: WorkerSettings;
   readonly facts: WorkerFacts;
@@ -55,7 +55,7 @@ interface Running extends Omit<Wanted, "entry"> {
 
 export class Herder {
   readonly state: ConnectState;
-  readonly #deps: HerderParts;
+  readonly #deps: HerderDeps;
   /** Null for a standalone worker. */
   readonly #group: GroupAssignment | null;
   readonly #statuses: StatusReporter;
@@ -69,7 +69,7 @@ export class Herder {
   #lastTurnMs = 0;
   #isOpen = false;
 
-  constructor(deps: HerderParts) {
+  constructor(deps: HerderDeps) {
     const { env, settings, workerId, onError } = deps;
     const onConfigChange = (command: ConfigCommand | null): void => this.#configChanged(command);
     const state = new ConnectState({ env, settings, onConfigChange, onError });

@@ -1,12 +1,12 @@
 // shell: the part of the context that sources and sinks share.
 import type { ConnectorContext } from "../connector.ts";
-import type { TaskParts } from "./task.ts";
+import type { TaskDeps } from "./task.ts";
 
 /** How many warnings are remembered in order to log each only once. */
 const warningsMax = 1_000;
 
-export function connectorContext(deps: TaskParts, signal: AbortSignal): ConnectorContext {
-  const { settings, connector, task, env, metrics, redact, checkPath } = deps;
+export function connectorContext(deps: TaskDeps, signal: AbortSignal): Omit<ConnectorContext, "stalled"> {
+  const { settings, connector, task, env, checkPath } = deps;
   const warned = new Set<string>();
   return {
     options: settings.options,
@@ -17,9 +17,6 @@ export function connectorContext(deps: TaskParts, signal: AbortSignal): Connecto
       if (warned.size >= warningsMax) warned.clear();
       warned.add(message);
       env.log.warn({ connector, task }, message);
-    },
-    stalled: (reason) => {
-      metrics.trouble = reason === null ? null : redact(reason);
     },
     checkPath,
   };

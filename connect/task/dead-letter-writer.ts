@@ -11,7 +11,7 @@ import type { ReadBytes } from "./record-path.ts";
 import type { OwnedPartition } from "./sink-input.ts";
 import { deadLetterHeaders, type RecordPosition, type StageDetails } from "./stage-error.ts";
 import type { Stalls } from "./stalls.ts";
-import type { TaskParts } from "./task.ts";
+import type { TaskDeps } from "./task.ts";
 
 /** The client's maximum, which leaves the decision to the topic's `max.message.bytes`. */
 const maxRequestBytes = 100 * 1024 * 1024;
@@ -34,7 +34,7 @@ function isTooLarge(error: unknown): boolean {
 }
 
 export class DeadLetterWriter {
-  readonly #task: TaskParts;
+  readonly #task: TaskDeps;
   readonly #stalls: Stalls;
   /** The offsets of the bad records that no commit has passed yet. */
   readonly #known = new Map<OwnedPartition, Set<number>>();
@@ -43,7 +43,7 @@ export class DeadLetterWriter {
   #producer: ProducerClient | null = null;
   #isClosed = false;
 
-  constructor(task: TaskParts, stalls: Stalls) {
+  constructor(task: TaskDeps, stalls: Stalls) {
     this.#task = task;
     this.#stalls = stalls;
   }

@@ -5,7 +5,7 @@ import { retriable } from "../errors.ts";
 import { ErrorPolicy } from "./error-policy.ts";
 import { StageError } from "./stage-error.ts";
 import { Stalls } from "./stalls.ts";
-import type { TaskParts } from "./task.ts";
+import type { TaskDeps } from "./task.ts";
 import { newMetrics } from "./task-metrics.ts";
 
 /** Resolves with the number of retries after which the transform succeeded. */
@@ -15,7 +15,7 @@ function retriesOf(retryTimeoutMs: number, cause: Error, failures: number): Prom
     metrics: newMetrics(),
     settings: { retryTimeoutMs, retryDelayMaxMs: 1 },
     redact: String,
-  } as unknown as TaskParts;
+  } as unknown as TaskDeps;
   const error = new StageError({
     stage: "TRANSFORMATION",
     className: "Lookup",

@@ -2,10 +2,10 @@
 // record is skipped.
 import { Backoff } from "../../base/backoff.ts";
 import type { Clock } from "../../base/ports/clock.ts";
-import { fullMessage, isPassing } from "../errors.ts";
+import { fullMessage, isTransient } from "../errors.ts";
 import { StageError } from "./stage-error.ts";
 import type { Stalls } from "./stalls.ts";
-import type { TaskParts } from "./task.ts";
+import type { TaskDeps } from "./task.ts";
 
 const firstDelayMs = 300;
 const timerMaxMs = 2_147_483_647;
@@ -26,14 +26,14 @@ export function sleepUnlessAborted(clock: Clock, delayMs: number, signal: AbortS
 
 /** The retries of one operation. While it keeps failing, the task's status shows the last error. */
 export class Retries {
-  readonly #task: TaskParts;
+  readonly #task: TaskDeps;
   readonly #stalls: Stalls;
   readonly #action: string;
   readonly #backoff: Backoff;
   #failingSinceMs: number | null = null;
 
   /** `action` completes "could not ...", and must be unique within the task. */
-  constructor(task: TaskParts, stalls: Stalls, action: string) {
+  constructor(task: TaskDeps, stalls: Stalls, action: string) {
     this.#task = task;
     this.#stalls = stalls;
     this.#action = action;
@@ -64,7 +64,7 @@ export class Retries {
 
   /** Like `nextDelayMs`, but throws if the error is not transient or the time is up. */
   failed(error: unknown): number {
-    if (error instanceof StageError || !isPassing(error)) throw error;
+    if (error instanceof StageError || !isTransient(error)) throw error;
     const delayMs = this.nextDelayMs(error);
     if (delayMs !== null) return delayMs;
     const limit = `errors.retry.timeout=${this.#task.settings.retryTimeoutMs}`;
@@ -100,12 +100,12 @@ export class Retries {
 }
 
 export class ErrorPolicy {
-  readonly #task: TaskParts;
+  readonly #task: TaskDeps;
   readonly #stalls: Stalls;
   readonly #stopping: AbortSignal;
   #hasSkipped = false;
 
-  constructor(task: TaskParts, stalls: Stalls, stopping: AbortSignal) {
+  constructor(task: TaskDeps, stalls: Stalls, stopping: AbortSignal) {
     this.#task = task;
     this.#stalls = stalls;
     this.#stopping = stopping;
@@ -131,7 +131,7 @@ export class ErrorPolicy {
     try {
       for (let last = error; ; ) {
         const cause = last instanceof StageError ? last.details.cause : null;
-        const delayMs = isRetried && isPassing(cause) ? retries.nextDelayMs(cause) : null;
+        const delayMs = isRetried && isTransient(cause) ? retries.nextDelayMs(cause) : null;
         if (delayMs === null) throw last;
         await this.wait(delayMs);
         try {

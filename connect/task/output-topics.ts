@@ -10,7 +10,7 @@ import { DataError, retriable } from "../errors.ts";
 import type { ErrorPolicy } from "./error-policy.ts";
 import type { ConvertedRecord } from "./record-path.ts";
 import { StageError } from "./stage-error.ts";
-import type { TaskParts } from "./task.ts";
+import type { TaskDeps } from "./task.ts";
 
 /** Upper bounds for what the encoding adds to a record in a batch of its own, and to each header. */
 const recordOverheadBytes = 160;
@@ -35,7 +35,7 @@ export async function createTopic(admin: AdminClient, name: string, creation: To
 }
 
 export class OutputTopics {
-  readonly #task: TaskParts;
+  readonly #task: TaskDeps;
   readonly #admin: AdminClient;
   readonly #errors: ErrorPolicy;
   readonly #producer: ProducerSettings;
@@ -43,7 +43,7 @@ export class OutputTopics {
   readonly #limits = new Map<string, number>();
   readonly #opening = new Map<string, Promise<void>>();
 
-  constructor(task: TaskParts, admin: AdminClient, errors: ErrorPolicy) {
+  constructor(task: TaskDeps, admin: AdminClient, errors: ErrorPolicy) {
     this.#task = task;
     this.#admin = admin;
     this.#errors = errors;

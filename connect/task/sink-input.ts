@@ -9,7 +9,7 @@ import { adminOptions, sinkSessionTimeoutMs } from "../config/client-settings.ts
 import { sleepUnlessAborted } from "./error-policy.ts";
 import type { ReadBytes } from "./record-path.ts";
 import { patienceMs, type Stalls } from "./stalls.ts";
-import type { TaskParts } from "./task.ts";
+import type { TaskDeps } from "./task.ts";
 
 /** The backlog ends with the fetched batch that exceeds one of these. */
 const backlogMax = { records: 5_000, bytes: 16 * 1024 * 1024 };
@@ -36,7 +36,7 @@ export interface InputBatch {
 }
 
 export interface SinkInputDeps {
-  readonly task: TaskParts;
+  readonly task: TaskDeps;
   readonly stalls: Stalls;
   /** Lost partitions already have `isOwned` false. */
   readonly onRevoked: (partitions: readonly OwnedPartition[]) => Promise<void>;

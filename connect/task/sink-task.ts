@@ -5,7 +5,7 @@ import { withTimeout } from "../../base/with-timeout.ts";
 import { asError, hasClientCode } from "../../client/errors.ts";
 import type { OffsetCommit } from "../../client/group/offset-commit.ts";
 import type { Sink, SinkContext, SinkWriter } from "../connector.ts";
-import { DataError, fullMessage, isPassing } from "../errors.ts";
+import { DataError, fullMessage, isTransient } from "../errors.ts";
 import type { SinkRecord } from "../record.ts";
 import { connectorContext } from "./connector-context.ts";
 import { DeadLetterWriter } from "./dead-letter-writer.ts";
@@ -15,7 +15,7 @@ import { type ReadBytes, RecordPath } from "./record-path.ts";
 import { type InputBatch, type OwnedPartition, SinkInput } from "./sink-input.ts";
 import { StageError } from "./stage-error.ts";
 import { patienceMs, Stalls } from "./stalls.ts";
-import type { RunningTask, TaskParts } from "./task.ts";
+import type { RunningTask, TaskDeps } from "./task.ts";
 
 const tickMs = 1_000;
 /** A call of the connector that takes longer shows in the status. */
@@ -25,7 +25,7 @@ const graceShare = 0.6;
 
 export class SinkTask implements RunningTask {
   readonly ended: Promise<void>;
-  readonly #task: TaskParts;
+  readonly #task: TaskDeps;
   readonly #path: RecordPath;
   readonly #stalls: Stalls;
   readonly #errors: ErrorPolicy;
@@ -44,7 +44,7 @@ export class SinkTask implements RunningTask {
   #isClosing = false;
   #failure: Error | null = null;
 
-  constructor(task: TaskParts) {
+  constructor(task: TaskDeps) {
     const stalls = new Stalls(task);
     this.#task = task;
     this.#stalls = stalls;
@@ -155,7 +155,7 @@ export class SinkTask implements RunningTask {
         if (!signal.aborted) throw error;
         // A sink may end its call by throwing once it has been asked to stop.
         const isExpected = this.#writer?.stop !== undefined || this.#ending.signal.aborted;
-        throw isExpected || isPassing(error) ? signal.reason : error;
+        throw isExpected || isTransient(error) ? signal.reason : error;
       }
     };
     return this.#errors.retries(action).run(attempt, async (delayMs) => {
@@ -364,7 +364,7 @@ export class SinkTask implements RunningTask {
         metrics.commits++;
       }
     } catch (error) {
-      if (!hasClientCode(error, "COMMIT_FENCED") && !isPassing(error)) throw error;
+      if (!hasClientCode(error, "COMMIT_FENCED") && !isTransient(error)) throw error;
       const reason = fullMessage(error);
       metrics.commitFailures++;
       this.#stalls.set("commit", `could not commit offsets: ${reason}`, patienceMs);

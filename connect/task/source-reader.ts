@@ -20,7 +20,7 @@ import { ReplayFilter } from "./replay-filter.ts";
 import type { SourceWriter } from "./source-writers.ts";
 import { StageError } from "./stage-error.ts";
 import type { Stalls } from "./stalls.ts";
-import type { TaskParts } from "./task.ts";
+import type { TaskDeps } from "./task.ts";
 
 /** After this many records, the event loop gets a turn. */
 const chunkMax = 1_000;
@@ -32,7 +32,7 @@ const recovery = { hiddenAfterMs: 10_000, resetAfterMs: 60_000 };
 const stopShares = { reading: 0.2, storing: 0.5 };
 
 export interface SourceReaderDeps {
-  readonly task: TaskParts;
+  readonly task: TaskDeps;
   readonly context: ConnectorContext;
   readonly writer: SourceWriter;
   readonly topics: OutputTopics;

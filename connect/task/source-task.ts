@@ -25,7 +25,7 @@ import {
   TransactionalSourceWriter,
 } from "./source-writers.ts";
 import { Stalls } from "./stalls.ts";
-import type { RunningTask, TaskParts } from "./task.ts";
+import type { RunningTask, TaskDeps } from "./task.ts";
 
 /** Other tasks cannot read their offsets while the transaction of a dead task is open, so keep it short. */
 const transactionTimeoutMs = 10_000;
@@ -36,7 +36,7 @@ const closeMs = 500;
 
 export class SourceTask implements RunningTask {
   readonly ended: Promise<void>;
-  readonly #task: TaskParts;
+  readonly #task: TaskDeps;
   readonly #stalls: Stalls;
   readonly #gate = new PauseGate();
   readonly #stopping = new AbortController();
@@ -45,7 +45,7 @@ export class SourceTask implements RunningTask {
   readonly #producers: ProducerClient[] = [];
   #failure: Error | null = null;
 
-  constructor(task: TaskParts) {
+  constructor(task: TaskDeps) {
     this.#task = task;
     this.#stalls = new Stalls(task);
     this.ended = this.#run();
@@ -93,7 +93,7 @@ export class SourceTask implements RunningTask {
     return this.#producer({ ...own, ...settings.clients.producer });
   }
 
-  #producer(options: TaskParts["settings"]["clients"]["producer"]): ProducerClient {
+  #producer(options: TaskDeps["settings"]["clients"]["producer"]): ProducerClient {
     const { env, bootstrap } = this.#task;
     const defaults = { deliveryTimeoutMs: foreverMs, lingerMs: 2, onEvent: this.#stalls.onProducerEvent };
     const producer = new ProducerClient(env, { bootstrap, ...defaults, ...options });

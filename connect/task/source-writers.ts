@@ -7,7 +7,7 @@ import type { SourceOffsetRecord } from "../state/offset-table.ts";
 import type { ConvertedRecord } from "./record-path.ts";
 import { SourceOffsets } from "./source-offsets.ts";
 import { patienceMs, type Stalls } from "./stalls.ts";
-import type { TaskParts } from "./task.ts";
+import type { TaskDeps } from "./task.ts";
 
 /** The source is blocked while more records than this wait for a transaction. */
 const waitingMax = 20_000;
@@ -33,7 +33,7 @@ export interface SourceWriter {
 export type Offsets = ReadonlyMap<string, SourceOffset>;
 
 export interface WriterDeps {
-  readonly task: TaskParts;
+  readonly task: TaskDeps;
   readonly stalls: Stalls;
   readonly producer: ProducerClient;
   readonly offsetsTopic: string;

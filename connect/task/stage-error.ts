@@ -6,7 +6,7 @@ import { jsonClass } from "../data/converters.ts";
 import { excerptText } from "../data/json-form.ts";
 import { jsonText } from "../data/json-text.ts";
 import { quoted } from "../data/quoted.ts";
-import { fullMessage, isPassing } from "../errors.ts";
+import { fullMessage, isTransient } from "../errors.ts";
 
 /** Kafka Connect's names. */
 export type Stage =
@@ -106,7 +106,7 @@ export class StageError extends Error {
   /** Identifies the record across restarts. Null if the same record may well succeed later. */
   get recordId(): string | null {
     const { place, cause } = this.details;
-    const isRecord = place === null ? nameOf(cause) === "DataError" : !isPassing(cause);
+    const isRecord = place === null ? nameOf(cause) === "DataError" : !isTransient(cause);
     return isRecord ? positionOf(this.details) : null;
   }
 

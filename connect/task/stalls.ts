@@ -2,7 +2,7 @@
 // does not erase another. Together they become the `trace` in the task's status.
 import type { Timer } from "../../base/ports/clock.ts";
 import type { ClientEvent } from "../../client/events.ts";
-import type { TaskParts } from "./task.ts";
+import type { TaskDeps } from "./task.ts";
 
 /** A shorter wait, such as a leader election, is not worth reporting. */
 export const patienceMs = 5_000;
@@ -15,11 +15,11 @@ interface Stall {
 }
 
 export class Stalls {
-  readonly #task: TaskParts;
+  readonly #task: TaskDeps;
   readonly #stalls = new Map<string, Stall>();
   #isClosed = false;
 
-  constructor(task: TaskParts) {
+  constructor(task: TaskDeps) {
     this.#task = task;
   }
 

@@ -7,7 +7,7 @@ import type { Config } from "../options.ts";
 import type { StoredSourceOffset } from "../state/offset-table.ts";
 import type { TaskMetrics } from "./task-metrics.ts";
 
-export interface TaskParts {
+export interface TaskDeps {
   readonly env: ClientEnv;
   readonly bootstrap: string;
   readonly connector: string;

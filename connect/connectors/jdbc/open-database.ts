@@ -1,5 +1,5 @@
 // adapter: opens the database that a URL names, and tells transient failures from others.
-import { ConfigError, fullMessage, isPassing, RetriableError } from "../../errors.ts";
+import { ConfigError, fullMessage, isTransient, RetriableError } from "../../errors.ts";
 import type { ConnectionOptions } from "./connection-options.ts";
 import type { Credentials, Database } from "./database.ts";
 import { parseJdbcUrl, placeOf } from "./jdbc-url.ts";
@@ -44,7 +44,7 @@ export async function openDatabase(
 /** The error to throw for a failed connection attempt: retriable if the server may come back. */
 export function connectFailure(place: string, error: unknown): Error {
   if (error instanceof ConfigError) return error;
-  const tests = [isPassing, isTransientInPostgres, isTransientInMysql, isTransientInSqlite];
+  const tests = [isTransient, isTransientInPostgres, isTransientInMysql, isTransientInSqlite];
   if (tests.some((isTransient) => isTransient(error))) {
     return new RetriableError(`${place} is unavailable: ${fullMessage(error)}`, { cause: error });
   }
@@ -54,6 +54,6 @@ export function connectFailure(place: string, error: unknown): Error {
 /** Wraps a transient error of the driver in a RetriableError, and returns any other as it is. */
 export function databaseError(database: Database, error: unknown): unknown {
   if (!(error instanceof Error) || error instanceof RetriableError) return error;
-  if (!isPassing(error) && !database.isTransient(error)) return error;
+  if (!isTransient(error) && !database.isTransient(error)) return error;
   return new RetriableError(error.message, { cause: error });
 }

@@ -1,6 +1,6 @@
 // adapter: a connection to PostgreSQL, either for SQL or for replication.
 import type { Client } from "pg";
-import { fullMessage, isPassing, RetriableError } from "../../errors.ts";
+import { fullMessage, isTransient, RetriableError } from "../../errors.ts";
 import { connectFailure } from "../jdbc/open-database.ts";
 import { connectPostgres, isTransientInPostgres } from "../jdbc/postgres-database.ts";
 import { postgresTls } from "../jdbc/tls-settings.ts";
@@ -95,7 +95,8 @@ export class Session implements AsyncDisposable {
   /** Wraps a transient error in a RetriableError. 55006 means that another process is using the slot. */
   classify(error: unknown): unknown {
     const message = fullMessage(error);
-    const isTransient = isPassing(error) || isTransientInPostgres(error) || message === "Query read timeout";
+    const isTransient =
+      isTransient(error) || isTransientInPostgres(error) || message === "Query read timeout";
     if (!isTransient && sqlStateOf(error) !== "55006") return error;
     return new RetriableError(`${this.#place} is unavailable: ${message}`, { cause: error });
   }

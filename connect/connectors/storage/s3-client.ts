@@ -1,6 +1,6 @@
 // adapter: the connection to S3 that the sink and the source share: its options, its client and its errors.
 import type { S3Client } from "@aws-sdk/client-s3";
-import { ConfigError, fullMessage, isPassing, RetriableError } from "../../errors.ts";
+import { ConfigError, fullMessage, isTransient, RetriableError } from "../../errors.ts";
 import { flag, ignored, type OptionsOf, secret, text, unsupported } from "../../options.ts";
 import { optionalPackage } from "../optional-package.ts";
 
@@ -106,6 +106,6 @@ export function s3Error(action: string, error: unknown): Error {
   const code = status >= 300 ? ` (${status} ${name})` : "";
   const advice = status === 301 ? " Check s3.region." : "";
   const message = `Could not ${action}: ${fullMessage(error)}${code}${advice}`;
-  const isTransient = transientStatuses.has(status) || transientNames.has(name) || isPassing(error);
+  const isTransient = transientStatuses.has(status) || transientNames.has(name) || isTransient(error);
   return isTransient ? new RetriableError(message, { cause: error }) : new Error(message, { cause: error });
 }

@@ -5,7 +5,7 @@ import * as http from "node:http";
 import * as https from "node:https";
 import { unescape as unescaped } from "node:querystring";
 import { buffer } from "node:stream/consumers";
-import { ConfigError, fullMessage, isPassing, RetriableError } from "../../errors.ts";
+import { ConfigError, fullMessage, isTransient, RetriableError } from "../../errors.ts";
 import type { OutputFile } from "./file-layout.ts";
 import type { FileStore, StoredFile } from "./storage-writer.ts";
 
@@ -219,7 +219,7 @@ export class WebHdfsStore implements FileStore {
       } catch (error) {
         const isStandby = error instanceof HdfsError && error.exception === "StandbyException";
         if (error instanceof HdfsError && !isStandby) this.#active = index;
-        if (tried === this.#origins.length || !(isStandby || isPassing(error))) throw error;
+        if (tried === this.#origins.length || !(isStandby || isTransient(error))) throw error;
       }
     }
   }
@@ -256,6 +256,6 @@ export class WebHdfsStore implements FileStore {
 
 function described(action: string, error: unknown): Error {
   const message = `Could not ${action} in HDFS: ${fullMessage(error)}`;
-  const isTransient = error instanceof HdfsError ? error.isTransient : isPassing(error);
+  const isTransient = error instanceof HdfsError ? error.isTransient : isTransient(error);
   return isTransient ? new RetriableError(message, { cause: error }) : new Error(message, { cause: error });
 }

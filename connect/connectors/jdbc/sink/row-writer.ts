@@ -1,6 +1,6 @@
 // shell: writes encoded rows through one connection, and finds the ones that the database refuses.
 import { quoted } from "../../../data/quoted.ts";
-import { DataError, fullMessage, isPassing } from "../../../errors.ts";
+import { DataError, fullMessage, isTransient } from "../../../errors.ts";
 import type { Database } from "../database.ts";
 import { mysqlLiteral, tableText } from "../sql.ts";
 import { columnText, type Row, RowEncoder } from "./row-encoder.ts";
@@ -124,7 +124,7 @@ export class RowWriter {
   }
 
   isTransient(error: unknown): boolean {
-    return isPassing(error) || this.database.isTransient(error);
+    return isTransient(error) || this.database.isTransient(error);
   }
 
   /** Within a transaction, writes the good rows and rejects the others, by halving each part that fails. */
