@@ -1,4 +1,5 @@
 // adapter: the JDBC sink, which inserts, updates and deletes rows. Its parts are in sink/.
+import { createHash } from "node:crypto";
 import { existsSync } from "node:fs";
 import { dirname } from "node:path";
 import { type Problems, type Sink, sink } from "../../connector.ts";
@@ -15,6 +16,8 @@ import { type SinkSettings, sinkOptions, sinkSettings } from "./sink/sink-option
 import { JdbcSinkWriter } from "./sink/sink-writer.ts";
 
 const table = { ...connectionOptions, ...sinkOptions };
+
+const md5 = (bytes: Uint8Array): Buffer => createHash("md5").update(bytes).digest();
 
 function connect(options: OptionsOf<typeof table>, how: OpenOptions): Promise<Database> {
   const user = options["connection.user"] ?? options["connection.username"];
@@ -50,7 +53,7 @@ export const jdbcSink: Sink = sink({
   restoresTypes: true,
   async check({ options }): Promise<Problems> {
     try {
-      sinkSettings(options);
+      sinkSettings(options, md5);
       const address = parseJdbcUrl(options["connection.url"]);
       // Opening a new SQLite database would create its file, which validation must not do.
       if (address.dialect === "sqlite" && !existsSync(address.file) && existsSync(dirname(address.file)))
@@ -63,10 +66,10 @@ export const jdbcSink: Sink = sink({
   },
   open(context) {
     const { options, warn } = context;
-    return new JdbcSinkWriter(context, sinkSettings(options), () => connect(options, { warn })).open();
+    return new JdbcSinkWriter(context, sinkSettings(options, md5), () => connect(options, { warn })).open();
   },
   explain(records, { options }) {
-    const settings = sinkSettings(options);
+    const settings = sinkSettings(options, md5);
     return records.map((record) => explanation(record, settings));
   },
 });

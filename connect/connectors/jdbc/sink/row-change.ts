@@ -1,7 +1,7 @@
 // core: works out what a record asks for: which table, which operation, and which fields and key.
 import { decimalOf } from "../../../data/logical-types.ts";
 import { quoted } from "../../../data/quoted.ts";
-import { base64, type Data, isObject, kindOf, type Schema } from "../../../data/schema.ts";
+import { type Data, isObject, kindOf, type Schema } from "../../../data/schema.ts";
 import { ConfigError, DataError } from "../../../errors.ts";
 import type { SinkRecord } from "../../../record.ts";
 import type { SinkSettings } from "./sink-options.ts";
@@ -158,21 +158,4 @@ function pickKey(
   }
   if (key.size === 0) throw new DataError(`there are no fields for the primary key in the ${part}`);
   return key;
-}
-
-/** Recognizes the forms that Debezium's placeholder for an unchanged TOAST value takes in each type. */
-export function placeholderTest(placeholder: string): (value: unknown) => boolean {
-  if (placeholder === "") return () => false;
-  const isHex = placeholder.startsWith("hex:");
-  const bytes = isHex ? Buffer.from(placeholder.slice(4), "hex") : Buffer.from(placeholder);
-  const text = bytes.toString();
-  const texts = [text, base64(bytes), bytes.toString("hex"), JSON.stringify({ [text]: text })];
-  const test = (value: unknown): boolean => {
-    if (typeof value === "string") return texts.includes(value);
-    if (value instanceof Uint8Array) return bytes.equals(value);
-    if (!Array.isArray(value)) return isObject(value) && value[text] === text;
-    if (value.length === 1) return test(value[0]);
-    return value.length === bytes.length && value.every((code, at) => code === bytes[at]);
-  };
-  return test;
 }

@@ -5,7 +5,7 @@ import { DataError } from "../../../errors.ts";
 import type { Dialect } from "../jdbc-url.ts";
 import { tableText } from "../sql.ts";
 import { encodeValue, type Parameter } from "./encode-value.ts";
-import { placeholderTest, type RowChange } from "./row-change.ts";
+import type { RowChange } from "./row-change.ts";
 import type { SinkSettings } from "./sink-options.ts";
 import type { TargetColumn, TargetTable } from "./target-table.ts";
 
@@ -29,13 +29,12 @@ export class RowEncoder {
   readonly #dialect: Dialect;
   readonly #settings: SinkSettings;
   readonly #columns: ReadonlyMap<string, TargetColumn>;
-  readonly #isPlaceholder: (value: unknown) => boolean;
 
   constructor(table: TargetTable, dialect: Dialect, settings: SinkSettings) {
     this.table = table;
     this.#dialect = dialect;
     this.#settings = settings;
-    this.#isPlaceholder = placeholderTest(settings.placeholder);
+
     const folded =
       dialect === "postgresql" ? [] : table.columns.map((it) => [it.name.toLowerCase(), it] as const);
     this.#columns = new Map([...folded, ...table.columns.map((it) => [it.name, it] as const)]);
@@ -65,7 +64,7 @@ export class RowEncoder {
         }
         if (!isKey) continue;
       }
-      if (change.operation === "insert" || !this.#isPlaceholder(data.value)) {
+      if (change.operation === "insert" || !this.#settings.isPlaceholder(data.value)) {
         cells.set(column, this.#encodeCell(field, data, column));
       } else if (isKey) {
         throw new DataError(`the key has only Debezium's placeholder for ${columnText(column, table)}`);

@@ -13,6 +13,8 @@ import {
 } from "../../../options.ts";
 import { type TimeZone, timeZone } from "../time-zone.ts";
 
+import { type Md5, placeholderTest } from "./toast-placeholder.ts";
+
 const high = { importance: "HIGH" } as const;
 const low = { importance: "LOW" } as const;
 const keyModes = ["none", "kafka", "record_key", "record_value", "record_header"] as const;
@@ -171,7 +173,7 @@ export interface SinkSettings {
   readonly isExactlyOnce: boolean;
   readonly batchSize: number;
   readonly zone: TimeZone | null;
-  readonly placeholder: string;
+  readonly isPlaceholder: (value: unknown) => boolean;
   readonly valueColumn: string | null;
   /** May still contain `${source.*}`. */
   readonly tableOf: (topic: string) => string;
@@ -183,7 +185,7 @@ export interface SinkSettings {
 type Options = OptionsOf<typeof sinkOptions>;
 
 /** Throws ConfigError. */
-export function sinkSettings(options: Options): SinkSettings {
+export function sinkSettings(options: Options, md5: Md5): SinkSettings {
   const mode = options["insert.mode"];
   const evolves = options["schema.evolution"] === "basic";
   const timeFields = options["timestamp.fields.list"];
@@ -205,7 +207,7 @@ export function sinkSettings(options: Options): SinkSettings {
     isExactlyOnce: options["exactly.once"],
     batchSize: options["batch.size"],
     zone: options["db.timezone"] ?? options["use.time.zone"] ?? options["database.time_zone"],
-    placeholder: options["unavailable.value.placeholder"],
+    isPlaceholder: placeholderTest(options["unavailable.value.placeholder"], md5),
     valueColumn: options["string.output.value.column.name"],
     tableOf: tableNaming(options),
     includes: fieldFilter(options),
