@@ -33,7 +33,7 @@ const stopShares = { reading: 0.2, storing: 0.5 };
 
 export interface SourceReaderDeps {
   readonly task: TaskDeps;
-  readonly context: ConnectorContext;
+  readonly context: Omit<ConnectorContext, "stalled">;
   readonly writer: SourceWriter;
   readonly topics: OutputTopics;
   readonly errors: ErrorPolicy;

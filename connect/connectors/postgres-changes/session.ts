@@ -95,9 +95,9 @@ export class Session implements AsyncDisposable {
   /** Wraps a transient error in a RetriableError. 55006 means that another process is using the slot. */
   classify(error: unknown): unknown {
     const message = fullMessage(error);
-    const isTransient =
+    const isRetriable =
       isTransient(error) || isTransientInPostgres(error) || message === "Query read timeout";
-    if (!isTransient && sqlStateOf(error) !== "55006") return error;
+    if (!isRetriable && sqlStateOf(error) !== "55006") return error;
     return new RetriableError(`${this.#place} is unavailable: ${message}`, { cause: error });
   }
 

@@ -106,6 +106,6 @@ export function s3Error(action: string, error: unknown): Error {
   const code = status >= 300 ? ` (${status} ${name})` : "";
   const advice = status === 301 ? " Check s3.region." : "";
   const message = `Could not ${action}: ${fullMessage(error)}${code}${advice}`;
-  const isTransient = transientStatuses.has(status) || transientNames.has(name) || isTransient(error);
-  return isTransient ? new RetriableError(message, { cause: error }) : new Error(message, { cause: error });
+  const isRetriable = transientStatuses.has(status) || transientNames.has(name) || isTransient(error);
+  return isRetriable ? new RetriableError(message, { cause: error }) : new Error(message, { cause: error });
 }

@@ -256,6 +256,6 @@ export class WebHdfsStore implements FileStore {
 
 function described(action: string, error: unknown): Error {
   const message = `Could not ${action} in HDFS: ${fullMessage(error)}`;
-  const isTransient = error instanceof HdfsError ? error.isTransient : isTransient(error);
-  return isTransient ? new RetriableError(message, { cause: error }) : new Error(message, { cause: error });
+  const isRetriable = error instanceof HdfsError ? error.isTransient : isTransient(error);
+  return isRetriable ? new RetriableError(message, { cause: error }) : new Error(message, { cause: error });
 }
