@@ -2,7 +2,7 @@
 import { expect, it } from "vitest";
 import { secret } from "../options.ts";
 import { concealPartition, revealPartition } from "./resolve-connector.ts";
-import { redactorFor } from "./secrets.ts";
+import { redactorFor, shownValue } from "./secrets.ts";
 
 const long = `${"0123456789".repeat(300)}end`;
 const config = {
@@ -37,6 +37,19 @@ it.each([
 ])("redacts text %#", (text, expected) => {
   expect(redact(text)).toBe(expected);
   expect(redact(expected)).toBe(expected);
+});
+
+it.each([
+  ["http.headers.additional", "Accept:text/plain,X-Api-Key:s3cr3t", "Accept:text/plain,X-Api-Key:[hidden]"],
+  ["headers", "Authorization: Splunk s3cr3t|A: b", "Authorization: Splunk [hidden]|A: b"],
+  ["headers", "Authorization:  s3cr3t", "Authorization:  [hidden]"],
+  ["headers", "Cookie: theme=dark; session=s3cr3t", "Cookie: [hidden]"],
+  ["headers", "Ocp-Apim-Subscription-Key: s3cr3t", "Ocp-Apim-Subscription-Key: [hidden]"],
+  ["headers", "X-Auth: s3cr3t", "X-Auth: [hidden]"],
+  ["headers", "Authorization: Splunk ${env:A} | A: b", "Authorization: Splunk ${env:A} | A: b"],
+  ["producer.override.ssl.keystore.key", "s3cr3t", "[hidden]"],
+])("shows %s=%s without its secret", (key, value, expected) => {
+  expect(shownValue({}, key, value, redactorFor({ [key]: value }, {}))).toBe(expected);
 });
 
 it("keeps the value of a variable out of a source partition, and restores it", () => {

@@ -12,7 +12,7 @@ const embeddedLengthMin = 6;
 
 const secretWord =
   "password|passwd|pwd|passphrase|secret|token|credentials?|authorization|signature|" +
-  "(?:secret|api|access|private|customer)[._-]?key|jaas\\.config|user\\.info";
+  "(?:secret|api|access|private|customer|keystore)[._-]?key|jaas\\.config|user\\.info";
 const secretName = new RegExp(`(?:${secretWord})$`, "i");
 
 /** Each pattern captures a secret within a value: in a URL, a connection string or JSON. */
@@ -25,7 +25,7 @@ const embeddedSecrets = [
 
 /** Only for lists of headers. Elsewhere, `token:string` is a field with its type or its new name. */
 const headerSecret = new RegExp(
-  `(?:${secretWord}|cookie) ?: ?(?:(?:bearer|basic|apikey|token) )?([^\\s,|]+)`,
+  `(?:authorization ?: *[\\w-]+ +|(?:${secretWord}|cookie|auth|-key) ?: *(?:bearer +)?)([^\\s,|][^,|]*)`,
   "gi",
 );
 
@@ -59,8 +59,8 @@ function spellings(value: string): string[] {
 }
 
 function secretsWithin(key: string, value: string): string[] {
-  const patterns = /headers?$/i.test(key) ? [...embeddedSecrets, headerSecret] : embeddedSecrets;
-  return patterns.flatMap((pattern) => [...value.matchAll(pattern)].map((found) => found[1]!));
+  const patterns = /headers?$|headers\./i.test(key) ? [...embeddedSecrets, headerSecret] : embeddedSecrets;
+  return patterns.flatMap((pattern) => [...value.matchAll(pattern)].map((found) => found[1]!.trim()));
 }
 
 /** Maps each secret, in lower case because URLs change the case of hosts, to what is shown instead. */
