@@ -24,6 +24,7 @@ it.each([
     "Flatten",
   ],
   ["t.type=MaskField$Value t.fields=card", "transforms.t.type", "Add t to transforms"],
+  ["t.pii.type=MaskField$Value t.pii.fields=card", "transforms.t.pii.type", "Add t.pii to transforms"],
   ["transforms=t t.type=Filter t.negate=yes", "transforms.t.negate", "true or false"],
   ["transforms=t t.type=RegexRouter t.regex=(", "transforms.t.regex", "configuration transforms.t.regex"],
   [

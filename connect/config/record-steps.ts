@@ -12,6 +12,7 @@ import { ConfigError } from "../errors.ts";
 import { type Config, flag, type OptionTable, readOptions, text, throwFirstProblem } from "../options.ts";
 import type { Predicate, Transform } from "../record.ts";
 import { findClass, predicates, transforms } from "../transforms/known-transforms.ts";
+import { maskingTypes } from "../transforms/masking.ts";
 import { type TransformType, withSchemaUpdates } from "../transforms/transform-type.ts";
 import { undeclaredOptions } from "./undeclared-options.ts";
 
@@ -29,6 +30,8 @@ export interface TransformStep {
   /** The full name of its class, for messages and dead letters. */
   readonly className: string;
   readonly apply: Transform;
+  /** Whether it masks or removes fields. Errors up to this step must not show the record. */
+  readonly hidesFields?: boolean;
 }
 
 export interface RecordSteps {
@@ -171,7 +174,12 @@ function readTransform(
     warnings.set(prefix + option, `${prefix}${option} ${message}`);
   };
   const apply = withFullKeys(prefix, `${prefix}type`, () => type.create(values, warn));
-  return { name, className, apply: transforms.get(className) === type ? apply : withSchemaUpdates(apply) };
+  return {
+    name,
+    className,
+    apply: transforms.get(className) === type ? apply : withSchemaUpdates(apply),
+    hidesFields: maskingTypes.some(([, masking]) => masking === type) && type.removesData!(values),
+  };
 }
 
 function withCondition(
@@ -194,17 +202,26 @@ function withCondition(
   return { ...step, apply: (record) => (predicate(record) === negate ? record : step.apply(record)) };
 }
 
+function builtInType(className = ""): TransformType | undefined {
+  return [...transforms].find(([name]) => `.${name}`.endsWith(`.${className.trim()}`))?.[1];
+}
+
 /** Reports settings whose alias is missing from the list. Throws ConfigError if they were to remove data. */
 function checkUnlisted(config: Config, list: "transforms" | "predicates", warnings: Warnings): void {
   const prefixes = namesIn(config, list).map((name) => `${list}.${name}.`);
   const keys = Object.keys(config).filter(
     (key) => key.startsWith(`${list}.`) && !prefixes.some((prefix) => key.startsWith(prefix)),
   );
+  // Aliases may contain dots. Options such as `target.type` also end in `.type`, but name no class.
+  const aliases = keys
+    .filter((key) => key.endsWith(".type") && builtInType(config[key]) !== undefined)
+    .map((key) => key.slice(list.length + 1, -".type".length))
+    .sort((one, other) => other.length - one.length);
   for (const key of keys) {
-    const alias = key.split(".")[1]!;
+    const alias = aliases.find((name) => key.startsWith(`${list}.${name}.`)) ?? key.split(".")[1]!;
     const prefix = `${list}.${alias}.`;
     const className = config[`${prefix}type`]?.trim() ?? "";
-    const type = [...transforms].find(([name]) => `.${name}`.endsWith(`.${className}`))?.[1];
+    const type = builtInType(className);
     if (type?.removesData?.(readOptions(type.options, config, prefix).values)) {
       const advice = `Add ${alias} to ${list}, or delete its settings.`;
       throw new ConfigError(`${prefix}* would mask or remove data, but is never applied. ${advice}`, key);

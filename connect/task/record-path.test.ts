@@ -14,7 +14,7 @@ import {
   timestampSchema,
 } from "../data/schema.ts";
 import { valueSchemaHeader } from "../data/schema-header.ts";
-import { ConfigError, DataError, RetriableError } from "../errors.ts";
+import { ConfigError, DataError, fullMessage, RetriableError } from "../errors.ts";
 import type { Config } from "../options.ts";
 import { transforms } from "../transforms/known-transforms.ts";
 import { transform } from "../transforms/transform-type.ts";
@@ -174,6 +174,38 @@ it("a failure names Kafka's class and keeps its cause", () => {
 it("a mask that cannot be honoured is not a bad record", () => {
   const config = { transforms: "m", "transforms.m.type": "MaskField$Value", "transforms.m.fields": "a.card" };
   expect(() => produce({ value: { a: { card: "4111" } } }, config)).toThrow(ConfigError);
+});
+
+const castThenMask = {
+  transforms: "cast,mask",
+  "transforms.cast.type": "Cast$Value",
+  "transforms.cast.spec": "card:int64",
+  "transforms.mask.type": "MaskField$Value",
+  "transforms.mask.fields": "card",
+};
+
+it.each(["4111-1111", "4111\n1111", "4111-".repeat(20)])(
+  "an error before a mask does not show the record (%#)",
+  (card) => {
+    const { details } = failureOf(() => produce({ value: { card, pin: 4111 } }, castThenMask));
+    const message = fullMessage(new StageError(details));
+    expect(message).toContain("Value ([hidden]) was out of range");
+    expect(message).toContain("because of the transform mask");
+    expect(message).not.toContain("4111");
+  },
+);
+
+it("a sink with a mask does not show a record that it cannot convert", () => {
+  const record = { ...produce({ value: 1 }), value: Buffer.from("card=4111") };
+  const message = fullMessage(failureOf(() => pathOf(castThenMask).toSink(record)));
+  expect(message).toContain("If it is plain text");
+  expect(message).not.toContain("4111");
+});
+
+it("an error after the last mask shows the masked record", () => {
+  const config = { ...castThenMask, transforms: "mask,cast" };
+  const { message } = failureOf(() => produce({ value: { card: "4111", id: 7 } }, config));
+  expect(message).toContain(String.raw`It begins with "{\"card\":\"\",\"id\":7}"`);
 });
 
 it("a reused buffer does not change the records of a source", () => {

@@ -7,9 +7,10 @@ import type { Converter } from "../data/converters.ts";
 import { excerptText } from "../data/json-form.ts";
 import type { Data } from "../data/schema.ts";
 import { isPlainMarker, isSchemaHeader, keySchemaHeader, valueSchemaHeader } from "../data/schema-header.ts";
-import { ConfigError } from "../errors.ts";
+import { ConfigError, fullMessage } from "../errors.ts";
 import type { ConnectRecord, Header, PartName, SinkRecord } from "../record.ts";
 import { type RecordPosition, type Stage, type StageDetails, StageError } from "./stage-error.ts";
+import { withoutValues } from "./without-values.ts";
 
 interface RawHeader {
   readonly key: string;
@@ -111,6 +112,11 @@ export class RecordPath {
     return new RecordPath(steps, null, restores);
   }
 
+  /** The alias of the first transform that hides fields, from the one at `index` on. */
+  #nextMask(index: number): string | undefined {
+    return this.#steps.transforms.slice(index).find(({ hidesFields }) => hidesFields)?.name;
+  }
+
   /** Calls `onStep` with the record after each transform. Returns null if one drops it. */
   transform<R extends ConnectRecord>(
     record: R,
@@ -118,12 +124,17 @@ export class RecordPath {
     onStep?: (name: string, record: R | null) => void,
   ): R | null {
     let at: R = record;
-    for (const { name, className, apply } of this.#steps.transforms) {
+    for (const step of this.#steps.transforms) {
+      const { name, className, apply } = step;
       let next: R | null;
       try {
         next = apply(at);
       } catch (cause) {
-        throw failure({ stage: "TRANSFORMATION", className, alias: name, cause, place, content: at.value });
+        const details = { stage: "TRANSFORMATION", className, alias: name, cause, place } as const;
+        const mask = this.#nextMask(this.#steps.transforms.indexOf(step));
+        if (mask === undefined) throw failure({ ...details, content: at.value });
+        const reason = withoutValues(fullMessage(cause), at);
+        throw failure({ ...details, content: undefined, unmasked: { mask, reason } });
       }
       onStep?.(name, next);
       if (next === null) return null;
@@ -211,6 +222,15 @@ export class RecordPath {
 
   /** Returns null if a transform drops the record. */
   toSink(record: ReadBytes): SinkRecord | null {
-    return this.transform(this.read(record), record);
+    try {
+      return this.transform(this.read(record), record);
+    } catch (error) {
+      const mask = this.#nextMask(0);
+      if (mask === undefined || !(error instanceof StageError)) throw error;
+      if (error.details.stage === "TRANSFORMATION") throw error;
+      // A parser can quote any part of the bytes.
+      const unmasked = { mask, reason: "the reason could reveal a masked value" };
+      throw new StageError({ ...error.details, content: undefined, unmasked });
+    }
   }
 }

@@ -49,6 +49,8 @@ export interface StageDetails {
   readonly source?: { readonly partition: SourcePartition; readonly after: SourceOffset | null };
   /** The bytes or the value that failed, if there are any. */
   readonly content: unknown;
+  /** Set if the transform `mask` has yet to hide fields. `reason` is then shown instead of the cause. */
+  readonly unmasked?: { readonly mask: string; readonly reason: string };
 }
 
 /** The beginning of a value, as text without control characters. */
@@ -57,6 +59,11 @@ export function excerptOf(content: unknown): string {
   if (content instanceof Uint8Array)
     return quoted(Buffer.from(content.subarray(0, excerptBytes)).toString("utf8"));
   return quoted(typeof content === "string" ? content : excerptText(content));
+}
+
+function contentText({ content, unmasked }: StageDetails): string {
+  if (unmasked !== undefined) return ` The record is not shown because of the transform ${unmasked.mask}.`;
+  return content === undefined ? "" : ` It begins with ${excerptOf(content)}.`;
 }
 
 function adviceFor({ stage, className, cause, place }: StageDetails): string {
@@ -90,14 +97,15 @@ export class StageError extends Error {
   readonly located: string;
 
   constructor(details: StageDetails) {
-    const { stage, className, alias, cause, content } = details;
+    const { stage, className, alias, cause, unmasked } = details;
     const simple = className.slice(className.lastIndexOf(".") + 1);
     const step = alias === undefined ? simple : `${simple} ${alias}`;
-    const summary = `${stageTexts[stage]} (${stage}, ${step}): ${fullMessage(cause).replace(/\.$/, "")}.`;
+    const reason = unmasked?.reason ?? fullMessage(cause);
+    const summary = `${stageTexts[stage]} (${stage}, ${step}): ${reason.replace(/\.$/, "")}.`;
     const position = positionOf(details);
     const start = position === null ? "" : `${position}: `;
-    const located = start + summary + (content === undefined ? "" : ` It begins with ${excerptOf(content)}.`);
-    super(`${located} ${adviceFor(details)}`, { cause });
+    const located = start + summary + contentText(details);
+    super(`${located} ${adviceFor(details)}`, unmasked === undefined ? { cause } : {});
     this.details = details;
     this.summary = summary;
     this.located = located;

@@ -23,16 +23,20 @@ import { forParts } from "./transform-type.ts";
 const nestedAdvice = "Only top-level fields are supported. Apply Flatten first.";
 const noNestedFields = { "field.syntax.version": unsupported(nestedAdvice, "V1") };
 
+function hasPath(value: unknown, path: readonly string[]): boolean {
+  const [name, ...rest] = path;
+  if (name === undefined) return value !== undefined;
+  if (Array.isArray(value)) return value.some((item) => hasPath(item, path));
+  if (value instanceof Map) return hasPath(value.get(name), rest);
+  return isObject(value) && hasPath(getField(value, name), rest);
+}
+
 /** Kafka ignores a name such as `after.card`, and so writes the nested field that it was meant to hide. */
 function nestedFieldGuard(transform: string, names: Iterable<string>): (fields: Fields) => void {
   const paths = [...names].filter((name) => name.includes(".")).map((name) => name.split("."));
   return (fields) => {
     for (const path of paths) {
-      const found = path.reduce<unknown>(
-        (at, name) => (isObject(at) ? getField(at, name) : undefined),
-        fields,
-      );
-      if (found === undefined) continue;
+      if (!hasPath(fields, path)) continue;
       throw new ConfigError(`${transform} cannot hide the nested field ${path.join(".")}. ${nestedAdvice}`);
     }
   };

@@ -52,6 +52,14 @@ it("a nested field that cannot be hidden stops the transform", () => {
   expect(run("MaskField", { fields: "card" }, new Map([["card", "4111"]]))).toEqual({ card: "" });
 });
 
+it.each([[[{ id: 1 }, { card: "4111" }]], [new Map([["card", "4111"]])]])(
+  "so does a field inside an array or a map (%#)",
+  (items) => {
+    expect(() => run("MaskField", { fields: "items.card" }, { items })).toThrow(ConfigError);
+    expect(() => run("ReplaceField", { exclude: "items.card" }, { items })).toThrow(ConfigError);
+  },
+);
+
 it("a field named __proto__ is a field like any other", () => {
   const renamed = run("ReplaceField", { renames: "a:__proto__" }, { a: { b: 1 } });
   expect(JSON.stringify(renamed)).toBe('{"__proto__":{"b":1}}');
