@@ -63,3 +63,10 @@ test.each([
     initialState: "PAUSED",
   });
 });
+
+test("a setting beside config is refused, but other fields may stay", () => {
+  const read = (more: object) => readConnectorFile(JSON.stringify({ name: "c", config: {}, ...more }), "c");
+  expect(() => read({ transforms: "mask" })).toThrow('move it into "config"');
+  expect(() => read({ "column.exclude.list": "card" })).toThrow('move it into "config"');
+  expect(read({ tasks: [], type: "sink", comment: "See the wiki." }).config).toEqual({ name: "c" });
+});

@@ -133,6 +133,11 @@ function settingsIn(text: string, file: string): Readonly<Record<string, unknown
   }
   const { name, config, initial_state: state } = json;
   if (!isObject(config)) return json;
+  // Fields that are not settings may stay, such as `tasks` in a response of the REST API, or a comment.
+  const misplaced = Object.keys(json).find((key) => /^(topics?$|transforms$|predicates$|\w+\.\w)/.test(key));
+  if (misplaced !== undefined) {
+    throw new ConfigError(`${file}: ${misplaced} would have no effect; move it into "config"`, misplaced);
+  }
   return {
     ...config,
     ...(typeof name === "string" ? { name } : {}),
