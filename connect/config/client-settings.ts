@@ -132,6 +132,21 @@ export const clientKinds: readonly ClientKind[] = ["producer", "consumer", "admi
 /** A sink task's default, which is shorter than the client's so that a dead task is replaced sooner. */
 export const sinkSessionTimeoutMs = 10_000;
 
+const kafkaSessionTimeoutMs = 45_000;
+/** Brokers remember this many batches of an idempotent producer. */
+const idempotentInFlightMax = 5;
+
+/** Adapts values that fit Kafka Connect's defaults but not ours. Returns warnings by option. */
+function adaptToDefaults(options: Record<string, unknown>): [string, string][] {
+  if (Number(options.heartbeatIntervalMs) >= sinkSessionTimeoutMs) {
+    options.sessionTimeoutMs ??= kafkaSessionTimeoutMs;
+  }
+  const isIdempotentByDefault = options.idempotent === undefined && (options.acks ?? "all") === "all";
+  if (!isIdempotentByDefault || Number(options.maxInFlight ?? 0) <= idempotentInFlightMax) return [];
+  options.maxInFlight = idempotentInFlightMax;
+  return [["maxInFlight", `is limited to ${idempotentInFlightMax} unless enable.idempotence is false.`]];
+}
+
 /** Lets the client check ranges and combinations. Returns its message, or null if it accepts the options. */
 function refusalOf(kind: ClientKind, given: Readonly<Record<string, unknown>>): string | null {
   const { maxPollRecords: _, ...own } = given;
@@ -170,6 +185,10 @@ export function readClientSettings(
       if (config !== (connector ?? worker)) continue;
       for (const [key, message] of found.problems) problems.set(key, message);
       for (const [key, message] of found.warnings) warnings.set(key, message);
+    }
+    for (const [target, warning] of adaptToDefaults(options)) {
+      const key = keys.get(target);
+      if (key !== undefined) warnings.set(key, `${key} ${warning}`);
     }
     const refusal = refusalOf(kind, options);
     const key = [...keys].find(([target]) => refusal?.includes(target))?.[1] ?? [...keys.values()][0];
