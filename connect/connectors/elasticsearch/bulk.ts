@@ -3,7 +3,7 @@
 import { jsonFormText } from "../../data/json-form.ts";
 import { parseJson } from "../../data/json-text.ts";
 import { quoted } from "../../data/quoted.ts";
-import { Decimal, isObject, kindOf } from "../../data/schema.ts";
+import { base64, Decimal, isObject, kindOf } from "../../data/schema.ts";
 import { DataError } from "../../errors.ts";
 import type { SinkRecord } from "../../record.ts";
 import type { ElasticsearchOptions } from "./options.ts";
@@ -38,13 +38,16 @@ export function operationOf(record: SinkRecord, options: ElasticsearchOptions): 
   if (document?.startsWith("{") === false)
     throw new DataError(`a document must be an object, not ${kindOf(value)}`);
   if (action === "update") refuseLongDecimals(parseJson(document!), "");
-  const own = usesKey && action !== "update" ? ownVersion(record, options["external.version.header"]) : null;
-  const version = usesKey && action !== "update" ? (own ?? BigInt(origin.offset)) : null;
+  // The server numbers the versions of upserts itself, so a deletion between them cannot bring its own.
+  const isVersioned = usesKey && options["write.method"] !== "upsert";
+  const own = isVersioned ? ownVersion(record, options["external.version.header"]) : null;
+  const version = isVersioned ? (own ?? BigInt(origin.offset)) : null;
   return { record, action, index, id, document, version, hasOwnVersion: own !== null };
 }
 
 function idOf({ key, keySchema }: SinkRecord): string {
-  const id = typeof key === "string" ? key : jsonFormText(key, keySchema);
+  const plain = key instanceof Uint8Array ? base64(key) : key;
+  const id = typeof plain === "string" ? plain : jsonFormText(plain, keySchema);
   if (id !== "" && Buffer.byteLength(id) <= idBytesMax && id.isWellFormed()) return id;
   throw new DataError(
     `its key ${quoted(id)} cannot be a document's id, which is text of 1 to ${idBytesMax} bytes`,

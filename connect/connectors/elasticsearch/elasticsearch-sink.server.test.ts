@@ -84,6 +84,19 @@ describe("elasticsearch-sink", skipWhen(missingOpensearch), () => {
     expect(await documents("merged")).toEqual({ 1: { a: 1, b: 2 } });
   });
 
+  it("applies a tombstone between two upserts again when they are replayed", async () => {
+    const records = [{ old: 1 }, null, { new: 2 }].map((value) => ({ key: "1", value }));
+    for (let pass = 0; pass < 2; pass++) {
+      await write("replayed", records, { "write.method": "upsert" });
+      expect(await documents("replayed")).toEqual({ 1: { new: 2 } });
+    }
+  });
+
+  it("uses the base64 text of a key of bytes as the id", async () => {
+    await write("bytes", [{ key: Buffer.from("key"), value: { a: 1 } }]);
+    expect(await documents("bytes")).toEqual({ a2V5: { a: 1 } });
+  });
+
   it.each([1, 2_000])("follows a topic whose offsets start again, with batch.size=%i", async (size) => {
     const index = `recreated-${size}`;
     await write(
