@@ -119,6 +119,22 @@ describe("a request", () => {
     expect(server.requests[0]!.headers.authorization).toBe(`Basic ${btoa("app:p@ss")}`);
   });
 
+  it("for a token does not follow a redirect to another origin with the client's secret", async () => {
+    await using other = await startHttp(() => ({ body: { access_token: "t" } }));
+    await using server = await startHttp(({ url }) =>
+      url.pathname === "/token" ? { status: 307, headers: { location: other.url } } : {},
+    );
+    const sending = send(server.url, numbered(1), {
+      "http.authorization.type": "oauth2",
+      "oauth2.access.token.url": `${server.url}/token`,
+      "oauth2.client.id": "app",
+      "oauth2.client.secret": "secret",
+      "oauth2.client.authorization.mode": "url",
+    });
+    await expect(sending).rejects.toThrow("a redirect that is not safe to follow");
+    expect(other.requests).toEqual([]);
+  });
+
   it("is sent again with a new token when the old one has expired", async () => {
     let tokens = 0;
     await using server = await startHttp(({ url, headers }) => {

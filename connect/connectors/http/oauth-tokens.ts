@@ -58,8 +58,8 @@ export class OauthTokens {
       form.set("client_id", id);
       form.set("client_secret", secret);
     }
-    const body = form.toString();
-    const response = await send({ url, method: "POST", headers, body, signal: this.#signal, timeoutMs });
+    const request = { url, method: "POST", headers, body: form.toString(), hasSecretBody: mode === "url" };
+    const response = await send({ ...request, signal: this.#signal, timeoutMs });
     if (!response.isOk) throw new Error(`could not get a token: ${failureText(response)}`);
     const fields = fieldsOf(response.body);
     const token = fields[tokenField];

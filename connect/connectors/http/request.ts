@@ -22,6 +22,8 @@ export interface HttpRequest {
   readonly timeoutMs: number;
   /** The body of a 2xx response is not needed, so failing to read it is no failure. */
   readonly discardsBody?: boolean;
+  /** The body holds credentials, so a redirect to another origin is not followed. */
+  readonly hasSecretBody?: boolean;
 }
 
 export interface HttpResponse {
@@ -63,10 +65,14 @@ export function shownUrl(url: URL): string {
   return url.origin + url.pathname;
 }
 
+function sharesCredentials(to: URL, from: URL): boolean {
+  const isUpgrade = to.protocol === "https:" && to.host === from.host;
+  return to.origin === from.origin || isUpgrade;
+}
+
 /** The headers that `to` may see of those that were meant for `from`. */
 export function headersFor(to: URL, from: URL, headers: Headers): Headers {
-  const isUpgrade = to.protocol === "https:" && to.host === from.host;
-  if (to.origin === from.origin || isUpgrade) return headers;
+  if (sharesCredentials(to, from)) return headers;
   return new Headers([...headers].filter(([name]) => harmlessHeaders.includes(name)));
 }
 
@@ -95,7 +101,7 @@ export async function send(request: HttpRequest): Promise<HttpResponse> {
       throw new RetriableError(failureText(response), { afterMs: retryAfterMs(response.headers) });
     }
     const target = redirectTarget(request.method, response);
-    if (target === null) return response;
+    if (target === null || (request.hasSecretBody && !sharesCredentials(target, url))) return response;
     if (redirects === redirectsMax) throw new Error(`${shownUrl(request.url)} redirects in a loop`);
     headers = headersFor(target, url, headers);
     url = target;
