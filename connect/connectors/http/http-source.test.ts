@@ -85,6 +85,27 @@ describe("a listing", () => {
     },
   );
 
+  it("is read to its end if an updated item makes its first page look newest-first", async () => {
+    const items = range(0, 10).map((id) => ({ id, at: at(0) }));
+    await using server = await startHttp(({ url }) => page(items, url, 5));
+    const poll = poller(server.url, "key=/id,timestamp=/at");
+    await poll();
+    items[0]!.at = at(1);
+    items.push({ id: 10, at: at(2) });
+    expect(await poll()).toEqual([0, 10]);
+  });
+
+  it("warns if the pointer to the next page finds something other than a URL", async () => {
+    await using server = await startHttp(() => ({ body: { items: [{ id: 1 }], next: 2 } }));
+    const options = {
+      "http.request.url": server.url,
+      "http.response.list.pointer": "/items",
+      "http.response.next.pointer": "/next",
+    };
+    const { warnings } = await tryOut(httpSource, { options });
+    expect(warnings).toEqual([expect.stringContaining("http.response.next.pointer")]);
+  });
+
   it("yields an item that appears late", async () => {
     const items = [1, 3].map((id) => ({ id, at: at(id) }));
     await using server = await startHttp(() => ({ body: items }));

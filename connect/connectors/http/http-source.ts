@@ -15,6 +15,7 @@ import { getField, isObject } from "../../data/schema.ts";
 import { ConfigError, fullMessage } from "../../errors.ts";
 import {
   type Direction,
+  directionFromPage,
   directionOf,
   fieldText,
   fingerprintLength,
@@ -126,18 +127,24 @@ function jsonOf(response: HttpResponse): unknown {
   }
 }
 
-function nextUrl({ url, headers }: HttpResponse, json: unknown, pointer: string): URL | null {
+function nextUrl({ url, headers }: HttpResponse, json: unknown, { options, warn }: Context): URL | null {
+  const pointer = options["http.response.next.pointer"];
   const inJson = pointer === "" ? null : valueAt(json, pointer);
   const link = /<([^<>]+)>\s*;[^<]*\brel="?(?:[^"<;]* )?next\b/.exec(headers.get("link") ?? "")?.[1];
   const next = typeof inJson === "string" && inJson !== "" ? inJson : link;
-  if (next === undefined) return null;
+  if (next === undefined) {
+    if (inJson)
+      warn(`http.response.next.pointer=${pointer} does not point to a URL, so later pages are not read`);
+    return null;
+  }
   const target = URL.parse(next, url.href);
   if (target?.protocol === "https:" || target?.protocol === "http:") return target;
   throw new Error(`the link to the page after ${shownUrl(url)} is not an HTTP URL`);
 }
 
 /** The elements of each page, requested one page at a time. */
-async function* pages(first: HttpRequest, { options, warn }: Context): AsyncGenerator<readonly unknown[]> {
+async function* pages(first: HttpRequest, context: Context): AsyncGenerator<readonly unknown[]> {
+  const { options, warn } = context;
   const visited = new Set<string>();
   const pointer = options["http.response.list.pointer"];
   for (let url: URL | null = first.url; url !== null && !visited.has(url.href); ) {
@@ -155,7 +162,7 @@ async function* pages(first: HttpRequest, { options, warn }: Context): AsyncGene
       );
     }
     yield list === null ? [] : Array.isArray(list) ? list : [list];
-    url = nextUrl(response, json, options["http.response.next.pointer"]);
+    url = nextUrl(response, json, context);
   }
 }
 
@@ -221,7 +228,7 @@ async function* read(context: Context): AsyncGenerator<readonly SourceRecord[]> 
       continue;
     }
     for (const item of items) listed.set(item.fingerprint, item);
-    direction ??= directionOf(items.length > 1 ? items : [...listed.values()]);
+    direction ??= directionFromPage(items.length > 1 ? items : [...listed.values()]);
     const last = items.at(-1);
     if (last === undefined) continue;
     const age = directionOf(items) === direction ? seen.compare(last) : 0;
@@ -229,6 +236,7 @@ async function* read(context: Context): AsyncGenerator<readonly SourceRecord[]> 
     const isPastOffset = seen.isEmpty || seen.has(last) || age > 0;
     if (direction === "ASC" && listed.size >= pieceItems && isPastOffset) yield takeNew();
   }
+  direction ??= directionOf([...listed.values()]);
   const asksSince = [
     options["http.request.url"],
     options["http.request.params"],

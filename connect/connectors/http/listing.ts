@@ -10,6 +10,7 @@ import { jsonFormText } from "../../data/json-form.ts";
 
 export const rememberedMax = 1_000;
 export const fingerprintLength = 12;
+const distinctPositionsMin = 4;
 const seenField = "ottla.seen";
 
 export type Direction = "ASC" | "DESC";
@@ -57,6 +58,16 @@ export function directionOf(items: readonly Item[]): Direction | null {
   const rises = positions.some((position, at) => at > 0 && position! > positions[at - 1]!);
   const falls = positions.some((position, at) => at > 0 && position! < positions[at - 1]!);
   return rises === falls ? null : rises ? "ASC" : "DESC";
+}
+
+/**
+ * The direction of a whole listing, or null if this page is too little evidence. One updated item before
+ * others with equal timestamps looks newest-first, which would end each poll before the new items.
+ */
+export function directionFromPage(items: readonly Item[]): Direction | null {
+  const direction = directionOf(items);
+  const distinct = new Set(items.map(({ fields }) => positionOf(fields))).size;
+  return direction === "DESC" && distinct < Math.min(items.length, distinctPositionsMin) ? null : direction;
 }
 
 export class SeenItems {
