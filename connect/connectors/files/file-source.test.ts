@@ -125,6 +125,25 @@ describe("rotation", () => {
     expect([...source.warnings]).toEqual([]);
   });
 
+  test.each(cases)(
+    "a log that was empty at the last poll is %s while the task is %s",
+    async (name, state) => {
+      const { file, source } = follow("");
+      writeFileSync(`${file}.2`, "from before the start\n");
+      utimesSync(`${file}.2`, 1, 1);
+      utimesSync(file, 2, 2);
+      await source.poll();
+      if (state === "stopped") source.restart();
+      appendFileSync(file, "old 1\nold 2\nold 3");
+      rotations[name]!(file);
+      // gzip keeps the modification time.
+      if (name === "compressed") utimesSync(`${file}.1.gz`, 3, 3);
+      appendFileSync(file, "new\n");
+      expect(await source.poll()).toEqual(["old 1", "old 2", "old 3", "new"]);
+      expect(await source.poll()).toEqual([]);
+    },
+  );
+
   test("the rotated file is followed until the writer moves to the new one", async () => {
     const { file, source } = follow("1\n");
     await source.poll();

@@ -166,7 +166,8 @@ class Poll {
     if (file !== null) this.#previous = file;
     if (file === null) {
       if (current === null) return;
-      const isInside = offset.checksum === undefined && offset.position <= (await current.status()).size;
+      const { size, modifiedMs } = await current.status();
+      const isInside = offset.checksum === undefined && offset.position <= size;
       if (!isInside) {
         warn(
           `${this.#path} was truncated or replaced, and its earlier content was not found. Any lines after ` +
@@ -177,7 +178,7 @@ class Poll {
         ? await lineStartBefore(current, offset.position, this.#context)
         : startOf(current);
       this.#previous = current;
-      yield [{ offset: start }];
+      yield [{ offset: start.position === 0 ? { ...start, modifiedMs } : start }];
       yield* this.#lines(current, start, false);
     } else if (file === current) yield* this.#lines(current, offset, false);
     else yield* this.#afterRotation(file, current);
@@ -225,7 +226,7 @@ class Poll {
   /** Finds the file that the offset was taken in, or a copy of it. */
   async #fileOf(offset: LogOffset, current: LogFile | null): Promise<LogFile | null> {
     const isInCurrent = (await current?.contains(offset)) === true;
-    if (isInCurrent && current?.inode === offset.inode) return current;
+    if (isInCurrent && current?.inode === offset.inode) return (await this.#firstCopy(current)) ?? current;
     const previous = this.#previous;
     if (previous !== null && previous.inode !== current?.inode && (await previous.contains(offset))) {
       // Editors and rsync replace a file with a longer copy.
@@ -239,7 +240,17 @@ class Poll {
       const file = await this.#openRotated(candidate);
       if ((await file?.contains(offset)) === true) return file;
     }
-    return isInCurrent ? current : null;
+    return isInCurrent ? ((await this.#firstCopy(current)) ?? current) : null;
+  }
+
+  /** For an offset at position 0, which every file contains: the first file that was rotated since then. */
+  async #firstCopy(current: LogFile | null): Promise<LogFile | null> {
+    const since = this.#context.offset.modifiedMs;
+    if (since === undefined || current === null || (await current.status()).modifiedMs === since) return null;
+    const first = (await rotatedFiles(this.#path)).find(
+      ({ inode, isCertain, modifiedMs }) => isCertain && inode !== current.inode && modifiedMs > since,
+    );
+    return first === undefined ? null : await this.#openRotated(first);
   }
 
   async #open(path: string, isCompressed: boolean): Promise<LogFile | null> {

@@ -14,6 +14,8 @@ export type LogOffset = {
   readonly inode?: string;
   /** CRC-32 of the `contextBytes` bytes before the position. */
   readonly checksum?: number;
+  /** The file's modification time. Only at position 0, where there are no bytes to identify the file by. */
+  readonly modifiedMs?: number;
 };
 
 const blockBytes = 256 * 1024;
