@@ -14,12 +14,14 @@ import { loadWorkerFacts } from "./worker-facts.ts";
 const metricsMs = 1_000;
 
 const port = parentPort!;
-const { spec, worker, isPaused } = workerData as ThreadData;
+const { spec, worker, isPaused: startsPaused } = workerData as ThreadData;
 const send = (message: FromThread): void => port.postMessage(message);
 const calls = new Map<number, PromiseWithResolvers<readonly StoredSourceOffset[]>>();
 const metrics = newMetrics();
 let running: RunningTask | null = null;
+// Commands can arrive while the modules are still loading.
 let isStopped = false;
+let isPaused = startsPaused;
 
 function loadOffsets(): Promise<readonly StoredSourceOffset[]> {
   const call = calls.size;
@@ -37,6 +39,7 @@ port.on("message", (message: ToThread) => {
     return;
   }
   if (message.kind === "stop") isStopped = true;
+  else isPaused = message.kind === "pause";
   running?.[message.kind]();
 });
 
