@@ -18,6 +18,8 @@ const topicCheckMs = 1_500;
 /** One assignment of a partition. If it is revoked and assigned again, it gets a new object. */
 export interface OwnedPartition extends TopicPartition {
   isOwned: boolean;
+  /** True once the connector has been asked where to resume. Only then is the partition released to it. */
+  isAnnounced: boolean;
   /** False until the task has determined where to resume. */
   isStarted: boolean;
   /** The offset after the records that were passed to `write`, and after those that it has finished. */
@@ -157,6 +159,7 @@ export class SinkInput {
         topic,
         partition,
         isOwned: true,
+        isAnnounced: false,
         isStarted: false,
         delivered: -1,
         finished: -1,

@@ -297,3 +297,51 @@ describe("a sink", () => {
     await soon(task.shown).toBe("RUNNING");
   });
 });
+
+describe("a sink that stores its own offsets", () => {
+  it("keeps the dead letter of a record that it passes after losing the partition", async () => {
+    const lost = Promise.withResolvers<void>();
+    let stored = 0;
+    let isWriting = false;
+    const own = sink({
+      open: ({ reject }) => ({
+        startOf: () => stored,
+        async write(records) {
+          isWriting = true;
+          await lost.promise;
+          await reject(records[0]!, "bad");
+          stored = records.at(-1)!.offset + 1;
+        },
+      }),
+    });
+    const config = { ...tolerant("lost-letters"), "consumer.override.heartbeat.interval.ms": 50 };
+    await using task = await run(own, ["1", "2"], config);
+    await soon(() => isWriting).toBe(true);
+    const members = [{ instanceId: `connect-${task.name}-0` }];
+    await cluster.admin().removeGroupMembers(`connect-${task.name}`, { members });
+    // Nothing shows that a heartbeat has failed until the write ends.
+    await new Promise((resolve) => setTimeout(resolve, 1_000));
+    lost.resolve();
+    await soon(task.committed).toEqual([2]);
+    expect((await recordsOf(cluster, "lost-letters")).map(({ value }) => String(value))).toEqual(["1"]);
+  });
+
+  it("releases only the partitions that it has started", async () => {
+    const events: string[] = [];
+    const own = opened({
+      startOf: () => {
+        events.push("started");
+        return 0;
+      },
+      release: () => void events.push("released"),
+    });
+    await using task = await run(own, ["1"]);
+    await soon(task.committed).toEqual([1]);
+    await task.ask("PUT", `/connectors/${task.name}/pause`);
+    await soon(task.shown).toBe("PAUSED");
+    await task.ask("POST", `/connectors/${task.name}/tasks/0/restart`);
+    await soon(() => task.worker.herder.jobs.get(`${task.name}-0`)?.metrics?.partitions).toBe(1);
+    await task.stop(task.name);
+    expect(events).toEqual(["started", "released"]);
+  });
+});

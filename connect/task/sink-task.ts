@@ -201,6 +201,7 @@ export class SinkTask implements RunningTask {
       owner.note = found[index]?.metadata ?? "";
       await this.#call(`find where to resume ${topic}-${partition}`, async () => {
         if (!owner.isOwned) return;
+        owner.isAnnounced = true;
         const own = (await writer.startOf?.(topic, partition)) ?? null;
         if (own !== null && own > owner.committed) await this.#checkStart(owner, own);
         if (!owner.isOwned) return;
@@ -225,12 +226,12 @@ export class SinkTask implements RunningTask {
       if (!this.#isClosing) await this.#commit(partitions).catch(this.#fail);
       for (const owner of partitions) {
         owner.isOwned = false;
-        this.#deadLetters.forget(owner);
         try {
-          await this.#writer?.release?.(owner.topic, owner.partition);
+          if (owner.isAnnounced) await this.#writer?.release?.(owner.topic, owner.partition);
         } catch (error) {
           this.#fail(error);
         }
+        this.#deadLetters.forget(owner);
       }
     });
   }
@@ -303,7 +304,8 @@ export class SinkTask implements RunningTask {
       this.#fail(error);
       return false;
     }
-    if (owner.isOwned) this.#deadLetters.add(owner, error.details, original);
+    // Even if the partition is lost: a sink that stores its own offsets can still move past the record.
+    if (this.#input.find(owner) === owner) this.#deadLetters.add(owner, error.details, original);
     return true;
   }
 
