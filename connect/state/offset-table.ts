@@ -6,6 +6,18 @@ import { isObject } from "../data/schema.ts";
 export interface StoredSourceOffset {
   readonly partition: SourcePartition;
   readonly offset: SourceOffset;
+  /** Set if the stored value is not JSON. `offset` is then `{ text }`. */
+  readonly isMalformed?: true;
+}
+
+/** Never throws, so that one bad record does not stop every worker. Returns null for a tombstone. */
+function parseOffset(text: string | null): Omit<StoredSourceOffset, "partition"> | null {
+  try {
+    const offset = text === null ? null : (parseJson(text) as SourceOffset | null);
+    return offset === null ? null : { offset };
+  } catch {
+    return { offset: { text }, isMalformed: true };
+  }
 }
 
 /** JSON with sorted keys, so that the order of fields does not matter. */
@@ -39,15 +51,15 @@ export class OffsetTable {
     const partition = (parts[1] ?? {}) as SourcePartition;
     const ofConnector = this.#offsets.get(connector) ?? new Map();
     this.#offsets.set(connector, ofConnector);
-    const offset = value === null ? null : (parseJson(value) as SourceOffset | null);
-    if (offset === null) ofConnector.delete(canonicalText(partition));
-    else ofConnector.set(canonicalText(partition), { key, partition, offset });
+    const parsed = parseOffset(value);
+    if (parsed === null) ofConnector.delete(canonicalText(partition));
+    else ofConnector.set(canonicalText(partition), { key, partition, ...parsed });
     if (ofConnector.size === 0) this.#offsets.delete(connector);
   }
 
   of(connector: string): StoredSourceOffset[] {
     const stored = [...(this.#offsets.get(connector)?.values() ?? [])];
-    return stored.map(({ partition, offset }) => ({ partition, offset }));
+    return stored.map(({ key: _key, ...item }) => item);
   }
 
   /** A null offset makes a tombstone. */

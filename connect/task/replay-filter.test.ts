@@ -29,3 +29,17 @@ it.each([
 ])("%s writes %s", (script, expected) => {
   expect(written(script)).toBe(expected);
 });
+
+it.each([{ partition: 1 }, { timestamp: 2 }, { headers: [{ key: "id", value: Buffer.from("2") }] }])(
+  "keeps a record that differs only in %o",
+  (difference) => {
+    const filter = new ReplayFilter();
+    const headers = [{ key: "id", value: Buffer.from("1") }];
+    const record = { topic: "t", partition: 0, timestamp: 1, key: null, value: Buffer.from("a"), headers };
+    filter.isNew(record, false);
+    filter.rewind();
+    expect(filter.isNew(structuredClone(record), false)).toBe(false);
+    filter.rewind();
+    expect(filter.isNew({ ...record, ...difference }, false)).toBe(true);
+  },
+);

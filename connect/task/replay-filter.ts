@@ -13,6 +13,20 @@ function isSameBytes(one: Uint8Array | null, other: Uint8Array | null): boolean 
   return one === null || other === null ? one === other : Buffer.compare(one, other) === 0;
 }
 
+function isSameRecord(one: ConvertedRecord, other: ConvertedRecord): boolean {
+  const { headers = [] } = one;
+  const { headers: others = [] } = other;
+  return (
+    one.topic === other.topic &&
+    one.partition === other.partition &&
+    one.timestamp === other.timestamp &&
+    isSameBytes(one.key, other.key) &&
+    isSameBytes(one.value, other.value) &&
+    headers.length === others.length &&
+    headers.every(({ key, value }, at) => key === others[at]!.key && isSameBytes(value, others[at]!.value))
+  );
+}
+
 export class ReplayFilter {
   /** The records that were written since the last offset. */
   readonly #written: ConvertedRecord[] = [];
@@ -24,8 +38,7 @@ export class ReplayFilter {
   isNew(record: ConvertedRecord, hasOffset: boolean): boolean {
     const earlier = this.#written[this.#position];
     if (earlier !== undefined) {
-      const isSame = earlier.topic === record.topic && isSameBytes(earlier.key, record.key);
-      if (isSame && isSameBytes(earlier.value, record.value)) {
+      if (isSameRecord(earlier, record)) {
         this.#position++;
         return false;
       }
@@ -44,8 +57,10 @@ export class ReplayFilter {
     this.#position = 0;
   }
 
-  /** The source has failed, and will resume at its last offset. */
-  rewind(): void {
+  /** The source has failed, and will resume at its last offset. Its last records may have been discarded. */
+  rewind(discarded: readonly ConvertedRecord[] = []): void {
+    const first = discarded.length === 0 ? -1 : this.#written.indexOf(discarded[0]!);
+    if (first >= 0) this.#forget(first, this.#written.length);
     this.#position = 0;
   }
 

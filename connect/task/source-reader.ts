@@ -87,6 +87,11 @@ export class SourceReader {
     return (this.#deps.task.settings.type.connector as Source).definition;
   }
 
+  /** Whether records wait for the offset that covers them. */
+  get #holdsBack(): boolean {
+    return this.#deps.task.settings.isExactlyOnce && this.#offset !== null;
+  }
+
   start(): void {
     this.#running = this.#run()
       .catch((error: unknown) => this.#deps.onError(asError(error)))
@@ -152,13 +157,14 @@ export class SourceReader {
         // A connector that returns because of its signal has not finished its records.
         if (!this.#ending.signal.aborted) this.#release();
       } catch (error) {
-        // Held records stay held, because the next `read` or the next task yields them again.
+        // The next `read` or the next task yields the held records again, possibly with other bytes.
+        this.#replay.rewind(this.#holdsBack ? this.#records.splice(this.#covered) : []);
+        this.#heldBytes = 0;
         this.#holdTimer?.cancel();
         this.#holdTimer = null;
         if (signal.aborted) return;
         if (clock.monotonicMs() - startMs > recovery.resetAfterMs) this.#retries.reset();
         delayMs = this.#retries.failed(error);
-        this.#replay.rewind();
       } finally {
         timer.cancel();
         this.#awaitsOffset = false;
@@ -279,7 +285,7 @@ export class SourceReader {
     if (record !== null && (!isResumable || this.#replay.isNew(record, hasOffset))) {
       this.#records.push(record);
       this.#heldBytes += record.value?.length ?? 0;
-      this.#retries.reset();
+      if (!this.#holdsBack) this.#retries.reset();
     }
     if (!hasOffset) {
       this.#awaitsOffset ||= isResumable && record !== null;
@@ -302,6 +308,7 @@ export class SourceReader {
     this.#holdTimer = null;
     this.#covered = this.#records.length;
     this.#heldBytes = 0;
+    this.#retries.reset();
     this.#flush();
   }
 
@@ -320,9 +327,8 @@ export class SourceReader {
   }
 
   #flush(): void {
-    const { task, writer } = this.#deps;
-    const holdsBack = task.settings.isExactlyOnce && this.#offset !== null;
-    const count = holdsBack ? this.#covered : this.#records.length;
+    const { writer } = this.#deps;
+    const count = this.#holdsBack ? this.#covered : this.#records.length;
     if (this.#blocked !== null || (count === 0 && this.#newOffset === null)) return;
     const chunk = {
       partitionKey: this.#key,

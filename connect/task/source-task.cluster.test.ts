@@ -176,6 +176,35 @@ describe("a source", () => {
     expect(await task.values()).toEqual([1]);
   });
 
+  it("commits only the last attempt at a page that differs each time, with exactly-once", async () => {
+    let attempt = 0;
+    const stamped = source({
+      start: { page: 0 },
+      async *read({ offset }) {
+        if (offset.page > 0) return;
+        yield { value: { id: 1, attempt: ++attempt } };
+        if (attempt < 3) throw retriable("the connection broke");
+        yield { value: { id: 2 }, offset: { page: 1 } };
+      },
+    });
+    await using task = await run(stamped, { "exactly.once.support": "required" });
+    await soon(() => task.offsets(task.name)).toEqual([{ page: 1 }]);
+    expect(await task.values()).toEqual([{ id: 1, attempt: 3 }, { id: 2 }]);
+  });
+
+  it("gives up on a page that never reaches its offset, with exactly-once", async () => {
+    const broken = source({
+      start: { page: 0 },
+      async *read() {
+        yield { value: 1 };
+        throw retriable("the connection broke");
+      },
+    });
+    await using task = await run(broken, { "exactly.once.support": "required", "errors.retry.timeout": 100 });
+    await soon(() => task.state(task.name)).toMatch(/^FAILED: .*errors\.retry\.timeout=100/);
+    expect(await task.values()).toEqual([]);
+  });
+
   it("stores the offset as it was when it was yielded", async () => {
     const reusing = source({
       async *read({ signal }) {
@@ -205,6 +234,19 @@ describe("a source", () => {
     const offsets = [{ partition: { table: "orders" }, offset: { next: 6 } }];
     await soon(() => worker.ask("GET", "/connectors/renamed/offsets")).toEqual({ offsets });
     expect(await valuesOf(cluster, "renamed")).toEqual([5]);
+  });
+
+  it("fails alone if its stored offset is not JSON, until the offset is reset", async () => {
+    await using worker = await TestWorker.start(cluster, { garbled: listSource([1]) });
+    await cluster.producer().send({ topic: "connect-offsets", key: '["garbled",{}]', value: "{next:1}" });
+    await using other = await run(listSource([2]));
+    await soon(other.values).toEqual([2]);
+    await worker.put("garbled", { topic: "garbled" });
+    await soon(() => worker.state("garbled")).toMatch(/^FAILED: the stored offset of \{\} is not JSON/);
+    await worker.stop("garbled");
+    await worker.ask("DELETE", "/connectors/garbled/offsets");
+    await worker.ask("PUT", "/connectors/garbled/resume");
+    await soon(() => valuesOf(cluster, "garbled")).toEqual([1]);
   });
 
   it("measures a record after compression", async () => {

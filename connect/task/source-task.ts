@@ -128,7 +128,13 @@ export class SourceTask implements RunningTask {
     const partitions = task.partitions.map((partition) => {
       const names = [partition, ...(aliases?.(partition) ?? [])];
       const found = names.map((name) => byKey.get(canonicalText(name))).find((item) => item !== undefined);
-      return { key: canonicalText(partition), partition, found };
+      const key = canonicalText(partition);
+      if (found?.isMalformed) {
+        throw new Error(
+          `the stored offset of ${key} is not JSON; stop the connector, then alter or reset it`,
+        );
+      }
+      return { key, partition, found };
     });
     // Offsets stay under the name and field order that they have, because the topic is compacted by key.
     const storedNames = new Map(
