@@ -112,6 +112,7 @@ export class Capture {
       return [{ table, members, definition, relation, format: new TableFormat(context, source) }];
     });
     this.#warnAbout(targets, tables);
+    for (const target of targets) this.#warnAboutInheritedMasks(target, tables);
     return targets;
   }
 
@@ -136,6 +137,24 @@ export class Capture {
     for (const [topic, sharing] of Map.groupBy(targets, ({ format }) => format.topic)) {
       const names = sharing.map(({ table }) => fullName(table));
       if (names.length > 1) this.warn(`${names.join(" and ")} share the topic ${topic}.`);
+    }
+  }
+
+  /** Only the current catalog says which table a partition belongs to. The stream does not. */
+  #warnAboutInheritedMasks({ table, relation }: Target, tables: Survey["tables"]): void {
+    const { excluded, masks } = this.#rules;
+    const ancestors = lineageOf(table, tables).slice(1);
+    for (const list of [excluded, ...masks.map(({ columns }) => columns)]) {
+      for (const { name } of relation.columns) {
+        const matches = (each: Table): boolean => list.matches(`${fullName(each)}.${name}`);
+        const ancestor = ancestors.find(matches);
+        if (ancestor === undefined || matches(table)) continue;
+        this.warn(
+          `${list.option} does not apply to a partition of ${fullName(ancestor)} that is dropped or ` +
+            "detached before its changes are read. Make the pattern match the partitions too, or set " +
+            "publish_via_partition_root on the publication.",
+        );
+      }
     }
   }
 

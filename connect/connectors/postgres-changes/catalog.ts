@@ -71,6 +71,7 @@ export async function readDefinitions(
   const definitions = await session.query<TableDefinition>(
     `SELECT c.oid, c.relreplident AS identity, ${indexColumns("i.indisprimary")} AS "primaryKey",
        ${indexColumns(identifiesRows)} AS "uniqueKey",
+       ${indexColumns(`${identifiesRows} AND NOT i.indimmediate`)} AS "deferrableKey",
        (SELECT COALESCE(json_agg(a.attname), '[]') ${live} AND a.attndims > 1) AS matrices,
        (SELECT COALESCE(json_agg(json_build_object(
           'name', a.attname, 'typeOid', a.atttypid::int8, 'typeModifier', a.atttypmod,

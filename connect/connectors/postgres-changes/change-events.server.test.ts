@@ -301,6 +301,21 @@ describe("change events", { ...skipWhen(missingPostgres), timeout: 60_000 }, () 
     ]);
   });
 
+  it("warns of a deferrable key, which two rows can share within a transaction", async () => {
+    const setup = `CREATE TABLE a (id int PRIMARY KEY DEFERRABLE); ALTER TABLE a REPLICA IDENTITY FULL;
+      CREATE TABLE b (id int PRIMARY KEY, n int NOT NULL CONSTRAINT a_first UNIQUE DEFERRABLE)`;
+    expect((await capture(setup, [])).warnings).toMatch(/^The key of public\.a is deferrable.*$/);
+  });
+
+  it("warns if only the partitioned table has REPLICA IDENTITY FULL", async () => {
+    const setup = `CREATE TABLE p (id int PRIMARY KEY) PARTITION BY LIST (id);
+      CREATE TABLE p0 PARTITION OF p FOR VALUES IN (0); CREATE TABLE p1 PARTITION OF p FOR VALUES IN (1);
+      ALTER TABLE p REPLICA IDENTITY FULL; ALTER TABLE p0 REPLICA IDENTITY FULL`;
+    const publication = "FOR TABLE p WITH (publish_via_partition_root)";
+    await using shop = await ChangeFixture.create(server, setup, publication);
+    expect((await shop.run()).warnings).toMatch(/^public\.p has .* its partition public\.p1 does not.*$/);
+  });
+
   it("omits the operations and schemas that it is told to", async () => {
     const setup = `CREATE SCHEMA other; CREATE TABLE other.u AS SELECT 1 AS n;
       CREATE TABLE t (id int PRIMARY KEY, a int, b int); ALTER TABLE t REPLICA IDENTITY FULL`;
@@ -348,6 +363,23 @@ describe("change events", { ...skipWhen(missingPostgres), timeout: 60_000 }, () 
       ]);
       expect(records.map(({ key }) => key)).toEqual([{ id }, { id }]);
       expect(warnings).toMatch(/public\.p\.crad in column\.mask\.with\.3\.chars matches no column/);
+    });
+
+    it("keep the hashed keys of a short column distinct", async () => {
+      const codes = "CREATE TABLE t (id varchar(2) PRIMARY KEY); INSERT INTO t SELECT generate_series(1, 99)";
+      const { records } = await capture(codes, [], { "column.mask.hash.v2.SHA-256.with.salt.x": ".*id" });
+      expect(new Set(records.map(summary)).size).toBe(99);
+      expect(envelopeOf(records[0]).after!.id).toHaveLength(2);
+    });
+
+    it("cause a warning if they depend on a partition staying attached", async () => {
+      await using shop = await ChangeFixture.create(server, setup);
+      const warningsWith = async (options: Options): Promise<string> => (await shop.run(options)).warnings;
+      const masked = { "column.mask.with.3.chars": "public.p.card" };
+      expect(await warningsWith(masked)).toMatch(/3\.chars does not apply to a partition of public\.p /);
+      expect(await warningsWith({ "column.exclude.list": "public.p.pin" })).toMatch(/list does not apply/);
+      expect(await warningsWith({ "column.mask.with.3.chars": "public.p0?.card" })).toBe("");
+      expect(await warningsWith({ ...masked, "table.include.list": "public.p" })).not.toMatch(/not apply/);
     });
 
     it("stop the start if they cannot be applied", async () => {

@@ -122,12 +122,20 @@ async function warnAboutIdentities(
   { captured, publication }: Survey,
 ): Promise<void> {
   if (!publication?.operations.update && !publication?.operations.delete) return;
-  const tables = captured.filter(({ publishedAs }) => publishedAs !== null).map(({ table }) => table);
-  const definitions = await readDefinitions(
-    session,
-    tables.map(({ oid }) => oid),
+  const oids = captured.flatMap(({ table, publishedAs }) =>
+    publishedAs ? [table.oid, publishedAs.oid] : [],
   );
-  for (const table of tables) {
+  const definitions = await readDefinitions(session, oids);
+  const identityOf = ({ oid }: Table): string | undefined => definitions.get(oid)?.identity;
+  for (const { table, publishedAs } of captured) {
+    if (publishedAs === null) continue;
+    // The server then announces complete old rows, but sends null for the columns that it has not logged.
+    if (identityOf(publishedAs) === "f" && identityOf(table) !== "f") {
+      warn(
+        `${fullName(publishedAs)} has REPLICA IDENTITY FULL, but its partition ${fullName(table)} does ` +
+          "not. Set it there too, or old rows and the keys of deletes can have null in place of values.",
+      );
+    }
     if (definitions.get(table.oid)?.columns.some(({ isIdentity }) => isIdentity) !== false) continue;
     warn(
       `${fullName(table)} has no replica identity, so PostgreSQL rejects updates and deletes while it is ` +

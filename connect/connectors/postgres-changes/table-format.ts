@@ -11,6 +11,8 @@ export interface TableDetails {
   readonly primaryKey: readonly string[];
   /** The columns of the replica identity index, or else of a unique index on NOT NULL columns. */
   readonly uniqueKey: readonly string[];
+  /** The columns of a deferrable primary key or unique constraint. */
+  readonly deferrableKey: readonly string[];
   /** Columns declared as arrays of several dimensions, for which Connect has no schema. */
   readonly matrices: readonly string[];
 }
@@ -39,6 +41,9 @@ interface Column {
   readonly schema: Schema;
   readonly read: (text: string | null | undefined) => unknown;
 }
+
+/** A hash is cut to its column's length, but in a key not so far that two rows could share it. */
+const minKeyHashLength = 32;
 
 /** The columns that identify a row. The relation is authoritative where it says which they are. */
 function naturalKey({ relation, target, details }: TableSource): readonly string[] {
@@ -127,7 +132,13 @@ export class TableFormat {
 
   #warnAboutKey(key: readonly RelationColumn[], captured: readonly RelationColumn[]): void {
     const { warn } = this.#context;
-    const { relation, target } = this.#source;
+    const { relation, target, details } = this.#source;
+    if (key.length > 0 && key.every(({ name }) => details?.deferrableKey.includes(name))) {
+      warn(
+        `The key of ${fullName(target)} is deferrable. If a row takes a key before another gives it up, ` +
+          "the last event for that key is a delete. Name columns that never change in message.key.columns.",
+      );
+    }
     for (const { name } of key.filter((column) => !captured.includes(column))) {
       warn(`${fullName(target)}.${name} is omitted from values, but it remains in the key.`);
     }
@@ -152,10 +163,12 @@ export class TableFormat {
       this.#context.warn(`${message}.`);
       return type;
     }
+    const maxLength = type.maxLength && Math.max(type.maxLength, isKey ? minKeyHashLength : 0);
+    const sized = maxLength === undefined ? type : { ...type, maxLength };
     return {
       // The result is no longer a valid UUID, JSON document or enum label.
       schema: { type: base, parameters: mask.parameters },
-      parse: (text) => mask.apply(type.parse(text) as string | Uint8Array, type),
+      parse: (text) => mask.apply(type.parse(text) as string | Uint8Array, sized),
       ...(mask.kind === "mask" ? { constant: mask.apply("", type) } : {}),
     };
   }
