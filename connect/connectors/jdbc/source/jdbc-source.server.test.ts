@@ -183,6 +183,16 @@ for (const [name, kind] of Object.entries(databaseKinds)) {
       expect(await new Poller(db, { ...byId, query: "SELECT 1" }).partitions()).toEqual([{ query: "query" }]);
     });
 
+    if (name !== "PostgreSQL") {
+      it("reads a date in a text column only once its day is over", async () => {
+        const today = (): string => new Date().toISOString().slice(0, 10);
+        const day = today();
+        await using db = await create(timed("VARCHAR(30)", ["2020-01-17", "2020-01-18 09:00:00", day]));
+        const ids = await new Poller(db, byTime).ids();
+        expect(today() === day ? ids : ids.slice(0, 2)).toEqual([1, 2]);
+      });
+    }
+
     if (name !== "SQLite") {
       it("reads a date only once its day is over", async () => {
         await using db = await create(`${timed("DATE", ["2020-01-17"])}, (2, CURRENT_DATE)`);

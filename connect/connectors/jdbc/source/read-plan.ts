@@ -36,6 +36,16 @@ function mappedColumns(entries: readonly string[], option: string, table: TableN
 const rowLimit = /\b(?:LIMIT\s+([1-9]\d*)|FETCH\s+(?:FIRST|NEXT)\s+([1-9]\d*)\s+ROWS?\s+ONLY)\b/i;
 const integerKinds = ["int8", "int16", "int32", "int64", "decimal", "anyDecimal", "loose"];
 
+/** The times from which rows are left for later. */
+export interface TimeLimits {
+  readonly time: bigint;
+  /** For dates without a time of day. */
+  readonly date: bigint;
+}
+
+/** Whether a timestamp column may hold any text, not only valid times. */
+const mayHoldText = ({ type }: SourceColumn): boolean => type.kind === "loose" || type.kind === "string";
+
 type TimeSql = Pick<SourceDatabase, "timeExpression" | "timeLiteral">;
 
 export class ReadPlan {
@@ -168,8 +178,7 @@ export class ReadPlan {
 
   /** Selects a row that has no position, or is null if there cannot be one. */
   unpositioned(): string | null {
-    const mayBeNull = ({ isNullable, type }: SourceColumn): boolean =>
-      isNullable || type.kind === "loose" || type.kind === "string";
+    const mayBeNull = (column: SourceColumn): boolean => column.isNullable || mayHoldText(column);
     const tests = [
       ...(this.#time !== null && this.timeColumns.every(mayBeNull) ? [`${this.#time} IS NULL`] : []),
       ...(this.idColumn?.isNullable ? [`${this.#id} IS NULL`] : []),
@@ -208,9 +217,18 @@ export class ReadPlan {
     return `SELECT ${expressions.join(", ")} FROM ${this.relation.from}${where}`;
   }
 
-  /** Selects the latest time after `start` and before `limit` or, without a timestamp, the highest id. */
-  top(start: Position, limit: bigint | null): string {
-    const before = limit === null ? [] : [this.#compareTime("<", limit)];
+  #before({ time, date }: TimeLimits): string[] {
+    const isPast = this.#compareTime("<", time);
+    if (!this.timeColumns.some(mayHoldText)) return [isPast];
+    // Only its length shows that a text is a date, as in 2026-01-17.
+    const columns = this.timeColumns.map(({ name }) => `q.${quoteName(this.#dialect, name)}`);
+    const hasTimeOfDay = `length(COALESCE(${columns.join(", ")}, NULL)) <> 10`;
+    return [isPast, `(${hasTimeOfDay} OR ${this.#compareTime("<", date)})`];
+  }
+
+  /** Selects the latest time after `start` and before `limits` or, without a timestamp, the highest id. */
+  top(start: Position, limits: TimeLimits | null): string {
+    const before = limits === null ? [] : this.#before(limits);
     const maxima = this.#time === null ? ["NULL", `max(${this.#id})`] : [`max(${this.#time})`, "NULL"];
     return this.#select(maxima, [...this.#after(start), ...before]);
   }

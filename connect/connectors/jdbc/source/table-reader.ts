@@ -19,7 +19,7 @@ import {
   second,
   type TableOffset,
 } from "./positions.ts";
-import type { ReadPlan } from "./read-plan.ts";
+import type { ReadPlan, TimeLimits } from "./read-plan.ts";
 import type { DatabaseTime, Scope, SourceDatabase } from "./source-database.ts";
 import type { SourceOptions } from "./source-options.ts";
 
@@ -65,7 +65,7 @@ export class TableReader {
     const { start, isDerived } = await this.#start(time);
     if (isDerived) yield [{ offset: offsetOf(start, this.#zone) }];
     await this.#warnOfNulls();
-    const [row] = await connection.rawRows(plan.top(start, time === null ? null : this.#timeLimit(time)));
+    const [row] = await connection.rawRows(plan.top(start, time === null ? null : this.#timeLimits(time)));
     const top = plan.positionOf(row!);
     if (top.time === null && top.id === null) return;
     if (time !== null) await this.#waiter.sleep(this.#settlingMs(top.time!, time));
@@ -120,8 +120,8 @@ export class TableReader {
     return shown < other ? { earliest: shown, latest: other } : { earliest: other, latest: shown };
   }
 
-  /** Rows from this time on are left for later, so that a time in the future does not become the offset. */
-  #timeLimit(time: DatabaseTime): bigint {
+  /** Keeps a time in the future from becoming the offset. */
+  #timeLimits(time: DatabaseTime): TimeLimits {
     if (this.#isZoneUnknown(time)) {
       this.#context.warn(
         `The timestamp column of ${this.#plan.name} has no time zone, and the server's is not UTC. Set ` +
@@ -132,7 +132,8 @@ export class TableReader {
     const delay = BigInt(this.#context.options["timestamp.delay.interval.ms"]) * 1_000n;
     const { earliest, latest } = this.#clockRange(time.now - delay, time);
     // The current second can be waited out, but not the current day.
-    return this.#resolution() === day ? floorTo(day, earliest) : latest + 1n;
+    const date = floorTo(day, earliest);
+    return { time: this.#resolution() === day ? date : latest + 1n, date };
   }
 
   /** How long new statements can still write the time `top`. */
