@@ -38,6 +38,8 @@ describe("a JDBC URL", () => {
     ["postgresql://db/shop?socketFactory=Secret", "socketFactory"],
     ["postgresql://a,b/shop", "several hosts"],
     ["postgresql://app:Secret/x@db/shop", "is not valid"],
+    ["postgresql://db/shop&user=app&password=Secret", "must follow a question mark"],
+    ["mysql://db/shop;Password=Secret", "must follow a question mark"],
     ["postgresql://db:99999/shop", "is not valid"],
     ["postgresql://db?password=Secret", "names no database"],
     ["mysql://db/shop?trustCertificateKeyStoreUrl=file:Secret.jks", "Java key stores"],

@@ -147,6 +147,8 @@ function serverOf(rest: string, defaultPort: number, parameter: Parameter): Omit
     throw invalid("is not valid. It should look like jdbc:postgresql://HOST:PORT/DATABASE");
   }
   if (!path) throw invalid("names no database after the host");
+  // Messages name the database, so it must not swallow a password.
+  if (/[&;]\s*\w+=/.test(path)) throw invalid("has parameters, which must follow a question mark");
   const [user, password] = at < 0 ? [null, null] : cut(authority.slice(0, at), ":");
   return {
     host: found[1] ?? (found[2] || "127.0.0.1"),
