@@ -198,8 +198,13 @@ class HttpWriter implements SinkWriter {
 
   async #sendBatches(outgoing: readonly Outgoing[]): Promise<void> {
     const size = this.#context.options["batch.max.size"];
-    for (const items of Map.groupBy(outgoing, ({ url }) => url).values()) {
-      for (let at = 0; at < items.length; at += size) await this.#send(items.slice(at, at + size));
+    // Only neighbours share a batch, so that what has been delivered is a prefix of each partition.
+    let batch: Outgoing[] = [];
+    for (const [at, item] of outgoing.entries()) {
+      batch.push(item);
+      if (batch.length < size && outgoing[at + 1]?.url === item.url) continue;
+      await this.#send(batch);
+      batch = [];
     }
   }
 

@@ -106,6 +106,16 @@ describe("a listing", () => {
     expect(warnings).toEqual([expect.stringContaining("http.response.next.pointer")]);
   });
 
+  it("that shrinks below what the offset remembers repeats nothing", async () => {
+    let ids = range(0, rememberedMax + 200);
+    await using server = await startHttp(() => ({ body: ids.map((id) => ({ id })) }));
+    const poll = poller(server.url, "key=/id");
+    await poll();
+    ids = [...ids.filter((id) => id % 2 === 0), 5_000];
+    expect(await poll()).toEqual([5_000]);
+    expect(await poll()).toEqual([]);
+  });
+
   it("yields an item that appears late", async () => {
     const items = [1, 3].map((id) => ({ id, at: at(id) }));
     await using server = await startHttp(() => ({ body: items }));
@@ -164,6 +174,22 @@ describe("a request", () => {
       after: offset.key,
       ms: Date.parse(offset.timestamp),
     });
+  });
+
+  it("for a page on the same origin has the credentials of the URL", async () => {
+    await using server = await startHttp(({ url }) => ({
+      body: [{ id: url.search }],
+      headers: { link: `<${url.origin}/?page=2>; rel=next` },
+    }));
+    await poller(`http://app:secret@127.0.0.1:${server.port}`, "key=/id")();
+    const basic = `Basic ${btoa("app:secret")}`;
+    expect(server.requests.map(({ headers }) => headers.authorization)).toEqual([basic, basic]);
+  });
+
+  it("takes its path and query from an offset that follows the host", async () => {
+    await using server = await startHttp(() => ({ body: [] }));
+    await poller(`${server.url}\${offset.next}`, "next=/next", {}, { next: "/items?after=3" })();
+    expect(server.requests[0]!.url.href).toBe(`${server.url}/items?after=3`);
   });
 
   it("for a page on another origin has no credentials", async () => {

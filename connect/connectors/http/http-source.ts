@@ -142,15 +142,20 @@ function nextUrl({ url, headers }: HttpResponse, json: unknown, { options, warn 
   throw new Error(`the link to the page after ${shownUrl(url)} is not an HTTP URL`);
 }
 
+const pageName = (url: URL): string => shownUrl(url) + url.search;
+
 /** The elements of each page, requested one page at a time. */
 async function* pages(first: HttpRequest, context: Context): AsyncGenerator<readonly unknown[]> {
   const { options, warn } = context;
   const visited = new Set<string>();
   const pointer = options["http.response.list.pointer"];
-  for (let url: URL | null = first.url; url !== null && !visited.has(url.href); ) {
-    if (visited.add(url.href).size > pagesMax) throw new Error(`the listing has more than ${pagesMax} pages`);
+  for (let url: URL | null = first.url; url !== null && !visited.has(pageName(url)); ) {
+    if (visited.add(pageName(url)).size > pagesMax)
+      throw new Error(`the listing has more than ${pagesMax} pages`);
     const headers = headersFor(url, first.url, first.headers);
     if (headers !== first.headers) warn(`the next page is on ${url.origin}, which gets no credentials`);
+    else if (url.username === "")
+      Object.assign(url, { username: first.url.username, password: first.url.password });
     const response = await send({ ...first, url, headers });
     if (response.status === 204 || response.status === 304) return;
     if (!response.isOk) throw new Error(failureText(response));

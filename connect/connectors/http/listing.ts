@@ -12,6 +12,8 @@ export const rememberedMax = 1_000;
 export const fingerprintLength = 12;
 const distinctPositionsMin = 4;
 const seenField = "ottla.seen";
+/** Ends the fingerprints if they cover only a part of the last listing. */
+const partialMark = "+";
 
 export type Direction = "ASC" | "DESC";
 
@@ -75,12 +77,15 @@ export class SeenItems {
   readonly newest: SourceOffset;
   /** Least recently listed first. Null for an offset that was written by hand or by another connector. */
   readonly #fingerprints: ReadonlySet<string> | null;
+  /** The fingerprints cover all of the last listing. */
+  readonly #isComplete: boolean;
 
   constructor(offset: SourceOffset) {
     const { [seenField]: seen, ...newest } = offset;
     this.newest = newest;
     const pattern = new RegExp(`.{${fingerprintLength}}`, "g");
     this.#fingerprints = typeof seen === "string" ? new Set(seen.match(pattern)) : null;
+    this.#isComplete = typeof seen === "string" && !seen.endsWith(partialMark);
   }
 
   get isEmpty(): boolean {
@@ -107,7 +112,7 @@ export class SeenItems {
   /** `items` is the listing as the server returned it. */
   advance(items: readonly Item[], direction: Direction | null): Progress {
     const ordered = direction === "DESC" ? items.toReversed() : items;
-    const isRemembered = this.#fingerprints !== null && items.length <= rememberedMax;
+    const isRemembered = this.#isComplete && items.length <= rememberedMax;
     const candidates = isRemembered ? ordered : this.#withoutForgotten(ordered);
     const fresh = candidates.filter((item) => !this.has(item));
     if (fresh.length === 0 && (items.length === 0 || this.#fingerprints !== null))
@@ -115,7 +120,8 @@ export class SeenItems {
     const listed = new Set(ordered.map(({ fingerprint }) => fingerprint));
     const unlisted = [...(this.#fingerprints ?? [])].filter((fingerprint) => !listed.has(fingerprint));
     const seen = [...unlisted, ...listed].slice(-rememberedMax).join("");
-    return { fresh, offset: { ...ordered.at(-1)!.fields, [seenField]: seen } };
+    const mark = listed.size > rememberedMax ? partialMark : "";
+    return { fresh, offset: { ...ordered.at(-1)!.fields, [seenField]: seen + mark } };
   }
 
   #withoutForgotten(ordered: readonly Item[]): readonly Item[] {

@@ -13,7 +13,8 @@ export type Escape = (value: string, before: string) => string;
 
 /** A value may be a cursor that is already escaped, so only what would change the URL's structure is. */
 export const inUrl: Escape = (value, before) => {
-  if (before === "") return value;
+  // There the value is a whole URL, or its path and query.
+  if (/^(https?:\/\/[^/]*)?$/.test(before)) return value;
   return value.replace(
     before.replace(/\$\{[^}]*\}/g, "").includes("?") ? /[+&#]/g : /[?#]/g,
     encodeURIComponent,
