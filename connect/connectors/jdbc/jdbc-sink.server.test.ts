@@ -319,6 +319,13 @@ function serverFailures(sink: SinkFixture): void {
       const { rejected } = await sink.write({}, valuesOf({ n: 1 }, { n: 1 }, { n: 2 }));
       expect([Object.keys(rejected), await sink.rows()]).toEqual([["1"], ["1", "2"]]);
     });
+
+    it("finds it in a batch that has another bad record", async () => {
+      await sink.db.sql("CREATE TABLE t (n INT CHECK (n > 0) UNIQUE DEFERRABLE INITIALLY DEFERRED)");
+      const { rejected } = await sink.write({}, valuesOf({ n: 0 }, { n: 1 }, { n: 1 }, { n: 2 }));
+      expect(rejected).toEqual({ 0: containing("check"), 2: containing("unique") });
+      expect(await sink.rows()).toEqual(["1", "2"]);
+    });
     return;
   }
 
@@ -470,6 +477,13 @@ function changeEvents(sink: SinkFixture): void {
     ]);
     expect([rejected, await sink.rows()]).toEqual([{}, ["1|2|long|5", `2|3|${placeholder}|null`]]);
     expect(warnings).toEqual([containing('placeholder in the column "body"')]);
+  });
+
+  it.each([upsert, {}])("inserts a row that has the placeholder for a JSON document: %j", async (options) => {
+    const valueSchema = struct({ doc: debezium.json, docs: { type: "array", items: debezium.json } });
+    const record = { key: 1, value: { doc: placeholder, docs: [placeholder] }, valueSchema };
+    expect((await sink.write({ ...creating, ...options }, [record])).rejected).toEqual({});
+    expect(await sink.rows("SELECT doc FROM t")).toEqual([containing(placeholder)]);
   });
 }
 

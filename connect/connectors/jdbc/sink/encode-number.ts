@@ -52,11 +52,13 @@ export function asDecimal(number: number | Decimal): Decimal {
   return Decimal.parse(String(number));
 }
 
-/** The digits of `decimal` at the given scale, or null if that would round it. */
-export function unscaledAt({ unscaled, scale: own }: Decimal, scale: number): bigint | null {
-  if (scale >= own) return unscaled * 10n ** BigInt(scale - own);
-  const factor = 10n ** BigInt(own - scale);
-  return unscaled % factor === 0n ? unscaled / factor : null;
+/**
+ * The digits of `decimal` at the given scale, or null if that would round it. Throws DataError for a number
+ * such as 1e999999999, whose digits would take minutes to compute.
+ */
+export function unscaledAt(decimal: Decimal, scale: number): bigint | null {
+  const isRounded = decimal.scale > scale && decimal.unscaled !== 0n && decimal.stripped().scale > scale;
+  return isRounded ? null : decimal.withScale(scale).unscaled;
 }
 
 export function encodeInteger(data: Data, { min, max }: IntegerType): bigint {

@@ -1,4 +1,5 @@
 // core: matches the fields of changes with a table's columns, and encodes them.
+import { debezium } from "../../../data/logical-types.ts";
 import { quoted } from "../../../data/quoted.ts";
 import type { Data } from "../../../data/schema.ts";
 import { DataError } from "../../../errors.ts";
@@ -22,6 +23,15 @@ export interface Row {
 export function columnText({ name, declared }: TargetColumn, table: TargetTable): string {
   const type = declared === "" ? "" : ` (${quoted(declared).slice(1, -1)})`;
   return `the column ${quoted(name)}${type} of ${tableText(table.name)}`;
+}
+
+/** The placeholder for a JSON document is not valid JSON, so a JSON column gets it as a string. */
+function storablePlaceholder(data: Data, { type }: TargetColumn, dialect: Dialect): Data {
+  const { value, schema } = data;
+  if ((type.kind === "array" ? type.items : type).kind === "json") return { value, schema: null };
+  // MariaDB's JSON is text with a CHECK constraint.
+  const mayBeChecked = dialect === "mysql" && schema?.name === debezium.json.name;
+  return mayBeChecked ? { value: JSON.stringify(value), schema } : data;
 }
 
 export class RowEncoder {
@@ -86,7 +96,7 @@ export class RowEncoder {
 
   #encodeCell(field: string, data: Data, column: TargetColumn): Parameter {
     const dialect = this.#dialect;
-    const { zone, unitOf } = this.#settings;
+    const { zone, unitOf, isPlaceholder } = this.#settings;
     try {
       // MySQL can store the current time in place of null.
       if (
@@ -97,7 +107,8 @@ export class RowEncoder {
       ) {
         throw new DataError("it cannot be null");
       }
-      return encodeValue(data, column.type, { dialect, zone, unit: unitOf(field) });
+      const given = isPlaceholder(data.value) ? storablePlaceholder(data, column, dialect) : data;
+      return encodeValue(given, column.type, { dialect, zone, unit: unitOf(field) });
     } catch (error) {
       if (!(error instanceof DataError)) throw error;
       throw new DataError(`${columnText(column, this.table)} cannot hold the value: ${error.message}`);

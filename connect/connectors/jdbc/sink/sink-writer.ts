@@ -137,8 +137,9 @@ export class JdbcSinkWriter implements SinkWriter {
     let hasReachedCommit = false;
     const transaction = (write: (due: readonly Row[]) => Promise<void>): Promise<void> =>
       database.transaction(async () => {
+        hasReachedCommit = false;
         const isNew = (await this.#offsets?.claim(database, records)) ?? (() => true);
-        const due = rows.filter(({ change }) => isNew(change.record));
+        const due = rows.filter(({ change }) => isNew(change.record) && !this.#rejected.has(change.record));
         if (due.length > 0) await write(due);
         hasReachedCommit = true;
       });
@@ -150,11 +151,17 @@ export class JdbcSinkWriter implements SinkWriter {
     } catch (error) {
       if (writer.isTransient(error)) throw error;
     }
-    await transaction(async (due) => {
-      // A deferred constraint has failed the commit without naming a row.
-      if (hasReachedCommit && database.dialect === "postgresql") {
-        await database.query("SET CONSTRAINTS ALL IMMEDIATE");
+    const isDeferredFailure = (): boolean => hasReachedCommit && database.dialect === "postgresql";
+    if (!isDeferredFailure()) {
+      try {
+        return await transaction((due) => writer.writeOrReject(due, reject));
+      } catch (error) {
+        if (writer.isTransient(error) || !isDeferredFailure()) throw error;
       }
+    }
+    // A deferred constraint has failed the commit without naming a row.
+    await transaction(async (due) => {
+      await database.query("SET CONSTRAINTS ALL IMMEDIATE");
       await writer.writeOrReject(due, reject);
     });
   }
