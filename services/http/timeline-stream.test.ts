@@ -177,7 +177,7 @@ describe("the stream of a timeline", () => {
     socket.pause();
     socket.on("error", () => {});
     const closed = new Promise((resolve) => socket.once("close", resolve));
-    socket.write("GET /timeline/stream HTTP/1.1\r\nHost: node\r\n\r\n");
+    socket.write("GET /timeline/stream HTTP/1.1\r\nHost: localhost\r\n\r\n");
     // 80 MB: more than fits into the buffers of two sockets.
     for (let n = 0; n < 8_000; n++) timeline.addOwn("peer-heard", { reason });
     const deadline = performance.now() + 10_000;
