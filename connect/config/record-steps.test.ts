@@ -1,6 +1,7 @@
 // test: every setting of a transform, predicate or converter is honoured or reported.
 import { expect, it } from "vitest";
 import type { Config } from "../options.ts";
+import { RecordPath } from "../task/record-path.ts";
 import { transforms } from "../transforms/known-transforms.ts";
 import { readRecordSteps } from "./record-steps.ts";
 
@@ -77,4 +78,39 @@ it("a connector's converter options override those of the worker's converter", (
   const data = { schema: null, value: 1 };
   expect(String(read("name=a", worker).value.write(data))).toBe('{"schema":null,"payload":1}');
   expect(String(read("value.converter.schemas.enable=false", worker).value.write(data))).toBe("1");
+});
+
+const mask = (alias: string, fields: string): string =>
+  `transforms.${alias}.type=MaskField$Value transforms.${alias}.fields=${fields}`;
+const change = { op: "u", source: {}, before: { card: "4111" }, after: { card: "4111" } };
+
+function transformed(text: string, value: unknown): unknown {
+  const path = new RecordPath(read(text), "t");
+  return JSON.parse(Buffer.from(path.toTopic({ value })!.value!).toString());
+}
+
+it.each([
+  [`transforms=a ${mask("a", "card")}`, { Card: "4111" }, "add Card to transforms.a.fields"],
+  ["transforms=t t.type=ReplaceField$Value t.exclude=card", { CARD: "4111" }, "transforms.t.exclude"],
+  [`transforms=a,b ${mask("a", "card")} ${mask("b", "card")}`, { Card: "4111" }, "transforms.b.fields"],
+  [`transforms=a ${mask("a", "card")}`, change, "ExtractNewRecordState"],
+  [`transforms=a ${mask("a", "card,after")}`, change, "before.card"],
+])("%s fails when it misses its field", (text, value, advice) => {
+  expect(() => transformed(text, value)).toThrow(advice);
+});
+
+it.each([
+  [`transforms=a ${mask("a", "card")}`, { id: 1 }],
+  [`transforms=a ${mask("a", "card")}`, { card: "4111", Card: "Visa" }],
+  [`transforms=a ${mask("a", "card,Card")}`, { Card: "4111" }],
+  [`transforms=a,b ${mask("a", "card")} ${mask("b", "Card")}`, { Card: "4111" }],
+  [`transforms=b,a ${mask("a", "card")} ${mask("b", "Card")}`, { Card: "4111" }],
+  [`transforms=a,t ${mask("a", "card")} t.type=ReplaceField$Value t.include=id`, { Card: "4111" }],
+  [`transforms=a,t,b ${mask("a", "card")} t.type=ExtractNewRecordState ${mask("b", "card")}`, change],
+  [
+    `transforms=a,t,b ${mask("a", "card")} t.type=Flatten$Value ${mask("b", "before.card,after.card")}`,
+    change,
+  ],
+])("%s hides what it should in %j", (text, value) => {
+  expect(JSON.stringify(transformed(text, value))).not.toContain("4111");
 });

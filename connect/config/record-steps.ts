@@ -12,7 +12,8 @@ import { ConfigError } from "../errors.ts";
 import { type Config, flag, type OptionTable, readOptions, text, throwFirstProblem } from "../options.ts";
 import type { Predicate, Transform } from "../record.ts";
 import { findClass, predicates, transforms } from "../transforms/known-transforms.ts";
-import { maskingTypes } from "../transforms/masking.ts";
+import { maskOf } from "../transforms/masking.ts";
+import { type Mask, missedFieldCheck } from "../transforms/missed-fields.ts";
 import { type TransformType, withSchemaUpdates } from "../transforms/transform-type.ts";
 import { undeclaredOptions } from "./undeclared-options.ts";
 
@@ -148,13 +149,15 @@ function readPredicate(config: Config, name: string, warnings: Warnings): Predic
   return withFullKeys(prefix, `${prefix}type`, () => type.create(values));
 }
 
+type StepWithMask = TransformStep & { readonly mask: Mask | null };
+
 /** Leaves out the predicate. */
 function readTransform(
   config: Config,
   name: string,
   known: ReadonlyMap<string, TransformType>,
   warnings: Warnings,
-): TransformStep {
+): StepWithMask {
   const prefix = `transforms.${name}.`;
   const [className, type] = typeOf(known, config, prefix);
   const table = { ...typeOption, ...conditionOptions, ...type.options };
@@ -174,12 +177,26 @@ function readTransform(
     warnings.set(prefix + option, `${prefix}${option} ${message}`);
   };
   const apply = withFullKeys(prefix, `${prefix}type`, () => type.create(values, warn));
+  const mask = maskOf(type, values, prefix);
   return {
     name,
     className,
     apply: transforms.get(className) === type ? apply : withSchemaUpdates(apply),
-    hidesFields: maskingTypes.some(([, masking]) => masking === type) && type.removesData!(values),
+    hidesFields: mask !== null,
+    mask,
   };
+}
+
+function withMaskCheck({ mask, ...step }: StepWithMask, all: readonly StepWithMask[]): TransformStep {
+  if (mask === null) return step;
+  const masks = all.flatMap((other) => other.mask ?? []);
+  const check = missedFieldCheck(mask, masks);
+  const apply: Transform = (record) => {
+    const result = step.apply(record);
+    check(record);
+    return result;
+  };
+  return { ...step, apply };
 }
 
 function withCondition(
@@ -243,9 +260,9 @@ export function readRecordSteps(connector: Config, worker: WorkerContext): Recor
     namesIn(connector, "predicates").map((name) => [name, readPredicate(connector, name, warnings)]),
   );
   const names = namesIn(connector, "transforms");
-  const steps = names.map((name) =>
-    withCondition(readTransform(connector, name, worker.transforms, warnings), connector, conditions),
-  );
+  const steps = names
+    .map((name) => readTransform(connector, name, worker.transforms, warnings))
+    .map((step, _index, all) => withCondition(withMaskCheck(step, all), connector, conditions));
   checkUnlisted(connector, "transforms", warnings);
   checkUnlisted(connector, "predicates", warnings);
   for (const alias of conditions.keys()) {

@@ -21,7 +21,7 @@ import { javaPattern } from "./java-pattern.ts";
 import { type TransformType, transform } from "./transform-type.ts";
 
 /** Debezium goes by the schema's name. Without one, a column named `op` is not enough. */
-function envelopeOf({ value, valueSchema }: ConnectRecord): Fields | null {
+export function envelopeOf({ value, valueSchema }: ConnectRecord): Fields | null {
   if (!isObject(value) || typeof value.op !== "string") return null;
   if (valueSchema?.name?.endsWith(".Envelope")) return value;
   return "before" in value || "after" in value || isObject(value.source) ? value : null;

@@ -18,7 +18,8 @@ import {
   withFields,
   withMissing,
 } from "./field-entries.ts";
-import { forParts } from "./transform-type.ts";
+import type { Mask } from "./missed-fields.ts";
+import { forParts, type TransformType } from "./transform-type.ts";
 
 const nestedAdvice = "Only top-level fields are supported. Apply Flatten first.";
 const noNestedFields = { "field.syntax.version": unsupported(nestedAdvice, "V1") };
@@ -154,3 +155,20 @@ const replaceFieldTypes = forParts(
 );
 
 export const maskingTypes = [...replaceFieldTypes, ...maskFieldTypes];
+
+/** Returns null for other transforms. `prefix` is that of the transform's options. */
+export function maskOf(
+  type: TransformType,
+  options: Readonly<Record<string, readonly string[]>>,
+  prefix: string,
+): Mask | null {
+  const [name] = maskingTypes.find(([, masking]) => masking === type) ?? [];
+  if (name === undefined || !type.removesData!(options)) return null;
+  const { fields, exclude = [], blacklist = [], include = [], whitelist = [] } = options;
+  return {
+    part: name.endsWith("$Key") ? "key" : "value",
+    option: prefix + (fields ? "fields" : blacklist.length > 0 ? "blacklist" : "exclude"),
+    names: fields ?? [...exclude, ...blacklist],
+    kept: [...include, ...whitelist],
+  };
+}

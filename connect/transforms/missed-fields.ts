@@ -1,0 +1,63 @@
+// core: notices a MaskField or ReplaceField that misses its field, because the name differs in case or the
+// field is inside a change event. Kafka lets such a record pass. A field that is simply absent is no error.
+import { getField, isObject } from "../data/schema.ts";
+import { ConfigError } from "../errors.ts";
+import { type ConnectRecord, type PartName, schemaOf } from "../record.ts";
+import { envelopeOf } from "./debezium.ts";
+import { type Fields, fieldsOf } from "./field-entries.ts";
+
+/** What one transform masks or removes. */
+export interface Mask {
+  readonly part: PartName;
+  /** The full key of the option that lists `names`. */
+  readonly option: string;
+  readonly names: readonly string[];
+  /** If there are any, all other fields are removed. */
+  readonly kept: readonly string[];
+}
+
+const hides = ({ names, kept }: Mask, field: string): boolean =>
+  names.includes(field) || (kept.length > 0 && !kept.includes(field));
+
+/** The fields that have a value and are called `name`, in any case. */
+function spellingsIn(fields: Fields, name: string): string[] {
+  const lower = name.toLowerCase();
+  return Object.keys(fields).filter((key) => key.toLowerCase() === lower && (fields[key] ?? null) !== null);
+}
+
+/** `masks` are all those of the connector in their order, including `own`. The check throws ConfigError. */
+export function missedFieldCheck(own: Mask, masks: readonly Mask[]): (record: ConnectRecord) => void {
+  const { part, option } = own;
+  const related = masks.filter((mask) => mask.part === part);
+  const isExposed = (field: string): boolean => !related.some((mask) => hides(mask, field));
+  // A later mask may get the field once it is renamed, unwrapped or flattened, as in after.card.
+  const later = related.slice(related.indexOf(own) + 1).flatMap(({ names }) => names);
+  const names = own.names.filter((name) => {
+    const pattern = new RegExp(`^((before|after).)?${RegExp.escape(name)}$`);
+    return !later.some((other) => pattern.test(other));
+  });
+  // MaskField adds a missing field as null, so after an earlier mask a null does not show that it exists.
+  const earlier = related.slice(0, related.indexOf(own)).flatMap(({ names }) => names);
+  return (record) => {
+    if (record[part] === null || names.length === 0) return;
+    const fields = fieldsOf(record, part, "mask fields");
+    for (const name of names) {
+      if (Object.hasOwn(fields, name) && (fields[name] !== null || !earlier.includes(name))) continue;
+      if (schemaOf(record, part)?.fields?.some(({ field }) => field === name)) continue;
+      const problem = `${option} names ${name}, but the record has`;
+      const other = spellingsIn(fields, name).find(isExposed);
+      if (other !== undefined) {
+        const advice = `Names are case-sensitive: add ${other} to ${option}, or remove ${name}.`;
+        throw new ConfigError(`${problem} ${other}, which would not be hidden. ${advice}`, option);
+      }
+      if (part === "key" || envelopeOf(record) === null) continue;
+      for (const side of ["after", "before"].filter(isExposed)) {
+        const row = getField(fields, side);
+        const [inner] = isObject(row) ? spellingsIn(row, name) : [];
+        if (inner === undefined) continue;
+        const advice = "Unwrap the change event with ExtractNewRecordState before this transform.";
+        throw new ConfigError(`${problem} ${side}.${inner}, which would not be hidden. ${advice}`, option);
+      }
+    }
+  };
+}
