@@ -47,6 +47,10 @@ it.each([
   ["headers", "Ocp-Apim-Subscription-Key: s3cr3t", "Ocp-Apim-Subscription-Key: [hidden]"],
   ["headers", "X-Auth: s3cr3t", "X-Auth: [hidden]"],
   ["headers", "Authorization: Splunk ${env:A} | A: b", "Authorization: Splunk ${env:A} | A: b"],
+  ["url", "https://s3cr3t@host/a@b", "https://[hidden]@host/a@b"],
+  ["url", "https://s3cr3t:@host", "https://[hidden]:@host"],
+  ["url", "https://${env:A}@host", "https://${env:A}@host"],
+  ["url", "postgres://app@host/app", "postgres://app@host/app"],
   ["producer.override.ssl.keystore.key", "s3cr3t", "[hidden]"],
 ])("shows %s=%s without its secret", (key, value, expected) => {
   expect(shownValue({}, key, value, redactorFor({ [key]: value }, {}))).toBe(expected);
@@ -59,4 +63,12 @@ it("keeps the value of a variable out of a source partition, and restores it", (
   const concealed = concealPartition(partition, raw, resolved);
   expect(concealed).toEqual({ ...partition, filename: { "ottla.option": "file" } });
   expect(revealPartition(concealed, resolved)).toEqual(partition);
+});
+
+it.each(["İstanbul-34", "STRAẞE-12"])("hides %s, whose lower case does not match it", (password) => {
+  expect(redactorFor({ password }, {})(`bad ${password}!`)).toBe("bad [hidden]!");
+});
+
+it("hides a URL's token where it is quoted alone", () => {
+  expect(redactorFor({ url: "https://s3cr3t@host" }, {})("bad s3cr3t")).toBe("bad [hidden]");
 });

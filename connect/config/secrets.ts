@@ -15,10 +15,14 @@ const secretWord =
   "(?:secret|api|access|private|customer|keystore)[._-]?key|jaas\\.config|user\\.info";
 const secretName = new RegExp(`(?:${secretWord})$`, "i");
 
+/** In an HTTP URL, a user name without a password is a token. */
+const urlToken = /(?<=https?:\/\/)([^\s/:@?#]+)(?=(?::|:x-oauth-basic)?@)/gi;
+
 /** Each pattern captures a secret within a value: in a URL, a connection string or JSON. */
 const embeddedSecrets = [
   // A password may contain "/" and "@" if nobody encoded it. A port is not a password.
-  /:\/\/[^\s/:@]*:(?!\d+[/?#,])(\S{1,256})@/g,
+  /:\/\/(?!\$\{[^}]*\}@)[^\s/:@]*:(?!\d+[/?#,])(\S{1,256})@/g,
+  urlToken,
   new RegExp(`(?:${secretWord})(?:="?|": ?")([^\\s&;"]+)`, "gi"),
   /[?&](?:key|sig)=([^\s&#]+)/gi,
 ];
@@ -63,6 +67,11 @@ function secretsWithin(key: string, value: string): string[] {
   return patterns.flatMap((pattern) => [...value.matchAll(pattern)].map((found) => found[1]!.trim()));
 }
 
+/** Only ASCII: the lower case of a letter such as İ has another length, and no longer matches it. */
+function lowerCase(text: string): string {
+  return text.replace(/[A-Z]+/g, (letters) => letters.toLowerCase());
+}
+
 /** Maps each secret, in lower case because URLs change the case of hosts, to what is shown instead. */
 function replacementsFor(
   config: Config,
@@ -72,7 +81,7 @@ function replacementsFor(
   const replacements = new Map<string, string>();
   const add = (secret: string, shown: string): void => {
     if (isVariable(secret)) return;
-    for (const form of spellings(secret)) replacements.set(form.toLowerCase(), shown);
+    for (const form of spellings(secret)) replacements.set(lowerCase(form), shown);
   };
   for (const [key, value] of Object.entries(config)) {
     if (isSecretOption(table, key) && !/^(true|false)$/i.test(value)) add(value, hidden);
@@ -99,7 +108,7 @@ export function redactorFor(
 ): Redact {
   const secrets = [...replacementsFor(config, table, variables)].sort(([a], [b]) => b.length - a.length);
   // A replacement maps to itself, so that redacting twice changes nothing.
-  const kept = [hidden, ...variables.keys()].map((shown) => [shown.toLowerCase(), shown] as const);
+  const kept = [hidden, ...variables.keys()].map((shown) => [lowerCase(shown), shown] as const);
   const all = [...kept, ...secrets];
   const starts = all.map(([secret]) => {
     const start = RegExp.escape(secret.slice(0, patternLengthMax));
@@ -112,13 +121,14 @@ export function redactorFor(
     for (const { 0: start, index } of text.matchAll(pattern)) {
       if (index < end) continue;
       const isHere = ([secret]: readonly [string, string]): boolean =>
-        text.slice(index, index + secret.length).toLowerCase() === secret;
+        lowerCase(text.slice(index, index + secret.length)) === secret;
       const [secret, shown] = all.find(isHere) ?? [start, hidden];
       result += text.slice(end, index) + shown;
       end = index + secret.length;
     }
     return (result + text.slice(end))
       .replace(urlPassword, (url, before: string) => (hasVariables(url) ? url : `${before}${hidden}@`))
+      .replace(urlToken, hidden)
       .replace(urlParameter, `$1${hidden}`);
   };
 }

@@ -4,7 +4,7 @@ import { AdminClient } from "../../client/admin/admin.ts";
 import { hasBrokerCode } from "../../client/errors.ts";
 import { adminOptions } from "../config/client-settings.ts";
 import type { ConnectorSettings } from "../config/connector-settings.ts";
-import { resolveConnector } from "../config/resolve-connector.ts";
+import { redactorOf, resolveConnector } from "../config/resolve-connector.ts";
 import type { SourceOffset, SourcePartition } from "../connector.ts";
 import { isObject } from "../data/schema.ts";
 import {
@@ -15,7 +15,15 @@ import {
 } from "../runtime/own-offsets.ts";
 import type { ConnectorEntry } from "../state/config-state.ts";
 import type { OffsetTable } from "../state/offset-table.ts";
-import { type ApiAnswer, ApiError, type ApiRequest, notFound, ok } from "./api-error.ts";
+import {
+  type ApiAnswer,
+  ApiError,
+  type ApiRequest,
+  apiErrorOf,
+  notFound,
+  ok,
+  type Routes,
+} from "./api-error.ts";
 import type { ApiDeps } from "./connectors-api.ts";
 
 const stopWaitMs = 30_000;
@@ -55,6 +63,19 @@ export class OffsetsApi {
 
   constructor(deps: ApiDeps) {
     this.#deps = deps;
+  }
+
+  /** Errors of the clients can quote the connector's settings, with their variables resolved. */
+  redacted(handle: Routes[string]): Routes[string] {
+    return async (request) => {
+      const { config } = this.#entry(request.params.name!);
+      try {
+        return await handle(request);
+      } catch (error) {
+        const { status, message } = apiErrorOf(error);
+        throw new ApiError(status, redactorOf(this.#deps.facts, config)(message));
+      }
+    };
   }
 
   #entry(name: string): ConnectorEntry {
@@ -107,13 +128,9 @@ export class OffsetsApi {
     }
     const shared = await state.reportedOffsetsOf(entry.name);
     const own = this.#ownTopic(settings);
-    if (own === null) return ok({ offsets: shared });
-    return ok({
-      offsets: mergeOffsets(
-        shared,
-        await withOwnOffsets(env, own, async ({ table }) => table.of(entry.name)),
-      ),
-    });
+    const ofOwn =
+      own === null ? [] : await withOwnOffsets(env, own, async ({ table }) => table.of(entry.name));
+    return ok({ offsets: mergeOffsets(shared, ofOwn).map(({ key: _key, ...shown }) => shown) });
   };
 
   /** Waits for the tasks, because their last commit would overwrite the change. */

@@ -8,6 +8,8 @@ export interface StoredSourceOffset {
   readonly offset: SourceOffset;
   /** Set if the stored value is not JSON. `offset` is then `{ text }`. */
   readonly isMalformed?: true;
+  /** Set if the key in the topic is not the one that `partition` would get, as in `["name",null]`. */
+  readonly key?: string;
 }
 
 /** Never throws, so that one bad record does not stop every worker. Returns null for a tombstone. */
@@ -59,7 +61,9 @@ export class OffsetTable {
 
   of(connector: string): StoredSourceOffset[] {
     const stored = [...(this.#offsets.get(connector)?.values() ?? [])];
-    return stored.map(({ key: _key, ...item }) => item);
+    return stored.map(({ key, ...item }) =>
+      key === offsetRecord(connector, item.partition, null).key ? item : { ...item, key },
+    );
   }
 
   /** A null offset makes a tombstone. */

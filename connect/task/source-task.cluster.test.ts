@@ -1,6 +1,6 @@
 // test: a source task repeats nothing without a crash, treats only bad records as bad, and says why it waits.
 import { randomBytes } from "node:crypto";
-import { afterAll, beforeAll, describe, expect, it } from "vitest";
+import { afterAll, beforeAll, describe, expect, it, vi } from "vitest";
 import { recordsOf, soon, TestWorker, untilAborted, valuesOf } from "../../test/connect/test-worker.ts";
 import { Cluster } from "../../testing/index.ts";
 import { type Source, source } from "../connector.ts";
@@ -110,7 +110,7 @@ describe.each([
       "producer.override.max.request.size": 2_000,
     });
     await soon(() => task.state(task.name)).toMatch(
-      /^FAILED: .* after offset \{"next":1\}.*max\.request\.size/,
+      /^FAILED: .*max\.request\.size.* after offset \{"next":1\}/,
     );
     expect(await task.ask("GET", "/ottla/tasks")).toMatchObject([{ nextAttemptMs: null }]);
     await task.configure({ "producer.override.max.request.size": 9_000 });
@@ -312,4 +312,67 @@ describe("a source", () => {
     await cluster.createTopic(waiting.name, { partitions: 1 });
     await soon(waiting.values).toEqual([1]);
   });
+});
+
+it("a source keeps the offset key that Kafka Connect wrote for a null partition", async () => {
+  const topic = "java-offsets";
+  await using task = await TestWorker.start(
+    cluster,
+    { java: listSource([1, 2]) },
+    { "offset.storage.topic": topic },
+  );
+  await task.worker.herder.state.writeOffsets([{ key: '["java",null]', value: '{"next":1}' }]);
+  await task.put("java", { topic: "java" });
+  await soon(() => task.ask("GET", "/connectors/java/offsets")).toEqual({
+    offsets: [{ partition: {}, offset: { next: 2 } }],
+  });
+  const keys = (await recordsOf(cluster, topic)).map(({ key }) => String(key));
+  expect(new Set(keys.filter((key) => key.includes("java")))).toEqual(new Set(['["java",null]']));
+});
+
+it("a source leaves no transaction timer behind", async () => {
+  const intervalMs = 54_321;
+  const stuck = source({
+    async *read() {
+      yield { value: 1, offset: { next: 1 } };
+      await new Promise((resolve) => setTimeout(resolve, 50));
+      yield { value: 2, offset: { next: 2 } };
+      await new Promise(() => {});
+    },
+  });
+  await using task = await TestWorker.start(
+    cluster,
+    { stuck },
+    { "task.shutdown.graceful.timeout.ms": 1_000 },
+  );
+  const { clock } = task.worker.herder.env;
+  const after = clock.after.bind(clock);
+  let pending = 0;
+  using _spy = vi.spyOn(clock, "after").mockImplementation((delayMs, run) => {
+    const timer = after(delayMs, run);
+    if (delayMs !== intervalMs) return timer;
+    pending++;
+    return {
+      cancel() {
+        pending--;
+        timer.cancel();
+      },
+    };
+  });
+  await task.put("stuck", {
+    topic: "stuck",
+    "exactly.once.support": "required",
+    "transaction.boundary": "interval",
+    "transaction.boundary.interval.ms": intervalMs,
+  });
+  await soon(() => valuesOf(cluster, "stuck")).toContain(1);
+  await new Promise((resolve) => setTimeout(resolve, 200));
+  await task.stop("stuck");
+  expect([pending, await valuesOf(cluster, "stuck")]).toEqual([0, [1, 2]]);
+});
+
+it("an error of the offsets routes shows no secret", async () => {
+  const config = { "offsets.storage.topic": "connect-status", password: "connect-status" };
+  await using task = await run(listSource([]), config);
+  await expect(task.offsets(task.name)).rejects.toThrow("offsets.storage.topic is [hidden]");
 });

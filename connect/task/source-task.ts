@@ -4,7 +4,7 @@ import { withTimeout } from "../../base/with-timeout.ts";
 import { AdminClient } from "../../client/admin/admin.ts";
 import { ProducerClient } from "../../client/producer/producer.ts";
 import { adminOptions } from "../config/client-settings.ts";
-import type { Source, SourcePartition } from "../connector.ts";
+import type { Source } from "../connector.ts";
 import {
   mergeOffsets,
   type OwnOffsetsTopic,
@@ -136,10 +136,8 @@ export class SourceTask implements RunningTask {
       }
       return { key, partition, found };
     });
-    // Offsets stay under the name and field order that they have, because the topic is compacted by key.
-    const storedNames = new Map(
-      partitions.map(({ key, partition, found }) => [key, found?.partition ?? partition]),
-    );
+    // Offsets stay under the key that they have, because the topic is partitioned and compacted by key.
+    const storedNames = new Map(partitions.map(({ key, partition, found }) => [key, found ?? { partition }]));
     const writer = this.#writer(storedNames, producer, own);
     const errors = new ErrorPolicy(task, stalls, signal);
     const topics = new OutputTopics(task, admin, errors);
@@ -168,14 +166,17 @@ export class SourceTask implements RunningTask {
   }
 
   #writer(
-    partitions: ReadonlyMap<string, SourcePartition>,
+    partitions: ReadonlyMap<string, Pick<StoredSourceOffset, "partition" | "key">>,
     producer: ProducerClient,
     own: OwnOffsetsTopic | null,
   ): SourceWriter {
     const task = this.#task;
     const { settings, connector, bootstrap, env } = task;
     const offsetRecords = (offsets: Offsets) =>
-      [...offsets].map(([key, offset]) => offsetRecord(connector, partitions.get(key)!, offset));
+      [...offsets].map(([name, offset]) => {
+        const { partition, key } = partitions.get(name)!;
+        return offsetRecord(connector, partition, offset, key);
+      });
     // As in Kafka Connect, the worker's topic gets a copy, so that offsets.storage.topic can be removed
     // again.
     const mirror = own === null || own.topic === task.offsetsTopic ? null : this.#producer({});
@@ -194,7 +195,7 @@ export class SourceTask implements RunningTask {
         });
       },
     };
-    if (settings.isExactlyOnce) return new TransactionalSourceWriter(deps);
+    if (settings.isExactlyOnce) return new TransactionalSourceWriter(deps, this.#stopping.signal);
     const isElsewhere = own === null && (settings.clients.producer.bootstrap ?? bootstrap) !== bootstrap;
     const writer = new PlainSourceWriter(deps, isElsewhere ? this.#producer({}) : producer);
     void this.#storePeriodically(writer);

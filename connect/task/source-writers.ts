@@ -146,6 +146,7 @@ export class PlainSourceWriter implements SourceWriter {
 /** Exactly once: records and their offsets become visible together. */
 export class TransactionalSourceWriter implements SourceWriter {
   readonly #deps: WriterDeps;
+  readonly #stopping: AbortSignal;
   readonly #wake = new WakeSignal();
   #queue: Chunk[] = [];
   #queuedRecords = 0;
@@ -157,8 +158,10 @@ export class TransactionalSourceWriter implements SourceWriter {
   #isWorking = false;
   #hasFailed = false;
 
-  constructor(deps: WriterDeps) {
+  constructor(deps: WriterDeps, stopping: AbortSignal) {
     this.#deps = deps;
+    this.#stopping = stopping;
+    stopping.addEventListener("abort", () => this.#wake.wake());
   }
 
   write(chunk: Chunk): Promise<void> | null {
@@ -191,6 +194,8 @@ export class TransactionalSourceWriter implements SourceWriter {
       this.#open = null;
       done.resolve();
       if (this.#hasFailed) return;
+      // The timer would outlive the task.
+      if (this.#stopping.aborted) continue;
       await this.#wake.waitAtMost(task.env.clock, task.settings.transactionIntervalMs);
     }
     this.#isWorking = false;
