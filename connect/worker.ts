@@ -175,7 +175,7 @@ function withConnectors(facts: WorkerFacts, { connectors = {}, tasks }: ConnectW
   }
   const types = given.map(([name, connector]): ConnectorType => {
     const version = connector.definition.version ?? "0.0.0";
-    return { name, className: name, aliases: [], version, connector, module: null };
+    return { name, className: name, aliases: [], version, connector };
   });
   return { ...facts, types: facts.types.with(types) };
 }

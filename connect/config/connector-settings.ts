@@ -15,12 +15,28 @@ export interface ConnectorSettings extends FrameworkSettings {
   readonly options: any;
 }
 
-/** `readRecordSteps` checks these keys, and the worker writes those with `ottla.` for its tasks. */
-const openPrefixes = /^(transforms|predicates|(key|value|header)\.converter|ottla)\./;
+/** `readRecordSteps` checks these keys. */
+const openPrefixes = /^(transforms|predicates|(key|value|header)\.converter)\./;
 
 function undeclared({ connector: { kind, options } }: ConnectorType, config: Config): Findings {
   const isReadElsewhere = (key: string): boolean => openPrefixes.test(key) || isFrameworkKey(kind, key);
   return undeclaredOptions({ ...frameworkTable(kind), ...options }, config, "", isReadElsewhere);
+}
+
+/** A source's converters only write, and a sink's only read. The worker's options serve both. */
+function unusedConverterOptions(kind: "source" | "sink", config: Config, worker: Config): [string, string][] {
+  const [option, harmless, reason] =
+    kind === "source"
+      ? ["schema.content", "", "It applies only to the records that a sink reads."]
+      : ["decimal.format", "BASE64", "A sink reads both forms of decimals."];
+  return ["key.converter", "value.converter"].flatMap((converter): [string, string][] => {
+    const key = `${converter}.${option}`;
+    const isSet = (config[key]?.trim().toUpperCase() ?? harmless) !== harmless;
+    // If no class is named, any option has the effect of selecting JsonConverter.
+    return isSet && (config[converter] || worker[converter])
+      ? [[key, `${key} has no effect. ${reason}`]]
+      : [];
+  });
 }
 
 export interface SettingsAndProblems extends Findings {
@@ -38,6 +54,8 @@ export function readConnectorSettings(
   const findings = [undeclared(type, config), framework, own];
   const problems = new Map(findings.flatMap((found) => [...found.problems]));
   const warnings = new Map(findings.flatMap((found) => [...found.warnings]));
+  for (const [key, message] of unusedConverterOptions(kind, config, worker.config))
+    warnings.set(key, message);
   try {
     for (const [key, message] of readRecordSteps(config, worker).warnings) warnings.set(key, message);
   } catch (error) {

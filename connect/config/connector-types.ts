@@ -4,13 +4,6 @@ import type { Connector } from "../connector.ts";
 import { ConfigError } from "../errors.ts";
 import type { Config } from "../options.ts";
 
-/** The module that exports a connector. */
-export interface ConnectorModule {
-  readonly url: string;
-  /** @default "default" */
-  readonly exportName: string;
-}
-
 export interface ConnectorType {
   readonly name: string;
   /** The name in the REST API. For a built-in connector, the Java class whose options it accepts. */
@@ -19,7 +12,6 @@ export interface ConnectorType {
   readonly aliases: readonly string[];
   readonly version: string;
   readonly connector: Connector;
-  readonly module: ConnectorModule | null;
   /** For a user's connector, the paths by which `connector.class` can name it. */
   readonly paths?: readonly string[];
   /** If several classes have the same simple name, a configuration with this option means this one. */

@@ -87,7 +87,6 @@ export const knownConnectors = new ConnectorTypes(
     aliases,
     version: "0.1.0",
     connector,
-    module: null,
     ...more,
   })),
 );

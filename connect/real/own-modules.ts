@@ -117,15 +117,7 @@ export async function loadOwnModule(name: string): Promise<OwnModule> {
     const { name: className = nameOf(exportName), version = "0.0.0" } = connector.definition;
     const isMain = exportName === "default" || connectors.length === 1;
     const paths = [...(isMain ? modulePaths : []), ...modulePaths.map((path) => `${path}#${exportName}`)];
-    return {
-      name: className,
-      className,
-      aliases: [],
-      version,
-      connector,
-      module: { url, exportName },
-      paths,
-    };
+    return { name: className, className, aliases: [], version, connector, paths };
   });
   const transforms = exported.flatMap(([exportName, value]): [string, TransformType][] =>
     isTransform(value) ? [[nameOf(exportName), value]] : [],

@@ -9,7 +9,7 @@ import { previewConnector } from "./preview.ts";
 
 async function preview(connector: Source, config: Config = {}, max = 3) {
   const facts = await loadWorkerFacts({ "files.allowed": import.meta.dirname });
-  const type = { name: "own", className: "own", aliases: [], version: "1", connector, module: null };
+  const type = { name: "own", className: "own", aliases: [], version: "1", connector };
   const given = { name: "p", "connector.class": "own", topic: "t", ...config };
   return previewConnector(realClientEnv(), { ...facts, types: facts.types.with([type]) }, given, max);
 }

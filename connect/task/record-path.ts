@@ -117,12 +117,8 @@ export class RecordPath {
     return this.#steps.transforms.slice(index).find(({ hidesFields }) => hidesFields)?.name;
   }
 
-  /** Calls `onStep` with the record after each transform. Returns null if one drops it. */
-  transform<R extends ConnectRecord>(
-    record: R,
-    place: RecordPosition | null,
-    onStep?: (name: string, record: R | null) => void,
-  ): R | null {
+  /** Returns null if a transform drops the record. */
+  transform<R extends ConnectRecord>(record: R, place: RecordPosition | null): R | null {
     let at: R = record;
     for (const step of this.#steps.transforms) {
       const { name, className, apply } = step;
@@ -136,7 +132,6 @@ export class RecordPath {
         const reason = withoutValues(fullMessage(cause), at);
         throw failure({ ...details, content: undefined, unmasked: { mask, reason } });
       }
-      onStep?.(name, next);
       if (next === null) return null;
       at = next;
     }

@@ -186,7 +186,7 @@ export class SourceReader {
         this.#listener = listener;
       },
       reject: (reason) => {
-        const { className } = task.settings.type;
+        const className = task.settings.type.name;
         const cause = new DataError(reason);
         errors.skip(this.#located({ stage: "TASK_POLL", className, cause, place: null, content: undefined }));
       },

@@ -26,6 +26,8 @@ export interface RecordPosition {
 
 /** Enough for the characters that `quoted` shows. */
 const excerptBytes = 256;
+/** A longer source offset is left out of messages. Cutting it could keep a secret from being redacted. */
+const offsetLengthMax = 120;
 
 const stageTexts: Readonly<Record<Stage, string>> = {
   KEY_CONVERTER: "its key does not fit the converter",
@@ -79,13 +81,14 @@ function adviceFor({ stage, className, cause, place }: StageDetails): string {
   return "errors.tolerance=all skips such records, and errors.deadletterqueue.topic.name keeps them.";
 }
 
-function positionOf({ place, source }: StageDetails): string | null {
+function positionOf({ place, source }: StageDetails, lengthMax = Number.POSITIVE_INFINITY): string | null {
   if (place !== null) return `${place.topic}-${place.partition} at offset ${place.offset}`;
   if (source === undefined) return null;
   const of = Object.keys(source.partition).length === 0 ? "the source" : jsonText(source.partition);
-  return source.after === null
+  const after = source.after === null ? null : jsonText(source.after);
+  return after === null || after.length > lengthMax
     ? `a record of ${of}`
-    : `a record of ${of} after offset ${jsonText(source.after)}`;
+    : `a record of ${of} after offset ${after}`;
 }
 
 export class StageError extends Error {
@@ -102,9 +105,10 @@ export class StageError extends Error {
     const step = alias === undefined ? simple : `${simple} ${alias}`;
     const reason = unmasked?.reason ?? fullMessage(cause);
     const summary = `${stageTexts[stage]} (${stage}, ${step}): ${reason.replace(/\.$/, "")}.`;
-    const position = positionOf(details);
-    const start = position === null ? "" : `${position}: `;
-    const located = start + summary + contentText(details);
+    const position = positionOf(details, offsetLengthMax);
+    const start = details.place === null ? "" : `${position}: `;
+    const origin = details.place === null && position !== null ? ` It is ${position}.` : "";
+    const located = start + summary + origin + contentText(details);
     super(`${located} ${adviceFor(details)}`, unmasked === undefined ? { cause } : {});
     this.details = details;
     this.summary = summary;

@@ -123,7 +123,6 @@ export class ConnectLoad {
         aliases: [],
         version: "1",
         connector,
-        module: null,
       }),
     );
     const facts: WorkerFacts = {

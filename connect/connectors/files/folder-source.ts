@@ -122,7 +122,7 @@ class Poll {
           return;
         }
         if (options["halt.on.error"]) throw new DataError(problemIn(path, error));
-        warn(`${problemIn(path, error)}. The file belongs in ${failedFolder(options)}.`);
+        warn(`${problemIn(path, error).replace(/\.$/, "")}. The file belongs in ${failedFolder(options)}.`);
         state = "failed";
       }
       if (!(await isUnchanged(file))) return;

@@ -1,0 +1,21 @@
+// test: settings that a connector's kind never reads are reported.
+import { expect, it } from "vitest";
+import { knownConnectors } from "../connectors/known-connectors.ts";
+import { transforms } from "../transforms/known-transforms.ts";
+import { readConnectorSettings } from "./connector-settings.ts";
+
+const schema = '{"type":"string"}';
+
+it.each([
+  ["file-source", "ottla.tasks", "2", true],
+  ["file-source", "value.converter.schema.content", schema, true],
+  ["file-sink", "value.converter.schema.content", schema, false],
+  ["file-sink", "value.converter.decimal.format", "NUMERIC", true],
+  ["file-sink", "value.converter.decimal.format", "BASE64", false],
+  ["file-source", "value.converter.decimal.format", "NUMERIC", false],
+])("%s with %s=%s warns: %s", (name, key, value, warns) => {
+  const type = knownConnectors.find(name)!;
+  const config = { "value.converter": "JsonConverter", [key]: value };
+  expect(readConnectorSettings(type, config, { config: {}, transforms }).warnings.has(key)).toBe(warns);
+  expect(readConnectorSettings(type, {}, { config, transforms }).warnings.has(key)).toBe(false);
+});
