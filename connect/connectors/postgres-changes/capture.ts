@@ -1,6 +1,7 @@
 // adapter: applies the configuration to the database's current tables. The snapshot, the stream and the
 // preview all get their table formats here.
 import { createHash, getHashes } from "node:crypto";
+import type { SourceOffset } from "../../connector.ts";
 import {
   type Publication,
   readDefinitions,
@@ -15,9 +16,17 @@ import { ChangeEvents } from "./change-events.ts";
 import type { ChangeOptions } from "./change-options.ts";
 import { ColumnRules, type Digests } from "./column-rules.ts";
 import type { Relation } from "./pgoutput.ts";
+import { type KnownTable, ProtectedColumns } from "./protected-columns.ts";
 import type { Session, SessionContext } from "./session.ts";
 import { type FormatContext, TableFormat } from "./table-format.ts";
-import { type CapturedTable, fullName, lineageOf, type Table, TableSelection } from "./table-selection.ts";
+import {
+  type CapturedTable,
+  fullName,
+  lineageOf,
+  type Table,
+  type TableName,
+  TableSelection,
+} from "./table-selection.ts";
 
 const digests: Digests = {
   algorithms: getHashes(),
@@ -41,6 +50,8 @@ export interface Target {
   readonly format: TableFormat;
 }
 
+type CaptureContext = SessionContext & { readonly offset?: SourceOffset };
+
 export class Capture {
   readonly session: Session;
   readonly options: ChangeOptions;
@@ -48,13 +59,14 @@ export class Capture {
   readonly server: Server;
   readonly selection: TableSelection;
   readonly events: ChangeEvents;
+  readonly protectedColumns: ProtectedColumns;
   readonly #rules: ColumnRules;
   /** Dropped tables stay, because the stream may still have their changes. */
   readonly #tables = new Map<number, Table>();
   readonly #definitions = new Map<number, TableDefinition>();
   #captured: readonly CapturedTable[] = [];
 
-  private constructor(session: Session, { options, warn }: SessionContext, server: Server) {
+  private constructor(session: Session, { options, warn, offset = {} }: CaptureContext, server: Server) {
     this.session = session;
     this.options = options;
     this.warn = warn;
@@ -62,10 +74,12 @@ export class Capture {
     this.selection = new TableSelection(options);
     this.events = new ChangeEvents(options, server.version);
     this.#rules = new ColumnRules(options, digests);
+    const { excluded, masks } = this.#rules;
+    this.protectedColumns = new ProtectedColumns([excluded, ...masks.map(({ columns }) => columns)], offset);
   }
 
   /** Throws ConfigError. */
-  static async open(session: Session, context: SessionContext): Promise<Capture> {
+  static async open(session: Session, context: CaptureContext): Promise<Capture> {
     return new Capture(session, context, await readServer(session));
   }
 
@@ -73,6 +87,7 @@ export class Capture {
     const tables = await readTables(this.session);
     const publication = await readPublication(this.session, this.options["publication.name"]);
     for (const [oid, table] of tables) this.#tables.set(oid, table);
+    this.protectedColumns.noteTables([...tables.keys()]);
     const viaRoot = this.options["publish.via.partition.root"];
     this.#captured = this.selection.captured(tables, (table) =>
       publication === null ? viaRoot && this.selection.isSelected(table) : publication.tables.has(table.oid),
@@ -97,6 +112,15 @@ export class Capture {
   async targets({ tables, publication, captured }: Survey): Promise<Target[]> {
     const groups = [...Map.groupBy(captured, ({ target }) => target)].sort(([a], [b]) => a.oid - b.oid);
     await this.#define(groups.map(([{ oid }]) => oid));
+    if (this.protectedColumns.isUsed) {
+      // A partition may be detached or dropped before the stream first mentions it.
+      const members = new Set(captured.flatMap(({ table }) => lineageOf(table, tables)));
+      await this.#define([...members, ...this.#partitioned()].map(({ oid }) => oid));
+      for (const table of members) {
+        const columns = this.#definitions.get(table.oid)?.columns ?? [];
+        this.#protectedAs({ ...table, columns }, lineageOf(table, tables), false);
+      }
+    }
     const context = await this.#formatContext([...this.#definitions.values()]);
     const targets = groups.flatMap(([table, members]): Target[] => {
       const definition = this.#definitions.get(table.oid);
@@ -108,11 +132,12 @@ export class Capture {
         isGenerated ? sendsGenerated && listed?.includes(name) : (listed?.includes(name) ?? true),
       );
       const relation = { ...table, identity: definition.identity, columns };
-      const source = { relation, target: table, lineage: lineageOf(table, tables), details: definition };
+      const lineage = lineageOf(table, tables);
+      const protectedAs = this.#protectedAs(relation, lineage, false);
+      const source = { relation, target: table, lineage, details: definition, protectedAs };
       return [{ table, members, definition, relation, format: new TableFormat(context, source) }];
     });
     this.#warnAbout(targets, tables);
-    for (const target of targets) this.#warnAboutInheritedMasks(target, tables);
     return targets;
   }
 
@@ -128,7 +153,7 @@ export class Capture {
       }),
     );
     for (const list of [included, excluded, ...keys, ...masks.map(({ columns }) => columns)]) {
-      for (const pattern of list.unmatched(allNames)) {
+      for (const pattern of list.unmatched([...allNames, ...this.protectedColumns.names])) {
         this.warn(
           `${pattern} in ${list.option} matches no column (schema.table.column) of a captured table.`,
         );
@@ -140,22 +165,46 @@ export class Capture {
     }
   }
 
-  /** Only the current catalog says which table a partition belongs to. The stream does not. */
-  #warnAboutInheritedMasks({ table, relation }: Target, tables: Survey["tables"]): void {
-    const { excluded, masks } = this.#rules;
-    const ancestors = lineageOf(table, tables).slice(1);
-    for (const list of [excluded, ...masks.map(({ columns }) => columns)]) {
-      for (const { name } of relation.columns) {
-        const matches = (each: Table): boolean => list.matches(`${fullName(each)}.${name}`);
-        const ancestor = ancestors.find(matches);
-        if (ancestor === undefined || matches(table)) continue;
-        this.warn(
-          `${list.option} does not apply to a partition of ${fullName(ancestor)} that is dropped or ` +
-            "detached before its changes are read. Make the pattern match the partitions too, or set " +
-            "publish_via_partition_root on the publication.",
-        );
-      }
+  /** Throws ConfigError if a mask is meant for one of the targets, but misses. */
+  requireProtection(targets: readonly Target[]): void {
+    const tables = targets.flatMap(({ table }) => lineageOf(table, this.#tables));
+    const lists = this.#rules.masks.map(({ columns }) => columns);
+    this.protectedColumns.requireMatches(
+      lists,
+      tables.map((table) => this.#known(table)),
+    );
+  }
+
+  #known({ oid, schema, name }: TableName & { readonly oid: number }): KnownTable {
+    return { oid, schema, name, columns: this.#definitions.get(oid)?.columns };
+  }
+
+  #partitioned(): Table[] {
+    return [...this.#tables.values()].filter(({ isPartitioned }) => isPartitioned);
+  }
+
+  #protectedAs(
+    relation: Pick<Relation, "oid" | "schema" | "name" | "columns">,
+    lineage: readonly (TableName & { readonly oid: number })[],
+    isUnknown: boolean,
+  ): Map<string, string[]> {
+    const { protectedColumns } = this;
+    if (!protectedColumns.isUsed) return new Map();
+    const known = lineage.map((table) => this.#known(table));
+    const own = protectedColumns.namesOf(relation, known);
+    const parents = (lineage.length > 1 ? [] : this.#partitioned())
+      .map((table) => this.#known(table))
+      .filter((parent) => protectedColumns.mayHaveLeft(relation, isUnknown, parent));
+    const all = parents.length === 0 ? own : protectedColumns.namesOf(relation, [...known, ...parents]);
+    for (const [column, names] of all) {
+      if (lineage.some((table) => names.includes(`${fullName(table)}.${column}`))) continue;
+      this.warn(
+        `${fullName(relation)}.${column} is masked or excluded like ${names[0]}, because it was renamed ` +
+          "or may have belonged to a partition. Add its name to the option, or resetting the offsets " +
+          "will reveal it.",
+      );
     }
+    return all;
   }
 
   /** The format for a relation of the stream, or null if it is not captured. */
@@ -166,9 +215,11 @@ export class Capture {
     const lineage = [relation, ...(table === undefined ? [] : lineageOf(table, this.#tables).slice(1))];
     const target = this.selection.targetOf(lineage);
     if (target === null) return null;
-    await this.#define([target.oid]);
+    const related = this.protectedColumns.isUsed ? [...lineage, ...this.#partitioned()] : [target];
+    await this.#define(related.map(({ oid }) => oid));
     const details = this.#definitions.get(target.oid) ?? null;
-    const source = { relation, target, lineage, details };
+    const protectedAs = this.#protectedAs(relation, lineage, table === undefined);
+    const source = { relation, target, lineage, details, protectedAs };
     return new TableFormat(await this.#formatContext([relation]), source);
   }
 

@@ -48,7 +48,7 @@ export async function readPublication(session: Session, name: string): Promise<P
 export interface TableDefinition extends TableDetails {
   readonly oid: number;
   readonly identity: ReplicaIdentity;
-  readonly columns: readonly (RelationColumn & { readonly isGenerated: boolean })[];
+  readonly columns: readonly (RelationColumn & { readonly number: number; readonly isGenerated: boolean })[];
 }
 
 /** Columns that an index merely INCLUDEs come after the first `indnkeyatts`. */
@@ -75,7 +75,7 @@ export async function readDefinitions(
        (SELECT COALESCE(json_agg(a.attname), '[]') ${live} AND a.attndims > 1) AS matrices,
        (SELECT COALESCE(json_agg(json_build_object(
           'name', a.attname, 'typeOid', a.atttypid::int8, 'typeModifier', a.atttypmod,
-          'isGenerated', a.attgenerated <> '',
+          'number', a.attnum, 'isGenerated', a.attgenerated <> '',
           'isIdentity', c.relreplident = 'f' OR EXISTS (
             SELECT FROM pg_index i WHERE i.indrelid = c.oid AND i.indimmediate
               AND a.attnum = ANY ((i.indkey::int2[])[0:i.indnkeyatts - 1])

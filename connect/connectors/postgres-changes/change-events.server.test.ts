@@ -344,7 +344,7 @@ describe("change events", { ...skipWhen(missingPostgres), timeout: 60_000 }, () 
 
     it("apply to the snapshot, the preview, both row images, keys and partitions", async () => {
       const { records, preview, warnings } = await capture(setup, ["UPDATE p SET pin = 1"], {
-        "column.mask.with.3.chars": "public.p.card,public.p.crad",
+        "column.mask.with.3.chars": "public.p.card,.*crad",
         "column.mask.hash.v2.SHA-256.with.salt.pepper": "public.p.id",
         "column.mask.hash.SHA-256.with.salt.pepper": "public.p.name",
         "column.truncate.to.2.chars": "public.p.(bio|card)",
@@ -362,7 +362,7 @@ describe("change events", { ...skipWhen(missingPostgres), timeout: 60_000 }, () 
         row,
       ]);
       expect(records.map(({ key }) => key)).toEqual([{ id }, { id }]);
-      expect(warnings).toMatch(/public\.p\.crad in column\.mask\.with\.3\.chars matches no column/);
+      expect(warnings).toMatch(/crad in column\.mask\.with\.3\.chars matches no column/);
     });
 
     it("keep the hashed keys of a short column distinct", async () => {
@@ -370,16 +370,6 @@ describe("change events", { ...skipWhen(missingPostgres), timeout: 60_000 }, () 
       const { records } = await capture(codes, [], { "column.mask.hash.v2.SHA-256.with.salt.x": ".*id" });
       expect(new Set(records.map(summary)).size).toBe(99);
       expect(envelopeOf(records[0]).after!.id).toHaveLength(2);
-    });
-
-    it("cause a warning if they depend on a partition staying attached", async () => {
-      await using shop = await ChangeFixture.create(server, setup);
-      const warningsWith = async (options: Options): Promise<string> => (await shop.run(options)).warnings;
-      const masked = { "column.mask.with.3.chars": "public.p.card" };
-      expect(await warningsWith(masked)).toMatch(/3\.chars does not apply to a partition of public\.p /);
-      expect(await warningsWith({ "column.exclude.list": "public.p.pin" })).toMatch(/list does not apply/);
-      expect(await warningsWith({ "column.mask.with.3.chars": "public.p0?.card" })).toBe("");
-      expect(await warningsWith({ ...masked, "table.include.list": "public.p" })).not.toMatch(/not apply/);
     });
 
     it("stop the start if they cannot be applied", async () => {

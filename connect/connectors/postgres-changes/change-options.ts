@@ -231,6 +231,7 @@ const unimplemented = {
     "Rename topics with the RegexRouter transform.",
     "io.debezium.schema.SchemaTopicNamingStrategy",
   ),
+  topic: ignored("Topics are named after topic.prefix. Rename them with the RegexRouter transform."),
   "topic.cache.size": ignored("Topic names are computed once per table."),
   "schema.name.adjustment.mode": ignored("Schema names are not adjusted.", "none"),
   "field.name.adjustment.mode": ignored("Fields have the names of their columns.", "none"),

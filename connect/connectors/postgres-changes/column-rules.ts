@@ -145,6 +145,8 @@ export function placeholderFor(schema: Schema, placeholder: string, digests: Dig
   if (schema.type === "string") return text;
   if (schema.type === "bytes") return bytes;
   if (schema.type === "map") return { [text]: text };
+  // NaN would pass for a value of a numeric column under decimal.handling.mode=double.
+  if (schema.type === "float64") return Decimal.fromBytes(bytes, 0).toNumber();
   const { items } = schema;
   if (items === undefined) return Number.NaN;
   if (items.type === "boolean") return [...bytes].map((byte) => byte % 2 === 1);

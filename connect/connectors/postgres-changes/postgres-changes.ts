@@ -31,6 +31,15 @@ function requireLogicalWal({ server }: Capture): void {
   throw new Error(`the server has wal_level=${server.walLevel}; set wal_level=logical and restart it`);
 }
 
+async function* withProtectedColumns({ protectedColumns }: Capture, batches: Batches): Batches {
+  if (!protectedColumns.isUsed) return yield* batches;
+  for await (const records of batches) {
+    yield records.map((record) =>
+      record.offset === undefined ? record : { ...record, offset: protectedColumns.addTo(record.offset) },
+    );
+  }
+}
+
 async function* snapshotOnly(context: Context, { snapshot, position }: StoredState): Batches {
   if (position !== null) {
     const name = context.options["slot.name"];
@@ -40,15 +49,21 @@ async function* snapshotOnly(context: Context, { snapshot, position }: StoredSta
   await using session = await Session.open(context, "sql");
   const capture = await Capture.open(session, context);
   await beginSnapshot(session, null);
-  yield* readSnapshot(capture, position, snapshot, context.log);
+  capture.requireProtection(await capture.targets(await capture.survey()));
+  yield* withProtectedColumns(capture, readSnapshot(capture, position, snapshot, context.log));
 }
 
 async function* snapshotAndStream(context: Context, stored: StoredState): Batches {
-  const { options, signal, log, warn } = context;
-  const mode = options["snapshot.mode"];
   await using session = await Session.open(context, "sql");
   const capture = await Capture.open(session, context);
   requireLogicalWal(capture);
+  yield* withProtectedColumns(capture, readWithSlot(context, capture, stored));
+}
+
+async function* readWithSlot(context: Context, capture: Capture, stored: StoredState): Batches {
+  const { options, signal, log, warn } = context;
+  const { session } = capture;
+  const mode = options["snapshot.mode"];
   const resumed = await resumeSlot(capture, stored);
   // What a snapshot without a slot has read cannot be joined to a stream.
   const previous = resumed.hasGap || stored.position === null ? null : stored.snapshot;
@@ -62,6 +77,7 @@ async function* snapshotAndStream(context: Context, stored: StoredState): Batche
   }
   const survey = await capture.survey();
   const targets = await capture.targets(survey);
+  capture.requireProtection(targets);
   if (needsSnapshot) await checkReadable(capture, survey, targets);
   if (survey.publication === null && resumed.position !== null) {
     warn(`The slot cannot deliver changes from before the creation of ${options["publication.name"]}.`);

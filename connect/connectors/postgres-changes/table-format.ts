@@ -30,6 +30,8 @@ export interface TableSource {
   /** The relation and the partitioned tables above it. */
   readonly lineage: readonly TableName[];
   readonly details: TableDetails | null;
+  /** By column, the present and former names under which it is masked or excluded. */
+  readonly protectedAs: ReadonlyMap<string, readonly string[]>;
 }
 
 export type Row = Readonly<Record<string, unknown>>;
@@ -95,7 +97,10 @@ export class TableFormat {
       relation.columns.filter((column) => rule.matches(...this.#namesOf(column))),
     );
     const key = custom.length > 0 ? [...new Set(custom)] : natural;
-    const captured = relation.columns.filter((column) => rules.isCaptured(this.#namesOf(column)));
+    const captured = relation.columns.filter(
+      (column) =>
+        rules.isCaptured(this.#namesOf(column)) && !rules.excluded.matches(...this.#protectedAs(column)),
+    );
     this.#key = key.map((column) => this.#column(column, true));
     this.#values = captured.map((column) => this.#column(column, false));
     this.#hasOldKeys = key.every(({ isIdentity }) => isIdentity);
@@ -116,6 +121,10 @@ export class TableFormat {
 
   #namesOf(column: { readonly name: string }): string[] {
     return this.#source.lineage.map((table) => `${fullName(table)}.${column.name}`);
+  }
+
+  #protectedAs(column: { readonly name: string }): readonly string[] {
+    return this.#source.protectedAs.get(column.name) ?? [];
   }
 
   #present(names: readonly string[]): RelationColumn[] {
@@ -151,7 +160,7 @@ export class TableFormat {
   }
 
   #masked(column: RelationColumn, type: ColumnType, isKey: boolean): ColumnType & { constant?: unknown } {
-    const mask = this.#context.rules.maskOf(this.#namesOf(column));
+    const mask = this.#context.rules.maskOf(this.#protectedAs(column));
     if (mask === undefined || (mask.kind === "truncate" && isKey)) return type;
     const place = `${fullName(this.target)}.${column.name}`;
     const { type: base, name } = type.schema;
@@ -207,7 +216,8 @@ export class TableFormat {
   /** Whether events have the column at this position, and without a mask. */
   reveals(index: number): boolean {
     return (
-      this.uses(index) && !this.#context.rules.maskOf(this.#namesOf(this.#source.relation.columns[index]!))
+      this.uses(index) &&
+      !this.#context.rules.maskOf(this.#protectedAs(this.#source.relation.columns[index]!))
     );
   }
 

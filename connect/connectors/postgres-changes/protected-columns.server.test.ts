@@ -1,0 +1,93 @@
+// test: a masked or excluded column stays hidden when names change, or else the connector stops.
+import { afterAll, beforeAll, describe, expect, it } from "vitest";
+import { ChangeFixture, envelopeOf } from "../../../test/connect/change-reader.ts";
+import type { DatabaseServer } from "../../../test/connect/servers/database-server.ts";
+import { missingPostgres, startPostgres } from "../../../test/connect/servers/postgres.ts";
+import { skipWhen } from "../../../test/parts/missing.ts";
+import type { SourceRecord } from "../../connector.ts";
+
+const mask = "column.mask.with.3.chars";
+const plain = "CREATE TABLE t (id int PRIMARY KEY, card text, note text)";
+const partitioned = `${plain} PARTITION BY LIST (id); CREATE TABLE t1 PARTITION OF t FOR VALUES IN (1)`;
+const insert = (table: string, id = 1): string => `INSERT INTO ${table} VALUES (${id}, 'secret', 'n')`;
+const another = `CREATE TABLE t2 PARTITION OF t FOR VALUES IN (2); ${insert("t", 2)}`;
+const rowsOf = (records: readonly SourceRecord[]): string[] =>
+  records.map((record) => Object.values(envelopeOf(record).after!).slice(1).join());
+
+const changes = [
+  ["a renamed column", plain, `ALTER TABLE t RENAME card TO pan; ${insert("t")}`],
+  ["a column that is renamed later", plain, `${insert("t")}; ALTER TABLE t RENAME card TO pan`],
+  ["a renamed table", plain, `ALTER TABLE t RENAME TO u; ${insert("u")}`],
+  ["a moved table", plain, `CREATE SCHEMA s; ALTER TABLE t SET SCHEMA s; ${insert("s.t")}`],
+  ["a dropped column", plain, `${insert("t")}; ALTER TABLE t DROP card`],
+  ["a dropped partition", partitioned, `${insert("t")}; DROP TABLE t1`],
+  ["a detached partition", partitioned, `${insert("t")}; ALTER TABLE t DETACH PARTITION t1`],
+  ["a new partition that is dropped", partitioned, `${another}; DROP TABLE t2`],
+  ["a new partition that is detached", partitioned, `${another}; ALTER TABLE t DETACH PARTITION t2`],
+  ["a new partition after a rename", partitioned, `ALTER TABLE t RENAME card TO pan; ${another}`],
+];
+
+describe("protected columns", { ...skipWhen(missingPostgres), timeout: 60_000 }, () => {
+  let server: DatabaseServer;
+
+  beforeAll(async () => {
+    server = await startPostgres();
+  }, 200_000);
+
+  afterAll(() => server?.[Symbol.asyncDispose]());
+
+  it.each(changes)("hides %s, whether the connector runs or not", async (_name, setup, change) => {
+    await using running = await ChangeFixture.create(server, setup);
+    await using reader = running.start({ "column.exclude.list": "public.t.card" });
+    await reader.drain();
+    await running.db.sql(change);
+    expect(rowsOf(await reader.drain())).toEqual(["n"]);
+
+    await using stopped = await ChangeFixture.create(server, setup);
+    const options = { [mask]: "public.t.card" };
+    const { offset } = await stopped.run(options);
+    await stopped.db.sql(change);
+    expect(rowsOf((await stopped.run(options, offset)).records)).toEqual(["***,n"]);
+  });
+
+  it("follows a column whose name another takes, until its pattern is removed", async () => {
+    await using shop = await ChangeFixture.create(server, plain);
+    const options = { [mask]: "public.t.card" };
+    const first = await shop.run(options);
+    await shop.db.sql(`ALTER TABLE t RENAME card TO old; ALTER TABLE t ADD card text; ${insert("t")}`);
+    const second = await shop.run(options, first.offset);
+    expect(rowsOf(second.records)).toEqual(["***,n,***"]);
+    expect(second.warnings).toMatch(/public\.t\.old is masked or excluded like public\.t\.card/);
+    await shop.db.sql(insert("t", 2));
+    expect(rowsOf((await shop.run({}, second.offset)).records)).toEqual(["secret,n,"]);
+  });
+
+  it("continues after a masked column is dropped, and leaves similar tables alone", async () => {
+    await using shop = await ChangeFixture.create(server, `${partitioned}; CREATE TABLE u (LIKE t)`);
+    const options = { [mask]: "public.t.card" };
+    const { offset } = await shop.run(options);
+    await shop.db.sql(`${insert("u")}; ALTER TABLE t DROP card; INSERT INTO t VALUES (1, 'n')`);
+    expect(rowsOf((await shop.run(options, offset)).records)).toEqual(["secret,n", "n"]);
+  });
+
+  it("stops at a name that the column had only in between", async () => {
+    await using shop = await ChangeFixture.create(server, plain);
+    const { offset } = await shop.run({ [mask]: "public.t.card" });
+    await shop.db.sql(`ALTER TABLE t RENAME card TO a; ${insert("t")}; ALTER TABLE t RENAME a TO b`);
+    await expect(shop.run({ [mask]: "public.t.card" }, offset)).rejects.toThrow(
+      `public.t.a may be public.t.card under another name; add (public.t.a)? to ${mask}`,
+    );
+    const { records } = await shop.run({ [mask]: "public.t.card,(public.t.a)?" }, offset);
+    expect(rowsOf(records)).toEqual(["***,n"]);
+  });
+
+  it("does not start with a pattern that misses a captured table's columns", async () => {
+    await using shop = await ChangeFixture.create(server, plain);
+    for (const pattern of ["public.t.crad", "public\\.t\\.crad", "t.card", "card"]) {
+      await expect(shop.run({ [mask]: pattern })).rejects.toThrow("matches no column");
+    }
+    expect(await shop.slot()).toBeUndefined();
+    const { warnings } = await shop.run({ [mask]: "(public.t.pin)?,public.later.card" });
+    expect(warnings).toMatch(/pin.* matches no column.*\n.*later.* matches no column/);
+  });
+});

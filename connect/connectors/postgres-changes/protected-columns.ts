@@ -1,0 +1,173 @@
+// core: remembers which columns are masked or excluded, so that they stay so when their names change.
+//
+// Patterns match names, but a column is identified by its table's OID and its number. The offset stores the
+// name that matched for each such column, and the column goes by that name for as long as a pattern has it.
+import type { SourceOffset } from "../../connector.ts";
+import { ConfigError } from "../../errors.ts";
+import { fullName, type NameList, type TableName } from "./table-selection.ts";
+
+interface Columns {
+  readonly columns: readonly { readonly name: string }[];
+}
+
+/** A table with the columns that the catalog has now, or had when the table was last seen. */
+export interface KnownTable extends TableName {
+  readonly oid: number;
+  readonly columns: readonly { readonly name: string; readonly number: number }[] | undefined;
+}
+
+interface Entry {
+  /** The schema.table.column that a pattern matched. */
+  readonly matched: string;
+  readonly column: string;
+  /** The column's number, by the OID of each table that has it. */
+  readonly numbers: Record<number, number>;
+}
+
+interface Stored {
+  /** The highest OID of a table at the first start. */
+  readonly lastOid: number;
+  readonly entries: readonly Entry[];
+}
+
+function storedIn({ protected_columns: text }: SourceOffset): Stored | null {
+  if (text === undefined || text === null) return null;
+  try {
+    const { lastOid, entries } = JSON.parse(String(text)) as Stored;
+    return { lastOid, entries: entries.map((entry) => ({ ...entry, numbers: { ...entry.numbers } })) };
+  } catch (cause) {
+    throw new Error("protected_columns in the stored offset is malformed", { cause });
+  }
+}
+
+/** Whether a pattern without wildcards is meant for one of the tables, even if it leaves out the schema. */
+function isMeantFor(pattern: string, tables: readonly TableName[]): boolean {
+  if (/[*+?]/.test(pattern)) return false;
+  const table = pattern
+    .replace(/[\\"^]/g, "")
+    .toLowerCase()
+    .split(".")
+    .slice(0, -1)
+    .join(".");
+  return tables.some((each) => ["", each.name, fullName(each)].some((name) => name.toLowerCase() === table));
+}
+
+export class ProtectedColumns {
+  readonly #lists: readonly NameList[];
+  readonly #entries: Entry[];
+  #lastOid: number | null;
+  #text: string | null = null;
+
+  constructor(lists: readonly NameList[], offset: SourceOffset) {
+    const stored = storedIn(offset);
+    this.#lists = lists;
+    this.#entries = (stored?.entries ?? []).filter(({ matched }) => this.#protects(matched));
+    this.#lastOid = stored?.lastOid ?? null;
+  }
+
+  #protects(name: string): boolean {
+    return this.#lists.some((list) => list.matches(name));
+  }
+
+  get isUsed(): boolean {
+    return this.#lists.some(({ isEmpty }) => !isEmpty);
+  }
+
+  /** The names that patterns have matched, including those of columns that were renamed or dropped since. */
+  get names(): string[] {
+    return this.#entries.map(({ matched }) => matched);
+  }
+
+  addTo(offset: SourceOffset): SourceOffset {
+    if (this.#entries.length === 0) return offset;
+    this.#text ??= JSON.stringify({ lastOid: this.#lastOid, entries: this.#entries });
+    return { ...offset, protected_columns: this.#text };
+  }
+
+  noteTables(oids: readonly number[]): void {
+    this.#lastOid ??= oids.reduce((last, oid) => Math.max(last, oid), 0);
+  }
+
+  /** Throws ConfigError for a pattern that is meant for a captured table, but has never matched a column. */
+  requireMatches(lists: readonly NameList[], tables: readonly KnownTable[]): void {
+    const present = tables.flatMap((table) =>
+      (table.columns ?? []).map(({ name }) => `${fullName(table)}.${name}`),
+    );
+    for (const list of lists) {
+      const pattern = list.unmatched([...present, ...this.names]).find((each) => isMeantFor(each, tables));
+      if (pattern === undefined) continue;
+      throw new ConfigError(
+        `${pattern} in ${list.option} matches no column (schema.table.column), so nothing would be hidden; ` +
+          `correct it, or write (${pattern})? if the column was dropped or is yet to be added`,
+        list.option,
+      );
+    }
+  }
+
+  /**
+   * For each protected column of the relation, the names that protect it. `lineage` starts with the relation.
+   * Throws ConfigError if a protected column may be there under an unknown name.
+   */
+  namesOf(relation: Columns, lineage: readonly KnownTable[]): Map<string, string[]> {
+    const found = new Map<string, string[]>();
+    for (const { name: column } of relation.columns) {
+      const remembered = this.#entries.filter((entry) =>
+        lineage.some(({ oid, columns }) => {
+          const number = entry.numbers[oid];
+          if (number === undefined) return false;
+          return entry.column === column || columns?.some((it) => it.number === number && it.name === column);
+        }),
+      );
+      const current = lineage.map((table) => `${fullName(table)}.${column}`).filter((n) => this.#protects(n));
+      const names = [...new Set([...current, ...remembered.map(({ matched }) => matched)])];
+      if (names.length > 0) found.set(column, names);
+    }
+    this.#refuseUnknownNames(relation, lineage[0]!, found);
+    for (const [column, names] of found) for (const name of names) this.#remember(name, column, lineage);
+    return found;
+  }
+
+  #remember(matched: string, column: string, lineage: readonly KnownTable[]): void {
+    let entry = this.#entries.find((each) => each.matched === matched && each.column === column);
+    if (entry === undefined) {
+      entry = { matched, column, numbers: {} };
+      this.#entries.push(entry);
+    }
+    for (const { oid, columns } of lineage) {
+      const number = columns?.find(({ name }) => name === column)?.number;
+      if (number !== undefined) entry.numbers[oid] = number;
+    }
+    this.#text = null;
+  }
+
+  /** The stream has no column numbers, so a name that the catalog has lost again has only its position. */
+  #refuseUnknownNames({ columns }: Columns, table: KnownTable, found: ReadonlyMap<string, string[]>): void {
+    const present = [...found.values()].flat();
+    for (const { matched, numbers } of this.#entries) {
+      const number = numbers[table.oid];
+      if (number === undefined || present.includes(matched)) continue;
+      const first = table.columns?.filter((column) => column.number < number).length ?? number - 1;
+      const suspect = columns
+        .slice(first, number)
+        .find(({ name }) => !found.has(name) && !table.columns?.some((column) => column.name === name));
+      if (suspect === undefined) continue;
+      const { option } = this.#lists.find((list) => list.matches(matched))!;
+      const name = `${fullName(table)}.${suspect.name}`;
+      const message = `${name} may be ${matched} under another name; add (${name})? to ${option}`;
+      throw new ConfigError(message, option);
+    }
+  }
+
+  /**
+   * Whether a table without a parent may have been a partition of `parent` when its changes were made.
+   * Nothing records that if it was created and then detached or dropped before the connector saw it.
+   */
+  mayHaveLeft(relation: Columns & { readonly oid: number }, isDropped: boolean, parent: KnownTable): boolean {
+    if (!isDropped && relation.oid <= (this.#lastOid ?? Number.POSITIVE_INFINITY)) return false;
+    const { columns = [] } = parent;
+    const shared = relation.columns.filter(({ name }) => columns.some((column) => column.name === name));
+    const counts = [relation.columns.length, columns.length];
+    // Columns may have been added to the parent, or dropped from it, since a dropped table was written.
+    return shared.length > 0 && shared.length === (isDropped ? Math.min(...counts) : Math.max(...counts));
+  }
+}
