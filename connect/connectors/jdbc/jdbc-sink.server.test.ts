@@ -146,7 +146,10 @@ function keys(sink: SinkFixture): void {
       { key: 2, value: { n: 2 } },
       { key: 1, value: {} },
     ];
-    expect((await sink.write(update, records)).rejected).toEqual({ 1: containing("t has no row") });
+    const { rejected, warnings } = await sink.write(update, records);
+    expect([rejected, warnings]).toEqual([{}, [containing("match no row of t")]]);
+    const strict = await sink.write({ ...update, "update.missing.row": "reject" }, records);
+    expect(strict.rejected).toEqual({ 1: containing("t has no row") });
     expect((await sink.write({ ...update, "update.missing.row": "ignore" }, records)).rejected).toEqual({});
     expect(await sink.rows()).toEqual(["1|1"]);
   });
@@ -474,17 +477,26 @@ function changeEvents(sink: SinkFixture): void {
       { key: 1, value: { n: 1, body: "long", amount: 5 } },
       { key: 1, value: { n: 2, body: placeholder, amount: Buffer.from(placeholder) } },
       { key: 2, value: { n: 3, body: placeholder } },
+      { key: 2, value: null },
     ]);
-    expect([rejected, await sink.rows()]).toEqual([{}, ["1|2|long|5", `2|3|${placeholder}|null`]]);
-    expect(warnings).toEqual([containing('placeholder in the column "body"')]);
+    expect([rejected, warnings, await sink.rows()]).toEqual([{}, [], ["1|2|long|5"]]);
   });
 
-  it.each([upsert, {}])("inserts a row that has the placeholder for a JSON document: %j", async (options) => {
-    const valueSchema = struct({ doc: debezium.json, docs: { type: "array", items: debezium.json } });
-    const record = { key: 1, value: { doc: placeholder, docs: [placeholder] }, valueSchema };
-    expect((await sink.write({ ...creating, ...options }, [record])).rejected).toEqual({});
-    expect(await sink.rows("SELECT doc FROM t")).toEqual([containing(placeholder)]);
-  });
+  it.each(["upsert", "insert"])(
+    "neither stores nor rejects a new row's placeholder in %s mode",
+    async (mode) => {
+      await sink.db.sql("CREATE TABLE t (id INT PRIMARY KEY, body TEXT, title TEXT NOT NULL)");
+      const strict = { ...upsert, "insert.mode": mode };
+      const lenient = { ...strict, "unavailable.value.on.insert": "omit" };
+      const records = [{ key: 1, value: { body: placeholder, title: "a" } }];
+      await expect(sink.write(strict, records)).rejects.toThrow(/"body".*REPLICA IDENTITY FULL.*=omit/);
+      await expect(sink.write(lenient, [{ key: 1, value: { title: placeholder } }])).rejects.toThrow(
+        "nullable",
+      );
+      const { rejected, warnings } = await sink.write(lenient, records);
+      expect([rejected, warnings, await sink.rows()]).toEqual([{}, [containing('"body"')], ["1|null|a"]]);
+    },
+  );
 }
 
 function offsets(sink: SinkFixture): void {

@@ -1,7 +1,7 @@
 // test: logins, TLS and parameter values on real PostgreSQL, MariaDB and MySQL servers.
 import { createPrivateKey } from "node:crypto";
 import { readFileSync, writeFileSync } from "node:fs";
-import { describe, expect, it } from "vitest";
+import { describe, expect, it, onTestFinished, vi } from "vitest";
 import { databaseKinds, useServer } from "../../../test/connect/jdbc-databases.ts";
 import { type DatabaseServer, password } from "../../../test/connect/servers/database-server.ts";
 import { missingMysql, startMysql } from "../../../test/connect/servers/mysql.ts";
@@ -42,6 +42,18 @@ function testPostgres(server: () => DatabaseServer): void {
     );
     const sql = "SELECT client_dn FROM pg_stat_ssl WHERE pid = pg_backend_pid()";
     expect(await database.query(sql)).toEqual([{ client_dn: "/CN=reader" }]);
+  });
+
+  it("takes a missing password from the environment, but never the TLS mode", async () => {
+    await using db = await server().createDatabase();
+    onTestFinished(() => void vi.unstubAllEnvs());
+    vi.stubEnv("PGPASSWORD", password);
+    await using _database = await openDatabase(db.url, { user: "reader", password: null });
+    for (const mode of ["disable", "no-verify"]) {
+      vi.stubEnv("PGSSLMODE", mode);
+      expect(await isEncrypted(`${db.url}?sslmode=require`)).toBe(true);
+      await expect(open(`${db.url}?sslmode=verify-full`)).rejects.toThrow(/certificate/);
+    }
   });
 
   it("falls back to the kind of connection that pg_hba.conf admits", async () => {

@@ -4,7 +4,7 @@ import { SinkFixture, valuesOf } from "../../../../test/connect/jdbc-sink-fixtur
 import { databaseKinds } from "../../../../test/connect/servers/databases.ts";
 import { skipWhen } from "../../../../test/parts/missing.ts";
 import { debezium } from "../../../data/logical-types.ts";
-import { Decimal, type Schema } from "../../../data/schema.ts";
+import { Decimal, dateSchema, type Schema, timeSchema } from "../../../data/schema.ts";
 
 const containing = (text: string): string => expect.stringContaining(text);
 
@@ -35,6 +35,24 @@ function values(sink: SinkFixture): void {
     expect(await sink.rows(`SELECT ${texts("day", "at", "clock", hex, "doc", "amount")} FROM t`)).toEqual([
       '2024-03-05|2024-03-05 12:00:00.123|12:30:00.001|00FF|{"a": 1}|1.25',
     ]);
+  });
+
+  it("writes an array of dates or times into a JSON column as ISO text", async () => {
+    await sink.db.sql(`CREATE TABLE t (id INT, ${types})`);
+    const cases: [Schema, unknown, string][] = [
+      [debezium.date, 19_753, "2024-01-31"],
+      [dateSchema, new Date("2024-01-31"), "2024-01-31"],
+      [debezium.microTime, 36_000_000_001, "10:00:00.000001"],
+      [timeSchema, new Date(36_000_001), "10:00:00.001"],
+      [debezium.microTimestamp, 1_706_695_200_000_001, "2024-01-31T10:00:00.000001"],
+    ];
+    const records = cases.map(([items, item], id) => ({
+      valueSchema: { type: "struct", fields: [{ field: "doc", schema: { type: "array", items } }] } as Schema,
+      value: { id, doc: [item] },
+    }));
+    await sink.write({}, records);
+    const stored = await sink.rows(`SELECT ${texts("doc")} FROM t ORDER BY id`);
+    expect(stored).toEqual(cases.map(([, , text]) => `["${text}"]`));
   });
 
   it("writes instants in db.timezone, and leaves wall-clock times alone", async () => {

@@ -64,6 +64,13 @@ function encodeYear(data: Data): bigint {
 
 // ---- Text ----
 
+/** An array of dates or times has ISO text, whichever way its source represents them. */
+function documentOf({ value, schema }: Data): string {
+  let items = schema?.items;
+  while (items?.items !== undefined) items = items.items;
+  return jsonFormText(value, schema, temporalType(items ?? null) === null ? "dates" : "text");
+}
+
 function textOf(data: Data, encoding: Encoding): string {
   const { value, schema } = data;
   if (typeof value === "string") {
@@ -78,7 +85,7 @@ function textOf(data: Data, encoding: Encoding): string {
   const text = temporalAsText(data, encoding) ?? decimalOf(value, schema)?.toString();
   if (text !== undefined) return text;
   if (Object.is(value, -0)) return "-0";
-  return typeof value === "object" ? jsonFormText(value, schema) : String(value);
+  return typeof value === "object" ? documentOf(data) : String(value);
 }
 
 /** Both servers cut excess spaces without an error. */
@@ -120,7 +127,7 @@ function tryParseJson(text: string): unknown {
 function encodeJson(data: Data, encoding: Encoding): string {
   const { value, schema } = data;
   const isText = typeof value === "string";
-  const text = isText ? textOf(data, encoding) : jsonFormText(value, schema);
+  const text = isText ? textOf(data, encoding) : documentOf(data);
   if (!isText && encoding.dialect !== "mysql") return text;
   const document = tryParseJson(text);
   if (document === undefined) {

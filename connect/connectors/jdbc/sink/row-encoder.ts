@@ -16,8 +16,8 @@ export interface Row {
   readonly table: TargetTable;
   readonly keys: readonly TargetColumn[];
   readonly cells: ReadonlyMap<TargetColumn, Parameter>;
-  /** Columns that an update must leave alone, because the record has only a placeholder for them. */
-  readonly unavailable: ReadonlyMap<TargetColumn, Data> | null;
+  /** Columns that are not written, because the record has only a placeholder for them. */
+  readonly unavailable: readonly TargetColumn[] | null;
 }
 
 export function columnText({ name, declared }: TargetColumn, table: TargetTable): string {
@@ -32,6 +32,14 @@ function storablePlaceholder(data: Data, { type }: TargetColumn, dialect: Dialec
   // MariaDB's JSON is text with a CHECK constraint.
   const mayBeChecked = dialect === "mysql" && schema?.name === debezium.json.name;
   return mayBeChecked ? { value: JSON.stringify(value), schema } : data;
+}
+
+/** Not for a DataError: the record is sound, and skipping it would lose the row. */
+export function unavailableText({ record }: RowChange, column: TargetColumn, table: TargetTable): string {
+  return (
+    `the record ${record.id} has only the placeholder of an unchanged TOAST value for ` +
+    `${columnText(column, table)}; REPLICA IDENTITY FULL on the source table prevents this for later changes`
+  );
 }
 
 export class RowEncoder {
@@ -60,7 +68,7 @@ export class RowEncoder {
   encode(change: RowChange): Row {
     const { table } = this;
     const cells = new Map<TargetColumn, Parameter>();
-    let unavailable: Map<TargetColumn, Data> | null = null;
+    let unavailable: TargetColumn[] | null = null;
     for (const [field, data] of change.fields) {
       const column = this.columnOf(field);
       const isKey = change.keys.includes(field);
@@ -74,24 +82,15 @@ export class RowEncoder {
         }
         if (!isKey) continue;
       }
-      if (change.operation === "insert" || !this.#settings.isPlaceholder(data.value)) {
+      if (!this.#settings.isPlaceholder(data.value)) {
         cells.set(column, this.#encodeCell(field, data, column));
       } else if (isKey) {
-        throw new DataError(`the key has only Debezium's placeholder for ${columnText(column, table)}`);
+        throw new Error(unavailableText(change, column, table));
       } else {
-        unavailable = (unavailable ?? new Map()).set(column, data);
+        unavailable = [...(unavailable ?? []), column];
       }
     }
     return { change, table, keys: change.keys.map((field) => this.columnOf(field)!), cells, unavailable };
-  }
-
-  /** The row to insert if an upsert finds none. The placeholders then show which values are unknown. */
-  withPlaceholders(row: Row): Row {
-    const cells = new Map(row.cells);
-    for (const [column, data] of row.unavailable ?? []) {
-      cells.set(column, this.#encodeCell(column.name, data, column));
-    }
-    return { ...row, cells, unavailable: null };
   }
 
   #encodeCell(field: string, data: Data, column: TargetColumn): Parameter {

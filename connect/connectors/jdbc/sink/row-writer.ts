@@ -3,7 +3,7 @@ import { quoted } from "../../../data/quoted.ts";
 import { DataError, fullMessage, isTransient } from "../../../errors.ts";
 import type { Database } from "../database.ts";
 import { mysqlLiteral, tableText } from "../sql.ts";
-import { columnText, type Row, RowEncoder } from "./row-encoder.ts";
+import { columnText, type Row, unavailableText } from "./row-encoder.ts";
 import { rowFaultOf } from "./row-faults.ts";
 import type { SinkSettings } from "./sink-options.ts";
 import {
@@ -11,6 +11,7 @@ import {
   groupRows,
   hasUniqueIndex,
   insertStatement,
+  keyText,
   type Statement,
   updateStatement,
   upsertStatement,
@@ -28,6 +29,14 @@ const postgresSession = `SELECT set_config(name, '50s', false) FROM pg_settings
   WHERE name IN ('lock_timeout', 'idle_in_transaction_session_timeout') AND setting = '0'`;
 
 export type RejectRow = (row: Row, reason: string) => Promise<void>;
+
+function isDeletedLater(row: Row, batch: readonly Row[]): boolean {
+  return batch.slice(batch.indexOf(row) + 1).some((later) => {
+    const { operation, table } = later.change;
+    if (table !== row.change.table) return false;
+    return operation === "truncate" || (operation === "delete" && keyText(later) === keyText(row));
+  });
+}
 
 export class RowWriter {
   readonly database: Database;
@@ -59,16 +68,16 @@ export class RowWriter {
     for (const group of groupRows(rows, dialect, limits)) {
       const first = group[0]!;
       const { operation } = first.change;
-      if (operation === "insert") await this.#run(group, insertStatement(group, dialect));
+      if (operation === "insert") await this.#insert(group);
       else if (operation === "delete" || operation === "truncate") {
         await this.#run(group, deleteStatement(group, dialect));
       } else if (operation === "upsert" && upsertsNatively(first, dialect)) {
         await this.#run(group, upsertStatement(group, dialect));
-      } else for (const row of group) await this.#update(row);
+      } else for (const row of group) await this.#update(row, rows);
     }
   }
 
-  async #update(row: Row): Promise<void> {
+  async #update(row: Row, batch: readonly Row[]): Promise<void> {
     const { dialect } = this.database;
     const table = tableText(row.table.name);
     const key = row.keys.map(({ name }) => quoted(name)).join(", ");
@@ -78,18 +87,38 @@ export class RowWriter {
     }
     if ((await this.#run([row], updateStatement(row, dialect))) > 0) return;
     if (!isUpsert) {
-      if (this.#settings.ignoresMissingRow) return;
-      const advice = "use insert.mode=upsert to add it, or update.missing.row=ignore to skip it";
+      const { onMissingRow } = this.#settings;
+      if (onMissingRow === "warn") {
+        this.#warn(`Records that match no row of ${table} are skipped. insert.mode=upsert would add them.`);
+      }
+      if (onMissingRow !== "reject") return;
+      const advice = "use insert.mode=upsert to add it, or update.missing.row=warn to skip it";
       throw new DataError(`${table} has no row with this record's ${key}; ${advice}`);
     }
-    const complete = new RowEncoder(row.table, dialect, this.#settings).withPlaceholders(row);
-    await this.#run([row], insertStatement([complete], dialect));
-    for (const column of row.unavailable?.keys() ?? []) {
-      this.#warn(
-        `A new row has Debezium's placeholder in ${columnText(column, row.table)}, because its record ` +
-          "lacks the value. REPLICA IDENTITY FULL on the source table prevents this.",
-      );
+    // An update that is repeated after a crash finds no row if the delete that follows it was written too.
+    if (row.unavailable === null || !isDeletedLater(row, batch)) await this.#insert([row]);
+  }
+
+  async #insert(rows: readonly Row[]): Promise<void> {
+    for (const { change, table, unavailable } of rows) {
+      for (const column of unavailable ?? []) {
+        const mayOmit = column.isNullable || column.hasDefault;
+        if (!mayOmit || !this.#settings.omitsUnavailable) {
+          const remedies = [
+            ...(change.operation === "upsert" ? ["copy the row from the source"] : []),
+            `${mayOmit ? "" : "make the column nullable and "}set unavailable.value.on.insert=omit`,
+          ];
+          throw new Error(
+            `${unavailableText(change, column, table)}. To continue, ${remedies.join(", or ")}`,
+          );
+        }
+        this.#warn(
+          `New rows lack a value in ${columnText(column, table)}, because their records have only a ` +
+            "placeholder. REPLICA IDENTITY FULL on the source table prevents this.",
+        );
+      }
     }
+    await this.#run(rows, insertStatement(rows, this.database.dialect));
   }
 
   /** Returns the number of rows that the statement matched. */

@@ -37,9 +37,9 @@ export const sinkOptions = {
   ),
   "delete.enabled": flag("Delete the row when a record's value is null. Needs pk.mode=record_key.", false),
   "update.missing.row": oneOf(
-    "With insert.mode=update, whether a record that matches no row is a bad record or is skipped.",
-    ["reject", "ignore"],
-    "reject",
+    "With insert.mode=update, what to do with a record that matches no row. warn and ignore skip it.",
+    ["warn", "reject", "ignore"],
+    "warn",
   ),
   "table.name.format": text(
     "The table's name, in which ${topic} stands for the topic. A dot separates schema and table.",
@@ -79,6 +79,12 @@ export const sinkOptions = {
   "unavailable.value.placeholder": text(
     "Debezium's marker for an unchanged TOAST value. Updates leave such a column alone.",
     "__debezium_unavailable_value",
+    low,
+  ),
+  "unavailable.value.on.insert": oneOf(
+    "What to do if a new row has that marker: fail the task, or omit the column and warn.",
+    ["fail", "omit"],
+    "fail",
     low,
   ),
 
@@ -166,7 +172,8 @@ export interface SinkSettings {
   readonly deletes: boolean;
   readonly truncates: boolean;
   readonly unwraps: boolean;
-  readonly ignoresMissingRow: boolean;
+  readonly onMissingRow: "warn" | "reject" | "ignore";
+  readonly omitsUnavailable: boolean;
   readonly creates: boolean;
   readonly evolves: boolean;
   readonly foldsNames: boolean;
@@ -197,7 +204,8 @@ export function sinkSettings(options: Options, md5: Md5): SinkSettings {
     deletes: options["delete.enabled"],
     truncates: options["truncate.enabled"],
     unwraps: options["unwrap.change.events"],
-    ignoresMissingRow: options["update.missing.row"] === "ignore",
+    onMissingRow: options["update.missing.row"],
+    omitsUnavailable: options["unavailable.value.on.insert"] === "omit",
     creates: options["auto.create"] || evolves,
     evolves: options["auto.evolve"] || evolves,
     foldsNames:

@@ -63,7 +63,7 @@ function sizeOf({ cells }: Row): number {
   return size;
 }
 
-function keyText({ keys, cells }: Row): string {
+export function keyText({ keys, cells }: Row): string {
   const textOf = (value: unknown): string => (value instanceof Uint8Array ? base64(value) : String(value));
   return keys.map((column) => textOf(cells.get(column))).join("\0");
 }

@@ -24,8 +24,10 @@ export function placeholderTest(placeholder: string, md5: Md5): (value: unknown)
   const texts = [text, base64(bytes), bytes.toString("hex"), JSON.stringify({ [text]: text })];
   const uuid = uuidOf(md5(bytes));
   const { unscaled } = Decimal.fromBytes(bytes, 0);
+  const double = Number(unscaled);
   const test = (value: unknown): boolean => {
     if (typeof value === "string") return texts.includes(value);
+    if (typeof value === "number") return value === double && !Number.isSafeInteger(value);
     if (typeof value !== "object") return value === unscaled;
     if (value instanceof Uint8Array) return bytes.equals(value);
     if (value instanceof Decimal) return value.unscaled === unscaled;

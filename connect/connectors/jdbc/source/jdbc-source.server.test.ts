@@ -36,6 +36,16 @@ function testIds(create: Create): void {
     expect(await new Poller(db, { ...byId, "incrementing.initial": 7 }).ids()).toHaveLength(3);
   });
 
+  it("warns if the ids have restarted below the offset", async () => {
+    await using db = await create("CREATE TABLE t (id INT PRIMARY KEY); INSERT INTO t VALUES (1), (2)");
+    const poller = new Poller(db, byId);
+    expect([await poller.ids(), await poller.ids()]).toEqual([[1, 2], []]);
+    expect([...poller.warnings].join()).not.toContain("below the offset");
+    await db.sql("DELETE FROM t; INSERT INTO t VALUES (1)");
+    expect(await poller.ids()).toEqual([]);
+    expect([...poller.warnings].join()).toContain("below the offset 2");
+  });
+
   it("reads a query with repeated ids, placeholder look-alikes, a comment and a LIMIT suffix", async () => {
     await using db = await create(`CREATE TABLE t (id INT, price$5 INT);
       INSERT INTO t VALUES (1, 1), (2, 2), (2, 3), (2, 4), (2, 5), (3, 6)`);

@@ -81,6 +81,7 @@ export const sourceOptions = {
     "adaptive",
   ),
   "db.timezone": timeZone("The time zone of timestamp columns that have none. By default, UTC."),
+  topic: ignored("Topics are named after topic.prefix. Rename them with the RegexRouter transform."),
   "table.poll.interval.ms": ignored("New tables are discovered every minute.", "60000"),
   "table.monitoring.startup.polling.limit.ms": ignored("Tables are listed before the tasks start."),
   "quote.sql.identifiers": ignored("Identifiers are always quoted.", "always"),

@@ -67,7 +67,7 @@ export class TableReader {
     await this.#warnOfNulls();
     const [row] = await connection.rawRows(plan.top(start, time === null ? null : this.#timeLimits(time)));
     const top = plan.positionOf(row!);
-    if (top.time === null && top.id === null) return;
+    if (top.time === null && top.id === null) return await this.#warnOfRestartedIds();
     if (time !== null) await this.#waiter.sleep(this.#settlingMs(top.time!, time));
     const instant = this.#holdsInstants && top.time !== beforeAllTimes ? top.time : null;
     const scope: Scope =
@@ -151,6 +151,20 @@ export class TableReader {
     if (sql === null || (await this.#database.connection.rawRows(sql)).length === 0) return;
     this.#context.warn(
       `${this.#plan.name} has rows whose id or timestamp is null or invalid. They are never read.`,
+    );
+  }
+
+  /** A query is not checked, because its condition may well hide the rows that have been read. */
+  async #warnOfRestartedIds(): Promise<void> {
+    const plan = this.#plan;
+    const { incrementing } = this.#context.offset;
+    if (incrementing == null || plan.timeColumns.length > 0 || plan.relation.table === null) return;
+    const [row] = await this.#database.connection.rawRows(plan.top({ time: null, id: null }, null));
+    const { id } = plan.positionOf(row!);
+    if (id === null || id >= BigInt(incrementing)) return;
+    this.#context.warn(
+      `The highest id in ${plan.name} is below the offset ${incrementing}. If the ids have restarted, as ` +
+        "after TRUNCATE, new rows up to that id are not read until you reset the offset.",
     );
   }
 
