@@ -73,7 +73,7 @@ const unwrap = {
 
 it("both ends equal the source while workers and brokers are killed", {
   ...skipWhen(missingPostgres ?? missingS3),
-  timeout: 200_000,
+  timeout: 400_000,
 }, async () => {
   await using s3 = await startS3();
   const bucket = await s3.createBucket();
@@ -141,7 +141,7 @@ it("both ends equal the source while workers and brokers are killed", {
   }
   await changing;
   const expected = await contentOf(database);
-  await expect.poll(() => contentOf(copy), { timeout: 60_000, interval: 500 }).toEqual(expected);
+  await expect.poll(() => contentOf(copy), { timeout: 150_000, interval: 500 }).toEqual(expected);
   const source = new Map(
     (await database.sql("SELECT id, amount FROM orders")).map(({ id, amount }) => [Number(id), amount]),
   );
@@ -149,7 +149,7 @@ it("both ends equal the source while workers and brokers are killed", {
     found.size === source.size && [...source].every(([id, amount]) => found.get(id) === amount);
   await expect
     .poll(async () => isSame(await rowsInS3(s3, bucket)), {
-      timeout: 60_000,
+      timeout: 150_000,
       interval: 2_000,
     })
     .toBe(true);

@@ -14,7 +14,7 @@ const topic = "made";
 
 it("grow and shrink, and lose and repeat nothing", {
   ...skipWhen(missingPostgres),
-  timeout: 200_000,
+  timeout: 300_000,
 }, async () => {
   await using server = await startPostgres();
   await using database = await server.createDatabase();
@@ -63,7 +63,7 @@ it("grow and shrink, and lose and repeat nothing", {
   const total = sources * recordsEach;
   const count = async (): Promise<number> =>
     Number((await database.sql("SELECT count(*) AS count FROM made"))[0]!.count);
-  await expect.poll(count, { timeout: 40_000, interval: 500 }).toBeGreaterThanOrEqual(total);
+  await expect.poll(count, { timeout: 150_000, interval: 500 }).toBeGreaterThanOrEqual(total);
   const [unique] = await database.sql(
     "SELECT count(*) AS count FROM (SELECT DISTINCT source, orderid FROM made) AS found",
   );

@@ -486,8 +486,9 @@ function changeEvents(sink: SinkFixture): void {
     "neither stores nor rejects a new row's placeholder in %s mode",
     async (mode) => {
       await sink.db.sql("CREATE TABLE t (id INT PRIMARY KEY, body TEXT, title TEXT NOT NULL)");
-      const strict = { ...upsert, "insert.mode": mode };
-      const lenient = { ...strict, "unavailable.value.on.insert": "omit" };
+      const plain = { ...upsert, "insert.mode": mode };
+      const strict = mode === "upsert" ? plain : { ...plain, "unavailable.value.on.insert": "fail" };
+      const lenient = mode === "insert" ? plain : { ...plain, "unavailable.value.on.insert": "omit" };
       const records = [{ key: 1, value: { body: placeholder, title: "a" } }];
       await expect(sink.write(strict, records)).rejects.toThrow(/"body".*REPLICA IDENTITY FULL.*=omit/);
       await expect(sink.write(lenient, [{ key: 1, value: { title: placeholder } }])).rejects.toThrow(

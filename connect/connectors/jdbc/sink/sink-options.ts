@@ -82,9 +82,9 @@ export const sinkOptions = {
     low,
   ),
   "unavailable.value.on.insert": oneOf(
-    "What to do if a new row has that marker: fail the task, or omit the column and warn.",
-    ["fail", "omit"],
-    "fail",
+    "If a new row has that marker: fail the task, or omit the column and warn. auto fails only upserts.",
+    ["auto", "fail", "omit"],
+    "auto",
     low,
   ),
 
@@ -194,6 +194,7 @@ type Options = OptionsOf<typeof sinkOptions>;
 /** Throws ConfigError. */
 export function sinkSettings(options: Options, md5: Md5): SinkSettings {
   const mode = options["insert.mode"];
+  const onUnavailable = options["unavailable.value.on.insert"];
   const evolves = options["schema.evolution"] === "basic";
   const timeFields = options["timestamp.fields.list"];
   const unit = options["timestamp.precision.mode"] === "microseconds" ? 1_000n : 1n;
@@ -205,7 +206,7 @@ export function sinkSettings(options: Options, md5: Md5): SinkSettings {
     truncates: options["truncate.enabled"],
     unwraps: options["unwrap.change.events"],
     onMissingRow: options["update.missing.row"],
-    omitsUnavailable: options["unavailable.value.on.insert"] === "omit",
+    omitsUnavailable: onUnavailable === "auto" ? mode !== "upsert" : onUnavailable === "omit",
     creates: options["auto.create"] || evolves,
     evolves: options["auto.evolve"] || evolves,
     foldsNames:
