@@ -120,6 +120,9 @@ export class Capture {
         const columns = this.#definitions.get(table.oid)?.columns ?? [];
         this.#protectedAs({ ...table, columns }, lineageOf(table, tables), false);
       }
+      for (const { table, target } of captured) {
+        if (table !== target) this.protectedColumns.extend(this.#known(table), this.#known(target));
+      }
     }
     const context = await this.#formatContext([...this.#definitions.values()]);
     const targets = groups.flatMap(([table, members]): Target[] => {
@@ -191,11 +194,10 @@ export class Capture {
     const { protectedColumns } = this;
     if (!protectedColumns.isUsed) return new Map();
     const known = lineage.map((table) => this.#known(table));
-    const own = protectedColumns.namesOf(relation, known);
     const parents = (lineage.length > 1 ? [] : this.#partitioned())
       .map((table) => this.#known(table))
       .filter((parent) => protectedColumns.mayHaveLeft(relation, isUnknown, parent));
-    const all = parents.length === 0 ? own : protectedColumns.namesOf(relation, [...known, ...parents]);
+    const all = protectedColumns.namesOf(relation, known, parents);
     for (const [column, names] of all) {
       if (lineage.some((table) => names.includes(`${fullName(table)}.${column}`))) continue;
       this.warn(

@@ -81,6 +81,51 @@ describe("protected columns", { ...skipWhen(missingPostgres), timeout: 60_000 },
     expect(rowsOf(records)).toEqual(["***,n"]);
   });
 
+  it("does not reveal a column that is renamed, replaced and dropped", async () => {
+    await using shop = await ChangeFixture.create(server, `${plain}; ${insert("t")}`);
+    const options = { [mask]: "public.t.card" };
+    const { offset } = await shop.run(options);
+    await shop.db.sql(`ALTER TABLE t RENAME card TO old; ALTER TABLE t ADD card text;
+      UPDATE t SET card = upper(old); ALTER TABLE t DROP old; INSERT INTO t VALUES (2, 'n', 'secret')`);
+    await expect(shop.run(options, offset)).rejects.toThrow("public.t.old may be public.t.card");
+    const { records, warnings } = await shop.run({ "column.exclude.list": "public.t.card" }, offset);
+    expect(rowsOf(records)).toEqual(["n", "n"]);
+    expect(warnings).toMatch(/public\.t\.old is masked or excluded like public\.t\.card/);
+  });
+
+  it.each([{}, { "table.include.list": "public.t" }])(
+    "keeps the offset small when a pattern matches every partition (%o)",
+    async (tables) => {
+      const partitions = Array.from(
+        { length: 100 },
+        (_, id) => `CREATE TABLE p${id} PARTITION OF t FOR VALUES IN (${id})`,
+      );
+      const setup = `${plain} PARTITION BY LIST (id); ${partitions.join(";")}; ${insert("t")}`;
+      await using shop = await ChangeFixture.create(server, setup);
+      const { records, offset } = await shop.run({ ...tables, "column.exclude.list": ".*\\.card" });
+      expect(rowsOf(records)).toEqual(["n"]);
+      expect(String(offset.protected_columns).length).toBeLessThan(10_000);
+    },
+  );
+
+  it("applies a partition's pattern to other partitions only if they share its topic", async () => {
+    const setup = `${partitioned}; ${insert("t")}; ${another}`;
+    const options = { [mask]: "public.t1.card" };
+    await using apart = await ChangeFixture.create(server, setup);
+    expect(rowsOf((await apart.run(options)).records)).toEqual(["***,n", "secret,n"]);
+    await using together = await ChangeFixture.create(server, setup);
+    const { records } = await together.run({ ...options, "table.include.list": "public.t" });
+    expect(rowsOf(records)).toEqual(["***,n", "***,n"]);
+  });
+
+  it("does not apply a new table's pattern to a partitioned table with the same columns", async () => {
+    await using shop = await ChangeFixture.create(server, partitioned);
+    const options = { "column.exclude.list": "public.u.card,public.t.note" };
+    const { offset } = await shop.run(options);
+    await shop.db.sql(`CREATE TABLE u (LIKE t); ${insert("u")}; ${insert("t")}`);
+    expect(rowsOf((await shop.run(options, offset)).records)).toEqual(["", "secret"]);
+  });
+
   it("does not start with a pattern that misses a captured table's columns", async () => {
     await using shop = await ChangeFixture.create(server, plain);
     for (const pattern of ["public.t.crad", "public\\.t\\.crad", "t.card", "card"]) {

@@ -52,6 +52,10 @@ function isMeantFor(pattern: string, tables: readonly TableName[]): boolean {
   return tables.some((each) => ["", each.name, fullName(each)].some((name) => name.toLowerCase() === table));
 }
 
+function numberOf({ columns }: KnownTable, column: string): number | undefined {
+  return columns?.find(({ name }) => name === column)?.number;
+}
+
 export class ProtectedColumns {
   readonly #lists: readonly NameList[];
   readonly #entries: Entry[];
@@ -105,56 +109,97 @@ export class ProtectedColumns {
   }
 
   /**
-   * For each protected column of the relation, the names that protect it. `lineage` starts with the relation.
+   * For each protected column of the relation, the names that protect it. `lineage` starts with the relation,
+   * which may also have been a partition of the `formerParents`.
    * Throws ConfigError if a protected column may be there under an unknown name.
    */
-  namesOf(relation: Columns, lineage: readonly KnownTable[]): Map<string, string[]> {
+  namesOf(
+    relation: Columns,
+    lineage: readonly KnownTable[],
+    formerParents: readonly KnownTable[],
+  ): Map<string, string[]> {
+    // A name passes from a table to its partitions, but not to its parent.
+    const owners = [
+      ...lineage.map((table, level) => ({ table, heirs: lineage.slice(0, level + 1) })),
+      ...formerParents.map((table) => ({ table, heirs: [...lineage, table] })),
+    ];
+    const matches = relation.columns.flatMap(({ name: column }) =>
+      owners.flatMap(({ table, heirs }) =>
+        this.#namesIn(table, column).map((name) => ({ column, name, heirs })),
+      ),
+    );
     const found = new Map<string, string[]>();
-    for (const { name: column } of relation.columns) {
-      const remembered = this.#entries.filter((entry) =>
-        lineage.some(({ oid, columns }) => {
-          const number = entry.numbers[oid];
-          if (number === undefined) return false;
-          return entry.column === column || columns?.some((it) => it.number === number && it.name === column);
-        }),
-      );
-      const current = lineage.map((table) => `${fullName(table)}.${column}`).filter((n) => this.#protects(n));
-      const names = [...new Set([...current, ...remembered.map(({ matched }) => matched)])];
-      if (names.length > 0) found.set(column, names);
-    }
-    this.#refuseUnknownNames(relation, lineage[0]!, found);
-    for (const [column, names] of found) for (const name of names) this.#remember(name, column, lineage);
+    for (const { column, name } of matches) found.set(column, [...new Set(found.get(column)).add(name)]);
+    this.#checkUnknownNames(relation, lineage[0]!, found);
+    for (const { column, name, heirs } of matches) this.#remember(name, column, heirs);
     return found;
   }
 
-  #remember(matched: string, column: string, lineage: readonly KnownTable[]): void {
-    let entry = this.#entries.find((each) => each.matched === matched && each.column === column);
-    if (entry === undefined) {
-      entry = { matched, column, numbers: {} };
-      this.#entries.push(entry);
+  /** Protects a partition's columns in `target` too, through which its rows are read. */
+  extend(partition: KnownTable, target: KnownTable): void {
+    for (const { name: column } of partition.columns ?? []) {
+      for (const name of this.#namesIn(partition, column)) {
+        const present = this.#namesIn(target, column);
+        const isNew = this.#lists.some((list) => list.matches(name) && !list.matches(...present));
+        if (isNew) this.#remember(name, column, [target]);
+      }
     }
-    for (const { oid, columns } of lineage) {
-      const number = columns?.find(({ name }) => name === column)?.number;
-      if (number !== undefined) entry.numbers[oid] = number;
+  }
+
+  #namesIn(table: KnownTable, column: string): string[] {
+    const current = `${fullName(table)}.${column}`;
+    const number = numberOf(table, column);
+    const remembered = this.#entries.filter(
+      (entry) =>
+        table.oid in entry.numbers && (entry.column === column || entry.numbers[table.oid] === number),
+    );
+    return [...(this.#protects(current) ? [current] : []), ...remembered.map(({ matched }) => matched)];
+  }
+
+  #remember(matched: string, column: string, tables: readonly KnownTable[]): void {
+    const entries = this.#entries.filter((each) => each.matched === matched && each.column === column);
+    for (const table of tables) {
+      const number = numberOf(table, column);
+      if (number === undefined || entries.some(({ numbers }) => numbers[table.oid] === number)) continue;
+      // A column that had this name before keeps its entry, because the stream may still have its values.
+      let entry = entries.find(({ numbers }) => !(table.oid in numbers));
+      if (entry === undefined) {
+        entry = { matched, column, numbers: {} };
+        entries.push(entry);
+        this.#entries.push(entry);
+      }
+      entry.numbers[table.oid] = number;
     }
+    // The pattern of a column that is already gone has matched all the same.
+    if (entries.length === 0) this.#entries.push({ matched, column, numbers: {} });
     this.#text = null;
   }
 
-  /** The stream has no column numbers, so a name that the catalog has lost again has only its position. */
-  #refuseUnknownNames({ columns }: Columns, table: KnownTable, found: ReadonlyMap<string, string[]>): void {
-    const present = [...found.values()].flat();
+  /**
+   * The stream has no column numbers, so a name that the catalog has lost again has only its position.
+   * Adds such a column to `found` if it can be excluded without losing another, and throws otherwise.
+   */
+  #checkUnknownNames({ columns }: Columns, table: KnownTable, found: Map<string, string[]>): void {
     for (const { matched, numbers } of this.#entries) {
       const number = numbers[table.oid];
-      if (number === undefined || present.includes(matched)) continue;
+      if (number === undefined) continue;
       const first = table.columns?.filter((column) => column.number < number).length ?? number - 1;
-      const suspect = columns
-        .slice(first, number)
-        .find(({ name }) => !found.has(name) && !table.columns?.some((column) => column.name === name));
-      if (suspect === undefined) continue;
+      const candidates = columns.slice(first, number).map(({ name }) => name);
+      const isIt = (name: string): boolean =>
+        found.get(name)?.includes(matched) === true && (numberOf(table, name) ?? number) === number;
+      if (columns.some(({ name }) => isIt(name))) continue;
+      const suspects = candidates.filter((name) => !found.has(name) && numberOf(table, name) === undefined);
+      if (suspects.length === 0) continue;
       const { option } = this.#lists.find((list) => list.matches(matched))!;
-      const name = `${fullName(table)}.${suspect.name}`;
-      const message = `${name} may be ${matched} under another name; add (${name})? to ${option}`;
-      throw new ConfigError(message, option);
+      const mayBeAnother = table.columns?.some(
+        ({ name }) => !columns.some((it) => it.name === name) && this.#namesIn(table, name).length === 0,
+      );
+      if (option !== "column.exclude.list" || mayBeAnother) {
+        const name = `${fullName(table)}.${suspects[0]}`;
+        const message = `${name} may be ${matched} under another name; add (${name})? to ${option}`;
+        throw new ConfigError(message, option);
+      }
+      for (const name of suspects) found.set(name, [matched]);
     }
   }
 
