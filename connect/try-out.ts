@@ -10,6 +10,7 @@ import {
 import { ConfigError } from "./errors.ts";
 import { configTexts, declaredName, readOptions, throwFirstProblem } from "./options.ts";
 import type { SinkRecord } from "./record.ts";
+import { copyOffset } from "./task/source-offsets.ts";
 
 export interface TryOutOptions {
   /** The connector's options, as a user would set them. */
@@ -108,7 +109,7 @@ async function trySource(
   const records: SourceRecord[] = [];
   let last: SourceOffset | null = offset ?? null;
   const first = partition ?? (await definition.partitions?.({ options, signal } as never))?.[0] ?? {};
-  const start = offset ?? definition.start ?? {};
+  const start = copyOffset(offset ?? definition.start ?? {});
   try {
     for await (const item of definition.read({
       ...common,

@@ -47,6 +47,7 @@ export class ConnectState {
         producer: this.#producer,
         topic: topics[name],
         partitions: count,
+        needsOnePartition: name === "configs",
         replicationFactor: replicas[name],
         barrierKey: barrierKeys[name],
         onRecord,

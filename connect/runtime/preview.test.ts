@@ -5,6 +5,7 @@ import { type Source, type SourceContext, source } from "../connector.ts";
 import { Decimal } from "../data/schema.ts";
 import { type Config, filePath, secret } from "../options.ts";
 import { loadWorkerFacts } from "../real/worker-facts.ts";
+import { tryOut } from "../try-out.ts";
 import { previewConnector } from "./preview.ts";
 
 async function preview(connector: Source, config: Config = {}, max = 3) {
@@ -28,6 +29,19 @@ it("uses sample, calls no onStored listener, and stops at the last record", asyn
     1,
   );
   expect(events).toEqual(["sample"]);
+});
+
+it("leaves the start of a source unchanged, as tryOut does", async () => {
+  const start = { at: { line: 0 } };
+  const counting = source({
+    start,
+    async *read({ offset }) {
+      yield { value: ++offset.at.line, offset };
+    },
+  });
+  await preview(counting);
+  await tryOut(counting);
+  expect(start).toEqual({ at: { line: 0 } });
 });
 
 it("shows exact values, and the bytes of the configured converter", async () => {

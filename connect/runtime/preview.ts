@@ -14,6 +14,7 @@ import { ConfigError, fullMessage } from "../errors.ts";
 import type { Config } from "../options.ts";
 import type { ConnectRecord } from "../record.ts";
 import { type ConvertedRecord, type ReadBytes, RecordPath } from "../task/record-path.ts";
+import { copyOffset } from "../task/source-offsets.ts";
 import type { WorkerFacts } from "./start-task.ts";
 
 /** How long to wait for the first record. */
@@ -149,9 +150,8 @@ async function previewSource(deps: PreviewDeps): Promise<Omit<Preview, "warnings
     if (records.length >= max) stopping.abort();
     else timer = env.clock.after(idleMs, () => stopping.abort());
   };
-  const context: Omit<SourceContext<typeof options>, "partition"> = {
+  const context: Omit<SourceContext<typeof options>, "partition" | "offset"> = {
     options,
-    offset: definition.start ?? {},
     signal,
     warn,
     checkPath: facts.checkPath,
@@ -166,7 +166,8 @@ async function previewSource(deps: PreviewDeps): Promise<Omit<Preview, "warnings
   const readAll = async (): Promise<void> => {
     for (const partition of (await definition.partitions?.({ options, signal })) ?? [{}]) {
       if (signal.aborted) return;
-      for await (const item of (definition.sample ?? definition.read)({ ...context, partition })) {
+      const offset = copyOffset(definition.start ?? {});
+      for await (const item of (definition.sample ?? definition.read)({ ...context, partition, offset })) {
         for (const record of (Array.isArray(item) ? item : [item]) as readonly SourceRecord<unknown>[]) {
           if (signal.aborted) return;
           if (record.key === undefined && record.value === undefined) continue;

@@ -33,7 +33,10 @@ export interface TableTopicDeps {
   readonly admin: AdminClient;
   readonly producer: ProducerClient;
   readonly topic: string;
+  /** For a new topic. */
   readonly partitions: number;
+  /** True for the config topic, whose records depend on their order across keys. */
+  readonly needsOnePartition?: boolean;
   /** -1 stands for the broker's default. */
   readonly replicationFactor: number;
   /** A key that is never in use, and whose tombstone Kafka Connect accepts without a warning. */
@@ -70,10 +73,10 @@ export class TableTopic {
   }
 
   async #create(): Promise<void> {
-    const { admin, topic, partitions, replicationFactor } = this.#deps;
+    const { admin, topic, partitions, replicationFactor, needsOnePartition } = this.#deps;
     const known = (await admin.listTopics({ internal: true })).find(({ name }) => name === topic);
     if (known !== undefined) {
-      if (partitions !== 1 || known.partitions === 1) return await this.#checkCompaction();
+      if (!needsOnePartition || known.partitions === 1) return await this.#checkCompaction();
       const text = `the topic ${topic} has ${known.partitions} partitions, and configurations need exactly 1`;
       throw new ConfigError(`${text}; set config.storage.topic to another name`, "config.storage.topic");
     }

@@ -1,5 +1,20 @@
 // core: tracks which source offsets may be stored: those for which all earlier records of the same source
 // partition have been acknowledged. Source partitions do not wait for each other.
+import { setField } from "../data/schema.ts";
+
+/**
+ * Copies plain objects and arrays at every depth. A source may keep changing an offset that it has received
+ * or yielded, which would move its `start`, or store an offset ahead of the records.
+ */
+export function copyOffset<T>(offset: T): T {
+  if (typeof offset !== "object" || offset === null) return offset;
+  if (Array.isArray(offset)) return offset.map(copyOffset) as T;
+  const prototype = Object.getPrototypeOf(offset);
+  if (prototype !== Object.prototype && prototype !== null) return offset;
+  const copy: Record<string, unknown> = {};
+  for (const [name, value] of Object.entries(offset)) setField(copy, name, copyOffset(value));
+  return copy as T;
+}
 
 /** Records that were sent together, with the offset after them. */
 export interface Submission<Offset> {

@@ -17,6 +17,7 @@ import type { OutputTopics } from "./output-topics.ts";
 import type { PauseGate } from "./pause-gate.ts";
 import { type ConvertedRecord, RecordPath } from "./record-path.ts";
 import { ReplayFilter } from "./replay-filter.ts";
+import { copyOffset } from "./source-offsets.ts";
 import type { SourceWriter } from "./source-writers.ts";
 import { StageError } from "./stage-error.ts";
 import type { Stalls } from "./stalls.ts";
@@ -179,7 +180,7 @@ export class SourceReader {
       ...context,
       options: task.settings.options as never,
       signal: this.#ending.signal,
-      offset: copyOf(this.#offset ?? {}),
+      offset: copyOffset(this.#offset ?? {}),
       partition: this.#partition,
       stalled: (reason) => stalls.set(`connector ${this.#key}`, reason),
       onStored: (listener) => {
@@ -214,6 +215,8 @@ export class SourceReader {
         if (!stopping.aborted) onError(asError(error));
       }
       this.#isTaking = false;
+      // An offset can be large, so it is copied only once per list, before the source continues.
+      if (this.#newOffset !== null) this.#offset = this.#newOffset = copyOffset(this.#newOffset);
       this.#scheduleFlush();
       taken += records.length || 1;
       if (!hasFailed && (taken >= chunkMax || this.#blocked !== null)) {
@@ -291,7 +294,7 @@ export class SourceReader {
       this.#awaitsOffset ||= isResumable && record !== null;
       return;
     }
-    this.#offset = copyOf(offset);
+    this.#offset = offset;
     this.#newOffset = this.#offset;
     this.#covered = this.#records.length;
     this.#heldBytes = 0;
@@ -312,11 +315,19 @@ export class SourceReader {
     this.#flush();
   }
 
+  /** A paused source cannot yield the offset, so its records keep waiting. */
+  #startHoldTimer(): void {
+    const { task, gate } = this.#deps;
+    this.#holdTimer = task.env.clock.after(held.timeoutMs, () =>
+      gate.isClosed ? this.#startHoldTimer() : this.#release(),
+    );
+  }
+
   #scheduleFlush(): void {
     const { settings, env } = this.#deps.task;
     if (settings.isExactlyOnce && this.#records.length > this.#covered) {
       if (this.#records.length >= held.recordsMax || this.#heldBytes >= held.bytesMax) this.#release();
-      else this.#holdTimer ??= env.clock.after(held.timeoutMs, () => this.#release());
+      else if (this.#holdTimer === null) this.#startHoldTimer();
     }
     if (this.#isFlushScheduled) return;
     this.#isFlushScheduled = true;
@@ -333,8 +344,9 @@ export class SourceReader {
     const chunk = {
       partitionKey: this.#key,
       records: this.#records.splice(0, count),
-      offset: this.#newOffset,
+      offset: this.#isTaking ? copyOffset(this.#newOffset) : this.#newOffset,
     };
+    this.#offset = chunk.offset ?? this.#offset;
     this.#newOffset = null;
     this.#covered = 0;
     this.#blocked =
@@ -349,11 +361,4 @@ export class SourceReader {
     while (this.#blocked !== null) await this.#blocked;
     await new Promise<void>((resolve) => this.#deps.task.env.clock.endOfTurn(resolve));
   }
-}
-
-/**
- * A source may keep changing the object that it yielded, which would store an offset ahead of the records.
- */
-function copyOf(offset: SourceOffset): SourceOffset {
-  return offset?.constructor === Object ? { ...offset } : offset;
 }

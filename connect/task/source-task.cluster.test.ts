@@ -218,6 +218,56 @@ describe("a source", () => {
     await soon(() => task.offsets(task.name)).toEqual([{ next: 1 }]);
   });
 
+  it("keeps nested offsets apart from the source's objects, and from other partitions", async () => {
+    const reusing = source({
+      start: { files: { lines: 0 } },
+      partitions: async () => [{ folder: "a" }, { folder: "b" }],
+      async *read({ offset, signal }) {
+        yield { value: ++offset.files.lines, offset };
+        offset.files.lines++;
+        await untilAborted(signal);
+      },
+    });
+    await using task = await run(reusing);
+    await soon(() => task.offsets(task.name)).toHaveLength(2);
+    expect(await task.offsets(task.name)).toEqual([{ files: { lines: 1 } }, { files: { lines: 1 } }]);
+    expect(await task.values()).toEqual([1, 1]);
+  });
+
+  it("keeps holding records back while it is paused, with exactly-once", async () => {
+    const paused = Promise.withResolvers<void>();
+    const paging = source({
+      start: { page: 0 },
+      async *read({ offset }) {
+        if (offset.page > 0) return;
+        yield { value: 1, offset: { page: 0 } };
+        await paused.promise;
+        yield { value: 2 };
+        yield { value: 3, offset: { page: 1 } };
+      },
+    });
+    await using task = await run(paging, { "exactly.once.support": "required" });
+    await soon(task.values).toEqual([1]);
+    const { clock } = task.worker.herder.env;
+    const after = clock.after.bind(clock);
+    using _spy = vi.spyOn(clock, "after").mockImplementation((ms, run) => after(ms === 5_000 ? 50 : ms, run));
+    await task.ask("PUT", `/connectors/${task.name}/pause`);
+    await soon(() => task.state(task.name)).toBe("PAUSED");
+    paused.resolve();
+    await new Promise((resolve) => setTimeout(resolve, 700));
+    expect(await task.values()).toEqual([1]);
+    await task.ask("PUT", `/connectors/${task.name}/resume`);
+    await soon(task.values).toEqual([1, 2, 3]);
+  });
+
+  it("accepts an existing offsets topic with more partitions than the worker would create", async () => {
+    await using admin = cluster.admin();
+    await admin.createTopics([{ name: "wide", partitions: 3, configs: { "cleanup.policy": "compact" } }]);
+    await using task = await run(listSource([1]), { "offsets.storage.topic": "wide" });
+    await task.offsets(task.name);
+    await soon(() => task.offsets(task.name)).toEqual([{ next: 1 }]);
+  });
+
   it("resumes from the offset of an alias, and keeps its name", async () => {
     const renamed = source({
       start: { next: 0 },
