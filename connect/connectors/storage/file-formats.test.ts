@@ -130,6 +130,7 @@ describe("Parquet", () => {
   it.each<[Schema, unknown, string]>([
     [{ type: "int32" }, 2 ** 31, "32 bits"],
     [{ type: "int32" }, 1.5, "schema says int32"],
+    [{ type: "float32" }, 1e300, "32 bits"],
     [{ type: "string" }, null, "it is null"],
     [precise(3, 1), Decimal.parse("100.0"), "3 digits"],
     [decimalSchema(1), Decimal.parse("0.25"), "decimal places"],

@@ -183,6 +183,14 @@ function mapType(schema: Schema, path: string, depth: number): ColumnType {
 }
 
 const booleanType: ColumnType = { element: { type: "BOOLEAN" }, convert: only("boolean") };
+const floatType: ColumnType = {
+  element: { type: "FLOAT" },
+  convert(value) {
+    if (typeof value !== "number") return undefined;
+    if (!Number.isFinite(value) || Number.isFinite(Math.fround(value))) return value;
+    throw new DataError(`${value} does not fit 32 bits`);
+  },
+};
 const doubleType: ColumnType = { element: { type: "DOUBLE" }, convert: only("number") };
 const stringType: ColumnType = { element: utf8, convert: only("string") };
 const bytesType: ColumnType = {
@@ -201,7 +209,7 @@ function typeOf(schema: Schema, path: string, depth: number): ColumnType {
     case "boolean":
       return booleanType;
     case "float32":
-      return { element: { type: "FLOAT" }, convert: only("number") };
+      return floatType;
     case "float64":
       return doubleType;
     case "string":

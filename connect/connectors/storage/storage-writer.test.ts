@@ -203,6 +203,17 @@ describe("a writer", () => {
     ]);
   });
 
+  it("waits for a commit instead of failing when its buffers are full", async () => {
+    const world = new World();
+    world.start({ "flush.size": 100, "max.buffered.bytes": 150 });
+    world.canCommit = false;
+    await world.write(range(0, 2));
+    await expect(world.write(range(2, 4))).rejects.toThrow(RetriableError);
+    world.canCommit = true;
+    await world.write(range(2, 4));
+    expect(Object.values(world.ids).flat()).toEqual([0, 1, 2, 3]);
+  });
+
   it("keeps its note short, however many files a batch fills", async () => {
     const world = new World();
     world.start({ "flush.size": 1, "partitioner.class": "DailyPartitioner" });

@@ -3,7 +3,7 @@
 // file-rounds.ts explains why that puts each record into exactly one file.
 import { forEachAtOnce } from "../../../base/for-each-at-once.ts";
 import type { SinkContext, SinkWriter } from "../../connector.ts";
-import { DataError } from "../../errors.ts";
+import { DataError, RetriableError } from "../../errors.ts";
 import type { SinkRecord } from "../../record.ts";
 import type { FileLayout, OutputFile, Rows, StorageOptions } from "./file-layout.ts";
 import { FileRounds, idleNote, type Round } from "./file-rounds.ts";
@@ -71,7 +71,7 @@ export class StorageWriter implements SinkWriter {
     const limit = this.#context.options["max.buffered.bytes"];
     const all = (): FileRounds<Rows>[] => [...this.#partitions.values()].map(({ rounds }) => rounds);
     if (all().reduce((sum, { endedBytes }) => sum + endedBytes, 0) > limit) {
-      throw new Error("The files that wait for an offset commit exceed max.buffered.bytes.");
+      throw new RetriableError("The files that wait for an offset commit exceed max.buffered.bytes.");
     }
     for (const record of records) {
       const { topic, partition, offset } = record.origin;
