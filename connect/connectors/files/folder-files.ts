@@ -60,8 +60,9 @@ const systemFile = /^(?:thumbs\.db|desktop\.ini)$/i;
 
 /** A hidden or temporary file is read only if the pattern asks for that mark, as `.*\.tmp` does. */
 function isWanted(name: string, pattern: { test(text: string): boolean }): boolean {
-  const plain = systemFile.test(name) ? "" : name.replace(temporaryMarks, "");
-  return pattern.test(name) && (plain === name || !pattern.test(plain));
+  const marks = systemFile.test(name) ? systemFile : temporaryMarks;
+  const unmarked = [name.replace(marks, ""), name.replace(marks, (mark) => mark.replace(/[a-z]/gi, "x"))];
+  return pattern.test(name) && unmarked.every((other) => other === name || !pattern.test(other));
 }
 
 const comparisons: Readonly<Record<SortOrder, (one: FoundFile, other: FoundFile) => number>> = {

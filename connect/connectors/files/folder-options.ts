@@ -36,8 +36,15 @@ function sortOrderList(help: string): Option<readonly SortOrder[]> {
   return { ...names, defaultValue: ["NameAsc"], parse: (given) => names.parse(given).map(order.parse) };
 }
 
-function schema(help: string): Option<Schema | null> {
-  return { ...text(help, null), defaultValue: null, parse: readSpooldirSchema };
+function schema(help: string, parse = readSpooldirSchema): Option<Schema | null> {
+  return { ...text(help, null), defaultValue: null, parse };
+}
+
+/** Without fields, every row would become an empty record. */
+function readValueSchema(given: string): Schema | null {
+  const read = readSpooldirSchema(given);
+  if (read?.fields?.length === 0) throw new Error("a schema with at least one field in fieldSchemas");
+  return read;
 }
 
 const oneTask = "One task reads the folder, so that its files stay in order.";
@@ -98,7 +105,10 @@ export const folderOptions = {
   ),
   "csv.file.charset": charset("Same as file.charset."),
 
-  "value.schema": schema("The fields of the value and their types, in spooldir's JSON format."),
+  "value.schema": schema(
+    "The fields of the value and their types, in spooldir's JSON format.",
+    readValueSchema,
+  ),
   "key.schema": schema("The fields of the key and their types, in spooldir's JSON format."),
   "schema.generation.enabled": flag(
     "Whether CSV rows get a schema in which every column is a string.",

@@ -103,6 +103,38 @@ test("a value that does not fit its type is one bad record, and is not rounded",
   expect(await source.poll()).toMatchObject([{ id: 3 }]);
 });
 
+test("columns without a header have the schema's order, even if numbers name them", async () => {
+  const fields = ["city", "2025", "2024"].map((name) => `"${name}" : {"type":"STRING","doc":"\\"1\\":"}`);
+  const options = { ...defaultsOf("Csv"), "value.schema": `{"type":"STRUCT","fieldSchemas":{${fields}}}` };
+  expect(await values("a.csv", "Oslo,10,20\n", options)).toEqual([{ city: "Oslo", 2025: "10", 2024: "20" }]);
+});
+
+test("a value.schema without fields is refused, because it would empty every row", () => {
+  const schema = '{"type":"STRUCT","fields":[{"field":"id","type":"string"}]}';
+  expect(() => sourceOf("a.csv", "", { "value.schema": schema })).toThrow("fieldSchemas");
+  expect(() => sourceOf("a.csv", "", { "key.schema": struct({}) })).not.toThrow();
+});
+
+test.each([
+  { "value.schema": struct({ id: { type: "STRING", isOptional: true } }) },
+  { "schema.generation.enabled": true, "schema.generation.key.fields": "id" },
+])("a field that is not a column causes a warning, with %j", async (options) => {
+  const source = sourceOf("a.csv", "ID,name\n1,Anna\n", options);
+  await source.poll();
+  expect([...source.warnings]).toEqual([expect.stringContaining('has no column "id"')]);
+});
+
+test("a date pattern has to match the whole text, so no offset or fraction is dropped", async () => {
+  const schema = { "value.schema": struct({ at: { type: "INT64", name: timestampName } }) };
+  const content = "at\n2024-01-31T13:00:00+02:00\n";
+  await expect(values("a.csv", content, schema)).rejects.toThrow("matches none of");
+  const formats = { "parser.timestamp.date.formats": "yyyy-MM-dd,yyyy-MM-dd'T'HH:mm:ssXXX" };
+  expect(await values("a.csv", content, { ...schema, ...formats })).toEqual([
+    { at: new Date("2024-01-31T11:00:00Z") },
+  ]);
+  await expect(values("a.jsonl", '{"at":8700000000000000}', schema)).rejects.toThrow("too far from 1970");
+});
+
 test("schema generation gives string columns and a struct key", async () => {
   const options = { "schema.generation.enabled": true, "schema.generation.key.fields": "id" };
   const source = sourceOf("a.csv", "id,name\n1,Anna\n", options);

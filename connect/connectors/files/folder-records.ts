@@ -7,14 +7,13 @@ import type { Format } from "../../../cli/input/format.ts";
 import { InputError, type InputRecord } from "../../../cli/input/lines.ts";
 import { defaultInput, type InputOptions, openInput } from "../../../cli/input/read-input.ts";
 import type { ConnectorContext, Problems, SourceRecord } from "../../connector.ts";
-import { JavaDateFormat } from "../../data/java-date-format.ts";
 import { parseJson } from "../../data/json-text.ts";
 import { quoted } from "../../data/quoted.ts";
 import { Decimal, getField, isObject, type Schema, timestampName } from "../../data/schema.ts";
 import { DataError } from "../../errors.ts";
 import type { FoundFile } from "./folder-files.ts";
 import type { FolderOptions } from "./folder-options.ts";
-import { structOf } from "./spooldir-schema.ts";
+import { type DateParser, dateParser, structOf } from "./spooldir-schema.ts";
 
 export interface Row {
   readonly input: InputRecord;
@@ -84,9 +83,9 @@ export function problemIn(path: string, error: unknown): string {
   return message.startsWith(path) ? message : `${path}${error instanceof InputError ? "," : ":"} ${message}`;
 }
 
-function dateFormats(options: FolderOptions): JavaDateFormat[] {
+function dateFormats(options: FolderOptions): DateParser[] {
   const zone = options["parser.timestamp.timezone"];
-  return options["parser.timestamp.date.formats"].map((pattern) => new JavaDateFormat(pattern, zone));
+  return options["parser.timestamp.date.formats"].map((pattern) => dateParser(pattern, zone));
 }
 
 /** Problems of the options that say how rows become records. */
@@ -121,10 +120,11 @@ function keySchemaOf(options: FolderOptions): Schema | null {
 export class RecordMaker {
   readonly #file: FoundFile;
   readonly #context: ConnectorContext<FolderOptions>;
-  readonly #formats: readonly JavaDateFormat[];
+  readonly #formats: readonly DateParser[];
   readonly #keySchema: Schema | null;
   readonly #spooldirHeaders: Readonly<Record<string, unknown>> | null;
   #valueSchema: Schema | null;
+  #hasCheckedColumns = false;
 
   constructor(file: FoundFile, context: ConnectorContext<FolderOptions>) {
     const { options } = context;
@@ -142,6 +142,7 @@ export class RecordMaker {
     const text = typeof input.value === "string" ? input.value : utf8Text(input.value, input.line);
     try {
       const row = format === "text" ? text : parseJson(text);
+      if (format === "csv" && !this.#hasCheckedColumns) this.#checkColumns(input.names());
       const given = options["value.schema"];
       const value = given === null ? row : structOf(row, given, this.#formats);
       if (format === "csv" && options["schema.generation.enabled"])
@@ -156,6 +157,16 @@ export class RecordMaker {
       };
     } catch (error) {
       throw new InputError(input.line, (error as Error).message);
+    }
+  }
+
+  /** An optional field whose name is misspelled would be null in every record. */
+  #checkColumns(columns: readonly string[]): void {
+    const { options, warn } = this.#context;
+    this.#hasCheckedColumns = true;
+    for (const { field } of [options["value.schema"], this.#keySchema].flatMap((one) => one?.fields ?? [])) {
+      if (!columns.includes(field))
+        warn(`A file has no column ${quoted(field)}, so that field gets no value.`);
     }
   }
 

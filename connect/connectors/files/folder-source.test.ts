@@ -124,6 +124,11 @@ describe("which files", () => {
     ]);
   });
 
+  test.each([".+", ".*\\..*"])("the pattern %s does not ask for temporary files", async (pattern) => {
+    const files = { "a.part": "half", "Thumbs.db": "system", "b.txt": "whole" };
+    expect(await watch(files, { "input.file.pattern": pattern }).source.poll()).toEqual(["whole"]);
+  });
+
   test("finished files are not read again from a subfolder", async () => {
     const options = { "input.path.walk.recursively": true, "finished.path": "$/done/" };
     const { folder, left, source } = watch({ "x/a.csv": "id\n1\n", "done/old/b.csv": "id\n2\n" }, options);

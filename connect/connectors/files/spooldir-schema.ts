@@ -1,6 +1,6 @@
 // core: the schemas of the spooldir connectors (`value.schema`, `key.schema`), and the conversion of a row to
 // their types. An integer or a decimal that does not fit its type is an error.
-import type { JavaDateFormat } from "../../data/java-date-format.ts";
+import { JavaDateFormat } from "../../data/java-date-format.ts";
 import { jsonText, parseJson } from "../../data/json-text.ts";
 import { quoted } from "../../data/quoted.ts";
 import {
@@ -20,6 +20,25 @@ import { DataError } from "../../errors.ts";
 const integerBits: Partial<Record<SchemaType, number>> = { int8: 8, int16: 16, int32: 32, int64: 64 };
 const plainTypes = ["int8", "int16", "int32", "int64", "float32", "float64", "boolean", "string"];
 const dayMs = 86_400_000;
+
+/** Returns milliseconds since 1970. Throws DataError. */
+export type DateParser = (text: string) => number;
+
+/** Java ignores what follows a pattern, such as an offset. A final NUL makes it match the whole text. */
+export function dateParser(pattern: string, zone: string): DateParser {
+  // Reports an invalid pattern as it was written.
+  new JavaDateFormat(pattern, zone);
+  const format = new JavaDateFormat(`${pattern}\0`, zone);
+  return (text) => format.parse(`${text}\0`);
+}
+
+/** The names of the fields as they are written. An object would list names such as "2024" first. */
+function fieldNames(text: string): string[] {
+  const marked = text.replace(/"(?:[^"\\]|\\.)*"(\s*:)?/g, (all, colon) =>
+    colon ? `"_${all.slice(1)}` : all,
+  );
+  return Object.keys(JSON.parse(marked)._fieldSchemas ?? {}).map((name) => name.slice(1));
+}
 
 function commonOf(json: Readonly<Record<string, unknown>>): Omit<Schema, "type"> {
   const { name, version, doc, isOptional, parameters } = json;
@@ -68,19 +87,24 @@ export function readSpooldirSchema(text: string): Schema | null {
   }
   if (!isObject(json) || json.type !== "STRUCT" || !isObject(json.fieldSchemas ?? {}))
     throw new Error('JSON such as {"type":"STRUCT","fieldSchemas":{"id":{"type":"INT64"}}}');
-  const fields = Object.entries(json.fieldSchemas ?? {}).map(([field, item]) => ({
+  const items = json.fieldSchemas as Record<string, unknown>;
+  const fields = fieldNames(text).map((field) => ({
     field,
-    schema: fieldSchema(field, item),
+    schema: fieldSchema(field, getField(items, field)),
   }));
   return { type: "struct", ...commonOf(json), fields };
 }
 
-function timeOf(value: unknown, { name }: Schema, formats: readonly JavaDateFormat[]): Date {
-  if (typeof value === "number" && name === timestampName && Number.isInteger(value)) return new Date(value);
-  for (const format of formats) {
+function timeOf(value: unknown, { name }: Schema, formats: readonly DateParser[]): Date {
+  if (typeof value === "number" && name === timestampName && Number.isInteger(value)) {
+    const date = new Date(value);
+    if (Number.isNaN(date.getTime())) throw new DataError(`${value} milliseconds is too far from 1970`);
+    return date;
+  }
+  for (const parse of formats) {
     let ms: number;
     try {
-      ms = format.parse(String(value));
+      ms = parse(String(value));
     } catch {
       continue;
     }
@@ -92,7 +116,7 @@ function timeOf(value: unknown, { name }: Schema, formats: readonly JavaDateForm
   throw new DataError(`${quoted(String(value))} matches none of parser.timestamp.date.formats`);
 }
 
-function typed(value: unknown, schema: Schema, formats: readonly JavaDateFormat[]): unknown {
+function typed(value: unknown, schema: Schema, formats: readonly DateParser[]): unknown {
   const isScalar = typeof value !== "object" || value instanceof Decimal;
   const whole = isScalar ? String(value) : jsonText(value);
   if (value !== null && schema.type === "string") return whole;
@@ -122,7 +146,7 @@ function typed(value: unknown, schema: Schema, formats: readonly JavaDateFormat[
 export function structOf(
   row: unknown,
   schema: Schema,
-  formats: readonly JavaDateFormat[],
+  formats: readonly DateParser[],
 ): Readonly<Record<string, unknown>> {
   if (!isObject(row)) throw new DataError("a schema requires rows or JSON objects");
   const entries = (schema.fields ?? []).map(({ field, schema: type }) => {
