@@ -85,3 +85,9 @@ it.each(["1", "12345678901234567890"])("limits the nesting around %s", (number) 
   expect(() => parseJson(nested(depthMax + 1))).toThrow(DataError);
   expect(() => parseJson(nested(100_000))).toThrow(DataError);
 });
+
+it("a number with more digits than a double holds still works in arithmetic", () => {
+  const { price } = parseJson('{"price":19.989999999999998}') as { price: number };
+  expect([1 + price, price * 2, price < 20, price.toFixed(2)]).toEqual([20.99, 39.98, true, "19.99"]);
+  expect([`${price}`, JSON.stringify(price)]).toEqual(["19.989999999999998", "19.989999999999998"]);
+});

@@ -38,8 +38,23 @@ export function parseNumber(text: string): number | bigint | Decimal {
   if (Number.isSafeInteger(number) && String(number) === text) return number;
   const decimal = Decimal.parse(text);
   if (/^[+-]?\d+$/.test(text)) return Number.isSafeInteger(number) ? number : decimal.unscaled;
-  if (!Number.isFinite(number)) return decimal;
-  return String(number) === text || decimal.equals(Decimal.parse(String(number))) ? number : decimal;
+  const isExact =
+    Number.isFinite(number) && (String(number) === text || decimal.equals(Decimal.parse(String(number))));
+  return isExact ? number : new LongNumber(decimal.unscaled, decimal.scale);
+}
+
+/**
+ * One field can hold both `19.99` and `19.989999999999998`. Code that expects a number can calculate with
+ * either, while everything that writes values keeps the digits.
+ */
+class LongNumber extends Decimal {
+  override valueOf(): number {
+    return this.toNumber();
+  }
+
+  toFixed(digits?: number): string {
+    return this.toNumber().toFixed(digits);
+  }
 }
 
 /** Writes what `parseJson` or `jsonForm` returned. For other values, use `jsonFormText`. */

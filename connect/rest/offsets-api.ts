@@ -84,10 +84,13 @@ export class OffsetsApi {
     return entry;
   }
 
-  /** Returns null if this worker does not have the connector, which is then treated as a plain source. */
+  /** Returns null for a source that this worker does not have. */
   #settings({ config }: ConnectorEntry): ConnectorSettings | null {
     const { facts } = this.#deps;
-    if (facts.types.find(config["connector.class"] ?? "", config) === null) return null;
+    if (facts.types.find(config["connector.class"] ?? "", config) === null) {
+      if (config.topics === undefined && config["topics.regex"] === undefined) return null;
+      throw new ApiError(400, `This worker does not have ${config["connector.class"]}. Ask one that does.`);
+    }
     const { settings, problems } = resolveConnector(facts, config);
     // Other problems do not matter here, but these leave it unclear where the offsets are.
     const unclear = [...problems].find(([key]) =>

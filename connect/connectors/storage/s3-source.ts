@@ -70,7 +70,7 @@ type Context = SourceContext<Options, ObjectOffset>;
 type Records = SourceRecord<ObjectOffset>[];
 
 /** The files of keys and headers that s3-sink writes beside those of values. */
-const keysOrHeaders = /\+\d+\+\d+\.(?:keys|headers)\.\w+(?:\.gz)?$/;
+const keysOrHeaders = /\D\d+\D+\d+\.(?:keys|headers)\.\w+(?:\.gz)?$/;
 
 /** Which objects are read, where they go, and how. */
 interface Selection {
