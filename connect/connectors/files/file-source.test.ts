@@ -172,6 +172,38 @@ describe("rotation", () => {
     expect(await source.poll()).toEqual(["2", "3", "4", "5"]);
   });
 
+  // The log is renamed or compressed to the first name. The files are modified in the order given.
+  test.each<[string, string, Record<string, string>, string, string?]>([
+    ["late compression", "a.log.2.gz", { "a.log.1": "3", "a.log.2.gz": "" }, "2 3 4"],
+    ["dates", "a-20260101.log.gz", { "a-20260102.log": "3", "a-20260101.log.gz": "" }, "2 3 4"],
+    ["a late write", "a.log.3", { "a.log.2": "3", "a.log.3": "", "a.log.1": "3b" }, "2 3 3b 4"],
+    ["an old log compressed again", "a.log.1", { "a.log.1": "", "a.log.6.gz": "0" }, "2 4", "older log"],
+    ["a backup", "a.log.1", { "a.log.1": "", "a.log.bak": "other" }, "2 4"],
+    ["a dated backup", "a.log.1", { "a.log.1": "", "a.log.20260101": "1" }, "2 4"],
+    ["xz", "a.log.2", { "a.log.2": "", "a.log.1.xz": "3" }, "2 4", "only gzip"],
+    ["a gap", "a.log.3", { "a.log.3": "", "a.log.1": "3" }, "2 3 4", "is missing"],
+    ["rising numbers", "a.log.1", { "a.log.1": "", "a.log.2": "3" }, "2 3 4", "it is newer"],
+  ])("rotated files are read once and in order despite %s", async (_name, own, files, lines, warning) => {
+    for (const isStopped of [true, false]) {
+      const { folder, file, source } = follow("1\n");
+      await source.poll();
+      if (isStopped) source.restart();
+      appendFileSync(file, "2\n");
+      if (own.endsWith(".gz")) writeFileSync(join(folder, own), gzipSync("1\n2\n"));
+      else renameSync(file, join(folder, own));
+      let time = Date.now() / 1_000;
+      for (const [name, line] of Object.entries(files)) {
+        const path = join(folder, name);
+        if (name !== own) writeFileSync(path, name.endsWith(".gz") ? gzipSync(`${line}\n`) : `${line}\n`);
+        utimesSync(path, ++time, time);
+      }
+      rmSync(file, { force: true });
+      writeFileSync(file, "4\n");
+      expect((await source.poll()).join(" ")).toBe(lines);
+      expect([...source.warnings]).toEqual(warning === undefined ? [] : [expect.stringContaining(warning)]);
+    }
+  });
+
   test("a rotation while the previous file is being read loses nothing", async () => {
     const { file, source } = follow("1\n");
     await source.poll();

@@ -13,7 +13,14 @@ import { ConfigError, DataError } from "../../errors.ts";
 import { duration, filePath, integer, type OptionsOf, oneOf, text } from "../../options.ts";
 import { charset } from "./charset-option.ts";
 import { contextBytes, type Line, LineDecoder } from "./line-decoder.ts";
-import { FolderChanged, LogFile, type LogOffset, type RotatedFile, rotatedFiles } from "./log-file.ts";
+import {
+  doubtBetween,
+  FolderChanged,
+  LogFile,
+  type LogOffset,
+  type RotatedFile,
+  rotatedFiles,
+} from "./log-file.ts";
 
 const table = {
   file: filePath("The file to read. Without it, the connector reads standard input.", null, {
@@ -201,19 +208,50 @@ class Poll {
 
   /** The files that were rotated after `file` and before `current`, oldest first. */
   async #rotatedAfter(file: LogFile, current: LogFile | null): Promise<LogFile[]> {
-    const { offset } = this.#context;
-    const { modifiedMs, isDeleted } = await file.status();
-    const all = await rotatedFiles(this.#path);
-    const own = all.findIndex(({ inode }) => inode === file.inode);
+    const { warn } = this.#context;
+    const { modifiedMs } = await file.status();
+    const listed = await rotatedFiles(this.#path);
+    const own = listed.find(({ inode }) => inode === file.inode) ?? (await this.#copyOf(file, listed));
+    const ownIndex = own === null ? -1 : listed.indexOf(own);
     const later: LogFile[] = [];
-    for (const rotated of own < 0 ? all.filter((item) => item.modifiedMs > modifiedMs) : all.slice(own + 1)) {
-      if (rotated.inode === current?.inode) break;
-      const next = rotated.isCertain ? await this.#openRotated(rotated) : null;
-      // A deleted file may have left a compressed copy of itself.
-      const isCopy = isDeleted && offset.position > 0 && (await next?.contains(offset)) === true;
-      if (next !== null && !isCopy) later.push(next);
+    const unordered = new Set<LogFile>();
+    let before = own;
+    for (const [index, rotated] of listed.entries()) {
+      if (rotated.inode === current?.inode && index > ownIndex) break;
+      if (rotated === own || rotated.inode === current?.inode) continue;
+      const isInSeries = rotated.series === own?.series;
+      const isNewer = rotated.modifiedMs > modifiedMs;
+      if (isInSeries && index < ownIndex) {
+        if (isNewer) warn(`${rotated.path} has changed, but is not read: its name marks it as an older log.`);
+      } else if (isInSeries || (isNewer && rotated.isCertain)) {
+        const doubt = isInSeries ? doubtBetween(before!, rotated) : null;
+        if (doubt !== null) warn(doubt);
+        if (isInSeries) before = rotated;
+        const next = await this.#openRotated(rotated);
+        if (next !== null) later.push(next);
+        if (next !== null && !isInSeries) unordered.add(next);
+      }
+    }
+    for (const next of unordered) {
+      const end = await next.end();
+      const others = [file, ...later, current].filter((other) => other !== next);
+      const isCopy = (await Promise.all(others.map((other) => other?.contains(end)))).includes(true);
+      if (isCopy) later.splice(later.indexOf(next), 1);
+      else warn(`${next.path} is read as a rotated file. Only its modification time gives its place.`);
     }
     return later;
+  }
+
+  /** The copy that a deleted file has left, usually a compressed one. */
+  async #copyOf(file: LogFile, listed: readonly RotatedFile[]): Promise<RotatedFile | null> {
+    const { modifiedMs } = await file.status();
+    const end = await file.end();
+    for (const rotated of end.position === 0 ? [] : listed) {
+      // Some tools round the time down to a second.
+      if (!rotated.isCertain || rotated.modifiedMs < modifiedMs - 1_000) continue;
+      if ((await (await this.#openRotated(rotated))?.contains(end)) === true) return rotated;
+    }
+    return null;
   }
 
   async *#lines(file: LogFile, from: LogOffset, isComplete: boolean): Batches {
@@ -236,6 +274,8 @@ class Poll {
     const rotated = (await rotatedFiles(this.#path)).filter(({ inode }) => inode !== current?.inode);
     const renamed = rotated.filter(({ inode, isCompressed }) => inode === offset.inode && !isCompressed);
     const copies = rotated.filter(({ isCompressed }) => current !== null || !isCompressed).reverse();
+    // A backup may end before the log did.
+    copies.sort((one, other) => Number(other.isCertain) - Number(one.isCertain));
     for (const candidate of isInCurrent || offset.position === 0 ? renamed : [...renamed, ...copies]) {
       const file = await this.#openRotated(candidate);
       if ((await file?.contains(offset)) === true) return file;
@@ -263,6 +303,7 @@ class Poll {
   /** One unreadable old file must not stop the log for good. */
   async #openRotated({ path, inode, isCompressed }: RotatedFile): Promise<LogFile | null> {
     try {
+      if (isCompressed && !path.endsWith(".gz")) throw new Error("only gzip files can be unpacked");
       const file = await this.#open(path, isCompressed);
       if (file?.inode !== inode) throw new FolderChanged();
       await file.bytes(0, 1);

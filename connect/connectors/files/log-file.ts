@@ -87,6 +87,13 @@ export class LogFile {
     return context.length === Math.min(position, contextBytes) && crc32(context) === checksum;
   }
 
+  /** An offset that only copies of this file, and files that continue it, contain. */
+  async end(): Promise<LogOffset> {
+    let position = this.isCompressed ? 0 : (await this.status()).size;
+    if (this.isCompressed) for await (const chunk of this.#unpacked(0)) position += chunk.length;
+    return { position, checksum: crc32(await this.contextAt(position)) };
+  }
+
   /** Each read overlaps the one before. Otherwise a truncated file that grew again would tear a line. */
   async *#stored(from: number): AsyncGenerator<Buffer> {
     let overlap: Buffer = Buffer.alloc(0);
@@ -135,21 +142,34 @@ export interface RotatedFile {
   readonly inode: string;
   readonly modifiedMs: number;
   readonly isCompressed: boolean;
-  /** False for a name such as app-2.log, which may be another program's log. */
+  /** False for a name such as app-2.log or app.log.bak, which may be another log or a backup. */
   readonly isCertain: boolean;
+  /** The same for files whose names differ only in their number or date. */
+  readonly series: string;
+  /** The number, date or word that rotation added to the name. */
+  readonly mark: string;
+  readonly createdMs: number;
 }
 
 /** What rotation adds to a name: a number, a date or a word. */
 const rotationMark = /^[._-](?:\d[\dT._-]*|old|bak)$/;
+const numberMark = /^\d{1,5}$/;
+/** A date that starts with its year, or a Unix time. */
+const dateMark = /^(?:20\d\d\D?\d\d|1\d{9})/;
+const compressedEnding = /\.(?:gz|xz|bz2|zst|lz4|lzma|lzo|br|zip|Z)$/;
 
-/** Null if `name` is not a rotated name of `log`; otherwise whether it certainly is one. */
-function certaintyOf(name: string, log: string): boolean | null {
-  if (name.startsWith(log) && rotationMark.test(name.slice(log.length))) return true;
-  const extension = extname(log);
-  const stem = log.slice(0, log.length - extension.length);
-  if (!name.startsWith(stem) || !name.endsWith(extension)) return null;
-  const mark = name.slice(stem.length, name.length - extension.length);
-  return rotationMark.test(mark) ? /\d{4}\D?\d\d/.test(mark) : null;
+/** Null if `name` is not a rotated name of `log`. */
+function readName(name: string, log: string): Pick<RotatedFile, "isCertain" | "series" | "mark"> | null {
+  for (const extension of ["", extname(log)]) {
+    const stem = log.slice(0, log.length - extension.length);
+    const added = name.slice(stem.length, name.length - extension.length);
+    if (!name.startsWith(stem) || !name.endsWith(extension) || !rotationMark.test(added)) continue;
+    const mark = added.slice(1);
+    const kind = numberMark.test(mark) ? "number" : dateMark.test(mark) ? "date" : mark.replace(/\d/g, "0");
+    const isCertain = extension === "" ? mark !== "bak" : /\d{4}\D?\d\d/.test(mark);
+    return { isCertain, series: `${stem}${added[0]}<${kind}>${extension}`, mark };
+  }
+  return null;
 }
 
 /**
@@ -162,26 +182,48 @@ export async function rotatedFiles(path: string): Promise<RotatedFile[]> {
   for (const folder of new Set([dirname(path), dirname(target)])) {
     const names = new Set(await namesIn(folder));
     for (const name of names) {
-      const plain = name.replace(/\.gz$/, "");
+      const plain = name.replace(compressedEnding, "");
       const isCompressed = plain !== name;
-      const isCertain = certaintyOf(plain, basename(path)) ?? certaintyOf(plain, basename(target));
+      const parts = readName(plain, basename(path)) ?? readName(plain, basename(target));
       // While both exist, the compressed file is incomplete.
-      if (isCertain === null || (isCompressed && names.has(plain))) continue;
+      if (parts === null || (isCompressed && names.has(plain))) continue;
       const file = join(folder, name);
       const status = await lstat(file, { bigint: true }).catch(nullIfMissing);
       if (status === null) throw new FolderChanged();
       if (!status.isFile()) continue;
       const inode = String(status.ino);
-      found.set(inode, { path: file, inode, modifiedMs: msOf(status.mtimeNs), isCompressed, isCertain });
+      const times = { modifiedMs: msOf(status.mtimeNs), createdMs: msOf(status.birthtimeNs) };
+      found.set(inode, { path: file, inode, isCompressed, ...times, ...parts });
     }
   }
-  return [...found.values()].sort((one, other) => one.modifiedMs - other.modifiedMs || byName(one, other));
+  // Times only decide how different series interleave, because compressing or copying a file changes them.
+  const byTime = [...found.values()].sort((one, other) => one.modifiedMs - other.modifiedMs);
+  const groups = Map.groupBy(byTime, ({ series }) => series);
+  const ordered = new Map([...groups].map(([series, files]) => [series, oldestFirst(files)]));
+  return byTime.map(({ series }) => ordered.get(series)!.shift()!);
 }
 
-/** File times are coarse, so they can be equal. A higher number is older, and a higher date is newer. */
-function byName(one: RotatedFile, other: RotatedFile): number {
-  const order = one.path.localeCompare(other.path, "en", { numeric: true });
-  return /\.\d{1,3}(?:\.gz)?$/.test(one.path) ? -order : order;
+/** Orders one series by its names. If they have no order, it stays as it is. */
+function oldestFirst(files: RotatedFile[]): RotatedFile[] {
+  const { mark } = files[0]!;
+  if (!numberMark.test(mark) && !dateMark.test(mark)) return files;
+  const rising = files.toSorted((one, other) => one.mark.localeCompare(other.mark, "en", { numeric: true }));
+  if (!numberMark.test(mark)) return rising;
+  // logrotate gives the oldest file the highest number, but Log4j 2 the lowest.
+  const newer = rising.slice(1).filter((higher, index) => {
+    const lower = rising[index]!;
+    const isLater = higher.modifiedMs > lower.modifiedMs && higher.createdMs >= lower.createdMs;
+    return isLater && (lower.isCompressed || !higher.isCompressed);
+  });
+  return 2 * newer.length > rising.length - 1 ? rising : rising.reverse();
+}
+
+/** Why the order of two neighbours in a series may be wrong or incomplete, or null. */
+export function doubtBetween(older: RotatedFile, newer: RotatedFile): string | null {
+  if (dateMark.test(older.mark)) return null;
+  const step = numberMark.test(older.mark) ? Number(newer.mark) - Number(older.mark) : null;
+  if (step === null || step > 0) return `${newer.path} is read after ${older.path} because it is newer.`;
+  return step < -1 ? `A rotated file between ${older.path} and ${newer.path} is missing.` : null;
 }
 
 async function namesIn(folder: string): Promise<string[]> {
