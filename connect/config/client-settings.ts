@@ -17,6 +17,7 @@ import {
   text,
   unsupported,
 } from "../options.ts";
+import { deliverySettingFor, isTypo } from "./undeclared-options.ts";
 
 /** Only what the configurations set. Without `bootstrap`, a client uses the worker's cluster. */
 export interface ClientSettings {
@@ -162,6 +163,14 @@ function refusalOf(kind: ClientKind, given: Readonly<Record<string, unknown>>): 
   }
 }
 
+/** The client's setting that an unknown name is a near miss of, or null. */
+function intendedName(kind: ClientKind, name: string, value: string): string | null {
+  if (Object.hasOwn(tables[kind], name)) return null;
+  const meant = deliverySettingFor(name, value);
+  const honoured = Object.keys(tables[kind]).filter((known) => tables[kind][known]!.target !== undefined);
+  return honoured.find((known) => isTypo(name, known) || meant === `${kind}.override.${known}`) ?? null;
+}
+
 /** The connector's overrides win. Findings cover `connector` if it is given, and otherwise the worker. */
 export function readClientSettings(
   worker: Config,
@@ -184,7 +193,11 @@ export function readClientSettings(
       }
       if (config !== (connector ?? worker)) continue;
       for (const [key, message] of found.problems) problems.set(key, message);
-      for (const [key, message] of found.warnings) warnings.set(key, message);
+      for (const [key, message] of found.warnings) {
+        const meant = intendedName(kind, key.slice(prefix.length), config[key] ?? "");
+        if (meant === null) warnings.set(key, message);
+        else problems.set(key, `there is no option ${key}; did you mean ${prefix}${meant}?`);
+      }
     }
     for (const [target, warning] of adaptToDefaults(options)) {
       const key = keys.get(target);

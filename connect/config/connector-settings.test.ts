@@ -19,3 +19,19 @@ it.each([
   expect(readConnectorSettings(type, config, { config: {}, transforms }).warnings.has(key)).toBe(warns);
   expect(readConnectorSettings(type, {}, { config, transforms }).warnings.has(key)).toBe(false);
 });
+
+it.each([
+  ["file-sink", "errors.deadletterqueue.topic", "errors.deadletterqueue.topic.name"],
+  ["file-sink", "errors.deadletter.topic.name", "errors.deadletterqueue.topic.name"],
+  ["file-sink", "consumer.override.isolation.levl", "consumer.override.isolation.level"],
+  ["file-sink", "consumer.override.group.di", "consumer.override.group.id"],
+  ["file-sink", "consumer.isolation.level", "consumer.override.isolation.level"],
+  ["file-sink", "isolation.level", "consumer.override.isolation.level"],
+  ["file-source", "exactly.once.source.support", "exactly.once.support"],
+  ["file-source", "producer.acks", "producer.override.acks"],
+  ["file-source", "tolerance", "errors.tolerance"],
+])("%s refuses %s and suggests %s", (name, key, meant) => {
+  const config = { [key]: "x" };
+  const { problems } = readConnectorSettings(knownConnectors.find(name)!, config, { config: {}, transforms });
+  expect(problems.get(key)).toContain(`mean ${meant}?`);
+});

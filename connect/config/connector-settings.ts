@@ -6,7 +6,7 @@ import type { ConnectorType } from "./connector-types.ts";
 import { frameworkTable } from "./framework-options.ts";
 import { type FrameworkSettings, isFrameworkKey, readFrameworkSettings } from "./framework-settings.ts";
 import { readRecordSteps, type WorkerContext } from "./record-steps.ts";
-import { undeclaredOptions } from "./undeclared-options.ts";
+import { deliverySettingFor, undeclaredOptions } from "./undeclared-options.ts";
 
 export interface ConnectorSettings extends FrameworkSettings {
   readonly type: ConnectorType;
@@ -20,7 +20,20 @@ const openPrefixes = /^(transforms|predicates|(key|value|header)\.converter)\./;
 
 function undeclared({ connector: { kind, options } }: ConnectorType, config: Config): Findings {
   const isReadElsewhere = (key: string): boolean => openPrefixes.test(key) || isFrameworkKey(kind, key);
-  return undeclaredOptions({ ...frameworkTable(kind), ...options }, config, "", isReadElsewhere);
+  const found = undeclaredOptions({ ...frameworkTable(kind), ...options }, config, "", isReadElsewhere);
+  const problems = new Map(found.problems);
+  const warnings = new Map(found.warnings);
+  const otherKind = frameworkTable(kind === "sink" ? "source" : "sink");
+  for (const key of found.warnings.keys()) {
+    const meant = deliverySettingFor(key, config[key]!);
+    // Kafka Connect ignores a sink's settings on a source, and many configurations have them.
+    if (meant === null || Object.hasOwn(otherKind, key)) continue;
+    const isForeign = Object.hasOwn(otherKind, meant) && !Object.hasOwn(frameworkTable(kind), meant);
+    const advice = isForeign ? `A ${kind} has no setting like ${meant}.` : `Did you mean ${meant}?`;
+    problems.set(key, `There is no option ${key}, and ignoring it could lose or repeat records. ${advice}`);
+    warnings.delete(key);
+  }
+  return { problems, warnings };
 }
 
 /** A source's converters only write, and a sink's only read. The worker's options serve both. */

@@ -28,7 +28,7 @@ function isProtective(name: string, value: string): boolean {
 }
 
 /** Whether two names differ only in one short stretch, as they do after a slip of the fingers. */
-function isTypo(one: string, other: string): boolean {
+export function isTypo(one: string, other: string): boolean {
   const shorter = Math.min(one.length, other.length);
   let start = 0;
   while (start < shorter && one[start] === other[start]) start++;
@@ -69,4 +69,28 @@ export function undeclaredOptions(
     }
   }
   return { problems, warnings };
+}
+
+/** Words in the names of settings about delivery, and the setting of a connector that each one suggests. */
+const deliverySettings: readonly (readonly [RegExp, string])[] = [
+  [/dead.?letter|\bdlq\b/, "errors.deadletterqueue.topic.name"],
+  [/\bisolation(\.?l|$)/, "consumer.override.isolation.level"],
+  [/\boffset\.reset\b/, "consumer.override.auto.offset.reset"],
+  [/\bexactly/, "exactly.once.support"],
+  [/\backs\b/, "producer.override.acks"],
+  [/\bidempoten/, "producer.override.enable.idempotence"],
+  [/\btolerance\b/, "errors.tolerance"],
+];
+
+/** Other connectors use these for their internal topics, which have no counterpart here. */
+const internalClientKey = /^(confluent|reporter|(database|schema)\.history)\./;
+
+/** The setting about delivery that an unknown key seems to mean, or null. */
+export function deliverySettingFor(key: string, value: string): string | null {
+  if (internalClientKey.test(key) || /^(|false|disabled?)$/i.test(value.trim())) return null;
+  const words = key
+    .replace(/([a-z])([A-Z])/g, "$1.$2")
+    .replace(/[_-]/g, ".")
+    .toLowerCase();
+  return deliverySettings.find(([pattern]) => pattern.test(words))?.[1] ?? null;
 }
