@@ -87,3 +87,15 @@ export function mergeOffsets(
 ): StoredSourceOffset[] {
   return [...new Map([...shared, ...own].map((item) => [canonicalText(item.partition), item])).values()];
 }
+
+/** Whether a source partition has an offset in both topics, and not the same one. */
+export function offsetsDiffer(
+  shared: readonly StoredSourceOffset[],
+  own: readonly StoredSourceOffset[],
+): boolean {
+  const copies = new Map(shared.map((item) => [canonicalText(item.partition), canonicalText(item.offset)]));
+  return own.some(({ partition, offset }) => {
+    const copy = copies.get(canonicalText(partition));
+    return copy !== undefined && copy !== canonicalText(offset);
+  });
+}

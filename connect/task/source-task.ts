@@ -8,6 +8,7 @@ import type { Source } from "../connector.ts";
 import {
   mergeOffsets,
   type OwnOffsetsTopic,
+  offsetsDiffer,
   ownOffsetsTopic,
   withOwnOffsets,
 } from "../runtime/own-offsets.ts";
@@ -111,7 +112,14 @@ export class SourceTask implements RunningTask {
     const shared = await loadOffsets();
     if (own === null) return shared;
     const read = withOwnOffsets(env, own, (topic) => topic.offsetsOf(connector), this.#stopping.signal);
-    return mergeOffsets(shared, await read);
+    const ofOwn = await read;
+    if (offsetsDiffer(shared, ofOwn)) {
+      const message =
+        "the offsets in the connector's own topic differ from the worker's copy, and are used. This is " +
+        "normal after a crash. If offsets.storage.topic was removed for a while, records are repeated";
+      env.log.warn({ topic: own.topic }, message);
+    }
+    return mergeOffsets(shared, ofOwn);
   }
 
   async #read(
