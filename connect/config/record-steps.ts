@@ -181,7 +181,7 @@ function readTransform(
   return {
     name,
     className,
-    apply: transforms.get(className) === type ? apply : withSchemaUpdates(apply),
+    apply: transforms.get(className) === type ? apply : withSchemaUpdates(apply, name),
     hidesFields: mask !== null,
     mask,
   };

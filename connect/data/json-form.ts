@@ -1,4 +1,5 @@
 // core: the JSON form in which all sinks and commands write values.
+import { DataError } from "../errors.ts";
 import { jsonNumber } from "./json-text.ts";
 import {
   decimalOf,
@@ -8,7 +9,7 @@ import {
   temporalText,
   temporalType,
 } from "./logical-types.ts";
-import { base64, checkDepth, Decimal, kindOf, type Schema, setField } from "./schema.ts";
+import { base64, checkDepth, Decimal, isOpaque, kindOf, type Schema, setField } from "./schema.ts";
 
 /**
  * How to write dates and times.
@@ -68,6 +69,9 @@ function formOf(value: unknown, schema: Schema | null, times: TimeForm, depth: n
   if (value instanceof Map) return mapForm(value, schema, times, depth + 1);
   const fields = value as Record<string, unknown>;
   if (typeof fields.toJSON === "function") return formOf(fields.toJSON(), schema, times, depth + 1);
+  if (Object.getPrototypeOf(value) !== Object.prototype && isOpaque(value)) {
+    throw new DataError(`an instance of ${value.constructor?.name} cannot be written as JSON`);
+  }
   const form: Record<string, unknown> = {};
   const names = Object.keys(fields);
   for (let index = 0; index < names.length; index++) {

@@ -70,7 +70,7 @@ function convertMembers(
   depth: number,
 ): unknown {
   checkDepth(depth);
-  if (schema.type === "array" && Array.isArray(value)) {
+  if (schema.type === "array" && (Array.isArray(value) || value instanceof Set)) {
     const items: unknown[] = [];
     for (const item of value) items.push(convert(schema.items!, item, format, depth + 1));
     return items;
@@ -173,7 +173,7 @@ export function toPayload(
     case "string":
     case "boolean":
       if (typeof value === type) return value;
-      if (type === "string" && value instanceof Date) return jsonForm(value);
+      if (type === "string" && (value instanceof Date || value instanceof URL)) return jsonForm(value);
       break;
     case "bytes":
       if (value instanceof Uint8Array) return base64(value);

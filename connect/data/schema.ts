@@ -76,8 +76,16 @@ export function isObject(value: unknown): value is Readonly<Record<string, unkno
     value instanceof Date ||
     value instanceof Uint8Array ||
     value instanceof Decimal ||
-    value instanceof Map
+    value instanceof Map ||
+    value instanceof Set ||
+    isOpaque(value)
   );
+}
+
+/** True for a built-in object that keeps its content outside its fields, such as an Error or a Promise. */
+export function isOpaque(value: object): boolean {
+  if (value instanceof Error) return true;
+  return Object.prototype.toString.call(value) !== "[object Object]" && Object.keys(value).length === 0;
 }
 
 /** Reads a field without mistaking `constructor` or `__proto__` of every object for one. */

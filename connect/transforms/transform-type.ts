@@ -1,7 +1,9 @@
 // core: how a transform or predicate is defined: its options, and a function that is applied to each record.
+
 import { jsonFormText } from "../data/json-form.ts";
-import type { Schema } from "../data/schema.ts";
+import { kindOf, type Schema } from "../data/schema.ts";
 import { adaptSchema } from "../data/schema-inference.ts";
+import { ConfigError } from "../errors.ts";
 import type { OptionsOf, OptionTable } from "../options.ts";
 import { type PartName, type Predicate, schemaOf, type Transform, withPart } from "../record.ts";
 
@@ -67,11 +69,25 @@ export function forParts<T extends OptionTable>(
   ];
 }
 
+/** Throws ConfigError, because the fault is in the code, and skipping bad records would skip them all. */
+function checkResult(result: unknown, alias: string): void {
+  const { topic, headers } = (result ?? {}) as { topic?: unknown; headers?: unknown };
+  if (typeof topic === "string" && Array.isArray(headers)) return;
+  let found = result === undefined ? "undefined" : kindOf(result);
+  let remedy = "Return { ...record, value }, or null to drop the record.";
+  if (result instanceof Promise) {
+    result.catch(() => {});
+    found = "a promise";
+    remedy = "A transform cannot be async; do such work in a connector.";
+  } else if (found === "an object") found = "an object without a topic or an array of headers";
+  throw new ConfigError(`the transform ${alias} returned ${found} instead of a record. ${remedy}`);
+}
+
 /**
  * Wraps a user's transform, which may change a value and leave its schema alone. Converters and sinks follow
  * the schema, so they would otherwise drop new fields and reject changed ones.
  */
-export function withSchemaUpdates(apply: Transform): Transform {
+export function withSchemaUpdates(apply: Transform, alias: string): Transform {
   // Converters and sinks cache by identity, so equal schemas should be one object.
   const known = new Map<string, Schema | null>();
   const adapted = (before: Schema, value: unknown): Schema | null => {
@@ -84,8 +100,7 @@ export function withSchemaUpdates(apply: Transform): Transform {
   };
   return (record) => {
     let result = apply(record);
-    if (result === undefined)
-      throw new TypeError("the transform returned undefined instead of a record or null");
+    if (result !== null) checkResult(result, alias);
     for (const part of ["key", "value"] as const) {
       if (result === null) break;
       const schema: Schema | null = schemaOf(result, part) ?? null;

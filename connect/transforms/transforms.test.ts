@@ -71,7 +71,7 @@ it("the schema follows a user's transform that changes only the value", () => {
   const schema: Schema = { type: "struct", name: "row", fields };
   const to = (value: unknown): Data =>
     applied(
-      withSchemaUpdates((record) => ({ ...record, value })),
+      withSchemaUpdates((record) => ({ ...record, value }), "mine"),
       { at: 1, id: 2, secret: 3 },
       schema,
     );
