@@ -334,3 +334,18 @@ describe("a writer", () => {
     expect(Object.keys(world.ids)).toEqual([0, 2, 3].map((at) => `partition=0/t+0+000000000${at}.parquet`));
   });
 });
+
+it("warns when it overwrites files after its offset was set by hand", async () => {
+  const world = new World();
+  world.start({ "flush.size": 2 });
+  await world.write(range(0, 6));
+  world.committed[0] = { offset: 2, note: "" };
+  world.start({ "flush.size": 3 });
+  await world.write(range(2, 5));
+  expect(Object.values(world.ids)).toEqual([
+    [0, 1],
+    [2, 3, 4],
+    [4, 5],
+  ]);
+  expect(world.warnings).toEqual([expect.stringContaining("are overwritten")]);
+});

@@ -175,6 +175,12 @@ export class StorageWriter implements SinkWriter {
         const isSameTopic =
           round.firstOffset > 0 && stored.modifiedMs + clockSkewMs >= (round.firstTimeMs ?? 0);
         if (!(rounds.followsUnnotedFiles && isSameTopic)) await this.#checkIdentical(file, stored);
+        else {
+          this.#context.warn(
+            `Existing files of ${keyOf(owner.topic, owner.partition)} are overwritten, because its offset ` +
+              "was set by hand or by another connector.",
+          );
+        }
       });
       round.isClaimed = true;
       rounds.followsUnnotedFiles &&= isAnyTaken && round.firstOffset > 0;
