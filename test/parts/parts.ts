@@ -172,7 +172,7 @@ const named: readonly Part[] = [
     files: ["test/connect/type-matrix/*.test.ts"],
     needs: ["databases", "servers"],
     covers: ["connect/connectors/", "connect/data/"],
-    seconds: 300,
+    seconds: 170,
   },
   {
     name: "contract",
@@ -180,7 +180,7 @@ const named: readonly Part[] = [
     files: ["connect/**/*.contract.test.ts"],
     needs: ["databases", "servers"],
     covers: ["connect/"],
-    seconds: 400,
+    seconds: 420,
   },
   {
     name: "transactions",
