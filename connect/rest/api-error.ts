@@ -41,4 +41,10 @@ export function notFound(what: string): ApiError {
   return new ApiError(404, what);
 }
 
+/** Reads a boolean parameter in upper or lower case, as Kafka Connect does. Null if it is neither value. */
+export function flagOf(query: URLSearchParams, name: string): boolean | null {
+  const value = query.get(name)?.toLowerCase();
+  return value === "true" || value === "false" ? value === "true" : null;
+}
+
 export const ok = (body: unknown): ApiAnswer => ({ status: 200, body });

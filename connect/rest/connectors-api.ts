@@ -13,7 +13,7 @@ import type { Herder } from "../runtime/herder.ts";
 import type { WorkerFacts } from "../runtime/start-task.ts";
 import { type ConnectorEntry, configRecords, type TargetState } from "../state/config-state.ts";
 import type { WorkStatus } from "../state/status-table.ts";
-import { type ApiAnswer, ApiError, type ApiRequest, notFound, ok } from "./api-error.ts";
+import { type ApiAnswer, ApiError, type ApiRequest, flagOf, notFound, ok } from "./api-error.ts";
 import { checkConfig, nameProblem } from "./check-config.ts";
 
 /** How long a standalone worker waits for the tasks of a new connector, which it lists in its response. */
@@ -77,8 +77,8 @@ export class ConnectorsApi {
   async #asLeader(request: ApiRequest, change: () => Promise<ApiAnswer>): Promise<ApiAnswer> {
     const { herder, send } = this.#deps;
     if (herder.isLeader) return await change();
-    const forward = request.query.get("forward");
-    if (forward === "false") throw new ApiError(409, conflict);
+    const forward = flagOf(request.query, "forward");
+    if (forward === false) throw new ApiError(409, conflict);
     const url = herder.leaderUrl;
     if (url === null) {
       throw new ApiError(
@@ -253,8 +253,8 @@ export class ConnectorsApi {
 
   restart = async ({ params, query }: ApiRequest): Promise<ApiAnswer> => {
     const entry = this.#entry(params.name!);
-    const withTasks = query.get("includeTasks") === "true";
-    const onlyFailed = query.get("onlyFailed") === "true";
+    const withTasks = flagOf(query, "includeTasks") === true;
+    const onlyFailed = flagOf(query, "onlyFailed") === true;
     await this.#deps.herder.state.writeConfigs([configRecords.restart(entry.name, withTasks, onlyFailed)]);
     if (!withTasks && !onlyFailed) return { status: 204 };
     return { status: 202, body: this.#restarting(entry, withTasks, onlyFailed) };
@@ -281,7 +281,7 @@ export class ConnectorsApi {
       return { status: 204 };
     }
     const owner = herder.state.statuses.get({ connector: name, task })?.workerId;
-    if (owner === undefined || request.query.get("forward") === "false") throw new ApiError(409, conflict);
+    if (owner === undefined || flagOf(request.query, "forward") === false) throw new ApiError(409, conflict);
     return await send(`http://${owner}`, forwarded(request, false));
   };
 

@@ -7,7 +7,7 @@ import type { Config, OptionTable } from "../options.ts";
 import { type LoggerLevel, type LogLines, logLevels } from "../runtime/log-lines.ts";
 import { configRecords } from "../state/config-state.ts";
 import { predicates } from "../transforms/known-transforms.ts";
-import { type ApiAnswer, ApiError, type ApiRequest, notFound, ok } from "./api-error.ts";
+import { type ApiAnswer, ApiError, type ApiRequest, flagOf, notFound, ok } from "./api-error.ts";
 import { checkConfig, nameProblem } from "./check-config.ts";
 import type { ApiDeps } from "./connectors-api.ts";
 
@@ -61,7 +61,7 @@ export class PluginsApi {
       type: connector.kind,
       version,
     }));
-    if (query.get("connectorsOnly") !== "false") return ok(connectors);
+    if (flagOf(query, "connectorsOnly") !== false) return ok(connectors);
     const { version } = this.#deps;
     const more = (type: string, names: Iterable<string>): object[] =>
       [...names].map((name) => ({ class: name, type, version }));
@@ -98,7 +98,7 @@ export class PluginsApi {
         `Included connector type ${given["connector.class"]} does not match request type ${params.name}`,
       );
     }
-    const found = await checkConfig(facts, config, clock, query.get("check") === "false");
+    const found = await checkConfig(facts, config, clock, flagOf(query, "check") === false);
     const problems = new Map(found.problems);
     const ofName = nameProblem(config.name ?? "");
     if (ofName !== null) problems.set("name", ofName);

@@ -103,6 +103,26 @@ describe("a group of workers", () => {
     expect(stored).toHaveLength(written.length);
   }, 120_000);
 
+  it("restarts tasks for includeTasks=True, as Python's clients write it", async () => {
+    let starts = 0;
+    const counted = sink({
+      open: () => {
+        starts++;
+        return { write: () => {} };
+      },
+    });
+    await using worker = await member("capitals", { counted });
+    await worker.put("counted", { topics: "capitals" });
+    await soon(() => worker.state("counted")).toMatch(/^RUNNING/);
+    const before = starts;
+    expect(await worker.ask("POST", "/connectors/counted/restart?includeTasks=True")).toMatchObject({
+      tasks: [{ state: "RESTARTING" }],
+    });
+    await soon(() => starts).toBeGreaterThan(before);
+    const path = "/connectors/counted/restart?includeTasks=true&onlyFailed=True";
+    expect(await worker.ask("POST", path)).toMatchObject({ connector: { state: "RUNNING" } });
+  });
+
   it("shows why a task is stalled on every worker, also after a late status overwrote it", async () => {
     const down = source({
       read: () => {
