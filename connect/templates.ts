@@ -88,7 +88,8 @@ export function expandTemplate(json: unknown, templates: ReadonlyMap<string, Tem
         return [[key, value] as const];
       }),
     );
-    const ownName = fill(String(name ?? `${use}-${[...chosen.values()].join("-")}`), values, template.name);
+    const pattern = String(name ?? `${use}-${[...chosen.values()].join("-")}`);
+    const ownName = fill(pattern, values, template.name).trim();
     const { initial_state: templateState, ...config } = Object.fromEntries(
       Object.entries(template.config).map(([key, text]) => [key, fill(text, values, template.name)]),
     );
