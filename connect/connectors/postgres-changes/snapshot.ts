@@ -114,21 +114,38 @@ async function lockTables(capture: Capture, queries: readonly TableQuery[]): Pro
   if (rewritten !== undefined) throw retriable(`${rewritten.name} was rewritten while the snapshot began`);
 }
 
-function keyText({ target, order }: TableQuery, row: Tuple): string | null {
+/** The type and collation of each key column, which decide the order of the rows. */
+async function sortingOf(session: Session, { target, order }: TableQuery): Promise<string[]> {
+  const columns = await session.query<{ name: string; sorting: string }>(
+    `SELECT attname AS name, concat_ws('/', atttypid, atttypmod, attcollation) AS sorting
+     FROM pg_attribute WHERE attrelid = $1::oid`,
+    [target.table.oid],
+  );
+  const byName = new Map(columns.map(({ name, sorting }) => [name, sorting]));
+  return order.map((index) => byName.get(target.relation.columns[index]!.name) ?? "");
+}
+
+function keyText({ target, order }: TableQuery, sorting: readonly string[], row: Tuple): string | null {
   if (order.length === 0) return null;
-  return JSON.stringify(order.map((index) => [target.relation.columns[index]!.name, row[index]]));
+  const { columns } = target.relation;
+  return JSON.stringify(order.map((index, at) => [columns[index]!.name, row[index], sorting[at]]));
 }
 
 async function* pagesOf(
-  { session, options }: Capture,
+  { session, options, warn }: Capture,
   query: TableQuery,
+  sorting: readonly string[],
   after: string | null,
 ): AsyncGenerator<Tuple[]> {
   const names = query.order.map((index) => query.target.relation.columns[index]!.name);
   const key = names.map(sqlIdentifier).join(", ");
-  const stored: [string, string][] = JSON.parse(after ?? "[]");
-  // If the primary key has changed since, the table starts again.
-  const resumes = names.length > 0 && stored.map(([name]) => sqlIdentifier(name)).join(", ") === key;
+  const stored: [name: string, value: string, sorting?: string][] = JSON.parse(after ?? "[]");
+  const resumes =
+    names.length > 0 &&
+    stored.length === names.length &&
+    stored.every(([name, , was], at) => name === names[at] && (was ?? sorting[at]) === sorting[at]);
+  if (!resumes && stored.length > 0)
+    warn(`The primary key of ${fullName(query.target.table)} has changed, so its snapshot starts again.`);
   const condition = resumes
     ? ` AND (${key}) > (${names.map((_name, index) => `$${index + 1}`).join(", ")})`
     : "";
@@ -183,12 +200,13 @@ export async function* readSnapshot(
     const { table } = query.target;
     const after = table.oid === progress?.table ? progress.key : null;
     log(`${after === null ? "starting" : "resuming"} the snapshot of ${fullName(table)}`);
-    for await (const page of pagesOf(capture, query, after)) {
+    const sorting = await sortingOf(capture.session, query);
+    for await (const page of pagesOf(capture, query, sorting, after)) {
       const records: SourceRecord[] = [];
       for (const row of page) {
         const continues: boolean = held?.query === query;
         if (held !== null) {
-          const key = continues ? keyText(query, held.row) : null;
+          const key = continues ? keyText(query, sorting, held.row) : null;
           const marker = continues || held.marker === "first" ? held.marker : "last_in_data_collection";
           records.push(eventOf(held, marker, snapshotOffset(position, { table: table.oid, key })));
         }
