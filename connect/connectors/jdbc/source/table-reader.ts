@@ -53,8 +53,24 @@ export class TableReader {
   }
 
   async *allRows(): AsyncGenerator<Records> {
-    for await (const rows of this.#database.connection.stream(this.#plan.all())) {
+    for await (const rows of this.#stream(this.#plan.all())) {
       yield rows.flatMap((row) => this.#recordOf(row) ?? []);
+    }
+  }
+
+  /** The statement stays open while its rows are sent. */
+  async *#stream(sql: string): AsyncGenerator<readonly RawRow[]> {
+    const { connection } = this.#database;
+    const [journal] = connection.dialect === "sqlite" ? await connection.query("PRAGMA journal_mode") : [];
+    let batches = 0;
+    for await (const rows of connection.stream(sql)) {
+      if (++batches === 2 && journal !== undefined && journal.journal_mode !== "wal") {
+        this.#context.warn(
+          `Writers of the SQLite file are blocked while ${this.#plan.name} is read and sent to Kafka. ` +
+            "Run PRAGMA journal_mode=WAL on the file to prevent this.",
+        );
+      }
+      yield rows;
     }
   }
 
@@ -199,7 +215,7 @@ export class TableReader {
   }
 
   async *#hugeGroup(position: Position): AsyncGenerator<Records> {
-    for await (const rows of this.#database.connection.stream(this.#plan.rowsAt(position))) {
+    for await (const rows of this.#stream(this.#plan.rowsAt(position))) {
       yield rows.flatMap((row) => this.#recordOf(row) ?? []);
     }
     yield [{ offset: offsetOf(position, this.#zone) }];
