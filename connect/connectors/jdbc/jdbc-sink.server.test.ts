@@ -482,6 +482,16 @@ function changeEvents(sink: SinkFixture): void {
     expect([rejected, warnings, await sink.rows()]).toEqual([{}, [], ["1|2|long|5"]]);
   });
 
+  it("skips a deleted row's placeholder although the batch has a bad record", async () => {
+    await sink.db.sql("CREATE TABLE t (id INT PRIMARY KEY, n INT CHECK (n < 9), body TEXT)");
+    const { rejected } = await sink.write({ ...upsert, "delete.enabled": true }, [
+      { key: 1, value: { n: 1, body: placeholder } },
+      { key: 2, value: { n: 10 } },
+      { key: 1, value: null },
+    ]);
+    expect([Object.keys(rejected), await sink.rows()]).toEqual([["1"], []]);
+  });
+
   it.each(["upsert", "insert"])(
     "neither stores nor rejects a new row's placeholder in %s mode",
     async (mode) => {

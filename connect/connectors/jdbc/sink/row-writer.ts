@@ -59,7 +59,7 @@ export class RowWriter {
   }
 
   /** Throws DataError only if a statement with a single row fails through that row's fault. */
-  async write(rows: readonly Row[]): Promise<void> {
+  async write(rows: readonly Row[], batch = rows): Promise<void> {
     const { dialect } = this.database;
     const limits = {
       rows: this.#settings.batchSize,
@@ -73,7 +73,7 @@ export class RowWriter {
         await this.#run(group, deleteStatement(group, dialect));
       } else if (operation === "upsert" && upsertsNatively(first, dialect)) {
         await this.#run(group, upsertStatement(group, dialect));
-      } else for (const row of group) await this.#update(row, rows);
+      } else for (const row of group) await this.#update(row, batch);
     }
   }
 
@@ -157,11 +157,11 @@ export class RowWriter {
   }
 
   /** Within a transaction, writes the good rows and rejects the others, by halving each part that fails. */
-  async writeOrReject(rows: readonly Row[], reject: RejectRow): Promise<void> {
+  async writeOrReject(rows: readonly Row[], reject: RejectRow, batch = rows): Promise<void> {
     const { database } = this;
     await database.query("SAVEPOINT ottla_rows");
     try {
-      await this.write(rows);
+      await this.write(rows, batch);
     } catch (error) {
       if (this.isTransient(error) || (rows.length === 1 && !(error instanceof DataError))) throw error;
       // Some errors, such as SQLite's full disk, end the whole transaction.
@@ -171,8 +171,8 @@ export class RowWriter {
       await database.query("RELEASE SAVEPOINT ottla_rows");
       if (rows.length === 1) return await reject(rows[0]!, (error as DataError).message);
       const half = Math.ceil(rows.length / 2);
-      await this.writeOrReject(rows.slice(0, half), reject);
-      return await this.writeOrReject(rows.slice(half), reject);
+      await this.writeOrReject(rows.slice(0, half), reject, batch);
+      return await this.writeOrReject(rows.slice(half), reject, batch);
     }
     await database.query("RELEASE SAVEPOINT ottla_rows");
   }
@@ -181,7 +181,7 @@ export class RowWriter {
   async writeEachOrReject(rows: readonly Row[], reject: RejectRow): Promise<void> {
     for (const row of rows) {
       try {
-        await this.write([row]);
+        await this.write([row], rows);
       } catch (error) {
         if (!(error instanceof DataError)) throw error;
         await reject(row, error.message);
