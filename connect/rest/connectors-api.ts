@@ -241,6 +241,8 @@ export class ConnectorsApi {
     });
 
   async #setTarget({ params }: ApiRequest, target: TargetState, status: number): Promise<ApiAnswer> {
+    // Another worker may have just changed the state.
+    await this.#deps.herder.state.readReportedConfigs();
     const { name, target: before } = this.#entry(params.name!);
     if (before !== target) await this.#deps.herder.state.writeConfigs([configRecords.target(name, target)]);
     return { status };

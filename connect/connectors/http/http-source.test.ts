@@ -116,6 +116,22 @@ describe("a listing", () => {
     expect(await poll()).toEqual([]);
   });
 
+  it.each([
+    { count: 30, isNewestFirst: true },
+    { count: rememberedMax + 200, isNewestFirst: true },
+    { count: rememberedMax + 200, isNewestFirst: false },
+  ])("that is ordered by creation yields an update of an old item: %j", async ({ count, isNewestFirst }) => {
+    const items = range(0, count).map((id) => ({ id, at: at(id) }));
+    await using server = await startHttp(({ url }) =>
+      page(isNewestFirst ? items.toReversed() : items, url, count / 3),
+    );
+    const poll = poller(server.url, "key=/id,timestamp=/at");
+    await poll();
+    items[3]!.at = at(5_000);
+    expect(await poll()).toEqual([3]);
+    expect(await poll()).toEqual([]);
+  });
+
   it("yields an item that appears late", async () => {
     const items = [1, 3].map((id) => ({ id, at: at(id) }));
     await using server = await startHttp(() => ({ body: items }));

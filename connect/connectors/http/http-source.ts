@@ -237,7 +237,9 @@ async function* read(context: Context): AsyncGenerator<readonly SourceRecord[]> 
     const last = items.at(-1);
     if (last === undefined) continue;
     const age = directionOf(items) === direction ? seen.compare(last) : 0;
-    if (direction === "DESC" && (seen.has(last) || age < 0)) break;
+    // Timestamps can look ordered in a listing that is ordered by creation, where old items get updated.
+    const isTrusted = configured === "DESC" || last.fields.timestamp === undefined;
+    if (direction === "DESC" && isTrusted && (seen.has(last) || age < 0)) break;
     const isPastOffset = seen.isEmpty || seen.has(last) || age > 0;
     if (direction === "ASC" && listed.size >= pieceItems && isPastOffset) yield takeNew();
   }

@@ -12,6 +12,8 @@ export const rememberedMax = 1_000;
 export const fingerprintLength = 12;
 const distinctPositionsMin = 4;
 const seenField = "ottla.seen";
+/** The highest timestamp so far, in nanoseconds. It need not be that of the listing's last item. */
+const latestField = "ottla.latest";
 /** Ends the fingerprints if they cover only a part of the last listing. */
 const partialMark = "+";
 
@@ -79,9 +81,11 @@ export class SeenItems {
   readonly #fingerprints: ReadonlySet<string> | null;
   /** The fingerprints cover all of the last listing. */
   readonly #isComplete: boolean;
+  readonly #latest: bigint | null;
 
   constructor(offset: SourceOffset) {
-    const { [seenField]: seen, ...newest } = offset;
+    const { [seenField]: seen, [latestField]: latest, ...newest } = offset;
+    this.#latest = /^-?\d+$/.test(String(latest)) ? BigInt(String(latest)) : null;
     this.newest = newest;
     const pattern = new RegExp(`.{${fingerprintLength}}`, "g");
     this.#fingerprints = typeof seen === "string" ? new Set(seen.match(pattern)) : null;
@@ -114,14 +118,35 @@ export class SeenItems {
     const ordered = direction === "DESC" ? items.toReversed() : items;
     const isRemembered = this.#isComplete && items.length <= rememberedMax;
     const candidates = isRemembered ? ordered : this.#withoutForgotten(ordered);
-    const fresh = candidates.filter((item) => !this.has(item));
+    const isCandidate = new Set(candidates);
+    const fresh = ordered.filter((item) => (isCandidate.has(item) || this.#isLater(item)) && !this.has(item));
     if (fresh.length === 0 && (items.length === 0 || this.#fingerprints !== null))
       return { fresh, offset: null };
     const listed = new Set(ordered.map(({ fingerprint }) => fingerprint));
     const unlisted = [...(this.#fingerprints ?? [])].filter((fingerprint) => !listed.has(fingerprint));
     const seen = [...unlisted, ...listed].slice(-rememberedMax).join("");
     const mark = listed.size > rememberedMax ? partialMark : "";
-    return { fresh, offset: { ...ordered.at(-1)!.fields, [seenField]: seen + mark } };
+    const latest = this.#latestWith(ordered);
+    const memory = {
+      [seenField]: seen + mark,
+      ...(latest === null ? {} : { [latestField]: String(latest) }),
+    };
+    return { fresh, offset: { ...ordered.at(-1)!.fields, ...memory } };
+  }
+
+  /** Such an item has been added or updated, wherever it is listed. */
+  #isLater({ fields }: Item): boolean {
+    const instant = instantOf(fields.timestamp);
+    return instant !== null && this.#latest !== null && instant > this.#latest;
+  }
+
+  #latestWith(items: readonly Item[]): bigint | null {
+    let latest = this.#latest;
+    for (const { fields } of items) {
+      const instant = instantOf(fields.timestamp);
+      if (instant !== null && (latest === null || instant > latest)) latest = instant;
+    }
+    return latest;
   }
 
   #withoutForgotten(ordered: readonly Item[]): readonly Item[] {

@@ -394,6 +394,12 @@ function tables(sink: SinkFixture): void {
     expect(await sink.rows("SELECT count(*) AS a, count(b) AS b FROM t")).toEqual(["8|4"]);
   });
 
+  it("warns that the first of three parts of a name does not select a database", async () => {
+    const schema = { postgresql: "public", sqlite: "main" }[sink.db.url.split(":")[1]!] ?? sink.db.name;
+    const { warnings } = await sink.write(creating, [{ topic: `other.${schema}.t`, value: { n: 1 } }]);
+    expect([warnings, await sink.rows()]).toEqual([[containing("avoid a loop")], ["1"]]);
+  });
+
   it("treats names as text", async () => {
     const value = { a$5: 1, $1: 2, "q\"`'": 3, "a.b": 4, "why?": 5, "back\\": 6, ["__proto__"]: 7 };
     const options = { ...upsert, ...creating, "table.name.format": '"my.${topic} $2?"' };

@@ -27,7 +27,10 @@ const ownBatches = ignored("One task streams the objects one after the other.");
 
 const options = {
   ...s3Options,
-  "topics.dir": text("The prefix of the keys to read.", "topics"),
+  "topics.dir": text(
+    "The prefix of the keys to read. End it with / to exclude folders with longer names.",
+    "topics",
+  ),
   topic: text("The topic. By default, the folder below topics.dir, as s3-sink names it.", null),
   "topic.regex.list": list(
     "Pairs of TOPIC:REGEX that route objects by their whole key. Others are skipped.",

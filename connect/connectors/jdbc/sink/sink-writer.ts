@@ -4,10 +4,12 @@
 // (row-encoder.ts) and written with few statements (statements.ts). If that fails, a second transaction looks
 // for the rows at fault (row-writer.ts, row-faults.ts).
 import type { SinkContext, SinkWriter } from "../../../connector.ts";
+import { quoted } from "../../../data/quoted.ts";
 import { DataError, RetriableError } from "../../../errors.ts";
 import type { SinkRecord } from "../../../record.ts";
 import type { Database } from "../database.ts";
 import { databaseError } from "../open-database.ts";
+import { parseTable } from "../sql.ts";
 import { OffsetsTable } from "./offsets-table.ts";
 import { changeOf, type RowChange } from "./row-change.ts";
 import type { Row, RowEncoder } from "./row-encoder.ts";
@@ -115,6 +117,13 @@ export class JdbcSinkWriter implements SinkWriter {
       } catch (error) {
         if (!(error instanceof DataError)) throw error;
       }
+    }
+    const name = parseTable(table);
+    if (name.catalog !== null) {
+      this.#context.warn(
+        `Records for ${quoted(table)} go to ${quoted(`${name.schema}.${name.table}`)} in the database of ` +
+          "connection.url. If they were captured from that table, set table.name.format to avoid a loop.",
+      );
     }
     const encoder = await setUpTable(database, this.#settings, changes);
     if (encoder === null) return [];
