@@ -36,6 +36,7 @@ const options = {
     "Pairs of TOPIC:REGEX that route objects by their whole key. Others are skipped.",
     [],
   ),
+  "file.delim": text("The file.delim of s3-sink, by which its files of keys and headers are skipped.", "+"),
   "format.class": text("What a line is: JsonFormat or StringFormat.", "JsonFormat"),
   "file.encoding": charset("The encoding of objects without a byte order mark. By default, UTF-8."),
   "file.discovery.starting.timestamp": integer(
@@ -56,7 +57,6 @@ const options = {
   "partitioner.class": anyFolders,
   "partition.*": anyFolders,
   "path.format": anyFolders,
-  "file.delim": anyFolders,
   "timestamp.*": anyFolders,
   timezone: anyFolders,
   locale: anyFolders,
@@ -73,7 +73,9 @@ type Context = SourceContext<Options, ObjectOffset>;
 type Records = SourceRecord<ObjectOffset>[];
 
 /** The files of keys and headers that s3-sink writes beside those of values. */
-const keysOrHeaders = /\D\d+\D+\d+\.(?:keys|headers)\.\w+(?:\.gz)?$/;
+function keysOrHeadersPattern(delimiter: string): RegExp {
+  return new RegExp(`(?:${RegExp.escape(delimiter)}\\d+){2}\\.(?:keys|headers)\\.\\w+(?:\\.gz)?$`);
+}
 
 /** Which objects are read, where they go, and how. */
 interface Selection {
@@ -104,6 +106,7 @@ function selectionOf(given: Options): Selection {
     );
   }
   const routed = routesOf(given);
+  const keysOrHeaders = keysOrHeadersPattern(given["file.delim"]);
   const folder = given["topics.dir"];
   // For topics that are named after folders, "topics" must not match "topics-old/".
   const prefix = routed !== null || folder === "" || folder.endsWith("/") ? folder : `${folder}/`;

@@ -229,6 +229,14 @@ describe("s3-source", suite, () => {
     });
   });
 
+  it("skips s3-sink's files of keys, but no other object with a similar name", async () => {
+    const bucket = await openBucket();
+    const delimiter = { "file.delim": "__" };
+    await bucket.write([1], { ...delimiter, "store.kafka.keys": true });
+    await bucket.put("topics/t/report-2024-01.keys.json", "2");
+    expect((await bucket.poll(delimiter)).values.toSorted()).toEqual([1, 2]);
+  });
+
   it("routes objects by topic.regex.list", async () => {
     const bucket = await openBucket();
     await bucket.put("in/a.log", Buffer.from("K\xf6ln\r\n", "latin1"));
