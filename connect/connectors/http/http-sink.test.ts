@@ -112,6 +112,17 @@ describe("a request", () => {
     expect(rejected).toHaveLength(2);
   });
 
+  it("batches only neighbours with the same URL, so that no record overtakes another", async () => {
+    await using server = await startHttp(() => ({}));
+    const records = ["a", "a", "b", "a"].map((key, value) => ({ key, value }));
+    await send(`${server.url}/\${key}`, records, { "batching.enabled": true });
+    expect(server.requests.map(({ url, body }) => url.pathname + body)).toEqual([
+      "/a[0,1]",
+      "/b[2]",
+      "/a[3]",
+    ]);
+  });
+
   it("uses the credentials in the URL, which no message shows", async () => {
     await using server = await startHttp(() => ({ status: 403 }));
     const url = `http://app:p%40ss@127.0.0.1:${server.port}/hook?token=abc`;
