@@ -331,7 +331,7 @@ export async function measureConnect(
     };
     const rows = await compareSides(bench, heads, sides);
     const head = {
-      name: "a killed worker's task goes on elsewhere",
+      name: "takeover of a killed worker's task",
       unit: "ms",
       flush: "",
       isLowerBetter: true,

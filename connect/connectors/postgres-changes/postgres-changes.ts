@@ -99,7 +99,7 @@ async function* readWithSlot(context: Context, capture: Capture, stored: StoredS
       yield records;
     }
   } else if (stored.position === null) {
-    // From now on, a missing slot is noticed.
+    // With a stored offset, a later start can detect that the slot is missing.
     yield [{ offset: streamOffset(position) }];
   }
   yield* streamChanges(context, capture, position);
