@@ -1,4 +1,4 @@
-// entry: prints the output of `perf script` as a table of what the CPU did. See docs/BENCHMARKS.md.
+// entry: prints the output of `perf script` as a table of what the CPU did. See docs/reference/benchmarks.md.
 //
 //   perf script -i perf.data -F comm,pid,tid,ip,sym,dso | node bench/profile-table.ts PID,PID,PID
 import { readFileSync } from "node:fs";

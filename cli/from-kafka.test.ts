@@ -1,10 +1,10 @@
-// test: every command in docs/FROM_KAFKA.md exists, with the options that the page shows.
+// test: every command in docs/guide/from-kafka.md exists, with the options that the page shows.
 import { readFileSync } from "node:fs";
 import type { Command } from "commander";
 import { expect, it } from "vitest";
 import { commandTree } from "./main.ts";
 
-const page = readFileSync(new URL("../docs/FROM_KAFKA.md", import.meta.url), "utf8");
+const page = readFileSync(new URL("../docs/guide/from-kafka.md", import.meta.url), "utf8");
 const shown = [...page.matchAll(/`ottla ([^`]+)`/g)].map((match) => match[1]!);
 
 const commands = await commandTree();
@@ -27,7 +27,7 @@ function problemOf(text: string): string | null {
   return null;
 }
 
-it("docs/FROM_KAFKA.md shows commands that exist", () => {
+it("docs/guide/from-kafka.md shows commands that exist", () => {
   expect(shown.length).toBeGreaterThan(20);
   expect(shown.map(problemOf).filter((problem) => problem !== null)).toEqual([]);
   // The check itself works.

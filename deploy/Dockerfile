@@ -1,5 +1,5 @@
 # One node of an Ottla cluster: broker, controller, or both; configured by environment as Apache Kafka's image
-# is. docs/DEPLOY.md tells how; deploy/compose.yaml is a cluster of three.
+# is. docs/operate/deploy.md tells how; deploy/compose.yaml is a cluster of three.
 #
 #   docker build -f deploy/Dockerfile -t ottla .
 #

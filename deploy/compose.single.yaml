@@ -3,7 +3,7 @@
 #   docker compose -f deploy/compose.single.yaml up -d --build
 #
 # Clients on this machine start from 127.0.0.1:9092, clients in containers on the same network from ottla:19092.
-# docs/DEPLOY.md explains, and lists the variables.
+# docs/operate/deploy.md explains, and lists the variables.
 services:
   ottla:
     image: ${OTTLA_IMAGE:-ottla:latest}

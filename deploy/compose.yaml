@@ -4,7 +4,7 @@
 #
 # Clients on this machine start from 127.0.0.1:9092,127.0.0.1:9192,127.0.0.1:9292, clients in containers on the
 # same network from ottla-1:19092,ottla-2:19092,ottla-3:19092: each node has a listener for either, and tells
-# each client the addresses that it can reach. docs/DEPLOY.md explains, and lists the variables.
+# each client the addresses that it can reach. docs/operate/deploy.md explains, and lists the variables.
 x-node: &node
   image: ${OTTLA_IMAGE:-ottla:latest}
   # A node hands over what it leads before it stops.

@@ -1,7 +1,7 @@
 #!/usr/bin/env node
 // entry: the tools of Apache Kafka that compose files call, to ask whether a broker is there and to make topics. Called by
 // the name of such a tool, with or without ".sh", it runs the command of `ottla` that does the same. What it does not know
-// it refuses, and names that command: docs/FROM_KAFKA.md has them all.
+// it refuses, and names that command: docs/guide/from-kafka.md has them all.
 import { basename } from "node:path";
 import { fileURLToPath } from "node:url";
 import { parseArgs } from "node:util";

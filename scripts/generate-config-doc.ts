@@ -1,4 +1,4 @@
-// entry: writes docs/CONFIG.md from the tables of settings. Run it after changing a setting; a test fails
+// entry: writes docs/reference/config.md from the tables of settings. Run it after changing a setting; a test fails
 // until then.
 import { writeFileSync } from "node:fs";
 import { brokerSettings } from "../services/config/broker-settings.ts";
@@ -61,7 +61,7 @@ function synonyms(): string {
   return table(["Topic setting", "Its default"], rows);
 }
 
-/** The content of docs/CONFIG.md. */
+/** The content of docs/reference/config.md. */
 export function configDoc(): string {
   const idle = [...topicDefaultSettings, ...kafkaSettings].filter(({ effect }) => !effect);
   const sections = [
@@ -84,4 +84,4 @@ export function configDoc(): string {
   return `${sections.join("\n")}\n`;
 }
 
-if (import.meta.main) writeFileSync(new URL("../docs/CONFIG.md", import.meta.url), configDoc());
+if (import.meta.main) writeFileSync(new URL("../docs/reference/config.md", import.meta.url), configDoc());

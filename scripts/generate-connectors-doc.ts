@@ -1,4 +1,4 @@
-// entry: writes the option tables at the end of the connectors' pages in docs/connect. Run it after changing
+// entry: writes the option tables at the end of the connectors' pages in docs/guide/connect. Run it after changing
 // an option; a test fails until then.
 import { readFileSync, writeFileSync } from "node:fs";
 import type { ConnectorType } from "../connect/config/connector-types.ts";
@@ -76,7 +76,7 @@ function settingsSections(): string[] {
 }
 
 function pageWith(name: string, sections: readonly string[]): [string, string] {
-  const path = `docs/connect/${name}.md`;
+  const path = `docs/guide/connect/${name}.md`;
   const page = readFileSync(new URL(path, root), "utf8");
   if (!page.includes(marker)) throw new Error(`${path} needs the line ${marker}`);
   return [path, `${page.slice(0, page.indexOf(marker))}${marker}${[notice, ...sections].join("\n\n")}\n`];

@@ -1,4 +1,4 @@
-// entry: writes docs/PROTOCOL.md: the tested clients, and the APIs with the versions that brokers support.
+// entry: writes docs/reference/protocol.md: the tested clients, and the APIs with the versions that brokers support.
 // Run it after changing proto/kafka/apis/ or the version of a client; a test fails until then.
 import { readFileSync, writeFileSync } from "node:fs";
 import type { ApiDefinition } from "../proto/kafka/api.ts";
@@ -113,5 +113,5 @@ export function protocolDoc(): string {
 }
 
 if (import.meta.main) {
-  writeFileSync(new URL("../docs/PROTOCOL.md", import.meta.url), protocolDoc());
+  writeFileSync(new URL("../docs/reference/protocol.md", import.meta.url), protocolDoc());
 }

@@ -1,9 +1,9 @@
-// entry: writes the table in docs/TIMELINE.md from the kinds of events. Run it after changing one; a test
+// entry: writes the table in docs/operate/timeline.md from the kinds of events. Run it after changing one; a test
 // fails until then.
 import { readFileSync, writeFileSync } from "node:fs";
 import { timelineKinds } from "../services/timeline-kinds.ts";
 
-/** The rows of the table in docs/TIMELINE.md. */
+/** The rows of the table in docs/operate/timeline.md. */
 export function timelineTable(): string {
   const rows = Object.entries(timelineKinds).map(([kind, { by, fields, meaning }]) => {
     const named = fields.map((field) => `\`${field}\``).join(", ");
@@ -13,7 +13,7 @@ export function timelineTable(): string {
 }
 
 if (import.meta.main) {
-  const file = new URL("../docs/TIMELINE.md", import.meta.url);
+  const file = new URL("../docs/operate/timeline.md", import.meta.url);
   const text = readFileSync(file, "utf8");
   writeFileSync(file, text.replace(/\| kind \|[\s\S]*?(?=\n\n|\n$|$)/, timelineTable()));
 }

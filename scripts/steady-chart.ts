@@ -1,7 +1,7 @@
-// entry: draws docs/bench/steady.svg: the throughput over time of saved runs of `ottla bench steady`, with a
+// entry: draws docs/reference/bench/steady.svg: the throughput over time of saved runs of `ottla bench steady`, with a
 // panel for each number of partitions and flush policy. A text before the files names their disk. Usage:
 //
-//     node scripts/steady-chart.ts os.json durable.json > docs/bench/steady.svg
+//     node scripts/steady-chart.ts os.json durable.json > docs/reference/bench/steady.svg
 import { readFileSync } from "node:fs";
 import { element, escaped, linearTicks, path, svgText } from "../base/svg.ts";
 import type { PointResult, RateSample } from "../bench/run/run-types.ts";
@@ -93,6 +93,6 @@ for (const argument of process.argv.slice(2)) {
   else disk = argument;
 }
 if (panels.length === 0) {
-  process.stderr.write("usage: node scripts/steady-chart.ts [DISK] run.json ... > docs/bench/steady.svg\n");
+  process.stderr.write("usage: node scripts/steady-chart.ts [DISK] run.json ... > docs/reference/bench/steady.svg\n");
   process.exitCode = 2;
 } else process.stdout.write(draw(panels));

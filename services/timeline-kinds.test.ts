@@ -1,12 +1,12 @@
-// test: the table of event kinds in docs/TIMELINE.md is up to date.
+// test: the table of event kinds in docs/operate/timeline.md is up to date.
 import { readFileSync } from "node:fs";
 import { describe, expect, it } from "vitest";
 import { timelineTable } from "../scripts/generate-timeline-doc.ts";
 import { timelineKinds } from "./timeline-kinds.ts";
 
-const page = readFileSync(new URL("../docs/TIMELINE.md", import.meta.url), "utf8");
+const page = readFileSync(new URL("../docs/operate/timeline.md", import.meta.url), "utf8");
 
-describe("docs/TIMELINE.md", () => {
+describe("docs/operate/timeline.md", () => {
   it("has every kind of event", () => {
     expect(page).toContain(`\n${timelineTable()}\n`);
   });

@@ -1,4 +1,4 @@
-// test: docs/PROMISES.md names only existing tests, and every invariant of the simulation.
+// test: docs/reference/promises.md names only existing tests, and every invariant of the simulation.
 import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { parseSync, Visitor } from "oxc-parser";
@@ -83,7 +83,7 @@ function errorIn(item: string): string | null {
 }
 
 describe("the page of promises", () => {
-  const rows = readRows(readFileSync(join(root, "docs/PROMISES.md"), "utf8"));
+  const rows = readRows(readFileSync(join(root, "docs/reference/promises.md"), "utf8"));
 
   it("has promises in every area, each with a test", () => {
     const areas = new Set(rows.map(({ area }) => area));

@@ -1,5 +1,5 @@
 // entry: `import { Cluster } from "ottla/testing"`, clusters inside the process of a test. See
-// docs/TESTING.md.
+// docs/guide/testing.md.
 
 export type { ClusterOptions, LogLine, Settings } from "../services/embedded/cluster-options.ts";
 export { ClusterError, type ClusterErrorCode } from "../services/embedded/cluster-options.ts";

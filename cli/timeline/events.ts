@@ -1,4 +1,4 @@
-// core: events of the nodes' timelines, as `GET /timeline` returns them (docs/TIMELINE.md): their types,
+// core: events of the nodes' timelines, as `GET /timeline` returns them (docs/operate/timeline.md): their types,
 // their text for people, conversion of their times, and removal of duplicates.
 
 export interface NodeEvent {

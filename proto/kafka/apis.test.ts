@@ -43,7 +43,7 @@ describe("the list of APIs", () => {
     expect(readFile("generated/messages.ts") === messageTypes(), "run scripts/generate-kafka-types.ts").toBe(
       true,
     );
-    const doc = readFile("../../docs/PROTOCOL.md");
+    const doc = readFile("../../docs/reference/protocol.md");
     expect(doc === protocolDoc(), "run scripts/generate-protocol-doc.ts").toBe(true);
     expect(doc).toContain("| 0 | Produce | 0-12 | 9+ | versions 0-2 are refused [1] |");
   });

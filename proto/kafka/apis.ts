@@ -1,5 +1,5 @@
 // core: the list of all APIs of the Kafka protocol that this release can encode and decode. The ApiVersions
-// response and docs/PROTOCOL.md are made from it.
+// response and docs/reference/protocol.md are made from it.
 import type { ApiDefinition, ApiName } from "./api.ts";
 import {
   apiVersionsApi,

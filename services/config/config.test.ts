@@ -214,8 +214,8 @@ describe("the table of settings", () => {
     }
   });
 
-  it("is up to date in docs/CONFIG.md", () => {
-    const text = readFileSync(new URL("../../docs/CONFIG.md", import.meta.url), "utf8");
+  it("is up to date in docs/reference/config.md", () => {
+    const text = readFileSync(new URL("../../docs/reference/config.md", import.meta.url), "utf8");
     expect(text).toBe(configDoc());
   });
 });

@@ -1,4 +1,4 @@
-// test: the commands for three nodes in docs/DEPLOY.md work in the order of the page, and give the output
+// test: the commands for three nodes in docs/operate/deploy.md work in the order of the page, and give the output
 // that it shows.
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
@@ -13,7 +13,7 @@ interface Step {
   readonly output: string | null;
 }
 
-const page = readFileSync(join(root, "docs/DEPLOY.md"), "utf8");
+const page = readFileSync(join(root, "docs/operate/deploy.md"), "utf8");
 const title = "## Three nodes with Docker";
 
 function stepsOf(text: string): Step[] {
@@ -49,7 +49,7 @@ function bash(commands: string) {
   return run("bash", ["--norc", "-euo", "pipefail", "-c", adapted], { timeoutMs: 400_000 });
 }
 
-describe("docs/DEPLOY.md", skipWhen(missing), () => {
+describe("docs/operate/deploy.md", skipWhen(missing), () => {
   afterAll(() => {
     bash("docker compose -f deploy/compose.yaml down -v --timeout 0");
   }, 60_000);

@@ -1,4 +1,4 @@
-// test: the packed package, installed and used in projects: the examples of docs/TESTING.md and of groups,
+// test: the packed package, installed and used in projects: the examples of docs/guide/testing.md and of groups,
 // and small ones.
 import { readFileSync } from "node:fs";
 import { join } from "node:path";

@@ -163,7 +163,7 @@ const named: readonly Part[] = [
     about: "the examples in Connect's manual, from the packed package, and those in examples/connect",
     files: ["test/connect/manual/manual.test.ts", "test/connect/examples.test.ts"],
     needs: ["databases", "servers"],
-    covers: ["docs/connect/", "docs/CONNECT.md", "examples/connect/", "cli/connect/"],
+    covers: ["docs/guide/connect/", "examples/connect/", "cli/connect/"],
     seconds: 150,
   },
   {

@@ -5,7 +5,7 @@ import { expect, it } from "vitest";
 import { Consumer, Producer } from "../../client/index.ts";
 import { createTopic, inSync, type RunningCluster, runCluster } from "./running-cluster.ts";
 
-const page = readFileSync(new URL("../../docs/METRICS.md", import.meta.url), "utf8");
+const page = readFileSync(new URL("../../docs/operate/metrics.md", import.meta.url), "utf8");
 const [daily, trouble] = page
   .split("## In trouble")
   .map((part) => [...part.matchAll(/^\| `(\w+)` \|/gm)].map((match) => match[1]!)) as [string[], string[]];

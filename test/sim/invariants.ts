@@ -1,4 +1,4 @@
-// test: the invariants that the simulation checks, under the names that its reports and docs/PROMISES.md use,
+// test: the invariants that the simulation checks, under the names that its reports and docs/reference/promises.md use,
 // and the count of checks.
 
 export const invariants = [

@@ -10,8 +10,8 @@ export const root = fileURLToPath(new URL("../..", import.meta.url));
 
 /** Relative to the root. The first one is the entry page. */
 export const pages: readonly string[] = [
-  "docs/STREAMS.md",
-  ...readdirSync(join(root, "docs/streams")).map((name) => `docs/streams/${name}`),
+  "docs/guide/streams/index.md",
+  ...readdirSync(join(root, "docs/guide/streams")).map((name) => `docs/guide/streams/${name}`),
 ];
 
 /** Where the examples expect a cluster. Tests replace it with the address of their own. */

@@ -19,8 +19,7 @@ export const mayImport: Readonly<Record<string, readonly string[]>> = {
   services: ["services", "cluster", "proto", "base"],
   client: ["proto", "base"],
   streams: ["client", "proto", "base"],
-  // Folders are read by the same code as the files of `ottla produce`.
-  connect: ["client", "proto", "base", "cli/input"],
+  connect: ["client", "proto", "base"],
   testing: ["services", "client", "base"],
   testcontainers: [],
   cli: ["services", "client", "streams", "connect", "proto", "base", "bench"],

@@ -1,5 +1,5 @@
 // test: this release opens the data of earlier ones, with every record, offset, setting and group.
-// docs/UPGRADE.md lists the commits, and make-stored-data.ts creates the archives.
+// docs/operate/upgrade.md lists the commits, and make-stored-data.ts creates the archives.
 import { spawnSync } from "node:child_process";
 import { globSync, readFileSync } from "node:fs";
 import { join } from "node:path";
@@ -11,10 +11,10 @@ import { inSync, runCluster, temporaryFolder } from "../process/running-cluster.
 import { type Contents, contentsOf, storedSettings } from "./contents.ts";
 
 const here = fileURLToPath(new URL(".", import.meta.url));
-const upgrades = readFileSync(join(here, "../../docs/UPGRADE.md"), "utf8");
+const upgrades = readFileSync(join(here, "../../docs/operate/upgrade.md"), "utf8");
 const numbers = globSync("formats-*.tar.gz", { cwd: here }).map((name) => /\d+/.exec(name)![0]);
 
-it("has data of every commit that docs/UPGRADE.md names", () => {
+it("has data of every commit that docs/operate/upgrade.md names", () => {
   const named = [...upgrades.matchAll(/^formats (\d+): commit [0-9a-f]{7,}/gm)].map(([, number]) => number);
   expect(named.length).toBeGreaterThan(0);
   expect(numbers.sort()).toEqual(named.sort());

@@ -2,7 +2,7 @@
 replicas: 3
 
 # The first so many nodes are controllers too, and vote on the metadata; nodes beyond them are brokers only. Fixed when the
-# cluster is installed. 3 votes outlive one dead node, 5 outlive two. It cannot be changed by an upgrade: see docs/HELM.md.
+# cluster is installed. 3 votes outlive one dead node, 5 outlive two. It cannot be changed by an upgrade: see docs/operate/helm.md.
 controllers: 3
 
 # 22 characters of URL-safe base64 (16 bytes). Empty: made at the first install, and kept. Where charts are only rendered
@@ -19,7 +19,7 @@ image:
   pullPolicy: IfNotPresent
   pullSecrets: []
 
-# Settings of all nodes, by Kafka's names (docs/CONFIG.md); what makes a node itself (ids, listeners, folders) is the
+# Settings of all nodes, by Kafka's names (docs/reference/config.md); what makes a node itself (ids, listeners, folders) is the
 # chart's. They are written into the file that the image reads.
 config: {}
 #  num.partitions: 6

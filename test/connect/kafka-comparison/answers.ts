@@ -63,7 +63,7 @@ export function agrees(question: Question, kafka: Answer): boolean {
   return isDeepStrictEqual(comparable(question, ourAnswer(question)), comparable(question, kafka));
 }
 
-/** Where Ottla is meant to differ. docs/connect/transforms.md has the reasons. */
+/** Where Ottla is meant to differ. docs/guide/connect/transforms.md has the reasons. */
 export function isIntendedDifference(question: Question, kafka: Answer): boolean {
   const { type, config, input } = question;
   if (type === "Pattern") {

@@ -14,7 +14,7 @@ import { missingS3, startS3 } from "../servers/s3.ts";
 import { freePort } from "../servers/server.ts";
 import { blocksOf, PageRunner, type Surroundings } from "./page-runner.ts";
 
-const pages = globSync(["docs/CONNECT.md", "docs/connect/*.md"], { cwd: root })
+const pages = globSync("docs/guide/connect/*.md", { cwd: root })
   .sort()
   .map((path) => ({ path, text: readFileSync(join(root, path), "utf8") }))
   .filter(({ text }) => blocksOf(text).length > 0);
