@@ -15,7 +15,7 @@ const commands: Readonly<Record<string, () => Promise<AddCommand>>> = {
   start: async () => (await import("./commands/start.ts")).addStartCommand,
   container: async () => (await import("./commands/start.ts")).addContainerCommand,
   demo: async () => (await import("./commands/dev.ts")).addDemoCommand,
-  bench: async () => (await import("./commands/bench.ts")).addBenchCommand,
+  bench: async () => (await import("./bench/bench.ts")).addBenchCommand,
   topic: async () => (await import("./commands/topic.ts")).addTopicCommands,
   config: async () => (await import("./commands/config.ts")).addConfigCommands,
   produce: async () => (await import("./commands/produce.ts")).addProduceCommand,

@@ -1,5 +1,5 @@
-// entry: writes docs/reference/config.md from the tables of settings. Run it after changing a setting; a test fails
-// until then.
+// entry: writes docs/reference/config.md from the tables of settings. Run it after changing a setting; a test
+// fails until then.
 import { writeFileSync } from "node:fs";
 import { brokerSettings } from "../services/config/broker-settings.ts";
 import { groupSettings } from "../services/config/group-settings.ts";

@@ -1,5 +1,5 @@
-// entry: writes the option tables at the end of the connectors' pages in docs/guide/connect. Run it after changing
-// an option; a test fails until then.
+// entry: writes the option tables at the end of the connectors' pages in docs/guide/connect. Run it after
+// changing an option; a test fails until then.
 import { readFileSync, writeFileSync } from "node:fs";
 import type { ConnectorType } from "../connect/config/connector-types.ts";
 import { frameworkTable } from "../connect/config/framework-options.ts";

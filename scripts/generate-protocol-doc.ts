@@ -1,5 +1,5 @@
-// entry: writes docs/reference/protocol.md: the tested clients, and the APIs with the versions that brokers support.
-// Run it after changing proto/kafka/apis/ or the version of a client; a test fails until then.
+// entry: writes docs/reference/protocol.md: the tested clients, and the APIs with the versions that brokers
+// support. Run it after changing proto/kafka/apis/ or the version of a client; a test fails until then.
 import { readFileSync, writeFileSync } from "node:fs";
 import type { ApiDefinition } from "../proto/kafka/api.ts";
 import { apis } from "../proto/kafka/apis.ts";

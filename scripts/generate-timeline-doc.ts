@@ -1,5 +1,5 @@
-// entry: writes the table in docs/operate/timeline.md from the kinds of events. Run it after changing one; a test
-// fails until then.
+// entry: writes the table in docs/operate/timeline.md from the kinds of events. Run it after changing one; a
+// test fails until then.
 import { readFileSync, writeFileSync } from "node:fs";
 import { timelineKinds } from "../services/timeline-kinds.ts";
 

@@ -1,5 +1,6 @@
-// entry: draws docs/reference/bench/steady.svg: the throughput over time of saved runs of `ottla bench steady`, with a
-// panel for each number of partitions and flush policy. A text before the files names their disk. Usage:
+// entry: draws docs/reference/bench/steady.svg: the throughput over time of saved runs of `ottla bench
+// steady`, with a panel for each number of partitions and flush policy. A text before the files names their
+// disk. Usage:
 //
 //     node scripts/steady-chart.ts os.json durable.json > docs/reference/bench/steady.svg
 import { readFileSync } from "node:fs";
@@ -93,6 +94,8 @@ for (const argument of process.argv.slice(2)) {
   else disk = argument;
 }
 if (panels.length === 0) {
-  process.stderr.write("usage: node scripts/steady-chart.ts [DISK] run.json ... > docs/reference/bench/steady.svg\n");
+  process.stderr.write(
+    "usage: node scripts/steady-chart.ts [DISK] run.json ... > docs/reference/bench/steady.svg\n",
+  );
   process.exitCode = 2;
 } else process.stdout.write(draw(panels));

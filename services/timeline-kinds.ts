@@ -1,5 +1,5 @@
-// core: the table of all kinds of events in a node's timeline. docs/operate/timeline.md is generated from it. The
-// types make sure that it has exactly the kinds that the code records.
+// core: the table of all kinds of events in a node's timeline. docs/operate/timeline.md is generated from it.
+// The types make sure that it has exactly the kinds that the code records.
 import type { ControllerEvent } from "../cluster/controller/controller-events.ts";
 import type { RaftTimelineEvent } from "../cluster/raft/driver/raft-settings.ts";
 import type { ReplicationEvent } from "../cluster/replication/replication-ports.ts";

@@ -1,6 +1,7 @@
 // adapter: `ottla group reset | seek`: changes the committed offsets of a group without members. It only
 // prints the plan unless --execute is given.
 import type { Command } from "commander";
+import { readTextFile } from "../../base/formats/read-input.ts";
 import type { TopicPartition } from "../../client/index.ts";
 import {
   groupName,
@@ -12,7 +13,6 @@ import {
 } from "../groups/group-arguments.ts";
 import { lookUpReset, partitionKey, type ResetRequest, refuseLive } from "../groups/reset-look-up.ts";
 import { type ResetTarget, resetTarget, type TargetOptions } from "../groups/reset-plan.ts";
-import { readTextFile } from "../input/read-input.ts";
 import { print, printJson, progress, table } from "../output/print.ts";
 import { UsageError } from "../usage-error.ts";
 import {

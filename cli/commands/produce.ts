@@ -1,7 +1,7 @@
 // adapter: `ottla produce`: writes the records of a file or of standard input to a topic.
 import { type Command, InvalidArgumentError, Option } from "commander";
-import { type FormatName, formatNames } from "../input/format.ts";
-import { checkReadable, type InputOptions, openInput } from "../input/read-input.ts";
+import { type FormatName, formatNames } from "../../base/formats/format.ts";
+import { checkReadable, type InputOptions, openInput } from "../../base/formats/read-input.ts";
 import { spanText } from "../output/amounts.ts";
 import { print, printJson, progress } from "../output/print.ts";
 import { ClusterFailure, UsageError } from "../usage-error.ts";

@@ -2,6 +2,7 @@
 // out. `ottla broker drain` uses the same functions to show and run a plan.
 import { writeFileSync } from "node:fs";
 import type { Command } from "commander";
+import { readTextFile } from "../../base/formats/read-input.ts";
 import type { Admin } from "../../client/index.ts";
 import { type BalancePlan, planBalance } from "../balance/plan.ts";
 import { parsePlanFile, planFileText } from "../balance/plan-file.ts";
@@ -14,7 +15,6 @@ import {
   throttle,
   unthrottle,
 } from "../balance/reassignment.ts";
-import { readTextFile } from "../input/read-input.ts";
 import { bytesText } from "../output/amounts.ts";
 import { ottlaCommand } from "../output/ottla-command.ts";
 import { checkFiles, print, printJson, progress, table } from "../output/print.ts";

@@ -3,9 +3,10 @@
 //
 // A column or field named date, time, timestamp or ts gives the event time, and one named origin, key or id
 // the key. The key of a text line is its first word.
+
+import type { InputRecord } from "../../base/formats/lines.ts";
+import { defaultInput, openInput } from "../../base/formats/read-input.ts";
 import { timeOf } from "../../client/options/times.ts";
-import type { InputRecord } from "../input/lines.ts";
-import { defaultInput, openInput } from "../input/read-input.ts";
 import { UsageError } from "../usage-error.ts";
 
 export interface DemoRecord {

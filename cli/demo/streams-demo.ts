@@ -105,7 +105,7 @@ async function end(child: ChildProcess): Promise<void> {
 }
 
 async function writeAirports(producer: Producer, file: string): Promise<Map<string, string>> {
-  const { openInput, defaultInput } = await import("../input/read-input.ts");
+  const { openInput, defaultInput } = await import("../../base/formats/read-input.ts");
   const cities = new Map<string, string>();
   const input = await openInput({ ...defaultInput, path: file });
   for await (const found of input.records) {

@@ -2,8 +2,8 @@
 // `topic,partition,offset` in the lines of a file. kafka-consumer-groups.sh and `ottla group reset --export`
 // write such files. A file with several groups has the group first, and can have a header, comments after #
 // and the delimiters of spreadsheets.
-import { csvRowsOf, delimiterOf, separatorLine } from "../input/csv.ts";
-import { excerpt, InputError } from "../input/lines.ts";
+import { csvRowsOf, delimiterOf, separatorLine } from "../../base/formats/csv.ts";
+import { excerpt, InputError } from "../../base/formats/lines.ts";
 import { UsageError } from "../usage-error.ts";
 
 /** Partitions of a topic; null for all. */

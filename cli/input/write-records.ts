@@ -1,5 +1,8 @@
 // adapter: writes the records of a file to a topic. At the first error it stops and says what was written and
 // how to continue.
+
+import { excerpt, type InputRecord } from "../../base/formats/lines.ts";
+import type { OpenInput } from "../../base/formats/read-input.ts";
 import {
   BrokerError,
   ClientError,
@@ -10,8 +13,6 @@ import {
 import { ottlaCommand } from "../output/ottla-command.ts";
 import { typedCommand } from "../output/visible.ts";
 import { ClusterFailure, UsageError } from "../usage-error.ts";
-import { excerpt, type InputRecord } from "./lines.ts";
-import type { OpenInput } from "./read-input.ts";
 
 export interface Writing {
   readonly producer: Producer;

@@ -1,5 +1,5 @@
-// core: events of the nodes' timelines, as `GET /timeline` returns them (docs/operate/timeline.md): their types,
-// their text for people, conversion of their times, and removal of duplicates.
+// core: events of the nodes' timelines, as `GET /timeline` returns them (docs/operate/timeline.md): their
+// types, their text for people, conversion of their times, and removal of duplicates.
 
 export interface NodeEvent {
   /** The node that recorded the event. */

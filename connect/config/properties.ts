@@ -1,5 +1,5 @@
 // core: reads configuration files: Java's .properties format, and the files that describe a connector.
-import { textOf } from "../../cli/input/encoding.ts";
+import { textOf } from "../../base/formats/encoding.ts";
 import { parseJson } from "../data/json-text.ts";
 import { Decimal, isObject } from "../data/schema.ts";
 import { ConfigError } from "../errors.ts";

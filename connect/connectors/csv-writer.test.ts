@@ -1,7 +1,7 @@
 // test: the CSV that the file sinks write.
 import fc from "fast-check";
 import { expect, test } from "vitest";
-import { csvRowsOf } from "../../cli/input/csv.ts";
+import { csvRowsOf } from "../../base/formats/csv.ts";
 import { Decimal } from "../data/schema.ts";
 import { type Config, needOptions } from "../options.ts";
 import { csvFile, csvOptions, csvRow } from "./csv-writer.ts";

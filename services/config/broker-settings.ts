@@ -1,6 +1,6 @@
 // core: the table of the node's settings that have an effect. They have Kafka's names where Kafka has the
-// setting, and names that start with "ottla." otherwise. docs/reference/config.md is generated from this table. The
-// settings of single topics are in topic-settings.ts.
+// setting, and names that start with "ottla." otherwise. docs/reference/config.md is generated from this
+// table. The settings of single topics are in topic-settings.ts.
 import {
   boolean,
   choice,

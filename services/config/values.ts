@@ -126,7 +126,8 @@ export class ConfigValues {
         return;
       }
       const nearest = nearestName(name, knownSettings);
-      const hint = nearest === null ? "docs/reference/config.md lists all settings" : `the nearest one is ${nearest}`;
+      const hint =
+        nearest === null ? "docs/reference/config.md lists all settings" : `the nearest one is ${nearest}`;
       throw new ConfigError(`${origin}: "${name}" is no setting; ${hint}`);
     }
     // An empty value removes a setting that has no default.

@@ -1,5 +1,6 @@
 // test: the clusters that client tests run on: Ottla, and also Apache Kafka if
-// KAFKA_BOOTSTRAP_APACHE=host:port,... names a cluster. docs/guide/from-kafka.md lists the intended differences.
+// KAFKA_BOOTSTRAP_APACHE=host:port,... names a cluster. docs/guide/from-kafka.md lists the intended
+// differences.
 import { Cluster } from "../../testing/index.ts";
 
 const apache = process.env.KAFKA_BOOTSTRAP_APACHE ?? "";

@@ -1,5 +1,5 @@
-// test: the commands for three nodes in docs/operate/deploy.md work in the order of the page, and give the output
-// that it shows.
+// test: the commands for three nodes in docs/operate/deploy.md work in the order of the page, and give the
+// output that it shows.
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, describe, expect, it } from "vitest";

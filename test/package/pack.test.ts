@@ -1,5 +1,5 @@
-// test: the packed package, installed and used in projects: the examples of docs/guide/testing.md and of groups,
-// and small ones.
+// test: the packed package, installed and used in projects: the examples of docs/guide/testing.md and of
+// groups, and small ones.
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";

@@ -11,7 +11,9 @@ export const root = fileURLToPath(new URL("../..", import.meta.url));
 /** Relative to the root. The first one is the entry page. */
 export const pages: readonly string[] = [
   "docs/guide/streams/index.md",
-  ...readdirSync(join(root, "docs/guide/streams")).map((name) => `docs/guide/streams/${name}`),
+  ...readdirSync(join(root, "docs/guide/streams"))
+    .filter((name) => name !== "index.md")
+    .map((name) => `docs/guide/streams/${name}`),
 ];
 
 /** Where the examples expect a cluster. Tests replace it with the address of their own. */

@@ -6,7 +6,7 @@ import { addAbortSignal, type Readable } from "node:stream";
 import { isatty, ReadStream } from "node:tty";
 import { isMainThread } from "node:worker_threads";
 import { crc32 } from "node:zlib";
-import { type Encoding, encodingOf } from "../../../cli/input/encoding.ts";
+import { type Encoding, encodingOf } from "../../../base/formats/encoding.ts";
 import { type Source, type SourceContext, type SourceRecord, source } from "../../connector.ts";
 import type { Schema } from "../../data/schema.ts";
 import { ConfigError, DataError } from "../../errors.ts";

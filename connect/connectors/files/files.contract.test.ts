@@ -15,7 +15,7 @@ import {
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
-import { csvRowsOf } from "../../../cli/input/csv.ts";
+import { csvRowsOf } from "../../../base/formats/csv.ts";
 import { Cluster } from "../../../testing/index.ts";
 import { type ContractChange, checkSink, checkSource } from "../../index.ts";
 

@@ -1,11 +1,11 @@
 // adapter: turns a file of a folder into records, with the parsers of `ottla produce`.
 import { basename, dirname, extname, resolve } from "node:path";
 import { crc32 } from "node:zlib";
-import type { TableLayout } from "../../../cli/input/csv.ts";
-import { utf8Text } from "../../../cli/input/encoding.ts";
-import type { Format } from "../../../cli/input/format.ts";
-import { InputError, type InputRecord } from "../../../cli/input/lines.ts";
-import { defaultInput, type InputOptions, openInput } from "../../../cli/input/read-input.ts";
+import type { TableLayout } from "../../../base/formats/csv.ts";
+import { utf8Text } from "../../../base/formats/encoding.ts";
+import type { Format } from "../../../base/formats/format.ts";
+import { InputError, type InputRecord } from "../../../base/formats/lines.ts";
+import { defaultInput, type InputOptions, openInput } from "../../../base/formats/read-input.ts";
 import type { ConnectorContext, Problems, SourceRecord } from "../../connector.ts";
 import { parseJson } from "../../data/json-text.ts";
 import { quoted } from "../../data/quoted.ts";

@@ -1,6 +1,6 @@
 // core: splits the bytes of a growing file into lines, and knows the byte position after each. The lines of
 // `ottla produce` cannot serve here: they have no positions, and a final CR waits for the next byte.
-import type { Encoding } from "../../../cli/input/encoding.ts";
+import type { Encoding } from "../../../base/formats/encoding.ts";
 
 /** How many bytes before a position identify the file that it belongs to. */
 export const contextBytes = 256;

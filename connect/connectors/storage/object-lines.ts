@@ -1,7 +1,7 @@
 // adapter: turns the bytes of an object into lines. It recognizes gzip and byte order marks by the content.
 import { pipeline, Readable } from "node:stream";
 import { createGunzip } from "node:zlib";
-import { encodingOf, isGzip } from "../../../cli/input/encoding.ts";
+import { encodingOf, isGzip } from "../../../base/formats/encoding.ts";
 import { type Line, LineDecoder } from "../files/line-decoder.ts";
 
 type Chunks = AsyncIterable<Uint8Array>;

@@ -1,6 +1,6 @@
 // core: JSON inputs as records: a value per line, the elements of an array, or objects one after the other.
 // The records keep their text, so numbers keep all digits.
-import { limits } from "../../base/limits.ts";
+import { limits } from "../limits.ts";
 import { utf8Text } from "./encoding.ts";
 import {
   excerpt,

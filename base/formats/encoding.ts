@@ -1,6 +1,6 @@
 // core: recognizes how a file is compressed and encoded, and converts its text to UTF-8. The encoding is that
 // of the byte order mark, else the given one, else UTF-8. Invalid bytes are an error and are never replaced.
-import { UsageError } from "../usage-error.ts";
+import { UsageError } from "../../cli/usage-error.ts";
 import { InputError } from "./lines.ts";
 
 export interface Encoding {

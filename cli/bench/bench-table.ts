@@ -3,6 +3,7 @@ import { readFileSync } from "node:fs";
 import { cpus, totalmem } from "node:os";
 import type { SideName, Spread } from "../../bench/measure/row.ts";
 import { warmUpText } from "../../bench/warm-up.ts";
+import { type Cell, print, table } from "../output/print.ts";
 import {
   type BenchReport,
   failuresOf,
@@ -14,7 +15,6 @@ import {
   runCells,
   unsteadyLines,
 } from "./bench-report.ts";
-import { type Cell, print, table } from "./print.ts";
 
 export function thisMachine(): Machine {
   return {

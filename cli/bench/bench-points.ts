@@ -18,16 +18,16 @@ import { writing } from "../../bench/warm-cluster.ts";
 import type { WarmUp } from "../../bench/warm-up.ts";
 import { ClusterFolder } from "../launch/cluster-folder.ts";
 import { spanText } from "../output/amounts.ts";
-import { type MeasuredSystem, type RunReport, reportJson } from "../output/bench-report.ts";
-import { runMarkdown, showRun, thisMachine } from "../output/bench-table.ts";
 import { checkFiles, printJson, type ReportFiles, writeFiles } from "../output/print.ts";
-import { ProgressBar, silentWatcher } from "../output/progress-bar.ts";
-import { runHtml } from "../output/run-html.ts";
 import { typedCommand } from "../output/visible.ts";
 import { packageVersion } from "../package-version.ts";
 import { UsageError } from "../usage-error.ts";
+import { type MeasuredSystem, type RunReport, reportJson } from "./bench-report.ts";
 import { ottlaFrom } from "./bench-run.ts";
+import { runMarkdown, showRun, thisMachine } from "./bench-table.ts";
 import { flushOfAll, type LoadOptions, type RunningSystem, runShapeOf } from "./load-shape.ts";
+import { ProgressBar, silentWatcher } from "./progress-bar.ts";
+import { runHtml } from "./run-html.ts";
 
 type Options = Omit<PointsOptions, "replicas"> &
   SystemOptions & { replicas?: number; touchMemory?: boolean; quick?: boolean };

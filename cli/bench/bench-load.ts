@@ -3,6 +3,7 @@
 import { tmpdir } from "node:os";
 import { type Command, InvalidArgumentError, Option } from "commander";
 import { measurePartitions } from "../../bench/partitions.ts";
+import { wholeNumber } from "../commands/options.ts";
 import { UsageError } from "../usage-error.ts";
 import { type PointsOptions, runPoints } from "./bench-points.ts";
 import {
@@ -17,7 +18,6 @@ import {
   withFlush,
 } from "./bench-run.ts";
 import { byteSize, codecNames } from "./load-shape.ts";
-import { wholeNumber } from "./options.ts";
 
 interface RunOptions extends PointsOptions {
   partitions: number;

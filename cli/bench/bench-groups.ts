@@ -15,10 +15,10 @@ import { type GroupBench, type Move, measureMoves } from "../../bench/groups/mov
 import { measureClients, measureGroupRate, type RateShape, rateIn } from "../../bench/groups/rate.ts";
 import type { BenchRow } from "../../bench/measure/row.ts";
 import type { BenchCluster } from "../../bench/systems/bench-cluster.ts";
-import { linePlot } from "../output/line-plot.ts";
+import { wholeNumber } from "../commands/options.ts";
 import { checkFiles, writeFiles } from "../output/print.ts";
 import { type BenchCommandOptions, chosen, runBench, withBench } from "./bench-run.ts";
-import { wholeNumber } from "./options.ts";
+import { linePlot } from "./line-plot.ts";
 
 const moves: readonly Move[] = ["start", "join", "leave", "kill", "growth"];
 const steady = ["coordinator", "commits", "idle", "rate", "clients"] as const;

@@ -1,8 +1,8 @@
 // adapter: shows the progress of a benchmark on standard error: a line that is updated on a terminal, or a
 // new line every five seconds. Messages appear above it.
 import type { RunWatcher } from "../../bench/run/run-types.ts";
-import { type ProgressState, progressText } from "./amounts.ts";
-import { visibleText } from "./visible.ts";
+import { type ProgressState, progressText } from "../output/amounts.ts";
+import { visibleText } from "../output/visible.ts";
 
 const lineMs = 200;
 const plainLineMs = 5_000;

@@ -6,6 +6,7 @@ import { fetching, measureEndToEnd, measureFetch } from "../../bench/fetch.ts";
 import type { BenchRow } from "../../bench/measure/row.ts";
 import { measureIdle, measureMany } from "../../bench/partitions.ts";
 import { type BatchName, measureLatency, measureThroughput } from "../../bench/produce.ts";
+import { wholeNumber } from "../commands/options.ts";
 import { addAllCommand } from "./bench-all.ts";
 import { addConnectBenchCommand } from "./bench-connect.ts";
 import { addGroupsCommand } from "./bench-groups.ts";
@@ -27,7 +28,6 @@ import {
 } from "./bench-run.ts";
 import { addStreamsBenchCommand } from "./bench-streams.ts";
 import { addTransactionsCommand } from "./bench-transactions.ts";
-import { wholeNumber } from "./options.ts";
 
 interface ProduceOptions extends BenchCommandOptions {
   replicas?: string;

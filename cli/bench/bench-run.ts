@@ -13,14 +13,14 @@ import type { BenchRow } from "../../bench/measure/row.ts";
 import type { BenchCluster, StartBenchCluster } from "../../bench/systems/bench-cluster.ts";
 import { kafkaAt, kafkaFrom } from "../../bench/systems/clusters.ts";
 import { type WarmUp, warmUpOf } from "../../bench/warm-up.ts";
+import { wholeNumber } from "../commands/options.ts";
 import { DevCluster } from "../launch/dev-cluster.ts";
 import { freeFirstPort } from "../launch/ports.ts";
-import { type BenchReport, benchMarkdown } from "../output/bench-report.ts";
-import { showBench, thisMachine } from "../output/bench-table.ts";
 import { checkFiles, printJson, progress, type ReportFiles, writeFiles } from "../output/print.ts";
 import { typedCommand } from "../output/visible.ts";
 import { UsageError } from "../usage-error.ts";
-import { wholeNumber } from "./options.ts";
+import { type BenchReport, benchMarkdown } from "./bench-report.ts";
+import { showBench, thisMachine } from "./bench-table.ts";
 
 /**
  * Runs `work` and shows its rows. Without rows the exit code is 1. `hasBrokers` is false for measurements

@@ -2,7 +2,7 @@
 // 4180 and the variants that spreadsheets write. A quote inside a cell is text; a cell that starts with a
 // quote ends with one. Content is never dropped: a row that does not fit the header is refused. Rows without
 // content are skipped.
-import { limits } from "../../base/limits.ts";
+import { limits } from "../limits.ts";
 import { utf8Text } from "./encoding.ts";
 import {
   excerpt,

@@ -1,6 +1,6 @@
 // core: the format of an input: the requested one, or the one that the file's name and its first bytes show.
 // Ambiguous text stays text. The result does not depend on how the input is split into chunks.
-import { UsageError } from "../usage-error.ts";
+import { UsageError } from "../../cli/usage-error.ts";
 import { csvRowsOf, delimiterOf, delimiters, separatorLine } from "./csv.ts";
 
 export const formatNames = ["csv", "tsv", "jsonl", "json", "text"] as const;

@@ -8,8 +8,8 @@ import {
   transactionCases,
   warmingFor,
 } from "../../bench/transactions.ts";
+import { wholeNumber } from "../commands/options.ts";
 import { type BenchCommandOptions, chosen, policies, runRounds, withFlush } from "./bench-run.ts";
-import { wholeNumber } from "./options.ts";
 
 interface TransactionsOptions extends BenchCommandOptions {
   cases?: string;

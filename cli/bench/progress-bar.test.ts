@@ -1,6 +1,6 @@
 // test: the progress line, on a terminal and in a file.
 import { afterEach, beforeEach, describe, expect, it, vi } from "vitest";
-import { leftMs, type ProgressState, progressText, shareDone, spanText } from "./amounts.ts";
+import { leftMs, type ProgressState, progressText, shareDone, spanText } from "../output/amounts.ts";
 import { ProgressBar } from "./progress-bar.ts";
 
 const state: ProgressState = {

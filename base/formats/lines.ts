@@ -1,7 +1,8 @@
 // core: lines of a stream of bytes, errors that name a line, and the records that all formats produce. LF, CR
 // LF and CR end a line, also mixed; nothing else does. Text records keep the bytes of their line.
-import { limits } from "../../base/limits.ts";
-import { UsageError } from "../usage-error.ts";
+
+import { UsageError } from "../../cli/usage-error.ts";
+import { limits } from "../limits.ts";
 
 const lineFeed = 0x0a;
 const carriageReturn = 0x0d;

@@ -2,11 +2,11 @@
 // that a failed one does not stop the others.
 import { type ChildProcess, spawn } from "node:child_process";
 import type { Command } from "commander";
-import type { BenchReport } from "../output/bench-report.ts";
-import { thisMachine } from "../output/bench-table.ts";
 import { checkFiles, progress } from "../output/print.ts";
 import { UsageError } from "../usage-error.ts";
+import type { BenchReport } from "./bench-report.ts";
 import { deliver, filesOf } from "./bench-run.ts";
+import { thisMachine } from "./bench-table.ts";
 
 /** Measurements that give rows, in the order in which they run. */
 const names = [
