@@ -1,7 +1,8 @@
 // test: waits with a time limit, over virtual time.
+import { getEventListeners } from "node:events";
 import { describe, expect, it } from "vitest";
 import { virtualEnv } from "./virtual/world.ts";
-import { sleep, waitForChange, withTimeout } from "./with-timeout.ts";
+import { sleep, untilAborted, waitForChange, withTimeout } from "./with-timeout.ts";
 
 /** What a promise has come to so far. */
 function outcomeOf(promise: Promise<unknown>): { text: string } {
@@ -50,6 +51,41 @@ describe("sleep", () => {
     expect(slept.text).toBe("waits");
     await world.runFor(20);
     expect(slept.text).toBe("resolved: undefined");
+  });
+
+  it("resolves early when its signal aborts, and leaves no listener behind", async () => {
+    const { world, env } = virtualEnv({ seed: 1 });
+    const stop = new AbortController();
+    const short = outcomeOf(sleep(env.clock, 10, stop.signal));
+    const long = outcomeOf(sleep(env.clock, 1_000, stop.signal));
+    await world.runFor(20);
+    expect([short.text, long.text]).toEqual(["resolved: undefined", "waits"]);
+    expect(getEventListeners(stop.signal, "abort")).toHaveLength(1);
+    stop.abort();
+    const late = outcomeOf(sleep(env.clock, 1_000, stop.signal));
+    await world.runFor(1);
+    expect([long.text, late.text]).toEqual(["resolved: undefined", "resolved: undefined"]);
+    expect(getEventListeners(stop.signal, "abort")).toHaveLength(0);
+  });
+});
+
+describe("untilAborted", () => {
+  it("settles as the work does, and leaves no listener behind", async () => {
+    const { signal } = new AbortController();
+    expect(await untilAborted(signal, Promise.resolve(3))).toBe(3);
+    await expect(untilAborted(signal, Promise.reject(new Error("no")))).rejects.toThrow("no");
+    expect(getEventListeners(signal, "abort")).toHaveLength(0);
+  });
+
+  it("gives up when the signal aborts or has aborted, and ignores a later failure", async () => {
+    const stop = new AbortController();
+    const work = Promise.withResolvers<number>();
+    const waiting = untilAborted(stop.signal, work.promise, () => null);
+    stop.abort(new Error("stopped"));
+    expect(await waiting).toBeNull();
+    const late = untilAborted(stop.signal, work.promise, () => stop.signal.throwIfAborted());
+    work.reject(new Error("ignored"));
+    await expect(late).rejects.toThrow("stopped");
   });
 });
 

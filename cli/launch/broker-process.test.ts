@@ -1,10 +1,11 @@
 // test: checking over HTTP whether a broker is ready.
+
 import { createServer, type RequestListener } from "node:http";
 import type { AddressInfo } from "node:net";
 import { describe, expect, it } from "vitest";
+import { portsInUse } from "../../base/real/free-ports.ts";
 import { skipWhen } from "../../test/parts/missing.ts";
 import { notReady } from "./broker-process.ts";
-import { portsInUse } from "./ports.ts";
 
 async function serve(answer: RequestListener): Promise<AsyncDisposable & { address: string }> {
   const server = createServer(answer);

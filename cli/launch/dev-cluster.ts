@@ -1,16 +1,18 @@
 // adapter: a development cluster on this machine: formats its folder at the first start, runs one process per
 // broker, waits until they are ready, and stops them. `ottla dev`, the demo, benchmarks and process tests use
 // it.
+
 import { randomBytes } from "node:crypto";
 import { mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { portsInUse } from "../../base/real/free-ports.ts";
 import { randomUuid, type Uuid } from "../../base/uuid.ts";
 import { formatLogDirectory } from "../../services/format.ts";
 import { ClusterFailure, UsageError } from "../usage-error.ts";
 import { BrokerProcess, isProcessAlive, notReady } from "./broker-process.ts";
 import { type BrokerEntry, type ClusterFile, ClusterFolder } from "./cluster-folder.ts";
-import { portsInUse, portsOf } from "./ports.ts";
+import { portsOf } from "./ports.ts";
 
 const host = "127.0.0.1";
 

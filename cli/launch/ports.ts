@@ -1,5 +1,5 @@
-// adapter: the ports of a development cluster, and checks whether they are free.
-import { createServer } from "node:net";
+// adapter: the ports of a development cluster.
+import { portsInUse } from "../../base/real/free-ports.ts";
 
 export interface ListenerPorts {
   kafka: number;
@@ -26,20 +26,6 @@ export function httpBeside({ host, port }: { host: string; port: number }): stri
 export function portsOf(firstPort: number, id: number): ListenerPorts {
   const kafka = firstPort + 10 * (id - 1);
   return { kafka, peer: kafka + 1, http: kafka + httpAboveKafka };
-}
-
-/** Those of the ports on which another process listens. */
-export async function portsInUse(host: string, ports: readonly number[]): Promise<number[]> {
-  const used = await Promise.all(ports.map(async (port) => ((await isFree(host, port)) ? [] : [port])));
-  return used.flat();
-}
-
-function isFree(host: string, port: number): Promise<boolean> {
-  return new Promise((resolve) => {
-    const server = createServer();
-    server.once("error", () => resolve(false));
-    server.listen({ host, port, exclusive: true }, () => server.close(() => resolve(true)));
-  });
 }
 
 /**

@@ -1,7 +1,8 @@
 // test: compose files for Apache Kafka's image, with the name of Ottla's image. Clients on the host and in
 // the containers' network reach every broker, replicas are in sync, and records are written and read.
+
 import { describe, expect, it } from "vitest";
-import { portsInUse } from "../../cli/launch/ports.ts";
+import { freePort } from "../../base/real/free-ports.ts";
 import { Admin, Consumer, Producer } from "../../client/index.ts";
 import { skipWhen } from "../parts/missing.ts";
 import { ComposeProject, combinedNodes, isolatedNodes, singleNode } from "./compose.ts";
@@ -14,12 +15,8 @@ const missing = found.missing ?? compose.missing;
 const name = "compose files for Apache Kafka's image";
 
 /** Free ports of the host. */
-async function freePorts(count: number): Promise<number[]> {
-  for (;;) {
-    const ports = Array.from({ length: count }, () => 20_000 + Math.floor(Math.random() * 12_000));
-    if (new Set(ports).size === count && (await portsInUse("0.0.0.0", ports)).length === 0) return ports;
-  }
-}
+const freePorts = (count: number): Promise<number[]> =>
+  Promise.all(Array.from({ length: count }, () => freePort("0.0.0.0")));
 
 /** Writes and reads a topic with a replica on each broker, over ports of the host. */
 async function expectServing(ports: readonly number[]): Promise<void> {

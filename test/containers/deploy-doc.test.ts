@@ -1,9 +1,10 @@
 // test: the commands for three nodes in docs/operate/deploy.md work in the order of the page, and give the
 // output that it shows.
+
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, describe, expect, it } from "vitest";
-import { portsInUse } from "../../cli/launch/ports.ts";
+import { portsInUse } from "../../base/real/free-ports.ts";
 import { skipWhen } from "../parts/missing.ts";
 import { findCompose, findDocker, root, run } from "./docker.ts";
 

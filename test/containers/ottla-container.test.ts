@@ -1,8 +1,10 @@
 // test: OttlaContainer as test suites use it: one broker, in a network of the suite, with settings. It
 // leaves nothing behind when it does not start, and handles ports that are in use.
+
 import { createServer } from "node:net";
 import { GenericContainer, getContainerRuntimeClient, Network, Wait } from "testcontainers";
 import { describe, expect, it } from "vitest";
+import { freePort } from "../../base/real/free-ports.ts";
 import { Admin, Consumer, Producer } from "../../client/index.ts";
 import { OttlaContainer } from "../../testcontainers/index.ts";
 import { isPortTaken, NodeContainer, randomClusterId } from "../../testcontainers/node-container.ts";
@@ -10,14 +12,6 @@ import { skipWhen } from "../parts/missing.ts";
 import { findDocker } from "./docker.ts";
 
 const found = await findDocker();
-
-async function unusedPort(): Promise<number> {
-  const server = createServer();
-  await new Promise<void>((resolve) => server.listen(0, "0.0.0.0", resolve));
-  const { port } = server.address() as { port: number };
-  await new Promise((resolve) => server.close(resolve));
-  return port;
-}
 
 /** The names of all containers, stopped ones too. */
 async function containerNames(): Promise<string[]> {
@@ -65,7 +59,7 @@ describe("OttlaContainer", { ...skipWhen(found.missing), timeout: 60_000 }, () =
   });
 
   it("uses the host port that the test sets", async () => {
-    const port = await unusedPort();
+    const port = await freePort("0.0.0.0");
     const configured = new OttlaContainer().withExposedPorts({ container: 9093, host: port });
     await using container = await configured.start();
     expect(container.getMappedPort(9093)).toBe(port);

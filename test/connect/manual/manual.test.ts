@@ -1,7 +1,9 @@
 // test: every example in the Connect pages works, from the packed package and against the real servers.
+
 import { globSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, it } from "vitest";
+import { freePort } from "../../../base/real/free-ports.ts";
 import { Cluster } from "../../../testing/index.ts";
 import { InstalledProject, type PackageFolder, pack, root } from "../../package/installed-project.ts";
 import { skipWhen } from "../../parts/missing.ts";
@@ -11,7 +13,6 @@ import { missingMysql, startMysql } from "../servers/mysql.ts";
 import { missingOpensearch, startOpensearch } from "../servers/opensearch.ts";
 import { missingPostgres, startPostgres } from "../servers/postgres.ts";
 import { missingS3, startS3 } from "../servers/s3.ts";
-import { freePort } from "../servers/server.ts";
 import { blocksOf, PageRunner, type Surroundings } from "./page-runner.ts";
 
 const pages = globSync("docs/guide/connect/*.md", { cwd: root })

@@ -1,6 +1,8 @@
 // test: Hadoop's name node and data node from Maven Central, with permissions checked.
+
 import { userInfo } from "node:os";
-import { freePort, install, ServerProcess, serverFolder } from "./server.ts";
+import { freePort } from "../../../base/real/free-ports.ts";
+import { install, ServerProcess, serverFolder } from "./server.ts";
 
 const hadoop = install("hdfs");
 export const missingHdfs: string | null = hadoop.missing;

@@ -1,8 +1,10 @@
 // test: MariaDB from Debian's package, and MySQL from conda-forge.
+
 import { existsSync, writeFileSync } from "node:fs";
 import { userInfo } from "node:os";
 import { join } from "node:path";
 import { createConnection } from "mysql2/promise";
+import { freePort } from "../../../base/real/free-ports.ts";
 import { makeCertificates } from "./certificates.ts";
 import {
   type DatabaseServer,
@@ -14,7 +16,7 @@ import {
   type Session,
   testDatabase,
 } from "./database-server.ts";
-import { freePort, install, run, ServerProcess, serverFolder } from "./server.ts";
+import { install, run, ServerProcess, serverFolder } from "./server.ts";
 
 const mysql = install("mysql");
 const mariadbd = "/usr/sbin/mariadbd";

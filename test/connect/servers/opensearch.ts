@@ -1,9 +1,11 @@
 // test: OpenSearch from Maven Central. This distribution has no security plugin, and therefore no accounts.
+
 import { execFileSync } from "node:child_process";
 import { cpSync, realpathSync } from "node:fs";
 import { dirname, join } from "node:path";
+import { freePort } from "../../../base/real/free-ports.ts";
 import { parseJson } from "../../../connect/data/json-text.ts";
-import { freePort, giveAway, install, ServerProcess, serverFolder, unprivileged } from "./server.ts";
+import { giveAway, install, ServerProcess, serverFolder, unprivileged } from "./server.ts";
 
 const opensearch = install("opensearch");
 export const missingOpensearch: string | null = opensearch.missing;

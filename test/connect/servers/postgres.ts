@@ -1,7 +1,9 @@
 // test: PostgreSQL from Debian's package, set up for logical replication.
+
 import { globSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import pg from "pg";
+import { freePort } from "../../../base/real/free-ports.ts";
 import { makeCertificates } from "./certificates.ts";
 import {
   type DatabaseServer,
@@ -12,15 +14,7 @@ import {
   type Session,
   testDatabase,
 } from "./database-server.ts";
-import {
-  freePort,
-  giveAway,
-  run,
-  ServerProcess,
-  serverFolder,
-  serverTimeZone,
-  unprivileged,
-} from "./server.ts";
+import { giveAway, run, ServerProcess, serverFolder, serverTimeZone, unprivileged } from "./server.ts";
 
 const [bin] = globSync("/usr/lib/postgresql/*/bin");
 

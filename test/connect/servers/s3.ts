@@ -1,4 +1,5 @@
 // test: SeaweedFS from conda-forge as an S3 server that checks signatures and permissions.
+
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import {
@@ -8,7 +9,8 @@ import {
   PutObjectCommand,
   S3Client,
 } from "@aws-sdk/client-s3";
-import { freePort, install, ServerProcess, serverFolder } from "./server.ts";
+import { freePort } from "../../../base/real/free-ports.ts";
+import { install, ServerProcess, serverFolder } from "./server.ts";
 
 // The SDK must never ask a cloud's metadata service for credentials, in child processes either.
 process.env.AWS_EC2_METADATA_DISABLED = "true";

@@ -7,7 +7,6 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
-import { portsInUse } from "../../../cli/launch/ports.ts";
 
 /** Three and a half hours behind UTC, with daylight saving time. */
 export const serverTimeZone = "America/St_Johns";
@@ -18,18 +17,6 @@ const nobody = 65_534;
 /** For `spawn`. Several servers refuse to run as root. */
 export const unprivileged: { uid?: number; gid?: number } =
   process.getuid?.() === 0 ? { uid: nobody, gid: nobody } : {};
-
-const handedOut = new Set<number>();
-
-/** Below the range of outgoing connections, which could take the port before its server has started. */
-export async function freePort(): Promise<number> {
-  for (;;) {
-    const port = 10_000 + Math.floor(Math.random() * 10_000);
-    if (handedOut.has(port)) continue;
-    handedOut.add(port);
-    if ((await portsInUse("127.0.0.1", [port])).length === 0) return port;
-  }
-}
 
 export function serverFolder(): string {
   return mkdtempSync(join(tmpdir(), "ottla-server-"));

@@ -1,7 +1,8 @@
 // test: workers of Connect as processes, which can be killed and started again.
+
 import { type ChildProcess, spawn } from "node:child_process";
 import { fileURLToPath } from "node:url";
-import { freePort } from "../../connect/servers/server.ts";
+import { freePort } from "../../../base/real/free-ports.ts";
 
 const command = fileURLToPath(new URL("../../../bin/ottla.mjs", import.meta.url));
 

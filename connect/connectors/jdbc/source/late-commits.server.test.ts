@@ -1,10 +1,11 @@
 // test: rows that commit after later ones are not lost, whatever the user's privileges and the server's zone.
+
 import { globSync } from "node:fs";
 import { describe, expect, it, vi } from "vitest";
+import { freePort } from "../../../../base/real/free-ports.ts";
 import { databaseKinds, Poller, useServer } from "../../../../test/connect/jdbc-databases.ts";
 import { password, type TestDatabase } from "../../../../test/connect/servers/database-server.ts";
 import {
-  freePort,
   giveAway,
   run,
   ServerProcess,
