@@ -5,7 +5,7 @@ import { examples } from "./commands/examples.ts";
 import { endWithParent } from "./launch/end-signals.ts";
 import { visibleText } from "./output/visible.ts";
 import { packageVersion } from "./package-version.ts";
-import { UsageError } from "./usage-error.ts";
+import { isUsageError } from "./usage-error.ts";
 
 type AddCommand = (program: Command) => void;
 
@@ -93,7 +93,7 @@ export async function main(args: readonly string[]): Promise<void> {
 
 function exitCodeOf(error: unknown): number {
   if (error instanceof CommanderError) return error.exitCode === 0 ? 0 : 2;
-  if (error instanceof UsageError) return 2;
+  if (isUsageError(error)) return 2;
   // Errors of the configuration and of unreadable data folders have an exit code of their own.
   if (typeof error === "object" && error !== null && "exitCode" in error && error.exitCode === 2) return 2;
   return 1;

@@ -1,4 +1,5 @@
 // core: the two kinds of failure of a command. They decide its exit code.
+import { FormatError } from "../base/formats/format-error.ts";
 
 /** Wrong usage or input: exit code 2. The message names the problem and what to do. */
 export class UsageError extends Error {
@@ -6,6 +7,11 @@ export class UsageError extends Error {
     super(message);
     this.name = "UsageError";
   }
+}
+
+/** True for errors that the user's command line or input file caused. */
+export function isUsageError(error: unknown): error is UsageError | FormatError {
+  return error instanceof UsageError || error instanceof FormatError;
 }
 
 /** The cluster refused or failed: exit code 1. */

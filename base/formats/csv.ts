@@ -4,14 +4,8 @@
 // content are skipped.
 import { limits } from "../limits.ts";
 import { utf8Text } from "./encoding.ts";
-import {
-  excerpt,
-  InputError,
-  type InputParser,
-  type InputRecord,
-  LineSplitter,
-  type TextLine,
-} from "./lines.ts";
+import { InputError } from "./format-error.ts";
+import { excerpt, type InputParser, type InputRecord, LineSplitter, type TextLine } from "./lines.ts";
 
 interface CsvRow {
   /** First line of the row, from 1. */
@@ -268,7 +262,11 @@ export class CsvTable implements InputParser {
       throw new InputError(line, `${sizes}; ${remedy}`);
     }
     if (cells.length < names.length && !this.#options.allowsShortRows)
-      throw new InputError(line, `${sizes}; if the missing ones are empty: --short-rows`);
+      throw new InputError(line, sizes, {
+        purpose: "to accept short rows",
+        option: "short-rows",
+        value: null,
+      });
     if (isNull === undefined) return new RowRecord(line, header, cells);
     const values = cells.map((cell, at) => (cell === "" && isNull(emptyQuotes.includes(at)) ? null : cell));
     return new RowRecord(line, header, values);

@@ -1,7 +1,6 @@
 // core: recognizes how a file is compressed and encoded, and converts its text to UTF-8. The encoding is that
 // of the byte order mark, else the given one, else UTF-8. Invalid bytes are an error and are never replaced.
-import { UsageError } from "../../cli/usage-error.ts";
-import { InputError } from "./lines.ts";
+import { FormatError, InputError } from "./format-error.ts";
 
 export interface Encoding {
   /** The WHATWG name in lower case. */
@@ -19,7 +18,7 @@ const marks: readonly { readonly name: string; readonly bytes: readonly number[]
 ];
 
 /**
- * Returns null if more bytes are needed. A byte order mark takes precedence over `given`. Throws UsageError.
+ * Returns null if more bytes are needed. A byte order mark takes precedence over `given`. Throws FormatError.
  */
 export function encodingOf(head: Uint8Array, isWhole: boolean, given: string | null): Encoding | null {
   for (const { name, bytes } of marks) {
@@ -29,7 +28,7 @@ export function encodingOf(head: Uint8Array, isWhole: boolean, given: string | n
       if (isWhole || length === 0) continue;
       return null;
     }
-    if (name === "utf-32") throw new UsageError("it is UTF-32; save it as UTF-8");
+    if (name === "utf-32") throw new FormatError("it is UTF-32; save it as UTF-8");
     return { name, markBytes: bytes.length };
   }
   if (given !== null) return { name: encodingNamed(given), markBytes: 0 };
@@ -38,20 +37,24 @@ export function encodingOf(head: Uint8Array, isWhole: boolean, given: string | n
   const isBig = first === 0 && second !== 0 && third === 0 && fourth !== 0;
   if (head.length >= 4 && (isLittle || isBig)) {
     const name = isLittle ? "utf-16le" : "utf-16be";
-    throw new UsageError(`it looks like UTF-16 without a byte order mark; if it is: --encoding ${name}`);
+    throw new FormatError("it looks like UTF-16 without a byte order mark", {
+      purpose: "if it is",
+      option: "encoding",
+      value: name,
+    });
   }
   const isOpen = head.length < 4 && (first === 0 || second === 0 || head.length === 1);
   return isOpen && !isWhole ? null : { name: "utf-8", markBytes: 0 };
 }
 
-/** Throws UsageError. */
+/** Throws FormatError. */
 function encodingNamed(label: string): string {
   try {
     return new TextDecoder(label).encoding;
   } catch {
     const known =
       "utf-8, utf-16le, windows-1252 (Western Europe), windows-1250, windows-1251, shift_jis, gb18030";
-    throw new UsageError(`--encoding ${label} is not known; some that are: ${known}`);
+    throw new FormatError(`unknown encoding ${JSON.stringify(label)}; known encodings include ${known}`);
   }
 }
 
@@ -142,13 +145,13 @@ function lineEnds(text: string): number {
 
 const utf8 = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
 
-/** Throws InputError that explains --encoding. */
+/** Throws InputError with a hint at the encoding option. */
 export function utf8Text(bytes: Uint8Array, line: number): string {
   try {
     return utf8.decode(bytes);
   } catch {
-    const example = "for a file of Windows in Western Europe: --encoding windows-1252";
-    throw new InputError(line, `it is not UTF-8; name the encoding (${example})`);
+    const purpose = "name its encoding: for a Western European Windows file";
+    throw new InputError(line, "it is not UTF-8", { purpose, option: "encoding", value: "windows-1252" });
   }
 }
 
@@ -163,7 +166,7 @@ function recoded(content: Uint8Array, name: string): string {
   return Buffer.concat([...chunks, recoder.push(new Uint8Array(0), true)]).toString();
 }
 
-/** The text of a whole file. Throws UsageError. */
+/** The text of a whole file. Throws FormatError. */
 export function textOf(bytes: Uint8Array): string {
   const { name, markBytes } = encodingOf(bytes, true, null)!;
   const content = bytes.subarray(markBytes);
@@ -185,18 +188,18 @@ const kinds: readonly { readonly begins: string; readonly what: string; readonly
     remedy: "unpack it, or save the table as CSV",
   },
   { begins: "d0cf11e0", what: "an old Excel workbook", remedy: "save the table as CSV" },
-  { begins: "28b52ffd", what: "compressed with zstd", remedy: "unpack it: zstd -dc FILE | ottla ..." },
+  { begins: "28b52ffd", what: "compressed with zstd", remedy: "decompress it first: zstd -dc FILE" },
   {
     begins: "425a6839314159",
     what: "compressed with bzip2",
-    remedy: "unpack it: bzip2 -dc FILE | ottla ...",
+    remedy: "decompress it first: bzip2 -dc FILE",
   },
-  { begins: "fd377a58", what: "compressed with xz", remedy: "unpack it: xz -dc FILE | ottla ..." },
+  { begins: "fd377a58", what: "compressed with xz", remedy: "decompress it first: xz -dc FILE" },
   { begins: "5041523115", what: "a Parquet file", remedy: "save it as CSV or JSON lines" },
   { begins: "4f626a01", what: "an Avro file", remedy: "save it as CSV or JSON lines" },
 ];
 
-/** Returns null if more bytes are needed. Throws UsageError for other kinds of compression. */
+/** Returns null if more bytes are needed. Throws FormatError for other kinds of compression. */
 export function isGzip(head: Uint8Array, isWhole: boolean): boolean | null {
   const begin = [...head.subarray(0, 7)].map((byte) => byte.toString(16).padStart(2, "0")).join("");
   const found = kinds.find(({ begins }) => begin.startsWith(begins));
@@ -205,5 +208,5 @@ export function isGzip(head: Uint8Array, isWhole: boolean): boolean | null {
     return isOpen ? null : false;
   }
   if (found.what === "gzip") return true;
-  throw new UsageError(`it is ${found.what}; ${found.remedy}`);
+  throw new FormatError(`it is ${found.what}; ${found.remedy}`);
 }

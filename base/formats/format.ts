@@ -1,7 +1,8 @@
 // core: the format of an input: the requested one, or the one that the file's name and its first bytes show.
 // Ambiguous text stays text. The result does not depend on how the input is split into chunks.
-import { UsageError } from "../../cli/usage-error.ts";
+
 import { csvRowsOf, delimiterOf, delimiters, separatorLine } from "./csv.ts";
+import { FormatError } from "./format-error.ts";
 
 export const formatNames = ["csv", "tsv", "jsonl", "json", "text"] as const;
 export type FormatName = (typeof formatNames)[number];
@@ -46,7 +47,7 @@ export interface InputHead {
 const tableExtensions = ["csv", "tsv", "tab"];
 const linesExtensions = ["jsonl", "ndjson"];
 
-/** Returns null if more text is needed. Throws UsageError. */
+/** Returns null if more text is needed. Throws FormatError. */
 export function formatOf(head: InputHead, options: FormatOptions): Format | null {
   const { format, delimiter, extension, isText } = options;
   if (format === "jsonl") return { kind: "jsonl", isChecked: true };
@@ -135,7 +136,11 @@ function tableOf(head: InputHead, given: string | null): Format | null {
     : Math.max(head.text.lastIndexOf("\n"), head.text.lastIndexOf("\r"));
   const found = delimiterOf(end < 0 ? head.text : head.text.slice(0, end + 1));
   if (found !== null) return table(found);
-  throw new UsageError('more than one character could divide its columns; say which: --delimiter "," or ";"');
+  throw new FormatError("its delimiter is ambiguous", {
+    purpose: "to choose one, such as the semicolon",
+    option: "delimiter",
+    value: ";",
+  });
 }
 
 const columnName = /^[\p{L}_][\p{L}\p{N}_ ./()%#-]{0,63}$/u;

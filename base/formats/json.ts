@@ -2,15 +2,8 @@
 // The records keep their text, so numbers keep all digits.
 import { limits } from "../limits.ts";
 import { utf8Text } from "./encoding.ts";
-import {
-  excerpt,
-  InputError,
-  type InputParser,
-  type InputRecord,
-  joined,
-  LineSplitter,
-  type TextLine,
-} from "./lines.ts";
+import { InputError, type OptionHint } from "./format-error.ts";
+import { excerpt, type InputParser, type InputRecord, joined, LineSplitter, type TextLine } from "./lines.ts";
 
 const lineFeed = 0x0a;
 const carriageReturn = 0x0d;
@@ -23,6 +16,8 @@ const openList = 0x5b;
 const closeList = 0x5d;
 const openObject = 0x7b;
 const closeObject = 0x7d;
+
+const asText: OptionHint = { purpose: "to read the lines as they are", option: "format", value: "text" };
 
 type Take = (record: InputRecord) => void;
 
@@ -101,7 +96,7 @@ export class JsonValues implements InputParser {
       throw new InputError(this.#line, "something follows the end of the JSON array");
     if (this.#state === "objects") {
       if (byte === openObject) return false;
-      throw new InputError(this.#line, "here should be a JSON object; lines of other text: --format text");
+      throw new InputError(this.#line, "expected a JSON object", asText);
     }
     if (byte === closeList && !this.#isAfterComma) {
       this.#state = "after";
@@ -176,8 +171,7 @@ class JsonRecord implements InputRecord {
       const reason = error instanceof Error ? error.message : String(error);
       // The rest of the message repeats the text.
       const why = reason.replace(/^(.*?)(?:, | in JSON| is not valid).*$/s, "$1");
-      const remedy = "to write lines as they stand: --format text";
-      throw new InputError(this.line, `this is not JSON: ${excerpt(text)} (${why}); ${remedy}`);
+      throw new InputError(this.line, `this is not JSON: ${excerpt(text)} (${why})`, asText);
     }
     this.#isParsed = true;
     return this.#content;

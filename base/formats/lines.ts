@@ -1,8 +1,8 @@
 // core: lines of a stream of bytes, errors that name a line, and the records that all formats produce. LF, CR
 // LF and CR end a line, also mixed; nothing else does. Text records keep the bytes of their line.
 
-import { UsageError } from "../../cli/usage-error.ts";
 import { limits } from "../limits.ts";
+import { InputError } from "./format-error.ts";
 
 const lineFeed = 0x0a;
 const carriageReturn = 0x0d;
@@ -85,19 +85,6 @@ export function joined(pieces: readonly Uint8Array[]): Uint8Array {
     at += piece.length;
   }
   return all;
-}
-
-export class InputError extends UsageError {
-  /** From 1. */
-  readonly line: number;
-  /** The message without the line number. */
-  readonly reason: string;
-
-  constructor(line: number, reason: string) {
-    super(`line ${line}: ${reason}`);
-    this.line = line;
-    this.reason = reason;
-  }
 }
 
 /** The first characters of a text, in quotes. */

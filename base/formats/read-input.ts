@@ -5,13 +5,13 @@ import { readFile, stat } from "node:fs/promises";
 import { basename, extname } from "node:path";
 import { pipeline, Readable } from "node:stream";
 import { createGunzip } from "node:zlib";
-import { UsageError } from "../../cli/usage-error.ts";
 import { limits } from "../limits.ts";
 import { CsvTable, type TableLayout } from "./csv.ts";
 import { type Encoding, encodingOf, isGzip, Recoder, textOf } from "./encoding.ts";
 import { type Format, type FormatOptions, formatOf } from "./format.ts";
+import { errorInFile, FormatError } from "./format-error.ts";
 import { JsonLines, JsonValues } from "./json.ts";
-import { InputError, type InputParser, type InputRecord, joined, TextLines } from "./lines.ts";
+import { type InputParser, type InputRecord, joined, TextLines } from "./lines.ts";
 
 export interface InputOptions extends Pick<FormatOptions, "format" | "delimiter" | "key" | "isText"> {
   /** Null for standard input. */
@@ -38,7 +38,7 @@ export interface OpenInput {
   /** Standard input cannot be read a second time. */
   readonly isStream: boolean;
   /**
-   * Records in the order of the file, a few at a time. Throws UsageError with the line, after the records
+   * Records in the order of the file, a few at a time. Throws FormatError with the line, after the records
    * before the error.
    */
   readonly records: AsyncGenerator<readonly InputRecord[]>;
@@ -46,16 +46,16 @@ export interface OpenInput {
   close(): void;
 }
 
-/** Throws UsageError if the file cannot be read. */
-export async function checkReadable(path: string): Promise<void> {
+/** Throws FormatError if the file cannot be read. `name` stands for the file in the message. */
+export async function checkReadable(path: string, name = path): Promise<void> {
   const problem = await stat(path).then(
     (found) => (found.isDirectory() ? "it is a folder" : null),
     (error: Error) => error.message,
   );
-  if (problem !== null) throw new UsageError(`cannot read --input ${path}: ${problem}`);
+  if (problem !== null) throw new FormatError(`cannot read ${name}: ${problem}`);
 }
 
-/** Resolves when the format is known. Rejects with UsageError. */
+/** Resolves when the format is known. Rejects with FormatError. */
 export async function openInput(options: InputOptions): Promise<OpenInput> {
   const { path } = options;
   if (path !== null) await checkReadable(path);
@@ -64,7 +64,7 @@ export async function openInput(options: InputOptions): Promise<OpenInput> {
   try {
     return { ...(await open(name, source, options)), close: () => void source.destroy() };
   } catch (error) {
-    throw named(name, error);
+    throw errorInFile(name, error);
   }
 }
 
@@ -196,7 +196,7 @@ async function* recordsOf(
     try {
       parse();
     } catch (error) {
-      fault = named(name, error);
+      fault = error;
     }
     return { records: found, fault };
   };
@@ -207,33 +207,22 @@ async function* recordsOf(
       if (fault !== null) throw fault;
     }
   } catch (error) {
-    throw named(name, error);
+    throw errorInFile(name, error);
   }
   const { records, fault } = parsed(() => parser.end(take));
   if (records.length > 0) yield records;
-  if (fault !== null) throw fault;
+  if (fault !== null) throw errorInFile(name, fault);
 }
 
-/** Puts the name of the file before the message. */
-function named(name: string, error: unknown): Error {
-  if (error instanceof NamedError) return error;
-  const text = error instanceof Error ? error.message : String(error);
-  const message = error instanceof InputError ? `${name}, ${text}` : `${name}: ${text}`;
-  return Object.assign(new NamedError(message), { cause: error });
-}
-
-class NamedError extends UsageError {}
-
-/** Reads a whole file. `option` is the option that named it. Rejects with UsageError. */
+/** Reads a whole file. `option` is the option that named it. Rejects with FormatError. */
 export async function readTextFile(path: string, option: string): Promise<string> {
   const name = `${option} ${path}`;
   try {
     const { size } = await stat(path);
     if (size > limits.inputFileBytesMax)
-      throw new UsageError(`it has ${size} bytes; ${limits.inputFileBytesMax} are the most`);
+      throw new FormatError(`it has ${size} bytes; the limit is ${limits.inputFileBytesMax}`);
     return textOf(await readFile(path));
   } catch (error) {
-    const text = error instanceof Error ? error.message : String(error);
-    throw new UsageError(error instanceof InputError ? `${name}, ${text}` : `${name}: ${text}`);
+    throw errorInFile(name, error);
   }
 }

@@ -190,7 +190,7 @@ describe("produce", () => {
     [["--input", "/nowhere/f.csv"], "cannot read --input /nowhere/f.csv: ENOENT"],
     [["--input", tmpdir()], "it is a folder"],
     [["--key", "nr"], 'line 2: no column or field "nr"; there is id, name'],
-    [["--encoding", "klingon"], "--encoding klingon is not known"],
+    [["--encoding", "klingon"], 'unknown encoding "klingon"'],
     [["--format", "csv", "--delimiter", "ab"], "one character"],
   ])("refuses %j", async (options, says) => {
     const path = join(folder, "plain.csv");

@@ -4,7 +4,7 @@ import { type FormatName, formatNames } from "../../base/formats/format.ts";
 import { checkReadable, type InputOptions, openInput } from "../../base/formats/read-input.ts";
 import { spanText } from "../output/amounts.ts";
 import { print, printJson, progress } from "../output/print.ts";
-import { ClusterFailure, UsageError } from "../usage-error.ts";
+import { ClusterFailure, isUsageError, UsageError } from "../usage-error.ts";
 import {
   byteCount,
   type ConnectionFlags,
@@ -98,7 +98,7 @@ function header(text: string, before: Record<string, string> | undefined): Recor
 
 async function produce(topic: string, options: ProduceOptions): Promise<void> {
   checkTransaction(options);
-  if (options.input !== undefined) await checkReadable(options.input);
+  if (options.input !== undefined) await checkReadable(options.input, `--input ${options.input}`);
   const { Producer } = await import("../../client/index.ts");
   const { writeAll } = await import("../input/write-records.ts");
   // With acks=all a write needs an active controller.
@@ -154,7 +154,7 @@ async function produce(topic: string, options: ProduceOptions): Promise<void> {
 
 /** The coordinator has aborted the transaction. The records that came after that have another error. */
 function tooSlow(fault: Error, timeoutMs: number): Error {
-  if (fault instanceof UsageError) return fault;
+  if (isUsageError(fault)) return fault;
   const limit = `the transaction took longer than ${spanText(timeoutMs)}`;
   return new ClusterFailure(`${limit}; to allow more: --transaction-timeout 10m (${fault.message})`, fault);
 }

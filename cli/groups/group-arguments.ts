@@ -3,7 +3,8 @@
 // write such files. A file with several groups has the group first, and can have a header, comments after #
 // and the delimiters of spreadsheets.
 import { csvRowsOf, delimiterOf, separatorLine } from "../../base/formats/csv.ts";
-import { excerpt, InputError } from "../../base/formats/lines.ts";
+import { InputError } from "../../base/formats/format-error.ts";
+import { excerpt } from "../../base/formats/lines.ts";
 import { UsageError } from "../usage-error.ts";
 
 /** Partitions of a topic; null for all. */

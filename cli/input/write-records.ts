@@ -12,7 +12,7 @@ import {
 } from "../../client/index.ts";
 import { ottlaCommand } from "../output/ottla-command.ts";
 import { typedCommand } from "../output/visible.ts";
-import { ClusterFailure, UsageError } from "../usage-error.ts";
+import { ClusterFailure, isUsageError, UsageError } from "../usage-error.ts";
 
 export interface Writing {
   readonly producer: Producer;
@@ -65,7 +65,7 @@ function faultOf(writing: Writing, tally: RecordCounts, thrown: Error | null): E
   const { input, skip, stop, transaction } = writing;
   const { written, first, sent, seen } = tally;
   if (first !== null) return undelivered(writing, first, written - (first.recordNumber - 1 - skip));
-  if (thrown instanceof UsageError)
+  if (isUsageError(thrown))
     return new UsageError(`${thrown.message}. ${progressNote(writing, skip + sent, 0)}`);
   if (thrown !== null) return thrown;
   if (stop.aborted && !input.isStream) {

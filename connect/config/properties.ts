@@ -1,5 +1,7 @@
 // core: reads configuration files: Java's .properties format, and the files that describe a connector.
 import { textOf } from "../../base/formats/encoding.ts";
+import { FormatError } from "../../base/formats/format-error.ts";
+import { parseProperties as propertiesIn } from "../../base/formats/properties.ts";
 import { parseJson } from "../data/json-text.ts";
 import { Decimal, isObject } from "../data/schema.ts";
 import { ConfigError } from "../errors.ts";
@@ -16,81 +18,21 @@ export function configFileText(bytes: Uint8Array): string {
     const text = Buffer.from(bytes).toString("latin1");
     const isUnicode = /^(?:\xef\xbb\xbf|\xff\xfe|\xfe\xff|\s*\{)/.test(text) || text.includes("\0");
     if (!isUnicode) return text;
-    const message = (error as Error).message.replace(/if it is: --encoding \S+/, "save it as UTF-8");
+    const hasHint = error instanceof FormatError && error.hint !== null;
+    const message = hasHint ? `${error.problem}; save it as UTF-8` : (error as Error).message;
     throw new ConfigError(message, null, error);
   }
 }
 
-interface LogicalLine {
-  readonly text: string;
-  /** The line where it starts, from 1. */
-  readonly number: number;
-}
-
-/** Java's white space, which leaves out the no-break space, for example. */
-const isSpace = (character: string | undefined): boolean =>
-  character === " " || character === "\t" || character === "\f";
-
-function afterSpaces(text: string, from: number): number {
-  let at = from;
-  while (isSpace(text[at])) at++;
-  return at;
-}
-
-function isEscaped(text: string, index: number): boolean {
-  let at = index;
-  while (text[at - 1] === "\\") at--;
-  return (index - at) % 2 === 1;
-}
-
-/** Skips comments, and joins a line that ends with a backslash to the next one. */
-function logicalLines(content: string): LogicalLine[] {
-  const lines: LogicalLine[] = [];
-  let text = "";
-  let number = 0;
-  for (const [index, line] of content.split(/\r\n|\r|\n/).entries()) {
-    const part = line.slice(afterSpaces(line, 0));
-    if (text === "" && /^[#!]/.test(part)) continue;
-    if (text === "") number = index + 1;
-    const isContinued = isEscaped(part, part.length);
-    text += isContinued ? part.slice(0, -1) : part;
-    if (isContinued || text === "") continue;
-    lines.push({ text, number });
-    text = "";
-  }
-  return text === "" ? lines : [...lines, { text, number }];
-}
-
-const escapes: Readonly<Record<string, string>> = { t: "\t", n: "\n", r: "\r", f: "\f" };
-
-function unescaped(text: string, line: number): string {
-  return text.replace(/\\(u[0-9a-fA-F]{4}|.)/gs, (_all, code: string) => {
-    if (code.length === 5) return String.fromCharCode(Number.parseInt(code.slice(1), 16));
-    if (code !== "u") return escapes[code] ?? code;
-    throw new ConfigError(
-      `line ${line}: \\u must be followed by four hexadecimal digits. Write a backslash in a path as \\\\.`,
-    );
-  });
-}
-
-function property({ text, number }: LogicalLine): [string, string] {
-  let keyEnd = 0;
-  while (keyEnd < text.length && !/[=: \t\f]/.test(text[keyEnd]!)) keyEnd += text[keyEnd] === "\\" ? 2 : 1;
-  let start = afterSpaces(text, keyEnd);
-  if (text[start] === "=" || text[start] === ":") start = afterSpaces(text, start + 1);
-  let end = text.length;
-  while (end > start && isSpace(text[end - 1]) && !isEscaped(text, end - 1)) end--;
-  return [unescaped(text.slice(0, keyEnd), number), unescaped(text.slice(start, end), number)];
-}
-
 const withoutMark = (text: string): string => text.replace(/^\uFEFF/, "");
 
-/**
- * Parses as `java.util.Properties` does, and drops the spaces after a value as Kafka does. An escaped space
- * stays. Throws ConfigError.
- */
+/** The settings of a properties file. If a name is repeated, its last value wins. Throws ConfigError. */
 export function parseProperties(text: string): Config {
-  return Object.fromEntries(logicalLines(withoutMark(text)).map(property));
+  try {
+    return Object.fromEntries(propertiesIn(text).map(({ name, value }) => [name, value]));
+  } catch (error) {
+    throw error instanceof FormatError ? new ConfigError(error.message) : error;
+  }
 }
 
 export const initialStates = ["RUNNING", "PAUSED", "STOPPED"] as const;

@@ -1,6 +1,8 @@
 // core: collects the settings of one node from all sources. Overrides win over the environment, that over the
 // properties file, and that over the defaults. Unknown names and values of the wrong type cause a
 // ConfigError. node-config.ts derives the configuration from them.
+import { FormatError } from "../../base/formats/format-error.ts";
+import { type Property, parseProperties as propertiesIn } from "../../base/formats/properties.ts";
 import { editDistance, nearestName } from "../../base/nearest-name.ts";
 import { brokerSettings } from "./broker-settings.ts";
 import { groupSettings } from "./group-settings.ts";
@@ -155,47 +157,11 @@ const byEnvironment: ReadonlyMap<string, ConfigDefinition> = new Map(
   allSettings.map((row) => [environmentName(row.name), row]),
 );
 
-export interface Property {
-  readonly name: string;
-  readonly value: string;
-  /** The number of its first line, from 1. */
-  readonly line: number;
-}
-
-const escapes: Readonly<Record<string, string>> = { t: "\t", n: "\n", r: "\r", f: "\f" };
-
-function resolveEscapes(text: string, line: number): string {
-  return text.replace(/\\(u[0-9a-fA-F]{4}|.)/gs, (_, code: string) => {
-    if (code.length === 5) return String.fromCharCode(Number.parseInt(code.slice(1), 16));
-    if (code === "u") throw new ConfigError(`line ${line}: \\u must be followed by four hexadecimal digits`);
-    return escapes[code] ?? code;
-  });
-}
-
-/** An odd number of backslashes at the end means that the line continues in the next one. */
-function isContinued(text: string): boolean {
-  const tail = /\\*$/.exec(text)![0];
-  return tail.length % 2 === 1;
-}
-
-/** Returns the properties in the order of the file. When a name is repeated, the last value wins. */
+/** The properties of a broker's configuration file, in file order. Throws ConfigError. */
 export function parseProperties(text: string): Property[] {
-  const lines = text.split(/\r\n|\n|\r/);
-  const properties: Property[] = [];
-  for (let at = 0; at < lines.length; at++) {
-    const line = at + 1;
-    let logical = lines[at]!.trimStart();
-    if (logical === "" || logical.startsWith("#") || logical.startsWith("!")) continue;
-    while (isContinued(logical) && at + 1 < lines.length) {
-      at += 1;
-      logical = logical.slice(0, -1) + lines[at]!.trimStart();
-    }
-    const found = /^((?:\\.|[^\\=:\s])*)(?:\s*[=:]\s*|\s+|$)(.*)$/s.exec(logical)!;
-    properties.push({
-      name: resolveEscapes(found[1]!, line),
-      value: resolveEscapes(found[2]!, line).trim(),
-      line,
-    });
+  try {
+    return propertiesIn(text, { isLenient: true });
+  } catch (error) {
+    throw error instanceof FormatError ? new ConfigError(error.message) : error;
   }
-  return properties;
 }

@@ -20,8 +20,6 @@ const copied = [
   "client",
   "streams",
   "connect",
-  "cli/input",
-  "cli/usage-error.ts",
   "test/sim",
   "package.json",
 ];

@@ -12,6 +12,7 @@ import type { Schema } from "../../data/schema.ts";
 import { ConfigError, DataError } from "../../errors.ts";
 import { duration, filePath, integer, type OptionsOf, oneOf, text } from "../../options.ts";
 import { charset } from "./charset-option.ts";
+import { formatProblem } from "./format-problem.ts";
 import { contextBytes, type Line, LineDecoder } from "./line-decoder.ts";
 import {
   doubtBetween,
@@ -47,7 +48,7 @@ function encodingFor(name: string, head: Uint8Array, { options }: Context): Enco
   try {
     return encodingOf(head, true, options["file.charset"])!;
   } catch (error) {
-    throw new DataError(`${name}: ${(error as Error).message.replace("--encoding ", "file.charset=")}`);
+    throw new DataError(`${name}: ${formatProblem(error)}`);
   }
 }
 

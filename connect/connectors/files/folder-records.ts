@@ -4,7 +4,8 @@ import { crc32 } from "node:zlib";
 import type { TableLayout } from "../../../base/formats/csv.ts";
 import { utf8Text } from "../../../base/formats/encoding.ts";
 import type { Format } from "../../../base/formats/format.ts";
-import { InputError, type InputRecord } from "../../../base/formats/lines.ts";
+import { InputError } from "../../../base/formats/format-error.ts";
+import type { InputRecord } from "../../../base/formats/lines.ts";
 import { defaultInput, type InputOptions, openInput } from "../../../base/formats/read-input.ts";
 import type { ConnectorContext, Problems, SourceRecord } from "../../connector.ts";
 import { parseJson } from "../../data/json-text.ts";
@@ -13,6 +14,7 @@ import { Decimal, getField, isObject, type Schema, timestampName } from "../../d
 import { DataError } from "../../errors.ts";
 import type { FoundFile } from "./folder-files.ts";
 import type { FolderOptions } from "./folder-options.ts";
+import { formatProblem } from "./format-problem.ts";
 import { type DateParser, dateParser, structOf } from "./spooldir-schema.ts";
 
 export interface Row {
@@ -73,13 +75,9 @@ export async function* readRows(path: string, options: FolderOptions): AsyncGene
   }
 }
 
-/** The parsers name the flags of `ottla produce`. */
+/** The message of an error, starting with the path of the file. */
 export function problemIn(path: string, error: unknown): string {
-  const message = (error as Error).message
-    .replace(/--encoding /g, "file.charset=")
-    .replace(/--delimiter.*/, "csv.separator.char=44 or 59")
-    .replace(/--format /g, "format=")
-    .replace(/; if the missing ones are empty: --short-rows|: \w+ -dc FILE \| ottla \.\.\./, "");
+  const message = formatProblem(error);
   return message.startsWith(path) ? message : `${path}${error instanceof InputError ? "," : ":"} ${message}`;
 }
 

@@ -26,7 +26,7 @@ async function peek(input: Chunks): Promise<{ readonly head: Uint8Array; readonl
   return { head, all: all() };
 }
 
-/** Runs a check of `ottla produce`, without the advice about its command line. */
+/** Runs a format check and drops its advice, which is about local files. */
 function recognized<T>(check: () => T | null): T {
   try {
     return check()!;

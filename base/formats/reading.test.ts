@@ -1,11 +1,11 @@
 // test: a file gives the same records, however it is split into chunks.
 import * as fc from "fast-check";
 import { describe, expect, it } from "vitest";
-import { CsvTable } from "../../base/formats/csv.ts";
-import { encodingOf, Recoder } from "../../base/formats/encoding.ts";
-import { type FormatOptions, formatOf } from "../../base/formats/format.ts";
-import { JsonValues } from "../../base/formats/json.ts";
-import { type InputParser, type InputRecord, TextLines } from "../../base/formats/lines.ts";
+import { CsvTable } from "./csv.ts";
+import { encodingOf, Recoder } from "./encoding.ts";
+import { type FormatOptions, formatOf } from "./format.ts";
+import { JsonValues } from "./json.ts";
+import { type InputParser, type InputRecord, TextLines } from "./lines.ts";
 
 const bytesOf = (text: string): Uint8Array => new TextEncoder().encode(text);
 
