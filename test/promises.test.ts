@@ -1,4 +1,4 @@
-// test: docs/reference/promises.md names only existing tests, and every invariant of the simulation.
+// test: docs/reference/promises.md has one existing test per promise, and the manual lists every invariant.
 import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { parseSync, Visitor } from "oxc-parser";
@@ -9,7 +9,7 @@ import { root } from "./tidy/source-tree.ts";
 interface PromiseRow {
   readonly area: string;
   readonly promise: string;
-  readonly heldBy: readonly string[];
+  readonly test: string;
 }
 
 function readRows(text: string): PromiseRow[] {
@@ -23,7 +23,7 @@ function readRows(text: string): PromiseRow[] {
       .slice(1, -1)
       .map((cell) => cell.trim());
     expect(cells, line).toHaveLength(3);
-    rows.push({ area, promise: cells[0]!, heldBy: cells[2]!.split(/; (?=`|sim |bug |scenario )/) });
+    rows.push({ area, promise: cells[0]!, test: cells[2]! });
   }
   return rows;
 }
@@ -31,7 +31,7 @@ function readRows(text: string): PromiseRow[] {
 // biome-ignore lint/suspicious/noExplicitAny: nodes of a syntax tree.
 type Node = any;
 
-/** The names in a call like it.skipIf(...).each(...), beginning with "it". */
+/** The names in a call like it.skipIf(...).each(...), starting with "it". */
 function namesIn(callee: Node): string[] {
   if (callee.type === "Identifier") return [callee.name];
   if (callee.type === "CallExpression" || callee.type === "TaggedTemplateExpression")
@@ -59,8 +59,9 @@ function titlesIn(path: string): Set<string> {
 
 const titles = new Map<string, Set<string>>();
 
-/** Null if the named test exists, else the error. */
+/** Returns null if `item` names exactly one existing test, or else what is wrong with it. */
 function errorIn(item: string): string | null {
+  if (/["`]; (`|sim |scenario )/.test(item)) return `names more than one test: ${item}`;
   const test = /^`([^`]+\.test\.ts)` "(.+)"$/.exec(item);
   if (test !== null) {
     const [, path, title] = test as unknown as [string, string, string];
@@ -69,21 +70,18 @@ function errorIn(item: string): string | null {
     titles.set(path, known);
     return known.has(title) ? null : `${path} has no test "${title}"`;
   }
-  const [, kind, name] = /^(sim|bug|scenario) ["`](.+)["`]$/.exec(item) ?? [];
+  const [, kind, name] = /^(sim|scenario) ["`](.+)["`]$/.exec(item) ?? [];
   if (kind === "sim") {
     return (invariants as readonly string[]).includes(name!) ? null : `no invariant is called "${name}"`;
   }
-  const paths: Record<string, string> = {
-    bug: `test/sim/mutants/${name}.diff`,
-    scenario: `test/scenarios/raft/${name}.txt`,
-  };
-  const path = paths[kind ?? ""];
-  if (path === undefined) return `cannot be read: ${item}`;
+  if (kind === undefined) return `cannot be read: ${item}`;
+  const path = `test/scenarios/raft/${name}.txt`;
   return existsSync(join(root, path)) ? null : `there is no ${path}`;
 }
 
 describe("the page of promises", () => {
-  const rows = readRows(readFileSync(join(root, "docs/reference/promises.md"), "utf8"));
+  const page = readFileSync(join(root, "docs/reference/promises.md"), "utf8");
+  const rows = readRows(page);
 
   it("has promises in every area, each with a test", () => {
     const areas = new Set(rows.map(({ area }) => area));
@@ -92,26 +90,24 @@ describe("the page of promises", () => {
       "Transactions",
       "Streams",
       "Connect",
-      "Growing, shrinking, upgrading",
-      "Bounds, and the whole",
+      "Scaling and upgrades",
+      "Limits and recovery",
+      "Operations and the command line",
     ]);
     expect(rows.length).toBeGreaterThan(50);
-    expect(rows.filter(({ promise, heldBy }) => promise === "" || heldBy[0] === "")).toEqual([]);
+    expect(rows.filter(({ promise, test }) => promise === "" || test === "")).toEqual([]);
   });
 
-  it("names only existing tests", () => {
-    const wrong = rows.flatMap(({ promise, heldBy }) =>
-      heldBy.flatMap((item) => {
-        const found = errorIn(item);
-        return found === null ? [] : [`${promise}: ${found}`];
-      }),
-    );
+  it("has no line of more than 300 characters", () => {
+    expect(page.split("\n").filter((line) => line.length > 300)).toEqual([]);
+  });
+
+  it("names exactly one existing test per promise", () => {
+    const wrong = rows.flatMap(({ promise, test }) => {
+      const found = errorIn(test);
+      return found === null ? [] : [`${promise}: ${found}`];
+    });
     expect(wrong).toEqual([]);
-  });
-
-  it("names every invariant of the simulation", () => {
-    const named = new Set(rows.flatMap(({ heldBy }) => heldBy));
-    expect(invariants.filter((name) => !named.has(`sim "${name}"`))).toEqual([]);
   });
 
   it("finds deleted, renamed and skipped tests", () => {
@@ -119,7 +115,15 @@ describe("the page of promises", () => {
     expect(errorIn(`\`${path}\` "makes the broker"`)).toContain("has no test");
     expect(errorIn('`test/process/no.test.ts` "refuses"')).toContain("there is no file");
     expect(errorIn('sim "raft: two leaders per term"')).toContain("no invariant");
-    expect(errorIn("bug `none`")).toContain("there is no test/sim/mutants/none.diff");
+    expect(errorIn("scenario `none`")).toContain("there is no test/scenarios/raft/none.txt");
+    expect(errorIn("scenario `stickiness`; scenario `check-quorum`")).toContain("more than one");
     expect(errorIn("it is so")).toContain("cannot be read");
+  });
+});
+
+describe("the page of invariants", () => {
+  it("lists exactly the invariants of the simulation", () => {
+    const page = readFileSync(join(root, "docs/internals/invariants.md"), "utf8");
+    expect([...page.matchAll(/^- (.*)$/gm)].map(([, name]) => name)).toEqual(invariants);
   });
 });
