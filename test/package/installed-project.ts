@@ -3,7 +3,7 @@
 import { spawnSync } from "node:child_process";
 import { cpSync, mkdirSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
-import { dirname, join } from "node:path";
+import { dirname, join, resolve } from "node:path";
 import { fileURLToPath } from "node:url";
 import { stripVTControlCharacters } from "node:util";
 
@@ -28,17 +28,19 @@ function must(command: string, args: readonly string[], cwd: string): string {
   throw new Error(`${command} ${args.join(" ")} ended with ${done.status}:\n${output}`);
 }
 
-/** Builds and packs this tree. */
+/** Builds and packs this tree, unless OTTLA_PACKAGE names a tarball to use instead. */
 export function pack(): PackageFolder {
   const path = mkdtempSync(join(tmpdir(), "ottla-package-"));
+  const remove = (): void => rmSync(path, { recursive: true, force: true });
+  if (process.env.OTTLA_PACKAGE) return { path, tarball: resolve(process.env.OTTLA_PACKAGE), remove };
   try {
     must(process.execPath, [join(root, "scripts/build.ts")], root);
     must("npm", ["pack", "--silent", "--ignore-scripts", "--offline", "--pack-destination", path], root);
     const { version } = JSON.parse(readFileSync(join(root, "package.json"), "utf8"));
     const tarball = join(path, `ottla-${version}.tgz`);
-    return { path, tarball, remove: () => rmSync(path, { recursive: true, force: true }) };
+    return { path, tarball, remove };
   } catch (error) {
-    rmSync(path, { recursive: true, force: true });
+    remove();
     throw error;
   }
 }

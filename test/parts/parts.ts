@@ -167,6 +167,14 @@ const named: readonly Part[] = [
     seconds: 150,
   },
   {
+    name: "samples",
+    about: "the samples of the README and the guides, from the packed package",
+    files: ["test/manual/samples.test.ts"],
+    needs: [],
+    covers: ["README.md", "docs/guide/", "client/", "streams/", "testing/", "test/manual/"],
+    seconds: 70,
+  },
+  {
     name: "type-matrix",
     about: "every column type, from each source through each converter into each sink",
     files: ["test/connect/type-matrix/*.test.ts"],

@@ -1,11 +1,11 @@
 // test: every example in the Connect pages works, from the packed package and against the real servers.
 
-import { globSync, readFileSync } from "node:fs";
-import { join } from "node:path";
 import { afterAll, beforeAll, describe, it } from "vitest";
 import { freePort } from "../../../base/real/free-ports.ts";
 import { Cluster } from "../../../testing/index.ts";
-import { InstalledProject, type PackageFolder, pack, root } from "../../package/installed-project.ts";
+import { PageRunner, type Surroundings } from "../../manual/page-runner.ts";
+import { blocksOf, readPages } from "../../manual/pages.ts";
+import { InstalledProject, type PackageFolder, pack } from "../../package/installed-project.ts";
 import { skipWhen } from "../../parts/missing.ts";
 import { password, type TestDatabase } from "../servers/database-server.ts";
 import { missingHdfs, startHdfs } from "../servers/hdfs.ts";
@@ -13,12 +13,8 @@ import { missingMysql, startMysql } from "../servers/mysql.ts";
 import { missingOpensearch, startOpensearch } from "../servers/opensearch.ts";
 import { missingPostgres, startPostgres } from "../servers/postgres.ts";
 import { missingS3, startS3 } from "../servers/s3.ts";
-import { blocksOf, PageRunner, type Surroundings } from "./page-runner.ts";
 
-const pages = globSync("docs/guide/connect/*.md", { cwd: root })
-  .sort()
-  .map((path) => ({ path, text: readFileSync(join(root, path), "utf8") }))
-  .filter(({ text }) => blocksOf(text).length > 0);
+const pages = readPages("docs/guide/connect/*.md").filter((page) => blocksOf(page).length > 0);
 
 const optionalPackages = ["pg", "mysql2", "@aws-sdk/client-s3", "hyparquet-writer"];
 
@@ -71,15 +67,14 @@ describe.concurrent("the examples", skipWhen(missing), () => {
   afterAll(() => packed?.remove());
 
   it.for(pages)("in $path work", { timeout: 400_000 }, async ({ path, text }, { expect, onTestFailed }) => {
-    expect(text, "indented code is not run, so use a fenced block").not.toMatch(/\n\n {4}\S/);
     await using stack = new AsyncDisposableStack();
-    const blocks = blocksOf(text);
+    const blocks = blocksOf({ path, text });
     // What `npm init` writes.
     const files = { "package.json": '{ "name": "example", "type": "commonjs" }' };
     const project = new InstalledProject(packed, { name: path, files, tools: optionalPackages });
     const surroundings = await surroundingsOf(blocks.map((block) => block.text).join(), stack);
     const runner = stack.use(new PageRunner(project.path, surroundings, expect));
     onTestFailed(() => void process.stderr.write(`${path}:\n${runner.transcript.slice(-6_000)}\n`));
-    for (const block of blocks) await runner.run(block);
+    await runner.follow(blocks);
   });
 });

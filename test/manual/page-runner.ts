@@ -1,37 +1,22 @@
-// test: follows a page of the manual as a reader would, block by block, in a project that has the packed
-// package.
-//
-//   a block with title="FILE"   is saved under that name
-//   sql                         is run as the database's administrator
-//   sh                          is run command by command; one that does not end keeps running
-//   text                        is the output of the command before it; … stands for anything
+// test: follows a page of the manual block by block, as a reader would, in a project that has installed the
+// packed package. CONTRIBUTING.md lists the kinds of block.
 import { type ChildProcess, spawn } from "node:child_process";
 import { once } from "node:events";
 import { chmodSync, mkdirSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { stripVTControlCharacters } from "node:util";
 import type { ExpectStatic } from "vitest";
-
-export interface Block {
-  readonly language: string;
-  readonly title: string | null;
-  readonly text: string;
-}
-
-export function blocksOf(page: string): Block[] {
-  const found = page.matchAll(/^```(\w*)(?: title="([^"]+)")?\n([\s\S]*?)^```$/gm);
-  return [...found].map(([, language = "", title = null, text = ""]) => ({ language, title, text }));
-}
+import { type Block, commandsOf } from "./pages.ts";
 
 /** What the page's addresses and variables stand for in this run. */
 export interface Surroundings {
   /** By the port that the manual uses. */
   readonly ports: ReadonlyMap<number, number>;
   readonly env: Readonly<Record<string, string>>;
-  readonly sql: (text: string) => Promise<unknown>;
+  readonly sql?: (text: string) => Promise<unknown>;
 }
 
-const keepsRunning = /ottla connect run|^node server|--follow|ottla consume (?!.*--max)/;
+const keepsRunning = /ottla connect run|^node server|--follow|ottla consume (?!.*--(max|to-))/;
 const patience = { timeout: 90_000, interval: 200 };
 
 /** Stands in for npx, and moves a worker's default port to a free one. */
@@ -47,8 +32,12 @@ exec node node_modules/ottla/bin/ottla.mjs "$@"
 
 interface Command {
   readonly line: string;
+  readonly kind: "command" | "program" | "background";
   readonly child: ChildProcess;
   readonly closed: Promise<unknown>;
+  isClosed: boolean;
+  stdout: string;
+  /** Both stdout and stderr. */
   output: string;
 }
 
@@ -72,19 +61,50 @@ export class PageRunner implements AsyncDisposable {
     return this.#commands.map(({ line, output }) => `$ ${line}\n${output.slice(-3_000)}`).join("\n");
   }
 
-  async run({ language, title, text: original }: Block): Promise<void> {
-    const text = this.#withPorts(original);
-    if (title !== null) this.#save(title, text);
-    else if (language === "sql") await this.#surroundings.sql(text);
-    else if (language === "text") await this.#expectOutput(text);
-    else if (language === "sh")
-      for (const line of text.trimEnd().split(/(?<!\\)\n/)) await this.#execute(line);
-    else throw new Error(`this block is neither a file with a title, nor sql, sh or text:\n${text}`);
+  async follow(blocks: readonly Block[]): Promise<void> {
+    for (const block of blocks) await this.#run(block);
+    this.#expectNoCrash();
   }
 
-  #withPorts(text: string): string {
+  async #run({ language, title, mode, line, text: original }: Block): Promise<void> {
+    if (mode === "fragment" || mode === "context") return;
+    const text = this.#localize(original);
+    const isBackground = mode === "background";
+    if (title !== null) this.#save(title, text);
+    else if (language === "sql" && this.#surroundings.sql) await this.#surroundings.sql(text);
+    else if (language === "text") await this.#expectOutput(text);
+    else if (language === "ts" || language === "js") {
+      await this.#runProgram(`line-${line}.m${language}`, text, isBackground);
+    } else if (language === "sh") {
+      const commands = commandsOf(text);
+      for (const [index, command] of commands.entries()) {
+        await this.#execute(command, isBackground && index === commands.length - 1);
+      }
+    } else throw new Error(`line ${line}: a ${language} block cannot be run; add title="FILE" or "fragment"`);
+  }
+
+  /** Unlike a command, a program gets no second attempt. */
+  async #runProgram(file: string, text: string, isBackground: boolean): Promise<void> {
+    this.#save(file, text);
+    const command = this.#start(`node ${file}`, isBackground ? "background" : "program");
+    if (isBackground) return;
+    const hint = `${file} must end by itself, or be marked as "background"`;
+    await this.#expect.poll(() => command.isClosed, { ...patience, message: hint }).toBe(true);
+    this.#expect(command.child.exitCode, `${file}: ${command.output}`).toBe(0);
+  }
+
+  #expectNoCrash(): void {
+    for (const { kind, line, child, output } of this.#commands) {
+      if (kind === "background") this.#expect(child.exitCode ?? 0, `${line}: ${output}`).toBe(0);
+    }
+  }
+
+  /** Replaces the page's ports and temporary folder with this test's own. */
+  #localize(text: string): string {
     const { ports } = this.#surroundings;
-    return text.replace(/\b\d{4}\b/g, (port) => String(ports.get(Number(port)) ?? port));
+    return text
+      .replace(/\b\d{4}\b/g, (port) => String(ports.get(Number(port)) ?? port))
+      .replaceAll(" /tmp/", ` ${this.#folder}/`);
   }
 
   #save(name: string, text: string): void {
@@ -93,7 +113,7 @@ export class PageRunner implements AsyncDisposable {
     writeFileSync(path, text);
   }
 
-  #start(line: string): Command {
+  #start(line: string, kind: Command["kind"] = "command"): Command {
     const inherited = Object.entries(process.env).filter(([name]) => !/^(VITEST|NODE_OPTIONS)/.test(name));
     const path = [join(this.#folder, "node_modules/.bin"), dirname(process.execPath), process.env.PATH];
     const env = { ...Object.fromEntries(inherited), ...this.#surroundings.env, PATH: path.join(":") };
@@ -104,19 +124,25 @@ export class PageRunner implements AsyncDisposable {
       detached: true,
       stdio: ["ignore", "pipe", "pipe"],
     });
-    const command = { line, child, closed: once(child, "close"), output: "" };
+    const closed = once(child, "close").then(() => {
+      command.isClosed = true;
+    });
+    const command: Command = { line, kind, child, closed, isClosed: false, stdout: "", output: "" };
     for (const stream of [child.stdout, child.stderr]) {
       stream.setEncoding("utf8").on("data", (text: string) => {
-        command.output += stripVTControlCharacters(text);
+        const plain = stripVTControlCharacters(text);
+        command.output += plain;
+        if (stream === child.stdout) command.stdout += plain;
       });
     }
     this.#commands.push(command);
     return command;
   }
 
-  async #execute(line: string): Promise<void> {
+  async #execute(line: string, isBackground: boolean): Promise<void> {
     // The test has started the brokers.
     if (/^npx ottla dev\b/.test(line)) return;
+    if (isBackground) return void this.#start(line, "background");
     if (!keepsRunning.test(line)) {
       // A reader types slowly, so what the command looks for is usually there by then.
       const succeeds = async (): Promise<string | null> => {
@@ -152,8 +178,12 @@ export class PageRunner implements AsyncDisposable {
     );
     const pattern = new RegExp(escaped.join(" *\\r?\\n *"));
     let command = this.#commands.at(-1)!;
+    if (command.kind === "program") {
+      const whole = new RegExp(`^\\s*${pattern.source}\\s*$`);
+      return this.#expect(command.stdout, command.line).toMatch(whole);
+    }
     const output = async (): Promise<string> => {
-      if (command.child.exitCode !== null && !pattern.test(command.output)) {
+      if (command.kind === "command" && command.isClosed && !pattern.test(command.output)) {
         command = this.#start(command.line);
         if (!keepsRunning.test(command.line)) await command.closed;
       }
