@@ -9,7 +9,7 @@ import { listOffsets, type OffsetAnswer, type OffsetQuery } from "../cluster/lis
 import type { RequestBody, RequestOptions } from "../connection/connection.ts";
 import { asError, ClientError, isRetriable } from "../errors.ts";
 import { type ConnectionOptions, connectionRules } from "../options/connection-options.ts";
-import { type OptionRules, readOptions, whole } from "../options/read-options.ts";
+import { readOptions, whole } from "../options/read-options.ts";
 import { closedError } from "../timers.ts";
 
 interface AdminSettings extends ConnectionOptions {
@@ -23,10 +23,9 @@ interface AdminSettings extends ConnectionOptions {
 /** The options of an `Admin`. Only `bootstrap` is required. */
 export type AdminOptions = Partial<Omit<AdminSettings, "bootstrap">> & Pick<AdminSettings, "bootstrap">;
 
-const rules: OptionRules<AdminSettings> = { ...connectionRules, apiTimeoutMs: whole(1, 3_600_000, 60_000) };
-
 /** Throws ClientError INVALID_OPTION. */
 export function readAdminOptions(given: AdminOptions): AdminSettings {
+  const rules = { ...connectionRules, apiTimeoutMs: whole(1, 3_600_000, 60_000) };
   return readOptions<AdminSettings>("new Admin", rules, given);
 }
 

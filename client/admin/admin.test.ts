@@ -4,6 +4,7 @@ import { sleep } from "../../base/with-timeout.ts";
 import { BrokerError, ErrorCode } from "../../proto/errors.ts";
 import { FakeCluster } from "../../test/fakes/fake-cluster.ts";
 import { AdminClient } from "./admin.ts";
+import { createTopicIfMissing, ensureTopic } from "./ensure-topic.ts";
 
 function setUp(brokers = 2) {
   const cluster = new FakeCluster({ brokers });
@@ -34,6 +35,18 @@ describe("an admin", () => {
     await expect(world.run(admin.deleteTopics(["a"]))).rejects.toThrow(
       "delete topic a: the cluster does not",
     );
+  });
+
+  it("creates a missing topic, leaves an existing one alone, and passes on other errors", async () => {
+    const { admin, world } = setUp();
+    expect(await world.run(ensureTopic(admin, { name: "a", partitions: 3 }))).toMatchObject({
+      partitions: 3,
+    });
+    expect(await world.run(ensureTopic(admin, { name: "a", partitions: 5 }))).toBeNull();
+    expect(await world.run(admin.listTopics())).toMatchObject([{ name: "a", partitions: 3 }]);
+    const refusal = new BrokerError("POLICY_VIOLATION", "no new topics");
+    const refusing = { createTopics: () => Promise.reject(refusal) };
+    await expect(createTopicIfMissing(refusing, { name: "b" })).rejects.toBe(refusal);
   });
 
   it("rejects with the topic that the cluster refused", async () => {

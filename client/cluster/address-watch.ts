@@ -155,8 +155,7 @@ export class AddressWatch implements AddressObserver {
         this.#needed.has(where) && isWanted(where) && !this.#checked.has(key) && !this.#checking.has(key)
       );
     });
-    const { clientId } = this.#options;
-    const settings = { clientId, connectTimeoutMs: answerMs, requestTimeoutMs: answerMs };
+    const settings = { ...this.#options, connectTimeoutMs: answerMs, requestTimeoutMs: answerMs };
     const check = { env: this.#env, settings, bootstrap: this.#bootstrap, clusterId: source.cache.clusterId };
     for (const broker of this.#isClosed ? [] : due) {
       this.#checking.add(keyOf(broker));

@@ -124,8 +124,7 @@ export interface Assignment<T extends AnyTopic> {
   readonly to?: To;
 }
 
-const rules: OptionRules<ConsumerSettings> = {
-  ...connectionRules,
+const rules: OptionRules<Omit<ConsumerSettings, keyof ConnectionOptions>> = {
   ...groupRules,
   minBytes: whole(1, 100 * 1024 * 1024, 1),
   maxWaitMs: whole(0, 600_000, 500),
@@ -143,7 +142,7 @@ const rules: OptionRules<ConsumerSettings> = {
 /** Throws ClientError INVALID_OPTION. */
 export function readConsumerOptions<T extends AnyTopic>(given: ConsumerOptions<T>): ConsumerSettings {
   const { topics: _topics, onInvalid: _onInvalid, signal: _signal, ...plain } = given;
-  const settings = readOptions<ConsumerSettings>("new Consumer", rules, plain);
+  const settings = readOptions<ConsumerSettings>("new Consumer", { ...connectionRules, ...rules }, plain);
   checkGroupOptions(settings);
   const isDecided = settings.groupId === null || plain.offsetReset !== undefined;
   return isDecided ? settings : { ...settings, offsetReset: "latest" };

@@ -2,7 +2,7 @@
 import type { Address } from "../../base/ports/network.ts";
 import { ClientError } from "../errors.ts";
 import type { OnClientEvent } from "../events.ts";
-import { type OptionRules, text, whole } from "./read-options.ts";
+import { type OptionRules, readOptions, text, whole } from "./read-options.ts";
 
 export interface ConnectionOptions {
   /**
@@ -48,6 +48,14 @@ export interface ConnectionOptions {
   readonly onEvent: OnClientEvent | null;
 }
 
+/**
+ * How to reach a cluster: `bootstrap`, plus whichever connection options the user has set. Code that creates
+ * clients passes this value on whole and never copies options by name, so that a new option reaches them all.
+ */
+export type ConnectionConfig = Pick<ConnectionOptions, "bootstrap"> &
+  Partial<Omit<ConnectionOptions, "bootstrap">>;
+
+/** The one list of connection options. Read it when options are checked: tests add an option at run time. */
 export const connectionRules: OptionRules<ConnectionOptions> = {
   bootstrap: {
     defaultValue: undefined,
@@ -67,6 +75,20 @@ export const connectionRules: OptionRules<ConnectionOptions> = {
     problem: (value) => (value === null || typeof value === "function" ? null : "a function, or null"),
   },
 };
+
+/** Extracts the connection options that are set, without checking them or adding defaults. */
+export function pickConnection(options: ConnectionConfig): ConnectionConfig {
+  const entries = Object.keys(connectionRules).map((name) => [name, Reflect.get(options, name)]);
+  return Object.fromEntries(entries.filter(([, value]) => value !== undefined)) as ConnectionConfig;
+}
+
+/**
+ * Like `pickConnection`, but checks the options and fills in the defaults, as `Connection.open` and `Cluster`
+ * require. Throws ClientError INVALID_OPTION, whose message starts with `caller`.
+ */
+export function readConnection(caller: string, options: ConnectionConfig): ConnectionOptions {
+  return readOptions(caller, connectionRules, pickConnection(options));
+}
 
 const defaultPort = 9092;
 

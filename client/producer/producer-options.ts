@@ -120,8 +120,7 @@ export type ProducerOptions = Partial<Omit<ProducerSettings, "bootstrap">> &
 const caller = "new Producer";
 const int32Max = 2_147_483_647;
 
-const rules: OptionRules<ProducerSettings> = {
-  ...connectionRules,
+const rules: OptionRules<Omit<ProducerSettings, keyof ConnectionOptions>> = {
   acks: oneOf(["all", -1, 0, 1], "all"),
   idempotent: flag(true),
   lingerMs: whole(0, 600_000, 0),
@@ -153,7 +152,7 @@ const rules: OptionRules<ProducerSettings> = {
 
 /** Checks the options and fills in the defaults. Throws ClientError INVALID_OPTION. */
 export function readProducerOptions(given: ProducerOptions): ProducerSettings {
-  const settings = readOptions<ProducerSettings>(caller, rules, given);
+  const settings = readOptions<ProducerSettings>(caller, { ...connectionRules, ...rules }, given);
   const isAll = settings.acks === "all" || settings.acks === -1;
   if (given.idempotent === true && !isAll) {
     fail(`idempotent is true, so acks should be "all", not ${settings.acks}`);

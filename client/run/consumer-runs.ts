@@ -2,11 +2,12 @@
 // and topics for records whose handlers fail.
 import type { ClientEnv } from "../../base/ports/env.ts";
 import { AdminClient } from "../admin/admin.ts";
+import { ensureTopic } from "../admin/ensure-topic.ts";
 import type { AssignedPartitions } from "../consumer/assigned-partitions.ts";
 import type { ConsumerSettings } from "../consumer/consumer-options.ts";
-import { ClientError, hasBrokerCode } from "../errors.ts";
+import { ClientError } from "../errors.ts";
 import type { GroupSession } from "../group/group-session.ts";
-import { type ConnectionOptions, connectionRules } from "../options/connection-options.ts";
+import { type ConnectionConfig, pickConnection } from "../options/connection-options.ts";
 import { ProducerClient } from "../producer/producer.ts";
 import type { TopicPartition } from "../topic-partition.ts";
 import type { RunOptions } from "./run-options.ts";
@@ -150,16 +151,14 @@ class ConsumerRunSource<R> implements RunSource<R> {
  */
 export class RunClients {
   readonly #env: ClientEnv;
-  readonly #connection: ConnectionOptions;
+  readonly #connection: ConnectionConfig;
   #producer: ProducerClient | null = null;
   #admin: AdminClient | null = null;
   #isClosed = false;
 
-  constructor(env: ClientEnv, options: ConnectionOptions) {
+  constructor(env: ClientEnv, options: ConnectionConfig) {
     this.#env = env;
-    const names = Object.keys(connectionRules) as (keyof ConnectionOptions)[];
-    const own = names.map((name) => [name, options[name]]);
-    this.#connection = Object.fromEntries(own) as unknown as ConnectionOptions;
+    this.#connection = pickConnection(options);
   }
 
   readonly producer: RunProducer = {
@@ -190,13 +189,7 @@ export class RunClients {
     const [original] = await admin.describeTopics([like]);
     const { partitions } = original!;
     const replicationFactor = Math.max(1, ...partitions.map(({ replicas }) => replicas.length));
-    try {
-      await admin.createTopics([{ name, partitions: partitions.length, replicationFactor }]);
-    } catch (error) {
-      // Another consumer of the group was faster.
-      if (!hasBrokerCode(error, "TOPIC_ALREADY_EXISTS")) throw error;
-    }
-    await admin.waitForTopic(name);
+    await ensureTopic(admin, { name, partitions: partitions.length, replicationFactor });
     const [created] = await admin.describeTopics([name]);
     return { partitions: created!.partitions.length };
   };

@@ -3,6 +3,7 @@ import type { ConsumerOptions } from "../consumer/consumer-options.ts";
 import type { RecordOf } from "../consumer/consumer-record.ts";
 import { ClientError } from "../errors.ts";
 import type { SubscriptionInput } from "../group/group-options.ts";
+import { type ConnectionConfig, connectionRules, pickConnection } from "../options/connection-options.ts";
 import { type OptionRules, quote, readOptions, text, whole } from "../options/read-options.ts";
 import type { ProducerOptions } from "../producer/producer-options.ts";
 import type { ProducerRecord } from "../producer/record.ts";
@@ -19,8 +20,8 @@ export interface PipelineOutput {
   send<Key = RawPart, Value = RawPart>(record: ProducerRecord<Key, Value>): void;
 }
 
-export interface PipelineOptions<T extends AnyTopic = RawTopic> {
-  readonly bootstrap: string | readonly string[];
+/** Connection options apply to all of the pipeline's clients; `consumer` and `producer` can override them. */
+export interface PipelineOptions<T extends AnyTopic = RawTopic> extends ConnectionConfig {
   /** The consumer group. Start the same program several times to share the work. */
   readonly groupId: string;
   /** The topics to read, as for `consumer.subscribe`. */
@@ -72,7 +73,8 @@ export interface PipelineOptions<T extends AnyTopic = RawTopic> {
 
 /** What `pipeline` checks itself. Consumer and producer check the rest. */
 export interface PipelineSettings<T extends AnyTopic>
-  extends Pick<PipelineOptions<T>, "bootstrap" | "groupId" | "from" | "each"> {
+  extends Pick<PipelineOptions<T>, "groupId" | "from" | "each"> {
+  readonly connection: ConnectionConfig;
   readonly onError: FailurePolicy;
   readonly shouldRetry: ((error: unknown) => boolean) | null;
   readonly transactionalId: string | null;
@@ -92,8 +94,7 @@ const further = {
 const functionProblem = (value: unknown): string | null =>
   typeof value === "function" ? null : "a function";
 
-const rules: OptionRules<PipelineSettings<AnyTopic>> = {
-  bootstrap: given,
+const rules: OptionRules<Omit<PipelineSettings<AnyTopic>, "connection">> = {
   groupId: text(undefined),
   from: given,
   each: { defaultValue: undefined, problem: functionProblem },
@@ -112,7 +113,8 @@ const rules: OptionRules<PipelineSettings<AnyTopic>> = {
 
 /** Throws ClientError INVALID_OPTION. */
 export function readPipelineOptions<T extends AnyTopic>(options: PipelineOptions<T>): PipelineSettings<T> {
-  const settings = readOptions(caller, rules as unknown as OptionRules<PipelineSettings<T>>, options);
+  const allRules = { ...connectionRules, ...rules } as unknown as OptionRules<PipelineSettings<T>>;
+  const settings = readOptions(caller, allRules, options);
   const { onError, commitIntervalMs, transactionTimeoutMs } = settings;
   if (onError.stages.some(({ kind }) => kind === "retryTopics"))
     fail("onError has retryTopics, which only consumer.run can read; it should have retry or deadLetter");
@@ -124,7 +126,7 @@ export function readPipelineOptions<T extends AnyTopic>(options: PipelineOptions
     if (!Object.hasOwn(settings.consumer, name)) continue;
     fail(`consumer.${name} is ${quote(Reflect.get(settings.consumer, name))}; pipeline sets it itself`);
   }
-  return settings;
+  return { ...settings, connection: pickConnection(options) };
 }
 
 function fail(text: string): never {

@@ -5,6 +5,7 @@ import { describe, expect, it } from "vitest";
 import { SeededRandom } from "../../base/virtual/seeded-random.ts";
 import { sleep } from "../../base/with-timeout.ts";
 import { ErrorCode } from "../../proto/errors.ts";
+import { probeConnections } from "../../test/fakes/connection-probe.ts";
 import type { Fault } from "../../test/fakes/fake-cluster.ts";
 import { TransactionStage } from "../../test/fakes/transaction-stage.ts";
 import { HandlerError } from "../errors.ts";
@@ -67,6 +68,29 @@ describe("a pipeline", () => {
       [0, 1, 2].flatMap((round) => numbers(10, `${round} ${name}`)),
     );
     expect(stage.committed()).toEqual(expected);
+  });
+
+  it("passes every connection option to all of its clients", async () => {
+    using probe = probeConnections();
+    const stage = new TransactionStage("newer");
+    stage.write("in", 0, numbers(2));
+    const pipeline = start(stage, {
+      ...probe.option,
+      clientId: "shared",
+      producer: { clientId: "writer" },
+      // The dead-letter topic is created by an admin client.
+      onError: deadLetter(),
+      each: (record, output) => {
+        if (record.value === "v0") throw new Error("invalid");
+        copy(record, output);
+      },
+    });
+    await stage.until(() => stage.committed().length === 1);
+    pipeline.stop();
+    expect(await stage.world.run(pipeline.ended)).toBeNull();
+    expect(stage.cluster.requests.map(({ api }) => api)).toContain("CreateTopics");
+    expect(new Set(probe.reached)).toEqual(new Set(["shared", "writer"]));
+    expect(probe.missed).toEqual([]);
   });
 
   it("ends with a handler that fails for good, and reads its record again the next time", async () => {

@@ -12,7 +12,6 @@ import { type ConsumerRecord, TopicTable } from "../consumer/consumer-record.ts"
 import { asError, hasClientCode, isRetriable } from "../errors.ts";
 import type { GroupSettings, SubscriptionInput } from "../group/group-options.ts";
 import type { GroupMetadata } from "../group/offset-commit.ts";
-import type { ConnectionOptions } from "../options/connection-options.ts";
 import { ProducerClient } from "../producer/producer.ts";
 import { readProducerOptions } from "../producer/producer-options.ts";
 import { closedError } from "../timers.ts";
@@ -73,7 +72,8 @@ class Pipeline<T extends AnyTopic> {
   #readingError: unknown = null;
 
   constructor(env: ClientEnv, settings: PipelineSettings<T>) {
-    const { bootstrap, commitIntervalMs, transactionalId } = settings;
+    const { connection, commitIntervalMs, transactionalId } = settings;
+    const { bootstrap } = connection;
     this.#env = env;
     this.#settings = settings;
     this.#backoff = new Backoff(backoffTimes, env.random);
@@ -85,6 +85,7 @@ class Pipeline<T extends AnyTopic> {
     this.#consumer = new ConsumerClient(
       env,
       {
+        ...connection,
         offsetReset: "earliest",
         ...options,
         ...this.#listeners(options),
@@ -97,13 +98,14 @@ class Pipeline<T extends AnyTopic> {
       { isInstanceIdGenerated: needsInstanceId, retriesBySeek: true },
     );
     this.#producer = this.#createProducer();
-    this.#clients = new RunClients(env, { ...options, bootstrap } as ConnectionOptions);
+    this.#clients = new RunClients(env, { ...connection, ...options, bootstrap });
     this.#handler = new PipelineHandler({
       env,
       settings,
       topics: this.#topics,
       ensureTopic: this.#clients.ensureTopic,
-      maxRequestBytes: readProducerOptions({ ...settings.producer, bootstrap }).maxRequestBytes,
+      maxRequestBytes: readProducerOptions({ ...connection, ...settings.producer, bootstrap })
+        .maxRequestBytes,
     });
     this.#transactions = new PipelineTransactions({
       clock: env.clock,
@@ -134,9 +136,10 @@ class Pipeline<T extends AnyTopic> {
   }
 
   #createProducer(): ProducerClient {
-    const { producer, bootstrap, groupId, transactionTimeoutMs } = this.#settings;
+    const { producer, connection, groupId, transactionTimeoutMs } = this.#settings;
     const transactionalId = this.#settings.transactionalId ?? `${groupId}-${randomUuid(this.#env.random)}`;
-    return new ProducerClient(this.#env, { ...producer, bootstrap, transactionalId, transactionTimeoutMs });
+    const fixed = { bootstrap: connection.bootstrap, transactionalId, transactionTimeoutMs };
+    return new ProducerClient(this.#env, { ...connection, ...producer, ...fixed });
   }
 
   // ---- Its life ----

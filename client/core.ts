@@ -1,0 +1,61 @@
+// core: the pure part of the client that Streams and Connect may import. shells.ts has the rest. Neither file
+// is public API: that is index.ts.
+export { type ConsumerOptions, readConsumerOptions } from "./consumer/consumer-options.ts";
+export type { ConsumerBatch, ConsumerRecord } from "./consumer/consumer-record.ts";
+export { asError, ClientError, hasBrokerCode, hasClientCode, isRetriable } from "./errors.ts";
+export type { ClientEvent } from "./events.ts";
+export type { Assignor, AssignorMember, AssignorQuestion } from "./group/assignors/assignor.ts";
+export { matchTopics } from "./group/group-options.ts";
+export { actionFor, actionForFailure, type ErrorAction } from "./group/membership.ts";
+export type { CommittedOffset, GroupMetadata, OffsetCommit } from "./group/offset-commit.ts";
+export {
+  type ConnectionConfig,
+  type ConnectionOptions,
+  connectionRules,
+  parseBootstrap,
+  pickConnection,
+  readConnection,
+} from "./options/connection-options.ts";
+export {
+  flag,
+  type OptionRule,
+  type OptionRules,
+  oneOf,
+  quote,
+  readOptions,
+  whole,
+} from "./options/read-options.ts";
+export { murmur2 } from "./producer/accumulator.ts";
+export {
+  type ProducerOptions,
+  type ProducerSettings,
+  readProducerOptions,
+} from "./producer/producer-options.ts";
+export { checkRecordSize, encodeProducerRecord, type OnAllDelivered } from "./producer/record.ts";
+export {
+  deadLetter,
+  type FailurePolicy,
+  nextStep,
+  policyRule,
+  retry,
+  skip,
+  stop,
+} from "./run/failure-policy.ts";
+export { errorHeaders, FailureTopics } from "./run/retry-topics.ts";
+export { type TopicPartition, topicPartitionKey, topicPartitionKeys } from "./topic-partition.ts";
+export {
+  bytes,
+  type Codec,
+  formatProblem,
+  int32,
+  int64,
+  json,
+  nullable,
+  parseJson,
+  recipeOf,
+  string,
+  stringifyJson,
+  validate,
+  withRecipe,
+} from "./topics/codecs.ts";
+export { type AnyTopic, type KeyOf, type RawTopic, type Topic, topic, type ValueOf } from "./topics/topic.ts";

@@ -1,0 +1,13 @@
+// shell: the part of the client with side effects that Streams and Connect may import. Its clients take an
+// environment, so they also run in the simulation. core.ts has the pure part.
+export { AdminClient } from "./admin/admin.ts";
+export { createTopicIfMissing, ensureTopic } from "./admin/ensure-topic.ts";
+export type { GroupOffset, PartitionLag } from "./admin/group-offsets.ts";
+export type { NewTopic, TopicListing } from "./admin/topic-calls.ts";
+export { Cluster } from "./cluster/cluster.ts";
+export { type CloseOptions, ConsumerClient } from "./consumer/consumer.ts";
+export { CoordinatorConnection } from "./group/coordinator-connection.ts";
+export { ProducerClient } from "./producer/producer.ts";
+export type { Transaction } from "./producer/transaction.ts";
+export { readTable, TableReader, type TableRecord } from "./topics/topic-table.ts";
+export { WakeSignal } from "./wake-signal.ts";
