@@ -1,6 +1,6 @@
 // test: results of several loads add up to one.
 import { expect, it } from "vitest";
-import { WaitHistogram } from "../measure/waits.ts";
+import { WaitHistogram } from "../measure/histogram.ts";
 import { joinedResult } from "./joined-result.ts";
 import type { LoadResult } from "./load-spec.ts";
 

@@ -1,5 +1,5 @@
 // core: the results of several loads of the same kind as one result.
-import { WaitHistogram } from "../measure/waits.ts";
+import { WaitHistogram } from "../measure/histogram.ts";
 import type { LoadResult } from "./load-spec.ts";
 
 /** Adds times and counts; the longest silences and the largest memory of all stay. */

@@ -1,7 +1,7 @@
 // port: the specification of a load, its reports and its result, sent as JSON between a load process and its
 // parent.
 import type { CompressionName } from "../../base/ports/codecs.ts";
-import type { WaitCounts, WaitSummary } from "../measure/waits.ts";
+import type { WaitCounts, WaitSummary } from "../measure/histogram.ts";
 
 interface LoadTarget {
   bootstrap: string;

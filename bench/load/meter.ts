@@ -3,8 +3,9 @@
 // or after `end`, except the samples and the number of all records.
 import { setTimeout as sleep } from "node:timers/promises";
 import { errorName } from "../../proto/errors.ts";
+import { WaitHistogram } from "../measure/histogram.ts";
 import { cpuSecondsOfAll, residentMiBOf } from "../measure/machine.ts";
-import { Gaps, WaitHistogram } from "../measure/waits.ts";
+import { Gaps } from "../measure/waits.ts";
 import type { LoadLink, LoadResult, LoadSample } from "./load-spec.ts";
 
 export class Meter {
@@ -100,6 +101,8 @@ export class Meter {
     const now = performance.now();
     for (const gaps of [this.#answers, ...this.#answersOf.values()]) gaps.acknowledge(now);
     const known = this.#serverPids.length > 0;
+    // Read before the histogram is encoded, which takes a moment that is not part of the measured time.
+    const serverCpuSeconds = known ? cpuSecondsOfAll(this.#serverPids) - this.#serverCpuAtBegin : null;
     this.#result = {
       seconds,
       requests: this.#requests,
@@ -112,7 +115,7 @@ export class Meter {
       longestSilenceMs: this.#answers.longestMs,
       partitionSilenceMs: Math.max(0, ...[...this.#answersOf.values()].map(({ longestMs }) => longestMs)),
       loadCpuSeconds: (cpu.user + cpu.system) / 1e6,
-      serverCpuSeconds: known ? cpuSecondsOfAll(this.#serverPids) - this.#serverCpuAtBegin : null,
+      serverCpuSeconds,
       serverMiB: this.#serverPids.map(residentMiBOf),
     };
   }

@@ -1,7 +1,7 @@
 // test: results of several turns: medians and spreads, latency curves over all turns, ratios pair by pair,
 // and no result when a side failed.
 import { describe, expect, it } from "vitest";
-import { WaitHistogram } from "../measure/waits.ts";
+import { WaitHistogram } from "../measure/histogram.ts";
 import { readProcessMetrics } from "./broker-metrics.ts";
 import { pointResult, runMs, turnMs, waitCurve } from "./points.ts";
 import type { TurnResult } from "./run-types.ts";
@@ -58,7 +58,7 @@ describe("a point", () => {
   });
 
   it("has null for unknown figures", () => {
-    const unseen = turn(100, 1, { waits: null, waitCounts: { buckets: [], maxMs: 0 }, brokers: [] });
+    const unseen = turn(100, 1, { waits: null, waitCounts: new WaitHistogram().counts(), brokers: [] });
     const { summary } = pointResult(point, [{ name: "one", turns: [unseen], failed: null }]).sides[0]!;
     expect(summary).toMatchObject({ waits: null, cpuPercent: null, mebibytesMax: null, curve: [] });
   });

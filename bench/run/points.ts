@@ -1,8 +1,8 @@
 // core: combines the turns of one point: median, minimum and maximum of each figure, the latencies of all
 // turns together, and the ratio of the first side to each other one. Also estimates how long a run takes.
 import type { ProduceLoad } from "../load/load-spec.ts";
+import { type WaitCounts, WaitHistogram, type WaitSummary } from "../measure/histogram.ts";
 import { pairRatios, type Spread, spread } from "../measure/row.ts";
-import { type WaitCounts, WaitHistogram, type WaitSummary } from "../measure/waits.ts";
 import type {
   CurvePoint,
   PointRatio,

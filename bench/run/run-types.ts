@@ -1,7 +1,7 @@
 // port: the description of a load, the results of its turns, and the interface that shows their progress.
 import type { CompressionName } from "../../base/ports/codecs.ts";
+import type { WaitCounts, WaitSummary } from "../measure/histogram.ts";
 import type { Spread } from "../measure/row.ts";
-import type { WaitCounts, WaitSummary } from "../measure/waits.ts";
 
 export interface RunShape {
   /** Size of each record's value. Records have no keys. */

@@ -1,7 +1,7 @@
 // test: the report of a run as HTML, as table cells and as JSON: it has all figures, charts with both
 // systems, and failures, and the page loads nothing.
 import { describe, expect, it } from "vitest";
-import { WaitHistogram } from "../../bench/measure/waits.ts";
+import { WaitHistogram } from "../../bench/measure/histogram.ts";
 import { pointResult } from "../../bench/run/points.ts";
 import type { PointResult, TurnResult } from "../../bench/run/run-types.ts";
 import { warmUpOf } from "../../bench/warm-up.ts";
