@@ -20,6 +20,7 @@ import { join } from "node:path";
 import { Admin, Consumer } from "../client/index.ts";
 import { type Bench, compareSides } from "./compare.ts";
 import type { BenchRow, Measurement } from "./measure/row.ts";
+import { kafkaLibs } from "./systems/apache-kafka.ts";
 import type { BenchCluster } from "./systems/bench-cluster.ts";
 
 export interface ConnectShape {
@@ -142,7 +143,7 @@ async function startWorker(
       environment,
     );
   }
-  const classes = `${javaClasses(folder)}`;
+  const classes = javaClasses(await kafkaLibs(), folder);
   const heap = ["-Xms256M", "-Xmx2G"];
   return await Worker.start(
     "java",
@@ -152,8 +153,7 @@ async function startWorker(
 }
 
 /** Kafka's jars. That of the file connectors is not needed by a broker, and is fetched if it is missing. */
-function javaClasses(folder: string): string {
-  const libs = join(process.env.KAFKA_ANCHOR_HOME ?? "/opt/kafka-anchor", "libs");
+function javaClasses(libs: string, folder: string): string {
   const [runtime = ""] = globSync(join(libs, "connect-runtime-*.jar"));
   const version = /connect-runtime-(.*)\.jar$/.exec(runtime)?.[1];
   if (version === undefined) throw new Error(`${libs} has no jar of Kafka Connect`);

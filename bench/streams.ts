@@ -9,6 +9,7 @@ import { fileURLToPath } from "node:url";
 import { Admin, Consumer, Producer } from "../client/index.ts";
 import { type Bench, compareSides } from "./compare.ts";
 import type { BenchRow, Measurement } from "./measure/row.ts";
+import { kafkaLibs } from "./systems/apache-kafka.ts";
 import type { BenchCluster } from "./systems/bench-cluster.ts";
 
 export interface StreamsShape {
@@ -70,7 +71,7 @@ export async function measureStreams(
     for (const cluster of clusters) {
       bench.progress(`${cluster.system}: ${shape.records.toLocaleString("en")} records are written`);
       await fill(cluster, shape);
-      const passes = new Passes(programFor(cluster, join(folder, cluster.system), folder, shape));
+      const passes = new Passes(await programFor(cluster, join(folder, cluster.system), folder, shape));
       open.push(passes);
       for (let pass = 1; pass <= shape.warmPasses; pass++) {
         const mapped = await passes.run("map", shape.records);
@@ -83,7 +84,7 @@ export async function measureStreams(
         count: await passes.run("count", shape.records),
         start: await measureStart(
           cluster,
-          programFor(cluster, join(folder, `${cluster.system}-start`), folder, shape),
+          await programFor(cluster, join(folder, `${cluster.system}-start`), folder, shape),
         ),
       });
       sides.push({ name: cluster.system, measure });
@@ -107,16 +108,16 @@ interface Program {
   readonly isBuilt: boolean;
 }
 
-function programFor(
+async function programFor(
   { system, bootstrap }: BenchCluster,
   state: string,
   folder: string,
   { isBuilt }: StreamsShape,
-): Program {
+): Promise<Program> {
   const args = [bootstrap, inputTopic, outputTopic, state];
   if (system === "ottla")
     return { command: process.execPath, args: [here(`ottla-passes.${extension}`), ...args], isBuilt };
-  const jars = join(process.env.KAFKA_ANCHOR_HOME ?? "/opt/kafka-anchor", "libs", "*");
+  const jars = join(await kafkaLibs(), "*");
   const classes = join(folder, "classes");
   if (!existsSync(classes)) compile(jars, classes);
   const quiet = "-Dorg.slf4j.simpleLogger.defaultLogLevel=error";
@@ -127,7 +128,6 @@ function programFor(
   };
 }
 
-/** The sources are in the repository only: the package has no Java. */
 function compile(jars: string, classes: string): void {
   const source = here("KafkaStreamsPasses.java");
   const { status, stderr } = spawnSync("javac", ["-cp", jars, "-d", classes, source], { encoding: "utf8" });

@@ -75,7 +75,9 @@ async function putTogether(
 
 rmSync(dist, { recursive: true, force: true });
 run("tsc", ["-p", "tsconfig.build.json"]);
-for (const file of globSync("proto/**/*.proto", { cwd: root })) {
+for (const file of globSync(["proto/**/*.proto", "bench/kafka/*.{sh,xml}", "bench/**/*.java"], {
+  cwd: root,
+})) {
   const target = join(dist, file);
   mkdirSync(dirname(target), { recursive: true });
   cpSync(join(root, file), target);

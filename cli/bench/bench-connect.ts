@@ -11,7 +11,9 @@ interface ConnectOptions extends BenchCommandOptions {
   passes?: number;
 }
 
-const command = fileURLToPath(new URL("../../bin/ottla.mjs", import.meta.url));
+/** In the built package, this file is one level deeper, in dist/. */
+const root = import.meta.url.endsWith(".ts") ? "../.." : "../../..";
+const command = fileURLToPath(new URL(`${root}/bin/ottla.mjs`, import.meta.url));
 
 export function addConnectBenchCommand(bench: Command): void {
   const count = wholeNumber(1);

@@ -17,6 +17,7 @@ import {
   warmupSeconds,
   withFlush,
 } from "./bench-run.ts";
+import { type KafkaOption, kafkaOption } from "./kafka-option.ts";
 import { byteSize, codecNames } from "./load-shape.ts";
 
 interface RunOptions extends PointsOptions {
@@ -28,7 +29,7 @@ interface RunOptions extends PointsOptions {
   systemWarmup?: number;
   pairs?: number;
   against?: string;
-  kafka?: string;
+  kafka?: KafkaOption;
   data: string;
   built?: boolean;
 }
@@ -107,7 +108,7 @@ function withSystems(command: Command): void {
     .addOption(
       new Option("--against <host:port,...>", "the same load on this cluster, in turns").conflicts("kafka"),
     )
-    .option("--kafka <folder>", "the same on Apache Kafka, started by up.sh, node.sh and down.sh there")
+    .addOption(kafkaOption())
     .option(
       "--data <folder>",
       "of `ottla dev`: measure its cluster; else where data go for a while, on the disk to measure",
@@ -149,7 +150,7 @@ interface SteadyOptions extends PointsOptions {
   pairs: number;
   brokers: number;
   against?: string;
-  kafka?: string;
+  kafka?: KafkaOption;
   data: string;
   built?: boolean;
 }

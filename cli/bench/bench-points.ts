@@ -2,7 +2,6 @@
 // shows progress and writes the report. The exit code is 1 if a point failed or acknowledged records are
 // missing.
 import { existsSync } from "node:fs";
-import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import type { Command } from "commander";
 import { type Systems, withSystems } from "../../bench/both-systems.ts";
@@ -13,7 +12,7 @@ import { runMs, warmingLoad } from "../../bench/run/points.ts";
 import type { PointResult, RunShape, RunWatcher, SideResult } from "../../bench/run/run-types.ts";
 import { type Contender, measurePoints } from "../../bench/run/turn.ts";
 import type { BenchCluster } from "../../bench/systems/bench-cluster.ts";
-import { type ExistingCluster, existingCluster, kafkaFrom } from "../../bench/systems/clusters.ts";
+import { type ExistingCluster, existingCluster } from "../../bench/systems/clusters.ts";
 import { writing } from "../../bench/warm-cluster.ts";
 import type { WarmUp } from "../../bench/warm-up.ts";
 import { ClusterFolder } from "../launch/cluster-folder.ts";
@@ -25,6 +24,7 @@ import { UsageError } from "../usage-error.ts";
 import { type MeasuredSystem, type RunReport, reportJson } from "./bench-report.ts";
 import { ottlaFrom } from "./bench-run.ts";
 import { runMarkdown, showRun, thisMachine } from "./bench-table.ts";
+import { type KafkaOption, kafkaStarter } from "./kafka-option.ts";
 import { flushOfAll, type LoadOptions, type RunningSystem, runShapeOf } from "./load-shape.ts";
 import { ProgressBar, silentWatcher } from "./progress-bar.ts";
 import { runHtml } from "./run-html.ts";
@@ -174,7 +174,7 @@ function contentFile(): string {
 interface SystemOptions extends PlaceOptions, Pick<ReportOptions, "name" | "againstName"> {
   data: string;
   built?: boolean;
-  kafka?: string;
+  kafka?: KafkaOption;
   against?: string;
   replicas?: number;
   content?: string;
@@ -199,9 +199,7 @@ async function chooseSystems(
   if (content !== undefined && !existsSync(content)) {
     throw new UsageError(`--content ${content}: there is no such file`);
   }
-  if (kafka !== undefined && !existsSync(join(kafka, "up.sh"))) {
-    throw new UsageError(`--kafka ${kafka}: there is no up.sh in it; it should be a folder of scripts`);
-  }
+  const startKafka = kafkaStarter(kafka, data);
   const existing = await existingOf(options);
   const other = against === undefined ? null : await reached(against, {});
   const running = [existing, other].flatMap((one) => (one === null ? [] : [runningSystem(one)]));
@@ -227,8 +225,7 @@ async function chooseSystems(
     flush,
     systems: {
       startOttla: existing === null ? ottlaFrom({ data, isBuilt }) : async () => existing.cluster,
-      startKafka:
-        other !== null ? async () => other.cluster : kafka === undefined ? null : kafkaFrom(kafka, data),
+      startKafka: other !== null ? async () => other.cluster : startKafka,
       warmupMs: plan.systemWarmupMs,
       names: { ottla: names[0]!, kafka: names[1] ?? names[0]! },
     },

@@ -2,7 +2,6 @@
 // happens to the rows.
 import { existsSync } from "node:fs";
 import { tmpdir } from "node:os";
-import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { type Command, Option } from "commander";
 import { type SystemRound, type Systems, type WantedRounds, withSystems } from "../../bench/both-systems.ts";
@@ -11,7 +10,7 @@ import { endOnSignals } from "../../bench/interruption.ts";
 import { readAheadKiBOf, touchMemory } from "../../bench/measure/machine.ts";
 import type { BenchRow } from "../../bench/measure/row.ts";
 import type { BenchCluster, StartBenchCluster } from "../../bench/systems/bench-cluster.ts";
-import { kafkaAt, kafkaFrom } from "../../bench/systems/clusters.ts";
+import { kafkaAt } from "../../bench/systems/clusters.ts";
 import { type WarmUp, warmUpOf } from "../../bench/warm-up.ts";
 import { wholeNumber } from "../commands/options.ts";
 import { DevCluster } from "../launch/dev-cluster.ts";
@@ -21,6 +20,7 @@ import { typedCommand } from "../output/visible.ts";
 import { UsageError } from "../usage-error.ts";
 import { type BenchReport, benchMarkdown } from "./bench-report.ts";
 import { showBench, thisMachine } from "./bench-table.ts";
+import { type KafkaOption, kafkaOption, kafkaStarter } from "./kafka-option.ts";
 
 /**
  * Runs `work` and shows its rows. Without rows the exit code is 1. `hasBrokers` is false for measurements
@@ -101,7 +101,7 @@ export interface BenchCommandOptions {
   warmup?: number;
   connections: number;
   depth: number;
-  kafka?: string;
+  kafka?: KafkaOption;
   kafkaWarmup?: number;
   ottlaWarmup?: number;
   touchMemory?: boolean;
@@ -125,10 +125,7 @@ export function withBench(command: Command): Command {
     )
     .option("--connections <n>", "connections of the load generator", wholeNumber(1), 12)
     .option("--depth <n>", "requests under way on each connection in a closed loop", wholeNumber(1), 1)
-    .option(
-      "--kafka <folder>",
-      "compare with Apache Kafka, started by up.sh, node.sh and down.sh of this folder",
-    )
+    .addOption(kafkaOption())
     .option("--kafka-warmup <n>", `${warmupText} (${warmupSeconds}; quick 4)`, wholeNumber(0))
     .option("--ottla-warmup <n>", `the same for Ottla (${warmupSeconds}; quick 2)`, wholeNumber(0))
     .option("--touch-memory", "use all free memory once before: a virtual machine gets it at first use")
@@ -172,10 +169,7 @@ export function benchOf(options: BenchCommandOptions): Bench {
 
 export function systemsOf(options: BenchCommandOptions): Systems {
   const { against, kafka, data, quick = false } = options;
-  if (kafka !== undefined && !existsSync(join(kafka, "up.sh"))) {
-    throw new UsageError(`--kafka ${kafka}: there is no up.sh in it; it should be a folder of scripts`);
-  }
-  const startKafka = against !== undefined ? () => kafkaAt(against) : kafka ? kafkaFrom(kafka, data) : null;
+  const startKafka = against !== undefined ? () => kafkaAt(against) : kafkaStarter(kafka, data);
   return {
     startOttla: ottlaFrom({ data, isBuilt: options.built ?? false }),
     startKafka,

@@ -1,0 +1,113 @@
+// adapter: starts and stops Apache Kafka for a benchmark, with the scripts in bench/kafka/ or in a folder of
+// the user's.
+import { execFile, spawn, spawnSync } from "node:child_process";
+import { once } from "node:events";
+import { existsSync, mkdtempSync, readFileSync, rmSync } from "node:fs";
+import { createServer } from "node:net";
+import { join, resolve } from "node:path";
+import { text } from "node:stream/consumers";
+import { fileURLToPath } from "node:url";
+import { promisify } from "node:util";
+import { Admin } from "../../client/index.ts";
+import { until } from "../interruption.ts";
+import { listeningProcess } from "../measure/machine.ts";
+import type { StartBenchCluster } from "./bench-cluster.ts";
+
+const ownScripts = fileURLToPath(new URL("../kafka/", import.meta.url));
+
+/** Returns the folder with Kafka's jars, and downloads them first if they are not cached. */
+export async function kafkaLibs(): Promise<string> {
+  const child = spawn("bash", [join(ownScripts, "fetch.sh")], { stdio: ["ignore", "pipe", "inherit"] });
+  const [folder, [code]] = await Promise.all([text(child.stdout), once(child, "close")]);
+  if (code !== 0) throw new Error("Apache Kafka is not available; the message above says why");
+  return folder.trimEnd();
+}
+
+/** Our own scripts run through bash, because a package manager may drop their executable bit. */
+function commandFor(scripts: string | null, name: string, args: string[]): [string, string[]] {
+  return scripts === null ? ["bash", [join(ownScripts, name), ...args]] : [resolve(scripts, name), args];
+}
+
+const run = promisify(execFile);
+const readyMs = 120_000;
+/**
+ * Makes Kafka remove the files of a deleted topic right away, as Ottla does, rather than a minute later
+ * during the other system's turn.
+ */
+const fixedSettings = { "log.segment.delete.delay.ms": "1000", "log.initial.task.delay.ms": "1000" };
+
+/**
+ * `scripts` is the folder that contains up.sh, or null for our own scripts. The cluster keeps its data in a
+ * temporary folder inside `dataFolder`.
+ */
+export function kafkaFrom(scripts: string | null, dataFolder: string): StartBenchCluster {
+  return async ({ brokers, settings, environment, isColdStart }) => {
+    if (scripts === null) await kafkaLibs();
+    const data = mkdtempSync(join(dataFolder, "kafka-bench-"));
+    const port = await freeAnchorPort(brokers);
+    const env = { ...process.env, ...environment, KAFKA_ANCHOR_DATA: data, KAFKA_ANCHOR_PORT: String(port) };
+    const call = (script: string, args: string[], more: Record<string, string> = {}): Promise<unknown> =>
+      run(...commandFor(scripts, script, args), { env: { ...env, ...more } });
+    const stopNow = (): void => {
+      spawnSync(...commandFor(scripts, "down.sh", []), { env: { ...env, WIPE: "1" }, stdio: "ignore" });
+      rmSync(data, { recursive: true, force: true });
+    };
+    process.once("exit", stopNow);
+    const given = Object.entries({ ...fixedSettings, ...settings }).map(
+      ([name, value]) => `${name}=${value}`,
+    );
+    const ids = Array.from({ length: brokers }, (_, index) => index + 1);
+    await call("up.sh", [String(brokers), ...given], { PREPARE_ONLY: "1" });
+    const spawnedMs = performance.now();
+    await Promise.all(ids.map((id) => call("node.sh", ["start", String(id)])));
+    const bootstrap = ids.map((id) => `127.0.0.1:${port + id}`).join(",");
+    if (!isColdStart) await waitForNodes(bootstrap, brokers);
+    return {
+      system: "kafka",
+      bootstrap,
+      spawnedMs,
+      dataFolder: data,
+      pids: () => pidsFromFiles(data, ids),
+      kill: async (id) => void (await call("node.sh", ["kill", String(id)])),
+      terminate: async (id) => void (await call("node.sh", ["term", String(id)])),
+      async revive(id) {
+        await call("node.sh", ["start", String(id)]);
+        await until(`node ${id} listens`, readyMs, async () => listeningProcess(port + id) !== null);
+      },
+      async stop() {
+        process.off("exit", stopNow);
+        stopNow();
+      },
+    };
+  };
+}
+
+async function waitForNodes(bootstrap: string, brokers: number): Promise<void> {
+  await until(`${brokers} Kafka nodes are up`, readyMs, async () => {
+    await using admin = new Admin({ bootstrap });
+    return (await admin.describeCluster()).brokers.length === brokers;
+  });
+}
+
+/** Reads the pid files, because a node that is still starting has no port to find it by. */
+function pidsFromFiles(data: string, ids: readonly number[]): Map<number, number> {
+  const pids = ids.map((id) => [id, Number(readFileSync(join(data, `node${id}`, "pid"), "utf8"))] as const);
+  return new Map(pids.filter(([, pid]) => existsSync(`/proc/${pid}`)));
+}
+
+/** Finds a base port: node N listens on base + N, and its controller ten ports below that. */
+async function freeAnchorPort(brokers: number): Promise<number> {
+  for (let port = 41_100; port < 60_000; port += 100) {
+    const wanted = Array.from({ length: brokers }, (_, i) => [port + 1 + i, port - 9 + i]).flat();
+    if ((await Promise.all(wanted.map(isFree))).every(Boolean)) return port;
+  }
+  throw new Error("no free ports for Kafka between 41100 and 60000");
+}
+
+function isFree(port: number): Promise<boolean> {
+  return new Promise((answer) => {
+    const server = createServer();
+    server.once("error", () => answer(false));
+    server.listen({ host: "127.0.0.1", port, exclusive: true }, () => server.close(() => answer(true)));
+  });
+}
