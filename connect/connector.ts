@@ -5,7 +5,7 @@ import type { Schema } from "./data/schema.ts";
 import type { OptionsOf, OptionTable } from "./options.ts";
 import type { SinkRecord } from "./record.ts";
 
-/** Identifies something with an offset of its own, such as a table or a file. Stored as JSON. */
+/** Identifies a unit of the source that has its own offset, such as a table or a file. Stored as JSON. */
 export type SourcePartition = Readonly<Record<string, unknown>>;
 
 /** The position in a source partition. Stored as JSON. */
@@ -40,7 +40,7 @@ export interface ConnectorContext<Options = unknown> {
   readonly log: (message: string) => void;
   /** Writes a warning to the worker's log. The same text is written only once per task. */
   readonly warn: (message: string) => void;
-  /** Shows in the task's status why it makes no progress, until this is called with null. */
+  /** Reports in the task's status why it is stalled. Call it with null to clear the reason. */
   readonly stalled: (reason: string | null) => void;
   /**
    * Throws ConfigError if the path, with symbolic links resolved, is outside the worker's `files.allowed`.
@@ -76,7 +76,7 @@ export interface SourceDefinition<T extends OptionTable, Offset> {
   readonly options?: T;
   /** The offset of a new connector. Declare it, even as `{}`, if the source yields offsets. */
   readonly start?: Offset;
-  /** The polling interval if `poll.interval.ms` is not set, for a source with an option of its own for it. */
+  /** The polling interval if `poll.interval.ms` is not set, for a source that has its own interval option. */
   readonly pollIntervalMs?: (options: OptionsOf<T>) => number;
   /** Validates the options against the external system, such as a server, a table or a file. */
   readonly check?: (context: {
@@ -137,7 +137,7 @@ export interface SinkWriter {
   /**
    * Returns the offset below which all records of the partition are stored, or null to commit nothing. It is
    * also called after a failed `write`. An offset beyond the records passed to `write`, such as Infinity,
-   * stands for the end of the last successful call.
+   * means the end of the last successful call.
    */
   safe?(topic: string, partition: number): number | null;
   /** Returns a string to commit with the offset. The partition's next owner reads it with `noteOf`. */
@@ -205,11 +205,11 @@ export type Connector = Source | Sink;
  *
  * @example
  * export default source({
- *   options: { url: text("Where the events are") },
+ *   options: { url: text("The URL of the event feed") },
  *   start: { after: 0 },
  *   async *read({ options, offset, signal }) {
- *     const answer = await fetch(`${options.url}?after=${offset.after}`, { signal });
- *     for (const event of await answer.json()) yield { value: event, offset: { after: event.id } };
+ *     const response = await fetch(`${options.url}?after=${offset.after}`, { signal });
+ *     for (const event of await response.json()) yield { value: event, offset: { after: event.id } };
  *   },
  * });
  */
@@ -226,8 +226,9 @@ export function source<const T extends OptionTable = Record<never, never>, Offse
  * export default sink({
  *   options: { url: text("The URL to post records to") },
  *   async write(records, { options, signal }) {
- *     const answer = await fetch(options.url, { method: "POST", body: JSON.stringify(records), signal });
- *     if (!answer.ok) throw retriable(`${options.url} answered ${answer.status}`);
+ *     const body = jsonFormText(records.map(({ value }) => value));
+ *     const response = await fetch(options.url, { method: "POST", body, signal });
+ *     if (!response.ok) throw retriable(`${options.url} responded with ${response.status}`);
  *   },
  * });
  */

@@ -29,7 +29,9 @@ export class RetriableError extends Error {
   }
 }
 
-/** For `throw retriable("the server is down")`: the task retries the call with backoff. */
+/**
+ * Creates a transient error. After `throw retriable("the server is down")`, the task retries with backoff.
+ */
 export function retriable(message: string, cause?: unknown): RetriableError {
   return new RetriableError(message, { cause });
 }

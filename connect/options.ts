@@ -92,7 +92,7 @@ function nonEmpty(given: string): string {
 }
 
 /**
- * A string. Without `fallback` it is required and may not be empty. With null it is optional.
+ * Declares a string option. Without `fallback` it is required and may not be empty. With null it is optional.
  *
  * @example
  * options: { url: text("URL of the server."), path: text("Path of the events.", "/") }
@@ -107,7 +107,9 @@ export function text(help: string, fallback?: string | null, details?: OptionDet
   return option({ type: "STRING", parse: fallback === undefined ? nonEmpty : asIs }, help, fallback, details);
 }
 
-/** A password or key. Its value is hidden in logs, error messages and validation responses. */
+/**
+ * Declares a password or key option. Its value is hidden in logs, error messages and validation responses.
+ */
 export function secret(help: string): Option<string>;
 export function secret<D extends string | null>(
   help: string,
@@ -137,7 +139,7 @@ function wholeNumber(min: number, max: number): (given: string) => number {
   };
 }
 
-/** An integer, by default of 0 or more. */
+/** Declares an integer option. The minimum is 0 by default. */
 export function integer(help: string): Option<number>;
 export function integer<D extends number | null>(
   help: string,
@@ -150,13 +152,13 @@ export function integer(help: string, fallback?: number | null, bounds: Bounds =
   return option({ type, parse: wholeNumber(min, max) }, help, fallback, bounds);
 }
 
-/** A duration in milliseconds. */
+/** Declares a duration option, in milliseconds. */
 export function duration(help: string, fallback?: number, bounds: Bounds = {}): Option<number> {
   const { min = 0, max = Number.MAX_SAFE_INTEGER } = bounds;
   return option({ type: "LONG", parse: wholeNumber(min, max) }, help, fallback, bounds);
 }
 
-/** True or false. */
+/** Declares a boolean option. */
 export function flag(help: string, fallback?: boolean, details?: OptionDetails): Option<boolean> {
   const parse = (given: string): boolean => {
     const lower = given.trim().toLowerCase();
@@ -166,7 +168,7 @@ export function flag(help: string, fallback?: boolean, details?: OptionDetails):
   return option({ type: "BOOLEAN", parse }, help, fallback, details);
 }
 
-/** A comma-separated list of strings. */
+/** Declares an option that takes a comma-separated list of strings. */
 export function list(
   help: string,
   fallback?: readonly string[],
@@ -180,7 +182,7 @@ export function list(
   return option({ type: "LIST", parse, write: (items) => items.join(",") }, help, fallback, details);
 }
 
-/** One of several strings, matched without regard to case. */
+/** Declares an option that takes one of several strings, ignoring case. */
 export function oneOf<const T extends string>(
   help: string,
   choices: readonly T[],

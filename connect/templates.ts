@@ -43,7 +43,7 @@ function fill(text: string, values: ReadonlyMap<string, string>, template: strin
     const value = values.get(name);
     if (value !== undefined) return value;
     const known = [...values.keys()].join(", ");
-    throw new ConfigError(`template ${template}: ${all} is not a parameter; known are ${known}`);
+    throw new ConfigError(`template ${template}: ${all} is not a parameter; choose from ${known}`);
   });
 }
 
@@ -67,7 +67,7 @@ export function expandTemplate(json: unknown, templates: ReadonlyMap<string, Tem
   const template = templates.get(String(use));
   if (template === undefined) {
     const known = [...templates.keys()].join(", ") || "none";
-    throw new ConfigError(`there is no template ${use} in these files; known are ${known}`);
+    throw new ConfigError(`there is no template ${use} in these files; choose from ${known}`);
   }
   if (!isObject(lists)) throw new ConfigError(`template ${use}: "for" should map parameters to lists`);
   const unknown = [...Object.keys(given), ...Object.keys(lists)].find((key) => !template.parameters.has(key));

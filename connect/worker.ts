@@ -1,4 +1,9 @@
 // adapter: a Connect worker, standalone or in a group.
+//
+// Configurations, offsets and statuses live in compacted topics (state/). The herder (runtime/) compares them
+// with this worker's assignment, and starts or stops tasks, each in its own thread (real/). A task (task/)
+// moves records between a connector (connectors/) and Kafka through transforms (transforms/) and converters
+// (data/). The REST API (rest/) validates configurations (config/) and writes them to the config topic.
 import { connect } from "node:net";
 import { networkInterfaces } from "node:os";
 import type { ClientEnv } from "../base/ports/env.ts";
@@ -26,10 +31,14 @@ const refusalMs = 300;
 const joinMs = 10_000;
 
 export interface ConnectWorkerOptions {
-  /** As in worker.properties, such as `{ "bootstrap.servers": "127.0.0.1:9092", "group.id": "connect" }`. */
+  /**
+   * Worker settings as in worker.properties, such as `{ "bootstrap.servers": "127.0.0.1:9092", "group.id":
+   * "connect" }`.
+   */
   readonly settings?: Readonly<Record<string, string | number | boolean>>;
   /**
-   * Whether each task runs in its own thread, or all run in this one, which starts faster and suits tests.
+   * "threads" runs each task in its own thread. "here" runs all of them in the calling thread, which starts
+   * faster and suits tests.
    * @default "threads"
    */
   readonly tasks?: "threads" | "here";

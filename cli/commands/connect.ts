@@ -45,7 +45,7 @@ export function addConnectCommands(program: Command): void {
     .description("run a worker until Ctrl-C, standalone or in a group (--group)")
     .option("--group <id>", "share connectors with the other workers of this group")
     .option("--listen <host:port>", "address of the REST API (default: 127.0.0.1:8083)")
-    .option("--allow-host <name>", "another host name of the REST API; may be repeated", repeated)
+    .option("--allow-host <name>", "also accept requests for this host name; may be repeated", repeated)
     .action(run);
   withUrl(connect.command("list")).description("list the connectors of a worker or its group").action(list);
   withUrl(connect.command("status"))
@@ -54,7 +54,7 @@ export function addConnectCommands(program: Command): void {
     .action(status);
   withUrl(connect.command("logs"))
     .argument("[name]", "a connector (default: all)")
-    .description("show the latest lines of the workers' logs")
+    .description("show the workers' most recent log lines")
     .option("--follow", "keep printing new lines until Ctrl-C")
     .action(logs);
   const control = (name: string, method: string, path: string, description: string): void => {
@@ -69,23 +69,23 @@ export function addConnectCommands(program: Command): void {
   control("pause", "PUT", "/pause", "pause a connector; its tasks keep their connections");
   control("resume", "PUT", "/resume", "resume a paused or stopped connector");
   control("stop", "PUT", "/stop", "stop a connector's tasks, and keep its configuration and offsets");
-  control("delete", "DELETE", "", "delete a connector; its topics and offsets stay");
+  control("delete", "DELETE", "", "delete a connector, but keep its topics and offsets");
   withUrl(connect.command("plan"))
     .argument("<files...>", "connector configurations, or folders of them")
     .description("compare files with the running connectors")
-    .option("--check", "exit with 1 if they differ")
+    .option("--check", "exit with status 1 if they differ")
     .action(async (paths: string[], options) => (await loadPlan()).plan(paths, options));
   withUrl(connect.command("apply"))
     .argument("<files...>", "connector configurations, or folders of them")
     .description("create and update connectors to match the files")
-    .option("--delete", "also delete connectors that are in no file")
+    .option("--delete", "also delete connectors that none of the files define")
     .action(async (paths: string[], options) => (await loadPlan()).apply(paths, options));
 }
 
 function withUrl(command: Command): Command {
   return command
     .addOption(
-      new Option("--url <url>", "a worker of Ottla or Kafka Connect")
+      new Option("--url <url>", "URL of an Ottla or Kafka Connect worker")
         .env("OTTLA_CONNECT_URL")
         .default(defaultUrl),
     )

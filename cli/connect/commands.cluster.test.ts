@@ -42,7 +42,7 @@ describe("a first connector", () => {
     const file = join(folder, "first.json");
     await connect("new", "file-source", file);
     expect(JSON.parse(readFileSync(file, "utf8"))).toMatchObject({ "connector.class": "file-source" });
-    await expect(connect("new", "file-source", file)).rejects.toThrow("is there already");
+    await expect(connect("new", "file-source", file)).rejects.toThrow("already exists");
     await expect(connect("new", "file-sorce")).rejects.toThrow("there is no connector file-sorce");
   });
 
@@ -76,15 +76,15 @@ describe("many connectors", () => {
     write("template.json", template);
     write("all.json", use(["a", "b"]));
     expect(await ask("plan", pipelines)).toBe("read-a  new\nread-b  new\n");
-    await expect(ask("plan", "--check", pipelines)).rejects.toThrow("are not as in the files");
+    await expect(ask("plan", "--check", pipelines)).rejects.toThrow("differ from their files");
     expect(await ask("apply", pipelines)).toBe("read-a  created\nread-b  created\n");
-    expect(await ask("plan", "--check", pipelines)).toBe("read-a  as in its file\nread-b  as in its file\n");
+    expect(await ask("plan", "--check", pipelines)).toBe("read-a  up to date\nread-b  up to date\n");
     expect(await ask("list")).toMatch(/read-a .*\n?.*read-b/s);
   });
 
   it("change and go with their files", async () => {
     write("all.json", { ...use(["a"]), batch: 500 });
-    const expected = "read-a  changes\n  batch.size: 100 → 500\nread-b  runs, but is in no file\n";
+    const expected = "read-a  changes\n  batch.size: 100 → 500\nread-b  not defined in any file\n";
     expect(await ask("plan", pipelines)).toBe(expected);
     expect(await ask("apply", pipelines)).toBe("read-a  changed\n");
     expect(await ask("apply", "--delete", pipelines)).toBe("read-b  deleted\n");
@@ -100,7 +100,7 @@ describe("many connectors", () => {
   });
 
   it.each([
-    [{ use: "lynes" }, "all.json: there is no template lynes in these files; known are lines"],
+    [{ use: "lynes" }, "all.json: there is no template lynes in these files; choose from lines"],
     [{ use: "lines" }, "all.json: template lines needs the parameter name"],
     [{ use: "lines", nam: "a" }, "all.json: template lines has no parameter nam; it has name, batch"],
   ])("names the mistake in %j", async (json, message) => {
@@ -140,7 +140,7 @@ describe("plan and apply", () => {
     for (const name of ["constructor", "a/b?c#d %41"]) {
       save({ ...base, name, initial_state: "STOPPED" });
       expect(await ask("apply", file)).toBe(`${name}  created\n`);
-      expect(await ask("plan", file)).toContain(`${name}  as in its file`);
+      expect(await ask("plan", file)).toContain(`${name}  up to date`);
       await ask("delete", name);
     }
   });

@@ -33,7 +33,7 @@ interface ReadFile {
   readonly json: unknown;
 }
 
-/** A folder with connectors of your own also has these. */
+/** Project files that may sit next to the configurations of custom connectors. */
 const otherFile = /^(\.|package(-lock)?\.json$|[jt]sconfig\b.*\.json$)/;
 
 function filesIn(path: string): string[] {
@@ -42,7 +42,7 @@ function filesIn(path: string): string[] {
   const names = readdirSync(path).filter(
     (name) => /\.(json|properties)$/.test(name) && !otherFile.test(name),
   );
-  if (names.length === 0) throw new UsageError(`${path} has no files that end with .json or .properties`);
+  if (names.length === 0) throw new UsageError(`${path} contains no .json or .properties files`);
   return names.sort().map((name) => join(path, name));
 }
 
@@ -108,7 +108,7 @@ function withModule(connector: NewConnector, configPath: string, modules: Map<st
   if (path === undefined) return connector;
   const resolved = resolve(dirname(configPath), path);
   if (!existsSync(resolved)) {
-    // Without "./" it can be the name that a worker has for a module.
+    // Without "./", it may be the name under which a worker has loaded a module.
     if (!/^[./]/.test(path)) return connector;
     throw new Error(`connector.class is ${given}, but there is no file ${resolved}`);
   }

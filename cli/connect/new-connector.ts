@@ -70,7 +70,7 @@ const starters = {
 
 function writeNew(files: readonly (readonly [path: string, text: string])[]): void {
   const taken = files.find(([path]) => existsSync(path));
-  if (taken !== undefined) throw new UsageError(`${taken[0]} is there already; name another file`);
+  if (taken !== undefined) throw new UsageError(`${taken[0]} already exists; choose another file name`);
   for (const [path, text] of files) writeFileSync(path, text, { flag: "wx" });
 }
 
@@ -89,7 +89,9 @@ function createModule(kind: "source" | "sink", path: string): void {
   const className = `./${basename(path)}`;
   if (existsSync(configPath)) {
     writeNew([[path, text]]);
-    progress(`wrote ${path}; a configuration beside it names it with "connector.class": "${className}"`);
+    progress(
+      `wrote ${path}; to use it, add a configuration in the same folder with "connector.class": "${className}"`,
+    );
     return;
   }
   const settings = { name: basename(path, extension), "connector.class": className, ...config };
@@ -120,5 +122,5 @@ export function createFile(connector: string, file: string | undefined): void {
   };
   writeNew([[path, configText(config)]]);
   const command = ottlaCommand(typedCommand(["connect", "preview", path]));
-  progress(`wrote ${path}; fill it in, then see its records with: ${command}`);
+  progress(`wrote ${path}; fill it in, then preview it with: ${command}`);
 }

@@ -10,7 +10,7 @@ import { ClusterFailure } from "../usage-error.ts";
 import { readConnectorFiles } from "./connector-files.ts";
 import { askWorker, connectorPath, type UrlOptions } from "./worker-client.ts";
 
-/** Its texts have their secrets hidden. */
+/** Secrets are redacted in all text. */
 interface Change {
   readonly name: string;
   readonly kind: "create" | "change" | "delete" | "same";
@@ -20,7 +20,7 @@ interface Change {
 }
 
 interface PlannedChange extends Change {
-  /** Null for a connector that is in no file. */
+  /** Null for a connector that none of the files define. */
   readonly connector: NewConnector | null;
   readonly redact: Redact;
 }
@@ -115,8 +115,8 @@ const reported = ({ connector: _connector, redact: _redact, ...change }: Planned
 const words = {
   create: { planned: "new", done: "created" },
   change: { planned: "changes", done: "changed" },
-  same: { planned: "as in its file", done: "unchanged" },
-  delete: { planned: "runs, but is in no file", done: "deleted" },
+  same: { planned: "up to date", done: "unchanged" },
+  delete: { planned: "not defined in any file", done: "deleted" },
 };
 
 function changeLines({ name, kind, differences, errors, warnings }: Change): string[] {
@@ -133,7 +133,7 @@ export async function plan(paths: string[], options: UrlOptions & { check?: bool
   if (options.json) printJson(changes.map(reported));
   else print(changes.flatMap(changeLines).map(visible).join("\n"));
   if (options.check && changes.some(({ kind }) => kind !== "same")) {
-    throw new ClusterFailure("the connectors are not as in the files");
+    throw new ClusterFailure("the connectors differ from their files");
   }
 }
 

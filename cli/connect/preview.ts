@@ -81,5 +81,5 @@ function recordText({ place, before, steps, written, error }: PreviewedRecord): 
 
 export function previewText({ records, note }: Preview): string {
   const parts = [...records.map(recordText), ...(note === null ? [] : [visible(note)])];
-  return `${parts.join("\n\n")}\n\nNothing was written, and no offset has moved.`;
+  return `${parts.join("\n\n")}\n\nNothing was written, and no offsets were committed.`;
 }

@@ -32,8 +32,8 @@ export async function askWorker<T>(url: string, method: string, path: string, bo
   } catch (error) {
     const reason = (error as Error).cause ?? error;
     const start = `start one with: ${ottlaCommand("connect run FILE")}`;
-    const text = `no worker answers at ${url} (${(reason as Error).message})`;
-    throw new ClusterFailure(`${text}; ${start}, or name another with --url`);
+    const text = `no worker is responding at ${url} (${(reason as Error).message})`;
+    throw new ClusterFailure(`${text}; ${start}, or specify another with --url`);
   }
   const text = await response.text();
   if (response.ok) return (text === "" ? undefined : JSON.parse(text)) as T;
@@ -43,5 +43,5 @@ export async function askWorker<T>(url: string, method: string, path: string, bo
   } catch {
     // A proxy or another server responded.
   }
-  throw new ClusterFailure(message === "" ? `${url} answered ${response.status}` : message);
+  throw new ClusterFailure(message === "" ? `${url} responded with status ${response.status}` : message);
 }

@@ -110,7 +110,7 @@ const tables: Readonly<Record<ClientKind, Readonly<Record<string, Translated>>>>
     "max.partition.fetch.bytes": number("partitionBytes"),
     "session.timeout.ms": number("sessionTimeoutMs"),
     "heartbeat.interval.ms": number("heartbeatIntervalMs"),
-    // A task polls even while its sink is busy, which leaves only the setting's second meaning.
+    // A task keeps polling while its sink is busy, so this only sets the rebalance timeout.
     "max.poll.interval.ms": number("rebalanceTimeoutMs"),
     "default.api.timeout.ms": number("apiTimeoutMs"),
     "client.rack": word("rack"),
@@ -163,7 +163,7 @@ function refusalOf(kind: ClientKind, given: Readonly<Record<string, unknown>>): 
   }
 }
 
-/** The client's setting that an unknown name is a near miss of, or null. */
+/** The client setting that an unknown name is probably a typo for, or null. */
 function intendedName(kind: ClientKind, name: string, value: string): string | null {
   if (Object.hasOwn(tables[kind], name)) return null;
   const meant = deliverySettingFor(name, value);

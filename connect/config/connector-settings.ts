@@ -30,7 +30,10 @@ function undeclared({ connector: { kind, options } }: ConnectorType, config: Con
     if (meant === null || Object.hasOwn(otherKind, key)) continue;
     const isForeign = Object.hasOwn(otherKind, meant) && !Object.hasOwn(frameworkTable(kind), meant);
     const advice = isForeign ? `A ${kind} has no setting like ${meant}.` : `Did you mean ${meant}?`;
-    problems.set(key, `There is no option ${key}, and ignoring it could lose or repeat records. ${advice}`);
+    problems.set(
+      key,
+      `There is no option ${key}, and ignoring it could lose or duplicate records. ${advice}`,
+    );
     warnings.delete(key);
   }
   return { problems, warnings };

@@ -189,7 +189,7 @@ export const taskWorkerOptions = {
   "task.shutdown.graceful.timeout.ms": duration("How long a task may take to stop.", 5_000),
   "topic.creation.enable": flag("Whether sources create missing topics. Otherwise they wait for them.", true),
   "topic.tracking.enable": flag("Whether to record which topics each connector uses.", true),
-  "topic.tracking.allow.reset": flag("Whether the REST API may reset that record.", true),
+  "topic.tracking.allow.reset": flag("Whether the REST API may reset a connector's tracked topics.", true),
 } satisfies OptionTable;
 
 export function frameworkTable(kind: "source" | "sink"): Readonly<Record<string, Displayed<unknown>>> {

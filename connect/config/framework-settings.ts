@@ -265,7 +265,7 @@ function checkOverrides(
   const groupId = clients.consumer.groupId ?? `connect-${config.name}`;
   if (kind === "sink" && clients.consumer.bootstrap === undefined && groupId === worker["group.id"]) {
     const key = clients.consumer.groupId === undefined ? "name" : "consumer.override.group.id";
-    report.problems.set(key, `The sink's consumer group ${groupId} is the group of the workers.`);
+    report.problems.set(key, `The sink's consumer group ${groupId} is also the workers' group.id.`);
   }
 }
 

@@ -223,7 +223,9 @@ function builtInType(className = ""): TransformType | undefined {
   return [...transforms].find(([name]) => `.${name}`.endsWith(`.${className.trim()}`))?.[1];
 }
 
-/** Reports settings whose alias is missing from the list. Throws ConfigError if they were to remove data. */
+/**
+ * Reports settings whose alias is missing from the list. Throws ConfigError if they would have removed data.
+ */
 function checkUnlisted(config: Config, list: "transforms" | "predicates", warnings: Warnings): void {
   const prefixes = namesIn(config, list).map((name) => `${list}.${name}.`);
   const keys = Object.keys(config).filter(
@@ -267,7 +269,10 @@ export function readRecordSteps(connector: Config, worker: WorkerContext): Recor
   checkUnlisted(connector, "predicates", warnings);
   for (const alias of conditions.keys()) {
     if (names.some((name) => connector[`transforms.${name}.predicate`]?.trim() === alias)) continue;
-    warnings.set(`predicates.${alias}.type`, `The predicate ${alias} has no effect. No transform names it.`);
+    warnings.set(
+      `predicates.${alias}.type`,
+      `The predicate ${alias} has no effect. No transform refers to it.`,
+    );
   }
   return { key, value, header, transforms: steps, warnings };
 }

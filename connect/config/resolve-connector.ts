@@ -18,7 +18,7 @@ export interface ResolveContext extends WorkerContext, ConfigProviders {
 
 /** The messages of the findings are redacted. The settings are usable only if there are no problems. */
 export interface ResolvedConnector extends Findings {
-  /** With the values of its variables. */
+  /** Variables are resolved. */
   readonly config: Config;
   readonly settings: ConnectorSettings;
   readonly redact: Redact;

@@ -52,7 +52,7 @@ export function readTaskPolicy(worker: Config): Findings & { readonly policy: Ta
   }
   if (values["offset.flush.interval.ms"] > commitIntervalMaxMs) {
     const key = "offset.flush.interval.ms";
-    const reason = "Otherwise offsets are committed every second, so that little is repeated after a crash.";
+    const reason = "Otherwise offsets are committed every second, to limit duplicates after a crash.";
     warnings.set(key, `${key} applies only to transaction.boundary=interval. ${reason}`);
   }
   const policy: TaskPolicy = {

@@ -27,7 +27,7 @@ function isProtective(name: string, value: string): boolean {
   return words.some((word) => protectiveWord.test(word.toLowerCase()));
 }
 
-/** Whether two names differ only in one short stretch, as they do after a slip of the fingers. */
+/** Whether two names differ only in one short stretch, as with a typo. */
 export function isTypo(one: string, other: string): boolean {
   const shorter = Math.min(one.length, other.length);
   let start = 0;
@@ -71,7 +71,7 @@ export function undeclaredOptions(
   return { problems, warnings };
 }
 
-/** Words in the names of settings about delivery, and the setting of a connector that each one suggests. */
+/** Delivery-related words in setting names, each with the connector setting that it suggests. */
 const deliverySettings: readonly (readonly [RegExp, string])[] = [
   [/dead.?letter|\bdlq\b/, "errors.deadletterqueue.topic.name"],
   [/\bisolation(\.?l|$)/, "consumer.override.isolation.level"],
@@ -85,7 +85,7 @@ const deliverySettings: readonly (readonly [RegExp, string])[] = [
 /** Other connectors use these for their internal topics, which have no counterpart here. */
 const internalClientKey = /^(confluent|reporter|(database|schema)\.history)\./;
 
-/** The setting about delivery that an unknown key seems to mean, or null. */
+/** The delivery setting that an unknown key probably refers to, or null. */
 export function deliverySettingFor(key: string, value: string): string | null {
   if (internalClientKey.test(key) || /^(|false|disabled?)$/i.test(value.trim())) return null;
   const words = key

@@ -32,7 +32,10 @@ const securityOptions = {
   "sasl.*": unsupported(noSecurity, ""),
   "listeners.https.*": unsupported("The REST API does not support HTTPS yet.", ""),
   "rest.advertised.listener": unsupported("The REST API does not support HTTPS yet.", "http", ""),
-  "rest.extension.classes": unsupported("Without its extensions, the REST API has no authentication.", ""),
+  "rest.extension.classes": unsupported(
+    "Java extensions cannot be loaded, so the REST API would have no authentication.",
+    "",
+  ),
   "admin.listeners": unsupported("/admin is always served by the main listener."),
   "response.http.headers.config": unsupported("Add response headers in a reverse proxy.", ""),
 } satisfies OptionTable;
@@ -52,7 +55,7 @@ const javaOptions = {
 } satisfies OptionTable;
 
 export const workerOptions = {
-  "bootstrap.servers": text("Brokers to connect to first, as host:port.", "127.0.0.1:9092"),
+  "bootstrap.servers": text("Comma-separated bootstrap brokers, as host:port.", "127.0.0.1:9092"),
   "group.id": text(
     "The group of workers that share the connectors. Without it, the worker is standalone.",
     null,
@@ -71,9 +74,9 @@ export const workerOptions = {
   ),
   "rest.port": integer("Port of the REST API if listeners is not set.", null, { max: 65_535 }),
   "rest.host.name": text("Host of the REST API if listeners is not set.", null),
-  "rest.advertised.host.name": text("Host name by which other workers reach this one.", null),
-  "rest.advertised.port": integer("Port by which other workers reach this one.", null, { max: 65_535 }),
-  "rest.allowed.hosts": list("Additional host names by which the REST API may be called.", []),
+  "rest.advertised.host.name": text("Host name that other workers use to reach this one.", null),
+  "rest.advertised.port": integer("Port that other workers use to reach this one.", null, { max: 65_535 }),
+  "rest.allowed.hosts": list("Additional host names that the REST API accepts in the Host header.", []),
   "session.timeout.ms": duration("A worker that sends no heartbeat for this long loses its tasks.", 10_000, {
     min: 10,
   }),

@@ -4,7 +4,7 @@ import type { SeededRandom } from "../../base/virtual/seeded-random.ts";
 /** A row of a table with two columns. */
 export interface ContractChange {
   readonly id: number;
-  /** Different for every change, and hard to get right. Null deletes the row. */
+  /** Unique to each change, and full of characters that are easy to mangle. Null deletes the row. */
   readonly text: string | null;
 }
 

@@ -1,12 +1,12 @@
 // adapter: one run of the contract suite. It feeds generated changes to a connector while it stops the
-// connector, makes the other side refuse it, cuts it off and kills it, in that order. The phases that must
-// not repeat anything come first, so that any repetition in them is the connector's fault.
+// connector, makes the external system reject it, cuts it off and kills it, in that order. The phases that
+// must not repeat anything come first, so that any repetition in them is the connector's fault.
 import { setTimeout as sleep } from "node:timers/promises";
 import { SeededRandom } from "../../base/virtual/seeded-random.ts";
 import { ChangeModel, type ContractChange, type ContractChanges, type Expectation } from "./change-model.ts";
 import type { WorkerProcess } from "./worker-process.ts";
 
-/** A period in which the other side does not work. The suite awaits both functions. */
+/** A period during which the external system fails. The suite awaits both functions. */
 export interface ContractFault {
   begin(): unknown;
   end(): unknown;
@@ -26,11 +26,11 @@ export interface ContractOptions {
   readonly worker?: Readonly<Record<string, string | number | boolean>>;
   /** @default "inserts" */
   readonly changes?: ContractChanges;
-  /** The other side cannot be reached. A `Relay` does this for any TCP server. */
+  /** Makes the external system unreachable. A `Relay` does this for any TCP server. */
   readonly outage?: ContractFault;
-  /** The other side responds but refuses to work: a revoked privilege, a read-only database. */
+  /** Makes the external system reject requests, as with a revoked privilege or a read-only database. */
   readonly refusal?: ContractFault;
-  /** Nothing may be repeated after a kill either. */
+  /** Forbids duplicates even after the worker is killed. */
   readonly exactlyOnce?: boolean;
   /**
    * Determines the changes and the pauses between them.
@@ -38,7 +38,7 @@ export interface ContractOptions {
    */
   readonly seed?: number;
   /**
-   * Rounds of the four graceful stops (stop, pause, restart, SIGTERM) and of two kills.
+   * How many rounds to run. Each has four graceful stops (stop, pause, restart, SIGTERM) and two kills.
    * @default 1
    */
   readonly rounds?: number;
@@ -113,7 +113,7 @@ export class ContractRun {
     return { seed: this.#seed, changes: this.#model.count, repeated: this.#repeated };
   }
 
-  /** One more restart first, which shows whatever the connector was still going to repeat. */
+  /** Restart once more, to expose any duplicates that the connector has yet to deliver. */
   async #allowRepetition(): Promise<void> {
     if (this.#mayRepeat) return;
     await this.#during(`${this.#phase} and a restart`, () => this.#stop("restart"));

@@ -21,7 +21,7 @@ export function isSchemaHeader(name: string): boolean {
 const checksumLength = 8;
 const cachedMax = 1_000;
 const format: PayloadFormat = { decimals: "NUMERIC", replacesNull: false };
-/** The mark before a name stands for its beginning. */
+/** A one-character mark abbreviates a common name prefix. */
 const namePrefixes = { ":": "org.apache.kafka.connect.data.", "/": "io.debezium.", "=": "" } as const;
 const headPattern = /^([a-z\d]+)(\?)?(?:@(-?\d+))?(?:([:/=])(.*))?$/s;
 const hexDigits = Buffer.from("0123456789abcdef");

@@ -13,7 +13,7 @@ function readAllowed(path: string, { allowedPaths }: Provider, name: string): st
   if (!isAbsolute(path)) throw new Error(`${path} should be an absolute path`);
   if (allowedPaths !== null && !isWithin(path, allowedPaths)) {
     const setting = `config.providers.${name}.param.allowed.paths`;
-    throw new Error(`the worker may not read ${path}; its setting ${setting} lists the folders that it may`);
+    throw new Error(`the worker may not read ${path}; add the folder to its ${setting} setting`);
   }
   // A pipe or a device would block the whole worker.
   const stats = statSync(path);

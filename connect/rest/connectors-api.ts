@@ -177,7 +177,10 @@ export class ConnectorsApi {
       if (!isObject(body)) throw new ApiError(400, "the body should be an object with name and config");
       const strange = Object.keys(body).find((key) => !["name", "config", "initial_state"].includes(key));
       if (strange !== undefined)
-        throw new ApiError(400, `Unrecognized field "${strange}"; known are name, config, initial_state`);
+        throw new ApiError(
+          400,
+          `Unrecognized field "${strange}"; the known fields are name, config, initial_state`,
+        );
       const name = typeof body.name === "string" ? body.name.trim() : "";
       if (name === "") throw new ApiError(400, "the connector needs a name");
       checkName(name);

@@ -67,7 +67,7 @@ export class ConnectState {
 
   #applyConfig(offset: number, record: ConfigTopicRecord): void {
     const command = this.configs.apply(offset, record);
-    // Commands from before the start are not carried out again.
+    // Commands written before this worker started are not replayed.
     if (this.#isOpen) this.#deps.onConfigChange(command);
   }
 

@@ -1,5 +1,5 @@
-// shell: the heart of a worker. What should run follows from the config topic and the group's assignment, and
-// a single loop starts and stops connectors and tasks until that is what runs.
+// shell: the worker's reconciliation loop. The config topic and the group's assignment define what should
+// run, and a single loop starts and stops connectors and tasks to match.
 import type { ClientEnv } from "../../base/ports/env.ts";
 import { sleep } from "../../base/with-timeout.ts";
 import { asError } from "../../client/errors.ts";
@@ -179,7 +179,7 @@ export class Herder {
     this.#wake.wake();
     await this.#reconciling;
     await this.#group?.close();
-    // This also ends writes that no broker answers.
+    // This also aborts writes that no broker has acknowledged.
     await this.state.close();
     await this.#background;
   }

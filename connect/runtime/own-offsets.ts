@@ -1,5 +1,5 @@
-// shell: the offsets of a source that does not keep them in the worker's topic. For a source partition that
-// has none there yet, the worker's topic still counts.
+// shell: the offsets of a source that does not keep them in the worker's topic. A source partition with no
+// offset there yet falls back to the worker's topic.
 import type { ClientEnv } from "../../base/ports/env.ts";
 import { AdminClient } from "../../client/admin/admin.ts";
 import { ProducerClient } from "../../client/producer/producer.ts";

@@ -1,4 +1,4 @@
-// shell: starts a task from its description. Its log lines and its failure leave it with secrets redacted.
+// shell: starts a task from its description. Secrets are redacted from its log lines and errors.
 import type { ClientEnv } from "../../base/ports/env.ts";
 import type { Log, LogFields } from "../../base/ports/log.ts";
 import { readRecordSteps } from "../config/record-steps.ts";

@@ -1,5 +1,6 @@
-// shell: keeps the status topic true for the connectors and tasks of this worker. A write can fail, or be
-// overtaken by a late one of the previous owner, so statuses are compared with the topic and written again.
+// shell: keeps the status topic up to date for the connectors and tasks of this worker. A write can fail, or
+// be overwritten by a late write from the previous owner, so statuses are compared with the topic and written
+// again.
 import type { ClientEnv } from "../../base/ports/env.ts";
 import { withTimeout } from "../../base/with-timeout.ts";
 import { asError } from "../../client/errors.ts";

@@ -25,13 +25,13 @@ const shown: readonly Shown[] = [
   },
   {
     name: "source_task_source_record_active_count",
-    help: "Records that are not written yet.",
+    help: "Records that have not been written yet.",
     kind: "source",
     value: ({ recordsRead, recordsWritten, skipped }) => Math.max(0, recordsRead - recordsWritten - skipped),
   },
   {
     name: "source_task_poll_batch_max_time_ms",
-    help: "Longest call of the source.",
+    help: "Duration of the longest call to the source.",
     kind: "source",
     value: ({ callMaxMs }) => callMaxMs,
   },
@@ -61,13 +61,13 @@ const shown: readonly Shown[] = [
   },
   {
     name: "sink_task_put_batch_max_time_ms",
-    help: "Longest call of the sink.",
+    help: "Duration of the longest call to the sink.",
     kind: "sink",
     value: ({ callMaxMs }) => callMaxMs,
   },
   {
     name: "sink_task_put_batch_avg_time_ms",
-    help: "Average time of a call of the sink.",
+    help: "Average duration of a call to the sink.",
     kind: "sink",
     value: ({ callMs, calls }) => (calls === 0 ? 0 : callMs / calls),
   },

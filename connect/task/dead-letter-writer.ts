@@ -1,5 +1,5 @@
-// shell: writes the bad records of a sink, unchanged, to its dead-letter topic. Letters are queued until the
-// task flushes them, so that a write that is retried or abandoned does not produce them twice.
+// shell: writes the bad records of a sink, unchanged, to its dead-letter topic. Dead letters are queued until
+// the task flushes them, so that a write that is retried or abandoned does not produce them twice.
 import { AdminClient } from "../../client/admin/admin.ts";
 import { ConsumerClient } from "../../client/consumer/consumer.ts";
 import { hasBrokerCode, hasClientCode } from "../../client/errors.ts";
@@ -184,7 +184,7 @@ export class DeadLetterWriter {
     return null;
   }
 
-  /** Letters that are still queued are dropped: no commit has passed their records. */
+  /** Dead letters that are still queued are dropped: no commit has passed their records. */
   async close(): Promise<void> {
     this.#isClosed = true;
     await this.#producer?.close({ timeoutMs: 0 });

@@ -1,6 +1,5 @@
 // shell: a sink task. It passes the records of its partitions to the connector, and commits their offsets
-// once they are stored. Calls of the connector are serialised, and a rebalance takes its turn between two of
-// them.
+// once they are stored. Calls to the connector are serialised, and rebalances run between calls.
 import { withTimeout } from "../../base/with-timeout.ts";
 import { asError, hasClientCode } from "../../client/errors.ts";
 import type { OffsetCommit } from "../../client/group/offset-commit.ts";
@@ -18,7 +17,7 @@ import { patienceMs, Stalls } from "./stalls.ts";
 import type { RunningTask, TaskDeps } from "./task.ts";
 
 const tickMs = 1_000;
-/** A call of the connector that takes longer shows in the status. */
+/** Calls to the connector that take longer than this are reported in the status. */
 const slowCallMs = 30_000;
 /** The share of the stop timeout that a running call gets before the connector's signal is aborted. */
 const graceShare = 0.6;
@@ -136,7 +135,7 @@ export class SinkTask implements RunningTask {
     }
   }
 
-  // ---- Calls of the connector ----
+  // ---- Calls to the connector ----
 
   #inTurn<T>(call: () => T | PromiseLike<T>): Promise<T> {
     const result = this.#lastCall.then(call);

@@ -23,7 +23,7 @@ import { StageError } from "./stage-error.ts";
 import type { Stalls } from "./stalls.ts";
 import type { TaskDeps } from "./task.ts";
 
-/** After this many records, the event loop gets a turn. */
+/** Yield to the event loop after this many records. */
 const chunkMax = 1_000;
 /** With exactly-once, records wait for the offset that covers them, up to these limits. */
 const held = { recordsMax: 50_000, bytesMax: 64 * 1024 * 1024, timeoutMs: 5_000 };

@@ -23,7 +23,7 @@ export interface Chunk {
 
 /** Neither method throws or rejects. A failure goes to `onError`, and later chunks are discarded. */
 export interface SourceWriter {
-  /** Returns null if there is room for more, and otherwise a promise for that. */
+  /** Returns null if there is room for more, or else a promise that resolves when there is. */
   write(chunk: Chunk): Promise<void> | null;
   /** Resolves when the chunks so far have been written or have failed, and their offsets are stored. */
   drain(): Promise<void>;

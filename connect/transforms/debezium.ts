@@ -38,7 +38,7 @@ function entryOf(schema: Schema | null, fields: unknown, name: string): FieldEnt
   return own === null && value === undefined ? undefined : { name, schema: own, value: value ?? null };
 }
 
-/** An option whose absence means something else than any of its values. */
+/** An option whose absence differs in meaning from all of its values. */
 const unset = <T>(option: Option<T>): Option<T | null> => ({
   ...option,
   defaultText: null,
@@ -231,12 +231,12 @@ const routerOptions = {
   ),
   "table.expand.json.payload": flag("Parse a payload that is a JSON object or array.", false),
   "table.json.payload.null.behavior": oneOf(
-    "Whether a parsed payload loses (ignore) or keeps its null fields.",
+    "Whether a parsed payload drops (ignore) or keeps its null fields.",
     ["ignore", "optional_bytes"],
     "ignore",
   ),
   "table.json.payload.empty.array.behavior": oneOf(
-    "Whether a parsed payload loses (ignore) or keeps its empty arrays.",
+    "Whether a parsed payload drops (ignore) or keeps its empty arrays.",
     ["ignore", "optional_string"],
     "ignore",
   ),

@@ -2,7 +2,7 @@
 //
 // The matcher backtracks in Java's order, so groups capture the same text. It remembers each choice that it
 // has tried at each position and never tries it again, which makes the time linear in the text. Lookarounds
-// and atomic groups start searches of their own, and backreferences defeat the memory, so patterns with these
+// and atomic groups start separate searches, and backreferences defeat memoization, so patterns with these
 // get a budget of steps instead.
 import { type CharTest, withCase } from "./character-classes.ts";
 import type { Anchor, Node, PatternTree } from "./pattern-syntax.ts";

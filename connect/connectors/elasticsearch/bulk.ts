@@ -38,7 +38,7 @@ export function operationOf(record: SinkRecord, options: ElasticsearchOptions): 
   if (document?.startsWith("{") === false)
     throw new DataError(`a document must be an object, not ${kindOf(value)}`);
   if (action === "update") refuseLongDecimals(parseJson(document!), "");
-  // The server numbers the versions of upserts itself, so a deletion between them cannot bring its own.
+  // The server assigns the versions of upserts, so a delete between them cannot set its own version.
   const isVersioned = usesKey && options["write.method"] !== "upsert";
   const own = isVersioned ? ownVersion(record, options["external.version.header"]) : null;
   const version = isVersioned ? (own ?? BigInt(origin.offset)) : null;

@@ -1,7 +1,7 @@
 // adapter: elasticsearch-sink writes records as documents to Elasticsearch or OpenSearch.
 //
 // A document's version is its record's offset. The index can hold a higher version for two reasons: another
-// task has taken over the partition, or the offsets have started again (a replay, a recreated topic, a key
+// task has taken over the partition, or the offsets have restarted (a replay, a recreated topic, a key
 // that moved to another partition). Only the partition's owner can commit, so a commit tells the two apart.
 // The owner then writes the document under the version that it already has.
 import { randomUUID } from "node:crypto";
@@ -32,7 +32,7 @@ const checkTimeoutMs = 5_000;
 /** A GET request for the root of each server. Throws ConfigError. */
 function serversOf(options: ElasticsearchOptions, signal: AbortSignal): HttpRequest[] {
   const urls = options["connection.url"].map((url) => parseUrl(url.replace(/\/?$/, "/"), "connection.url"));
-  if (urls.length === 0) throw new ConfigError("connection.url names no server", "connection.url");
+  if (urls.length === 0) throw new ConfigError("connection.url contains no server address", "connection.url");
   if (
     options["elastic.security.protocol"]?.toUpperCase() === "SSL" &&
     urls.some((url) => url.protocol !== "https:")
@@ -75,7 +75,7 @@ class ElasticsearchWriter implements SinkWriter {
   #server = 0;
   /** The first offset of each partition in the write that is in progress. */
   readonly #writing = new Map<string, number>();
-  /** Changes with each test of ownership, so that there is something to commit. */
+  /** Changes with each ownership check, so that there is something to commit. */
   #token = "";
 
   constructor(context: SinkContext<ElasticsearchOptions>) {
@@ -211,7 +211,7 @@ export const elasticsearchSink: Sink = sink({
       const response = await Promise.any(
         servers.map((server) => send({ ...server, timeoutMs: checkTimeoutMs })),
       );
-      // 403 is no problem: writing does not need the privilege to read the root.
+      // 403 is fine: writing does not need the privilege to read the root.
       return response.status === 401 ? { "connection.username": failureText(response) } : {};
     } catch (error) {
       return { "connection.url": fullMessage(error instanceof AggregateError ? error.errors[0] : error) };

@@ -11,13 +11,13 @@ import {
   text,
   unsupported,
 } from "../../options.ts";
+import { keyStoreOption, proxyOption, retryOption } from "../http/shared-options.ts";
 
 const high = { importance: "HIGH" } as const;
 const timeoutMaxMs = 86_400_000;
-const retries = "Transient failures are retried until they succeed, with a backoff of up to 30 seconds.";
 const sequential = "Records are written as they arrive, one request at a time.";
 const noMappings = "No mappings are created. The index's mappings, or its dynamic mapping, decide the types.";
-const indexName = "Documents go to the index that index.name names.";
+const indexName = "Use index.name to choose the index.";
 
 export const elasticsearchOptions = {
   "connection.url": list(
@@ -51,7 +51,7 @@ export const elasticsearchOptions = {
     "A header that holds the document's version. Older versions are skipped.",
     null,
   ),
-  "connection.timeout.ms": duration("Together with read.timeout.ms, the request timeout.", 30_000, {
+  "connection.timeout.ms": duration("The request timeout is this plus read.timeout.ms.", 30_000, {
     min: 1,
     max: timeoutMaxMs,
   }),
@@ -67,8 +67,8 @@ export const elasticsearchOptions = {
   "flush.synchronously": ignored(sequential, "true"),
   "max.in.flight.requests": ignored(sequential, "1"),
   "max.buffered.records": ignored(sequential),
-  "max.retries": ignored(retries),
-  "retry.backoff.ms": ignored(retries),
+  "max.retries": retryOption,
+  "retry.backoff.ms": retryOption,
   "behavior.on.version.conflict": ignored("Version conflicts are resolved in favour of the topic."),
   "index.write.method": unsupported("Use write.method.", "insert"),
   "key.ignore.id.strategy": unsupported(
@@ -84,15 +84,9 @@ export const elasticsearchOptions = {
   "elastic.security.protocol": text("SSL requires every URL in connection.url to use https.", null, {
     importance: "LOW",
   }),
-  "elastic.https.*": unsupported(
-    "Java key stores are not supported. Start the worker with NODE_EXTRA_CA_CERTS to trust a CA.",
-    "",
-  ),
+  "elastic.https.*": keyStoreOption,
   "kerberos.*": unsupported("Kerberos is not supported.", ""),
-  "proxy.*": unsupported(
-    "Proxies are not configured per connector. Start the worker with NODE_USE_ENV_PROXY=1.",
-    "",
-  ),
+  "proxy.*": proxyOption,
 };
 
 export type ElasticsearchOptions = OptionsOf<typeof elasticsearchOptions>;

@@ -49,7 +49,7 @@ export class AppendedFile {
   readonly #handle: FileHandle;
   readonly #opened: Stats;
   readonly #warn: ConnectorContext["warn"];
-  /** A line end of this connector. An incomplete line after it is the remains of its own write. */
+  /** The end of a line that this connector wrote. A partial line after it comes from an interrupted write. */
   #boundary: number | null = null;
   #isChecked = false;
 

@@ -54,7 +54,7 @@ function csvFormat(rows: readonly CsvRow[], name: string, options: Options): Lin
       if (writer === null) throw new Error(`${name} does not start with a CSV header. ${remedy}.`);
       if (options["csv.columns"].length > 0 && writer.header() !== header)
         throw new Error(`The header of ${name} differs from csv.columns. ${remedy}.`);
-      // This is no bad record: after a schema change, errors.tolerance would drop every record.
+      // Not treated as a bad record: after a schema change, errors.tolerance would drop every record.
       const extra = [...new Set(rows.flatMap((row) => writer.extraFields(row)))];
       if (extra.length > 0) {
         throw new Error(
@@ -104,7 +104,7 @@ class FileWriter implements SinkWriter {
     this.#sentHeader = header;
   }
 
-  /** Also without records, so that a deleted file releases its disk space. */
+  /** Runs even without records, so that a deleted file releases its disk space. */
   async tick(): Promise<void> {
     const before = this.#file;
     if (before === null || !(await before.isRotated())) return;
@@ -148,7 +148,7 @@ export const fileSink: Sink = sink({
     if (options.format !== "csv" && options["csv.columns"].length > 0)
       return { "csv.columns": "csv.columns requires format=csv." };
     const found = options.file ? await stat(options.file).catch(() => null) : null;
-    return found?.isDirectory() === true ? { file: `${options.file} is a folder. Name a file in it.` } : {};
+    return found?.isDirectory() === true ? { file: `${options.file} is a folder. Specify a file.` } : {};
   },
   async open(context) {
     const { file } = context.options;

@@ -238,7 +238,8 @@ class Poll {
       const others = [file, ...later, current].filter((other) => other !== next);
       const isCopy = (await Promise.all(others.map((other) => other?.contains(end)))).includes(true);
       if (isCopy) later.splice(later.indexOf(next), 1);
-      else warn(`${next.path} is read as a rotated file. Only its modification time gives its place.`);
+      else
+        warn(`${next.path} is read as a rotated file. Its position was inferred from its modification time.`);
     }
     return later;
   }
@@ -301,7 +302,7 @@ class Poll {
     return file;
   }
 
-  /** One unreadable old file must not stop the log for good. */
+  /** One unreadable old file must not block the log forever. */
   async #openRotated({ path, inode, isCompressed }: RotatedFile): Promise<LogFile | null> {
     try {
       if (isCompressed && !path.endsWith(".gz")) throw new Error("only gzip files can be unpacked");

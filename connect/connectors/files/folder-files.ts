@@ -113,7 +113,7 @@ export async function listFiles({ options, checkPath }: ConnectorContext<FolderO
         await walk(name);
       } catch (error) {
         if (systemCode(error) !== "ENOENT") problems.push(`${path} is skipped: ${(error as Error).message}`);
-        else if (entry.isSymbolicLink()) problems.push(`${path} is a symbolic link to nothing`);
+        else if (entry.isSymbolicLink()) problems.push(`${path} is a broken symbolic link`);
         else if (entry.name.includes("\ufffd")) problems.push(`${path} is skipped: its name is not UTF-8`);
         else hasChanged = true;
       }

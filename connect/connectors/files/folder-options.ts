@@ -82,7 +82,10 @@ export const folderOptions = {
   "key.fields": list("The columns or fields that form the key, joined with a hyphen.", []),
   "batch.size": integer("The maximum number of records in a batch.", 1_000),
   "poll.interval.ms": duration("How often to check for new files, in milliseconds.", 500),
-  "empty.poll.wait.ms": duration("The pause after finding no files, if longer than poll.interval.ms.", 0),
+  "empty.poll.wait.ms": duration(
+    "How long to wait after finding no files, if longer than poll.interval.ms.",
+    0,
+  ),
 
   "csv.first.row.as.header": oneOf(
     "Whether the first row names the columns. If false, the names come from value.schema, or are column01, " +
@@ -129,7 +132,7 @@ export const folderOptions = {
   ]),
   "parser.timestamp.timezone": text("The time zone of timestamps that have none.", "UTC"),
   "timestamp.mode": oneOf(
-    "The record timestamp: the time of reading, the file's modification time, or timestamp.field.",
+    "The record timestamp: the processing time, the file's modification time, or timestamp.field.",
     ["PROCESS_TIME", "FILE_TIME", "FIELD"],
     "PROCESS_TIME",
   ),

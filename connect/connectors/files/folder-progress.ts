@@ -1,6 +1,6 @@
-// adapter: how far each file of a folder has been read, and the offset that stores it. A file is known by its
-// name and by a checksum of the records read so far, so a new file with an old name is read from its start,
-// while a corrected or extended file is continued.
+// adapter: how far each file of a folder has been read, and the offset that stores it. A file is identified
+// by its name and by a checksum of the records read so far, so a new file with an old name is read from its
+// start, while a corrected or extended file is continued.
 import { hash } from "node:crypto";
 
 export interface FileProgress {
@@ -79,7 +79,7 @@ export class FolderProgress {
     return this.#entries.size < size;
   }
 
-  /** True if both say the same about the file. */
+  /** True if both record the same progress for the file. */
   agreesWith(other: FolderProgress, name: string): boolean {
     const key = keyOf(name);
     return this.#entries.get(key) === other.#entries.get(key);

@@ -1,4 +1,4 @@
-// adapter: an open log file, and the files that log rotation has made of it. An offset names its file by the
+// adapter: an open log file, and its rotated files. An offset names its file by the
 // inode and by a checksum of the bytes before the position, so it survives both renaming and copying.
 import { type FileHandle, lstat, open, readdir, realpath, stat } from "node:fs/promises";
 import { basename, dirname, extname, join } from "node:path";

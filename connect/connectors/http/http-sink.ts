@@ -115,7 +115,7 @@ function bodyOf({ value, valueSchema }: SinkRecord): Uint8Array {
   return Buffer.from(isText ? value : jsonFormText(value, valueSchema));
 }
 
-/** A batch can be made up differently after a restart, so its key depends on all of its records. */
+/** Records can be batched differently after a restart, so its key depends on all of its records. */
 function idempotencyKey(batch: readonly Outgoing[]): string {
   const ids = batch.map(({ record }) => record.id);
   if (ids.length === 1) return ids[0]!;
@@ -198,7 +198,7 @@ class HttpWriter implements SinkWriter {
 
   async #sendBatches(outgoing: readonly Outgoing[]): Promise<void> {
     const size = this.#context.options["batch.max.size"];
-    // Only neighbours share a batch, so that what has been delivered is a prefix of each partition.
+    // Only consecutive records share a batch, so that what has been delivered is a prefix of each partition.
     let batch: Outgoing[] = [];
     for (const [at, item] of outgoing.entries()) {
       batch.push(item);
@@ -243,7 +243,7 @@ class HttpWriter implements SinkWriter {
     } else if (!options["rejected.statuses"].includes(status)) {
       throw new Error(failureText(response));
     } else if (batch.length > 1) {
-      // Halving finds the bad records, so that the others are not lost with them.
+      // Bisecting isolates the bad records, so that the others are not lost with them.
       const half = Math.ceil(batch.length / 2);
       await this.#send(batch.slice(0, half));
       await this.#send(batch.slice(half));

@@ -65,7 +65,7 @@ export function directionOf(items: readonly Item[]): Direction | null {
 }
 
 /**
- * The direction of a whole listing, or null if this page is too little evidence. One updated item before
+ * The direction of a whole listing, or null if this page is inconclusive. One updated item before
  * others with equal timestamps looks newest-first, which would end each poll before the new items.
  */
 export function directionFromPage(items: readonly Item[]): Direction | null {

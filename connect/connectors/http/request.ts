@@ -1,5 +1,5 @@
-// adapter: HTTP requests for connectors. It tells transient failures from others, and follows a redirect only
-// if the request stays the same.
+// adapter: HTTP requests for connectors. It classifies failures as transient or permanent, and follows a
+// redirect only if the request stays the same.
 import { quoted } from "../../data/quoted.ts";
 import { ConfigError, fullMessage, RetriableError } from "../../errors.ts";
 
@@ -80,7 +80,7 @@ export function failureText({ url, status, headers, body }: HttpResponse): strin
   const summary = `${shownUrl(url)} responded with status ${status}`;
   const target = redirectStatuses.has(status) ? URL.parse(headers.get("location") ?? "", url.href) : null;
   if (target !== null) {
-    const remedy = `If ${shownUrl(target)} is right, configure that URL`;
+    const remedy = `If ${shownUrl(target)} is correct, configure that URL instead`;
     return `${summary}, a redirect that is not safe to follow. ${remedy}`;
   }
   const text = body

@@ -11,11 +11,7 @@ import {
   text,
   unsupported,
 } from "../../options.ts";
-
-const retries = "Transient failures are retried until they succeed, with a backoff of up to 30 seconds.";
-const noProxy = "Proxies are not configured per connector. Start the worker with NODE_USE_ENV_PROXY=1.";
-const noStores =
-  "Java key stores are not supported. Start the worker with NODE_EXTRA_CA_CERTS to trust a CA.";
+import { keyStoreOption, proxyOption, retryOption } from "./shared-options.ts";
 
 function statuses(help: string, fallback: readonly string[]): Option<readonly string[]> {
   const plain = list(help, fallback);
@@ -34,14 +30,14 @@ export const httpSinkOptions = {
   "http.api.url": text("Confluent's name for http.url.", null),
   "request.method": oneOf("The HTTP method.", ["POST", "PUT", "PATCH"], "POST"),
   "http.authorization.type": oneOf("How requests are authorized.", ["none", "static", "oauth2"], "none"),
-  "http.headers.authorization": secret("The Authorization header, for the type static.", null),
+  "http.headers.authorization": secret("The Authorization header, for http.authorization.type=static.", null),
   "auth.type": oneOf("Confluent's name for the type of authorization.", ["none", "basic", "oauth2"], "none"),
   "connection.user": text("The user name, for auth.type=basic.", null),
   "connection.password": secret("The password, for auth.type=basic.", null),
   "http.headers.content.type": text("The Content-Type header.", "application/json"),
   "http.headers.additional": secret("More headers, as name:value pairs separated by commas.", null),
   headers: secret("Confluent's option for more headers, separated by header.separator.", null),
-  "header.separator": text("Separates the items of the option headers.", "|"),
+  "header.separator": text("The separator between entries in the headers option.", "|"),
   "oauth2.access.token.url": text("The token endpoint.", null),
   "oauth2.token.url": text("Confluent's name for oauth2.access.token.url.", null),
   "oauth2.client.id": text("The OAuth client's id.", null),
@@ -63,22 +59,17 @@ export const httpSinkOptions = {
     ["send", "ignore", "log", "fail"],
     "send",
   ),
-  "rejected.statuses": statuses("Status codes that mean that the record is bad.", [
-    "400",
-    "409",
-    "413",
-    "422",
-  ]),
-  "accepted.statuses": statuses("Status codes besides 2xx that mean that the record was stored.", []),
+  "rejected.statuses": statuses("Status codes that indicate a bad record.", ["400", "409", "413", "422"]),
+  "accepted.statuses": statuses("Status codes other than 2xx that indicate success.", []),
   "http.timeout": integer("The request timeout in seconds.", 30, { min: 1, max: 86_400 }),
   "requests.max": integer(
     "The maximum number of concurrent requests without batching. Records of one key stay in order.",
     8,
     { min: 1 },
   ),
-  "max.retries": ignored(retries),
-  "retry.backoff.ms": ignored(retries),
-  "kafka.retry.backoff.ms": ignored(retries),
+  "max.retries": retryOption,
+  "retry.backoff.ms": retryOption,
+  "kafka.retry.backoff.ms": retryOption,
   "retry.on.status.codes": ignored("The status codes 408, 425, 429, 500, 502, 503 and 504 are retried."),
   "behavior.on.error": ignored("Use errors.tolerance to skip bad records.", "fail"),
   "decimal.format": ignored("Decimals are written as JSON numbers.", "numeric"),
@@ -87,10 +78,10 @@ export const httpSinkOptions = {
   "oauth2.grant.type": unsupported("Only the client credentials grant is supported.", "client_credentials"),
   "regex.patterns": unsupported("Use transforms to change the body.", ""),
   "reporter.*": ignored("Responses are not written to topics. Bad records go to the dead-letter topic."),
-  "http.proxy.*": unsupported(noProxy, ""),
+  "http.proxy.*": proxyOption,
   "http.ssl.trust.all.certs": unsupported("Certificates are always verified.", "false"),
-  "http.ssl.truststore.*": unsupported(noStores, ""),
-  "https.ssl.*": unsupported(noStores, ""),
+  "http.ssl.truststore.*": keyStoreOption,
+  "https.ssl.*": keyStoreOption,
 };
 
 export type HttpSinkOptions = OptionsOf<typeof httpSinkOptions>;

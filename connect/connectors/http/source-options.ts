@@ -9,6 +9,7 @@ import {
   text,
   unsupported,
 } from "../../options.ts";
+import { proxyOption } from "./shared-options.ts";
 
 const castorm = "com.github.castorm.kafka.connect.";
 const noPlugins = "Java classes cannot be plugged in.";
@@ -20,8 +21,8 @@ export const httpSourceOptions = {
   "http.request.params": text("Query parameters, as name=value pairs separated by &.", ""),
   "http.request.body": text("The request body.", ""),
   "http.auth.type": oneOf("How requests are authorized.", ["None", "Basic", "Bearer"], "None"),
-  "http.auth.user": text("The user name, for the type Basic.", null),
-  "http.auth.password": secret("The password for the type Basic, or the token for Bearer.", null),
+  "http.auth.user": text("The user name for Basic authentication.", null),
+  "http.auth.password": secret("The password for Basic authentication, or the Bearer token.", null),
   "http.offset.initial": text(
     "The offset of the first request, as name=value pairs separated by commas.",
     "",
@@ -63,10 +64,7 @@ export const httpSourceOptions = {
     `${noPlugins} Set http.auth.type.`,
     `${castorm}http.auth.ConfigurableHttpAuthenticator`,
   ),
-  "http.client.proxy.*": unsupported(
-    "Proxies are not configured per connector. Start the worker with NODE_USE_ENV_PROXY=1.",
-    "",
-  ),
+  "http.client.proxy.*": proxyOption,
 };
 
 export type HttpSourceOptions = OptionsOf<typeof httpSourceOptions>;

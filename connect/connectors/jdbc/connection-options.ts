@@ -23,7 +23,7 @@ export const connectionOptions = {
   "connection.attempts": ignored("Connecting is retried until it succeeds."),
   "connection.backoff.ms": ignored("The delay between attempts grows to at most 30 seconds."),
   "dialect.name": ignored(
-    "The dialect follows from connection.url.",
+    "The dialect is inferred from connection.url.",
     "",
     "PostgreSqlDatabaseDialect",
     "MySqlDatabaseDialect",

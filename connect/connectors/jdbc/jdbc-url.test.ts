@@ -41,7 +41,7 @@ describe("a JDBC URL", () => {
     ["postgresql://db/shop&user=app&password=Secret", "must follow a question mark"],
     ["mysql://db/shop;Password=Secret", "must follow a question mark"],
     ["postgresql://db:99999/shop", "is not valid"],
-    ["postgresql://db?password=Secret", "names no database"],
+    ["postgresql://db?password=Secret", "has no database name"],
     ["mysql://db/shop?trustCertificateKeyStoreUrl=file:Secret.jks", "Java key stores"],
     ["mysql://db/shop?useSSL=ture", "useSSL must be true or false"],
     ["mysql://db/shop?tlsVersions=TLSv1.1", "TLS versions"],

@@ -146,7 +146,7 @@ function serverOf(rest: string, defaultPort: number, parameter: Parameter): Omit
   if (found === null || port < 1 || port > 65_535 || /@.*\//.test(path ?? "")) {
     throw invalid("is not valid. It should look like jdbc:postgresql://HOST:PORT/DATABASE");
   }
-  if (!path) throw invalid("names no database after the host");
+  if (!path) throw invalid("has no database name after the host");
   // Messages name the database, so it must not swallow a password.
   if (/[&;]\s*\w+=/.test(path)) throw invalid("has parameters, which must follow a question mark");
   const [user, password] = at < 0 ? [null, null] : cut(authority.slice(0, at), ":");

@@ -83,7 +83,8 @@ async function logIn(socket: Socket, address: MysqlAddress): Promise<Connection>
   const serverPublicKey = publicKeyFile === null ? null : await readFile(publicKeyFile, "utf8");
   const ssl = tls.mode === "disable" ? null : await tlsOptions(tls);
   socket.connect({ host, port }).setNoDelay().setKeepAlive(true, 30_000);
-  // An abandoned handshake counts towards max_connect_errors, so PREFERRED must not try TLS in vain.
+  // An abandoned handshake counts towards max_connect_errors, so PREFERRED tries TLS only if the server
+  // offers it.
   const usesTls = (await offersTls(socket)) || tls.mode !== "prefer";
   // mysql2 does not pass an IP address on to Node, which would then accept a certificate for localhost.
   Object.assign(socket, { _host: host });

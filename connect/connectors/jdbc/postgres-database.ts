@@ -65,7 +65,7 @@ export async function connectPostgres(
       ...(password === null ? {} : { password }),
       ssl: usesTls ? { host, ...(await tlsOptions(withDefaultCa(tls))) } : false,
     };
-    // pg hides the private key in the object that it gets, which would spoil the returned configuration.
+    // pg hides the private key in the object that it gets, which would corrupt the returned configuration.
     const client = new pg.Client({ ...config, ssl: usesTls && { ...(config.ssl as object) } });
     // Without a listener, a lost connection would end the process. The next call reports it.
     client.on("error", () => {});

@@ -40,7 +40,7 @@ export interface Survey {
   readonly captured: readonly CapturedTable[];
 }
 
-/** A table that names events, with the tables that hold its rows. */
+/** The table that events are attributed to, with the tables that hold its rows. */
 export interface Target {
   readonly table: Table;
   readonly members: readonly CapturedTable[];
@@ -168,7 +168,7 @@ export class Capture {
     }
   }
 
-  /** Throws ConfigError if a mask is meant for one of the targets, but misses. */
+  /** Throws ConfigError if a mask is meant for one of the targets but matches no column. */
   requireProtection(targets: readonly Target[]): void {
     const tables = targets.flatMap(({ table }) => lineageOf(table, this.#tables));
     const lists = this.#rules.masks.map(({ columns }) => columns);

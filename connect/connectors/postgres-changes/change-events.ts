@@ -23,7 +23,7 @@ const snapshotMarkers = [
 export interface Origin {
   readonly snapshot: (typeof snapshotMarkers)[number];
   readonly lsn: bigint | null;
-  /** The end of the transaction before. */
+  /** The end of the previous transaction. */
   readonly previousLsn: bigint | null;
   readonly xid: number | null;
   readonly commitMicros: bigint;

@@ -107,12 +107,16 @@ const snapshot = {
     "initial",
   ),
   "snapshot.fetch.size": integer("Number of rows to fetch at a time.", 1_000, { min: 1, max: 2_147_483_647 }),
-  "snapshot.include.collection.list": patterns("Restricts the snapshot to these of the captured tables."),
+  "snapshot.include.collection.list": patterns(
+    "Snapshot only the captured tables that match these patterns.",
+  ),
   "snapshot.select.statement.overrides": list(
     "Tables (schema.table) whose snapshot uses a custom query.",
     [],
   ),
-  "snapshot.select.statement.overrides.*": family(text("The query for the table that follows the dot.")),
+  "snapshot.select.statement.overrides.*": family(
+    text("The snapshot query for the table named in the option's suffix."),
+  ),
 };
 
 const selection = {
@@ -144,7 +148,7 @@ const events = {
     false,
   ),
   "unavailable.value.placeholder": text(
-    "Replaces a TOAST value that an update left unchanged. The prefix hex: introduces bytes.",
+    "Replaces a TOAST value that an update left unchanged. Prefix it with hex: to specify bytes.",
     "__debezium_unavailable_value",
   ),
   "decimal.handling.mode": oneOf(

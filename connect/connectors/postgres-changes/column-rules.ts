@@ -134,7 +134,7 @@ function uuidOf(bytes: Uint8Array, digests: Digests): string {
   return digest.toString("hex").replace(/^(.{8})(.{4})(.{4})(.{4})/, "$1-$2-$3-$4-");
 }
 
-/** What stands for an unchanged TOAST value under this schema. Null would erase the value downstream. */
+/** The placeholder for an unchanged TOAST value under this schema. Null would erase the value downstream. */
 export function placeholderFor(schema: Schema, placeholder: string, digests: Digests): unknown {
   const isHex = placeholder.startsWith("hex:");
   const bytes = isHex ? Buffer.from(placeholder.slice(4), "hex") : Buffer.from(placeholder);
@@ -145,7 +145,7 @@ export function placeholderFor(schema: Schema, placeholder: string, digests: Dig
   if (schema.type === "string") return text;
   if (schema.type === "bytes") return bytes;
   if (schema.type === "map") return { [text]: text };
-  // NaN would pass for a value of a numeric column under decimal.handling.mode=double.
+  // NaN would look like a real value of a numeric column under decimal.handling.mode=double.
   if (schema.type === "float64") return Decimal.fromBytes(bytes, 0).toNumber();
   const { items } = schema;
   if (items === undefined) return Number.NaN;

@@ -1,8 +1,8 @@
 // adapter: captures changes from PostgreSQL by logical replication, and emits them as Debezium's events.
 //
 // A new connector creates a slot, reads the tables in the slot's own snapshot, and then streams from the
-// slot, so that every row appears exactly once in one or the other. The slot is told only about offsets that
-// have been stored, and is checked against the stored offset at every start.
+// slot, so that every row appears exactly once in one or the other. Only stored offsets are confirmed to the
+// slot, which is checked against the stored offset at every start.
 import {
   type Problems,
   type Source,

@@ -1,4 +1,4 @@
-// core: remembers which columns are masked or excluded, so that they stay so when their names change.
+// core: remembers which columns are masked or excluded, so that they stay protected after a rename.
 //
 // Patterns match names, but a column is identified by its table's OID and its number. The offset stores the
 // name that matched for each such column, and the column goes by that name for as long as a pattern has it.
@@ -170,7 +170,7 @@ export class ProtectedColumns {
       }
       entry.numbers[table.oid] = number;
     }
-    // The pattern of a column that is already gone has matched all the same.
+    // A pattern still counts as matched if its column has since been dropped.
     if (entries.length === 0) this.#entries.push({ matched, column, numbers: {} });
     this.#text = null;
   }

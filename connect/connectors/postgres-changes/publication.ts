@@ -25,8 +25,8 @@ function createStatement(capture: Capture, survey: Survey): string {
   const listsTables = mode !== "no_tables" && roots.length > 0;
   const scope =
     mode === "all_tables" ? " FOR ALL TABLES" : listsTables ? ` FOR TABLE ${tableList(roots)}` : "";
-  // If only partitioned tables are selected, the server had better name them: a partition may be gone by
-  // the time its changes are read.
+  // If only partitioned tables are selected, changes should be published under their names: a partition may
+  // be gone by the time its changes are read.
   const partitions = survey.captured.filter(({ table }) => table.parent !== null);
   const namesRoots = partitions.length > 0 && partitions.every(({ target }) => target.parent === null);
   const excludesSome = [...survey.tables.values()].some(
@@ -145,7 +145,7 @@ async function warnAboutIdentities(
 }
 
 /**
- * Runs before the slot is created, because a slot cannot read a publication that is younger than its changes.
+ * Runs before the slot is created, because a slot cannot read changes that predate the publication.
  * Throws if an entry of table.include.list would never produce a change.
  */
 export async function preparePublication(capture: Capture, before: Survey): Promise<void> {

@@ -121,7 +121,7 @@ export class Session implements AsyncDisposable {
 
   async [Symbol.asyncDispose](): Promise<void> {
     this.#signal.removeEventListener("abort", this.#end);
-    // A server that has gone silent would never complete the goodbye.
+    // A graceful close would hang forever on an unresponsive server.
     const timer = setTimeout(() => this.client.connection.stream.destroy(), 1_000);
     await this.#end();
     clearTimeout(timer);

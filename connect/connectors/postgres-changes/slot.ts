@@ -58,7 +58,7 @@ export async function createSlot(
 ): Promise<Position> {
   const name = context.options["slot.name"];
   await using creator = await Session.open(context, "replication");
-  const reason = `creating the slot ${name} waits for the server's open transactions to end`;
+  const reason = `waiting for the server's open transactions to end before creating the slot ${name}`;
   const snapshot = importSnapshot === null ? "NOEXPORT_SNAPSHOT" : "EXPORT_SNAPSHOT";
   const timer = setTimeout(() => context.stalled(reason), 1_000);
   try {

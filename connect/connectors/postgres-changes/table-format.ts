@@ -25,7 +25,7 @@ export interface FormatContext extends TypeContext {
 
 export interface TableSource {
   readonly relation: Relation;
-  /** Names the events. */
+  /** The table that events are attributed to. */
   readonly target: TableName;
   /** The relation and the partitioned tables above it. */
   readonly lineage: readonly TableName[];
@@ -144,7 +144,7 @@ export class TableFormat {
     const { relation, target, details } = this.#source;
     if (key.length > 0 && key.every(({ name }) => details?.deferrableKey.includes(name))) {
       warn(
-        `The key of ${fullName(target)} is deferrable. If a row takes a key before another gives it up, ` +
+        `The key of ${fullName(target)} is deferrable. If a row takes a key before another releases it, ` +
           "the last event for that key is a delete. Name columns that never change in message.key.columns.",
       );
     }

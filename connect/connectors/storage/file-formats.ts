@@ -1,5 +1,5 @@
 // adapter: the formats of files: JSON lines, text, bytes, CSV and Parquet. A record is converted when it
-// arrives, so one that does not fit is a single bad record and never spoils a file.
+// arrives, so one that does not fit is a single bad record and never corrupts a file.
 import { promisify } from "node:util";
 import { brotliCompressSync, constants, gzip, gzipSync, zstdCompressSync } from "node:zlib";
 import { jsonFormText } from "../../data/json-form.ts";
@@ -24,7 +24,7 @@ export const formatOptions = {
   ),
   "format.bytearray.extension": text("The file extension of ByteArrayFormat.", ".bin"),
   "format.bytearray.separator": text(
-    "What follows each record in ByteArrayFormat, with Java's escapes.",
+    "The record separator for ByteArrayFormat. Java escapes are allowed.",
     "\\n",
   ),
   ...csvOptions,
@@ -49,7 +49,7 @@ export interface FileFormat<Content = unknown> {
   encode(rows: readonly Content[]): Promise<Uint8Array>;
 }
 
-/** What the objects around a buffered value take, roughly. */
+/** Approximate object overhead of a buffered value. */
 const overheadBytes = 100;
 /** Parsed values take several times the memory of their JSON. */
 const treeBytes = (json: string): number => overheadBytes + 3 * json.length;

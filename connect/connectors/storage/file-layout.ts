@@ -1,4 +1,4 @@
-// adapter: the options that the S3 and HDFS sinks share, and what they make of a record: its folder, and its
+// adapter: the options that the S3 and HDFS sinks share, and how they map a record to its folder, and its
 // row in the file of values, keys or headers.
 import type { Problems } from "../../connector.ts";
 import { jsonForm } from "../../data/json-form.ts";
@@ -10,31 +10,31 @@ import { type FileFormat, findFormat, formatOptions } from "./file-formats.ts";
 import { FilePaths, type NamingRules, pathOptions } from "./file-paths.ts";
 import type { BufferedFile, Entry, RoundRules } from "./file-rounds.ts";
 
-const noAvro = ignored("It applies to Avro files, which are not supported.");
+const noAvro = ignored("Avro files are not supported.");
 
 export const storageOptions = {
   "flush.size": integer("The number of records of a partition after which its files are written."),
   "rotate.interval.ms": integer(
-    "Writes a partition's files when a record is this much later than their first. -1 turns it off.",
+    "Rotate a partition's files when their records span this many milliseconds. -1 disables it.",
     -1,
     { min: -1 },
   ),
   "rotate.schedule.interval.ms": integer(
-    "Writes all files at this interval of the clock, even if no more records arrive. -1 turns it off.",
+    "Rotate all files at this wall-clock interval, even if no more records arrive. -1 disables it.",
     -1,
     { min: -1 },
   ),
   "max.buffered.bytes": integer(
-    "The memory for a task's unfinished files. Beyond it, the largest are written early.",
+    "Memory limit for a task's open files. When it is exceeded, the largest are written early.",
     134_217_728,
     { min: 1, max: 1_073_741_824 },
   ),
   ...formatOptions,
   ...pathOptions,
-  "store.kafka.keys": flag("Writes the keys to a second file beside each file of values.", false),
-  "keys.format.class": text("The format of the files of keys.", "JsonFormat"),
-  "store.kafka.headers": flag("Writes the headers to another file beside each file of values.", false),
-  "headers.format.class": text("The format of the files of headers.", "JsonFormat"),
+  "store.kafka.keys": flag("Write keys to a separate file next to each value file.", false),
+  "keys.format.class": text("The format of key files.", "JsonFormat"),
+  "store.kafka.headers": flag("Write headers to a separate file next to each value file.", false),
+  "headers.format.class": text("The format of header files.", "JsonFormat"),
   "behavior.on.null.values": oneOf(
     "Whether a tombstone is a bad record, is skipped, or has its key written (needs store.kafka.keys).",
     ["fail", "ignore", "write"],
@@ -42,7 +42,7 @@ export const storageOptions = {
   ),
   "tombstone.encoded.partition": text("The folder for the keys of tombstones.", "tombstone"),
   "behavior.on.existing.files": oneOf(
-    "What to do if a file of the same name has other content, as after a topic was recreated.",
+    "What to do if a file already exists with different content, as after recreating a topic.",
     ["fail", "overwrite"],
     "fail",
   ),
@@ -219,7 +219,7 @@ export class FileLayout {
   }
 }
 
-/** Turns the ConfigError of `build` into the answer of a connector's `check`. */
+/** Turns the ConfigError of `build` into the result of a connector's `check`. */
 export function problemsOf(build: () => unknown): Problems {
   try {
     build();

@@ -9,21 +9,21 @@ import type { SinkRecord } from "../../record.ts";
 import { timeFolders, ZoneOffsets } from "./time-folders.ts";
 
 export const pathOptions = {
-  "topics.dir": text("The folder that holds the folders of all topics.", "topics"),
+  "topics.dir": text("The top-level folder, which has a subfolder for each topic.", "topics"),
   "partitioner.class": text(
     "How folders are named: DefaultPartitioner, FieldPartitioner, TimeBasedPartitioner, DailyPartitioner " +
       "or HourlyPartitioner.",
     "DefaultPartitioner",
   ),
-  "partition.field.name": list("The fields whose values name the folders of FieldPartitioner.", []),
-  "path.format": text("The folders of TimeBasedPartitioner, such as 'year'=YYYY/'month'=MM.", ""),
+  "partition.field.name": list("The fields that FieldPartitioner uses for folder names.", []),
+  "path.format": text("The folder pattern for TimeBasedPartitioner, such as 'year'=YYYY/'month'=MM.", ""),
   "partition.duration.ms": integer(
-    "The time that one folder of TimeBasedPartitioner covers. With -1, path.format alone decides.",
+    "The period that each TimeBasedPartitioner folder covers. With -1, only path.format applies.",
     -1,
     { min: -1 },
   ),
   "timestamp.extractor": oneOf(
-    "Which time names a folder: the worker's clock, the record's timestamp, or timestamp.field.",
+    "The time that selects a folder: the wall clock, the record's timestamp, or timestamp.field.",
     ["Wallclock", "Record", "RecordField"],
     "Wallclock",
   ),
@@ -39,7 +39,7 @@ export const pathOptions = {
 
 export type PathOptions = OptionsOf<typeof pathOptions>;
 
-/** What a store demands of names. */
+/** A store's rules for file names. */
 export interface NamingRules {
   /** Whether a name also has the last offset of its file. */
   readonly hasLastOffset: boolean;
@@ -164,7 +164,7 @@ export class FilePaths {
       for (const field of options["partition.field.name"]) check("partition.field.name", `${field}=`);
   }
 
-  /** The time by which `rotate.interval.ms` counts. Throws DataError. */
+  /** The timestamp that `rotate.interval.ms` is measured against. Throws DataError. */
   timeOf(record: SinkRecord): number | null {
     const { "timestamp.extractor": extractor, "timestamp.field": path } = this.#options;
     if (this.#timeFolder === null || extractor !== "RecordField") return record.timestamp;
@@ -202,7 +202,7 @@ export class FilePaths {
     const problemIn = (name: string): string | null =>
       problemOf(this.nameOf({ ...range, folder: name }, ".headers.parquet.gz"));
     const problem = problemIn(folder);
-    // A name that is invalid whatever the folder is no fault of the record.
+    // If the name is invalid in every folder, the record is not at fault.
     if (problem === null || problemIn("folder") !== null) return folder;
     throw new DataError(`The value of ${fields.join(", ")} cannot name a folder: ${problem}.`);
   }

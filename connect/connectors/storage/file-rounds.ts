@@ -2,8 +2,8 @@
 //
 // All open files of a partition end at the same offset, the cut, and together they are a round. A cut may
 // depend on the clock or on memory, so it is committed as a note, beside the offset of the round's first
-// record, before any file of the round is written. Whoever continues after a crash cuts where the note says,
-// and so writes the same records to the same names.
+// record, before any file of the round is written. The task that resumes after a crash cuts at the noted
+// offset, and so writes the same records to the same names.
 
 export interface RoundRules {
   /** The number of records that ends a round. */
@@ -12,7 +12,10 @@ export interface RoundRules {
   readonly rotateMs: number;
   /** Whether the schedule ends a round that started at `startedMs`. */
   readonly isDue: (startedMs: number, nowMs: number) => boolean;
-  /** Set if the clock names the folders. A round then covers one folder, and its note includes the time. */
+  /**
+   * Set if folders are based on wall-clock time. A round then covers one folder, and its note includes the
+   * time.
+   */
   readonly clockFolder: ((timeMs: number) => string) | null;
 }
 

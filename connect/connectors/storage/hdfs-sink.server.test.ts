@@ -97,7 +97,7 @@ describe("hdfs-sink", { ...skipWhen(missingHdfs), timeout: 120_000 }, () => {
     const folder = await server.createFolder();
     await write(folder, [1]);
     await write(folder, [1]);
-    await expect(write(folder, [2])).rejects.toThrow(`${first} already exists with other content`);
+    await expect(write(folder, [2])).rejects.toThrow(`${first} already exists with different content`);
     expect(Object.values(await textsIn(folder))).toEqual(["1\n"]);
     await write(folder, [2], { "behavior.on.existing.files": "overwrite" });
     expect(Object.values(await textsIn(folder))).toEqual(["2\n"]);

@@ -1,10 +1,10 @@
-// core: the offset of s3-source, which says in bounded space which objects of a bucket have been read.
+// core: the offset of s3-source, which tracks in bounded space which objects of a bucket have been read.
 //
-// New objects can appear anywhere in a listing, so the offset counts by time. Each poll is a sweep through
-// the listing that reads all objects older than a horizon, which then becomes the watermark `before`. The
-// horizon lags behind the clock, because S3 dates an object by the start of its upload. Younger objects are
-// read at once too, and remembered one by one. If that list is full, they wait until the horizon passes them.
-// A multipart upload can take longer than the lag, so the keys of unfinished ones are watched.
+// New objects can appear anywhere in a listing, so the offset is based on modification time. Each poll is a
+// sweep through the listing that reads all objects older than a horizon, which then becomes the watermark
+// `before`. The horizon lags behind the clock, because S3 dates an object by the start of its upload. Younger
+// objects are read at once too, and remembered one by one. If that list is full, they wait until the horizon
+// passes them. A multipart upload can take longer than the lag, so the keys of unfinished ones are watched.
 
 export interface ListedObject {
   readonly key: string;

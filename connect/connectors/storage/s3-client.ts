@@ -13,10 +13,10 @@ export const s3Options = {
   "s3.bucket.name": text("The bucket."),
   "s3.region": text("The bucket's region.", "us-west-2"),
   "store.url": text("The URL of an S3-compatible server. By default, Amazon S3.", null),
-  "s3.path.style.access.enabled": flag("Puts the bucket into the URL's path instead of its host name.", true),
+  "s3.path.style.access.enabled": flag("Put the bucket in the URL's path instead of its host name.", true),
   "aws.access.key.id": text("The access key. By default, the AWS SDK finds the worker's credentials.", null),
-  "aws.secret.access.key": secret("The secret of the access key.", null),
-  "s3.sse.customer.key": secret("A key of 256 bits in base64, for encryption with SSE-C.", null),
+  "aws.secret.access.key": secret("The secret access key.", null),
+  "s3.sse.customer.key": secret("A base64-encoded 256-bit key, for encryption with SSE-C.", null),
   "s3.credentials.provider.class": unsupported(
     noProviders,
     "com.amazonaws.auth.DefaultAWSCredentialsProviderChain",

@@ -19,7 +19,7 @@ import {
 } from "./s3-client.ts";
 import { type FileStore, StorageWriter, type StoredFile } from "./storage-writer.ts";
 
-const aiven = (instead: string) => unsupported(`It belongs to Aiven's connector. ${instead}`);
+const aiven = (instead: string) => unsupported(`This is an Aiven option. ${instead}`);
 const aivenConnection = aiven("Use s3.bucket.name, s3.region, store.url, topics.dir and s3.ssea.name.");
 const aivenFormat = aiven("Use format.class, store.kafka.keys and store.kafka.headers.");
 const aivenNames = aiven("Use partitioner.class, path.format and timezone.");
@@ -31,7 +31,7 @@ const wholeFiles = ignored(
 const options = {
   ...storageOptions,
   ...s3Options,
-  "s3.compression.type": oneOf("The compression of whole files.", ["none", "gzip"], "none"),
+  "s3.compression.type": oneOf("The compression applied to each file as a whole.", ["none", "gzip"], "none"),
   "s3.compression.level": integer("The gzip level, from 0 to 9. -1 is zlib's default.", -1, {
     min: -1,
     max: 9,

@@ -36,8 +36,8 @@ const options = {
     "Pairs of TOPIC:REGEX that route objects by their whole key. Others are skipped.",
     [],
   ),
-  "file.delim": text("The file.delim of s3-sink, by which its files of keys and headers are skipped.", "+"),
-  "format.class": text("What a line is: JsonFormat or StringFormat.", "JsonFormat"),
+  "file.delim": text("s3-sink's file.delim, used to recognize and skip its key and header files.", "+"),
+  "format.class": text("The format of each line: JsonFormat or StringFormat.", "JsonFormat"),
   "file.encoding": charset("The encoding of objects without a byte order mark. By default, UTF-8."),
   "file.discovery.starting.timestamp": integer(
     "A new connector skips objects modified before this time, in milliseconds since 1970.",

@@ -71,7 +71,7 @@ export class StorageWriter implements SinkWriter {
     const limit = this.#context.options["max.buffered.bytes"];
     const all = (): FileRounds<Rows>[] => [...this.#partitions.values()].map(({ rounds }) => rounds);
     if (all().reduce((sum, { endedBytes }) => sum + endedBytes, 0) > limit) {
-      throw new RetriableError("The files that wait for an offset commit exceed max.buffered.bytes.");
+      throw new RetriableError("Files that are waiting for an offset commit exceed max.buffered.bytes.");
     }
     for (const record of records) {
       const { topic, partition, offset } = record.origin;
@@ -192,7 +192,7 @@ export class StorageWriter implements SinkWriter {
     if (content.length === stored.size && Buffer.compare(content, await this.#store.read(file.name)) === 0)
       return;
     throw new Error(
-      `${this.#store.root}${file.name} already exists with other content. ` +
+      `${this.#store.root}${file.name} already exists with different content. ` +
         "The topic may have been recreated, or the connector's offsets reset. Move the old files or " +
         "change topics.dir to keep them, or set behavior.on.existing.files=overwrite.",
     );

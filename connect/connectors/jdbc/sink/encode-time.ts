@@ -81,7 +81,7 @@ function toInstant(nanos: bigint, zone: TimeZone | null): bigint {
 
 /** Values that are not on the calendar: PostgreSQL's infinities, and MySQL's dates with zeros. */
 function specialText({ value, schema }: Data, { kind }: TemporalColumnType, dialect: Dialect): string | null {
-  // The counts that Debezium reserves for the infinities are no plausible times without a schema either.
+  // Debezium's sentinel values for infinity are not plausible times, so they are recognized without a schema.
   const counted = schema ?? (kind === "date" ? debezium.date : debezium.microTimestamp);
   const isLarge = typeof value === "bigint" || (Number.isInteger(value) && Math.abs(value as number) > 2e9);
   const text = typeof value === "string" ? value : isLarge ? temporalText(value, counted) : null;
@@ -110,7 +110,7 @@ function momentOf({ value, schema }: Data, type: TemporalColumnType, { unit }: E
   }
   const count = countOf(value, `a ${type.kind}`);
   if (unit !== null) return { nanos: count * unit, isInstant: true };
-  // JSON has dates as days. So few milliseconds could not be a whole day, other than day 0.
+  // JSON encodes dates as days. A number this small cannot be a whole day in milliseconds, except for day 0.
   if (type.kind === "date" && count > -dayMs && count < dayMs) {
     return { nanos: count * dayNanos, isInstant: false };
   }

@@ -88,7 +88,7 @@ function textOf(data: Data, encoding: Encoding): string {
   return typeof value === "object" ? documentOf(data) : String(value);
 }
 
-/** Both servers cut excess spaces without an error. */
+/** Both servers silently truncate trailing spaces. */
 function checkLength(text: string, { charactersMax, bytesMax }: TypeOf<"text">): string {
   if (charactersMax !== undefined && text.length > charactersMax) {
     const count = text.length - (text.match(/[\ud800-\udbff]/g)?.length ?? 0);

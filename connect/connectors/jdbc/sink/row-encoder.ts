@@ -78,7 +78,7 @@ export class RowEncoder {
         const other = [...change.fields.keys()].find((name) => this.columnOf(name) === column)!;
         if (isKey === change.keys.includes(other)) {
           const fields = `the fields ${quoted(other)} and ${quoted(field)}`;
-          throw new DataError(`${fields} both belong in ${columnText(column, table)}`);
+          throw new DataError(`${fields} both map to ${columnText(column, table)}`);
         }
         if (!isKey) continue;
       }

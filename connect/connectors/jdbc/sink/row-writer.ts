@@ -83,7 +83,9 @@ export class RowWriter {
     const key = row.keys.map(({ name }) => quoted(name)).join(", ");
     const isUpsert = row.change.operation === "upsert";
     if (isUpsert && !hasUniqueIndex(row)) {
-      this.#warn(`${table} has no unique index on ${key}, so upserts are slow and not safe from races.`);
+      this.#warn(
+        `${table} has no unique index on ${key}, so upserts are slow and can race with other writers.`,
+      );
     }
     if ((await this.#run([row], updateStatement(row, dialect))) > 0) return;
     if (!isUpsert) {
@@ -156,7 +158,9 @@ export class RowWriter {
     return isTransient(error) || this.database.isTransient(error);
   }
 
-  /** Within a transaction, writes the good rows and rejects the others, by halving each part that fails. */
+  /**
+   * Within a transaction, writes the good rows and rejects the others, by bisecting each group that fails.
+   */
   async writeOrReject(rows: readonly Row[], reject: RejectRow, batch = rows): Promise<void> {
     const { database } = this;
     await database.query("SAVEPOINT ottla_rows");

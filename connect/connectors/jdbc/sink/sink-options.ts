@@ -20,7 +20,7 @@ const low = { importance: "LOW" } as const;
 const keyModes = ["none", "kafka", "record_key", "record_value", "record_header"] as const;
 const dotsToUnderscores = "io.debezium.sink.naming.DefaultCollectionNamingStrategy";
 const dotsKept = "io.debezium.sink.naming.PassthroughCollectionNamingStrategy";
-const retries = "Transient errors are retried until they end, with delays of up to 30 seconds.";
+const retries = "Transient errors are retried indefinitely, with delays of up to 30 seconds.";
 const oneConnection = "Each task has one connection.";
 
 export const sinkOptions = {
@@ -52,7 +52,7 @@ export const sinkOptions = {
   "topics.to.tables.mapping": list("Pairs of topic:table, which take precedence over table.name.format.", []),
   "auto.create": flag("Create a missing table.", false),
   "auto.evolve": flag("Add a column for each new field.", false),
-  "fields.whitelist": list("Write only these fields of the value, besides the key's.", []),
+  "fields.whitelist": list("Write only these value fields, in addition to the key fields.", []),
   "string.output.value.column.name": text(
     "The column for a value that has no fields, such as a string.",
     null,
@@ -63,7 +63,10 @@ export const sinkOptions = {
     false,
   ),
   "db.timezone": timeZone("The time zone of timestamp columns that have none. The default is UTC."),
-  "timestamp.fields.list": list("Fields whose plain numbers are times in timestamp.precision.mode.", []),
+  "timestamp.fields.list": list(
+    "Numeric fields that hold times, in the unit of timestamp.precision.mode.",
+    [],
+  ),
   "timestamp.precision.mode": oneOf(
     "The unit of the fields in timestamp.fields.list.",
     ["microseconds", "nanoseconds"],
@@ -103,7 +106,7 @@ export const sinkOptions = {
     low,
   ),
   "schema.evolution": oneOf(
-    "With basic, Debezium's way to set auto.create and auto.evolve.",
+    "Debezium's option: basic enables auto.create and auto.evolve.",
     ["none", "basic"],
     "none",
     low,
@@ -120,8 +123,8 @@ export const sinkOptions = {
   ),
   "use.time.zone": timeZone("Debezium's name for db.timezone."),
   "database.time_zone": timeZone("Debezium's former name for db.timezone."),
-  "quote.identifiers": flag("With false, Debezium's way to set quote.sql.identifiers=never.", true, low),
-  "sql.quote.identifiers": flag("With false, Aiven's way to set quote.sql.identifiers=never.", true, low),
+  "quote.identifiers": flag("Debezium's option: false means quote.sql.identifiers=never.", true, low),
+  "sql.quote.identifiers": flag("Aiven's option: false means quote.sql.identifiers=never.", true, low),
 
   "max.retries": ignored(retries),
   "retry.backoff.ms": ignored(retries),

@@ -85,7 +85,7 @@ function shapeOf(row: Row, dialect: Dialect): string {
   return `${operation}\0${row.unavailable === null}\0${namesOf(row.keys)}\0\0${namesOf(row.cells.keys())}`;
 }
 
-/** Whether the row's effect is independent of rows with other keys, so that it can overtake them. */
+/** Whether the row's effect is independent of rows with other keys, so that it can be reordered with them. */
 function isIndependent({ change, table, keys }: Row): boolean {
   if (change.operation !== "upsert" && change.operation !== "delete") return false;
   return !table.isRecursive && table.uniqueKeys.length === 1 && keys.every((key) => key.comparesExactly);

@@ -48,7 +48,7 @@ async function define(
   throw new Error(`cannot ${verb} the table ${tableText(name)}: ${fullMessage(cause)}`, { cause });
 }
 
-/** Looks first, because even CREATE TABLE IF NOT EXISTS needs the privilege to create tables. */
+/** Checks first, because even CREATE TABLE IF NOT EXISTS needs the privilege to create tables. */
 export async function ensureTable(
   database: Database,
   name: TableName,

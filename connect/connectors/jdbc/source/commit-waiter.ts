@@ -42,7 +42,7 @@ export class CommitWaiter implements Disposable {
       this.#context.stalled(`${this.#name} has new rows, but is waiting for ${what}`);
       this.#isStalled = true;
     }
-    // The random part keeps the readers of many tables from blocking MySQL's refresh for good.
+    // Jitter keeps the readers of many tables from blocking MySQL's refresh forever.
     const ms = minPauseMs + Math.random() * Math.min(maxPauseMs, 50 + this.#waitedMs / 2);
     await this.sleep(ms);
     this.#waitedMs += ms;

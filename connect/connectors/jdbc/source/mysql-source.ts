@@ -196,7 +196,7 @@ export class MysqlSource implements SourceDatabase {
    */
   watch(scope: Scope, warn: (message: string) => void): () => Promise<Listing> {
     const database = this.connection;
-    // An id is drawn by the statement that writes it, whereas a time may have been read much earlier.
+    // An id is allocated by the statement that writes it, whereas a time may have been read much earlier.
     const mayWrite = scope.by === "id" ? "trx_rows_modified > 0 OR trx_query IS NOT NULL" : "TRUE";
     const listing = `SELECT trx_mysql_thread_id AS thread, trx_started AS started,
         trx_mysql_thread_id = CONNECTION_ID() AS own

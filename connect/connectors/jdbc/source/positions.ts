@@ -10,7 +10,7 @@ export interface Position {
   readonly id: bigint | null;
 }
 
-/** The offset of Confluent's and Aiven's connectors, so that each can continue after the other. */
+/** The offset of Confluent's and Aiven's connectors, so that users can switch in either direction. */
 export type TableOffset = {
   readonly incrementing?: number | bigint | null;
   /** An instant in milliseconds since 1970. */

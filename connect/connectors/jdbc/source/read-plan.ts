@@ -92,7 +92,7 @@ export class ReadPlan {
     this.#suffix = limit === null ? suffix : suffix.replace(rowLimit, "");
     this.pageSize = Number(limit?.[1] ?? limit?.[2] ?? options["batch.max.rows"]);
     if (options.mode !== "bulk" && /\b(OFFSET|SKIP\s+LOCKED)\b/i.test(suffix)) {
-      throw new ConfigError("with OFFSET or SKIP LOCKED, rows would be skipped for good", "query.suffix");
+      throw new ConfigError("with OFFSET or SKIP LOCKED, rows would be skipped permanently", "query.suffix");
     }
     this.mapper = new RowMapper({
       topic: options["topic.prefix"] + (table?.table ?? ""),
@@ -277,7 +277,7 @@ export class ReadPlan {
     throw new Error(`the incrementing column of ${this.name} holds ${found}, which is not an integer`);
   }
 
-  /** Tells a row of `page` from others, as far as its position and primary key do. */
+  /** Identifies a row of `page` by its position and primary key. */
   identityOf(row: RawRow): string {
     const key = row.filter((_, index) => this.#columns[index]?.isKey ?? true);
     return key.map((raw) => (raw instanceof Uint8Array ? Buffer.from(raw).toString("hex") : raw)).join();

@@ -18,7 +18,7 @@ function isNamed(table: TableName, name: string): boolean {
   return last === table.table && isInSchema && (catalog === null || catalog === table.catalog);
 }
 
-/** Whether a regular expression matches a table's name, with or without its database. */
+/** Whether a regular expression matches a table name, with or without its database. */
 export function tableMatcher(pattern: string, option: string): (table: TableName) => boolean {
   const compiled = javaPattern(pattern, option);
   return (table) => compiled.test(tableText(table)) || compiled.test(tableText({ ...table, catalog: null }));

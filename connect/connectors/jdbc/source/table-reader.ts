@@ -103,7 +103,7 @@ export class TableReader {
       return { start: { time: null, id: earlier.id ?? options["incrementing.initial"] }, isDerived: false };
     }
     if (later !== undefined) {
-      // The offset was that of a row. In doubt, repeat rows rather than skip them.
+      // The offset was that of a row. When in doubt, prefer duplicates to skipped rows.
       const hasRow = async (at: Position): Promise<boolean> =>
         (await this.#database.connection.rawRows(this.#plan.anyRowAt(at))).length > 0;
       return { start: !(await hasRow(earlier)) && (await hasRow(later)) ? later : earlier, isDerived: true };
