@@ -1,5 +1,6 @@
-// core: protects HTTP servers on loopback from DNS rebinding. A web page can point its own domain at
-// 127.0.0.1, and the browser then lets it read the responses. Only the Host header gives that away.
+// core: protects HTTP servers from foreign web pages. A page can point its own domain at 127.0.0.1 (DNS
+// rebinding) and then read the responses, which only the Host header reveals. It can also send a request
+// without reading the response, which the Origin header reveals.
 
 /** Container engines forward these to the machine's loopback. Nobody can register a name in `.internal`. */
 const containerHosts = ["host.docker.internal", "host.containers.internal"];
@@ -23,4 +24,21 @@ export function isAllowedHost(header: string | undefined, names: readonly string
   if (name.startsWith("[") || /^\d{1,3}(\.\d{1,3}){3}$/.test(name)) return true;
   if (name === "localhost" || name.endsWith(".localhost")) return true;
   return [...containerHosts, ...names].some((allowed) => normalized(allowed) === name);
+}
+
+/**
+ * Whether a request comes from the server's own pages or from no browser at all. A page on one of `names` is
+ * allowed too, because a reverse proxy may have replaced the Host header.
+ */
+export function isAllowedOrigin(
+  header: string | undefined,
+  hostHeader: string | undefined,
+  names: readonly string[],
+): boolean {
+  if (header === undefined) return true;
+  const origin = URL.parse(header);
+  if (origin === null) return false;
+  return (
+    origin.host === hostHeader?.toLowerCase() || names.some((name) => name.toLowerCase() === origin.hostname)
+  );
 }

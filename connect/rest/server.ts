@@ -1,10 +1,9 @@
-// adapter: the HTTP server of the REST API. It turns away what a foreign web page can send before any route
-// sees it: unknown host names, changes from other origins, and bodies that are not JSON.
-import type { IncomingMessage, Server } from "node:http";
-import type { AddressInfo } from "node:net";
-import { createAdaptorServer, type HttpBindings } from "@hono/node-server";
+// adapter: serves the REST API's routes as JSON over HTTP. A body must be declared as JSON, because a foreign
+// web page can send other content types without a CORS preflight.
+import type { IncomingMessage, ServerResponse } from "node:http";
+import { getRequestListener, type HttpBindings } from "@hono/node-server";
 import { Hono } from "hono";
-import { isAllowedHost, isLoopback } from "../../base/host-check.ts";
+import { type HttpListener, HttpRefusal, listenHttp, readBody } from "../../base/real/http-server.ts";
 import type { WorkerSettings } from "../config/worker-settings.ts";
 import { jsonText, parseJson } from "../data/json-text.ts";
 import { fullMessage } from "../errors.ts";
@@ -16,29 +15,16 @@ const forwardMs = 90_000;
 type ListenerSettings = Pick<WorkerSettings, "listen" | "advertised" | "allowedHosts">;
 type App = Hono<{ Bindings: HttpBindings }>;
 
-const tooLarge = (): ApiError => new ApiError(413, `The body may have at most ${bodyBytesMax} bytes.`);
-
-const isDeclaredTooLarge = ({ headers }: IncomingMessage): boolean =>
-  Number(headers["content-length"] ?? 0) > bodyBytesMax;
-
-/** Stops reading at the limit, which a chunked body does not declare. */
 async function readText(incoming: IncomingMessage): Promise<string> {
-  if (isDeclaredTooLarge(incoming)) throw tooLarge();
-  const chunks: Buffer[] = [];
-  let bytes = 0;
-  for await (const chunk of incoming.iterator({ destroyOnReturn: false }) as AsyncIterable<Buffer>) {
-    bytes += chunk.length;
-    if (bytes > bodyBytesMax) throw tooLarge();
-    chunks.push(chunk);
-  }
+  const body = await readBody(incoming, bodyBytesMax);
   try {
-    return new TextDecoder("utf-8", { fatal: true }).decode(Buffer.concat(chunks));
+    return new TextDecoder("utf-8", { fatal: true }).decode(body);
   } catch {
     throw new ApiError(400, "The body is not valid UTF-8.");
   }
 }
 
-async function readBody(incoming: IncomingMessage): Promise<unknown> {
+async function readJson(incoming: IncomingMessage): Promise<unknown> {
   const text = await readText(incoming);
   if (text.trim() === "") return undefined;
   if (!/^application\/json\s*(;|$)/i.test(incoming.headers["content-type"] ?? "")) {
@@ -56,25 +42,11 @@ async function readBody(incoming: IncomingMessage): Promise<unknown> {
   }
 }
 
-/** `isLocal`: the server listens on loopback. Elsewhere it has names that it cannot know. */
-function checkCaller(
-  { method, headers }: IncomingMessage,
-  settings: ListenerSettings,
-  isLocal: boolean,
-): void {
-  const { listen, advertised, allowedHosts } = settings;
-  const ownNames = [listen.host, advertised.host ?? listen.host, ...allowedHosts];
+function refuse({ status, message }: HttpRefusal, response: ServerResponse): void {
   const remedy = "If it is yours, add its name to the worker's setting rest.allowed.hosts.";
-  if ((isLocal || allowedHosts.length > 0) && !isAllowedHost(headers.host, ownNames)) {
-    throw new ApiError(403, `The host ${headers.host} is not allowed. ${remedy}`);
-  }
-  if (method === "GET" || method === "HEAD" || headers.origin === undefined) return;
-  const origin = URL.parse(headers.origin);
-  const isOwn = origin?.host === headers.host?.toLowerCase();
-  // A reverse proxy may have replaced the Host header.
-  if (origin !== null && (isOwn || allowedHosts.some((name) => name.toLowerCase() === origin.hostname)))
-    return;
-  throw new ApiError(403, `The origin ${headers.origin} may not make changes. ${remedy}`);
+  response
+    .writeHead(status, { "content-type": "application/json", "x-content-type-options": "nosniff" })
+    .end(jsonText({ error_code: status, message: `${message} ${remedy}` }));
 }
 
 function responseOf({ status, body, location }: ApiAnswer, url: string): Response {
@@ -87,7 +59,7 @@ function responseOf({ status, body, location }: ApiAnswer, url: string): Respons
 }
 
 function errorResponse(error: unknown, url: string): Response {
-  const { status, message } = apiErrorOf(error);
+  const { status, message } = error instanceof HttpRefusal ? error : apiErrorOf(error);
   return responseOf({ status, body: { error_code: status, message } }, url);
 }
 
@@ -102,7 +74,7 @@ function createApp(routes: Routes): App {
         path: url.pathname + url.search,
         params: req.param(),
         query: url.searchParams,
-        body: method === "GET" ? undefined : await readBody(env.incoming),
+        body: method === "GET" ? undefined : await readJson(env.incoming),
         authorization: req.header("authorization") ?? req.header("x-connect-authorization") ?? null,
       };
       return responseOf(await handler(request), req.url);
@@ -113,52 +85,29 @@ function createApp(routes: Routes): App {
   return app;
 }
 
-export interface RestServer {
-  readonly port: number;
-  /** Whether only this machine can connect. */
-  readonly isLocal: boolean;
+export interface RestServer extends HttpListener {
   /** The routes are set later, because they depend on the port. */
   serve(routes: Routes): void;
-  close(): Promise<void>;
 }
 
 /** Rejects if the address is in use. Port 0 picks a free one. */
 export async function listen(settings: ListenerSettings): Promise<RestServer> {
+  const { host, port } = settings.listen;
   let app = createApp({});
-  let isLocal = true;
-  const server = createAdaptorServer({
-    fetch: (request, env) => {
-      try {
-        checkCaller(env.incoming as IncomingMessage, settings, isLocal);
-      } catch (error) {
-        return errorResponse(error, request.url);
-      }
-      return app.fetch(request, env as HttpBindings);
-    },
-  }) as Server;
-  // Without this listener, Node would ask for every body.
-  server.on("checkContinue", (incoming, outgoing) => {
-    if (!isDeclaredTooLarge(incoming)) outgoing.writeContinue();
-    server.emit("request", incoming, outgoing);
-  });
-  await new Promise<void>((resolve, reject) => {
-    // The listener stays, so that a later error such as a failed accept does not end the process.
-    server.on("error", reject);
-    server.listen(settings.listen.port, settings.listen.host.replace(/^\[|\]$/g, ""), resolve);
-  });
-  const { address, port } = server.address() as AddressInfo;
-  isLocal = isLoopback(address);
-  return {
+  const listener = await listenHttp({
+    host,
     port,
-    isLocal,
+    ownHosts: [settings.advertised.host ?? host],
+    allowedHosts: settings.allowedHosts,
+    bodyBytesMax,
+    handle: getRequestListener((request, env) => app.fetch(request, env as HttpBindings)),
+    refuse,
+  });
+  return {
+    ...listener,
     serve: (routes) => {
       app = createApp(routes);
     },
-    close: () =>
-      new Promise((resolve) => {
-        server.close(() => resolve());
-        server.closeAllConnections();
-      }),
   };
 }
 

@@ -1,10 +1,9 @@
 // adapter: the HTTP server for monitoring: /livez, /readyz, /healthz, /metrics, and /timeline as JSON or as
 // server-sent events. Nothing can be changed through it.
-import type { IncomingMessage, Server, ServerResponse } from "node:http";
-import type { AddressInfo } from "node:net";
-import { isAllowedHost, isLoopback } from "../../base/host-check.ts";
+import type { IncomingMessage, ServerResponse } from "node:http";
 import { limits } from "../../base/limits.ts";
 import type { Address } from "../../base/ports/network.ts";
+import { listenHttp } from "../../base/real/http-server.ts";
 import { type StreamTiming, streamTiming, type TimelineSource, TimelineStreams } from "./timeline-stream.ts";
 
 export interface HttpServerOptions {
@@ -37,8 +36,6 @@ export interface HttpServer {
 
 interface RequestHandlers extends HttpServerOptions {
   readonly streams: TimelineStreams;
-  /** Whether the server is bound to a loopback address. */
-  readonly isLocal: boolean;
 }
 
 interface HttpResponse {
@@ -47,50 +44,35 @@ interface HttpResponse {
   body: string;
 }
 
-// An import would also load what the module provides on demand (fetch and WebSockets), which takes megabytes.
-const { createServer } = process.getBuiltinModule("node:http");
 const text = "text/plain; charset=utf-8";
 const json = "application/json";
 const requestTimeoutMs = 10_000;
 const headerBytesMax = 8 * 1024;
 
 /** Rejects with an Error whose `code` is EADDRINUSE or similar when it cannot listen. */
-export function startHttpServer(options: HttpServerOptions): Promise<HttpServer> {
-  const server = createServer({ maxHeaderSize: headerBytesMax, requestTimeout: requestTimeoutMs });
-  server.headersTimeout = requestTimeoutMs;
-  server.keepAliveTimeout = requestTimeoutMs;
-  server.maxConnections = options.connectionsMax ?? limits.httpConnectionsMax;
-  server.on("drop", () => options.onRefused?.(server.maxConnections));
+export async function startHttpServer(options: HttpServerOptions): Promise<HttpServer> {
+  const { host, allowedHosts = [], ownHosts = [], connectionsMax = limits.httpConnectionsMax } = options;
   const streams = new TimelineStreams(options.timeline, options.streamTiming ?? streamTiming);
-  let isLocal = true;
-  server.on("listening", () => {
-    isLocal = isLoopback((server.address() as AddressInfo).address);
+  const handlers = { ...options, streams };
+  const { port, close } = await listenHttp({
+    host,
+    port: options.port,
+    ownHosts,
+    allowedHosts,
+    isReadOnly: true,
+    bodyBytesMax: 0,
+    connectionsMax,
+    receiveTimeoutMs: requestTimeoutMs,
+    keepAliveMs: requestTimeoutMs,
+    headerBytesMax,
+    handle: (request, response) => respond(handlers, request, response),
+    refuse: ({ status }, response) => {
+      const body = "this host name is not allowed; if it is yours, add it to ottla.http.allowed.hosts\n";
+      send(response, { status, type: text, body });
+    },
+    onDropped: () => options.onRefused?.(connectionsMax),
   });
-  server.on(
-    "request",
-    (request, response) => void respond({ ...options, streams, isLocal }, request, response),
-  );
-  return listen(server, options);
-}
-
-function listen(server: Server, { host, port }: Address): Promise<HttpServer> {
-  return new Promise((resolve, reject) => {
-    server.once("error", reject);
-    server.listen({ host, port }, () => {
-      server.off("error", reject);
-      server.on("error", () => {});
-      const bound = server.address();
-      const real = typeof bound === "object" && bound !== null ? bound.port : port;
-      resolve({ address: { host, port: real }, close: () => close(server) });
-    });
-  });
-}
-
-function close(server: Server): Promise<void> {
-  return new Promise((resolve) => {
-    server.close(() => resolve());
-    server.closeAllConnections();
-  });
+  return { address: { host, port }, close };
 }
 
 async function respond(
@@ -104,14 +86,14 @@ async function respond(
   } catch (error) {
     result = { status: 500, type: text, body: `${error instanceof Error ? error.message : error}\n` };
   }
-  if (typeof result === "number") {
-    options.streams.open(request, response, result);
-    return;
-  }
+  if (typeof result === "number") options.streams.open(request, response, result);
+  else send(response, result);
+}
+
+function send(response: ServerResponse, { status, type, body }: HttpResponse): void {
   // Closing the connection avoids waiting for the rest of a request body.
-  const headers = { "content-type": result.type, "cache-control": "no-store" };
-  const closing = request.method === "GET" ? {} : { connection: "close" };
-  response.writeHead(result.status, { ...headers, ...closing }).end(result.body);
+  const closing = response.req.method === "GET" ? {} : { connection: "close" };
+  response.writeHead(status, { "content-type": type, "cache-control": "no-store", ...closing }).end(body);
 }
 
 /** Returns a number when the timeline is to be streamed from that sequence number on. */
@@ -119,12 +101,6 @@ async function routeRequest(
   options: RequestHandlers,
   request: IncomingMessage,
 ): Promise<HttpResponse | number> {
-  const { host, isLocal, allowedHosts = [], ownHosts = [] } = options;
-  const isChecked = isLocal || allowedHosts.length > 0;
-  if (isChecked && !isAllowedHost(request.headers.host, [host, ...ownHosts, ...allowedHosts])) {
-    const body = "this host name is not allowed; if it is yours, add it to ottla.http.allowed.hosts\n";
-    return { status: 403, type: text, body };
-  }
   if (request.method !== "GET") return { status: 405, type: text, body: "only GET is answered here\n" };
   const url = URL.parse(request.url ?? "/", "http://node");
   if (url === null) return { status: 400, type: text, body: `${request.url} is not a path\n` };

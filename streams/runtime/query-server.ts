@@ -1,43 +1,46 @@
 // adapter: carries queries between the instances of an application over HTTP. queries/query-protocol.ts
 // describes the messages.
-import { createServer, type IncomingMessage, type ServerResponse } from "node:http";
+import type { IncomingMessage, ServerResponse } from "node:http";
+import { finished } from "node:stream/promises";
+import { domainToASCII } from "node:url";
+import { HttpRefusal, listenHttp, readBody } from "../../base/real/http-server.ts";
 import { StreamsError } from "../errors.ts";
 import type { QueryHandler, QueryRequest, QueryResponse } from "../queries/query-protocol.ts";
 
 const requestBytesMax = 4 * 1024 * 1024;
-/** For all requests that are being received or answered. */
+/** The total for all requests in progress. */
 const bufferedBytesMax = 64 * 1024 * 1024;
 const responseBytesMax = 256 * 1024 * 1024;
 const connectionsMax = 4_096;
-const receiveWithinMs = 10_000;
+const receiveTimeoutMs = 10_000;
 
 /** Resolves once it listens, with a function that stops it. */
 export async function serveQueries(address: string, handler: QueryHandler): Promise<() => Promise<void>> {
   const buffered = { bytes: 0 };
-  const timeouts = {
-    headersTimeout: receiveWithinMs,
-    requestTimeout: receiveWithinMs,
-    connectionsCheckingInterval: receiveWithinMs / 2,
-  };
-  const server = createServer(timeouts, (request, response) => {
-    respond(request, response, handler, buffered).catch(() => response.destroy());
-  });
-  server.maxConnections = connectionsMax;
   const at = address.lastIndexOf(":");
-  const host = address.slice(0, at).replace(/^\[|\]$/g, "");
-  await new Promise<void>((resolve, reject) => {
-    // The listener stays: a later error, such as a failed accept, must not end the process.
-    server.on("error", (error) => {
-      const text = `queryAddress ${address}: ${error.message}; choose a free port on this machine`;
-      reject(new StreamsError("STORE_UNAVAILABLE", text, error));
+  const host = address.slice(0, at);
+  try {
+    const { close } = await listenHttp({
+      host,
+      port: Number(address.slice(at + 1)),
+      // The other instances send this form of the name in their Host header.
+      ownHosts: [domainToASCII(host)],
+      isReadOnly: true,
+      bodyBytesMax: requestBytesMax,
+      connectionsMax,
+      receiveTimeoutMs,
+      handle: (request, response) => respond(request, response, handler, buffered),
+      refuse,
     });
-    server.listen(Number(address.slice(at + 1)), host, resolve);
-  });
-  return () =>
-    new Promise((resolve) => {
-      server.close(() => resolve());
-      server.closeAllConnections();
-    });
+    return close;
+  } catch (error) {
+    const text = `queryAddress ${address}: ${(error as Error).message}; choose a free port on this machine`;
+    throw new StreamsError("STORE_UNAVAILABLE", text, error);
+  }
+}
+
+function refuse({ status, message }: HttpRefusal, response: ServerResponse): void {
+  response.writeHead(status, { "content-type": "text/plain; charset=utf-8" }).end(`${message}\n`);
 }
 
 async function respond(
@@ -52,31 +55,23 @@ async function respond(
   }
   const gone = new AbortController();
   response.once("close", () => gone.abort());
-  const chunks: Buffer[] = [];
   let bytes = 0;
-  let refusal: readonly [number, string] | null = null;
+  const reserve = (more: number): void => {
+    if (buffered.bytes + more > bufferedBytesMax) throw new HttpRefusal(503, "too many queries at once");
+    bytes += more;
+    buffered.bytes += more;
+  };
   try {
-    // A refused body is read to its end and discarded, so that the sender receives the response.
-    for await (const chunk of request as AsyncIterable<Buffer>) {
-      if (bytes + chunk.length > requestBytesMax)
-        refusal ??= [413, `a query may have at most ${requestBytesMax} bytes\n`];
-      if (buffered.bytes + chunk.length > bufferedBytesMax) refusal ??= [503, "too many queries at once\n"];
-      if (refusal !== null) continue;
-      chunks.push(chunk);
-      bytes += chunk.length;
-      buffered.bytes += chunk.length;
-    }
-    if (refusal !== null) {
-      response.writeHead(refusal[0]).end(refusal[1]);
-      return;
-    }
-    const { status, body } = await handler(
-      { path: request.url ?? "", body: Buffer.concat(chunks) },
-      gone.signal,
-    );
+    const query = { path: request.url ?? "", body: await readBody(request, requestBytesMax, reserve) };
+    const { status, body } = await handler(query, gone.signal);
     // Drops a caller that does not read its response.
-    response.setTimeout(receiveWithinMs, () => response.destroy());
+    response.setTimeout(receiveTimeoutMs, () => response.destroy());
     response.writeHead(status, { "content-type": "application/octet-stream" }).end(body);
+  } catch (error) {
+    if (!(error instanceof HttpRefusal)) throw error;
+    // The rest of the body is discarded first, because a sender may not read the response while it writes.
+    if (request.headers.expect === undefined) await finished(request.resume());
+    refuse(error, response);
   } finally {
     buffered.bytes -= bytes;
   }

@@ -53,6 +53,10 @@ export const bindsRealEnv = [
   "services/embedded/embedded-cluster.ts",
   "services/start.ts",
   "services/format.ts",
+  // Only the HTTP server.
+  "services/http/server.ts",
+  "connect/rest/server.ts",
+  "streams/runtime/query-server.ts",
   // A separate thread with its own disk and codecs.
   "services/cleaning/thread-main.ts",
   // Only the codecs: they are deterministic, so the simulation uses the real ones.
