@@ -261,6 +261,14 @@ const named: readonly Part[] = [
     seconds: 70,
   },
   {
+    name: "releases",
+    about: "examples, exported names, commands and flags of earlier releases, with the packed package",
+    files: ["test/releases/releases.test.ts"],
+    needs: [],
+    covers: ["client/", "streams/", "connect/index.ts", "testing/", "cli/commands/", "test/releases/"],
+    seconds: 60,
+  },
+  {
     name: "deploy",
     about: "Helm chart, systemd units, programs of the image",
     files: ["test/deploy/*.test.ts"],
