@@ -12,6 +12,8 @@ import { type Block, commandsOf } from "./pages.ts";
 export interface Surroundings {
   /** By the port that the manual uses. */
   readonly ports: ReadonlyMap<number, number>;
+  /** Whether the test has already started brokers, in which case `ottla dev` is skipped. */
+  readonly hasBrokers: boolean;
   readonly env: Readonly<Record<string, string>>;
   readonly sql?: (text: string) => Promise<unknown>;
 }
@@ -21,6 +23,7 @@ const patience = { timeout: 90_000, interval: 200 };
 
 /** Stands in for npx, and moves a worker's default port to a free one. */
 const npx = `#!/bin/sh
+[ "$1" = node ] && exec "$@"
 [ "$1" = ottla ] || exit 127
 shift
 case "$*" in
@@ -139,9 +142,16 @@ export class PageRunner implements AsyncDisposable {
     return command;
   }
 
+  async #startBrokers(line: string): Promise<void> {
+    const { ports, hasBrokers } = this.#surroundings;
+    if (hasBrokers) return;
+    const port = ports.get(9092);
+    this.#start(`${line} --port ${port}`, "background");
+    await this.#execute("npx ottla cluster status --wait 30", false);
+  }
+
   async #execute(line: string, isBackground: boolean): Promise<void> {
-    // The test has started the brokers.
-    if (/^npx ottla dev\b/.test(line)) return;
+    if (/^npx ottla dev\b/.test(line)) return await this.#startBrokers(line);
     if (isBackground) return void this.#start(line, "background");
     if (!keepsRunning.test(line)) {
       // A reader types slowly, so what the command looks for is usually there by then.

@@ -3,6 +3,7 @@
 import { basename, dirname, join } from "node:path";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { freePort } from "../../base/real/free-ports.ts";
+import { freeFirstPort } from "../../cli/launch/ports.ts";
 import { Cluster } from "../../testing/index.ts";
 import { InstalledProject, type PackageFolder, pack } from "../package/installed-project.ts";
 import { PageRunner } from "./page-runner.ts";
@@ -87,14 +88,17 @@ describe.concurrent("the samples", { timeout: 200_000 }, () => {
   it.for(byPath(runnable))("in %s run", async ([, page], { expect, onTestFailed }) => {
     const files = { "package.json": '{ "type": "module" }' };
     const project = new InstalledProject(packed, { name: page.path, files, tools });
-    await using cluster = await Cluster.start({ brokers: 3 });
-    const ports = new Map([[9092, Number(/:(\d+)/.exec(cluster.bootstrap)![1])]]);
+    // Brokers in this process start faster, but `ottla chaos` needs the processes of `ottla dev`.
+    const hasBrokers = !page.text.includes("npx ottla chaos");
+    await using cluster = hasBrokers ? await Cluster.start({ brokers: 3 }) : null;
+    const bootstrap = cluster?.bootstrap ?? `127.0.0.1:${await freeFirstPort("127.0.0.1", 3)}`;
+    const ports = new Map([[9092, Number(/:(\d+)/.exec(bootstrap)![1])]]);
     for (const port of [8080, 8083]) ports.set(port, await freePort());
     const env = {
-      KAFKA_BOOTSTRAP: cluster.bootstrap,
+      KAFKA_BOOTSTRAP: bootstrap,
       OTTLA_CONNECT_URL: `http://127.0.0.1:${ports.get(8083)}`,
     };
-    await using runner = new PageRunner(project.path, { ports, env }, expect);
+    await using runner = new PageRunner(project.path, { ports, env, hasBrokers }, expect);
     onTestFailed(() => void process.stderr.write(`${page.path}:\n${runner.transcript.slice(-6_000)}\n`));
     await runner.follow(blocksOf(page));
   });

@@ -52,7 +52,7 @@ async function surroundingsOf(examples: string, stack: AsyncDisposableStack): Pr
     AWS_ACCESS_KEY_ID: "writer",
     AWS_SECRET_ACCESS_KEY: "writer-secret",
   };
-  return { ports, env, sql: (text) => database!.sql(text) };
+  return { ports, env, hasBrokers: true, sql: (text) => database!.sql(text) };
 }
 
 const missing = missingPostgres ?? missingMysql ?? missingS3 ?? missingHdfs ?? missingOpensearch;
