@@ -4,6 +4,7 @@
 import { existsSync } from "node:fs";
 import { fileURLToPath } from "node:url";
 import type { Command } from "commander";
+import { typedCommand } from "../../base/shell-command.ts";
 import { type Systems, withSystems } from "../../bench/both-systems.ts";
 import type { Bench } from "../../bench/compare.ts";
 import { endOnSignals } from "../../bench/interruption.ts";
@@ -18,7 +19,6 @@ import type { WarmUp } from "../../bench/warm-up.ts";
 import { ClusterFolder } from "../launch/cluster-folder.ts";
 import { spanText } from "../output/amounts.ts";
 import { checkFiles, printJson, type ReportFiles, writeFiles } from "../output/print.ts";
-import { typedCommand } from "../output/visible.ts";
 import { packageVersion } from "../package-version.ts";
 import { UsageError } from "../usage-error.ts";
 import { type MeasuredSystem, type RunReport, reportJson } from "./bench-report.ts";

@@ -3,8 +3,8 @@
 import { setTimeout } from "node:timers/promises";
 import type { Command } from "commander";
 import type { Admin } from "../../client/index.ts";
-import { type BalancePlan, planBalance } from "../balance/plan.ts";
-import { type ClusterPicture, pictureOf } from "../balance/reassignment.ts";
+import { type BalancePlan, planBalance } from "../../client/operations/balance/plan.ts";
+import { type ClusterPicture, pictureOf } from "../../client/operations/balance/reassignment.ts";
 import { portsOf } from "../launch/ports.ts";
 import { ottlaCommand } from "../output/ottla-command.ts";
 import { print, printJson } from "../output/print.ts";

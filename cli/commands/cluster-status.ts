@@ -1,12 +1,12 @@
 // adapter: `ottla cluster status`: prints the state of the cluster. The exit code is 1 if there is a problem.
 import type { Command } from "commander";
+import { typedCommand } from "../../base/shell-command.ts";
 import type { ClusterDescription } from "../../client/index.ts";
+import { type ClusterReport, isUp } from "../../client/operations/status/cluster-report.ts";
+import { troubledPartitions } from "../../client/operations/status/findings.ts";
+import { clusterStatus } from "../../client/operations/status/inspect-cluster.ts";
 import { ottlaCommand } from "../output/ottla-command.ts";
 import { print, printJson, table } from "../output/print.ts";
-import { typedCommand } from "../output/visible.ts";
-import { type ClusterReport, isUp } from "../status/cluster-report.ts";
-import { troubledPartitions } from "../status/findings.ts";
-import { clusterStatus } from "../status/inspect-cluster.ts";
 import { ClusterFailure } from "../usage-error.ts";
 import { type ConnectionFlags, reachCluster, withCluster, withReader } from "./options.ts";
 

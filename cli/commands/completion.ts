@@ -2,8 +2,8 @@
 // script is generated from the definitions of the commands and asks no cluster: names of topics and groups
 // are not completed.
 import { Argument, type Command, type Option } from "commander";
+import { quotedWord } from "../../base/shell-command.ts";
 import { print } from "../output/print.ts";
-import { quotedWord } from "../output/visible.ts";
 
 const shells = ["bash", "zsh", "fish"] as const;
 type Shell = (typeof shells)[number];

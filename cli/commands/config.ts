@@ -1,8 +1,8 @@
 // adapter: `ottla config describe | set | delete`, for topics, one broker, or all brokers.
 import type { Command } from "commander";
 import type { ConfigSubject } from "../../client/index.ts";
-import { askCluster } from "../contact/ask-cluster.ts";
-import { silentText } from "../contact/cluster-problems.ts";
+import { askCluster } from "../../client/operations/status/ask-cluster.ts";
+import { silentText } from "../../client/operations/status/cluster-problems.ts";
 import { print, printJson, table } from "../output/print.ts";
 import { ClusterFailure, UsageError } from "../usage-error.ts";
 import { type ConnectionFlags, wholeNumber, withAdmin, withCluster, withReader } from "./options.ts";

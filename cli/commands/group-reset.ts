@@ -4,15 +4,20 @@ import type { Command } from "commander";
 import { readTextFile } from "../../base/formats/read-input.ts";
 import type { TopicPartition } from "../../client/index.ts";
 import {
+  lookUpReset,
+  partitionKey,
+  type ResetRequest,
+  refuseLive,
+} from "../../client/operations/reset/look-up.ts";
+import type { ResetTarget, TopicPartitions } from "../../client/operations/reset/plan.ts";
+import {
   groupName,
   parseOffsetsFile,
   parsePartition,
   parseTopicPartitions,
-  type TopicPartitions,
   toOffsetsFile,
 } from "../groups/group-arguments.ts";
-import { lookUpReset, partitionKey, type ResetRequest, refuseLive } from "../groups/reset-look-up.ts";
-import { type ResetTarget, resetTarget, type TargetOptions } from "../groups/reset-plan.ts";
+import { resetTarget, type TargetOptions } from "../groups/reset-target.ts";
 import { print, printJson, progress, table } from "../output/print.ts";
 import { UsageError } from "../usage-error.ts";
 import {

@@ -2,13 +2,9 @@
 // group-lag.ts and group-reset.ts.
 import type { Command } from "commander";
 import type { GroupState, GroupType, MemberName } from "../../client/index.ts";
-import {
-  groupName,
-  groupNames,
-  parseTopicPartitions,
-  type TopicPartitions,
-} from "../groups/group-arguments.ts";
-import { listPartitions } from "../groups/reset-look-up.ts";
+import { listPartitions } from "../../client/operations/reset/look-up.ts";
+import type { TopicPartitions } from "../../client/operations/reset/plan.ts";
+import { groupName, groupNames, parseTopicPartitions } from "../groups/group-arguments.ts";
 import { print, printJson, progress, table } from "../output/print.ts";
 import { UsageError } from "../usage-error.ts";
 import { addGroupDescribeCommand, addGroupLagCommand } from "./group-lag.ts";

@@ -4,8 +4,7 @@ import { writeFileSync } from "node:fs";
 import type { Command } from "commander";
 import { readTextFile } from "../../base/formats/read-input.ts";
 import type { Admin } from "../../client/index.ts";
-import { type BalancePlan, planBalance } from "../balance/plan.ts";
-import { parsePlanFile, planFileText } from "../balance/plan-file.ts";
+import { type BalancePlan, planBalance } from "../../client/operations/balance/plan.ts";
 import {
   type ClusterPicture,
   carryOut,
@@ -14,7 +13,8 @@ import {
   type Throttled,
   throttle,
   unthrottle,
-} from "../balance/reassignment.ts";
+} from "../../client/operations/balance/reassignment.ts";
+import { parsePlanFile, planFileText } from "../input/plan-file.ts";
 import { bytesText } from "../output/amounts.ts";
 import { ottlaCommand } from "../output/ottla-command.ts";
 import { checkFiles, print, printJson, progress, table } from "../output/print.ts";

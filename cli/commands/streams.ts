@@ -2,10 +2,11 @@
 import { existsSync, readdirSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import type { Command } from "commander";
+import { typedCommand } from "../../base/shell-command.ts";
 import { type ApplicationSummary, describeApplication } from "../../streams/inspect/application.ts";
 import type { KeptTopic } from "../../streams/inspect/reset.ts";
 import { print, printJson, progress, table } from "../output/print.ts";
-import { jsonText, typedCommand, visible, visibleText } from "../output/visible.ts";
+import { jsonText, visible, visibleText } from "../output/visible.ts";
 import {
   type ConnectionFlags,
   type ExecuteOptions,

@@ -1,7 +1,7 @@
 // adapter: `ottla topic create | list | describe | alter | delete | delete-records`.
 import { type Command, InvalidArgumentError } from "commander";
+import { listPartitions } from "../../client/operations/reset/look-up.ts";
 import { BrokerError } from "../../proto/errors.ts";
-import { listPartitions } from "../groups/reset-look-up.ts";
 import { print, printJson, table } from "../output/print.ts";
 import { UsageError } from "../usage-error.ts";
 import {

@@ -2,8 +2,9 @@
 // `abort` only says what it would do unless --execute is given.
 import type { Command } from "commander";
 import type { Admin, HangingQuery, HangingTransaction, TransactionDescription } from "../../client/index.ts";
-import { parseTopicPartitions, type TopicPartitions } from "../groups/group-arguments.ts";
-import { listPartitions } from "../groups/reset-look-up.ts";
+import { listPartitions } from "../../client/operations/reset/look-up.ts";
+import type { TopicPartitions } from "../../client/operations/reset/plan.ts";
+import { parseTopicPartitions } from "../groups/group-arguments.ts";
 import { ottlaCommand } from "../output/ottla-command.ts";
 import { print, printJson, progress } from "../output/print.ts";
 import { ClusterFailure, UsageError } from "../usage-error.ts";

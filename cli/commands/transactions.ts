@@ -2,8 +2,9 @@
 // The other subcommands are in transactions-abort.ts.
 import type { Command } from "commander";
 import type { TransactionDescription, TransactionState } from "../../client/index.ts";
-import { parseTopicPartitions, type TopicPartitions } from "../groups/group-arguments.ts";
-import { listPartitions } from "../groups/reset-look-up.ts";
+import { listPartitions } from "../../client/operations/reset/look-up.ts";
+import type { TopicPartitions } from "../../client/operations/reset/plan.ts";
+import { parseTopicPartitions } from "../groups/group-arguments.ts";
 import { print, printJson, progress } from "../output/print.ts";
 import { type ConnectionFlags, duration, oneOf, withAdmin, withCluster } from "./options.ts";
 import {

@@ -1,12 +1,12 @@
 // adapter: `ottla connect connectors` lists the built-in connectors, and `new` writes starter files.
 import { existsSync, writeFileSync } from "node:fs";
 import { basename, extname } from "node:path";
+import { typedCommand } from "../../base/shell-command.ts";
 import type { ConnectorType } from "../../connect/config/connector-types.ts";
 import { knownConnectors } from "../../connect/connectors/known-connectors.ts";
 import type { Option } from "../../connect/options.ts";
 import { ottlaCommand } from "../output/ottla-command.ts";
 import { print, progress, table } from "../output/print.ts";
-import { typedCommand } from "../output/visible.ts";
 import { UsageError } from "../usage-error.ts";
 
 function builtIn(name: string): ConnectorType {

@@ -2,10 +2,10 @@
 // or paused, a missing controller, and the choice of a default bootstrap server.
 import { describe, expect, it } from "vitest";
 import { sleep } from "../../base/with-timeout.ts";
+import { askCluster } from "../../client/operations/status/ask-cluster.ts";
+import { problemsOf } from "../../client/operations/status/cluster-problems.ts";
 import { ErrorCode } from "../../proto/errors.ts";
 import { FakeCluster } from "../../test/fakes/fake-cluster.ts";
-import { askCluster } from "./ask-cluster.ts";
-import { problemsOf } from "./cluster-problems.ts";
 import { findBootstrap, waitForController } from "./wait-for-cluster.ts";
 
 /** Three brokers that always report all three. `controller` is null while there is none. */

@@ -7,11 +7,21 @@ import { sleep, withTimeout } from "../../base/with-timeout.ts";
 import { addressFaultText, isMisconfigured } from "../../client/cluster/address-fault.ts";
 import { checkAddress } from "../../client/cluster/advertised-address.ts";
 import { Connection } from "../../client/connection/connection.ts";
+import {
+  askCluster,
+  controllerKnownAt,
+  registeredBrokers,
+} from "../../client/operations/status/ask-cluster.ts";
+import {
+  type NoAnswer,
+  noControllerText,
+  silentText,
+  whyNoAnswer,
+  withAddress,
+} from "../../client/operations/status/cluster-problems.ts";
 import { addressText, parseBootstrap } from "../../client/options/connection-options.ts";
 import { devDefaults, portsOf } from "../launch/ports.ts";
 import { ClusterFailure } from "../usage-error.ts";
-import { askCluster, controllerKnownAt, registeredBrokers } from "./ask-cluster.ts";
-import { type NoAnswer, noControllerText, silentText, whyNoAnswer, withAddress } from "./cluster-problems.ts";
 
 /** A broker that was just started needs some time before it answers. */
 const defaultWaitMs = 5_000;

@@ -4,11 +4,11 @@
 import { readdirSync } from "node:fs";
 import { join } from "node:path";
 import { type Admin, Consumer, Producer } from "../../client/index.ts";
+import { eventText } from "../../client/operations/timeline/events.ts";
+import { TimelineWatch } from "../../client/operations/timeline/timeline-watch.ts";
 import { isCorrect, type Seen, type Verification, verify } from "../failover/verify-records.ts";
 import type { DevCluster } from "../launch/dev-cluster.ts";
 import { visibleText } from "../output/visible.ts";
-import { eventText } from "../timeline/events.ts";
-import { TimelineWatch } from "../timeline/timeline-watch.ts";
 import { ClusterFailure } from "../usage-error.ts";
 import { compareLogs } from "./compare-logs.ts";
 import { Deliveries, type Feed, startFeed } from "./feed.ts";

@@ -1,6 +1,6 @@
 // test: the phases of a failover, from the timelines of the other brokers; and which broker a round stops.
 import { describe, expect, it } from "vitest";
-import type { NodeEvent } from "../timeline/events.ts";
+import type { NodeEvent } from "../../client/operations/timeline/events.ts";
 import { type FailedBroker, isComplete, killChoice, marksOf, phasesOf, planFailover } from "./round.ts";
 
 const struck: FailedBroker = {

@@ -10,7 +10,7 @@
 //
 // All times are by the clock of this process. TimelineReader converts them.
 import { placeFor } from "../../bench/failover/cases.ts";
-import type { NodeEvent } from "../timeline/events.ts";
+import type { NodeEvent } from "../../client/operations/timeline/events.ts";
 import { UsageError } from "../usage-error.ts";
 
 export const failoverPhases = ["notice", "elect", "publish", "firstWrite"] as const;

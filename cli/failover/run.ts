@@ -6,9 +6,9 @@ import { PartitionWatch } from "../../bench/load/leaders.ts";
 import { NumberedWrites, OneWriter } from "../../bench/load/one-writer.ts";
 import { createTopic, inSync } from "../../bench/topics.ts";
 import { Admin } from "../../client/index.ts";
+import type { NodeEvent } from "../../client/operations/timeline/events.ts";
+import { TimelineReader } from "../../client/operations/timeline/timeline-watch.ts";
 import { notReady } from "../launch/broker-process.ts";
-import type { NodeEvent } from "../timeline/events.ts";
-import { TimelineReader } from "../timeline/timeline-watch.ts";
 import { ClusterFailure } from "../usage-error.ts";
 import {
   distributionsOf,

@@ -5,13 +5,8 @@
 import { csvRowsOf, delimiterOf, separatorLine } from "../../base/formats/csv.ts";
 import { InputError } from "../../base/formats/format-error.ts";
 import { excerpt } from "../../base/formats/lines.ts";
+import type { TopicPartitions } from "../../client/operations/reset/plan.ts";
 import { UsageError } from "../usage-error.ts";
-
-/** Partitions of a topic; null for all. */
-export interface TopicPartitions {
-  readonly topic: string;
-  readonly partitions: readonly number[] | null;
-}
 
 const groupIdBytesMax = 32_767;
 const topicName = /^[a-zA-Z0-9._-]{1,249}$/;

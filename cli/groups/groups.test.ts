@@ -1,5 +1,6 @@
 // test: arguments and files that name groups, partitions and offsets, and the plan of an offset reset.
 import { describe, expect, it } from "vitest";
+import { planReset, type ResetFacts } from "../../client/operations/reset/plan.ts";
 import { UsageError } from "../usage-error.ts";
 import {
   groupName,
@@ -8,7 +9,7 @@ import {
   parseTopicPartitions,
   toOffsetsFile,
 } from "./group-arguments.ts";
-import { parseDuration, planReset, type ResetFacts, resetTarget } from "./reset-plan.ts";
+import { parseDuration, resetTarget } from "./reset-target.ts";
 
 describe("a duration", () => {
   it("is read in both spellings", () => {

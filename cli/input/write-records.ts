@@ -3,6 +3,7 @@
 
 import { excerpt, type InputRecord } from "../../base/formats/lines.ts";
 import type { OpenInput } from "../../base/formats/read-input.ts";
+import { typedCommand } from "../../base/shell-command.ts";
 import {
   BrokerError,
   ClientError,
@@ -11,7 +12,6 @@ import {
   type Transaction,
 } from "../../client/index.ts";
 import { ottlaCommand } from "../output/ottla-command.ts";
-import { typedCommand } from "../output/visible.ts";
 import { ClusterFailure, isUsageError, UsageError } from "../usage-error.ts";
 
 export interface Writing {

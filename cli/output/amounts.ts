@@ -1,18 +1,6 @@
 // core: amounts as text: bytes, counts, times, and the progress of a benchmark.
 import { figure } from "../../base/svg.ts";
 
-/** Powers of 1024 in a short form for narrow columns. */
-export function binaryBytesText(bytes: number | null): string {
-  if (bytes === null) return "-";
-  for (const [unit, size] of [
-    ["G", 2 ** 30],
-    ["M", 2 ** 20],
-    ["K", 2 ** 10],
-  ] as const)
-    if (bytes >= size) return `${(bytes / size).toFixed(bytes >= 10 * size ? 0 : 1)}${unit}`;
-  return `${Math.round(bytes)}`;
-}
-
 export function countText(count: number | null): string {
   return count === null ? "-" : count.toLocaleString("en");
 }

@@ -1,7 +1,7 @@
 // test: command lines in reports can be pasted into a shell.
 import { execFileSync } from "node:child_process";
 import { expect, it } from "vitest";
-import { typedCommand } from "./visible.ts";
+import { typedCommand } from "../../base/shell-command.ts";
 
 it("leaves plain words as they are, and quotes the others", () => {
   expect(typedCommand(["ottla", "bench", "run", "--against", "127.0.0.1:9092", "--html", "a/b.html"])).toBe(

@@ -1,4 +1,4 @@
-// core: makes text safe for a terminal or a shell. Control characters become visible, so that text of users
+// core: makes text safe for a terminal. Control characters become visible, so that text of users
 // and other machines cannot move the cursor, change colours or set a title.
 
 // biome-ignore lint/suspicious/noControlCharactersInRegex: they are what is looked for.
@@ -25,14 +25,4 @@ function shown(character: string): string {
 /** JSON without control characters. The meaning is the same. */
 export function jsonText(value: unknown, indent?: number): string {
   return JSON.stringify(value, null, indent).replace(/[\u007f-\u009f\u202a-\u202e\u2066-\u2069]/g, shown);
-}
-
-/** A command line that can be typed again. Words with special characters are quoted. */
-export function typedCommand(words: readonly string[]): string {
-  return words.map((word) => (/^[\w@%+=:,./-]+$/.test(word) ? word : quotedWord(word))).join(" ");
-}
-
-/** In single quotes, for sh, bash and zsh. */
-export function quotedWord(word: string): string {
-  return `'${word.replaceAll("'", "'\\''")}'`;
 }

@@ -2,9 +2,9 @@
 // Kafka protocol. Each source is polled independently, so that a hanging one does not delay the others. Its
 // last data stay until it answers again.
 import { Admin } from "../../client/index.ts";
+import type { NodeEvent } from "../../client/operations/timeline/events.ts";
+import { TimelineWatch } from "../../client/operations/timeline/timeline-watch.ts";
 import { httpBeside } from "../launch/ports.ts";
-import type { NodeEvent } from "../timeline/events.ts";
-import { TimelineWatch } from "../timeline/timeline-watch.ts";
 import { Canary, canaryTopic } from "./canary.ts";
 import {
   brokerRows,

@@ -1,7 +1,8 @@
 // core: derives what `ottla watch` shows from its sources: rows of brokers from metrics and metadata, the
 // controller, a list of events, and the waits of the canary.
+
+import { eventText, type NodeEvent } from "../../client/operations/timeline/events.ts";
 import { spanText } from "../output/amounts.ts";
-import { eventText, type NodeEvent } from "../timeline/events.ts";
 import type { BrokerRow, CanarySlot, CanaryState, ShownEvent } from "./state.ts";
 
 export interface HttpReading {

@@ -1,6 +1,8 @@
 // core: the screen of `ottla watch`: turns a state into lines that fill the terminal exactly. Brokers and
 // canary get the lines that they need; partitions and timeline share the rest.
-import { binaryBytesText, countText, timeText, waitText } from "../output/amounts.ts";
+
+import { binaryBytesText } from "../../base/binary-bytes.ts";
+import { countText, timeText, waitText } from "../output/amounts.ts";
 import { isWhole, partitionPanel, type ShownPartition, shownPartitions } from "./partition-panel.ts";
 import {
   apart,

@@ -18,6 +18,8 @@ export const mayImport: Readonly<Record<string, readonly string[]>> = {
   "services/peer": ["proto", "base"],
   services: ["services", "cluster", "proto", "base"],
   client: ["proto", "base"],
+  // For operator tools. The rest of the client may not import it, so programs never load it.
+  "client/operations": ["client", "proto", "base"],
   streams: ["client", "proto", "base"],
   connect: ["client", "proto", "base"],
   testing: ["services", "client", "base"],

@@ -1,7 +1,8 @@
 // core: reassignment plans as files, in the format of kafka-reassign-partitions. Each tool can carry out the
 // plans of the other.
+
+import type { PlannedMove } from "../../client/operations/balance/plan.ts";
 import { UsageError } from "../usage-error.ts";
-import type { PlannedMove } from "./plan.ts";
 
 export interface PlanFile {
   /** By "topic-partition". */

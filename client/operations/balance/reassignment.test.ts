@@ -1,8 +1,8 @@
 // test: a plan is carried out although brokers answer late or somebody cancels a move.
 import { describe, expect, it } from "vitest";
-import { brokerError } from "../../client/errors.ts";
-import type { TopicDescription } from "../../client/index.ts";
-import { ErrorCode } from "../../proto/errors.ts";
+import { ErrorCode } from "../../../proto/errors.ts";
+import { brokerError } from "../../errors.ts";
+import type { TopicDescription } from "../../index.ts";
 import type { PlannedMove } from "./plan.ts";
 import { carryOut, idleChecksMax, type MovesAdmin } from "./reassignment.ts";
 

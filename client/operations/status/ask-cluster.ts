@@ -1,16 +1,16 @@
 // shell: asks every broker of a cluster directly: which brokers are registered, which ones answer, and
 // whether a controller is active. A client's metadata cannot say that: without a controller it does not
 // change and still lists brokers that are down.
-import type { ClientEnv } from "../../base/ports/env.ts";
-import type { Address } from "../../base/ports/network.ts";
-import { quorumRequest } from "../../client/admin/quorum.ts";
-import type { AddressFault } from "../../client/cluster/address-fault.ts";
-import { identify } from "../../client/cluster/advertised-address.ts";
-import { Connection } from "../../client/connection/connection.ts";
-import { asError, ClientError } from "../../client/errors.ts";
-import { addressText, parseBootstrap } from "../../client/options/connection-options.ts";
-import { errorInfo } from "../../proto/errors.ts";
-import { apis } from "../../proto/kafka/apis.ts";
+import type { ClientEnv } from "../../../base/ports/env.ts";
+import type { Address } from "../../../base/ports/network.ts";
+import { errorInfo } from "../../../proto/errors.ts";
+import { apis } from "../../../proto/kafka/apis.ts";
+import { quorumRequest } from "../../admin/quorum.ts";
+import type { AddressFault } from "../../cluster/address-fault.ts";
+import { identify } from "../../cluster/advertised-address.ts";
+import { Connection } from "../../connection/connection.ts";
+import { asError, ClientError } from "../../errors.ts";
+import { addressText, parseBootstrap } from "../../options/connection-options.ts";
 import {
   type ActiveController,
   type BrokerAnswer,

@@ -1,11 +1,12 @@
 // shell: the requests with which `cluster status` questions one broker. Nothing is retried or sent elsewhere,
 // as a client would do: the point is what this broker says now.
-import { type QuorumDescription, quorumRequest, readQuorum } from "../../client/admin/quorum.ts";
-import { type Connection, softwareName, softwareVersion } from "../../client/connection/connection.ts";
-import { brokerError } from "../../client/errors.ts";
-import { groupByTopic, type TopicPartition } from "../../client/topic-partition.ts";
-import { ErrorCode, errorInfo } from "../../proto/errors.ts";
-import { apis } from "../../proto/kafka/apis.ts";
+
+import { ErrorCode, errorInfo } from "../../../proto/errors.ts";
+import { apis } from "../../../proto/kafka/apis.ts";
+import { type QuorumDescription, quorumRequest, readQuorum } from "../../admin/quorum.ts";
+import { type Connection, softwareName, softwareVersion } from "../../connection/connection.ts";
+import { brokerError } from "../../errors.ts";
+import { groupByTopic, type TopicPartition } from "../../topic-partition.ts";
 import type { BrokerReport, LogDirState } from "./cluster-report.ts";
 
 const resourceTypes = { topic: 2, broker: 4 } as const;

@@ -1,9 +1,9 @@
 // core: problems of a cluster as sentences for a terminal: what is wrong with its brokers, and why a server
 // did not answer.
-import type { Address } from "../../base/ports/network.ts";
-import { type AddressFault, addressFaultText, isMisconfigured } from "../../client/cluster/address-fault.ts";
-import { ClientError } from "../../client/errors.ts";
-import { addressText } from "../../client/options/connection-options.ts";
+import type { Address } from "../../../base/ports/network.ts";
+import { type AddressFault, addressFaultText, isMisconfigured } from "../../cluster/address-fault.ts";
+import { ClientError } from "../../errors.ts";
+import { addressText } from "../../options/connection-options.ts";
 
 /** Node id of the active controller; "unknown" if the cluster does not report it. */
 export type ActiveController = number | "none" | "unknown";

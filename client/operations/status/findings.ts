@@ -1,9 +1,10 @@
 // core: decides what in a cluster is a problem and what deserves a note, and says what to do about it. A
 // problem is something that is broken now, or that makes it unsafe to stop a node. A note is a state that the
 // operator may have chosen. docs/operate/status.md lists both.
-import { problemsOf } from "../contact/cluster-problems.ts";
-import { binaryBytesText } from "../output/amounts.ts";
-import { typedCommand } from "../output/visible.ts";
+
+import { binaryBytesText } from "../../../base/binary-bytes.ts";
+import { typedCommand } from "../../../base/shell-command.ts";
+import { problemsOf } from "./cluster-problems.ts";
 import {
   type BrokerReport,
   type ClusterReport,

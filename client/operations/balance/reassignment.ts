@@ -4,11 +4,15 @@
 //
 // A broker can answer from metadata that is slightly old. So a partition counts as moved only when its
 // replicas are where the plan puts them, and not already when no reassignment is listed.
-import { type Admin, ClientError, type MovingPartition, type TopicDescription } from "../../client/index.ts";
+import { setTimeout as sleep } from "node:timers/promises";
+import type { AdminClient } from "../../admin/admin.ts";
+import type { MovingPartition } from "../../admin/replica-calls.ts";
+import type { TopicDescription } from "../../admin/topic-calls.ts";
+import { ClientError } from "../../errors.ts";
 import type { PlannedMove, PlanPartition } from "./plan.ts";
 
 export type MovesAdmin = Pick<
-  Admin,
+  AdminClient,
   | "alterPartitionReassignments"
   | "listPartitionReassignments"
   | "electLeaders"
@@ -77,7 +81,7 @@ export async function carryOut(options: CarryOutOptions): Promise<Refusal[]> {
     // Somebody who cancels one move does not want further moves to start.
     if (cancelled.length > 0) refused.push(...waiting.splice(0).map(notSent));
     report();
-    if (underWay.size > 0) await new Promise((resolve) => setTimeout(resolve, lookEveryMs));
+    if (underWay.size > 0) await sleep(lookEveryMs);
   }
   await leadAgain(admin, moves);
   return refused;
@@ -163,7 +167,7 @@ export interface ClusterPicture {
   readonly away: readonly number[];
 }
 
-export async function pictureOf(admin: Admin): Promise<ClusterPicture> {
+export async function pictureOf(admin: AdminClient): Promise<ClusterPicture> {
   const { brokers } = await admin.describeCluster();
   const topics = await describedTopics(admin);
   const moving = await admin.listPartitionReassignments();
@@ -189,7 +193,7 @@ export async function pictureOf(admin: Admin): Promise<ClusterPicture> {
 
 /** Topics that exist, including internal ones. It tries again if a topic is deleted while it is described. */
 export async function describedTopics(
-  admin: Pick<Admin, "listTopics" | "describeTopics">,
+  admin: Pick<AdminClient, "listTopics" | "describeTopics">,
   isWanted: (name: string) => boolean = () => true,
 ): Promise<TopicDescription[]> {
   for (let attempt = 0; ; attempt++) {
@@ -204,7 +208,7 @@ export async function describedTopics(
 }
 
 /** Size of the largest replica of each partition, by "topic partition". */
-async function bytesOf(admin: Admin): Promise<Map<string, number>> {
+async function bytesOf(admin: AdminClient): Promise<Map<string, number>> {
   const found = new Map<string, number>();
   for (const { replicas } of await admin.describeLogDirs())
     for (const { topic, partition, sizeBytes } of replicas) {
@@ -224,7 +228,7 @@ export interface Throttled {
   readonly topics: readonly string[];
 }
 
-export async function throttle(admin: Admin, what: Throttled, bytesPerSecond: number): Promise<void> {
+export async function throttle(admin: AdminClient, what: Throttled, bytesPerSecond: number): Promise<void> {
   const rate = Object.fromEntries(rates.map((name) => [name, bytesPerSecond]));
   const all = Object.fromEntries(lists.map((name) => [name, "*"]));
   await admin.alterConfigs([
@@ -234,7 +238,7 @@ export async function throttle(admin: Admin, what: Throttled, bytesPerSecond: nu
 }
 
 /** Removes the limits. Does nothing for topics without limits and for deleted topics. */
-export async function unthrottle(admin: Admin, what: Throttled): Promise<void> {
+export async function unthrottle(admin: AdminClient, what: Throttled): Promise<void> {
   const there = new Set((await admin.listTopics({ internal: true })).map(({ name }) => name));
   await admin.alterConfigs([
     ...what.brokers.map((id) => ({ subject: { type: "broker", id } as const, delete: rates })),

@@ -1,8 +1,9 @@
 // core: what is wrong with the controller quorum: voters that have lost their disk, are down or lag behind.
-import type { QuorumDescription, QuorumMember } from "../../client/admin/quorum.ts";
-import { addressText } from "../../client/options/connection-options.ts";
-import type { BrokerAnswer } from "../contact/cluster-problems.ts";
-import { typedCommand } from "../output/visible.ts";
+
+import { typedCommand } from "../../../base/shell-command.ts";
+import type { QuorumDescription, QuorumMember } from "../../admin/quorum.ts";
+import { addressText } from "../../options/connection-options.ts";
+import type { BrokerAnswer } from "./cluster-problems.ts";
 import {
   type ClusterReport,
   type CommandLine,

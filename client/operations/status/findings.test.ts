@@ -1,6 +1,6 @@
 // test: which states of a cluster are problems, which are notes, and what is said about them.
 import { describe, expect, it } from "vitest";
-import type { QuorumDescription, QuorumMember } from "../../client/admin/quorum.ts";
+import type { QuorumDescription, QuorumMember } from "../../admin/quorum.ts";
 import type { BrokerReport, ClusterReport, PartitionState, TopicState } from "./cluster-report.ts";
 import { findingsOf } from "./findings.ts";
 

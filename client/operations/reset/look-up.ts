@@ -1,14 +1,19 @@
 // shell: collects what a reset of a group's offsets needs: whether the group has members, its committed
 // offsets, the log start and log end offsets, and offsets by time.
-import type { Admin, GroupState, TopicPartition } from "../../client/index.ts";
-import { ClusterFailure } from "../usage-error.ts";
-import type { TopicPartitions } from "./group-arguments.ts";
-import { planReset, type ResetRow, type ResetTarget } from "./reset-plan.ts";
+import type { AdminClient } from "../../admin/admin.ts";
+import type { GroupState } from "../../admin/group-calls.ts";
+import type { TopicPartition } from "../../topic-partition.ts";
+import { planReset, type ResetRow, type ResetTarget, type TopicPartitions } from "./plan.ts";
 
 type GroupAdmin = Pick<
-  Admin,
+  AdminClient,
   "describeGroups" | "listGroupOffsets" | "describeTopics" | "listTopics" | "listOffsets"
 >;
+
+/** The state of the group or its topics rules out the reset. */
+export class ResetRefused extends Error {
+  override readonly name = "ResetRefused";
+}
 
 /** What to reset, and to which offsets. */
 export interface ResetRequest {
@@ -22,7 +27,7 @@ export interface ResetRequest {
 export const partitionKey = ({ topic, partition }: TopicPartition): string => `${topic} ${partition}`;
 
 /**
- * Members would overwrite the new offsets with their next commit, so it rejects with ClusterFailure if there
+ * Members would overwrite the new offsets with their next commit, so it rejects with ResetRefused if there
  * are any. Returns whether the group exists.
  */
 export async function refuseLive(admin: GroupAdmin, group: string): Promise<boolean> {
@@ -30,7 +35,7 @@ export async function refuseLive(admin: GroupAdmin, group: string): Promise<bool
   if (found === null) return false;
   if (found.state === "Empty" || found.state === "Dead") return true;
   const who = found.members === 1 ? "1 member" : `${found.members} members`;
-  throw new ClusterFailure(`group ${group} is ${found.state} with ${who}: stop them first, then reset it`);
+  throw new ResetRefused(`group ${group} is ${found.state} with ${who}: stop them first, then reset it`);
 }
 
 async function stateOf(
@@ -47,7 +52,7 @@ async function stateOf(
   }
 }
 
-/** The plan of the reset. Rejects with ClusterFailure, or with ClientError UNKNOWN_TOPIC. */
+/** The plan of the reset. Rejects with ResetRefused, or with ClientError UNKNOWN_TOPIC. */
 export async function lookUpReset(
   admin: GroupAdmin,
   group: string,
@@ -86,7 +91,7 @@ async function committedTopics(
   committed: readonly (TopicPartition & { readonly offset: number })[],
 ): Promise<{ topics: TopicPartitions[]; gone: ResetRow[] }> {
   if (committed.length === 0)
-    throw new ClusterFailure(`group ${group} has committed nothing; name topics with --topic`);
+    throw new ResetRefused(`group ${group} has committed nothing; name topics with --topic`);
   const known = new Set((await admin.listTopics({ internal: true })).map(({ name }) => name));
   const topics = [...new Set(committed.map(({ topic }) => topic))].filter((topic) => known.has(topic));
   const gone = committed.filter(({ topic }) => !known.has(topic));
@@ -99,10 +104,10 @@ async function committedTopics(
 
 /**
  * The partitions by topic in the given order, each once. Rejects with ClientError UNKNOWN_TOPIC, or with
- * ClusterFailure if a topic does not have the partition.
+ * ResetRefused if a topic does not have the partition.
  */
 export async function listPartitions(
-  admin: Pick<Admin, "describeTopics">,
+  admin: Pick<AdminClient, "describeTopics">,
   named: readonly TopicPartitions[],
 ): Promise<TopicPartition[]> {
   const found = new Map<string, TopicPartition>();
@@ -112,7 +117,7 @@ export async function listPartitions(
     const count = counts.get(topic)!;
     for (const partition of partitions ?? Array.from({ length: count }, (_, index) => index)) {
       if (partition >= count)
-        throw new ClusterFailure(`topic ${topic} has the partitions 0 to ${count - 1}, not ${partition}`);
+        throw new ResetRefused(`topic ${topic} has the partitions 0 to ${count - 1}, not ${partition}`);
       found.set(`${topic} ${partition}`, { topic, partition });
     }
   }

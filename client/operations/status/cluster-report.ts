@@ -1,7 +1,7 @@
 // core: what `cluster status` has learned about a cluster, and what it concludes.
-import type { QuorumDescription } from "../../client/admin/quorum.ts";
-import type { TopicPartition } from "../../client/topic-partition.ts";
-import type { BrokerAnswer, ClusterAnswers } from "../contact/cluster-problems.ts";
+import type { QuorumDescription } from "../../admin/quorum.ts";
+import type { TopicPartition } from "../../topic-partition.ts";
+import type { BrokerAnswer, ClusterAnswers } from "./cluster-problems.ts";
 
 export interface ClusterReport extends ClusterAnswers {
   /** One for each broker that answers and is not fenced. */

@@ -1,19 +1,19 @@
 // shell: gathers what `cluster status` judges. Every broker is asked about itself, all at the same time.
 // Topics are read from the broker with the newest metadata among those that reach the controller, because a
 // broker that is cut off still describes the cluster as it last saw it.
-import type { ClientEnv } from "../../base/ports/env.ts";
-import { sleep } from "../../base/with-timeout.ts";
-import { AdminClient } from "../../client/admin/admin.ts";
-import type { QuorumDescription } from "../../client/admin/quorum.ts";
-import { Connection } from "../../client/connection/connection.ts";
-import { asError, hasClientCode } from "../../client/errors.ts";
-import { parseBootstrap } from "../../client/options/connection-options.ts";
-import type { TopicPartition } from "../../client/topic-partition.ts";
-import { BrokerError } from "../../proto/errors.ts";
-import { apis } from "../../proto/kafka/apis.ts";
-import { askCluster, controllerMs } from "../contact/ask-cluster.ts";
-import type { BrokerAnswer, ClusterAnswers } from "../contact/cluster-problems.ts";
+import type { ClientEnv } from "../../../base/ports/env.ts";
+import { sleep } from "../../../base/with-timeout.ts";
+import { BrokerError } from "../../../proto/errors.ts";
+import { apis } from "../../../proto/kafka/apis.ts";
+import { AdminClient } from "../../admin/admin.ts";
+import type { QuorumDescription } from "../../admin/quorum.ts";
+import { Connection } from "../../connection/connection.ts";
+import { asError, hasClientCode } from "../../errors.ts";
+import { parseBootstrap } from "../../options/connection-options.ts";
+import type { TopicPartition } from "../../topic-partition.ts";
+import { askCluster, controllerMs } from "./ask-cluster.ts";
 import * as ask from "./broker-questions.ts";
+import type { BrokerAnswer, ClusterAnswers } from "./cluster-problems.ts";
 import {
   type BrokerReport,
   type ClusterReport,
