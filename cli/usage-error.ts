@@ -10,7 +10,7 @@ export class UsageError extends Error {
 }
 
 /** True for errors that the user's command line or input file caused. */
-export function isUsageError(error: unknown): error is UsageError | FormatError {
+export function isUsageError(error: unknown): boolean {
   return error instanceof UsageError || error instanceof FormatError;
 }
 

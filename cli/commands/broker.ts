@@ -103,7 +103,7 @@ async function remove(id: number, options: ConnectionFlags): Promise<void> {
   });
 }
 
-interface JoinOptions extends Pick<ConnectionFlags, "bootstrap"> {
+interface JoinOptions extends ConnectionFlags {
   data: string;
   host: string;
   port: number;

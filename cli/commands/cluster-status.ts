@@ -1,4 +1,5 @@
 // adapter: `ottla cluster status`: prints the state of the cluster. The exit code is 1 if there is a problem.
+
 import type { Command } from "commander";
 import { typedCommand } from "../../base/shell-command.ts";
 import type { ClusterDescription } from "../../client/index.ts";
@@ -8,6 +9,7 @@ import { clusterStatus } from "../../client/operations/status/inspect-cluster.ts
 import { ottlaCommand } from "../output/ottla-command.ts";
 import { print, printJson, table } from "../output/print.ts";
 import { ClusterFailure } from "../usage-error.ts";
+import { connectionArguments, connectionOf } from "./connection.ts";
 import { type ConnectionFlags, reachCluster, withCluster, withReader } from "./options.ts";
 
 interface StatusOptions extends ConnectionFlags {
@@ -22,13 +24,13 @@ export function addStatusCommand(cluster: Command): void {
 }
 
 export async function status(options: StatusOptions): Promise<void> {
-  const { bootstrap, wait } = options;
+  const { wait } = options;
   if (options.reachable)
     return await withReader(options, async (admin) => showReached(await admin.describeCluster(), options));
   await reachCluster(options);
   const { realClientEnv } = await import("../../base/real/client-env.ts");
-  const { report, findings } = await clusterStatus(realClientEnv(), bootstrap, {
-    command: (args) => ottlaCommand(`${args} ${typedCommand(["--bootstrap", bootstrap])}`),
+  const { report, findings } = await clusterStatus(realClientEnv(), connectionOf(options), {
+    command: (args) => ottlaCommand(`${args} ${typedCommand(connectionArguments(options))}`),
     ...(wait === undefined ? {} : { waitMs: wait * 1_000 }),
   });
   const problems = findings.filter(({ kind }) => kind !== "note").map(({ text }) => text);

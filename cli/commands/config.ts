@@ -1,10 +1,12 @@
 // adapter: `ottla config describe | set | delete`, for topics, one broker, or all brokers.
+
 import type { Command } from "commander";
 import type { ConfigSubject } from "../../client/index.ts";
 import { askCluster } from "../../client/operations/status/ask-cluster.ts";
 import { silentText } from "../../client/operations/status/cluster-problems.ts";
 import { print, printJson, table } from "../output/print.ts";
 import { ClusterFailure, UsageError } from "../usage-error.ts";
+import { connectionOf } from "./connection.ts";
 import { type ConnectionFlags, wholeNumber, withAdmin, withCluster, withReader } from "./options.ts";
 
 interface SubjectOptions extends ConnectionFlags {
@@ -56,7 +58,7 @@ function subjectOf({ topic, broker, allBrokers }: SubjectOptions): ConfigSubject
 async function describe(options: DescribeOptions): Promise<void> {
   const subject = subjectOf(options);
   await withReader(options, async (admin) => {
-    if (subject.type === "broker") await checkAnswers(options.bootstrap, subject.id);
+    if (subject.type === "broker") await checkAnswers(options, subject.id);
     const [found] = await admin.describeConfigs([subject]);
     const configs = found!.configs.filter(({ source }) => options.all || source !== "default");
     if (options.json) return printJson(configs);
@@ -67,9 +69,9 @@ async function describe(options: DescribeOptions): Promise<void> {
 }
 
 /** Only the broker itself knows its settings, so it has to answer. */
-async function checkAnswers(bootstrap: string, id: number): Promise<void> {
+async function checkAnswers(options: ConnectionFlags, id: number): Promise<void> {
   const { realClientEnv } = await import("../../base/real/client-env.ts");
-  const { brokers, controller } = await askCluster(realClientEnv(), bootstrap);
+  const { brokers, controller } = await askCluster(realClientEnv(), connectionOf(options));
   const found = brokers.find((broker) => broker.id === id);
   if (found === undefined) {
     const known = brokers.map((broker) => broker.id).join(", ");

@@ -1,5 +1,6 @@
 // adapter: `ottla consume`: prints records of a topic, or those that a consumer group assigns to this member.
 // With a group, an offset is committed only after its record was printed.
+
 import { isUtf8 } from "node:buffer";
 import { type Command, Option } from "commander";
 import type { Consumer, ConsumerRecord, From, RangePlace } from "../../client/index.ts";
@@ -7,6 +8,7 @@ import { timeOf } from "../../client/options/times.ts";
 import { type Output, printed, printNext } from "../output/print.ts";
 import { jsonText } from "../output/visible.ts";
 import { UsageError } from "../usage-error.ts";
+import { connectionOf } from "./connection.ts";
 import {
   type ConnectionFlags,
   reachAdvertised,
@@ -204,9 +206,10 @@ interface GroupConsumeOptions extends ConnectionFlags {
   rack?: string;
 }
 
-function readingOptions({ bootstrap, rack = "", isolationLevel }: GroupConsumeOptions) {
+function readingOptions(options: GroupConsumeOptions) {
+  const { rack = "", isolationLevel } = options;
   const isolation = isolationLevel === "read_committed" ? "readCommitted" : "readUncommitted";
-  return { bootstrap, rack, isolation } as const;
+  return { ...connectionOf(options), rack, isolation } as const;
 }
 
 /** Options that choose offsets. A group continues at its committed offsets. */

@@ -1,15 +1,17 @@
 // adapter: `ottla failover`: makes brokers fail under load, one after the other. Reports how long each phase
 // of a failover took, and whether all acknowledged records are still there.
-import { type Command, InvalidArgumentError } from "commander";
+
+import { type Command, InvalidArgumentError, Option } from "commander";
 import { Interruption, interruptedCode } from "../failover/interruption.ts";
 import type { FailoverReport, FailureKind } from "../failover/report.ts";
 import { type KillChoice, killChoice } from "../failover/round.ts";
 import type { FailoverTarget } from "../failover/target.ts";
 import { checkFiles, print, printJson, progress, table, writeFiles } from "../output/print.ts";
 import { UsageError } from "../usage-error.ts";
+import { type ConnectionFlags, connectionOf, withConnection } from "./connection.ts";
 import { wholeNumber } from "./options.ts";
 
-interface FailoverCommandOptions {
+interface FailoverCommandOptions extends Partial<ConnectionFlags> {
   kill: KillChoice;
   pause?: boolean;
   isolate?: boolean;
@@ -18,7 +20,6 @@ interface FailoverCommandOptions {
   rate: number;
   data?: string;
   compose?: string;
-  bootstrap?: string;
   json?: boolean;
   svg?: string;
 }
@@ -27,8 +28,11 @@ interface FailoverCommandOptions {
 const rateMax = 10_000;
 
 export function addFailoverCommand(program: Command): void {
-  program
-    .command("failover")
+  const bootstrap = new Option(
+    "--bootstrap <host:port,...>",
+    "with --compose: the brokers' addresses as seen from this machine",
+  );
+  withConnection(program.command("failover"), bootstrap)
     .description("make brokers fail under load, tell how long each part takes, check that nothing is lost")
     .requiredOption("--kill <whom>", "leader, controller, follower, random, or a broker's id", choice)
     .option("--pause", "freeze it instead of kill -9: no connection closes")
@@ -41,7 +45,6 @@ export function addFailoverCommand(program: Command): void {
       "fail the brokers of the `ottla dev` on this folder (default: a cluster of its own)",
     )
     .option("--compose <file>", "fail the containers of this compose file")
-    .option("--bootstrap <host:port,...>", "with --compose: where clients on this machine connect")
     .option("--svg <file>", "write a picture of all rounds")
     .option("--json", "print JSON instead of a table")
     .action(runCommand);
@@ -68,7 +71,8 @@ async function runCommand(options: FailoverCommandOptions): Promise<void> {
       const { runFailovers } = await import("../failover/run.ts");
       const { kill: choice, rounds, rate } = options;
       const onStruck = (id: number | null): void => void (interruption.struck = id);
-      const run = { choice, strike, rounds, rate, progress, signal, onStruck };
+      const connection = connectionOf({ ...options, bootstrap: target.bootstrap });
+      const run = { connection, choice, strike, rounds, rate, progress, signal, onStruck };
       const report = await runFailovers(target, run);
       if (report.rounds.length > 0) await show(report, options);
       process.exitCode = report.held ? 0 : 1;

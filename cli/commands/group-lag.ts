@@ -1,5 +1,8 @@
 // adapter: `ottla group lag | describe`: state, members and lag of consumer groups, once or repeatedly.
+
 import type { Command } from "commander";
+import { pause } from "../../base/real/pause.ts";
+import { untilAborted } from "../../base/with-timeout.ts";
 import type { Admin, GroupDescription, GroupLag, PartitionLag } from "../../client/index.ts";
 import { groupNames, partitionNames } from "../groups/group-arguments.ts";
 import { print, printJson, progress, table } from "../output/print.ts";
@@ -29,14 +32,13 @@ async function lag(groups: string[], options: LagOptions): Promise<void> {
     const stop = new AbortController();
     process.once("SIGINT", () => stop.abort());
     process.once("SIGTERM", () => stop.abort());
-    const stopped = aborted(stop.signal);
     while (!stop.signal.aborted) {
       try {
-        const found = await Promise.race([lookUpLags(admin, groups), stopped]);
+        const found = await untilAborted(stop.signal, lookUpLags(admin, groups), () => null);
         if (found !== null) show(found, groups.length > 0, options);
       } catch (error) {
         // The command goes on when the cluster has a passing problem.
-        if (!isPassing(error)) throw error;
+        if (!isTransient(error)) throw error;
         progress(`ottla: ${error.message}`);
       }
       await pause(watch * 1_000, stop.signal);
@@ -74,26 +76,8 @@ function partitionsText({ groupId, group, lag: sum, partitions }: GroupLag): str
   return `${title}  lag ${sum}\n${lagTable(partitions)}`;
 }
 
-function isPassing(error: unknown): error is Error {
+function isTransient(error: unknown): error is Error {
   return error instanceof Error && "retriable" in error && error.retriable === true;
-}
-
-/** Resolves with null once it is aborted. */
-function aborted(signal: AbortSignal): Promise<null> {
-  return new Promise((resolve) => signal.addEventListener("abort", () => resolve(null), { once: true }));
-}
-
-function pause(delayMs: number, signal: AbortSignal): Promise<void> {
-  return new Promise((resolve) => {
-    if (signal.aborted) return resolve();
-    const end = (): void => {
-      clearTimeout(timer);
-      signal.removeEventListener("abort", end);
-      resolve();
-    };
-    const timer = setTimeout(end, delayMs);
-    signal.addEventListener("abort", end);
-  });
 }
 
 interface DescribeOptions extends ConnectionFlags {

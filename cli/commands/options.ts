@@ -1,4 +1,5 @@
 // adapter: options that many commands share, and connections to the cluster with Ottla's own client.
+
 import { type Command, InvalidArgumentError, Option } from "commander";
 import { editDistance } from "../../base/nearest-name.ts";
 import type { Admin, AdminOptions, ClientEvent } from "../../client/index.ts";
@@ -6,25 +7,22 @@ import { parseDuration } from "../groups/reset-target.ts";
 import { parseBytes } from "../output/amounts.ts";
 import { ottlaCommand } from "../output/ottla-command.ts";
 import { ClusterFailure, UsageError } from "../usage-error.ts";
+import { connectionOf, type ConnectionFlags as ServerFlags, withConnection } from "./connection.ts";
 
-export interface ConnectionFlags {
-  bootstrap: string;
+export interface ConnectionFlags extends ServerFlags {
   /** Seconds. */
   wait?: number;
   json?: boolean;
 }
 
-/** Adds --bootstrap (or KAFKA_BOOTSTRAP), --wait and --json to a command that talks to a cluster. */
+const defaultServer = "127.0.0.1:9092";
+
+/** Adds the connection flags, --wait and --json to a command that talks to a cluster. */
 export function withCluster(command: Command): Command {
-  return command
-    .addOption(
-      new Option("--bootstrap <host:port,...>", "brokers to start from")
-        .env("KAFKA_BOOTSTRAP")
-        .default(
-          "127.0.0.1:9092",
-          '"127.0.0.1:9092", or other brokers of that cluster while that one is down',
-        ),
-    )
+  const bootstrap = new Option("--bootstrap <host:port,...>", "brokers to connect to first")
+    .env("KAFKA_BOOTSTRAP")
+    .default(defaultServer, `"${defaultServer}", or another broker of that cluster if it is down`);
+  return withConnection(command, bootstrap)
     .hook("preAction", (_, action) => fillBootstrap(action))
     .option("--wait <seconds>", "how long a cluster that is being started may take to answer", wholeNumber(1))
     .option("--json", "print JSON instead of a table");
@@ -53,14 +51,14 @@ export const notExecuted = "nothing was changed; --execute does it";
 
 async function fillBootstrap(command: Command): Promise<void> {
   if (command.getOptionValueSource("bootstrap") !== "default") return;
-  command.setOptionValueWithSource("bootstrap", await defaultBootstrap(), "default");
+  command.setOptionValueWithSource("bootstrap", await defaultBootstrap(command.opts()), "default");
 }
 
 /** The default address, or other brokers of that cluster while the first one is down. */
-export async function defaultBootstrap(): Promise<string> {
+export async function defaultBootstrap(flags: Partial<ServerFlags> = {}): Promise<string> {
   const { realClientEnv } = await import("../../base/real/client-env.ts");
   const { findBootstrap } = await import("../contact/wait-for-cluster.ts");
-  return await findBootstrap(realClientEnv());
+  return await findBootstrap(realClientEnv(), connectionOf({ ...flags, bootstrap: defaultServer }));
 }
 
 /** Parses a whole number between `least` and `most`. */
@@ -118,10 +116,15 @@ export function configSetting(
 }
 
 /** Waits until a bootstrap server answers. Rejects after some seconds with an error that says what to do. */
-export async function reachCluster({ bootstrap, wait }: ConnectionFlags): Promise<void> {
+export async function reachCluster(options: ConnectionFlags): Promise<void> {
+  const { wait } = options;
   const { realClientEnv } = await import("../../base/real/client-env.ts");
   const { waitForBootstrap } = await import("../contact/wait-for-cluster.ts");
-  await waitForBootstrap(realClientEnv(), bootstrap, wait === undefined ? undefined : wait * 1_000);
+  await waitForBootstrap(
+    realClientEnv(),
+    connectionOf(options),
+    wait === undefined ? undefined : wait * 1_000,
+  );
 }
 
 /** Also waits for an active controller. */
@@ -129,14 +132,14 @@ export async function reachController(options: ConnectionFlags): Promise<void> {
   await reachCluster(options);
   const { realClientEnv } = await import("../../base/real/client-env.ts");
   const { waitForController } = await import("../contact/wait-for-cluster.ts");
-  await waitForController(realClientEnv(), options.bootstrap, (options.wait ?? 0) * 1_000);
+  await waitForController(realClientEnv(), connectionOf(options), (options.wait ?? 0) * 1_000);
 }
 
 /** For producers and consumers. Rejects within seconds if every broker advertises a wrong address. */
-export async function reachAdvertised({ bootstrap, wait = 0 }: ConnectionFlags): Promise<void> {
+export async function reachAdvertised(options: ConnectionFlags): Promise<void> {
   const { realClientEnv } = await import("../../base/real/client-env.ts");
   const { waitForAdvertised } = await import("../contact/wait-for-cluster.ts");
-  await waitForAdvertised(realClientEnv(), bootstrap, wait * 1_000);
+  await waitForAdvertised(realClientEnv(), connectionOf(options), (options.wait ?? 0) * 1_000);
 }
 
 /**
@@ -171,7 +174,7 @@ const connectTimeoutMs = 5_000;
 
 /** Without --wait, it gives up as soon as `work` needs a broker whose advertised address is proven wrong. */
 async function connected<T>(
-  { bootstrap, wait }: ConnectionFlags,
+  options: ConnectionFlags,
   work: (admin: Admin) => Promise<T>,
   settings: Pick<AdminOptions, "apiTimeoutMs"> = {},
 ): Promise<T> {
@@ -179,13 +182,13 @@ async function connected<T>(
   const { Admin } = await import("../../client/index.ts");
   const failed = Promise.withResolvers<never>();
   const onEvent = (event: ClientEvent): void => {
-    if (event.kind !== "brokerUnreachable" || !event.isMisconfigured || wait !== undefined) return;
+    if (event.kind !== "brokerUnreachable" || !event.isMisconfigured || options.wait !== undefined) return;
     // Another broker of the cluster can serve many requests just as well, so the client's warning is enough.
     if (event.fault === "otherBroker") return;
     failed.reject(new ClusterFailure(event.error.message));
     void admin.close();
   };
-  const admin = new Admin({ bootstrap, connectTimeoutMs, onEvent, ...settings });
+  const admin = new Admin({ connectTimeoutMs, ...connectionOf(options), onEvent, ...settings });
   try {
     return await Promise.race([failed.promise, work(admin)]);
   } catch (error) {
@@ -196,12 +199,13 @@ async function connected<T>(
 }
 
 /** Does `work`. If a topic is unknown, the error names similar topics and the command that creates it. */
-export async function withTopicHelp<T>({ bootstrap }: ConnectionFlags, work: () => Promise<T>): Promise<T> {
+export async function withTopicHelp<T>(options: ConnectionFlags, work: () => Promise<T>): Promise<T> {
   try {
     return await work();
   } catch (error) {
     if (unknownTopicIn(error) === null) throw error;
-    return await connected({ bootstrap }, () => Promise.reject(error), { apiTimeoutMs: readerMs });
+    const { wait: _wait, ...withoutWait } = options;
+    return await connected(withoutWait, () => Promise.reject(error), { apiTimeoutMs: readerMs });
   }
 }
 

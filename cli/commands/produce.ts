@@ -1,10 +1,12 @@
 // adapter: `ottla produce`: writes the records of a file or of standard input to a topic.
+
 import { type Command, InvalidArgumentError, Option } from "commander";
 import { type FormatName, formatNames } from "../../base/formats/format.ts";
 import { checkReadable, type InputOptions, openInput } from "../../base/formats/read-input.ts";
 import { spanText } from "../output/amounts.ts";
 import { print, printJson, progress } from "../output/print.ts";
 import { ClusterFailure, isUsageError, UsageError } from "../usage-error.ts";
+import { connectionOf } from "./connection.ts";
 import {
   byteCount,
   type ConnectionFlags,
@@ -109,7 +111,7 @@ async function produce(topic: string, options: ProduceOptions): Promise<void> {
   if (input.format.kind === "csv" && input.format.isFound)
     progress("this looks like a table, and is read as one; to write its lines as they are: --format text");
   const producer = new Producer({
-    bootstrap: options.bootstrap,
+    ...connectionOf(options),
     acks: options.acks === "all" ? "all" : options.acks === "1" ? 1 : 0,
     compression: options.compression,
     lingerMs: 5,

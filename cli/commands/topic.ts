@@ -1,7 +1,8 @@
 // adapter: `ottla topic create | list | describe | alter | delete | delete-records`.
+
 import { type Command, InvalidArgumentError } from "commander";
+import { createTopicIfMissing } from "../../client/admin/ensure-topic.ts";
 import { listPartitions } from "../../client/operations/reset/look-up.ts";
-import { BrokerError } from "../../proto/errors.ts";
 import { print, printJson, table } from "../output/print.ts";
 import { UsageError } from "../usage-error.ts";
 import {
@@ -54,11 +55,9 @@ async function create(name: string, options: CreateOptions): Promise<void> {
       ...(options.replication === undefined ? {} : { replicationFactor: options.replication }),
       ...(options.config === undefined ? {} : { configs: options.config }),
     };
-    const [made] = await admin.createTopics([wanted]).catch((error: unknown) => {
-      const isThere = error instanceof BrokerError && error.errorName === "TOPIC_ALREADY_EXISTS";
-      if (isThere && options.ifNotExists) return [null];
-      throw error;
-    });
+    const made = options.ifNotExists
+      ? await createTopicIfMissing(admin, wanted)
+      : (await admin.createTopics([wanted]))[0];
     await admin.waitForTopic(name);
     if (made === null) return options.json ? printJson({ name }) : print(`${name} is there already`);
     if (options.json) printJson(made);

@@ -1,11 +1,12 @@
 // adapter: `ottla watch`: a live view of a cluster on the terminal.
+
 import { type Command, InvalidArgumentError, Option } from "commander";
 import { readCluster } from "../launch/cluster-folder.ts";
 import { UsageError } from "../usage-error.ts";
+import { type ConnectionFlags, connectionOf, withConnection } from "./connection.ts";
 import { defaultBootstrap, reachCluster } from "./options.ts";
 
-interface WatchCommandOptions {
-  bootstrap?: string;
+interface WatchCommandOptions extends Partial<ConnectionFlags> {
   data?: string;
   http?: readonly string[];
   topic?: string;
@@ -16,15 +17,12 @@ interface WatchCommandOptions {
 }
 
 export function addWatchCommand(program: Command): void {
-  program
-    .command("watch")
-    .description("a live view: brokers, partitions, what happens, and how long writes wait")
-    .addOption(
-      new Option(
-        "--bootstrap <host:port,...>",
-        "brokers to start from (default: 127.0.0.1:9092); HTTP is taken to be two ports above",
-      ).env("KAFKA_BOOTSTRAP"),
-    )
+  const bootstrap = new Option(
+    "--bootstrap <host:port,...>",
+    "brokers to connect to first (default: 127.0.0.1:9092)",
+  ).env("KAFKA_BOOTSTRAP");
+  withConnection(program.command("watch"), bootstrap)
+    .description("show a live view of brokers, partitions, events and write latency")
     .option("--data <dir>", "the folder of an `ottla dev`, which says where everything is")
     .option("--http <host:port,...>", "the HTTP listeners of the brokers (ottla.http.listener)", addresses)
     .option("--topic <name>", "partitions and events of this topic only")
@@ -50,12 +48,12 @@ async function run(options: WatchCommandOptions, command: Command): Promise<void
       "--bootstrap and --data were given; the folder says where the brokers are: give one",
     );
   const file = data === undefined ? null : readCluster(data);
-  const bootstrap = file?.bootstrap ?? options.bootstrap ?? (await defaultBootstrap());
+  const bootstrap = file?.bootstrap ?? options.bootstrap ?? (await defaultBootstrap(options));
   // The live view waits for a cluster to start; a single snapshot needs a running one.
-  if (once) await reachCluster({ bootstrap });
+  if (once) await reachCluster({ ...options, bootstrap });
   const { watch } = await import("../watch/run.ts");
   await watch({
-    bootstrap,
+    connection: connectionOf({ ...options, bootstrap }),
     http: http ?? file?.brokers.map((broker) => broker.http) ?? null,
     topic: topic ?? null,
     writes: canary && !once,

@@ -30,10 +30,10 @@ function setUp() {
       },
     },
   });
-  const ask = () => cluster.world.run(askCluster(cluster.client, cluster.bootstrap));
+  const ask = () => cluster.world.run(askCluster(cluster.client, { bootstrap: cluster.bootstrap }));
   const contact = async (waitMs?: number): Promise<{ said: string; tookMs: number }> => {
     const beganMs = cluster.client.clock.monotonicMs();
-    const done = waitForController(cluster.client, cluster.bootstrap, waitMs).then(
+    const done = waitForController(cluster.client, { bootstrap: cluster.bootstrap }, waitMs).then(
       () => "a controller",
       (error: Error) => error.message,
     );
@@ -101,16 +101,16 @@ describe("a cluster that is asked", () => {
 
   it("may be one that does not report its controller", async () => {
     const cluster = new FakeCluster({ brokers: 1 });
-    const asked = await cluster.world.run(askCluster(cluster.client, cluster.bootstrap));
+    const asked = await cluster.world.run(askCluster(cluster.client, { bootstrap: cluster.bootstrap }));
     expect(asked.controller).toBe("unknown");
-    await cluster.world.run(waitForController(cluster.client, cluster.bootstrap));
+    await cluster.world.run(waitForController(cluster.client, { bootstrap: cluster.bootstrap }));
   });
 });
 
 describe("without --bootstrap, a command starts", () => {
   const find = ({ cluster }: ReturnType<typeof setUp>, hosts = ["b1", "b2", "b3"]) => {
     const servers = hosts.map((host) => ({ host, port: 9092 }));
-    return cluster.world.run(findBootstrap(cluster.client, servers));
+    return cluster.world.run(findBootstrap(cluster.client, { bootstrap: cluster.bootstrap }, servers));
   };
 
   it("at the first server, and asks no other while that answers", async () => {

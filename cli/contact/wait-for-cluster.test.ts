@@ -12,7 +12,7 @@ function setUp() {
     const { clock } = cluster.client;
     const beganMs = clock.monotonicMs();
     const message = await cluster.world.run(
-      waitForBootstrap(cluster.client, bootstrap, waitMs).then(
+      waitForBootstrap(cluster.client, { bootstrap }, waitMs).then(
         () => "reached",
         (error: Error) => `${error.name}: ${error.message}`,
       ),

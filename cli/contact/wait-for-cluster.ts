@@ -10,6 +10,7 @@ import { Connection } from "../../client/connection/connection.ts";
 import {
   askCluster,
   controllerKnownAt,
+  probeSettings,
   registeredBrokers,
 } from "../../client/operations/status/ask-cluster.ts";
 import {
@@ -19,7 +20,11 @@ import {
   whyNoAnswer,
   withAddress,
 } from "../../client/operations/status/cluster-problems.ts";
-import { addressText, parseBootstrap } from "../../client/options/connection-options.ts";
+import {
+  addressText,
+  type ConnectionConfig,
+  parseBootstrap,
+} from "../../client/options/connection-options.ts";
 import { devDefaults, portsOf } from "../launch/ports.ts";
 import { ClusterFailure } from "../usage-error.ts";
 
@@ -34,12 +39,15 @@ const pauseMs = 250;
  * it waits that long in all cases, because a name can become known while the cluster starts. Rejects with
  * ClientError INVALID_OPTION if `bootstrap` is not a list of servers.
  */
-export async function waitForBootstrap(env: ClientEnv, bootstrap: string, waitMs?: number): Promise<void> {
-  const addresses = parseBootstrap(bootstrap);
+export async function waitForBootstrap(
+  env: ClientEnv,
+  config: ConnectionConfig,
+  waitMs?: number,
+): Promise<void> {
   const deadlineMs = env.clock.monotonicMs() + (waitMs ?? defaultWaitMs);
   for (;;) {
     const leftMs = deadlineMs - env.clock.monotonicMs();
-    const failures = await failuresAt(env, addresses, Math.min(Math.max(leftMs, pauseMs), defaultWaitMs));
+    const failures = await failuresAt(env, config, Math.min(Math.max(leftMs, pauseMs), defaultWaitMs));
     if (failures === null) return;
     const isOver = env.clock.monotonicMs() + pauseMs >= deadlineMs;
     const isHopeless = waitMs === undefined && failures.every(({ isFinal }) => isFinal);
@@ -55,10 +63,11 @@ interface Failure extends NoAnswer {
 /** Null if one of them answered. */
 async function failuresAt(
   env: ClientEnv,
-  addresses: readonly Address[],
+  config: ConnectionConfig,
   timeoutMs: number,
 ): Promise<readonly Failure[] | null> {
-  const settings = { clientId: "ottla", connectTimeoutMs: timeoutMs, requestTimeoutMs: timeoutMs };
+  const addresses = parseBootstrap(config.bootstrap);
+  const settings = probeSettings(config, timeoutMs);
   const attempts = addresses.map(async (address) => {
     (await Connection.open(env, address, settings)).close();
   });
@@ -89,11 +98,11 @@ const quickMs = 1_500;
  * ClusterFailure after some seconds, or after `waitMs`. A client would retry for a minute and then name only
  * the request that had no answer.
  */
-export async function waitForController(env: ClientEnv, bootstrap: string, waitMs = 0): Promise<void> {
+export async function waitForController(env: ClientEnv, config: ConnectionConfig, waitMs = 0): Promise<void> {
   const deadlineMs = env.clock.monotonicMs() + waitMs;
   for (;;) {
-    if ((await controllerKnownAt(env, bootstrap, quickMs)) !== "none") return;
-    const { controller, brokers } = await askCluster(env, bootstrap);
+    if ((await controllerKnownAt(env, config, quickMs)) !== "none") return;
+    const { controller, brokers } = await askCluster(env, config);
     if (controller !== "none") return;
     if (env.clock.monotonicMs() + pauseMs >= deadlineMs)
       throw new ClusterFailure([noControllerText, ...silentText(brokers)].join("; "));
@@ -105,25 +114,28 @@ export async function waitForController(env: ClientEnv, bootstrap: string, waitM
  * Rejects with ClusterFailure if no broker can be reached at its advertised address, although one is running,
  * for longer than `waitMs`. If only some cannot, a client may not need them, and warns when it does.
  */
-export async function waitForAdvertised(env: ClientEnv, bootstrap: string, waitMs = 0): Promise<void> {
+export async function waitForAdvertised(env: ClientEnv, config: ConnectionConfig, waitMs = 0): Promise<void> {
   const deadlineMs = env.clock.monotonicMs() + waitMs;
   for (;;) {
-    const problems = await advertisedProblems(env, parseBootstrap(bootstrap));
+    const problems = await advertisedProblems(env, config);
     if (problems.length === 0) return;
     if (env.clock.monotonicMs() + pauseMs >= deadlineMs) throw new ClusterFailure(problems.join("; "));
     await sleep(env.clock, pauseMs);
   }
 }
 
-async function advertisedProblems(env: ClientEnv, bootstrap: readonly Address[]): Promise<string[]> {
-  const asked = bootstrap.map(async (server) => ({ server, ...(await registeredAt(env, server)) }));
+async function advertisedProblems(env: ClientEnv, config: ConnectionConfig): Promise<string[]> {
+  const asked = parseBootstrap(config.bootstrap).map(async (server) => ({
+    server,
+    ...(await registeredAt(env, config, server)),
+  }));
   const answer = await Promise.any(asked).catch(() => null);
   if (answer === null) return [];
   const brokers = answer.brokers.filter(({ isFenced }) => !isFenced);
   if (brokers.some((broker) => addressText(broker) === addressText(answer.server))) return [];
   const check = {
     env,
-    settings: quickSettings,
+    settings: probeSettings(config, answerMs),
     bootstrap: [answer.server],
     clusterId: answer.clusterId || null,
   };
@@ -146,7 +158,6 @@ async function advertisedProblems(env: ClientEnv, bootstrap: readonly Address[])
  */
 const headStartMs = 400;
 const answerMs = 2_000;
-const quickSettings = { clientId: "ottla", connectTimeoutMs: answerMs, requestTimeoutMs: answerMs };
 
 const usualServers: readonly Address[] = Array.from({ length: devDefaults.brokers }, (_, index) => ({
   host: devDefaults.host,
@@ -155,15 +166,19 @@ const usualServers: readonly Address[] = Array.from({ length: devDefaults.broker
 
 /**
  * The first server. If it is down, the other servers that `ottla dev` uses by default and that belong to the
- * same cluster: another cluster may listen on those ports. Never rejects.
+ * same cluster: another cluster may listen on those ports. `config.bootstrap` is ignored. Never rejects.
  */
-export async function findBootstrap(env: ClientEnv, servers = usualServers): Promise<string> {
+export async function findBootstrap(
+  env: ClientEnv,
+  config: ConnectionConfig,
+  servers = usualServers,
+): Promise<string> {
   const [first, ...others] = servers as [Address, ...Address[]];
-  const attempt = brokersKnownAt(env, first).then((known) => known !== null);
+  const attempt = brokersKnownAt(env, config, first).then((known) => known !== null);
   if (await withTimeout(env.clock, headStartMs, attempt, () => false)) return addressText(first);
   const found = await Promise.all(
     others.map(async (server) => {
-      const known = await brokersKnownAt(env, server);
+      const known = await brokersKnownAt(env, config, server);
       return known?.some((one) => one.host === first.host && one.port === first.port) ? [server] : [];
     }),
   );
@@ -171,12 +186,20 @@ export async function findBootstrap(env: ClientEnv, servers = usualServers): Pro
 }
 
 /** Null if the server does not answer. */
-async function brokersKnownAt(env: ClientEnv, server: Address): Promise<readonly Address[] | null> {
-  return (await registeredAt(env, server).catch(() => null))?.brokers ?? null;
+async function brokersKnownAt(
+  env: ClientEnv,
+  config: ConnectionConfig,
+  server: Address,
+): Promise<readonly Address[] | null> {
+  return (await registeredAt(env, config, server).catch(() => null))?.brokers ?? null;
 }
 
-async function registeredAt(env: ClientEnv, server: Address): ReturnType<typeof registeredBrokers> {
-  const connection = await Connection.open(env, server, quickSettings);
+async function registeredAt(
+  env: ClientEnv,
+  config: ConnectionConfig,
+  server: Address,
+): ReturnType<typeof registeredBrokers> {
+  const connection = await Connection.open(env, server, probeSettings(config, answerMs));
   try {
     return await registeredBrokers(connection);
   } finally {

@@ -1,8 +1,10 @@
 // adapter: the main part of the demo: writes the input, kills the leader of the busiest partition in the
 // middle, shows the events of the failover, starts the broker again, compares the logs and checks all
 // records.
+
 import { readdirSync } from "node:fs";
 import { join } from "node:path";
+import { pause } from "../../base/real/pause.ts";
 import { type Admin, Consumer, Producer } from "../../client/index.ts";
 import { eventText } from "../../client/operations/timeline/events.ts";
 import { TimelineWatch } from "../../client/operations/timeline/timeline-watch.ts";
@@ -64,7 +66,7 @@ export async function runFailover(stage: Stage): Promise<FailoverResult> {
   screen.line(`topic ${demoTopic}: ${partitions} partitions, 3 replicas, acks=all`);
 
   const deliveries = new Deliveries();
-  const producer = new Producer({ bootstrap: cluster.bootstrap, acks: "all", lingerMs: 5 });
+  const producer = new Producer({ ...cluster.connection, acks: "all", lingerMs: 5 });
   const live = await consumeLive(cluster);
   let kill: Kill | null = null;
   try {
@@ -195,7 +197,7 @@ async function reviveBroker(stage: Stage, broker: number): Promise<number> {
     if (topic!.partitions.every((partition) => partition.isr.length === 3)) break;
     if (performance.now() > deadline)
       throw new ClusterFailure(`broker ${broker} is not in every in-sync set after 60 s`);
-    await new Promise((resolve) => setTimeout(resolve, 30));
+    await pause(30);
   }
   const took = Math.round(performance.now() - began);
   screen.line(`every replica in sync after ${took} ms`);
@@ -228,7 +230,7 @@ function partitionFolder(cluster: DevCluster, broker: number, partition: number)
 }
 
 async function readBack(cluster: DevCluster): Promise<Seen[]> {
-  const consumer = new Consumer({ bootstrap: cluster.bootstrap });
+  const consumer = new Consumer(cluster.connection);
   const seen: Seen[] = [];
   try {
     await consumer.assign([{ topic: demoTopic, from: "earliest" }]);
@@ -251,7 +253,7 @@ interface LiveConsumer {
 const silenceMs = 10_000;
 
 async function consumeLive(cluster: DevCluster): Promise<LiveConsumer> {
-  const consumer = new Consumer({ bootstrap: cluster.bootstrap });
+  const consumer = new Consumer(cluster.connection);
   await consumer.assign([{ topic: demoTopic, from: "earliest" }]);
   const ends = new AbortController();
   let count = 0;
@@ -265,8 +267,7 @@ async function consumeLive(cluster: DevCluster): Promise<LiveConsumer> {
   reading.catch(() => {});
   return {
     async stop(expected) {
-      while (count < expected && performance.now() - lastMs < silenceMs)
-        await new Promise((resolve) => setTimeout(resolve, 50));
+      while (count < expected && performance.now() - lastMs < silenceMs) await pause(50);
       ends.abort();
       await reading;
       return count;

@@ -1,4 +1,5 @@
 // adapter: writes the demo's input at a steady rate and records which records were acknowledged.
+import { pause } from "../../base/real/pause.ts";
 import type { Producer } from "../../client/index.ts";
 import { ClusterFailure } from "../usage-error.ts";
 import type { DemoRecord } from "./source.ts";
@@ -94,7 +95,7 @@ async function feedAll(
     const dueMs = began + (record.number * 1_000) / perSecond;
     const early = dueMs - performance.now();
     // Records are sent in groups of 10 ms, because timers are not more exact under load.
-    if (early > 10) await new Promise((resolve) => setTimeout(resolve, early));
+    if (early > 10) await pause(early);
     if (record.number === source.length - heldBack) await released;
     await sendOne(record);
   }

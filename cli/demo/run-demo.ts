@@ -1,7 +1,9 @@
 // adapter: `ottla demo`: runs three brokers, shows a failover with real input and checks the result, then
 // measures throughput with 1 to 96 partitions. `ottla demo streams` shows an application instead.
+
 import { fileURLToPath } from "node:url";
 import { Admin, Producer } from "../../client/index.ts";
+import type { CommandConnection } from "../commands/connection.ts";
 import { DevCluster } from "../launch/dev-cluster.ts";
 import { EndSignals } from "../launch/end-signals.ts";
 import { freeFirstPort } from "../launch/ports.ts";
@@ -53,7 +55,7 @@ export async function runDemo(what: "failover" | "streams", options: DemoOptions
   try {
     await cluster.ready({ timeoutMs: 60_000 });
     screen.line(`ready in ${Math.round(performance.now() - began)} ms, data in ${cluster.folder.path}`);
-    const admin = new Admin({ bootstrap: cluster.bootstrap });
+    const admin = new Admin(cluster.connection);
     try {
       const stage = { cluster, admin, source, screen };
       held = what === "streams" ? await showStreams(stage, options) : await showFailover(stage, options);
@@ -119,15 +121,19 @@ export async function measureRate(stage: {
     const topic = `throughput-${partitions}`;
     await admin.createTopics([{ name: topic, partitions, replicationFactor: 3 }]);
     await admin.waitForTopic(topic);
-    rows.push(await measureOne(cluster.bootstrap, topic, partitions));
+    rows.push(await measureOne(cluster.connection, topic, partitions));
     screen.line(`${partitions} partitions done`);
     await admin.deleteTopics([topic]);
   }
   return rows;
 }
 
-async function measureOne(bootstrap: string, topic: string, partitions: number): Promise<ThroughputRow> {
-  const producer = new Producer({ bootstrap, acks: "all", lingerMs: 5, batchBytes: 65_536 });
+async function measureOne(
+  connection: CommandConnection,
+  topic: string,
+  partitions: number,
+): Promise<ThroughputRow> {
+  const producer = new Producer({ ...connection, acks: "all", lingerMs: 5, batchBytes: 65_536 });
   const value = Buffer.alloc(valueBytes, "x");
   let done = 0;
   let failed = 0;

@@ -1,11 +1,13 @@
 // adapter: `ottla demo streams`: two instances count the delays of 20,000 real flights exactly once. One is
 // killed in the middle. The results are compared with those of a single loop over the same flights.
+
 import { type ChildProcess, spawn } from "node:child_process";
 import { once } from "node:events";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
 import { type Admin, Consumer, Producer } from "../../client/index.ts";
+import type { CommandConnection } from "../commands/connection.ts";
 import type { DevCluster } from "../launch/dev-cluster.ts";
 import { table } from "../output/print.ts";
 import { ClusterFailure } from "../usage-error.ts";
@@ -50,7 +52,7 @@ export async function runStreamsDemo(stage: Stage): Promise<StreamsResult> {
   const shape = { partitions, replicationFactor: 3, configs: anyEventTime };
   await admin.createTopics([flights, delays].map(({ name }) => ({ name, ...shape })));
   await admin.createTopics([{ name: airports.name, partitions: 1, replicationFactor: 3 }]);
-  await using producer = new Producer({ bootstrap: cluster.bootstrap, lingerMs: 5 });
+  await using producer = new Producer({ ...cluster.connection, lingerMs: 5 });
   const all = source.map(({ key, value, timestamp }) => ({
     key,
     value: JSON.parse(value) as Flight,
@@ -72,7 +74,7 @@ export async function runStreamsDemo(stage: Stage): Promise<StreamsResult> {
     await untilDone(admin);
     const doneAfterKillMs = Math.round(performance.now() - began);
     screen.line(`everything is processed, ${(doneAfterKillMs / 1_000).toFixed(1)} s after the kill`);
-    const found = await readResults(cluster.bootstrap);
+    const found = await readResults(cluster.connection);
     const expected = delaysOf(all, cities);
     const wrong = [...new Set([...found.keys(), ...expected.keys()])].filter(
       (window) => JSON.stringify(found.get(window)) !== JSON.stringify(expected.get(window)),
@@ -158,8 +160,8 @@ function untilDone(admin: Admin): Promise<void> {
   });
 }
 
-async function readResults(bootstrap: string): Promise<Map<string, Delays>> {
-  await using consumer = new Consumer({ bootstrap, topics: [delays], isolation: "readCommitted" });
+async function readResults(connection: CommandConnection): Promise<Map<string, Delays>> {
+  await using consumer = new Consumer({ ...connection, topics: [delays], isolation: "readCommitted" });
   await consumer.assign([{ topic: delays }]);
   const found = new Map<string, Delays>();
   for await (const { key, value } of consumer.readToEnd()) found.set(JSON.stringify(key), value);

@@ -1,8 +1,10 @@
 // adapter: makes the containers of a compose file fail with docker: kills, stops or pauses them, or
 // disconnects their networks. Works with `docker compose` and the older `docker-compose`.
+
 import { execFile } from "node:child_process";
 import { existsSync } from "node:fs";
 import { promisify } from "node:util";
+import { pause } from "../../base/real/pause.ts";
 import { notReady } from "../launch/broker-process.ts";
 import { ClusterFailure, UsageError } from "../usage-error.ts";
 import { type ComposeNode, composeCluster, type InspectedContainer } from "./compose-nodes.ts";
@@ -72,7 +74,7 @@ async function ready({ id, http, service }: ComposeNode): Promise<void> {
       throw new ClusterFailure(
         `broker ${id} (${service}) is not ready after ${readyMs / 1_000} s: ${reason.trim()}`,
       );
-    await new Promise((resolve) => setTimeout(resolve, 50));
+    await pause(50);
   }
 }
 

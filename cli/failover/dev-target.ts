@@ -1,5 +1,8 @@
 // adapter: makes the brokers of a development cluster fail: those of a running `ottla dev`, by their process
 // ids, or three of its own in a temporary folder. To isolate brokers its own cluster runs behind proxies.
+
+import { pause } from "../../base/real/pause.ts";
+import { untilAborted } from "../../base/with-timeout.ts";
 import { isProcessAlive } from "../launch/broker-process.ts";
 import {
   ClusterFolder,
@@ -72,7 +75,7 @@ async function gone(pid: number, id: number): Promise<void> {
   while (isProcessAlive(pid)) {
     if (performance.now() > deadline)
       throw new ClusterFailure(`broker ${id} (pid ${pid}) still runs ${goneMs / 1_000} s after the signal`);
-    await new Promise((resolve) => setTimeout(resolve, 10));
+    await pause(10);
   }
 }
 
@@ -85,7 +88,7 @@ async function isNoted(path: string, id: number): Promise<boolean> {
     if (isProcessAlive(pid)) return false;
     if (performance.now() > deadline)
       throw new ClusterFailure(`ottla dev has not noted that broker ${id} (pid ${pid}) is gone`);
-    await new Promise((resolve) => setTimeout(resolve, 20));
+    await pause(20);
   }
 }
 
@@ -108,20 +111,12 @@ interface Running {
 export async function ownTarget(kind: FailureKind, signal: AbortSignal): Promise<FailoverTarget> {
   const running = await start(kind);
   try {
-    await Promise.race([running.cluster.ready({ timeoutMs: readyMs }), aborted(signal)]);
+    await untilAborted(signal, running.cluster.ready({ timeoutMs: readyMs }), () => signal.throwIfAborted());
   } catch (error) {
     await running.close();
     throw error;
   }
   return targetOf(running);
-}
-
-function aborted(signal: AbortSignal): Promise<never> {
-  return new Promise((_, reject) => {
-    const abort = (): void => reject(signal.reason);
-    if (signal.aborted) abort();
-    else signal.addEventListener("abort", abort, { once: true });
-  });
 }
 
 function targetOf(running: Running): FailoverTarget {

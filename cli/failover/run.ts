@@ -1,6 +1,8 @@
 // adapter: runs failovers under load, one after the other. Each round writes to a topic of its own from
 // before the failure until the broker is in sync again. At the end all acknowledged records are read back.
+
 import { randomBytes } from "node:crypto";
+import { pause } from "../../base/real/pause.ts";
 import { gapOf, placeTopic, steadyController, writes } from "../../bench/failover/gaps.ts";
 import { PartitionWatch } from "../../bench/load/leaders.ts";
 import { NumberedWrites, OneWriter } from "../../bench/load/one-writer.ts";
@@ -8,6 +10,7 @@ import { createTopic, inSync } from "../../bench/topics.ts";
 import { Admin } from "../../client/index.ts";
 import type { NodeEvent } from "../../client/operations/timeline/events.ts";
 import { TimelineReader } from "../../client/operations/timeline/timeline-watch.ts";
+import type { CommandConnection } from "../commands/connection.ts";
 import { notReady } from "../launch/broker-process.ts";
 import { ClusterFailure } from "../usage-error.ts";
 import {
@@ -24,6 +27,7 @@ import { judgeTopic, SteadyLoad } from "./steady-load.ts";
 import type { FailoverTarget } from "./target.ts";
 
 export interface FailoverOptions {
+  readonly connection: CommandConnection;
   readonly choice: KillChoice;
   readonly strike: FailureKind;
   readonly rounds: number;
@@ -65,7 +69,7 @@ export async function runFailovers(
   options: FailoverOptions,
 ): Promise<FailoverReport> {
   const { signal } = options;
-  await using admin = new Admin({ bootstrap: target.bootstrap });
+  await using admin = new Admin(options.connection);
   const run: Run = { target, options, admin, topics: [], written: [], load: null };
   const rounds: FailoverRound[] = [];
   try {
@@ -94,12 +98,12 @@ export async function runFailovers(
 
 /** Adds each finished round to `rounds`. */
 async function runRounds(run: Run, rounds: FailoverRound[]): Promise<void> {
-  const { options, admin, topics, target } = run;
+  const { options, admin, topics } = run;
   const { signal, rate } = options;
   const prefix = `ottla-failover-${randomBytes(3).toString("hex")}`;
   if (rate > 0) {
     topics.push(`${prefix}-load`);
-    run.load = await startLoad(admin, target.bootstrap, `${prefix}-load`, rate);
+    run.load = await startLoad(admin, options.connection, `${prefix}-load`, rate);
   }
   for (let number = 1; number <= options.rounds; number++) {
     const round = await oneRound(run, number, `${prefix}-${number}`);
@@ -110,10 +114,10 @@ async function runRounds(run: Run, rounds: FailoverRound[]): Promise<void> {
   }
 }
 
-async function judgeAll({ target, written, load }: Run): Promise<TopicVerdict[]> {
+async function judgeAll({ options, written, load }: Run): Promise<TopicVerdict[]> {
   const verdicts: TopicVerdict[] = [];
   for (const { topic, writes: numbered } of written)
-    verdicts.push(await judgeTopic(target.bootstrap, topic, numbered.acknowledgedCount));
+    verdicts.push(await judgeTopic(options.connection, topic, numbered.acknowledgedCount));
   if (load !== null) verdicts.push(await load.judge());
   return verdicts;
 }
@@ -132,24 +136,24 @@ async function allReady({ nodes }: FailoverTarget, signal: AbortSignal): Promise
             "one is made to fail",
         );
       }
-      await new Promise((resolve) => setTimeout(resolve, 100));
+      await pause(100);
     }
   }
 }
 
 async function oneRound(run: Run, number: number, topic: string): Promise<FailoverRound> {
   const { target, options, admin } = run;
-  const { bootstrap, nodes } = target;
-  const { strike: kind, signal } = options;
+  const { nodes } = target;
+  const { connection, strike: kind, signal } = options;
   const controller = await steadyController(admin, nodes.length, signal);
   const ids = nodes.map(({ id }) => id);
   const { victim, replicas } = planFailover(options.choice, controller, ids, Math.random);
   run.topics.push(topic);
   await placeTopic(admin, "ottla", topic, replicas);
-  const numbered = await NumberedWrites.begin(bootstrap.split(",")[0]!, topic);
+  const numbered = await NumberedWrites.begin(connection.bootstrap.split(",")[0]!, topic);
   run.written.push({ topic, writes: numbered });
-  const writer = new OneWriter(bootstrap, topic, numbered);
-  const watch = new PartitionWatch(bootstrap, topic);
+  const writer = new OneWriter(connection.bootstrap, topic, numbered);
+  const watch = new PartitionWatch(connection.bootstrap, topic);
   const failure = new BrokerFailure(target, victim, options);
   try {
     const readers = nodes.filter(({ id }) => id !== victim).map((node) => new TimelineReader(node));
@@ -189,7 +193,7 @@ async function waitForMarks(struck: FailedBroker, readers: readonly TimelineRead
     events.push(...found.flat());
     const marks = marksOf(struck, events);
     if (isComplete(struck, marks) || performance.now() > deadline) return marks;
-    await new Promise((resolve) => setTimeout(resolve, 50));
+    await pause(50);
   }
 }
 
@@ -199,9 +203,14 @@ interface Load {
   abandon(): void;
 }
 
-async function startLoad(admin: Admin, bootstrap: string, topic: string, perSecond: number): Promise<Load> {
+async function startLoad(
+  admin: Admin,
+  connection: CommandConnection,
+  topic: string,
+  perSecond: number,
+): Promise<Load> {
   await createTopic(admin, "ottla", topic, { partitions: loadPartitions, replicas: 3, flush: "os" });
-  const load = new SteadyLoad({ bootstrap, topic, perSecond, keys: loadKeys });
+  const load = new SteadyLoad({ ...connection, topic, perSecond, keys: loadKeys });
   try {
     await load.progress(Math.min(loadBefore, perSecond));
   } catch (error) {

@@ -1,7 +1,9 @@
 // adapter: a producer that writes numbered records at a steady rate, and checks that read them back: no
 // acknowledged record may be missing, duplicated or out of order.
+import { pause } from "../../base/real/pause.ts";
 import { numberedValue } from "../../bench/load/one-writer.ts";
 import { Consumer, Producer } from "../../client/index.ts";
+import { type ConnectionConfig, pickConnection } from "../../client/options/connection-options.ts";
 import type { TopicVerdict } from "./report.ts";
 import { isCorrect, type Seen, type Verification, verify } from "./verify-records.ts";
 
@@ -13,15 +15,15 @@ export class SteadyLoad {
   longestGapMs = 0;
   #producer: Producer;
   #topic: string;
-  #bootstrap: string;
+  #connection: ConnectionConfig;
   #stopped = false;
   #running: Promise<void>;
   #lastMs = performance.now();
 
-  constructor(options: { bootstrap: string; topic: string; perSecond: number; keys: number }) {
-    this.#bootstrap = options.bootstrap;
+  constructor(options: ConnectionConfig & { topic: string; perSecond: number; keys: number }) {
+    this.#connection = pickConnection(options);
     this.#topic = options.topic;
-    this.#producer = new Producer({ bootstrap: options.bootstrap, acks: "all", lingerMs: 2 });
+    this.#producer = new Producer({ ...this.#connection, acks: "all", lingerMs: 2 });
     this.#running = this.#run(options.perSecond, options.keys);
   }
 
@@ -29,7 +31,7 @@ export class SteadyLoad {
     const began = performance.now();
     for (let number = 0; !this.#stopped; number++) {
       const early = began + (number * 1_000) / perSecond - performance.now();
-      if (early > 5) await new Promise((resolve) => setTimeout(resolve, early));
+      if (early > 5) await pause(early);
       const item = { key: `key-${number % keys}`, value: `value-${number}` };
       this.sent.set(number, item);
       const headers = [{ key: "number", value: Buffer.from(String(number)) }];
@@ -54,7 +56,7 @@ export class SteadyLoad {
             `failures: ${this.failures.slice(0, 3).join("; ") || "none"}`,
         );
       }
-      await new Promise((resolve) => setTimeout(resolve, 10));
+      await pause(10);
     }
   }
 
@@ -74,7 +76,7 @@ export class SteadyLoad {
 
   /** Reads everything back with a fresh consumer. */
   async verdict(): Promise<Verification & { holds: boolean }> {
-    const consumer = new Consumer({ bootstrap: this.#bootstrap });
+    const consumer = new Consumer(this.#connection);
     const seen: Seen[] = [];
     await consumer.assign([{ topic: this.#topic, from: "earliest" }]);
     for await (const record of consumer.readToEnd()) {
@@ -95,11 +97,11 @@ export class SteadyLoad {
 
 /** Numbers 0 to `acknowledged`, exclusive, were acknowledged; the next one may have been written too. */
 export async function judgeTopic(
-  bootstrap: string,
+  connection: ConnectionConfig,
   topic: string,
   acknowledged: number,
 ): Promise<TopicVerdict> {
-  const consumer = new Consumer({ bootstrap });
+  const consumer = new Consumer(connection);
   const seen: { number: number; key: string; value: string; partition: number; offset: number }[] = [];
   try {
     await consumer.assign([{ topic, from: "earliest" }]);

@@ -4,6 +4,7 @@
 import { excerpt, type InputRecord } from "../../base/formats/lines.ts";
 import type { OpenInput } from "../../base/formats/read-input.ts";
 import { typedCommand } from "../../base/shell-command.ts";
+import { untilAborted } from "../../base/with-timeout.ts";
 import {
   BrokerError,
   ClientError,
@@ -65,7 +66,7 @@ function faultOf(writing: Writing, tally: RecordCounts, thrown: Error | null): E
   const { input, skip, stop, transaction } = writing;
   const { written, first, sent, seen } = tally;
   if (first !== null) return undelivered(writing, first, written - (first.recordNumber - 1 - skip));
-  if (isUsageError(thrown))
+  if (thrown instanceof Error && isUsageError(thrown))
     return new UsageError(`${thrown.message}. ${progressNote(writing, skip + sent, 0)}`);
   if (thrown !== null) return thrown;
   if (stop.aborted && !input.isStream) {
@@ -95,13 +96,9 @@ async function endTransaction(transaction: Transaction, fault: Error | null): Pr
 /** Ends with the input, at the first record that fails, or at `stop`. */
 async function sendAll(writing: Writing, tally: RecordCounts): Promise<void> {
   const { input, skip, stop } = writing;
-  const stopped = new Promise<null>((resolve) => {
-    if (stop.aborted) resolve(null);
-    stop.addEventListener("abort", () => resolve(null), { once: true });
-  });
   const isOver = (): boolean => tally.first !== null || stop.aborted;
   for (;;) {
-    const next = await Promise.race([input.records.next(), stopped]);
+    const next = await untilAborted(stop, input.records.next(), () => null);
     if (next === null || next.done) return;
     for (const record of next.value) {
       if (isOver()) return;

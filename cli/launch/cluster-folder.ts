@@ -1,7 +1,9 @@
 // adapter: the folder of a development cluster: cluster.json, and for each broker a folder with its
 // properties, data and log. Through it other processes find, signal and start the brokers of an `ottla dev`.
+
 import { existsSync, mkdirSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { join, resolve } from "node:path";
+import { pause } from "../../base/real/pause.ts";
 import { ottlaCommand } from "../output/ottla-command.ts";
 import { ClusterFailure, UsageError } from "../usage-error.ts";
 import { notReady } from "./broker-process.ts";
@@ -147,6 +149,6 @@ export async function readyBroker(path: string, id: number): Promise<BrokerEntry
     if (reason === null) return broker;
     if (performance.now() > deadline)
       throw new ClusterFailure(`broker ${id} is not ready after ${startMs / 1_000} s: ${reason}`);
-    await new Promise((resolve) => setTimeout(resolve, 50));
+    await pause(50);
   }
 }

@@ -7,8 +7,10 @@ import { mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { portsInUse } from "../../base/real/free-ports.ts";
+import { pause } from "../../base/real/pause.ts";
 import { randomUuid, type Uuid } from "../../base/uuid.ts";
 import { formatLogDirectory } from "../../services/format.ts";
+import { type CommandConnection, connectionOf } from "../commands/connection.ts";
 import { ClusterFailure, UsageError } from "../usage-error.ts";
 import { BrokerProcess, isProcessAlive, notReady } from "./broker-process.ts";
 import { type BrokerEntry, type ClusterFile, ClusterFolder } from "./cluster-folder.ts";
@@ -93,6 +95,11 @@ export class DevCluster {
     return this.#file.bootstrap;
   }
 
+  /** For the clients of a command that has started this cluster itself, and so has no connection flags. */
+  get connection(): CommandConnection {
+    return connectionOf({ bootstrap: this.bootstrap });
+  }
+
   get brokers(): readonly BrokerEntry[] {
     return this.#file.brokers;
   }
@@ -149,7 +156,7 @@ export class DevCluster {
             `broker ${broker.id} is not ready after ${options.timeoutMs} ms: ${reason}`,
           );
         }
-        await new Promise((resolve) => setTimeout(resolve, 15));
+        await pause(15);
       }
     }
   }

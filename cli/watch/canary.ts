@@ -1,12 +1,15 @@
 // adapter: the canary of `ottla watch`: writes a small record with acks=all ten times a second to a topic of
 // its own, one after the other, and measures how long each one waits. It creates the topic if it does not
 // exist, also after somebody deleted it.
+
 import { setTimeout as sleep } from "node:timers/promises";
 import { realCodecs } from "../../base/real/codecs.ts";
 import { makeBatch, makeProduceFrame, produceVersions } from "../../bench/load/frames.ts";
 import { OneWriter, type WriterInput } from "../../bench/load/one-writer.ts";
+import { createTopicIfMissing } from "../../client/admin/ensure-topic.ts";
 import type { Admin } from "../../client/index.ts";
-import { BrokerError, ErrorCode, errorName } from "../../proto/errors.ts";
+import { ErrorCode, errorName } from "../../proto/errors.ts";
+import type { CommandConnection } from "../commands/connection.ts";
 import { CanaryStrip } from "./observations.ts";
 import type { CanaryState } from "./state.ts";
 
@@ -32,10 +35,10 @@ export class Canary {
   #refusedSinceMs: number | null = null;
   #problem: string | null = null;
 
-  /** `bootstrap` lists every broker, because any of them may have to name the new leader. */
-  constructor(admin: Admin, bootstrap: string) {
+  /** `connection.bootstrap` lists every broker, because any of them may have to name the new leader. */
+  constructor(admin: Admin, connection: CommandConnection) {
     this.#admin = admin;
-    this.#writer = new OneWriter(bootstrap, canaryTopic, this.#writes());
+    this.#writer = new OneWriter(connection.bootstrap, canaryTopic, this.#writes());
   }
 
   state(nowMs: number): CanaryState {
@@ -70,10 +73,14 @@ export class Canary {
         "retention.ms": String(keptMs),
         "segment.ms": String(keptMs),
       };
-      await this.#admin.createTopics([{ name: canaryTopic, partitions: 1, replicationFactor, configs }]);
+      await createTopicIfMissing(this.#admin, {
+        name: canaryTopic,
+        partitions: 1,
+        replicationFactor,
+        configs,
+      });
       return null;
     } catch (error) {
-      if (error instanceof BrokerError && error.errorName === "TOPIC_ALREADY_EXISTS") return null;
       return error instanceof Error ? error.message : String(error);
     }
   }

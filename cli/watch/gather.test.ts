@@ -1,6 +1,8 @@
 // test: what `ottla watch` shows when brokers die one after the other, the bootstrap server first, and when
 // the canary topic is deleted. The brokers have no HTTP here, so all data come by the Kafka protocol.
+
 import { describe, expect, it } from "vitest";
+import { probeConnections } from "../../test/fakes/connection-probe.ts";
 import { Cluster } from "../../testing/index.ts";
 import { canaryTopic } from "./canary.ts";
 import { Gatherer } from "./gather.ts";
@@ -19,6 +21,21 @@ async function until(gatherer: Gatherer, isSo: (state: WatchState) => boolean): 
 const written = ({ canary }: WatchState): number => canary?.acknowledged ?? 0;
 
 describe("what a watcher gathers", () => {
+  it("is fetched with every connection option, also by the canary", async () => {
+    await using cluster = await Cluster.start({ brokers: 1 });
+    using probe = probeConnections();
+    const connection = { bootstrap: cluster.bootstrap, ...probe.option };
+    const gatherer = new Gatherer({ connection, http: [], topic: null, writes: true, patienceMs: 5_000 });
+    try {
+      await gatherer.look();
+      await until(gatherer, (state) => written(state) > 0);
+    } finally {
+      await gatherer.close();
+    }
+    expect(probe.reached).not.toEqual([]);
+    expect(probe.missed).toEqual([]);
+  }, 60_000);
+
   it("survives the end of the bootstrap server; without a quorum there is no controller", {
     timeout: 120_000,
   }, async () => {
@@ -26,7 +43,7 @@ describe("what a watcher gathers", () => {
     await cluster.createTopic("orders", { partitions: 3, replicationFactor: 3 });
     const [first, second] = cluster.brokers;
     const gatherer = new Gatherer({
-      bootstrap: first!.address,
+      connection: { bootstrap: first!.address },
       http: [],
       topic: null,
       writes: true,

@@ -1,9 +1,11 @@
 // adapter: collects what `ottla watch` shows: timelines and metrics over HTTP, topics and the quorum by the
 // Kafka protocol. Each source is polled independently, so that a hanging one does not delay the others. Its
 // last data stay until it answers again.
+
 import { Admin } from "../../client/index.ts";
 import type { NodeEvent } from "../../client/operations/timeline/events.ts";
 import { TimelineWatch } from "../../client/operations/timeline/timeline-watch.ts";
+import type { CommandConnection } from "../commands/connection.ts";
 import { httpBeside } from "../launch/ports.ts";
 import { Canary, canaryTopic } from "./canary.ts";
 import {
@@ -21,7 +23,7 @@ import {
 import type { PartitionRow, WatchState } from "./state.ts";
 
 export interface GatherOptions {
-  readonly bootstrap: string;
+  readonly connection: CommandConnection;
   /**
    * HTTP listeners as HOST:PORT; null to use the convention of `ottla dev`, two ports above the Kafka
    * listener.
@@ -65,7 +67,7 @@ export class Gatherer {
   constructor(options: GatherOptions) {
     this.#options = options;
     this.events = new RecentEvents(options.topic);
-    this.#admin = this.#adminOf(options.bootstrap);
+    this.#admin = this.#adminOf(options.connection.bootstrap);
     this.#timelines = new TimelineWatch({
       nodes: [],
       everyMs: timelineMs,
@@ -123,7 +125,12 @@ export class Gatherer {
     const { patienceMs: requestTimeoutMs } = this.#options;
     // A request without an answer must not block the next ones or keep the process alive.
     const timeouts = { connectTimeoutMs: requestTimeoutMs, requestTimeoutMs };
-    return new Admin({ bootstrap, ...timeouts, apiTimeoutMs: 3 * requestTimeoutMs });
+    return new Admin({
+      ...this.#options.connection,
+      bootstrap,
+      ...timeouts,
+      apiTimeoutMs: 3 * requestTimeoutMs,
+    });
   }
 
   #heard(event: NodeEvent): void {
@@ -171,7 +178,8 @@ export class Gatherer {
       const addresses = brokers.map(({ host, port }) => `${host}:${port}`).join(",");
       this.#quorumAdmin ??= this.#adminOf(addresses);
       this.#partitions = await this.#partitionsNow();
-      if (this.#options.writes) this.#canary ??= new Canary(this.#admin, addresses);
+      if (this.#options.writes)
+        this.#canary ??= new Canary(this.#admin, { ...this.#options.connection, bootstrap: addresses });
       this.#problem = null;
     } catch (error) {
       this.#problem = error instanceof Error ? error.message : String(error);
@@ -213,7 +221,8 @@ export class Gatherer {
 
   #notes(looks: readonly HttpReading[]): string[] {
     const notes: string[] = [];
-    if (this.#problem !== null) notes.push(`the cluster at ${this.#options.bootstrap}: ${this.#problem}`);
+    if (this.#problem !== null)
+      notes.push(`the cluster at ${this.#options.connection.bootstrap}: ${this.#problem}`);
     const addresses = [...this.#listeners.keys()].join(", ");
     if (looks.length > 0 && looks.every(({ id, load }) => id === null && load === null)) {
       const guess = this.#options.http === null ? " (two above the port for Kafka clients)" : "";

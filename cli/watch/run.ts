@@ -1,6 +1,8 @@
 // adapter: runs `ottla watch`: draws several times a second on a terminal, or writes lines if there is none.
 // It uses the alternate screen, so that the previous content comes back however the process ends.
+
 import { once } from "node:events";
+import { setTimeout as sleep } from "node:timers/promises";
 import type { ReadStream, WriteStream } from "node:tty";
 import { timeText, waitText } from "../output/amounts.ts";
 import { printed, printStyled } from "../output/print.ts";
@@ -50,7 +52,8 @@ function isDone(work: Promise<void>, asked: Promise<unknown>): Promise<boolean> 
 }
 
 /** Collects the data for a single snapshot. Rejects with ClusterFailure if no broker answers. */
-async function lookForOnce(gatherer: Gatherer, { bootstrap }: WatchOptions): Promise<void> {
+async function lookForOnce(gatherer: Gatherer, { connection }: WatchOptions): Promise<void> {
+  const { bootstrap } = connection;
   await gatherer.look();
   const { clusterId, notes } = gatherer.state();
   if (clusterId === null)
@@ -140,7 +143,7 @@ function eventLine({ wallMs, node, text }: ShownEvent): string {
 
 /** Does not keep the process alive. */
 function pause(ms: number): Promise<void> {
-  return new Promise((resolve) => void setTimeout(resolve, ms).unref());
+  return sleep(ms, undefined, { ref: false });
 }
 
 const enter = "\u001b[?1049h\u001b[?25l";

@@ -10,7 +10,13 @@ import type { AddressFault } from "../../cluster/address-fault.ts";
 import { identify } from "../../cluster/advertised-address.ts";
 import { Connection } from "../../connection/connection.ts";
 import { asError, ClientError } from "../../errors.ts";
-import { addressText, parseBootstrap } from "../../options/connection-options.ts";
+import {
+  addressText,
+  type ConnectionConfig,
+  type ConnectionOptions,
+  parseBootstrap,
+  readConnection,
+} from "../../options/connection-options.ts";
 import {
   type ActiveController,
   type BrokerAnswer,
@@ -31,11 +37,11 @@ const answerMs = 3_000;
 export const controllerMs = 5_500;
 
 /** Takes a few seconds at most. The list of brokers is empty if no bootstrap server answers. */
-export async function askCluster(env: ClientEnv, bootstrap: string): Promise<ClusterAnswers> {
-  const inquiry = new Inquiry(env);
+export async function askCluster(env: ClientEnv, config: ConnectionConfig): Promise<ClusterAnswers> {
+  const inquiry = new Inquiry(env, config);
   try {
-    await Promise.all(parseBootstrap(bootstrap).map((address) => inquiry.begin(address)));
-    return await inquiry.result(bootstrap);
+    await Promise.all(parseBootstrap(config.bootstrap).map((address) => inquiry.begin(address)));
+    return await inquiry.result();
   } finally {
     inquiry.close();
   }
@@ -44,12 +50,12 @@ export async function askCluster(env: ClientEnv, bootstrap: string): Promise<Clu
 /** The first answer that names a controller; "none" if there is no such answer within `timeoutMs`. */
 export async function controllerKnownAt(
   env: ClientEnv,
-  bootstrap: string,
+  config: ConnectionConfig,
   timeoutMs: number,
 ): Promise<ActiveController> {
-  const settings = settingsFor(timeoutMs);
+  const settings = probeSettings(config, timeoutMs);
   return await firstKnown(
-    parseBootstrap(bootstrap).map(async (address) => {
+    parseBootstrap(config.bootstrap).map(async (address) => {
       const connection = await Connection.open(env, address, settings);
       try {
         return await askForController(connection, timeoutMs);
@@ -60,14 +66,14 @@ export async function controllerKnownAt(
   );
 }
 
-const settingsFor = (timeoutMs: number) => ({
-  clientId: "ottla",
-  connectTimeoutMs: timeoutMs,
-  requestTimeoutMs: timeoutMs,
-});
+/** The user's connection options with a short timeout, for a raw connection that checks one server. */
+export function probeSettings(config: ConnectionConfig, timeoutMs: number): ConnectionOptions {
+  return { ...readConnection("ottla", config), connectTimeoutMs: timeoutMs, requestTimeoutMs: timeoutMs };
+}
 
 class Inquiry {
   readonly #env: ClientEnv;
+  readonly #config: ConnectionConfig;
   readonly #connections = new Set<Connection>();
   readonly #registered = new Map<number, RegisteredBroker>();
   readonly #asked = new Map<number, Promise<AddressFault | null>>();
@@ -77,7 +83,8 @@ class Inquiry {
   readonly #controllers: Promise<ActiveController>[] = [];
   #clusterId = "";
 
-  constructor(env: ClientEnv) {
+  constructor(env: ClientEnv, config: ConnectionConfig) {
+    this.#config = config;
     this.#env = env;
   }
 
@@ -98,13 +105,13 @@ class Inquiry {
     await Promise.all(this.#asked.values());
   }
 
-  async result(bootstrap: string): Promise<ClusterAnswers> {
+  async result(): Promise<ClusterAnswers> {
     const rows = [...this.#registered.values()].sort((one, other) => one.brokerId - other.brokerId);
     const brokers = await Promise.all(rows.map((broker) => this.#answerOf(broker)));
     // If no broker is at its advertised address, the controllers are not to blame.
     const controller = await (this.#controllers.length > 0
       ? firstKnown(this.#controllers)
-      : controllerKnownAt(this.#env, bootstrap, controllerMs));
+      : controllerKnownAt(this.#env, this.#config, controllerMs));
     return { clusterId: this.#clusterId, brokers, controller, strangers: this.#strangers };
   }
 
@@ -142,7 +149,7 @@ class Inquiry {
   }
 
   async #open(address: Address): Promise<Connection> {
-    const connection = await Connection.open(this.#env, address, settingsFor(answerMs));
+    const connection = await Connection.open(this.#env, address, probeSettings(this.#config, answerMs));
     this.#connections.add(connection);
     return connection;
   }

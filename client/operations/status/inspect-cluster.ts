@@ -9,7 +9,7 @@ import { AdminClient } from "../../admin/admin.ts";
 import type { QuorumDescription } from "../../admin/quorum.ts";
 import { Connection } from "../../connection/connection.ts";
 import { asError, hasClientCode } from "../../errors.ts";
-import { parseBootstrap } from "../../options/connection-options.ts";
+import { type ConnectionConfig, parseBootstrap, readConnection } from "../../options/connection-options.ts";
 import type { TopicPartition } from "../../topic-partition.ts";
 import { askCluster, controllerMs } from "./ask-cluster.ts";
 import * as ask from "./broker-questions.ts";
@@ -27,7 +27,7 @@ import {
 import { findingsOf } from "./findings.ts";
 import { awaitedMembers } from "./quorum-findings.ts";
 
-const settings = { clientId: "ottla", connectTimeoutMs: 3_000, requestTimeoutMs: 10_000 };
+const timeouts = { connectTimeoutMs: 3_000, requestTimeoutMs: 10_000 };
 /** How long a state that is normal for a moment may last: a lagging voter, a coordinator that loads. */
 const settleMs = 3_000;
 const pollMs = 100;
@@ -42,18 +42,18 @@ export interface ClusterStatus {
 /** Inspects the cluster, and does so again for a while if the only problems are transient ones. */
 export async function clusterStatus(
   env: ClientEnv,
-  bootstrap: string,
+  config: ConnectionConfig,
   options: { readonly command: CommandLine; readonly waitMs?: number },
 ): Promise<ClusterStatus> {
   const startMs = env.clock.monotonicMs();
   for (;;) {
-    const report = await new Inspection(env, bootstrap, await askCluster(env, bootstrap)).run();
+    const report = await new Inspection(env, config, await askCluster(env, config)).run();
     const findings = findingsOf(report, options.command);
     const kinds = new Set(findings.map(({ kind }) => kind));
     // A broker that has just started lists no brokers until it has read the metadata.
     const isStarting = report.brokers.length === 0;
     const mayPass = isStarting || (kinds.has("transient") && !kinds.has("problem"));
-    const limitMs = Math.max(settleMs, isStarting ? (options.waitMs ?? settings.requestTimeoutMs) : 0);
+    const limitMs = Math.max(settleMs, isStarting ? (options.waitMs ?? timeouts.requestTimeoutMs) : 0);
     if (!mayPass || env.clock.monotonicMs() - startMs >= limitMs) return { report, findings };
     await sleep(env.clock, 3 * pollMs);
   }
@@ -69,14 +69,14 @@ interface Visit {
 
 class Inspection {
   readonly #env: ClientEnv;
-  readonly #bootstrap: string;
+  readonly #config: ConnectionConfig;
   readonly #asked: ClusterAnswers;
   readonly #failedChecks: FailedCheck[] = [];
   readonly #opened: Promise<Connection>[] = [];
 
-  constructor(env: ClientEnv, bootstrap: string, asked: ClusterAnswers) {
+  constructor(env: ClientEnv, config: ConnectionConfig, asked: ClusterAnswers) {
     this.#env = env;
-    this.#bootstrap = bootstrap;
+    this.#config = { ...timeouts, ...config };
     this.#asked = asked;
   }
 
@@ -110,7 +110,8 @@ class Inspection {
   }
 
   /** Connects to the first of the servers that answers. */
-  async #open(servers: string): Promise<Connection> {
+  async #open(servers: ConnectionConfig["bootstrap"]): Promise<Connection> {
+    const settings = readConnection("ottla", this.#config);
     const opening = parseBootstrap(servers).map((address) => Connection.open(this.#env, address, settings));
     this.#opened.push(...opening);
     return await Promise.any(opening).catch((error: AggregateError) => Promise.reject(error.errors[0]));
@@ -158,7 +159,8 @@ class Inspection {
   }
 
   async #topics(best: Visit | undefined): Promise<TopicState[]> {
-    const connection = best?.connection ?? (await this.#check("the topics", this.#open(this.#bootstrap)));
+    const connection =
+      best?.connection ?? (await this.#check("the topics", this.#open(this.#config.bootstrap)));
     if (connection === null) return [];
     // Only the controller knows of reassignments. They are listed before and after the partitions, so that a
     // replica of one that begins or ends in between is not taken for a lagging one.
@@ -205,7 +207,7 @@ class Inspection {
   async #hanging(partitions: readonly TopicPartition[]): Promise<TopicPartition[]> {
     if (partitions.length === 0) return [];
     const bootstrap = this.#asked.brokers.filter(isUp).map(({ address }) => address);
-    await using admin = new AdminClient(this.#env, { ...settings, bootstrap, apiTimeoutMs: settleMs });
+    await using admin = new AdminClient(this.#env, { ...this.#config, bootstrap, apiTimeoutMs: settleMs });
     const finding = admin.findHangingTransactions({ partitions, idleForMs: 0 });
     return (await this.#check("open transactions", finding)) ?? [];
   }

@@ -1,0 +1,28 @@
+// adapter: turns the command line into the connection value. Every command calls `connectionOf` and passes
+// the whole result to its clients and raw connections, so a new connection flag is added only in this file.
+import type { Command, Option } from "commander";
+import { type ConnectionConfig, pickConnection } from "../../client/options/connection-options.ts";
+
+export interface ConnectionFlags {
+  bootstrap: string;
+}
+
+export type CommandConnection = ConnectionConfig & { readonly bootstrap: string };
+
+/** Adds the connection flags. Commands differ in the description and default of --bootstrap. */
+export function withConnection(command: Command, bootstrap: Option): Command {
+  return command.addOption(bootstrap);
+}
+
+/**
+ * Takes all parsed options of a command; a flag named like a connection option sets that option. A command
+ * that finds its brokers elsewhere, such as in a data folder, passes `{ ...options, bootstrap }`.
+ */
+export function connectionOf(flags: ConnectionFlags): CommandConnection {
+  return { ...pickConnection(flags), bootstrap: flags.bootstrap };
+}
+
+/** The connection flags as arguments, for a command that a message suggests. */
+export function connectionArguments(flags: ConnectionFlags): string[] {
+  return ["--bootstrap", flags.bootstrap];
+}
