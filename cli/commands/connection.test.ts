@@ -37,7 +37,7 @@ it("reaches every connection that a command opens", async () => {
     ["produce", "orders", "--input", input],
     ["consume", "orders", "--from-beginning", "--to-end"],
     ["consume", "orders", "--from-beginning", "--group", "g", "--protocol", "consumer", "--max", "1"],
-    ["group", "reset", "g", "--to-earliest"],
+    ["group", "reset", "g", "--to-earliest", "--all-topics"],
     ["config", "describe", "--broker", "1"],
     ["cluster", "status"],
     ["transactions", "list"],

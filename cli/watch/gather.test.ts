@@ -21,7 +21,7 @@ async function until(gatherer: Gatherer, isSo: (state: WatchState) => boolean): 
 const written = ({ canary }: WatchState): number => canary?.acknowledged ?? 0;
 
 describe("what a watcher gathers", () => {
-  it("is fetched with every connection option, also by the canary", async () => {
+  it("is fetched with every connection option", async () => {
     await using cluster = await Cluster.start({ brokers: 1 });
     using probe = probeConnections();
     const connection = { bootstrap: cluster.bootstrap, ...probe.option };
