@@ -1,9 +1,8 @@
-// core: what brokers send for themselves: AlterPartition (the in-sync set that a leader proposes),
-// AssignReplicasToDirs (the log directories of replicas) and AllocateProducerIds. A request must have the
-// broker's present epoch.
+// core: requests that brokers send on their own behalf: AlterPartition (a leader proposes an in-sync set),
+// AssignReplicasToDirs (the log directories of replicas) and AllocateProducerIds.
 //
-// A replica can join an in-sync set only through AlterPartition, and only if its broker still has the epoch
-// that the leader saw.
+// A request must carry the broker's current epoch. A replica can join an in-sync set only through
+// AlterPartition, and only if its broker still has the epoch that the leader saw.
 //
 // Sources: KIP-497, KIP-730, KIP-841 (ineligible replicas), KIP-858, KIP-903 (broker epochs); Kafka,
 // ReplicationControlManager and ProducerIdControlManager
@@ -148,7 +147,7 @@ function partitionCountOf({ directories }: AssignReplicasToDirsRequest): number 
   return count;
 }
 
-/** An error code, or NONE, if there is nothing to record. */
+/** If there is nothing to record, returns an error code (possibly NONE) instead. */
 function directoryRecord(
   image: MetadataImage,
   broker: BrokerImage,

@@ -70,7 +70,7 @@ export function decideRegisterBroker(
 function brokerFrom(request: RegisterBrokerRequest): BrokerImage {
   return {
     id: request.nodeId,
-    // The offset of the record, which does not exist yet. No decision here needs it.
+    // The epoch will be the offset of the record, which does not exist yet. No decision here needs it.
     epoch: -1,
     incarnationId: request.incarnationId,
     listeners: request.listeners,
@@ -181,8 +181,8 @@ function registeredLogs(
 }
 
 /**
- * Refuses a running broker, which would register again at once, and a broker with replicas, since it may have
- * their only copies. Kafka removes such replicas from the in-sync sets and leaves them assigned.
+ * Refuses to remove a running broker, which would register again at once, or a broker with replicas, which
+ * may be the only copies. Kafka instead removes such replicas from the in-sync sets and leaves them assigned.
  */
 export function decideUnregisterBroker(
   image: MetadataImage,

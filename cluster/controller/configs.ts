@@ -38,7 +38,10 @@ import {
 const operations = { set: 0, delete: 1, append: 2, subtract: 3 } as const;
 const electionConfigs = [minIsrConfig, "unclean.leader.election.enable"];
 const valueLengthMax = 32_767;
-/** Set beside min.insync.replicas once a request has changed it, which then overrides the configuration. */
+/**
+ * Stored next to min.insync.replicas once a request has changed it. From then on, it overrides the node's
+ * configuration.
+ */
 const minIsrAlteredMark = "ottla.min.insync.replicas.altered";
 const allBrokers: ConfigKey = "broker:";
 
@@ -50,7 +53,7 @@ interface Resource {
   readonly resourceName: string;
 }
 
-/** Whose configs change. */
+/** The resource whose configs change. */
 interface Subject {
   readonly scope: ConfigScope;
   readonly resourceName: string;
@@ -128,7 +131,7 @@ function keyOf({ resourceType, resourceName }: Resource): string {
   return `${resourceType} ${resourceName}`;
 }
 
-/** The changes of one request. Each resource sees those before it. */
+/** The changes of one request. Each resource sees the changes to the resources before it. */
 class ConfigChanges {
   readonly #image: MetadataImage;
   readonly #settings: ControllerSettings;
@@ -187,7 +190,9 @@ class ConfigChanges {
     this.#configs.set(key, after);
   }
 
-  /** The metadata always has a value for all brokers. A reset restores that of the configuration. */
+  /**
+   * The metadata always holds a cluster-wide value. A reset restores the one from the node's configuration.
+   */
   #keepMinIsr(after: Map<string, string>, edited: ReadonlySet<string>): void {
     if (!after.has(minIsrConfig)) {
       after.set(minIsrConfig, String(this.#settings.minInsyncReplicas.value));

@@ -35,7 +35,7 @@ export type ControllerEvent =
   | { readonly kind: "replicas-changed"; readonly detail: ReplicasChanged }
   | {
       readonly kind: "topic-created" | "topic-deleted";
-      /** `partitions`: how many. */
+      /** `partitions` is the number of affected partitions. */
       readonly detail: { readonly topic: string; readonly partitions: number };
     };
 
@@ -136,7 +136,7 @@ function* partitionEvents(
     yield { kind: "in-sync-changed", detail: { topic, partition, isr, left, joined } };
 }
 
-/** Elections in `records`, decided on `image`, of leaders that were neither in sync nor in the ELR. */
+/** Finds the elections in `records` whose winner was neither in sync nor in the ELR according to `image`. */
 export function uncleanElections(image: MetadataImage, records: readonly NewRecord[]): UncleanElection[] {
   const elections: UncleanElection[] = [];
   for (const record of records) {

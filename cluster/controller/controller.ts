@@ -1,9 +1,9 @@
-// shell: the controller of one node: the metadata state machine on the metadata log. While this node leads
-// the log it is the active controller: it decides requests and heartbeats, fences brokers and elects leaders.
-// Each decision is a pure function of the image and the request, in the files beside this one. Replies are
-// sent once the records are committed.
+// shell: a node's controller, which runs the metadata state machine on the metadata log. While this node
+// leads the log it is the active controller: it decides requests and heartbeats, fences brokers and elects
+// leaders. Each decision is a pure function of the image and the request, defined elsewhere in this folder.
+// Replies are sent once the records are committed.
 //
-// A Journal carries the records, so this file knows nothing of Raft.
+// A Journal carries the records, so this file does not depend on Raft.
 import { limits } from "../../base/limits.ts";
 import type { Env } from "../../base/ports/env.ts";
 import { BrokerError, ErrorCode, ProtocolError } from "../../proto/errors.ts";
@@ -49,9 +49,9 @@ interface ControllerOptions {
   readonly sessionTimeoutMs: number;
   /** broker.heartbeat.interval.ms. */
   readonly heartbeatIntervalMs: number;
-  /** The most that is left of a session after its connection closed. */
+  /** A session lasts at most this long after its connection has closed. */
   readonly disconnectGraceMs: number;
-  /** The connection to this node is known to be broken. */
+  /** True if the connection to this node is known to be broken. */
   readonly isCutOff: (nodeId: number) => boolean;
   /** The nodes that follow the metadata log, as its leader knows them. */
   readonly quorum: () => readonly QuorumVersion[];
@@ -60,7 +60,7 @@ interface ControllerOptions {
   readonly onEvent: (event: ControllerEvent) => void;
 }
 
-/** The grace period has this many ticks, if they are neither too frequent nor too far apart. */
+/** The number of ticks in the grace period, unless that would make ticks too frequent or too rare. */
 const ticksPerGrace = 4;
 const tickMsMin = 5;
 const tickMsMax = 50;
@@ -73,7 +73,7 @@ export class Controller {
   readonly #metrics: ControllerMetrics;
   readonly #dead = new DeadBrokers();
   readonly #tickMs: number;
-  /** The image up to which events were reported. */
+  /** The last image whose events were reported. */
   #reported: MetadataImage = metadataMachine.initial;
   #epoch = -1;
   #rebalancedMs = 0;
@@ -84,7 +84,7 @@ export class Controller {
     const { env, sessionTimeoutMs, heartbeatIntervalMs, disconnectGraceMs, snapshots } = options;
     const shortestMs = Math.min(disconnectGraceMs, sessionTimeoutMs);
     this.#tickMs = Math.max(tickMsMin, Math.min(tickMsMax, Math.floor(shortestMs / ticksPerGrace)));
-    // The present tick has partly passed when a heartbeat arrives, so each duration gets one tick more.
+    // A heartbeat arrives partway through a tick, so each duration gets one extra tick.
     const ticksFor = (ms: number): number => Math.ceil(ms / this.#tickMs) + 1;
     this.#sessions = new BrokerSessions({
       ticks: ticksFor(sessionTimeoutMs),
@@ -142,7 +142,7 @@ export class Controller {
     this.#streams.refuseAll();
   }
 
-  // ---- Requests of brokers. Errors, NOT_CONTROLLER included, are in the response. ----
+  // ---- Broker requests. Errors, including NOT_CONTROLLER, are returned in the response. ----
 
   async registerBroker(request: RegisterBrokerRequest): Promise<RegisterBrokerResponse> {
     const context = {
@@ -306,7 +306,7 @@ export class Controller {
   #handleHeartbeat(beat: SessionBeat, answerAgain: (answer: SessionAnswer) => void): SessionAnswer {
     const image = this.#runtime.speculative;
     const sender = image === null ? ErrorCode.NOT_CONTROLLER : senderOf(image, beat);
-    // An older registration renews no session. The answer has the error once the newer one is committed.
+    // A stale registration does not renew the session. It gets an error once the newer one is committed.
     if (image === null || typeof sender === "number")
       return heartbeatAnswer(this.image, beat, this.#sessions);
     const sessionStart = this.#sessions.heartbeat(sender, beat.metadataEnd, image.end);
@@ -338,7 +338,7 @@ export class Controller {
   }
 }
 
-/** Rethrows other errors: they are bugs, not answers. */
+/** Rethrows other errors, because they are bugs and not responses. */
 function asBrokerError(error: unknown): BrokerError {
   if (error instanceof BrokerError) return error;
   throw error;

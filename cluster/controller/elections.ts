@@ -1,5 +1,5 @@
-// core: who leads which partition: after a broker registered, returned, was fenced or shut down, on request
-// (ElectLeaders), and to give leadership back to preferred replicas. Offline replicas lead nothing and are in
+// core: leader elections. They run when a broker registers, returns, is fenced or shuts down, on request
+// (ElectLeaders), and to move leadership back to preferred replicas. Offline replicas lead nothing and are in
 // no in-sync set.
 //
 // Sources: https://kafka.apache.org/protocol#The_Messages_ElectLeaders, KIP-460; Kafka,
@@ -27,7 +27,7 @@ import {
   type TopicSettings,
 } from "./settings.ts";
 
-/** The topic settings that elections need. Remembers the last topic, since partitions come topic by topic. */
+/** The topic settings that elections need. Caches the last topic, since partitions are grouped by topic. */
 export class ElectionSettings {
   readonly #image: MetadataImage;
   readonly #settings: TopicSettings;
@@ -60,7 +60,9 @@ export function withBrokers(image: MetadataImage, ...changed: readonly BrokerIma
   return { ...image, brokers };
 }
 
-/** Brokers `ids` were fenced, shut down or lost a log directory: they leave in-sync sets and lead no more. */
+/**
+ * Brokers `ids` were fenced, shut down or lost a log directory, so they leave in-sync sets and stop leading.
+ */
 export function inactiveBrokerRecords(
   image: MetadataImage,
   ids: ReadonlySet<number>,
@@ -91,9 +93,9 @@ export function activeBrokerRecords(image: MetadataImage, id: number, topics: To
 /** The logs with which a broker registers. */
 export interface RegisteredLogs {
   readonly nodeId: number;
-  /** The broker's log of this partition may have lost records. */
+  /** True if the broker's log of this partition may have lost records. */
   isUnclean(partition: PartitionImage): boolean;
-  /** Log directories of all replicas, with those that the broker registers. */
+  /** The log directories of all replicas, including those that the broker is registering. */
   directories(partition: PartitionImage): readonly Uuid[];
 }
 

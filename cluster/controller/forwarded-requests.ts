@@ -26,7 +26,7 @@ type Decide<Res> = (image: MetadataImage) => ControllerDecision<Res>;
 /** Decodes the request and draws the random numbers that its decision needs. */
 type Prepare = (request: ForwardRequest, context: ForwardContext) => Decide<Uint8Array>;
 
-/** An entry of `byApiKey`. */
+/** Builds an entry of `byApiKey`. */
 function prepareWith<Req, Res>(
   api: ApiDefinition<Req, Res>,
   prepare: (request: Req, context: ForwardContext) => Decide<Res>,
@@ -43,7 +43,7 @@ function prepareWith<Req, Res>(
   ];
 }
 
-/** The same for a decision that needs only the image, the request and the settings. */
+/** Like `prepareWith`, for a decision that needs only the image, the request and the settings. */
 function decideWith<Req, Res>(
   api: ApiDefinition<Req, Res>,
   decide: (image: MetadataImage, request: Req, settings: ControllerSettings) => ControllerDecision<Res>,

@@ -1,4 +1,4 @@
-// shell: the streams on which brokers send heartbeats to the active controller. A broker's present stream is
+// shell: the streams on which brokers send heartbeats to the active controller. A broker's current stream is
 // the one with its last heartbeat. When an older one ends, the broker is not disconnected.
 import { limits } from "../../base/limits.ts";
 import { ErrorCode } from "../../proto/errors.ts";
@@ -8,9 +8,11 @@ export type HeartbeatStream = PeerStream<SessionAnswer, SessionBeat>;
 
 interface HeartbeatHandler {
   isActive(): boolean;
-  /** Returns the first answer. `answerAgain` sends another one, after the heartbeat has changed something. */
+  /**
+   * Returns the first response. `answerAgain` sends a second one once the heartbeat has changed something.
+   */
   handle(beat: SessionBeat, answerAgain: (answer: SessionAnswer) => void): SessionAnswer;
-  /** The broker's present stream ended. */
+  /** The broker's current stream ended. */
   disconnected(brokerId: number, brokerEpoch: number): void;
 }
 
@@ -23,7 +25,7 @@ const notController: SessionAnswer = {
 export class HeartbeatStreams {
   readonly #handler: HeartbeatHandler;
   readonly #open = new Set<HeartbeatStream>();
-  /** By broker id: the stream with its last heartbeat. */
+  /** The stream that carried the last heartbeat, by broker id. */
   readonly #present = new Map<number, HeartbeatStream>();
 
   constructor(handler: HeartbeatHandler) {
@@ -45,7 +47,7 @@ export class HeartbeatStreams {
       },
     });
     this.#open.add(stream);
-    // A broker that connects again may have two streams for a while.
+    // A broker that reconnects may briefly have two streams.
     if (!this.#handler.isActive() || this.#open.size > 2 * limits.brokersMax) this.#refuse(stream);
   }
 

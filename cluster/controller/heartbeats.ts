@@ -46,8 +46,8 @@ export function heartbeatRecords(
     });
     records.push(...inactiveBrokerRecords(after, new Set([id]), settings.topics));
   }
-  // A broker that has not applied its own registration does not know yet what it leads and follows. One that
-  // was cut off still believes that it leads what others lead since.
+  // A broker that has not applied its own registration does not yet know what it leads and follows. One that
+  // was cut off still believes that it leads partitions which have moved to others.
   const isCaughtUp = beat.metadataEnd > epoch && beat.metadataEnd >= sessionStart;
   const canUnfence = !beat.wantShutdown && directoryIds.length > 0 && isCaughtUp;
   if (broker.fenced && canUnfence && !hasLostDirectory) {
@@ -100,20 +100,20 @@ interface Session {
   readonly epoch: number;
   ticksLeft: number;
   ticksSinceHeartbeat: number;
-  /** False for a session that this controller gave the broker without a heartbeat. */
+  /** False if this controller created the session without receiving a heartbeat. */
   readonly hasHeartbeat: boolean;
-  /** End of the metadata at its first heartbeat. */
+  /** The metadata end offset at the session's first heartbeat. */
   readonly start: number;
   /** End of the metadata that the broker has applied; -1 while it is unknown. */
   metadataEnd: number;
-  /** The broker's controlled shutdown is in the metadata before this offset; null if it has none. */
+  /** The broker's controlled shutdown was recorded before this offset; null if it is not shutting down. */
   shutdownEnd: number | null;
 }
 
 /**
- * The sessions of all brokers, in ticks of the active controller. Ticks pass only while the controller runs,
- * so a controller that stood still fences no broker for that. Sessions are not in the metadata: a new active
- * controller gives a full session to each broker that is not fenced.
+ * The sessions of all brokers, measured in ticks of the active controller. Ticks pass only while the
+ * controller runs, so a stalled controller does not fence brokers when it resumes. Sessions are not stored in
+ * the metadata: a new active controller grants each unfenced broker a full session.
  */
 export class BrokerSessions {
   readonly #ticks: number;
@@ -139,7 +139,7 @@ export class BrokerSessions {
     }
   }
 
-  /** Returns the end of the metadata when the session began. `end`: that of the controller. */
+  /** Returns the metadata end offset at the start of the session. `end` is the controller's current one. */
   heartbeat(broker: BrokerImage, metadataEnd: number, end = 0): number {
     return this.#renew(broker, { metadataEnd, hasHeartbeat: true, start: end });
   }
@@ -168,7 +168,7 @@ export class BrokerSessions {
     if (session !== undefined) session.ticksLeft = Math.min(session.ticksLeft, this.#graceTicks);
   }
 
-  /** Returns the ids of brokers whose heartbeat counts as missed since this tick. */
+  /** Returns the ids of brokers whose heartbeat became overdue in this tick. */
   tick(): number[] {
     const missed: number[] = [];
     for (const [id, session] of this.#sessions) {
@@ -185,8 +185,8 @@ export class BrokerSessions {
   }
 
   /**
-   * The session is alive, and this controller received a heartbeat in it. Without one the process may be
-   * gone, and its successor can register.
+   * True if the session is alive and this controller has received a heartbeat in it. Otherwise the process
+   * may be gone, and its successor may register.
    */
   hasHeartbeat(id: number, epoch: number): boolean {
     return this.#sessionOf(id, epoch)?.hasHeartbeat === true;
@@ -204,7 +204,10 @@ export class BrokerSessions {
     return this.#sessionOf(broker.id, broker.epoch)?.metadataEnd ?? -1;
   }
 
-  /** The `end` of the first call in this session. The record of the broker's shutdown is before it. */
+  /**
+   * Returns the `end` that was passed to the first call in this session. The broker's shutdown record
+   * precedes it.
+   */
   shutdownEnd(broker: BrokerImage, end: number): number {
     const session = this.#sessionOf(broker.id, broker.epoch);
     if (session === undefined) return end;

@@ -7,7 +7,7 @@
 //     | Members that leave below min.insync.replicas stay in the ELR: the high watermark has not moved
 //     | since, so they have every committed record.
 //     v
-//   leader: the present one if it can continue; else the first replica in assignment order that is online and
+//   leader: the current one if it can continue; else the first replica in assignment order that is online and
 //   in sync; else the first online one in the ELR; else, if the topic allows unclean elections, the first
 //   online one, which may lack committed records; else none (-1). The in-sync set is then empty.
 //
@@ -38,7 +38,7 @@ export interface PartitionTarget {
   isOnline(id: number): boolean;
   /** Replicas whose logs may have lost records. They leave the ELR too. */
   readonly uncleanReplicas?: ReadonlySet<number>;
-  /** New log directories of the present replicas, in their order. */
+  /** New log directories of the current replicas, in their order. */
   readonly directories?: readonly Uuid[];
   /** Starts, changes or cancels a reassignment. */
   readonly reassignment?: Reassignment;
@@ -102,7 +102,7 @@ function electLeader(partition: PartitionImage, target: PartitionTarget): Electi
   const clean = online.find((id) => eligible.elr.includes(id));
   if (clean !== undefined)
     return { isr: [clean], ...eligibleLeaders(partition, [clean], target), leader: clean };
-  // An added replica may have copied next to nothing, so it leads only on request.
+  // A replica that is being added may have copied almost nothing, so it leads only on request.
   const established = online.find((id) => !partition.adding.includes(id));
   const unclean = established ?? (target.allowsAdding ? online[0] : undefined);
   if (unclean === undefined || !target.allowsUnclean) return { isr, ...eligible, leader: -1 };
@@ -124,7 +124,7 @@ function eligibleLeaders(
   return { elr, lastKnownElr };
 }
 
-/** min.insync.replicas, or the number of replicas without the added ones if that is less. */
+/** min.insync.replicas, capped at the number of replicas that are not being added. */
 export function effectiveMinIsr(
   { replicas, adding }: Pick<PartitionImage, "replicas" | "adding">,
   minInsyncReplicas: number,
@@ -134,7 +134,7 @@ export function effectiveMinIsr(
 
 // ---- Reassignment ----
 
-/** The replicas before the reassignment; without one, the present replicas. */
+/** The replicas before the reassignment, or the current replicas if none is in progress. */
 export function originalReplicas({ replicas, adding }: PartitionImage): number[] {
   return replicas.filter((id) => !adding.includes(id));
 }

@@ -118,7 +118,7 @@ class ReassignmentChanges {
   }
 }
 
-/** Reassigns a partition to the brokers `wanted`; null if it has these replicas already. */
+/** Reassigns a partition to the brokers `wanted`. Returns null if they are already its replicas. */
 function reassignmentRecord(
   image: MetadataImage,
   partition: PartitionImage,
@@ -128,8 +128,8 @@ function reassignmentRecord(
   const reassignment = reassignmentTo(partition, wanted, (id) => onlyDirectoryOf(image, id));
   const { replicas } = reassignment;
   const isr = partition.isr.filter((id) => replicas.includes(id));
-  // A cancelled reassignment drops its added replicas, and only those may have all records. With an empty
-  // in-sync set, the ELR has them.
+  // Cancelling drops the added replicas, which may be the only ones with all records. If the in-sync set is
+  // empty, the complete replicas are in the ELR.
   const complete = partition.isr.length > 0 ? partition.isr : partition.elr;
   if (complete.length > 0 && !complete.some((id) => replicas.includes(id))) {
     const text =
@@ -164,12 +164,12 @@ export class DeadBrokers {
       if (fenced) this.#fencedTicks.set(id, (before.get(id) ?? 0) + 1);
   }
 
-  /** Brokers that were fenced for at least this many ticks without a break. */
+  /** The brokers that have been fenced continuously for at least this many ticks. */
   fencedFor(ticks: number): ReadonlySet<number> {
     return new Set([...this.#fencedTicks].filter(([, count]) => count >= ticks).map(([id]) => id));
   }
 
-  /** True if a search of this image found nothing to replace, so that not every tick searches again. */
+  /** True if a search of this image found nothing to replace. This avoids searching on every tick. */
   isDone(image: MetadataImage, dead: ReadonlySet<number>): boolean {
     return this.#done?.image === image && this.#done.dead === dead.size;
   }
@@ -180,9 +180,9 @@ export class DeadBrokers {
 }
 
 /**
- * Reassigns the replicas of dead brokers, each to the active broker with the fewest replicas, on a rack that
- * the partition does not use yet if there is one. Other replicas stay. The number of records is limited; the
- * next round continues.
+ * Reassigns each replica of a dead broker to the active broker with the fewest replicas, preferring racks
+ * that the partition does not use yet. Other replicas stay. The number of records is limited, and the next
+ * round handles the rest.
  */
 export function replacementRecords(
   image: MetadataImage,
@@ -235,7 +235,7 @@ function leastLoadedBroker(
     .map(({ id, rack }) => ({
       id,
       sharesRack: usedRacks.has(rack),
-      // Of brokers with equal counts, one that still has the replica comes first: it copies nothing.
+      // On a tie, prefer a broker that still has the replica, because it needs to copy nothing.
       count: counts.of(id) - (replicas.includes(id) ? 0.5 : 0),
     }))
     .filter(({ count }) => count < limits.partitionsPerBrokerMax)

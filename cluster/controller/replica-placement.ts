@@ -1,6 +1,6 @@
-// core: the brokers of new partitions, as the request assigns them or as the controller places them.
-// Placement spreads preferred leaders over the racks and over the brokers of each rack; the other replicas go
-// to other racks first. Inactive brokers come last and never lead. The same seed gives the same placement.
+// core: chooses the brokers for new partitions, or validates the assignment in the request. Placement spreads
+// preferred leaders over the racks and over the brokers of each rack; the other replicas go to other racks
+// first. Inactive brokers come last and never lead. The same seed gives the same placement.
 //
 // Source: Kafka, StripedReplicaPlacer (KIP-36, KIP-631)
 import { assert } from "../../base/assert.ts";
@@ -28,12 +28,12 @@ export function assignNewTopic(
 }
 
 interface AddedPartitions extends Pick<CreatePartitionsRequest["topics"][number], "assignments"> {
-  /** How many, without those that the topic has. */
+  /** The number of partitions to add. */
   readonly count: number;
   readonly seed: number;
 }
 
-/** For CreatePartitions, as `assignNewTopic`. */
+/** Like `assignNewTopic`, for CreatePartitions. */
 export function assignAddedPartitions(
   image: MetadataImage,
   topic: TopicImage,
@@ -138,7 +138,7 @@ function assignmentProblem(
   return null;
 }
 
-/** Replicas on each broker, with those that one request adds. */
+/** The number of replicas on each broker, including those that the current request adds. */
 export class ReplicaCounts {
   readonly #counts = new Map<number, number>();
 
@@ -155,7 +155,7 @@ export class ReplicaCounts {
     this.#counts.set(id, this.of(id) + 1);
   }
 
-  /** Returns an error, and adds nothing, if that is too much for one of the brokers. */
+  /** Returns an error and adds nothing if a broker would exceed its limit. */
   addAll(assignment: ReplicaAssignment): ApiError | null {
     const after = new Map<number, number>();
     for (const replicas of assignment)
@@ -207,7 +207,7 @@ export function onlyDirectoryOf(image: MetadataImage, id: number): Uuid {
 
 export interface PlacementBroker {
   readonly id: number;
-  /** Brokers without a rack share one. */
+  /** All brokers without a rack count as one rack. */
   readonly rack: string | null;
   readonly isActive: boolean;
 }
@@ -217,7 +217,7 @@ interface PlacementRequest {
   readonly brokers: readonly PlacementBroker[];
   readonly partitions: number;
   readonly replicationFactor: number;
-  /** A random whole number in [0, 2^32). */
+  /** A random integer in [0, 2^32). */
   readonly seed: number;
 }
 
@@ -241,7 +241,7 @@ export function placeReplicas(request: PlacementRequest): number[][] {
   });
 }
 
-/** Numbers in [0, 1) from a seed (mulberry32); good enough to mix a list, not for secrets. */
+/** Seeded numbers in [0, 1) (mulberry32). Good enough to shuffle a list, but not for secrets. */
 function randomFrom(seed: number): () => number {
   let state = seed >>> 0;
   return () => {
@@ -277,8 +277,8 @@ function brokersInOrder(racks: readonly number[][], turn: number): number[] {
 }
 
 /**
- * The items, beginning with the one at `turn`. After each full round the items behind the first rotate by
- * one, so that the partitions of one broker get different brokers as their next replica.
+ * The items, starting with the one at `turn`. After each full round, the items after the first rotate by one,
+ * so that a broker's partitions get different brokers as their second replica.
  */
 function rotated<T>(items: readonly T[], turn: number): T[] {
   const { length } = items;

@@ -1,6 +1,5 @@
-// core: what a decision of the controller needs besides the image and the request (the settings), and what it
-// returns. services implements the settings from the node's configuration, which knows their names, types and
-// defaults.
+// core: the settings that controller decisions need, and the result that they return. services/ implements
+// the settings from the node's configuration, which knows their names, types and defaults.
 import type { Uuid } from "../../base/uuid.ts";
 import type { ErrorName } from "../../proto/errors.ts";
 import type { Decision } from "../machine/state-machine.ts";
@@ -34,7 +33,7 @@ export interface TopicSettings {
   readonly names: readonly string[];
   /** Why the value is invalid, as a sentence; null if it is valid. `name` must be one of `names`. */
   problem(name: string, value: string): string | null;
-  /** The spelling of a valid value that every release reads. */
+  /** Normalizes a valid value to the spelling that every release can read. */
   plain(name: string, value: string): string;
   /** The value in effect for a topic of this name, which need not exist. */
   effective(image: MetadataImage, topicName: string, name: string): EffectiveSetting;
@@ -50,14 +49,14 @@ export interface ChangeableSettings {
   whyNot(scope: ConfigScope, name: string): string | null;
   /** Why the value is invalid; null if it is valid. `name` must be one of `names`. */
   problem(scope: ConfigScope, name: string, value: string): string | null;
-  /** The spelling of a valid value that every release reads. */
+  /** Normalizes a valid value to the spelling that every release can read. */
   plain(scope: ConfigScope, name: string, value: string): string;
   isList(scope: ConfigScope, name: string): boolean;
   /** The value in effect while the setting is not set in this scope. */
   inForce(image: MetadataImage, subject: { scope: ConfigScope; resourceName: string }, name: string): string;
 }
 
-/** How the controller moves leadership back to preferred replicas by itself. */
+/** How the controller automatically moves leadership back to preferred replicas. */
 export interface LeaderRebalance {
   /** auto.leader.rebalance.enable. */
   readonly isEnabled: boolean;
@@ -70,7 +69,7 @@ export interface ControllerSettings {
   readonly clusterId: Uuid;
   /** num.partitions. */
   readonly partitionsDefault: number;
-  /** default.replication.factor; -1: 3, or the number of brokers if that is less. */
+  /** default.replication.factor. -1 means 3, capped at the number of brokers. */
   readonly replicationFactorDefault: number;
   /** delete.topic.enable. */
   readonly topicDeletionEnabled: boolean;

@@ -1,4 +1,5 @@
-// core: CreateTopics, CreatePartitions and DeleteTopics. Each topic of a request succeeds or fails by itself.
+// core: CreateTopics, CreatePartitions and DeleteTopics. Each topic of a request succeeds or fails
+// independently.
 //
 // Sources: https://kafka.apache.org/protocol#The_Messages_CreateTopics and the messages after it; KIP-4,
 // KIP-195, KIP-516, KIP-525; Kafka, ReplicationControlManager and org.apache.kafka.common.internals.Topic
@@ -54,7 +55,7 @@ interface CreateTopicsContext {
   readonly settings: ControllerSettings;
   /** An unused id for each topic of the request. */
   readonly topicIds: readonly Uuid[];
-  /** A random whole number in [0, 2^32). */
+  /** A random integer in [0, 2^32). */
   readonly seed: number;
 }
 
@@ -91,7 +92,7 @@ function failedTopic(name: string, { error, text }: ApiError): NewTopicResult {
   };
 }
 
-/** The topics of one request: their records, and what counts against the limits so far. */
+/** The topics of one request: their records, and how much of the limits they have used. */
 class TopicCreation {
   readonly records: NewRecord[] = [];
   readonly #image: MetadataImage;
@@ -228,7 +229,7 @@ function topicNameProblem(name: string): string | null {
 /** The names of all topics, and those that would collide in metric names, where '.' becomes '_'. */
 class TopicNames {
   readonly #names: Set<string>;
-  /** A topic name by its metric name; built when it is first needed. */
+  /** Topic names by metric name, built on first use. */
   #byMetricName: Map<string, string> | null = null;
 
   constructor(names: Iterable<string>) {

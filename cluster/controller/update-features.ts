@@ -49,7 +49,7 @@ export function decideUpdateFeatures(
   const failed = outcomes.find(({ problem }) => problem !== null);
   const reply = {
     throttleTimeMs: 0,
-    // From version 2 on the response has no results, only the first error.
+    // Since version 2, the response has only the first error instead of per-feature results.
     errorCode: ErrorCode[failed?.problem?.error ?? "NONE"],
     errorMessage: failed?.problem?.text ?? null,
     results: outcomes.map(({ update, problem }) => ({
@@ -64,7 +64,7 @@ export function decideUpdateFeatures(
   return { records: level === metadataVersionOf(image) ? [] : [record], reply };
 }
 
-/** Of metadata.version; undefined: it stays the same. */
+/** The requested metadata.version level; undefined if it stays the same. */
 function requestedLevel({ featureUpdates }: UpdateFeaturesRequest): number | undefined {
   return featureUpdates.find(({ feature }) => feature === metadataVersionFeature)?.maxVersionLevel;
 }

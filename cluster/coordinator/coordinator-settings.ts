@@ -1,6 +1,6 @@
 // core: the settings of a group coordinator, and the heartbeat interval that follows from them.
 
-/** Each field with the setting that it comes from. Times in ms. */
+/** Each field names the setting that it comes from. Times are in milliseconds. */
 export interface CoordinatorSettings {
   /** group.initial.rebalance.delay.ms */
   readonly initialRebalanceDelayMs: number;
@@ -32,15 +32,15 @@ export interface CoordinatorSettings {
   readonly offsetsRetentionCheckIntervalMs: number;
 }
 
-/** Of all members of one broker together. */
+/** The total for all members on one broker. */
 const heartbeatsPerSecondMax = 100;
 /** One or two lost heartbeats should not end a session. */
 const heartbeatsPerSessionMin = 4;
 
 /**
- * The interval that the coordinator gives to its members. A member learns of a rebalance with its next
- * heartbeat, so the interval is short; with many members it grows, so that heartbeats take a bounded part of
- * the broker's CPU.
+ * The heartbeat interval that the coordinator sends to members. It is short, because a member learns of a
+ * rebalance only from its next heartbeat. It grows with the number of members, to bound the CPU time that
+ * heartbeats take.
  */
 export function heartbeatIntervalFor(
   settings: Pick<CoordinatorSettings, "consumerHeartbeatIntervalMs" | "consumerSessionTimeoutMs">,

@@ -27,9 +27,9 @@ interface CoordinatorPorts {
   readonly settings: CoordinatorSettings;
   readonly halt: (reason: string) => never;
   image(): MetadataImage;
-  /** Null: this broker has no replica of the partition. */
+  /** Null if this broker has no replica of the partition. */
   readableOffsets(topic: string, partition: number): ReadableOffsets | null;
-  /** Null: this broker does not lead the partition. */
+  /** Null if this broker does not lead the partition. */
   ledLog(topicId: string, partition: number): LedLog | null;
 }
 
@@ -102,8 +102,8 @@ export class GroupCoordinator {
   }
 
   /**
-   * Call it once the replicas of this broker are as the image says. `deletedTopics`: the names of topics that
-   * the image no longer has.
+   * Call this once the broker's replicas match the image. `deletedTopics` names the topics that the image no
+   * longer has.
    */
   imageChanged(deletedTopics: readonly string[] = []): void {
     if (this.#isStopped) return;
@@ -136,8 +136,8 @@ export class GroupCoordinator {
   // ---- Heartbeat intervals ----
 
   /**
-   * Members of the consumer protocol get it, and Ottla's clients, which ask for it in the classic protocol.
-   * The members of both count, since both send heartbeats.
+   * Sent to members of the consumer protocol, and to Ottla's clients, which ask for it in the classic
+   * protocol. Members of both protocols are counted, since both send heartbeats.
    */
   heartbeatIntervalMs(): number {
     let count = this.#countClassicMembers();

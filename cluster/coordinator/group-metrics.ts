@@ -12,11 +12,11 @@ export interface ReadableOffsets {
 }
 
 interface ObservedGroups {
-  /** With committed records only. */
+  /** Reflects committed records only. */
   groups(): Iterable<GroupImage>;
   /** The state of each group, as Kafka names it. */
   states(): Iterable<string>;
-  /** Null: this broker has no replica of the partition. */
+  /** Null if this broker has no replica of the partition. */
   readableOffsets(topic: string, partition: number): ReadableOffsets | null;
 }
 

@@ -1,5 +1,5 @@
-// shell: the groups of one partition of __consumer_offsets, for the length of one leadership: the store, the
-// handlers of requests, and what administrators ask for.
+// shell: the groups of one partition of __consumer_offsets during one leadership: their store, the request
+// handlers, and the admin operations.
 import { BrokerError } from "../../proto/errors.ts";
 import type { ResponseOf } from "../../proto/kafka/apis.ts";
 import { consumerProtocolType } from "../../proto/kafka/consumer-protocol.ts";

@@ -1,4 +1,4 @@
-// shell: the groups of one shard as records: what the handlers of requests read and change.
+// shell: the stored groups of one shard, which the request handlers read and change.
 import { limits } from "../../base/limits.ts";
 import type { Clock } from "../../base/ports/clock.ts";
 import type { Codecs } from "../../base/ports/codecs.ts";
@@ -23,7 +23,7 @@ export interface GroupContext {
   readonly metrics: GroupMetrics;
   /** For deadlines of members. Call `run` after setting one. */
   readonly pacedClock: PacedClock;
-  /** For members of the consumer protocol, as the number of members allows. */
+  /** The interval for members of the consumer protocol, which depends on the number of members. */
   heartbeatIntervalMs(): number;
   image(): MetadataImage;
 }
@@ -51,17 +51,19 @@ export class GroupStore extends ShardStore<GroupTable, GroupRecord, undefined, S
     );
   }
 
-  /** With all proposed records. */
+  /** Includes all proposed records. */
   group(groupId: string): GroupImage | null {
     return this.speculative?.get(groupId) ?? null;
   }
 
-  /** With all proposed records. */
+  /** Includes all proposed records. */
   groups(): Iterable<GroupImage> {
     return this.speculative?.values() ?? [];
   }
 
-  /** Commits that wait for the end of the turn are written first: they were decided before. */
+  /**
+   * Offset commits that are waiting for the end of the turn were decided earlier, so they are written first.
+   */
   override propose<Reply>(decide: Decide<GroupTable, ShardRecord, Reply>): Promise<Reply> {
     this.#commits.flush();
     return super.propose(decide);
@@ -78,13 +80,12 @@ export class GroupStore extends ShardStore<GroupTable, GroupRecord, undefined, S
 
 /** Approximate bytes of one batch. A larger commit has a batch of its own. */
 const batchBytesMax = 65_536;
-/** Of a record, without its texts. */
+/** The size of a record without its strings. */
 const recordBytes = 64;
 
 /**
- * Collects the offset commits of one turn, of all groups, into one batch of records, because the work for a
- * batch costs more than the work for a record. Commits do not depend on each other, so they can be decided
- * when they arrive.
+ * Collects all groups' offset commits from one event loop turn into one batch, because a batch costs more
+ * than a record. Commits do not depend on each other, so each can be decided when it arrives.
  */
 class CommitBatch {
   readonly #clock: Clock;
@@ -95,7 +96,7 @@ class CommitBatch {
   #unanswered = 0;
   #isFlushScheduled = false;
 
-  /** `write` appends the records within the call, and resolves once they are committed. */
+  /** `write` appends the records synchronously, and resolves once they are committed. */
   constructor(clock: Clock, write: (records: readonly WrittenRecord[]) => Promise<void>) {
     this.#clock = clock;
     this.#write = write;
@@ -119,7 +120,7 @@ class CommitBatch {
     return waiting.promise;
   }
 
-  /** Writes what is waiting, within the call. */
+  /** Synchronously writes the waiting commits. */
   flush(): void {
     const records = this.#records;
     const waiting = this.#waiting;

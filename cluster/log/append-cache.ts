@@ -4,14 +4,15 @@
 // All logs of a directory share one ring of bytes (AppendCache). Each segment knows where its own appends are
 // in the ring (SegmentAppends). Bytes that the ring has overwritten are never returned.
 
-/** Appends that a segment remembers. */
+/** The number of appends that a segment remembers. */
 const appendsPerSegment = 64;
 
 export class AppendCache {
   readonly #size: number;
   #ring: Buffer | null = null;
   /**
-   * Bytes written to the ring since the start, with those skipped at its end. Their count is also an address.
+   * Total bytes written to the ring, including those skipped at its end. This count also serves as an
+   * address.
    */
   #written = 0;
 
@@ -48,7 +49,7 @@ export class SegmentAppends {
   readonly #positions = new Float64Array(appendsPerSegment);
   readonly #lengths = new Float64Array(appendsPerSegment);
   readonly #addresses = new Float64Array(appendsPerSegment);
-  /** Of all appends; the last `appendsPerSegment` are known. */
+  /** Counts all appends; only the last `appendsPerSegment` are remembered. */
   #count = 0;
 
   constructor(cache: AppendCache) {
@@ -96,7 +97,7 @@ export class SegmentAppends {
     return -1;
   }
 
-  /** The appends from `first` on follow each other up to `end`, and are all in the ring. */
+  /** True if the appends starting at `first` are contiguous up to `end`, and are all still in the ring. */
   #reaches(first: number, end: number): boolean {
     let next = this.#positions[first % appendsPerSegment]!;
     for (let append = first; append < this.#count; append++) {

@@ -7,7 +7,7 @@ import { sleep } from "../../base/with-timeout.ts";
 
 const retryDelayMs = 100;
 
-/** The new content is on stable storage when this resolves. Do not call it twice at a time for one file. */
+/** The new content is on stable storage when this resolves. Must not be called concurrently for one file. */
 export async function replaceFile(
   disk: Disk,
   folder: string,
@@ -63,8 +63,8 @@ export function readWholeFile(disk: Disk, path: string): Uint8Array | null {
 }
 
 /**
- * For a write that must succeed at some time (a vote, a snapshot): repeats it while the disk is full. Rejects
- * with every other error, and with that of the full disk once `isCancelled`.
+ * Retries a write that must eventually succeed (a vote, a snapshot) while the disk is full. Rejects with any
+ * other error, and with the disk-full error once `isCancelled` returns true.
  */
 export async function retryWhileDiskFull<T>(
   clock: Clock,

@@ -55,8 +55,8 @@ export function findFollowerAppendProblem(
 }
 
 /**
- * Why no batch can begin at `at`, as far as its header shows; null when one can. `room`: bytes up to the end
- * of the segment. `next`: the smallest possible base offset.
+ * Returns why the header at `at` cannot start a batch, or null if it can. `room` is the number of bytes left
+ * in the segment, and `next` the smallest possible base offset.
  */
 export function findHeaderProblem(
   bytes: Uint8Array,

@@ -1,6 +1,6 @@
-// core: whether a log directory takes writes: it can have failed, be full, or have only its reserve left. The
-// first failed write or fsync ends its use for this process. A full disk does not: writes are refused until
-// there is room again.
+// core: whether a log directory accepts writes. It may have failed, be full, or have only its reserve left.
+// The first failed write or fsync ends its use for this process. A full disk does not: writes are refused
+// until there is room again.
 import { DiskError, isOutOfDescriptors } from "../../base/disk-error.ts";
 import type { Disk } from "../../base/ports/disk.ts";
 import type { Log } from "../../base/ports/log.ts";
@@ -36,7 +36,7 @@ interface HealthOptions {
   halt(reason: string): never;
 }
 
-/** Every refusal is counted, and one in this time is logged. */
+/** Every refusal is counted, but only one per interval is logged. */
 const logEveryMs = 10_000;
 
 export class DirectoryHealth {
@@ -59,8 +59,8 @@ export class DirectoryHealth {
   }
 
   /**
-   * Marks the directory as failed, and returns the error to throw. A process that cannot open a file even
-   * after closing all others ends instead: the disk is fine, but a change of a log may be half done.
+   * Marks the directory as failed, and returns the error to throw. If the process cannot open a file even
+   * after closing all others, it exits instead: the disk is fine, but a change to a log may be half done.
    */
   failed(error: DiskError): BrokerError {
     if (isOutOfDescriptors(error))
@@ -100,7 +100,7 @@ export class DirectoryHealth {
 interface DiskRoomOptions {
   freeBytes(): number;
   nowMs(): number;
-  /** Producers leave this much free. disk-reserve.ts says for whom. */
+  /** Producers must leave this much free. disk-reserve.ts describes who may use it. */
   reserveBytes: number;
 }
 
@@ -108,9 +108,9 @@ interface DiskRoomOptions {
 const freshForMs = 100;
 
 /**
- * How much room the disk has for records. The file system is asked again, by a system call, only when its
- * last answer is old or half of that room was used. Other processes may fill the disk in between, so a write
- * can still find it full.
+ * Tracks how much space the disk has for records. It queries the file system only when the last result is
+ * stale or half of that space has been used. Other processes may fill the disk in between, so a write can
+ * still find it full.
  */
 export class DiskRoom {
   readonly #options: DiskRoomOptions;
@@ -122,7 +122,9 @@ export class DiskRoom {
     this.#options = options;
   }
 
-  /** Whether `bytes` more fit, with the writer's part of the reserve; false: without any of it. */
+  /**
+   * Whether `bytes` more fit, counting the writer's share of the reserve. A writer of `false` has no share.
+   */
   has(bytes: number, user: ReserveUser | false): boolean {
     const reserved = bytesLeftFree(this.#options.reserveBytes, user);
     const nowMs = this.#options.nowMs();
@@ -136,7 +138,7 @@ export class DiskRoom {
     this.#usedBytes += bytes;
   }
 
-  /** A write found the disk full, whatever the last answer was. */
+  /** Records that a write found the disk full, regardless of the last query. */
   wasFull(): void {
     this.#askedMs = Number.NEGATIVE_INFINITY;
   }
@@ -148,7 +150,7 @@ export class DiskRoom {
   }
 }
 
-/** Unlimited where the file system does not say: a write then shows that it is full. */
+/** Unlimited if the file system does not report free space. A failed write then reveals that it is full. */
 export function freeBytes(disk: Disk, path: string): number {
   try {
     return disk.freeBytes(path);

@@ -14,7 +14,10 @@ export interface DirectoryIdentity {
   readonly directoryId: Uuid;
 }
 
-/** The folder is not what the configuration says, or has a newer format: wrong input, so exit code 2. */
+/**
+ * The folder does not match the configuration, or has a newer format. This is invalid input, so the exit code
+ * is 2.
+ */
 export class ForeignDirectoryError extends Error {
   readonly exitCode = 2;
 
@@ -122,7 +125,7 @@ export async function lockDirectory(
   }
 }
 
-/** The name of the folder must be on stable storage, and those of its parents, which may be new as well. */
+/** The folder's name must be on stable storage, and so must those of its parents, which may be new too. */
 async function syncParents(disk: Disk, path: string): Promise<void> {
   for (let slash = path.lastIndexOf("/"); slash >= 0; slash = path.lastIndexOf("/", slash - 1)) {
     await disk.syncDirectory(path.slice(0, slash) || "/");

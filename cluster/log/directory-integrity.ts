@@ -9,7 +9,7 @@
 //      clean  BOOT    everything is on stable storage, as the checkpoints say
 //      open   BOOT    a process uses the directory, or crashed: unsynced writes are lost if BOOT has changed
 //
-// Keeps true: an "open" mark of an earlier process is replaced only once the controller knows. A process that
+// Invariants: an "open" mark of an earlier process is replaced only once the controller knows. A process that
 // crashes before that leaves the mark, and the next process reports the same again.
 import { DiskError, isDiskFull } from "../../base/disk-error.ts";
 import type { Host } from "../../base/ports/env.ts";
@@ -24,11 +24,11 @@ import type { LogDamagedError } from "./recovery.ts";
 
 const shutdownFile = ".clean-shutdown";
 /**
- * In the folder of a log in which a read found damage. If a power cut removes it, another read finds the
- * damage.
+ * A marker file in the folder of a log where a read found damage. If a power cut removes it, another read
+ * will find the damage again.
  */
 const damagedFile = "damaged";
-/** Below what any file system shortens. */
+/** Short enough that no file system requires shortening it. */
 const wholeNameLengthMax = 100;
 
 interface IntegrityOptions {
@@ -45,7 +45,7 @@ export class DirectoryIntegrity {
   /** The machine has not restarted since the last process: its writes are at least in the page cache. */
   readonly isSameBoot: boolean;
   readonly #options: IntegrityOptions;
-  /** Folders of damaged logs that the controller does not know of. */
+  /** Folders of damaged logs that the controller does not know about. */
   #unreported: string[];
   #isReported = false;
 
@@ -66,7 +66,10 @@ export class DirectoryIntegrity {
     return this.#unreported.length > 0;
   }
 
-  /** The names of the damaged logs that the controller does not know of; null if one cannot be told. */
+  /**
+   * The names of the damaged logs that the controller does not know about; null if a name cannot be
+   * determined.
+   */
   get unreportedNames(): string[] | null {
     const names = this.#unreported.map((path) => {
       const folder = path.slice(path.lastIndexOf("/") + 1, -damagedSuffix.length);
@@ -76,12 +79,12 @@ export class DirectoryIntegrity {
     return names.every((name) => name !== undefined) ? names : null;
   }
 
-  /** The controller knows of everything that this directory has lost. */
+  /** True if the controller knows about everything that this directory has lost. */
   get isReported(): boolean {
     return this.#isReported;
   }
 
-  /** Removes the mark of a clean stop: from now on this process can crash. */
+  /** Removes the clean-shutdown mark, because from now on this process can crash. */
   async begin(): Promise<void> {
     if (!this.wasClean) return;
     try {
@@ -107,13 +110,13 @@ export class DirectoryIntegrity {
       await this.#writeMark("open");
     } catch (error) {
       if (!(error instanceof DiskError)) throw error;
-      // The old mark stays, which is safe: the next process reports again. In a turn of its own, since an
-      // error here would be an unhandled rejection, which ends the process.
+      // The old mark stays, which is safe: the next process reports again. This runs in a separate turn,
+      // because an error here would be an unhandled rejection and end the process.
       if (!isDiskFull(error)) env.clock.endOfTurn(() => onFailed(error));
     }
   }
 
-  /** For a clean stop. Does nothing while the controller does not know what this directory has lost. */
+  /** For a clean shutdown. Does nothing while the controller does not know what this directory has lost. */
   async markClean(): Promise<void> {
     if (this.#isReported || this.wasClean) await this.#writeMark("clean");
   }
@@ -166,8 +169,8 @@ export class DirectoryIntegrity {
   }
 
   /**
-   * Sets logs with records aside whose topic id is lost: a new log in their place would be mistaken for the
-   * old one. Not the log of `exceptTopic`: the metadata log is no replica.
+   * Sets aside logs that have records but have lost their topic id, because a new log in their place would be
+   * mistaken for the old one. Skips `exceptTopic`, since the metadata log is not a replica.
    */
   setAsideWithoutTopicId(exceptTopic: string): void {
     const { folders, offsets } = this.#options;

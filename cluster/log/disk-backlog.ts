@@ -8,53 +8,58 @@
 //     backlog, in rounds of syncs   0 ----------- 2 ----------------------------- 4 -------
 //     the broker takes records        at any rate   at about the rate of the disk   not at all
 //
-// Without the range in the middle, producers would stand still until a round ends, which can take seconds.
+// Without the middle range, producers would stall until a round ends, which can take seconds.
 import type { Timer } from "../../base/ports/clock.ts";
 
 const MiB = 1024 * 1024;
-/** For each log, so that its sync costs little beside its bytes. */
+/** Bytes to accumulate per log, so that the fixed cost of its sync is small in comparison. */
 const gatheredBytesPerLog = MiB / 2;
 const gatheredBytesMin = 32 * MiB;
-/** The same for a disk that does not write 32 MiB in `gatherMs`. */
+/** The minimum for a disk that cannot write 32 MiB within `gatherMs`. */
 const gatheredBytesMinOfSlowDisk = 4 * MiB;
 /**
- * So little is worth a round if the last one is long ago. A file system with a journal, such as ext4, answers
- * no fsync before it has written the data of all files that have grown: the shorter a round, the shorter is
- * the wait of groups and transactions for theirs.
+ * Even this little justifies a round if the last one was long ago. A journaling file system such as ext4
+ * completes no fsync until it has written the data of all grown files, so shorter rounds mean shorter waits
+ * for groups and transactions.
  */
 const smallRoundBytes = 4 * MiB;
-/** The syncs themselves, without the bytes, then take at most one part of so many of the time. */
+/**
+ * Limits the fixed cost of syncs, excluding their bytes, to the reciprocal of this as a share of the time.
+ */
 const timesOfSyncs = 10;
 /** The duration of a smaller round does not show how fast the disk is. */
 const measuredBytesMin = 2 * MiB;
 const gatherMs = 500;
-/** More for each log, so that the syncs of many logs do not take most of the disk's time. */
+/** Extra time per log, so that syncing many logs does not take up most of the disk's time. */
 const gatherMsPerLog = 1;
-/** The sync of a log on a normal disk. */
+/** How long syncing one log takes on a typical disk. */
 const syncMs = 0.5;
-/** A longer write has waited for the disk, and the next ones may have to wait, too. */
+/** A write that takes longer has waited for the disk, and the next ones may have to wait too. */
 const slowWriteMs = 50;
 const slowForMs = 1_000;
 /** On a slower disk any write may wait for seconds, without a warning. In bytes per ms: 48 MB/s. */
 const slowBytesPerMs = 48_000;
-/** Before the first measurement: on a slow disk the first round of syncs must not take minutes. */
+/**
+ * The rate assumed before the first measurement. It is low, so that the first round does not take minutes on
+ * a slow disk.
+ */
 const assumedBytesPerMs = 30_000;
 /**
- * The rate of the disk is that of about so many ms of rounds. A short round says little: it may have found
- * its data written, by the kernel or with the journal.
+ * The disk's rate is averaged over about this many milliseconds of rounds. One short round says little,
+ * because the kernel or the journal may already have written its data.
  */
 const measuredMs = 5_000;
-/** The throttled range begins at so many rounds, and is as wide. */
+/** Throttling starts at a backlog of this many rounds, and the throttled range is equally wide. */
 const throttledRounds = 2;
-/** It must be wider than the requests that arrive together after a pause. */
+/** The throttled range must be larger than the burst of requests that arrives after a pause. */
 const throttledBytesMin = 32 * MiB;
-/** What producers get of the disk's rate at the two ends of the throttled range. */
+/** The share of the disk's rate that producers get at each end of the throttled range. */
 const firstShare = 1.5;
 const lastShare = 0.3;
 /** A shorter pause is not worth a timer. */
 const pauseMsMin = 10;
 
-/** Syncs of several logs, side by side. */
+/** Concurrent syncs of several logs. */
 export interface SyncRound {
   readonly ms: number;
   readonly logs: number;
@@ -77,13 +82,16 @@ export class DiskBacklog<Log> {
   #bytes = 0;
   /** Appended since all logs were asked to sync. */
   #gatheredBytes = 0;
-  /** Of the last rounds. `plainMs`: without the time for the syncs themselves. */
+  /** Measurements of the last rounds. `plainMs` excludes the fixed cost of the syncs. */
   #measured = { bytes: 0, ms: 0, plainMs: 0 };
   /** When all logs were asked to sync. */
   #askedMs = 0;
   readonly #throttle: AppendThrottle;
   #isClosed = false;
-  /** Falls only as the backlog does: a disk that turns out to be slower must not stop the producers. */
+  /**
+   * Shrinks only as fast as the backlog does, so that a disk which turns out to be slower does not stop the
+   * producers.
+   */
   #fullBytes = throttledBytesMin;
   /** 0: writes are not slow. */
   #slowUntilMs = 0;
@@ -94,12 +102,12 @@ export class DiskBacklog<Log> {
     this.#throttle = new AppendThrottle(options, () => this.#update());
   }
 
-  /** The broker should take no more records until the listener is called. */
+  /** True if the broker should accept no more records until the listener is called. */
   get isClosed(): boolean {
     return this.#isClosed;
   }
 
-  /** Called whenever `isClosed` has changed. */
+  /** The listener is called whenever `isClosed` changes. */
   setListener(listener: () => void): void {
     this.#listener = listener;
   }
@@ -114,13 +122,14 @@ export class DiskBacklog<Log> {
     if (this.#bytes < from) return;
     const share = firstShare + (lastShare - firstShare) * Math.min(1, (this.#bytes - from) / width);
     this.#throttle.add(bytes / (share * this.#bytesPerMs));
-    // It must not open here: the listener would start other appends in the middle of this one.
+    // The intake must not open here, because the listener would start other appends in the middle of this
+    // one.
     if (this.#isFull) this.#update();
   }
 
   /**
-   * These bytes are on stable storage, the disk is full, or their log was deleted. `isAll`: no others of this
-   * log are waiting.
+   * Called when these bytes are on stable storage, the disk is full, or their log was deleted. `isAll` is
+   * true if the log has no other unsynced bytes.
    */
   settled(log: Log, bytes: number, isAll: boolean): void {
     if (isAll) this.#logs.delete(log);
@@ -133,7 +142,7 @@ export class DiskBacklog<Log> {
 
   roundEnded(round: SyncRound): void {
     this.#measure(round);
-    // While producers wait, no append asks for the sync of what came during the round.
+    // While producers are paused, no append would request a sync for the data that arrived during the round.
     if (this.#isClosed) this.#requestSyncOfAll();
   }
 
@@ -146,7 +155,7 @@ export class DiskBacklog<Log> {
     this.#update();
   }
 
-  // ---- The pace of writes, for the files of segments ----
+  // ---- Write pacing for segment files ----
 
   /** Writes may have to wait for the disk, so they should not run on the main thread. */
   get isSlow(): boolean {
@@ -177,7 +186,7 @@ export class DiskBacklog<Log> {
     this.#requestSyncOfAll();
   }
 
-  // ---- Inside ----
+  // ---- Internals ----
 
   #requestSyncOfAll(): void {
     this.#gatheredBytes = 0;
@@ -213,7 +222,7 @@ export class DiskBacklog<Log> {
     return this.#isMeasured ? this.#measured.bytes / this.#measured.plainMs : assumedBytesPerMs;
   }
 
-  /** So much is worth a round of syncs. */
+  /** The number of bytes that justifies a round of syncs. */
   get #roundBytes(): number {
     const wanted = Math.max(gatheredBytesMin, gatheredBytesPerLog * this.#logs.size);
     const ms = gatherMs + gatherMsPerLog * this.#logs.size;
@@ -250,7 +259,7 @@ class AppendThrottle {
     this.#onChange = onChange;
   }
 
-  /** An append should have taken this long. */
+  /** Adds the time that an append should have taken. */
   add(ms: number): void {
     const nowMs = this.#time.nowMs();
     this.#untilMs = Math.max(this.#untilMs, nowMs) + ms;

@@ -13,10 +13,10 @@ import { batch } from "../../proto/batch/header.ts";
 /** The writers that may use a part of the reserve. */
 export type ReserveUser = "replicas" | "groups" | "transactions" | "metadata";
 
-/** A larger reserve gives groups more time; the metadata has no use for more. */
+/** A larger reserve gives groups more time, but the metadata needs no more than this. */
 const metadataBytesMax = 64 * 1024 * 1024;
 
-/** The bytes that a writer has to leave free. False: it uses nothing of the reserve. */
+/** The bytes that a writer must leave free. A writer of `false` may not use the reserve at all. */
 export function bytesLeftFree(reserveBytes: number, user: ReserveUser | false): number {
   const metadataBytes = Math.min(reserveBytes / 4, metadataBytesMax);
   switch (user) {
@@ -33,7 +33,7 @@ export function bytesLeftFree(reserveBytes: number, user: ReserveUser | false): 
   }
 }
 
-/** Who an append counts as. `logUser`: the same for the records of the log's leader. */
+/** Which writer an append counts as. `logUser` is the one that applies to appends on the log's leader. */
 export function reserveUserOf(
   batches: Uint8Array,
   { logUser, isLeader }: { logUser: ReserveUser | false; isLeader: boolean },

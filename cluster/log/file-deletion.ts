@@ -1,8 +1,8 @@
-// shell: deletes segment files and the folders of logs. A file or folder gets another name at once, and its
-// room on the disk is freed later on the thread pool: freeing 1 GiB in one call blocks the caller for half a
-// second, and every sync of that disk for 0.2 s.
+// shell: deletes segment files and the folders of logs. A file or folder is renamed at once, and its space is
+// freed later on the thread pool: freeing 1 GiB in one call blocks the caller for half a second, and every
+// sync of that disk for 0.2 s.
 //
-// Keeps true: a file loses no byte before its new name is on stable storage. So a power cut brings back
+// Invariants: a file loses no byte before its new name is on stable storage. So a power cut brings back
 // either the whole file under its old name, or nothing that the log needs.
 import { DiskError } from "../../base/disk-error.ts";
 import { forEachAtOnce } from "../../base/for-each-at-once.ts";
@@ -14,11 +14,11 @@ import { baseOffsetsOf, cleanedSuffix, deletedSuffix, paddedOffset } from "./fil
 
 const directorySyncsAtOnce = 8;
 /**
- * Under a heavy load each deletion waits for the disk. One after the other, the small segments of a thousand
- * partitions are deleted more slowly than they are written, and fill the disk.
+ * Under heavy load, each deletion waits for the disk. Done one at a time, the small segments of a thousand
+ * partitions would be deleted more slowly than they are written, and fill the disk.
  */
 const erasedAtOnce = 8;
-/** They are small. */
+/** Obsolete files are small. */
 const obsoleteAtOnce = 4;
 
 interface DeletionEnv {
@@ -32,7 +32,7 @@ export class FileDeletion {
   readonly #onFailed: (error: DiskError) => void;
   /** Renamed files and folders, to be erased. */
   #waiting: string[] = [];
-  /** Files that nobody needs, under their own names. */
+  /** Obsolete files that still have their original names. */
   #obsolete = new Set<string>();
   #isErasingObsolete = false;
   #isStarted = false;
@@ -54,8 +54,8 @@ export class FileDeletion {
   }
 
   /**
-   * For a small file that may be damaged or come back after a crash. Until it is erased it keeps its name,
-   * which must not be used again unless the new file may be lost, too.
+   * For a small file that may safely be damaged or reappear after a crash. It keeps its name until it is
+   * erased, so the name must not be reused unless losing the new file is harmless too.
    */
   deleteObsolete(path: string): void {
     this.#obsolete.add(path);
@@ -146,7 +146,7 @@ export function renameAway(env: DeletionEnv, path: string, suffix: string): stri
     return rename(name);
   } catch (error) {
     if (!(error instanceof DiskError) || error.code !== "ENAMETOOLONG") throw error;
-    // The file system took the current name, so it takes another one of the same length.
+    // The file system accepted the current name, so it accepts another of the same length.
     return rename(name.slice(0, Math.max(0, name.length - ending.length)));
   }
 }
@@ -176,7 +176,7 @@ export class DelayedDeletion {
     this.#schedule();
   }
 
-  /** Returns the paths that wait, and forgets them. */
+  /** Returns the waiting paths, and forgets them. */
   take(): string[] {
     const paths = this.#waiting.map(({ path }) => path);
     this.stop();
@@ -236,9 +236,9 @@ export function settleDeletedSegments(
   const firstBase = baseOffsetsOf(names)[0] ?? Number.POSITIVE_INFINITY;
   const deletedFiles: string[] = [];
   deletion.resume(names.filter((name) => name.endsWith(deletedSuffix)).map((name) => `${folder}/${name}`));
-  // The first segment begins at a start offset to which the log moved, perhaps without a checkpoint. Then all
-  // segments before it are deleted, too: one that got its name back would be removed at once as lying below
-  // the start, before that start is in the checkpoint.
+  // The first segment starts at an offset to which the log start was moved, perhaps without a checkpoint. All
+  // earlier segments are then deleted too. If one got its name back, it would be removed at once for being
+  // below the start, before that start is in the checkpoint.
   const isStartMoved = names.some(
     (name) => Number(deletedSegmentPattern.exec(name)?.[2] ?? -1) === firstBase,
   );
@@ -252,9 +252,9 @@ export function settleDeletedSegments(
     const [, base, start] = deletedSegmentPattern.exec(name) ?? [];
     if (base === undefined) continue;
     const newStart = Number(start);
-    // If the log began again at or below this segment, a higher start in the checkpoint is an older one.
+    // If the log restarted at or below this segment, a higher start offset in the checkpoint is out of date.
     const isCheckpointed = startOffset === newStart || (startOffset > newStart && newStart > Number(base));
-    // The log began again at this offset. The new segment may hold all that this replica has of what it
+    // The log restarted at this offset. The new segment may be this replica's only copy of records that it
     // acknowledged.
     const isFirstSegment = firstBase === newStart;
     if (isFirstSegment) settledStart = Math.max(settledStart, newStart);

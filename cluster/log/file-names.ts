@@ -7,11 +7,11 @@
 //     BASE.log.cleaned                segment that the cleaner has written and that is not in the log yet
 //     OFFSET.snapshot                 producer state up to this offset
 
-/** Of files and folders that are being deleted. */
+/** Marks files and folders that are being deleted. */
 export const deletedSuffix = "-delete";
-/** Of the folder of a damaged log that the controller does not know of yet. */
+/** Marks the folder of a damaged log that the controller does not know about yet. */
 export const damagedSuffix = "-damaged";
-/** Of the folder of a damaged log whose replica has left the ISR. It stays on disk for inspection. */
+/** Marks the folder of a damaged log whose replica has left the ISR. It stays on disk for inspection. */
 export const setAsideSuffix = "-aside";
 export const cleanedSuffix = ".cleaned";
 

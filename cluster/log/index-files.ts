@@ -9,10 +9,10 @@
 //
 // `.txnindex` has other bounds at 32 and 40: `abortedFrom` and `openFrom`, -1 for none. It exists only if
 // there is something in it. `.index` then has version 2: an earlier release, which would not keep `.txnindex`
-// up to date, makes its own indexes again. All other footers have version 1.
+// up to date, rebuilds its own indexes. All other footers have version 1.
 //
 // There are two checksums so that a start has to read footers only. Index files that are damaged, or of
-// another version, are made again from the segment.
+// another version, are rebuilt from the segment.
 import { isDiskFull } from "../../base/disk-error.ts";
 import type { Codecs } from "../../base/ports/codecs.ts";
 import type { Disk, DiskFile } from "../../base/ports/disk.ts";
@@ -86,7 +86,8 @@ export function indexFileBytes(
 }
 
 /**
- * `bytes` are the last ones of a file of `fileBytes`. Null when the footer is damaged or of another version.
+ * `bytes` are the tail of a file that is `fileBytes` long. Returns null if the footer is damaged or has
+ * another version.
  */
 export function parseFooter(
   kind: IndexKind,
@@ -188,7 +189,7 @@ export function readIndexFooters(access: IndexAccess, stem: string): IndexedSegm
   const times = readIndexFile(access, stem, "timeindex", false);
   if (offsets === null || times === null || !coverTheSame(offsets.footer, times.footer)) return null;
   if (!offsets.footer.hasTransactions) {
-    // A segment that an earlier release has written to: it may have other transactions.
+    // An earlier release has written to this segment, so it may contain other transactions.
     if (access.disk.exists(`${stem}.txnindex`)) return null;
     return { ...offsets.footer, transactions: noTransactions };
   }
@@ -228,7 +229,7 @@ export function readSegmentIndex(
   return SegmentIndex.of({ baseOffset, intervalBytes, offsets: offsets.entries, times: times.entries });
 }
 
-/** The same for its index of transactions. */
+/** Like `readSegmentIndex`, for the transaction index. */
 export function readTransactionIndex(
   access: IndexAccess,
   stem: string,

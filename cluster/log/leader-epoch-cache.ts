@@ -1,7 +1,7 @@
 // shell: which leader epoch starts at which offset of a log, in memory and in Kafka's leader-epoch-checkpoint
 // file, to which a checksum is added.
 //
-// Keeps true: epochs and their start offsets grow; an epoch without an entry has no records in this log.
+// Invariants: epochs and their start offsets grow; an epoch without an entry has no records in this log.
 // Source: KIP-101, KIP-279.
 import type { Env } from "../../base/ports/env.ts";
 import { readWholeFile, replaceFile } from "./atomic-file.ts";
@@ -21,7 +21,7 @@ export class LeaderEpochCache {
     this.#entries = [...entries];
   }
 
-  /** Where the first epoch starts; null without any. */
+  /** The offset where the first epoch starts; null if there are no epochs. */
   get firstStart(): number | null {
     return this.#entries[0]?.start ?? null;
   }
@@ -31,14 +31,14 @@ export class LeaderEpochCache {
     return this.#entries.slice(1).map(({ start }) => start);
   }
 
-  /** -1 without any. */
+  /** -1 if there are no epochs. */
   get last(): number {
     return this.#entries.at(-1)?.epoch ?? -1;
   }
 
   /**
-   * Adds an epoch if it is later than the last one, and drops entries that start at or after it. True: it was
-   * added.
+   * Adds an epoch if it is later than the last one, and drops entries that start at or after it. True if it
+   * was added.
    */
   assign(epoch: number, start: number): boolean {
     const last = this.#entries.at(-1);
@@ -107,7 +107,7 @@ export class LeaderEpochCache {
 const fileName = "leader-epoch-checkpoint";
 
 export class LeaderEpochFile {
-  /** The log has epochs that the file lacks. */
+  /** True if the log has epochs that the file lacks. */
   isBehind = false;
   readonly #env: Pick<Env, "disk" | "codecs" | "log">;
   readonly #path: string;
@@ -128,8 +128,8 @@ export class LeaderEpochFile {
   }
 
   /**
-   * Writes run one after the other. Each writes the epochs as they are when it begins, on stable storage when
-   * it resolves.
+   * Writes run one at a time. Each stores the epochs as of its start, and resolves once they are on stable
+   * storage.
    */
   write(epochs: () => LeaderEpochCache): Promise<void> {
     const written = this.#lastWrite.then(async () => {
@@ -162,9 +162,9 @@ export class LeaderEpochFile {
     const text = verifiedText(bytes, (part) => codecs.crc32c(part));
     const epochs = text === null ? null : LeaderEpochCache.fromText(text);
     if (epochs === null) log.warn({ log: this.#name, file }, "a damaged file of leader epochs is not used");
-    // A clean stop has synced the file.
+    // A clean shutdown has synced the file.
     if (this.#isClean && epochs !== null) this.#durableText = epochs.toText();
-    // A file without epochs may come from a log that was emptied to begin again, which a crash has undone.
+    // A file without epochs may come from a log that was emptied for a restart, which a crash then undid.
     const firstEpochStart = epochs?.firstStart ?? Number.MAX_SAFE_INTEGER;
     const firstBase = baseOffsetsOf(disk.list(this.#path))[0] ?? 0;
     return firstEpochStart <= Math.max(startOffset, firstBase) ? epochs : null;

@@ -1,5 +1,6 @@
 // shell: one folder of log.dirs: its lock and identity, its logs, sync rounds and checkpoints. After the
-// first failed write or fsync the directory is given up: no log in it is served, and nothing is acknowledged.
+// first failed write or fsync the directory goes offline: no log in it is served, and nothing is
+// acknowledged.
 import { DiskError, isDiskFull } from "../../base/disk-error.ts";
 import { limits } from "../../base/limits.ts";
 import type { Clock, Timer } from "../../base/ports/clock.ts";
@@ -49,13 +50,13 @@ interface LogToOpen {
 interface DirectoryOptions {
   env: LogEnv & { random: Random; host: Host };
   path: string;
-  /** Null: any cluster, or a new one if the folder is empty. */
+  /** Null accepts any cluster, or creates a new one if the folder is empty. */
   clusterId: string | null;
   nodeId: number;
   onFailed: (reason: string) => void;
   /** Default: limits.segmentFilesOpenMax. */
   segmentFilesOpenMax?: number;
-  /** Bytes of the disk that records leave free. Default: 0. */
+  /** The disk space that records must leave free, in bytes. Default: 0. */
   reserveBytes?: number;
 }
 
@@ -80,9 +81,9 @@ export class LogDirectory implements ParentDirectory {
   readonly #newFolders: NewFolders;
   /** Names of logs whose folder is deleted with the next checkpoint. */
   readonly #leaving = new Map<string, { readonly keepsFolder: boolean }>();
-  /** Writes of checkpoints, one after the other. */
+  /** The chain of checkpoint writes, which run one at a time. */
   #checkpointing: Promise<void> = Promise.resolve();
-  /** The last of them, if it has not begun. */
+  /** The last checkpoint write, if it has not started yet. */
   #nextCheckpoint: Promise<void> | null = null;
   #timer: Timer | null = null;
   #isClosed = false;
@@ -190,7 +191,7 @@ export class LogDirectory implements ParentDirectory {
     return this.#openLog({ key, topicId, config }, null);
   }
 
-  /** `recovered`: its folder, if it is recovered already. */
+  /** `recovered` is the log's folder, if it has already been recovered. */
   #openLog({ key, topicId, config }: LogToOpen, recovered: LogFolder | null): PartitionLog {
     this.checkUsable();
     const name = folderName(key);
@@ -232,8 +233,8 @@ export class LogDirectory implements ParentDirectory {
   }
 
   /**
-   * Opens a log that was found in the directory. After a crash its recovery may have gigabytes to read, so it
-   * runs in steps, with a turn for others after each. The log must not be opened otherwise meanwhile. Rejects
+   * Opens a log that was found in the directory. After a crash, recovery may have to read gigabytes, so it
+   * runs in steps and yields to the event loop after each. Nothing else may open the log meanwhile. Rejects
    * with what `openLog` throws.
    */
   async openLogInSteps(
@@ -253,14 +254,14 @@ export class LogDirectory implements ParentDirectory {
         }
         recovered = folder;
       } catch (error) {
-        // Not tried again: a write that failed may seem to succeed the second time, like a sync.
+        // Never retried: like a sync, a failed write may appear to succeed the second time.
         throw this.#openingFailed(name, error);
       }
     }
     return during(() => this.#openLog({ key, topicId, config }, recovered));
   }
 
-  /** After a failed sync a second one says nothing about the same bytes, so the directory is given up. */
+  /** After a failed sync, a second one proves nothing about the same bytes, so the directory goes offline. */
   async #syncRecovered(file: DiskFile): Promise<void> {
     try {
       await file.sync();
@@ -306,8 +307,8 @@ export class LogDirectory implements ParentDirectory {
   /**
    * Closes the log and deletes its folder. `mayReturn`: the partition still exists, and can be assigned to
    * this broker again with the same topic id. Its entries are then removed from the checkpoints before its
-   * folder, and no new log is created until both are gone. Else a start after a crash could take the new log
-   * for the old one, and for damaged. `keepsFolder`, with `mayReturn`: the folder is set aside instead.
+   * folder, and no new log is created until both are gone. Otherwise recovery could mistake the new log for a
+   * damaged old one. `keepsFolder`, with `mayReturn`: the folder is set aside instead.
    */
   deleteLog(
     key: PartitionKey,
@@ -333,8 +334,9 @@ export class LogDirectory implements ParentDirectory {
   }
 
   /**
-   * The folders of these logs are gone, with committed records. The controller learns of damage only when the
-   * broker registers, so they are marked for the next process, and this one gives up the directory.
+   * The folders of these logs are gone, along with committed records. The controller learns of damage only
+   * when the broker registers, so the logs are marked for the next process, and this one takes the directory
+   * offline.
    */
   logsLost(logs: readonly FoundLog[]): void {
     const names = logs.map(folderName);
@@ -352,7 +354,7 @@ export class LogDirectory implements ParentDirectory {
     this.fail(`the logs ${shown} are missing; restart the broker to copy them from the other replicas`);
   }
 
-  /** A disk that returns other bytes than it was given has failed. */
+  /** A disk that returns different bytes than were written has failed. */
   damageRead({ path }: LogFolder, what: string): void {
     this.integrity.markDamaged(path);
     this.fail(what);
@@ -370,8 +372,8 @@ export class LogDirectory implements ParentDirectory {
   }
 
   /**
-   * Writes the checkpoints that have changed. Rejects when the disk is full; the next call then writes them.
-   * All calls during a write share the next one: after a sync of many logs there may be hundreds.
+   * Writes the checkpoints that have changed. Rejects if the disk is full; the next call then writes them.
+   * Calls made during a write share the next write, because a sync of many logs can cause hundreds of them.
    */
   writeCheckpoints(): Promise<void> {
     if (this.#nextCheckpoint !== null) return this.#nextCheckpoint;
@@ -454,11 +456,11 @@ export class LogDirectory implements ParentDirectory {
     onFailed(reason);
   }
 
-  // ---- The end ----
+  // ---- Closing ----
 
   /**
-   * A clean stop: syncs all logs, writes snapshots and checkpoints, and marks the directory as clean. A disk
-   * that fails meanwhile has no clean stop, and does not delay that of other directories.
+   * Shuts down cleanly: syncs all logs, writes snapshots and checkpoints, and marks the directory as clean.
+   * If the disk fails meanwhile, the directory is not marked, and other directories are not delayed.
    */
   async close(): Promise<void> {
     this.#timer?.cancel();

@@ -2,8 +2,8 @@
 //
 // Keeps true when the log is opened: no file beside the segments is used unchecked. A crash may bring back a
 // file that was removed or replaced, so leader epochs and producer snapshots above the recovery point may
-// describe batches that were truncated, and are made again from the batches. For the same reason an epoch
-// need not be in its file when the append is acknowledged, only before a recovery point above it is written.
+// describe batches that were truncated, and are rebuilt from the batches. For the same reason an epoch need
+// not be in its file when the append is acknowledged, only before a recovery point above it is written.
 import type { DiskError } from "../../base/disk-error.ts";
 import type { DiskFile } from "../../base/ports/disk.ts";
 import type { Env } from "../../base/ports/env.ts";
@@ -29,7 +29,7 @@ import type { Syncable, SyncRounds } from "./sync-rounds.ts";
 
 export type LogEnv = Pick<Env, "clock" | "disk" | "codecs" | "log" | "metrics">;
 
-/** What a log needs of the log directory that it is in. */
+/** What a log needs from its log directory. */
 export interface ParentDirectory {
   readonly env: LogEnv;
   readonly rounds: SyncRounds;
@@ -56,7 +56,7 @@ export interface ParentDirectory {
   damageRead(folder: LogFolder, what: string): void;
   /** When this resolves, the offsets that were set are on stable storage. */
   writeCheckpoints(): Promise<void>;
-  /** The same, without waiting for it. */
+  /** Like `writeCheckpoints`, but does not wait. */
   checkpointSoon(): void;
 }
 
@@ -65,7 +65,7 @@ interface FolderOptions {
   path: string;
   name: string;
   topicId: Uuid;
-  /** False: nothing of the log is on the disk, and nothing will be before its first write. */
+  /** False if nothing of the log is on the disk, and nothing will be before its first write. */
   isCreated: boolean;
   isClean: boolean;
   recoveryPoint: number;
@@ -83,9 +83,9 @@ export class LogFolder {
   /** The log start offset in the checkpoint when the log was opened. A power cut can undo any later one. */
   readonly checkpointedStart: number;
   startOffset: number;
-  /** As the log was opened: at least one, and the last one takes appends. */
+  /** The segments when the log was opened. There is at least one, and the last one is active. */
   segments: Segment[] = [];
-  /** Those that were read when the log was opened. Their bytes may be in the page cache only. */
+  /** The segments that were read when the log was opened. Their bytes may be only in the page cache. */
   unsyncedSegments: ReadonlySet<Segment> = new Set();
   /** Files of deleted segments, to be removed once the log start offset is in its checkpoint. */
   deletedFiles: readonly string[] = [];
@@ -154,8 +154,8 @@ export class LogFolder {
       removeSegment: (segment) => this.removeSegment(segment),
       onBatch: (bytes, at, previousEnd) => this.epochs.assign(batch.leaderEpoch(bytes, at), previousEnd),
     });
-    // The start is on disk, but the segment that begins there is not, or nothing above it: the log begins
-    // again, empty.
+    // The start offset is on disk, but the segment that begins there is missing, or nothing lies above it.
+    // The log restarts empty.
     if ((segments.at(-1)?.end ?? -1) < startOffset) {
       for (const old of segments.splice(0)) this.removeSegment(old);
       read.clear();
@@ -189,7 +189,7 @@ export class LogFolder {
     log.warn({ log: this.name, ...tail }, "cut a torn tail at recovery");
   }
 
-  /** Something of the log is on the disk. */
+  /** True if any part of the log is on disk. */
   get isCreated(): boolean {
     return this.#isCreated;
   }
@@ -207,8 +207,8 @@ export class LogFolder {
   }
 
   /**
-   * After a truncation to `end`. Returns whether the recovery point was above it. The lower one must then be
-   * on stable storage before records that are written over the truncated ones count as durable.
+   * Called after a truncation to `end`. Returns whether the recovery point was above it. If so, the lowered
+   * point must reach stable storage before records that overwrite the truncated ones count as durable.
    */
   lowerCheckpoints(end: number): boolean {
     const isLowered = this.directory.offsets.truncate(this.name, end);
@@ -225,8 +225,8 @@ export class LogFolder {
   }
 
   /**
-   * A segment that was valid has a broken batch. A disk that returns other bytes than it was given has
-   * failed. The log is marked, and set aside at the next start. Returns the error to throw.
+   * A segment that was valid now has a broken batch, so the disk has failed. The log is marked, and set aside
+   * at the next start. Returns the error to throw.
    */
   damaged({ path: file, position, what }: BrokenBatchError): BrokerError {
     const { log, metrics } = this.env;
@@ -286,7 +286,10 @@ export class LogFolder {
     this.#unsyncedFiles.push(...segment.seal());
   }
 
-  /** The same for the active segment, and a producer snapshot. It takes no more appends. */
+  /**
+   * Like `seal`, for the active segment, and also writes a producer snapshot. The segment accepts no more
+   * appends.
+   */
   sealActive(active: Segment): void {
     this.writeProducerSnapshot(active.end);
     active.endWith(this.producers.transactions.open);
@@ -314,7 +317,7 @@ export class LogFolder {
     return files;
   }
 
-  /** When this resolves, all names in the folder are on stable storage, and its own. */
+  /** When this resolves, the folder's name and all names in it are on stable storage. */
   async syncNames(): Promise<void> {
     await Promise.all([this.directory.syncNewFolders(), this.env.disk.syncDirectory(this.path)]);
   }
@@ -334,8 +337,8 @@ export class LogFolder {
 
   /** Deletes the file of a segment below the log start offset. */
   deleteLater(path: string, delayMs: number): void {
-    // If the log began again below the start in this file's name, the next process would give the file its
-    // old name back.
+    // If the log restarted below the start in this file's name, the next process would give the file its old
+    // name back.
     const newStart = Number(path.split(".").at(-2));
     this.#delayedDeletion.add(path, newStart > this.startOffset ? 0 : delayMs);
   }
@@ -358,12 +361,12 @@ export class LogFolder {
     if (this.epochs.assign(epoch, startOffset)) this.#epochFile.isBehind = true;
   }
 
-  /** The log has epochs that their file lacks. */
+  /** True if the log has epochs that the epoch file lacks. */
   get isEpochFileBehind(): boolean {
     return this.#epochFile.isBehind;
   }
 
-  /** Like `writeEpochs`, and no error if the log is deleted meanwhile. */
+  /** Like `writeEpochs`, but does not fail if the log is deleted meanwhile. */
   async updateEpochFile(): Promise<void> {
     try {
       await this.writeEpochs();
@@ -386,7 +389,7 @@ export class LogFolder {
     if (file !== null) this.#unsyncedFiles.push(file);
   }
 
-  /** `end`: committed records end there. The log may be opened again with an earlier high watermark. */
+  /** `end` is where the committed records end. The log may be reopened with an earlier high watermark. */
   noteCommitted(end: number): void {
     const { transactions } = this.producers;
     if (transactions.ended.length === 0) return;
@@ -398,7 +401,7 @@ export class LogFolder {
     this.producers = runAllSteps(this.#snapshots.load(segments));
   }
 
-  /** For a log that begins again: it has no epochs and no producers. */
+  /** Clears the epochs and producers of a log that restarts empty. */
   clear(): void {
     this.epochs = new LeaderEpochCache();
     this.producers = new ProducerState();

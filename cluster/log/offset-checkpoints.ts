@@ -35,12 +35,12 @@ export class OffsetCheckpoints {
   readonly #env: CheckpointEnv;
   readonly #directory: string;
   readonly #entries: Record<CheckpointKind, Map<string, CheckpointEntry>>;
-  /** As they are on stable storage. */
+  /** The offsets that are on stable storage. */
   readonly #stored: Record<CheckpointKind, ReadonlyMap<string, CheckpointEntry>>;
   /** Kinds whose file is out of date. */
   readonly #dirty = new Set<CheckpointKind>();
   readonly #topicIds = new Map<string, string>();
-  /** The file of log start offsets is missing or damaged. */
+  /** True if the log start offset checkpoint is missing or damaged. */
   #lacksStarts = false;
 
   constructor(env: CheckpointEnv, directory: string) {
@@ -61,7 +61,8 @@ export class OffsetCheckpoints {
       purged: new Map(purged),
       cleaner: new Map(cleaner),
     };
-    // The file is damaged, or the log was cleaned by a release that lacks it: anything cleaned may be purged.
+    // The file is damaged, or the log was cleaned by a release that did not write it. Anything cleaned may
+    // have been purged.
     for (const [name, entry] of cleaner) {
       if (purged.has(name)) continue;
       purged.set(name, entry);
@@ -70,9 +71,9 @@ export class OffsetCheckpoints {
   }
 
   /**
-   * Takes the logs that were found in the directory. Without a checkpoint of log start offsets, each log
-   * starts with its first segment. That is written down, so that from then on a lost first segment is
-   * noticed.
+   * Registers the logs that were found in the directory. If there is no checkpoint of log start offsets, each
+   * log starts at its first segment. That offset is stored, so that a lost first segment is noticed from then
+   * on.
    */
   addFound(logs: readonly FoundLog[]): void {
     const { disk } = this.#env;
@@ -101,7 +102,7 @@ export class OffsetCheckpoints {
     return this.#entries[kind].get(name)?.offset ?? 0;
   }
 
-  /** The offset that the next start finds if the process ends here, or a later one. */
+  /** The offset that the next start would find if the process died now. It may also find a later one. */
   stored(kind: CheckpointKind, name: string): number {
     const entry = this.#stored[kind].get(name);
     if (entry === undefined) return 0;
@@ -117,7 +118,7 @@ export class OffsetCheckpoints {
     }
   }
 
-  /** There was a log of this name, with records. */
+  /** True if a log with this name existed and had records. */
   has(name: string): boolean {
     // A follower stores its leader's purged end before it has any records.
     return kinds.some((kind) => kind !== "purged" && this.get(kind, name) > 0);

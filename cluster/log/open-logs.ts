@@ -1,5 +1,5 @@
-// shell: the open logs of a log directory, by the names of their folders, and what is done with all of them:
-// raising their recovery points, and closing them.
+// shell: the open logs of a log directory by folder name, and the operations on all of them: raising their
+// recovery points, and closing them.
 import { forEachAtOnce } from "../../base/for-each-at-once.ts";
 import type { OffsetCheckpoints } from "./offset-checkpoints.ts";
 import type { PartitionLog } from "./partition-log.ts";
@@ -46,9 +46,9 @@ export class OpenLogs {
   }
 
   /**
-   * Raises the recovery points in the checkpoint to where the logs are. A recovery point never passes a
-   * leader epoch that is missing in the log's epoch file: batches below the point are not read at a start, so
-   * the epoch would be lost.
+   * Raises the recovery points in the checkpoint to the logs' current positions. A recovery point never
+   * passes a leader epoch that is missing from the log's epoch file: recovery does not read batches below the
+   * point, so the epoch would be lost.
    */
   async raiseRecoveryPoints(offsets: OffsetCheckpoints): Promise<void> {
     const risen = [...this.#logs].filter(([name, log]) => log.recoveryPoint > offsets.get("recovery", name));
@@ -65,7 +65,7 @@ export class OpenLogs {
   }
 
   /**
-   * Closes all logs. They wait for syncs together, which takes a disk about as long as one sync. Returns
+   * Closes all logs. Their syncs run concurrently, which takes about as long as a single sync. Returns
    * whether everything is on stable storage.
    */
   async close(): Promise<boolean> {

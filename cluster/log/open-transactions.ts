@@ -12,9 +12,9 @@ export type TransactionMarker = NonNullable<ReturnType<typeof readTransactionMar
 export interface EndedTransaction {
   readonly producerId: number;
   readonly firstOffset: number;
-  /** Of the marker. */
+  /** The offset of the marker. */
   readonly lastOffset: number;
-  /** With this marker: no transaction that is open, or begins later, has a record below. */
+  /** The last stable offset after this marker: no open or later transaction has a record below it. */
   readonly lastStableOffset: number;
   readonly isCommit: boolean;
 }
@@ -23,7 +23,7 @@ export interface EndedTransaction {
 export class OpenTransactions {
   /** First offsets by producer id, in ascending order, because a log only grows. */
   readonly #firstOffsets: Map<number, number>;
-  /** First offset of the oldest one; Infinity: none is open. */
+  /** First offset of the oldest one; Infinity if none is open. */
   oldest: number;
 
   /** `open`: producer ids and first offsets, in any order. */
@@ -41,7 +41,7 @@ export class OpenTransactions {
     return this.#firstOffsets.has(producerId);
   }
 
-  /** -1: the producer has no open transaction. */
+  /** -1 if the producer has no open transaction. */
   firstOffsetOf(producerId: number): number {
     return this.#firstOffsets.get(producerId) ?? -1;
   }
@@ -51,8 +51,8 @@ export class OpenTransactions {
   }
 
   /**
-   * Takes the next batch of the log. `marker`: null for a batch that ends no transaction. Returns the
-   * transaction that the batch ends; null: it ends none, or the log has no records of it.
+   * Processes the log's next batch. `marker` is null unless the batch ends a transaction. Returns the
+   * transaction that it ends, or null if there is none or the log has no records of it.
    */
   note(
     bytes: Uint8Array,
@@ -79,14 +79,14 @@ export class OpenTransactions {
   }
 }
 
-/** The marker in the whole batch at `at`; null without one. */
+/** The marker in the complete batch at `at`, or null if it has none. */
 export function markerOf(bytes: Uint8Array, at: number): TransactionMarker | null {
   return batch.isControl(bytes, at) ? readTransactionMarker(bytes, at) : null;
 }
 
 // ---- The last stable offset ----
 
-/** Over this many, the two oldest count as one: with the smaller first offset and the later marker. */
+/** Beyond this many, the two oldest are merged, keeping the lower first offset and the later marker. */
 const endedMax = 10_000;
 
 export interface EndedRange {
@@ -140,7 +140,7 @@ export class UnstableTransactions {
     return offset;
   }
 
-  /** The high watermark will never be below `end` again. */
+  /** Called when the high watermark can never fall below `end` again. */
   settle(end: number): void {
     if (this.#ended.length === 0 || this.#ended[0]!.markerOffset >= end) return;
     const first = this.#ended.findIndex(({ markerOffset }) => markerOffset >= end);

@@ -1,23 +1,23 @@
 // shell: which parts of segments are probably in the page cache, and how the others are read into it: on the
 // thread pool, a few reads at a time, and one read for all who need the same part.
 //
-// Bytes that were written or read lately are assumed to be cached: to remember that costs nanoseconds, to ask
-// the kernel costs a system call. The page cache drops what was unused for longest, so a part counts as
-// cached until `presumedCacheBytes` more have gone through the logs of the directory. A wrong guess costs
-// time only: the part is read twice, or the reader waits for the disk.
+// Bytes that were written or read recently are assumed to be cached: remembering that costs nanoseconds,
+// while asking the kernel costs a system call. The page cache drops what was unused for longest, so a part
+// counts as cached until `presumedCacheBytes` more have gone through the logs of the directory. A wrong guess
+// costs time only: the part is read twice, or the reader waits for the disk.
 import type { DiskFile } from "../../base/ports/disk.ts";
 
-/** The thread pool has syncs to do as well. */
+/** Kept low, because the thread pool also has to run syncs. */
 const readsAtOnce = 4;
-/** A reader that needs little now needs the bytes behind it next. */
+/** A reader that needs only a little now will need the following bytes next. */
 const prefetchBytesMin = 2 * 1024 * 1024;
-/** Any machine that serves such logs has that much for its page cache. */
+/** Any machine that serves logs of this size has at least this much page cache. */
 const presumedCacheBytes = 1024 * 1024 * 1024;
 /** A longer range is split, so that its end does not expire with its start. */
 const rangeBytesMax = 64 * 1024 * 1024;
 const rangesMax = 32;
 
-/** Of one log directory: bytes that were written or came from the disk. */
+/** Counts the bytes that one log directory has written or loaded from disk. */
 interface CacheTraffic {
   bytes: number;
 }
@@ -28,7 +28,7 @@ export class PageCache {
   #running = 0;
   readonly #waiting: (() => void)[] = [];
 
-  /** False: the part could not be read. The reader then learns from its own read what is wrong. */
+  /** Resolves with false if the range could not be read. The reader's own read then reports the error. */
   async load(file: DiskFile, from: number, to: number): Promise<boolean> {
     if (this.#running === readsAtOnce) await new Promise<void>((resolve) => void this.#waiting.push(resolve));
     else this.#running++;
@@ -39,7 +39,7 @@ export class PageCache {
       // The file may be closed, or the disk broken.
       isLoaded = false;
     }
-    // The next read takes over this one's slot, so that no other can take it in between.
+    // Hand this slot directly to the next read, so that no other read can take it in between.
     const next = this.#waiting.shift();
     if (next === undefined) this.#running--;
     else next();
@@ -60,14 +60,14 @@ export class CachedRanges {
     this.#verified = new RecentRanges(cache.traffic);
   }
 
-  /** These bytes were written, or read. */
+  /** Records that these bytes were written or read. */
   add(from: number, to: number): void {
     if (this.#cached.has(from, to)) return;
     this.#cache.traffic.bytes += to - from;
     this.#cached.add(from, to);
   }
 
-  /** The CRCs were right when this part was read from the disk, and it is probably still cached. */
+  /** True if the CRCs were valid when this range was read from disk, and it is probably still cached. */
   isVerified(from: number, to: number): boolean {
     return this.#verified.has(from, to);
   }
@@ -77,7 +77,7 @@ export class CachedRanges {
     this.#verified.add(from, to);
   }
 
-  /** Null when the part is probably cached. Else resolves once it is, or could not be read. */
+  /** Null when the part is probably cached. Otherwise resolves once it is, or could not be read. */
   load(file: DiskFile, range: { from: number; to: number; size: number }): Promise<void> | null {
     const { from, size } = range;
     const wanted = Math.min(range.to, size);
@@ -93,7 +93,7 @@ export class CachedRanges {
     return done;
   }
 
-  /** The file was truncated, and other bytes will follow. */
+  /** Called when the file was truncated, because different bytes will follow. */
   clear(): void {
     this.#cached.clear();
     this.#verified.clear();
@@ -104,11 +104,11 @@ export class CachedRanges {
 interface CachedRange {
   readonly from: number;
   to: number;
-  /** The traffic when it was added. */
+  /** The traffic counter when the range was added. */
   readonly addedAt: number;
 }
 
-/** Ranges of a segment that count until they have probably left the page cache. */
+/** Ranges of a segment, each of which expires once it has probably left the page cache. */
 export class RecentRanges {
   readonly #traffic: CacheTraffic;
   /** Oldest first. */

@@ -17,7 +17,7 @@ export interface FoundLog {
 
 export interface FoundFolders {
   readonly logs: readonly FoundLog[];
-  /** Paths of damaged logs that the controller does not know of yet. */
+  /** Paths of damaged logs that the controller does not know about yet. */
   readonly damaged: readonly string[];
   /** Names of folders whose topic id is missing or damaged. */
   readonly withoutTopicId: readonly string[];
@@ -67,7 +67,7 @@ export class NewFolders {
     this.#directory = directory;
   }
 
-  /** Creates a folder, or completes one that a crash has left incomplete. False: the disk is full. */
+  /** Creates a folder, or completes one that a crash has left incomplete. False if the disk is full. */
   create(path: string, topicId: Uuid): boolean {
     this.#makeDirectory(path);
     const name = `${path}/${metadataName}`;
@@ -80,7 +80,7 @@ export class NewFolders {
     return true;
   }
 
-  /** A name that is too long for the file system makes this log impossible. The disk is fine. */
+  /** If the name is too long for the file system, this log cannot be created, but the disk is fine. */
   #makeDirectory(path: string): void {
     try {
       this.#disk.makeDirectory(path);

@@ -1,7 +1,8 @@
-// shell: the log of one replica, on segments: appends, reads, truncation, retention and syncs. It implements
-// ReplicaLog.
+// shell: the log of one replica: appends, reads, truncation, retention and syncs. It implements ReplicaLog on
+// a list of segments. A LogDirectory opens logs and syncs them in rounds, recovery.ts checks them at startup,
+// and cleaning/ compacts them.
 //
-// Keeps true: each segment begins where the one before it ends; leader epochs and producer state agree with
+// Invariants: each segment begins where the previous one ends; leader epochs and producer state agree with
 // the batches; `durableEnd` rises only once records, file names and truncations of epochs are on stable
 // storage.
 import { assert } from "../../base/assert.ts";
@@ -42,14 +43,15 @@ import type { AbortedRange } from "./transaction-index.ts";
 import { Unsynced } from "./unsynced.ts";
 
 /**
- * A truncation reads the batches since the last producer snapshot again, in one turn. So there are this many
- * in a segment at most, besides the one at its end, and at least `snapshotBytesMin` between two.
+ * A truncation rereads all batches since the last producer snapshot in a single turn, so snapshots are also
+ * taken within a segment: at most this many besides the one at its end, and at least `snapshotBytesMin`
+ * apart.
  */
 const snapshotsPerSegment = 16;
 const snapshotBytesMin = 8 * 1024 * 1024;
 
 export class PartitionLog implements ReplicaLog {
-  /** Grows with every truncation. Work that began before one must not be applied after it. */
+  /** Counts truncations. Work that started before a truncation must not be applied after it. */
   truncations = 0;
   isClosed = false;
   /** Closed, with everything on stable storage. */
@@ -61,7 +63,7 @@ export class PartitionLog implements ReplicaLog {
   #segments: Segment[];
   #start: number;
   #durableEnd: number;
-  /** Records below it will never be truncated. */
+  /** Records below this offset will never be truncated. */
   #committedEnd = 0;
   /** Appends that are not in the page cache yet, and later ones. */
   readonly #lateAppends: { baseOffset: number; isWritten: boolean }[] = [];
@@ -70,7 +72,10 @@ export class PartitionLog implements ReplicaLog {
   /** Size of the active segment at the last producer snapshot. */
   #snapshotSize = 0;
   #hasRolled = false;
-  /** An append has found the disk full. Nothing is appended before the removal of what it left is durable. */
+  /**
+   * True after an append found the disk full. Nothing is appended until the removal of its leftovers is
+   * durable.
+   */
   #mustTrim = false;
   #listener: (() => void) | null = null;
 
@@ -116,7 +121,10 @@ export class PartitionLog implements ReplicaLog {
     return this.#durableEnd;
   }
 
-  /** Everything below is on stable storage and will never be truncated: a broken batch there is damage. */
+  /**
+   * Everything below this offset is on stable storage and will never be truncated, so a broken batch there is
+   * damage.
+   */
   get recoveryPoint(): number {
     return Math.min(this.#durableEnd, this.#committedEnd);
   }
@@ -176,8 +184,8 @@ export class PartitionLog implements ReplicaLog {
     const nowMs = this.folder.env.clock.wallMs();
     let next = baseOffset;
     for (const { at } of walkBatches(batches)) {
-      // After a gap that compaction has left, the epoch may have begun anywhere in the gap. Its start there
-      // is safe: too late a start would let this replica keep records that no other has.
+      // After a gap left by compaction, the epoch may have begun anywhere in the gap. Using the start of the
+      // gap is safe: a later start would let this replica keep records that no other replica has.
       this.folder.assignEpoch(batch.leaderEpoch(batches, at), next);
       const ended = this.folder.producers.append(batches, at, nowMs);
       if (ended !== null) this.#active.transactionEnded(ended);
@@ -340,7 +348,7 @@ export class PartitionLog implements ReplicaLog {
 
   truncateTo(offset: number): void {
     if (offset < this.end) this.#truncate(offset);
-    // Also an epoch in which this replica was the leader and wrote nothing.
+    // This also drops an epoch in which this replica led but wrote nothing.
     if (this.folder.epochs.truncateEnd(Math.min(offset, this.end))) this.#unsynced.hasNewEpochs = true;
     if (this.#unsynced.hasNewEpochs) this.requestSync();
   }
@@ -366,7 +374,7 @@ export class PartitionLog implements ReplicaLog {
   }
 
   prepareToDiscard(): boolean {
-    // Also ends a pass of the cleaner, which would raise its checkpoint again.
+    // This also ends a cleaner pass, which would otherwise raise its checkpoint again.
     this.truncations++;
     this.#committedEnd = 0;
     return this.folder.resetCheckpoints();
@@ -423,7 +431,7 @@ export class PartitionLog implements ReplicaLog {
     return Math.max(this.#start, this.#segments[count]!.baseOffset);
   }
 
-  /** False: the disk is full. */
+  /** False if the disk is full. */
   #tryRoll(): boolean {
     try {
       this.#guard(() => this.#orDiskFull(() => this.#roll()));
@@ -489,7 +497,7 @@ export class PartitionLog implements ReplicaLog {
       onWritten();
     };
     const isSynced = await this.#sync(settle);
-    // On a full disk, too: appends are then refused, and should not wait for the backlog as well.
+    // This applies on a full disk too: appends are then refused, and should not wait for the backlog as well.
     settle();
     if (this.isClosed) return bytes;
     if (hasRolled) this.#directory.checkpointSoon();
@@ -507,7 +515,7 @@ export class PartitionLog implements ReplicaLog {
     this.#directory.backlog.settled(this, bytes, this.#unsyncedBytes === 0);
   }
 
-  /** False: the disk is full, and not everything is on stable storage. */
+  /** False if the disk is full, and not everything is on stable storage. */
   async #sync(onWritten: () => void = () => {}): Promise<boolean> {
     const mustTrim = this.#mustTrim;
     try {
@@ -526,7 +534,7 @@ export class PartitionLog implements ReplicaLog {
     }
   }
 
-  // ---- The end ----
+  // ---- Closing ----
 
   async close(): Promise<void> {
     if (this.isClosed) return;

@@ -3,7 +3,7 @@
 //   version i16 | CRC-32C of what follows u32 | count i32
 //   for each producer: id i64 | epoch i16 | last seen i64 (unix ms) | count of batches i8
 //     in version 3: coordinator epoch i32 | offset of the last marker i64
-//       first offset of its open transaction i64, -1 without one
+//       first offset of its open transaction i64, -1 if there is none
 //       1 if a marker has raised the epoch, else 0 i8
 //     for each of its batches: last sequence i32 | last offset i64 | offset delta i32 | timestamp i64
 //   in version 3: count i32; for each transaction whose marker may not be committed: first offset i64
@@ -138,7 +138,7 @@ function readBatch(bytes: Uint8Array, at: number): WrittenBatch {
   };
 }
 
-/** The end of a snapshot. */
+/** Reads the last section of a snapshot. */
 function readEnded(bytes: Uint8Array, from: number): EndedRange[] | null {
   if (from + 4 > bytes.length || from + 4 + readInt32(bytes, from) * endedBytes !== bytes.length) return null;
   const ended: EndedRange[] = [];
@@ -149,7 +149,10 @@ function readEnded(bytes: Uint8Array, from: number): EndedRange[] | null {
 
 // ---- The files ----
 
-/** The newest are kept, and one that is left when a crash makes those above the recovery point useless. */
+/**
+ * The newest snapshots are kept, plus one that survives when a crash invalidates those above the recovery
+ * point.
+ */
 const snapshotsMax = 3;
 
 /**
@@ -168,7 +171,7 @@ export class ProducerSnapshots {
   }
 
   /**
-   * Returns the file, which is not synced yet; null when the disk is full. `recoveryPoint`: as it is on
+   * Returns the file, which is not synced yet, or null if the disk is full. `recoveryPoint` is the value on
    * stable storage.
    */
   write(producers: ProducerState, offset: number, recoveryPoint: number): DiskFile | null {

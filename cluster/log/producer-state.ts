@@ -1,5 +1,4 @@
-// core: what each producer has written last to one log, so that a batch that is sent twice is written once;
-// and its open transaction.
+// core: each producer's latest batches in one log, for detecting duplicates, and its open transaction.
 //
 // Sources: KIP-98, KIP-890; Kafka's ProducerStateEntry, ProducerAppendInfo and ProducerStateManager
 import { limits } from "../../base/limits.ts";
@@ -14,7 +13,7 @@ import {
 } from "./open-transactions.ts";
 import type { MarkerCheck, ProducerStatus, SequenceCheck } from "./replica-log.ts";
 
-/** For each producer, because it may have five batches in flight. */
+/** Batches remembered per producer, which may have five in flight. */
 export const batchesRemembered = 5;
 /** Sequence numbers wrap around after 2^31 - 1. */
 export const sequences = 0x8000_0000;
@@ -29,11 +28,11 @@ export interface WrittenBatch {
 
 export interface ProducerEntry {
   epoch: number;
-  /** A marker has raised the epoch, so that the producer begins again with sequence 0. */
+  /** True if a marker has raised the epoch, so the producer restarts at sequence 0. */
   isEpochNew: boolean;
-  /** Of the last marker; -1: none is known. */
+  /** The coordinator epoch of the last marker; -1 if none is known. */
   coordinatorEpoch: number;
-  /** Of the last marker; -1: none is known. */
+  /** The offset of the last marker; -1 if none is known. */
   markerOffset: number;
   /** Oldest first. */
   batches: WrittenBatch[];
@@ -67,15 +66,15 @@ export class ProducerState {
       const message = `producer ${id}: epoch ${known.epoch} has written since and fences epoch ${epoch}`;
       return { kind: "refuse", errorCode: ErrorCode.INVALID_PRODUCER_EPOCH, message };
     }
-    // The last one: a leader whose log began again above deleted records may have written the batch a second
-    // time.
+    // Use the last match: a leader whose log restarted above deleted records may have written the batch
+    // twice.
     const isSame = (one: WrittenBatch): boolean => one.firstSequence === first && one.lastSequence === last;
     const same = epoch > known.epoch ? undefined : known.batches.findLast(isSame);
     if (same !== undefined) {
       const { lastOffset, offsetDelta, timestamp } = same;
       return { kind: "duplicate", baseOffset: lastOffset - offsetDelta, lastOffset, timestamp };
     }
-    // A later epoch would keep the marker away: it would seem to be outdated.
+    // A later epoch would block the marker, which would then look outdated.
     const isPart = batch.isTransactional(bytes, at) && epoch === known.epoch;
     if (this.transactions.open.has(id) && !isPart) {
       const message = `producer ${id} has an open transaction in epoch ${known.epoch}, without this batch`;
@@ -123,10 +122,10 @@ export class ProducerState {
   }
 
   /**
-   * Adds a batch that was appended, with its offsets set. `seenMs` (unix ms) is when this process saw it. The
-   * timestamps of records may be from another century, and do not show whether the producer is still active.
-   * The header is enough, except that a control batch must be whole if its `marker` is not given. Returns the
-   * transaction that the batch ends.
+   * Adds a batch that was appended, with its offsets set. `seenMs` (unix ms) is when this process saw it.
+   * Record timestamps are arbitrary, and do not show whether the producer is still active. The header is
+   * enough, except that a control batch must be whole if its `marker` is not given. Returns the transaction
+   * that the batch ends.
    */
   append(
     bytes: Uint8Array,
@@ -167,8 +166,8 @@ export class ProducerState {
   }
 
   /**
-   * Producers seen since `sinceMs` (unix ms). `lastOffset`: of their last batch with a sequence number, or
-   * else of their last marker; -1: unknown.
+   * Producers seen since `sinceMs` (unix ms). `lastOffset` is the offset of their last batch with a sequence
+   * number, or else of their last marker; -1 if unknown.
    */
   activeSince(sinceMs: number): { id: number; epoch: number; lastOffset: number }[] {
     const found: { id: number; epoch: number; lastOffset: number }[] = [];

@@ -18,7 +18,10 @@ export interface PurgedEndStore {
   set(end: number): void;
 }
 
-/** A follower's process: after a restart, a power cut may have brought back the log that it discarded. */
+/**
+ * Identifies a follower's process, because a power cut and restart may bring back a log that it had
+ * discarded.
+ */
 export interface FollowerProcess {
   readonly nodeId: number;
   readonly brokerEpoch: number;
@@ -61,7 +64,9 @@ export class Purges {
     return limit;
   }
 
-  /** A cleaned segment that lacks tombstones or markers below `end` has replaced the old ones. */
+  /**
+   * Called when a cleaned segment that lacks tombstones or markers below `end` has replaced the old segments.
+   */
   purged(end: number): void {
     for (const copy of this.#copies.values()) copy.purgedEnd = Math.max(copy.purgedEnd, end);
   }
@@ -86,7 +91,7 @@ export class Purges {
     return offset < (copy?.brokerEpoch === brokerEpoch ? copy.purgedEnd : this.end);
   }
 
-  /** From here on followers may copy from another leader, whose log is compacted differently. */
+  /** From now on, followers may copy from another leader, whose log is compacted differently. */
   leadershipEnded(): void {
     this.#readers.clear();
     this.#copies.clear();

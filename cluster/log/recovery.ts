@@ -1,10 +1,10 @@
 // shell: finds out which segments and batches belong to a log when it is opened.
 //
-// What is read. After a clean stop, only index footers. After a crash, also every segment that does not end
-// below the recovery point, and the last one. A segment whose index files do not fit is always read. Reading
-// checks the CRC of every batch, and makes the indexes again.
+// What is read: after a clean shutdown, only index footers. After a crash, also every segment that does not
+// end below the recovery point, and the last one. A segment whose index files do not fit is always read.
+// Reading checks the CRC of every batch, and rebuilds the indexes.
 //
-// Torn tail or damage. A power cut keeps any subset of the unsynced pages, so valid batches can follow a
+// Torn tail or damage: a power cut keeps any subset of the unsynced pages, so valid batches can follow a
 // broken one. Only the recovery point decides what a broken batch means:
 //
 //  - above it, it is the torn tail of a crash: the log is truncated there, and what is lost is counted;
@@ -29,9 +29,9 @@ import { Segment, type SegmentOptions } from "./segment.ts";
 import { transactionsOf } from "./segment-list.ts";
 
 /**
- * Long work in steps of a few milliseconds, with a turn for others after each. A step that yields a file has
- * written so much to it that it should be synced before the next step, or the kernel would make the writer
- * wait.
+ * A long job, split into steps of a few milliseconds with an event loop turn after each. A step that yields a
+ * file has written so much to it that it should be synced before the next step, or the kernel would block the
+ * writer.
  */
 export type Steps<Result> = Generator<DiskFile | null, Result>;
 
@@ -81,9 +81,9 @@ export function asLogDamage(
 
 export interface TornTail {
   cutBytes: number;
-  /** As many as could be counted by their headers. */
+  /** Counts only the batches whose headers were readable. */
   cutBatches: number;
-  /** The offset; -1 when nothing was truncated. */
+  /** The offset of the truncation; -1 if nothing was truncated. */
   cutAt: number;
   /** What was wrong there. */
   what: string;
@@ -95,7 +95,7 @@ interface RecoveryOptions extends Omit<SegmentOptions, "baseOffset"> {
   startOffset: number;
   /** The last process stopped cleanly, so there is no torn tail. */
   isClean: boolean;
-  /** False: all segments are read. */
+  /** If false, all segments are read. */
   usesIndexFiles: boolean;
   /** Removes a segment that does not belong to the log, with its files. */
   removeSegment(segment: Segment): void;
@@ -104,9 +104,9 @@ interface RecoveryOptions extends Omit<SegmentOptions, "baseOffset"> {
 }
 
 interface RecoveredSegments {
-  /** The last one takes appends. Empty when nothing is left. */
+  /** The last segment is the active one. Empty if nothing is left. */
   segments: Segment[];
-  /** Those that were read. Their bytes may not be on stable storage. */
+  /** The segments that were read. Their bytes may not be on stable storage. */
   read: Set<Segment>;
   tail: TornTail;
 }
@@ -121,7 +121,7 @@ class Recovery {
   readonly #read = new Set<Segment>();
   readonly #tail: TornTail = { cutBytes: 0, cutBatches: 0, cutAt: -1, what: "" };
   #epoch = -1;
-  /** At the end of the last segment, if that was read; else null. */
+  /** The open transactions at the end of the last segment, or null if that segment was not read. */
   #transactions: OpenTransactions | null = new OpenTransactions();
 
   constructor(options: RecoveryOptions) {
@@ -155,7 +155,7 @@ class Recovery {
       const next = bases[index + 1];
       if (next === undefined || next > startOffset) return true;
       const segment = new Segment({ ...this.#options, baseOffset });
-      // A cleaned segment reaches over those that it replaces, whose files may still exist.
+      // A cleaned segment overlaps the segments that it replaces, whose files may still exist.
       if (this.#endOf(segment) > startOffset) return true;
       this.#options.removeSegment(segment);
       return false;
@@ -163,9 +163,9 @@ class Recovery {
   }
 
   /**
-   * The cleaner has merged this segment into the one before it, and crashed before this one was removed. Only
-   * a cleaned segment reaches over another one. Its end is where a segment begins, because the cleaner never
-   * takes the active segment; an end where none begins comes from a broken batch.
+   * True if the cleaner merged this segment into the previous one and crashed before removing it. Only a
+   * cleaned segment overlaps another. It must end where a segment begins, because the cleaner never touches
+   * the active segment; any other end comes from a broken batch.
    */
   #isReplaced(baseOffset: number, next: number | null, expected: number): boolean {
     return this.#tail.cutAt < 0 && baseOffset < expected && next !== null && next <= expected;
@@ -208,7 +208,7 @@ class Recovery {
     segment.file.truncate(size);
   }
 
-  /** Those that are open at the end of the last segment. */
+  /** Finds the transactions that are open at the end of the last segment. */
   #findTransactions(): OpenTransactions {
     const { folder, startOffset } = this.#options;
     const segments = this.#segments;
@@ -229,7 +229,7 @@ class Recovery {
     return isClean || indexed.end <= recoveryPoint ? indexed : null;
   }
 
-  /** A segment behind the torn tail, or one that does not begin where the one before it ends. */
+  /** Drops a segment that follows the torn tail, or that does not begin where the previous one ends. */
   #drop(segment: Segment, expected: number): void {
     const what = `the next segment starts at ${segment.baseOffset}`;
     const isDamage = this.#isDamage(Math.min(expected, segment.baseOffset));
@@ -254,7 +254,7 @@ class Recovery {
 
   #isBelowRecoveryPoint(offset: number): boolean {
     const { recoveryPoint, startOffset } = this.#options;
-    // If the log start offset is above the recovery point, all records were deleted and the log begins again
+    // If the log start offset is above the recovery point, all records were deleted and the log restarts
     // there.
     return offset < recoveryPoint && startOffset < recoveryPoint;
   }
@@ -283,8 +283,8 @@ class Recovery {
   }
 
   /**
-   * Reads the segment up to its end, or up to a broken batch. Returns what is wrong with that; null without
-   * one.
+   * Reads the segment up to its end or the first broken batch. Returns what is wrong with that batch, or null
+   * if there is none.
    */
   *#scan(segment: Segment, fileSize: number, transactions: OpenTransactions): Steps<string | null> {
     const { codecs, recoveryPoint, isClean, onBatch } = this.#options;

@@ -20,18 +20,18 @@ export interface LogConfig {
   fileDeleteDelayMs?: number;
   /** Inactivity after which the state of a producer may be forgotten, ms. */
   producerExpirationMs: number;
-  /** The part of the disk's reserve that its leader may use. Default: none. */
+  /** The share of the disk's reserve that this log may use as a leader. Default: none. */
   usesReserve?: ReserveUser | false;
-  /** It is never compacted: batches that would leave a gap are refused. */
+  /** True if the log is never compacted, so batches that would leave a gap are refused. */
   isGapless?: boolean;
-  /** Its folder is created with the first write, which may be long in coming. */
+  /** True if the folder is created only at the first write, which may come much later. */
   isCreatedLazily?: boolean;
 }
 
 export interface RetentionLimits {
   /** How long records are kept, ms; -1: forever. */
   readonly retentionMs: number;
-  /** Bytes that are kept at least; -1: all. */
+  /** The minimum number of bytes to keep; -1 keeps everything. */
   readonly retentionBytes: number;
 }
 
@@ -76,17 +76,17 @@ export interface AbortedTransaction {
   readonly firstOffset: number;
 }
 
-/** A producer that has written to the log lately. */
+/** A producer that has written to the log recently. */
 export interface ProducerStatus {
   readonly producerId: number;
   readonly producerEpoch: number;
   /** -1: no batch with records is known. */
   readonly lastSequence: number;
-  /** Unix ms; -1: unknown. */
+  /** Unix ms; -1 if unknown. */
   readonly lastTimestamp: number;
-  /** Of the last marker; -1: none is known. */
+  /** The coordinator epoch of the last marker; -1 if none is known. */
   readonly coordinatorEpoch: number;
-  /** First offset of its open transaction; -1: none is open. */
+  /** First offset of its open transaction; -1 if none is open. */
   readonly transactionStart: number;
 }
 
@@ -94,18 +94,18 @@ export interface ReadRange {
   from: number;
   upTo: number;
   maxBytes: number;
-  /** The first batch is returned whole, even if it is larger than `maxBytes`. */
+  /** If true, the first batch is returned whole even if it is larger than `maxBytes`. */
   minOneBatch: boolean;
   /**
-   * Begin with a batch that has records, if one follows below `upTo`. Compaction leaves empty batches, and
-   * some clients move on by the records they get: they would fetch the same empty batch again and again.
+   * Start with a batch that has records, if there is one below `upTo`. Compaction leaves empty batches, and
+   * some clients advance only by records, so they would fetch the same empty batch forever.
    */
   skipsEmptyBatches?: boolean;
   /** A buffer for the result. Bytes that do not fit get a new buffer. */
   into?: Uint8Array | undefined;
   /**
-   * The bytes are needed after this turn. Else, and only with `into`, the result may be a view of cached
-   * appends.
+   * True if the bytes are needed after this turn. If not, and `into` is given, the result may be a view of
+   * cached appends.
    */
   isKept?: boolean;
 }
@@ -114,8 +114,8 @@ export interface ReplicaLog {
   readonly startOffset: number;
   readonly end: number;
   /**
-   * Everything below is in the page cache, and survives a crash of this process. It lags behind `end` only
-   * while the disk makes writers wait.
+   * Everything below this offset is in the page cache, and survives a process crash. It lags behind `end`
+   * only while the disk blocks writers.
    */
   readonly writtenEnd: number;
   /** Everything below is on stable storage. At most `writtenEnd`. */
@@ -139,7 +139,7 @@ export interface ReplicaLog {
   checkSequence(batches: Uint8Array, at: number): SequenceCheck;
   /** Whether the producer state allows the marker. It is appended as a control batch, like other batches. */
   checkMarker(end: TransactionEnd): MarkerCheck;
-  /** Whether a transaction of the producer is open that has this epoch. */
+  /** Whether the producer has an open transaction in this epoch. */
   hasOpenTransaction(producerId: number, producerEpoch: number): boolean;
   producers(): ProducerStatus[];
   /**
@@ -147,7 +147,7 @@ export interface ReplicaLog {
    * or whose marker is not below `highWatermark`; `highWatermark` without one.
    */
   lastStableOffset(highWatermark: number): number;
-  /** Those with records in [from, upTo), in any order. */
+  /** The aborted transactions with records in [from, upTo), in any order. */
   abortedTransactions(range: { from: number; upTo: number }): AbortedTransaction[];
   /** Whether `bytes` more could be appended now. An append can still find the disk full. */
   hasRoom?(bytes: number): boolean;
@@ -159,8 +159,8 @@ export interface ReplicaLog {
    */
   read(options: ReadRange): Uint8Array;
   /**
-   * To be called before a read that must not block the thread. Null: the range is probably in the page cache.
-   * Else it resolves once the range is there, or could not be read.
+   * Must be called before a read that must not block the thread. Null if the range is probably in the page
+   * cache. Otherwise it resolves once the range is there, or could not be read.
    */
   preload(range: Pick<ReadRange, "from" | "maxBytes">): Promise<void> | null;
   /** First record with timestamp >= `timestamp` below `upTo`; null when there is none. */
@@ -182,11 +182,11 @@ export interface ReplicaLog {
   /** Truncates to `offset`, or to the start of the batch that holds it. Durable with the next sync. */
   truncateTo(offset: number): void;
   /**
-   * To be called before committed records are discarded, until it returns true. The log stops vouching for
+   * Must be called before committed records are discarded, until it returns true. The log stops vouching for
    * its records on stable storage, so that a crash in the middle is not mistaken for damage.
    */
   prepareToDiscard(): boolean;
-  /** Deletes all records, and begins again at `offset`. */
+  /** Deletes all records, and restarts at `offset`. */
   truncateFullyAndStartAt(offset: number): void;
   /**
    * The log start offset after retention, which deletes only segments below `upTo`. Rolls the active segment
@@ -200,7 +200,7 @@ export interface ReplicaLog {
 
   /**
    * Records below `end` will never be truncated: they are committed. Once they are durable too, recovery
-   * takes a broken batch among them for damage, not for a torn tail.
+   * treats a broken batch among them as damage, not as a torn tail.
    */
   noteCommitted?(end: number): void;
   /**
@@ -209,16 +209,17 @@ export interface ReplicaLog {
    */
   requestSync(): void;
   /**
-   * Null when all appends are in the page cache. Else resolves once they are, or rejects if the disk fails.
+   * Null when all appends are in the page cache. Otherwise resolves once they are, or rejects if the disk
+   * fails.
    */
   whenWritten(): Promise<void> | null;
   /**
-   * Sets the one listener for a higher `durableEnd`, or a `writtenEnd` that had lagged. Called in a turn of
-   * its own.
+   * Sets the single listener that is called, in a separate turn, when `durableEnd` or a lagging `writtenEnd`
+   * rises.
    */
   setDurableListener(listener: () => void): void;
 
   setConfig(config: LogConfig): void;
-  /** For a clean stop: writes producer snapshot and indexes, syncs, and closes the files. */
+  /** For a clean shutdown: writes producer snapshot and indexes, syncs, and closes the files. */
   close(): Promise<void>;
 }

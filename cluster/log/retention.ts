@@ -7,13 +7,12 @@ import type { LogConfig, RetentionLimits } from "./replica-log.ts";
 interface RetainedSegment {
   readonly end: number;
   readonly size: number;
-  /** The largest timestamp of its records. Without one, the time of the last write to its file. */
+  /** The largest timestamp of its records, or the file's modification time if they have none. */
   readonly youngestMs: number;
 }
 
 /**
- * Numbers of segments to delete from the first on: those that are too old, and after them those beyond the
- * size.
+ * How many of the oldest segments to delete: first those that are too old, then those over the size limit.
  */
 interface ExpiredSegments {
   readonly byTime: number;
@@ -57,7 +56,7 @@ interface ActiveSegment {
   readonly baseOffset: number;
   readonly end: number;
   readonly size: number;
-  /** Of its first batch, ms; -1 without one. */
+  /** The timestamp of its first batch in ms; -1 if it has none. */
   readonly firstTimestamp: number;
   isIndexFull(bytesMax: number): boolean;
 }
@@ -71,7 +70,7 @@ const offsetsPerSegmentMax = 0x7fff_ffff - 1_000_000;
 /** Whether a new segment must begin before these batches are appended. */
 export function mustRoll(segment: ActiveSegment, batches: Uint8Array, config: LogConfig): boolean {
   if (segment.isEmpty) return false;
-  // By the time of records, not of the clock, so that a copy of the log rolls at the same offsets.
+  // Uses record time and not the clock, so that all replicas roll at the same offsets.
   const isOld =
     segment.firstTimestamp >= 0 && batch.maxTimestamp(batches, 0) - segment.firstTimestamp > config.segmentMs;
   return (

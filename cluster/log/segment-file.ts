@@ -1,14 +1,14 @@
 // shell: the file of a segment. While the disk makes writers wait, writes are kept in memory, in order, and
 // go to the file on the thread pool.
 //
-// Keeps true: reads see every write and truncation at once; these reach the file in their order; a sync
+// Invariants: reads see every write and truncation at once; these reach the file in their order; a sync
 // covers all that was written before it. What a full disk refused is written again with the next sync.
 import { isDiskFull } from "../../base/disk-error.ts";
 import type { DiskFile } from "../../base/ports/disk.ts";
 
-/** How fast one disk takes writes. */
+/** How fast a disk accepts writes. */
 export interface WritePace {
-  /** Writes should not run on the main thread. */
+  /** True if writes should not run on the main thread. */
   readonly isSlow: boolean;
   nowMs(): number;
   /** A write on the main thread took this long. */
@@ -19,20 +19,20 @@ export interface WritePace {
 
 interface Change {
   readonly position: number;
-  /** Null: the file is truncated to `position`. */
+  /** Null if the file is truncated to `position`. */
   bytes: Uint8Array | null;
 }
 
 interface Waiter {
   /** Resolves once this many changes are done, counted since the file was opened. */
   readonly count: number;
-  /** Waits until a full disk has room; else it is rejected. */
+  /** If true, this waits until a full disk has space instead of being rejected. */
   readonly outlastsFullDisk: boolean;
   readonly resolve: () => void;
   readonly reject: (error: unknown) => void;
 }
 
-/** Adjacent writes go to the file in one call up to this size. */
+/** Adjacent writes are merged into one call up to this size. */
 const writeBytesMax = 1024 * 1024;
 
 export class WriteBehindFile implements DiskFile {
@@ -46,8 +46,8 @@ export class WriteBehindFile implements DiskFile {
   /** Size with all changes done. Only valid while there are changes. */
   #size = 0;
   /**
-   * Readers get the bytes below from the file, and see the changes on top of them. Only valid while there are
-   * changes.
+   * Readers get the bytes below this position from the file, overlaid with the changes. Valid only while
+   * there are changes.
    */
   #fileBytes = 0;
   #isWriting = false;
@@ -115,7 +115,9 @@ export class WriteBehindFile implements DiskFile {
     this.#size = size;
   }
 
-  /** Null when everything is in the page cache. Else resolves when it is, or rejects if the disk fails. */
+  /**
+   * Null when everything is in the page cache. Otherwise resolves when it is, or rejects if the disk fails.
+   */
   written(): Promise<void> | null {
     return this.#changes.length === 0 ? null : this.#whenWritten(true);
   }
@@ -208,11 +210,9 @@ export interface Closable {
 }
 
 /**
- * The open segment files of a log directory that are only read. Over the limit, the file that was longest
- * unused is closed.
- *
- * A file that is written, or waits for a sync, is not in here: a failed write-back would go unnoticed if it
- * were closed. This bounds the indexes in memory; the disk adapter keeps descriptors within their limit.
+ * The read-only segment files that a log directory has open. Over the limit, the least recently used file is
+ * closed. Files that are being written or await a sync are not listed, because closing them could hide a
+ * failed write-back. This bounds the indexes in memory; the disk adapter limits the descriptors.
  */
 export class IdleFiles {
   readonly #max: number;

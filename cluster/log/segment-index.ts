@@ -4,7 +4,7 @@
 //   offset entry  0 offset - base u32 | 4 position u32         one every index.interval.bytes
 //   time entry    0 timestamp i64     | 8 offset - base u32    the largest timestamp so far and its batch
 //
-// Keeps true: entries of both grow strictly; a time entry has the largest timestamp that the segment had when
+// Invariants: entries of both grow strictly; a time entry has the largest timestamp that the segment had when
 // the entry was made.
 import { batch, readInt32, readInt64, writeInt32, writeInt64 } from "../../proto/batch/header.ts";
 
@@ -23,11 +23,11 @@ export class SegmentIndex {
 
   constructor(options: { baseOffset: number; intervalBytes: number }) {
     this.#baseOffset = options.baseOffset;
-    // With 0 each batch gets an entry, and one that is noted again gets no second one.
+    // With an interval of 0, every batch gets an entry, but a batch that is noted again gets no second one.
     this.#intervalBytes = Math.max(1, options.intervalBytes);
   }
 
-  /** Takes over the bytes of entries that were checked. */
+  /** Takes ownership of entries that have already been validated. */
   static of(options: {
     baseOffset: number;
     intervalBytes: number;
@@ -49,7 +49,7 @@ export class SegmentIndex {
     return this.#times.view();
   }
 
-  /** One more entry would make an index file larger than `bytesMax`. */
+  /** True if one more entry would make an index file larger than `bytesMax`. */
   isFull(bytesMax: number): boolean {
     return (
       (this.#offsets.count + 1) * offsetEntryBytes > bytesMax ||
@@ -73,7 +73,7 @@ export class SegmentIndex {
     this.#addTimeEntry();
   }
 
-  /** For a segment that takes no more appends: its last time entry is then its largest timestamp. */
+  /** For a segment that accepts no more appends: its last time entry is then its largest timestamp. */
   seal(): void {
     this.#addTimeEntry();
   }
@@ -135,7 +135,8 @@ export class SegmentIndex {
 }
 
 /**
- * The last of `count` entries for which `matches` is true, if it is true for the first ones only; -1: none.
+ * Returns the last of `count` entries for which `matches` is true, or -1. The matching entries must come
+ * first.
  */
 function findLastEntry(count: number, matches: (entry: number) => boolean): number {
   let low = 0;
@@ -148,7 +149,7 @@ function findLastEntry(count: number, matches: (entry: number) => boolean): numb
   return high;
 }
 
-/** Entries of one size in an array of bytes that grows. */
+/** Fixed-size entries in a growing byte array. */
 export class Entries {
   bytes: Uint8Array;
   count: number;
@@ -176,7 +177,7 @@ export class Entries {
   }
 }
 
-/** Entries must grow, and stay within their segment. Null when they do. */
+/** Checks that entries ascend and stay within their segment. Returns the problem, or null. */
 export function findEntryProblem(
   offsets: Uint8Array,
   times: Uint8Array,
@@ -209,15 +210,15 @@ export function findEntryProblem(
 const recentPositionsMax = 8;
 
 /**
- * Where batches begin that were appended or read lately. Readers at the end of a log, and those that read it
- * in order, find their position here, without the index and without reading headers.
+ * The positions of recently appended or read batches. Tailing and sequential readers find their position
+ * here, without using the index or reading headers.
  */
 export class RecentPositions {
   readonly #offsets = new Float64Array(recentPositionsMax).fill(-1);
   readonly #positions = new Float64Array(recentPositionsMax);
   #next = 0;
 
-  /** A batch begins, or will begin, at `position`; the one before it ends at `offset` (exclusive). */
+  /** A batch begins, or will begin, at `position`; the previous one ends at `offset` (exclusive). */
   note(offset: number, position: number): void {
     if (this.get(offset) >= 0) return;
     this.#offsets[this.#next] = offset;

@@ -1,7 +1,7 @@
 // shell: the segments of one log in order, and the operations that span several of them: reads, truncation,
 // and lookups of aborted transactions and by time.
 //
-// Keeps true: there is always one segment; each begins where the one before it ends.
+// Invariants: there is always one segment; each begins where the previous one ends.
 import type { Codecs } from "../../base/ports/codecs.ts";
 import { batch, batchHeaderBytes } from "../../proto/batch/header.ts";
 import { readRecords } from "../../proto/batch/read.ts";
@@ -15,7 +15,7 @@ export function segmentHolding(segments: readonly Segment[], offset: number): Se
   return segments[numberHolding(segments, offset)]!;
 }
 
-/** Its place in the list. */
+/** The index in the list of the segment that holds the offset. */
 export function numberHolding(segments: readonly Segment[], offset: number): number {
   let low = 0;
   let high = segments.length - 1;
@@ -51,8 +51,8 @@ function findBatchWithRecords(
 }
 
 /**
- * Truncates to `offset`, or to the start of the batch that holds it. `remove` has to remove the files of a
- * segment. Returns the last segment that is left.
+ * Truncates to `offset`, or to the start of the batch that holds it. `remove` must delete a segment's files.
+ * Returns the last remaining segment.
  */
 export function truncateSegments(
   segments: Segment[],
@@ -75,7 +75,7 @@ export function truncateSegments(
 //
 // A transaction is in the index of the segment that has its marker, and may have begun in an earlier one.
 
-/** Those with offsets in [from, upTo). */
+/** Finds the aborted transactions with offsets in [from, upTo). */
 export function findAborted(
   segments: readonly Segment[],
   { from, upTo }: { from: number; upTo: number },
@@ -85,13 +85,13 @@ export function findAborted(
     const { transactionBounds, end } = segments[number]!;
     const { abortedFrom, openFrom } = transactionBounds;
     if (abortedFrom < upTo) transactionsOf(segments, number).find({ from, upTo }, found);
-    // What ends in a later segment has begun there, or was open at the end of this one.
+    // A transaction that ends in a later segment either began there or was open at the end of this one.
     if (Math.min(openFrom, end) >= upTo) break;
   }
   return found;
 }
 
-/** The index of one segment. If its file is damaged, it is made again from the batches. */
+/** The index of one segment. If its file is damaged, it is rebuilt from the batches. */
 export function transactionsOf(segments: readonly Segment[], number: number): TransactionIndex {
   let valid = number;
   while (valid >= 0 && segments[valid]!.transactions === null) valid--;

@@ -3,7 +3,7 @@
 //
 // The active segment, and those that wait for a sync, are pinned: their file is open and their index in
 // memory. The others close their file and drop their index when they are idle, and open them again for the
-// next reader. Index files hold nothing of their own: one that is damaged is made again from the segment.
+// next reader. Index files hold nothing of their own: one that is damaged is rebuilt from the segment.
 import { DiskError, isDiskFull } from "../../base/disk-error.ts";
 import type { Codecs } from "../../base/ports/codecs.ts";
 import type { Disk, DiskFile } from "../../base/ports/disk.ts";
@@ -34,7 +34,7 @@ import { RecentPositions, SegmentIndex, timeEntryBytes } from "./segment-index.t
 import { noTransactions, type TransactionBounds, TransactionIndex } from "./transaction-index.ts";
 
 const scanBytes = 256 * 1024;
-/** Of all segments without transactions. */
+/** Shared by all segments without transactions. */
 const emptyTransactionIndex = new TransactionIndex();
 
 export interface SegmentOptions {
@@ -47,7 +47,7 @@ export interface SegmentOptions {
   folder: string;
   baseOffset: number;
   indexIntervalBytes: number;
-  /** An index file could not be used, and the index was made again from the segment. */
+  /** An index file could not be used, and the index was rebuilt from the segment. */
   onIndexRebuilt(path: string, what: string): void;
   /** Called before the file is opened, or created if it does not exist. */
   beforeOpen?(): void;
@@ -83,17 +83,17 @@ export class Segment implements Closable {
   readonly #options: SegmentOptions;
   /** The path without its extension. */
   readonly #stem: string;
-  /** Null when it is only in its files. */
+  /** Null while the index is only on disk. */
   #index: SegmentIndex | null;
-  /** Null when it is only in its file, or that would be empty. */
+  /** Null while the transaction index is only on disk, or if it would be empty. */
   #transactions: TransactionIndex | null = null;
-  /** Of the index of transactions when it is not in memory. */
+  /** The bounds of the transaction index while it is not in memory. */
   #transactionBounds = noTransactions;
-  /** The indexes need not stay in memory. */
+  /** True if the indexes need not stay in memory. */
   #isIndexOnDisk = false;
   #file: WriteBehindFile | null = null;
   #pins = 0;
-  /** Bytes of an append that failed may follow `size` in the file. */
+  /** True if a failed append may have left bytes after `size` in the file. */
   #hasFailedAppend = false;
   readonly #recentPositions = new RecentPositions();
   /** Null before the first append of a leader. */
@@ -128,7 +128,7 @@ export class Segment implements Closable {
   }
 
   /**
-   * The transactions that were aborted in this segment, for reading. Null: its file is damaged, and
+   * The transactions that were aborted in this segment, for reading. Null if its file is damaged, and
    * `rebuildTransactions` must come first.
    */
   get transactions(): TransactionIndex | null {
@@ -151,14 +151,17 @@ export class Segment implements Closable {
     this.#transactions.add(ended);
   }
 
-  /** The segment takes no more appends. `open`: the transactions that are open at its end. */
+  /** The segment accepts no more appends. `open`: the transactions that are open at its end. */
   endWith(open: OpenTransactions): void {
     if (this.#transactions === null && open.oldest === Number.POSITIVE_INFINITY) return;
     this.#transactions ??= new TransactionIndex();
     this.#transactions.seal(open);
   }
 
-  /** `open`: the transactions that are open where the segment begins. Afterwards: where it ends. */
+  /**
+   * `open` holds the transactions that are open at the start of the segment, and is updated to those open at
+   * its end.
+   */
   rebuildTransactions(open: OpenTransactions): void {
     const index = new TransactionIndex();
     for (const header of this.headers(0)) {
@@ -172,8 +175,8 @@ export class Segment implements Closable {
   }
 
   /**
-   * The largest timestamp of the records, ms. Without one it is the time of the last write to the file, and
-   * Infinity if the disk cannot say: a segment of unknown age is kept.
+   * The largest record timestamp in ms. Falls back to the file's modification time, and then to Infinity, so
+   * that a segment of unknown age is kept.
    */
   get youngestMs(): number {
     if (this.maxTimestamp >= 0) return this.maxTimestamp;
@@ -192,7 +195,7 @@ export class Segment implements Closable {
     return Math.max(timeBytes, this.transactionBounds.byteLength);
   }
 
-  /** One more batch could make an index file larger than `bytesMax`. */
+  /** True if one more batch could make an index file larger than `bytesMax`. */
   isIndexFull(bytesMax: number): boolean {
     return this.index.isFull(bytesMax) || this.transactionBounds.byteLength >= bytesMax;
   }
@@ -205,7 +208,7 @@ export class Segment implements Closable {
     return this.#pins > 0;
   }
 
-  /** Keeps the file open until `unpin` was called as often. */
+  /** Keeps the file open until a matching call to `unpin`. */
   pin(): void {
     if (this.#pins++ === 0) this.#options.idleFiles.forget(this);
   }
@@ -260,7 +263,7 @@ export class Segment implements Closable {
     this.end = batch.nextOffset(bytes, at);
   }
 
-  /** Removes what an append that failed has left in the file, if there was one. */
+  /** Removes whatever a failed append has left in the file. */
   trimFailedAppend(): void {
     if (!this.#hasFailedAppend) return;
     this.file.truncate(this.size);
@@ -324,7 +327,7 @@ export class Segment implements Closable {
     return this.end;
   }
 
-  /** The end of a transaction in the batch with this header; null without one. */
+  /** The transaction marker in the batch with this header, or null if it has none. */
   markerAt({ bytes, at, position }: BatchPosition): TransactionMarker | null {
     if (!batch.isControl(bytes, at)) return null;
     const length = batch.byteLength(bytes, at);
@@ -361,16 +364,16 @@ export class Segment implements Closable {
   /** Bytes of the file, in `into` if they fit. */
   read(position: number, length: number, into?: Uint8Array): Uint8Array {
     const fits = into !== undefined && length <= into.length;
-    // Not zeroed, since only bytes from the file are returned. Not from a pool, since the caller may keep it
-    // for long.
+    // Not zeroed, since only bytes from the file are returned. Not pooled, since the caller may keep it for a
+    // long time.
     const bytes = fits ? into.subarray(0, length) : Buffer.allocUnsafeSlow(length);
     const have = this.file.readAt(bytes, position);
     return have === length ? bytes : bytes.subarray(0, have);
   }
 
   /**
-   * Before a read of `bytes` from `offset` on: null when they are probably in the page cache. Else resolves
-   * once they are, or could not be read.
+   * Before a read of `bytes` from `offset` on: null when they are probably in the page cache. Otherwise
+   * resolves once they are, or could not be read.
    */
   preload(offset: number, bytes: number): Promise<void> | null {
     const known = this.#recentPositions.get(offset);
@@ -432,7 +435,7 @@ export class Segment implements Closable {
   // ---- Index files ----
 
   /**
-   * Writes the index files of a segment that takes no more appends. Returns them open, to be synced. On a
+   * Writes the index files of a segment that accepts no more appends. Returns them open, to be synced. On a
    * full disk there are none, and the index stays in memory.
    */
   seal(): DiskFile[] {
@@ -465,7 +468,7 @@ export class Segment implements Closable {
     this.#isIndexOnDisk = true;
   }
 
-  /** The file of this segment is now the one that the cleaner has written. */
+  /** Switches this segment to the file that the cleaner has written. */
   useWritten(written: WrittenSegment): void {
     this.size = written.size;
     this.end = written.end;
@@ -478,8 +481,8 @@ export class Segment implements Closable {
   }
 
   /**
-   * Must be called before the segment changes: its index files would not cover the change. The index of
-   * transactions must be valid.
+   * Must be called before the segment changes: its index files would not cover the change. The transaction
+   * index must be valid.
    */
   removeIndexFiles(): void {
     // Loads the indexes while their files still exist.
@@ -505,7 +508,7 @@ export class Segment implements Closable {
     return new SegmentIndex({ baseOffset, intervalBytes });
   }
 
-  // ---- The end of a segment ----
+  // ---- Closing and deletion ----
 
   close(): void {
     this.#options.idleFiles.forget(this);
@@ -520,7 +523,7 @@ export class Segment implements Closable {
     removeIndexFiles(disk, this.#stem);
   }
 
-  /** They may be missing. */
+  /** These files may not exist. */
   get indexPaths(): string[] {
     return indexKinds.map((kind) => `${this.#stem}.${kind}`);
   }

@@ -1,19 +1,18 @@
 // shell: fsync in rounds. A round syncs the logs that asked for it since the last round began, several at a
-// time. After a failed round the directory is given up: an fsync that failed is never retried.
+// time. After a failed round the directory goes offline: an fsync that failed is never retried.
 //
-// There are two kinds of rounds, side by side. In the one are logs whose writers wait for stable storage:
-// the state of groups and transactions, and topics with the flush policy `durable`. In the other are logs
-// that are synced only so that the disk does not fall behind. That takes long, and nobody should wait for it.
+// Two kinds of rounds run concurrently. One is for logs whose writers wait for stable storage: the state of
+// groups and transactions, and topics with the flush policy `durable`. The other is for logs that are synced
+// only so that the disk does not fall behind. That is slow, and nobody should wait for it.
 //
-// Keeps true: a log is in one round at a time.
+// Invariants: a log is in one round at a time.
 import type { Clock, Timer } from "../../base/ports/clock.ts";
 import type { Log } from "../../base/ports/log.ts";
 import type { SyncRound } from "./disk-backlog.ts";
 
 /**
- * A file system with a journal answers many syncs with one write to it, so a thousand logs are synced much
- * faster if many of them wait together. Of the 64 threads that a broker has for its files, a round leaves
- * some free.
+ * A journaling file system serves many syncs with one journal write, so a thousand logs sync much faster
+ * concurrently. A round leaves some of the broker's 64 file threads free.
  */
 const syncsAtOnce = 48;
 
@@ -37,13 +36,13 @@ interface SyncRoundsOptions {
 export class SyncRounds {
   readonly #awaited: RoundQueue;
   readonly #background: RoundQueue;
-  /** They asked for an awaited sync while a round of the other kind had them. */
+  /** Logs that requested an awaited sync while they were in a round of the other kind. */
   readonly #again = new Set<Syncable>();
 
   constructor(options: SyncRoundsOptions) {
     const onFailed = (error: unknown): void => {
       this.fail();
-      // In a turn of its own: if this handler threw, the rejection might be unhandled and end the process.
+      // In a separate turn: if this handler threw, the rejection might be unhandled and end the process.
       options.clock.endOfTurn(() => options.onFailed(error));
     };
     const onSynced = (log: Syncable): void => {
@@ -53,14 +52,14 @@ export class SyncRounds {
     this.#background = new RoundQueue({ ...options, onFailed, onSynced });
   }
 
-  /** For what waits until the log is on stable storage. */
+  /** Requests a sync that a writer is waiting for. */
   request(log: Syncable): void {
     this.#background.forget(log);
     if (this.#background.isSyncing(log)) this.#again.add(log);
     else this.#awaited.add(log);
   }
 
-  /** So that the disk does not fall behind. */
+  /** Requests a sync that only keeps the disk from falling behind. */
   requestInBackground(log: Syncable): void {
     if (this.#again.has(log)) return;
     if (this.#awaited.has(log)) this.#awaited.add(log);
@@ -92,12 +91,12 @@ interface RoundQueueOptions extends SyncRoundsOptions {
   readonly onSynced: (log: Syncable) => void;
 }
 
-/** Rounds of one kind, one after the other. */
+/** Rounds of one kind, one at a time. */
 class RoundQueue {
   readonly #options: RoundQueueOptions;
   readonly #slowSyncs: SlowSyncLog;
   readonly #waiting = new Set<Syncable>();
-  /** Of the running round, those that are not synced yet. */
+  /** The logs in the running round that are not synced yet. */
   readonly #syncing = new Set<Syncable>();
   #running: Promise<void> | null = null;
   #isScheduled = false;
@@ -118,7 +117,7 @@ class RoundQueue {
     });
   }
 
-  /** A sync that runs goes on. */
+  /** A sync that is already running continues. */
   forget(log: Syncable): void {
     this.#waiting.delete(log);
   }
@@ -203,8 +202,8 @@ class RoundQueue {
 const slowMs = 1_000;
 
 /**
- * Logs when a round takes longer than a second, and again when the disk has answered. Meanwhile no write of
- * the round is acknowledged, and nothing else would say why.
+ * Logs a message when a round takes longer than a second, and another when it completes. No write in the
+ * round is acknowledged meanwhile, and nothing else would explain why.
  */
 class SlowSyncLog {
   readonly #clock: Clock;

@@ -4,9 +4,9 @@
 //   26 last stable offset i64: no transaction that ends later has a record below
 //
 // Behind them are the transactions that are open at the end of the segment, with -1 as their last two
-// offsets. With these the index of the next segment can be made again.
+// offsets. With these the index of the next segment can be rebuilt.
 //
-// Keeps true: the last offsets grow, and the last stable offsets never fall.
+// Invariants: the last offsets grow, and the last stable offsets never fall.
 import { readInt16, readInt64, writeInt64 } from "../../proto/batch/header.ts";
 import type { EndedTransaction } from "./open-transactions.ts";
 import type { AbortedTransaction } from "./replica-log.ts";
@@ -16,9 +16,9 @@ export const transactionEntryBytes = 34;
 
 /** What is known of a segment while its index is not in memory. */
 export interface TransactionBounds {
-  /** The smallest first offset of its aborted transactions; Infinity without one. */
+  /** The smallest first offset of its aborted transactions; Infinity if there is none. */
   readonly abortedFrom: number;
-  /** First offset of the oldest transaction that is open at its end; Infinity without one. */
+  /** First offset of the oldest transaction that is open at its end; Infinity if there is none. */
   readonly openFrom: number;
   readonly byteLength: number;
 }
@@ -30,7 +30,7 @@ export const noTransactions: TransactionBounds = {
 };
 
 export interface AbortedRange extends AbortedTransaction {
-  /** Of the marker. */
+  /** The offset of the marker. */
   readonly lastOffset: number;
 }
 
@@ -43,7 +43,7 @@ export class TransactionIndex implements TransactionBounds {
     this.#entries = entries;
   }
 
-  /** Null when these are not the bytes of an index. */
+  /** Returns null if the bytes are not a valid index. */
   static of(bytes: Uint8Array): TransactionIndex | null {
     if (bytes.length % transactionEntryBytes !== 0) return null;
     const index = new TransactionIndex(new Entries(transactionEntryBytes, bytes));
@@ -73,7 +73,7 @@ export class TransactionIndex implements TransactionBounds {
     return first < this.#entries.count ? this.#firstOffset(first) : Number.POSITIVE_INFINITY;
   }
 
-  /** Takes the next transaction that was aborted. */
+  /** Adds the next aborted transaction. */
   add({ producerId, firstOffset, lastOffset, lastStableOffset }: EndedTransaction): void {
     this.#entries.count = this.#abortedCount++;
     this.#push(producerId, firstOffset, lastOffset, lastStableOffset);

@@ -1,7 +1,7 @@
 // shell: the parts of one log that are not on stable storage yet, and their sync: segments, index files and
 // snapshots, the log start offset, leader epochs, file names.
 //
-// Keeps true: the file of a deleted segment is removed only once the log start offset is on stable storage;
+// Invariants: the file of a deleted segment is removed only once the log start offset is on stable storage;
 // what a full disk did not take is written with the next sync.
 import { isDiskFull } from "../../base/disk-error.ts";
 import type { DiskFile } from "../../base/ports/disk.ts";
@@ -19,7 +19,7 @@ export class Unsynced {
   hasNewEpochs = false;
   hasNewNames = true;
   readonly #folder: LogFolder;
-  /** Pinned, so that their files stay open until the sync has answered. */
+  /** Pinned, so that their files stay open until the sync completes. */
   readonly #segments = new Set<Segment>();
   /** Segments of the current sync. */
   #syncing = new Set<Segment>();
@@ -56,14 +56,14 @@ export class Unsynced {
     }
   }
 
-  /** For a log that begins again: files whose deletion is delayed are deleted with the next sync, too. */
+  /** For a log that restarts empty: files whose deletion is delayed are deleted with the next sync too. */
   deleteDelayedFiles(): void {
     for (const path of this.#folder.takeDelayedFiles()) this.#deletedFiles.push({ path, delayMs: 0 });
   }
 
   /**
-   * Brings everything up to the call to stable storage. False: the disk is full, and something could not be
-   * written. `onWritten` is called once only the checkpoint of the log start offset is missing.
+   * Makes everything up to this call durable. Resolves with false if a full disk prevented a write.
+   * `onWritten` is called once only the log start offset checkpoint remains.
    */
   async sync({ isClosed, onWritten }: { isClosed: () => boolean; onWritten: () => void }): Promise<boolean> {
     const folder = this.#folder;
@@ -89,7 +89,7 @@ export class Unsynced {
     try {
       const toSync: Pick<DiskFile, "sync">[] = [...segments.map(({ file }) => file), ...files];
       const syncs = toSync.map((file) => file.sync());
-      // In parallel, because a file system writes all that is waiting together.
+      // Sync in parallel, because a file system writes all pending data together.
       if (hasNewNames) syncs.push(folder.syncNames());
       await Promise.all(syncs);
     } catch (error) {

@@ -61,7 +61,7 @@ export class MemoryJournal {
     this.#commit(Math.min(end, this.#entries.length));
   }
 
-  /** Ends the leadership. Of the uncommitted entries the first `keep` survive. */
+  /** Ends the leadership. The first `keep` uncommitted entries survive. */
   depose(keep = 0): void {
     const pending = this.#pending;
     const leader = this.#leader;

@@ -5,7 +5,7 @@
 //                          |
 //                          '--replay--> speculative state, on which the next request is decided
 //
-// Keeps true: a request is decided on the speculative state, with everything proposed before it. Its reply is
+// Invariants: a request is decided on the speculative state, with everything proposed before it. Its reply is
 // given once its records, or those it was decided on, are committed and published. When leadership ends, the
 // speculative state is dropped and all waiting requests are refused. A decision and its append happen in one
 // turn, so no lock or queue is needed.
@@ -29,11 +29,14 @@ export interface RuntimeOptions<State, Rec, Change, Written = Rec> {
   readonly machine: StateMachine<State, Rec, Change, Written>;
   readonly clock: Clock;
   readonly log: Log;
-  /** Ends the process: a committed record cannot be replayed, or an invariant is broken. */
+  /** Ends the process, because a committed record cannot be replayed or an invariant is broken. */
   readonly halt: (reason: string) => never;
   /** The error for requests when this node does not lead, or has lost the leadership before their commit. */
   readonly refusal: ErrorName;
-  /** Requests that may wait for their commit. More are refused with THROTTLING_QUOTA_EXCEEDED. */
+  /**
+   * The maximum number of requests that may wait for their commit. More are refused with
+   * THROTTLING_QUOTA_EXCEEDED.
+   */
   readonly pendingMax: number;
   /**
    * Runs every `everyMs` while this node leads. The next tick is scheduled only after the last one, so that a
@@ -42,7 +45,7 @@ export interface RuntimeOptions<State, Rec, Change, Written = Rec> {
   readonly tick?: { readonly everyMs: number; run(): void };
   /** Called after each `everyBytes` of committed records, on leaders and followers. */
   readonly snapshots?: { readonly everyBytes: number; store(snapshot: MachineSnapshot): void };
-  /** All older records are committed and published. Proposals are accepted from now on. */
+  /** Called once all older records are committed and published. Proposals are accepted from then on. */
   onLeading?(epoch: number): void;
   onNotLeading?(): void;
 }
@@ -77,7 +80,7 @@ export class MachineRuntime<State, Rec, Change, Written = Rec> implements Journa
     this.#committed = new CommittedView(options.machine);
   }
 
-  /** To be called once, before the first event of the journal. */
+  /** Must be called once, before the first event of the journal. */
   attach(journal: Journal): void {
     this.#journal = journal;
   }
@@ -91,7 +94,7 @@ export class MachineRuntime<State, Rec, Change, Written = Rec> implements Journa
     return this.#leading?.epoch ?? null;
   }
 
-  /** With all committed records, and no others. */
+  /** The state with exactly the committed records. */
   get committed(): State {
     return this.#committed.state;
   }
@@ -100,7 +103,7 @@ export class MachineRuntime<State, Rec, Change, Written = Rec> implements Journa
     return this.#committed.end;
   }
 
-  /** With all proposed records; null when this node does not lead. */
+  /** The state with all proposed records; null if this node does not lead. */
   get speculative(): State | null {
     return this.#leading?.state ?? null;
   }
@@ -122,7 +125,7 @@ export class MachineRuntime<State, Rec, Change, Written = Rec> implements Journa
    * Decides a request on the speculative state, and appends its records. `decide` must change nothing.
    * Resolves once the records are committed; without records, once everything that the decision depends on
    * is. Rejects with the error of `decide`, with the refusal when this node does not lead (the records may be
-   * committed all the same), or with THROTTLING_QUOTA_EXCEEDED.
+   * committed anyway), or with THROTTLING_QUOTA_EXCEEDED.
    */
   propose<Reply>(decide: (state: State, now: Moment) => Decision<Written, Reply>): Promise<Reply> {
     const leading = this.#leading;
@@ -150,7 +153,7 @@ export class MachineRuntime<State, Rec, Change, Written = Rec> implements Journa
     });
   }
 
-  /** For the stop of the node: ends the ticks, and refuses all waiting requests. */
+  /** Called when the node shuts down. Stops the ticks, and refuses all waiting requests. */
   close(): void {
     this.#closed = true;
     this.#endLeadership("it is being stopped");
@@ -187,7 +190,7 @@ export class MachineRuntime<State, Rec, Change, Written = Rec> implements Journa
     this.#endLeadership("it lost leadership");
   }
 
-  // ---- Inside ----
+  // ---- Internals ----
 
   #append(leading: Leadership<State>, records: readonly Written[]): AppendResult | null {
     if (records.length === 0) return null;
@@ -200,7 +203,7 @@ export class MachineRuntime<State, Rec, Change, Written = Rec> implements Journa
       envelope: { offset: appended.baseOffset + index, epoch: leading.epoch, timestamp },
       record: this.#machine.decode(value),
     }));
-    // The records are in the log. If they cannot be replayed here, they cannot be on any node.
+    // The records are already in the log. If this node cannot replay them, no node can.
     leading.state = this.#guarded("replaying a proposal", () => {
       return this.#machine.replay(leading.state, entries).state;
     });
@@ -310,7 +313,7 @@ class CommittedView<State, Rec, Change> {
     return this.#bytesSinceSnapshot;
   }
 
-  /** Throws when a record cannot be decoded or replayed. This process can then not follow the log. */
+  /** Throws if a record cannot be decoded or replayed. This process can then no longer follow the log. */
   apply(entries: readonly JournalEntry[]): Change | null {
     const last = entries.at(-1);
     if (last === undefined) return null;

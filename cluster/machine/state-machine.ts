@@ -14,8 +14,8 @@ export interface Decision<Rec, Reply> {
   readonly records: readonly Rec[];
   readonly reply: Reply;
   /**
-   * Called in the same turn, once the records are in the journal or if there are none: for things beside the
-   * state, like timers. Not called if the journal refuses the records.
+   * Called in the same turn, once the records are in the journal or if there are none. Use it for things
+   * outside the state, such as timers. Not called if the journal refuses the records.
    */
   readonly appended?: () => void;
 }
@@ -35,8 +35,8 @@ export interface StateMachine<State, Rec, Change, Written = Rec> {
   readonly name: string;
   readonly initial: State;
   /**
-   * The state after these records. It depends on nothing else, and not on how many calls they are spread
-   * over.
+   * Returns the state after these records. The result depends on nothing else, not even on how the records
+   * are split across calls.
    */
   replay(state: State, entries: readonly ReplayEntry<Rec>[]): { state: State; change: Change };
   encode(record: Written): Uint8Array;
@@ -75,11 +75,11 @@ export interface JournalEntry {
 }
 
 export interface AppendResult {
-  /** The records have consecutive offsets from here on. */
+  /** The offset of the first record. The others follow consecutively. */
   baseOffset: number;
   /**
-   * Resolves when all records are committed. Rejects when this node loses the leadership before that; the
-   * records may then survive or not.
+   * Resolves when all records are committed. Rejects if this node loses the leadership first, in which case
+   * the records may or may not survive.
    */
   committed: Promise<void>;
 }
@@ -98,7 +98,9 @@ export interface JournalEvents {
   onCommitted(entries: readonly JournalEntry[]): void;
   /** The snapshot replaces the whole state. `end` is exclusive. */
   onSnapshot(snapshot: { end: number; epoch: number; bytes: Uint8Array }): void;
-  /** This node leads in `epoch`, and `onCommitted` was called for all records of older epochs. */
+  /**
+   * Called when this node leads in `epoch`, after `onCommitted` was called for all records of older epochs.
+   */
   onLeading(epoch: number): void;
   onNotLeading(): void;
 }

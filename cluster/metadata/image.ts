@@ -1,9 +1,9 @@
-// core: the metadata image: the state of the cluster at one offset of the metadata log, questions that
-// several parts ask of it, and the difference between two images. An image is immutable; a change makes a
-// new one that shares what stayed the same. Leaders, in-sync sets and configs are read from here only.
+// core: the metadata image (the cluster's state at one offset of the metadata log), shared queries on it, and
+// the difference between two images. An image is immutable; a change makes a new one that shares what stayed
+// the same. Leaders, in-sync sets and configs are read from here only.
 import { type Uuid, zeroUuid } from "../../base/uuid.ts";
 
-/** Levels of metadata.version, both ends included. */
+/** An inclusive range of metadata.version levels. */
 export interface MetadataVersionRange {
   readonly min: number;
   readonly max: number;
@@ -26,7 +26,7 @@ export interface BrokerImage {
   readonly rack: string | null;
   /** Levels of metadata.version that the broker knows. */
   readonly versions: MetadataVersionRange;
-  /** Log directories that work. */
+  /** The broker's working log directories. */
   readonly directoryIds: readonly Uuid[];
   /** A fenced broker leads nothing and is in no in-sync set. */
   readonly fenced: boolean;
@@ -100,7 +100,7 @@ export const emptyImage: MetadataImage = {
   features: new Map(),
 };
 
-// ---- Questions ----
+// ---- Queries ----
 
 export function findTopic(image: MetadataImage, name: string): TopicImage | undefined {
   const topicId = image.topicIdsByName.get(name);
@@ -119,7 +119,7 @@ export function* allPartitions(image: MetadataImage): Generator<PartitionImage> 
   for (const topic of image.topics.values()) yield* topic.partitions;
 }
 
-/** The broker can lead and be in sync: it is registered, not fenced and not shutting down. */
+/** True if the broker can lead and be in sync: it is registered, not fenced and not shutting down. */
 export function isActive(broker: BrokerImage | undefined): broker is BrokerImage {
   return broker !== undefined && !broker.fenced && !broker.inControlledShutdown;
 }
@@ -129,14 +129,14 @@ export function directoryOf(partition: Pick<PartitionImage, "replicas" | "direct
   return partition.directories[partition.replicas.indexOf(id)] ?? zeroUuid;
 }
 
-/** A reassignment is in progress (KIP-455). */
+/** True if a reassignment is in progress (KIP-455). */
 export function isReassigning({ adding, removing }: Pick<PartitionImage, "adding" | "removing">): boolean {
   return adding.length + removing.length > 0;
 }
 
 /**
- * The replica's log directory is lost and another one works, and neither the in-sync set nor the ELR counts
- * on its log. So it can start again with an empty log in another directory. KIP-858 does this only at a
+ * True if the replica can restart with an empty log in another directory: its own directory is lost, another
+ * one works, and neither the in-sync set nor the ELR relies on its log. KIP-858 does this only at a broker
  * restart.
  */
 export function canRecreateReplica(image: MetadataImage, partition: PartitionImage, id: number): boolean {
@@ -147,7 +147,7 @@ export function canRecreateReplica(image: MetadataImage, partition: PartitionIma
   return leader !== id && !isr.includes(id) && !elr.includes(id);
 }
 
-/** The broker is active, and the replica's log directory works, if it is known. */
+/** True if the broker is active, and the replica's log directory works or is still unknown. */
 export function isReplicaOnline(image: MetadataImage, partition: PartitionImage, id: number): boolean {
   const broker = image.brokers.get(id);
   if (!isActive(broker) || !partition.replicas.includes(id)) return false;

@@ -1,7 +1,7 @@
-// core: the metadata as a state machine, in the shape that cluster/machine runs, and its snapshots. A
-// snapshot is the list of records that make the image, in a fixed order, so equal images have equal bytes:
+// core: the metadata as a state machine for cluster/machine, and its snapshots. A snapshot lists the records
+// that rebuild the image in a fixed order, so equal images have equal bytes:
 //
-//   format uvarint (1) | end int64 | epoch int32 | count uvarint | per record: length uvarint, record
+//     format uvarint (1) | end int64 | epoch int32 | count uvarint | per record: length uvarint, record
 import { BrokerError, ProtocolError } from "../../proto/errors.ts";
 import { Reader } from "../../proto/kafka/reader.ts";
 import { joinChunks, Writer } from "../../proto/kafka/writer.ts";

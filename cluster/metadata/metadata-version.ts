@@ -22,13 +22,13 @@ export const knownVersions: MetadataVersionRange = { min: 1, max: 3 };
 export const requiredVersion = { reassignments: 2, transactions: 3 } as const;
 
 /**
- * The protocol of transactions, with Kafka's levels (KIP-890). It is not stored, because it follows from
- * metadata.version: where there are transactions, coordinators serve clients of all levels.
+ * The transaction protocol version, with Kafka's levels (KIP-890). It is not stored, because it follows from
+ * metadata.version: once transactions are enabled, coordinators serve clients of all levels.
  */
 export const transactionVersionFeature = "transaction.version";
 export const transactionVersionMax = 2;
 
-/** 0: there are no transactions. */
+/** Returns 0 if transactions are not enabled. */
 export function transactionVersionOf(metadataVersion: number): number {
   return metadataVersion >= requiredVersion.transactions ? transactionVersionMax : 0;
 }

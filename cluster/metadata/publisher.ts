@@ -1,4 +1,4 @@
-// shell: the committed metadata on a node that is no controller. It builds the image from the journal and
+// shell: the committed metadata on a node that is not a controller. It builds the image from the journal and
 // publishes each one to its subscribers, in order. A controller node has the image from its controller.
 //
 // The methods have the shape of cluster/machine's JournalEvents, so a journal can call them directly.

@@ -109,7 +109,7 @@ interface FeatureLevelRecord {
 interface ProducerIdsRecord {
   brokerId: number;
   brokerEpoch: number;
-  /** The first id that no broker has. */
+  /** The first id that has not been allocated to a broker. */
   nextProducerId: number;
 }
 

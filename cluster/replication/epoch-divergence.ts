@@ -38,7 +38,7 @@ export function checkPosition(leader: LogEpochs, readOffset: number, lastEpoch: 
 /** On the follower: the offset to truncate to, when the leader's log diverges at the end of `epoch`. */
 export function truncationOffset(follower: LogEpochs, epoch: number, end: number): number {
   const own = follower.endOfEpoch(epoch);
-  // Without this epoch, the leader has none of the follower's epochs.
+  // If there is no such epoch, the leader has none of the follower's epochs.
   const offset = own.epoch < 0 ? follower.startOffset : Math.min(own.end, end);
   return Math.max(follower.startOffset, Math.min(offset, follower.end));
 }

@@ -1,5 +1,5 @@
-// shell: a replica while it follows one leader in one leader epoch. It appends what the pull stream brings,
-// truncates its log where the leader's epochs diverge, and reports its positions.
+// shell: a replica while it follows one leader in one leader epoch. It appends what arrives on the pull
+// stream, truncates its log where the leader's epochs diverge, and reports its positions.
 //
 // A part of the stream counts only in the round that asked for it, and only at the log end. The log is
 // truncated by leader epoch, or because the leader's log is shorter, never by a high watermark. It is
@@ -77,7 +77,9 @@ export class FollowerRole {
     return Math.max(0, this.#leaderHighWatermark - this.log.end);
   }
 
-  /** All appends are in the page cache. A round can start only then, since positions count from there. */
+  /**
+   * True if all appends are in the page cache. Only then can a round start, since positions count from there.
+   */
   get isWritten(): boolean {
     return this.log.writtenEnd === this.log.end;
   }
@@ -157,8 +159,9 @@ export class FollowerRole {
       return "newRound";
     }
     if (log.end === part.logStartOffset && log.startOffset < log.end) {
-      // The leader has deleted all records that this log has, with the epochs to compare them by. They may be
-      // of a deposed leader, and this replica could lead and serve them before its log start is raised.
+      // The leader has deleted all records that this log has, and with them the epochs to compare against.
+      // These records may come from a deposed leader, and this replica could lead and serve them before its
+      // log start is raised.
       this.#startAnewAt(part.logStartOffset);
       return "newRound";
     }
@@ -169,7 +172,7 @@ export class FollowerRole {
     }
     const hasRecords = part.records.length > 0;
     if (hasRecords) {
-      // What the leader has purged will be missing here too, for the followers of this replica.
+      // Whatever the leader has purged is missing here too, which matters to this replica's future followers.
       if (part.purgedEnd > 0 && !log.purges.raiseEnd(part.purgedEnd)) return "retryLater";
       this.#append(part.records);
       if (this.flushPolicy === "durable") log.requestSync();

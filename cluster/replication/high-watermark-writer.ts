@@ -1,5 +1,5 @@
 // shell: writes changed high watermarks to their checkpoint, periodically and at the stop. A lost write does
-// no harm: the replica starts with an older high watermark, and gets the present one from its leader.
+// no harm: the replica starts with an older high watermark, and gets the current one from its leader.
 import type { Clock } from "../../base/ports/clock.ts";
 import type { Log } from "../../base/ports/log.ts";
 import type { Partition } from "./partition.ts";

@@ -1,6 +1,6 @@
 // shell: sends proposed in-sync sets to the controller (AlterPartition). All proposals that wait go in one
 // request, and a broker has one request in flight. While the outcome is unknown, they are sent again with
-// growing pauses. What an outcome means is up to the leader state.
+// backoff. The leader state interprets the outcome.
 import { limits } from "../../base/limits.ts";
 import type { Clock } from "../../base/ports/clock.ts";
 import type { Log } from "../../base/ports/log.ts";

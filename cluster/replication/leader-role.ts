@@ -26,7 +26,7 @@ import { type TransactionGuard, TransactionGuards } from "./transaction-guards.t
 export interface AppendOptions {
   /** One batch, or several from a coordinator. Changed in place; the caller may reuse it afterwards. */
   batch: Uint8Array;
-  /** With -1 the append needs min.insync.replicas, and the caller must await `awaitCommitted`. */
+  /** With -1, the append requires min.insync.replicas, and the caller must await `awaitCommitted`. */
   acks: -1 | 0 | 1;
   /** client (the default): one batch, to be validated. internal: built by this broker and trusted. */
   origin?: "client" | "internal";
@@ -34,7 +34,10 @@ export interface AppendOptions {
   currentLeaderEpoch?: number;
   /** False for Produce before version 7; true by default. */
   allowsZstd?: boolean;
-  /** Of `guardTransaction`, after the coordinator has confirmed that the transaction has this partition. */
+  /**
+   * The result of `guardTransaction`, once the coordinator has confirmed that the transaction includes this
+   * partition.
+   */
   guard?: TransactionGuard | undefined;
 }
 
@@ -46,7 +49,7 @@ export interface AppendAnswer {
   logAppendTimeMs: number;
   logStartOffset: number;
   leaderEpoch: number;
-  /** The same producer wrote this batch before, with the same sequence numbers. */
+  /** True if the same producer has already written this batch with the same sequence numbers. */
   duplicate: boolean;
 }
 
@@ -66,7 +69,7 @@ export class LeaderRole {
   readonly #senders = new Set<RecordSender>();
   readonly #guards = new TransactionGuards(limits.transactionGuardsMax);
   #isActive = true;
-  /** A record of this leader epoch is committed. */
+  /** True once a record of this leader epoch is committed. */
   #hasCommitted = false;
 
   constructor(options: {
@@ -161,7 +164,7 @@ export class LeaderRole {
     return this.#answer(range.baseOffset, range.end, header.maxTimestamp(batch, 0), false);
   }
 
-  /** `isConfirmed`: the coordinator has said that the transaction before is over. */
+  /** `isConfirmed` is true if the coordinator has confirmed that the previous transaction is over. */
   #refusal(
     { errorCode, message }: { readonly errorCode: number; readonly message: string },
     isConfirmed: boolean,
@@ -175,7 +178,7 @@ export class LeaderRole {
 
   // ---- Transactions ----
 
-  /** Null: the producer's transaction is open here, and the write needs no guard. */
+  /** Null if the producer's transaction is open here, and the write needs no guard. */
   guardTransaction(producer: TransactionGuard, sequence: number): TransactionGuard | null {
     const { producerId, producerEpoch } = producer;
     if (this.log.hasOpenTransaction(producerId, producerEpoch)) return null;
@@ -193,7 +196,7 @@ export class LeaderRole {
   }
 
   /**
-   * To be called before a marker is appended. False: it was written before. Throws
+   * Must be called before a marker is appended. False if it was written before. Throws
    * TRANSACTION_COORDINATOR_FENCED, INVALID_PRODUCER_EPOCH.
    */
   needsMarker(end: TransactionEnd): boolean {
@@ -300,8 +303,8 @@ export class LeaderRole {
   }
 
   /**
-   * For a follower that starts a round with a log that agrees with this one. False: it has missed tombstones
-   * or markers that were purged here, and must start again with an empty log.
+   * Admits a follower that starts a round with a log that matches this one. Returns false if it has missed
+   * tombstones or markers that were purged here, and must restart with an empty log.
    */
   admit(follower: FollowerProcess, { readOffset, lastEpoch }: PullPosition): boolean {
     const { purges } = this.log;
@@ -314,7 +317,7 @@ export class LeaderRole {
     for (const sender of this.#senders) sender.wake(appendedBytes);
   }
 
-  /** A follower's position, after its log was found to agree with this one. */
+  /** Records a follower's position, after its log was found to match this one. */
   report(nodeId: number, position: ReportedPosition): void {
     const lowWatermark = this.lowWatermark;
     if (!this.state.report(nodeId, position, this.#nowMs())) return;
@@ -434,7 +437,7 @@ export class LeaderRole {
     const start = offset === -1 ? highWatermark : offset;
     if (start < 0 || start > highWatermark) {
       const text = `cannot delete records before ${start}: the high watermark is ${highWatermark}`;
-      // An earlier leader may have committed more than this one knows yet.
+      // An earlier leader may have committed more than this one knows about yet.
       const isUnknown = !this.state.knowsLatest && start > 0 && start <= this.log.end;
       throw new BrokerError(isUnknown ? "OFFSET_NOT_AVAILABLE" : "OFFSET_OUT_OF_RANGE", text);
     }

@@ -33,7 +33,7 @@ export interface CommittedPartition {
 interface LeaderSettings {
   /** As configured. */
   minInsyncReplicas: number;
-  /** The high watermark counts offsets on disk, not in the page cache. */
+  /** True if the high watermark counts offsets on disk instead of offsets in the page cache. */
   countsDurable: boolean;
   lagTimeMaxMs: number;
 }
@@ -92,7 +92,7 @@ export class LeaderState {
   #highWatermark: number;
   #pending: SentProposal | null = null;
   #nextProposalMs = 0;
-  /** An earlier call for the pending proposal had an unknown outcome. */
+  /** True if an earlier call for the pending proposal had an unknown outcome. */
   #hasFailedCall = false;
   /** Members that a failed call may still add, though a later call was refused. The high watermark waits. */
   readonly #lateMembers = new Map<number, { brokerEpoch: number; untilMs: number }>();
@@ -123,7 +123,7 @@ export class LeaderState {
     return this.#highWatermark;
   }
 
-  /** min.insync.replicas, or the number of replicas without the added ones if that is less. */
+  /** min.insync.replicas, capped at the number of replicas that are not being added. */
   get minInsyncReplicas(): number {
     const { replicas, adding } = this.#committed;
     return Math.min(this.#settings.minInsyncReplicas, replicas.length - adding.length);
@@ -150,7 +150,7 @@ export class LeaderState {
     return this.#followers.has(nodeId);
   }
 
-  /** This process has all committed records. One that has registered since may have lost some. */
+  /** True if this process has all committed records. A process that registered later may have lost some. */
   isElectable({ nodeId, brokerEpoch }: IsrMember): boolean {
     const { isr, elr = [] } = this.#committed;
     return (isr.includes(nodeId) || elr.includes(nodeId)) && this.#brokerStatus(nodeId).epoch === brokerEpoch;
@@ -183,7 +183,7 @@ export class LeaderState {
     for (const id of this.#followers.keys()) if (!replicas.includes(id)) this.#followers.delete(id);
     for (const id of replicas) {
       if (id === this.nodeId || this.#followers.has(id)) continue;
-      // A member starts with its full lag time. Others must catch up before they join.
+      // A member starts with the full lag allowance. Other replicas must catch up before they join.
       const lastCaughtUpMs = isr.includes(id) ? nowMs : Number.NEGATIVE_INFINITY;
       this.#followers.set(id, new RemoteReplica(id, { lastCaughtUpMs, nowMs }));
     }
@@ -208,7 +208,9 @@ export class LeaderState {
     this.#followers.get(nodeId)?.disconnect();
   }
 
-  /** A position whose log agrees with this leader's epochs. False if it is not from a replica. */
+  /**
+   * Records a position whose log matches this leader's epochs. Returns false if the sender is not a replica.
+   */
   report(nodeId: number, position: ReportedPosition, nowMs: number): boolean {
     const follower = this.#followers.get(nodeId);
     if (follower === undefined) return false;
@@ -321,8 +323,8 @@ export class LeaderState {
   }
 
   /**
-   * As in Kafka, a follower can join before it is at the log end. But with a disk that does not move it would
-   * soon be removed again. Measured against its own end, only its disk can be behind.
+   * As in Kafka, a follower can join before it reaches the log end. If its disk is stuck, however, it would
+   * soon be removed again. Comparing against the follower's own end isolates the lag of its disk.
    */
   #isDiskMoving(follower: RemoteReplica, nowMs: number): boolean {
     const { lagTimeMaxMs, countsDurable } = this.#settings;
@@ -373,7 +375,7 @@ export class LeaderState {
     }
   }
 
-  /** All followers are in sync and at the log end, so nothing changes just because time passes. */
+  /** True if all followers are in sync and at the log end, so that nothing changes as time passes. */
   get isQuiet(): boolean {
     if (this.#pending !== null || this.#lateMembers.size > 0) return false;
     for (const follower of this.#followers.values()) {

@@ -21,7 +21,7 @@ export interface PartitionReadOptions {
   currentLeaderEpoch?: number;
   /** Leader epoch of the last record that the reader has; -1 or absent: unknown. */
   lastFetchedEpoch?: number;
-  /** A follower may answer (Fetch from version 11 on); false by default. */
+  /** True if a follower may respond (Fetch version 11 and later). Default: false. */
   mayReadFollower?: boolean;
   /** Room for the records in a buffer of the reader. */
   room?: RecordsRoom;
@@ -46,7 +46,7 @@ export interface PartitionRead {
   logStartOffset: number;
   /** Where this reader has to stop: the high watermark, or the last stable offset. */
   readableEnd: number;
-  /** For readers of committed records: whose records they have to skip. */
+  /** The transactions whose records a reader of committed records must skip. */
   abortedTransactions: AbortedTransaction[];
   /** Where the reader's log diverges from this one, in which case there are no records; else null. */
   diverging: EpochEnd | null;
@@ -93,7 +93,7 @@ export function readPartition(replica: ReadableReplica, options: PartitionReadOp
   };
   if (offset < log.startOffset) throw outOfRange(log, offset);
   const diverges = ({ epoch, end }: EpochEnd): boolean => epoch !== lastFetchedEpoch || end < offset;
-  // The first look is in memory; the second one may read the disk.
+  // The first lookup is in memory; the second may read the disk.
   if (lastFetchedEpoch >= 0 && diverges(log.endOfEpoch(lastFetchedEpoch))) {
     const found = endOfEpochForReader(log, lastFetchedEpoch);
     if (diverges(found)) return { ...answer, records: noRecords, diverging: found };
@@ -131,10 +131,10 @@ export function endOfBatches(bytes: Uint8Array): number {
 }
 
 /**
- * The end of `epoch` for a client, which takes an end below its position for a truncation. Where the records
- * are gone, it gets the latest end that is possible: the log start after retention, or the end of a gap that
- * compaction has left. Followers get the earliest one, since they must not keep records that the leader does
- * not have.
+ * The end of `epoch` for a client, which treats an end below its position as a truncation. If the records are
+ * gone, the client gets the latest possible end: the log start after retention, or the end of a gap left by
+ * compaction. Followers get the earliest possible end, since they must not keep records that the leader
+ * lacks.
  */
 export function endOfEpochForReader(log: ReplicaLog, epoch: number): EpochEnd {
   const found = log.endOfEpoch(epoch);
@@ -203,8 +203,8 @@ export interface ReadCandidate {
 }
 
 /**
- * The follower in the consumer's rack that has the offset; null to read from the leader. Of several, the one
- * with the highest log end offset, then with the lowest id.
+ * Selects a follower in the consumer's rack that has the offset, or null to read from the leader. Prefers the
+ * highest log end offset, then the lowest id.
  */
 export function selectReadReplica(options: {
   rack: string;

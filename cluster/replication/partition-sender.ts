@@ -1,5 +1,6 @@
-// shell: sends one partition to one follower, from the position of a round on. Sending runs ahead of the
-// positions that the follower reports, within the credit of the stream. Only a new round goes back.
+// shell: sends one partition to one follower, starting at the position that opened the round. Sending runs
+// ahead of the positions that the follower reports, within the credit of the stream. Only a new round can
+// rewind.
 import { assert } from "../../base/assert.ts";
 import type { Uuid } from "../../base/uuid.ts";
 import { batch } from "../../proto/batch/header.ts";
@@ -100,12 +101,12 @@ export class PartitionSender implements RecordSender {
     return this.role.isActive && this.#nextOffset < this.role.log.end;
   }
 
-  /** The follower lacks records and is outside the in-sync set, so no producer waits for it. */
+  /** True if the follower lacks records and is outside the in-sync set, so no producer is waiting for it. */
   isCatchingUp(nodeId: number): boolean {
     return this.hasRecords && !this.role.state.isr.includes(nodeId);
   }
 
-  /** The next read would block the thread. Calls `wake` once it does not. */
+  /** True if the next read would block the thread. Calls `wake` once it no longer would. */
   isLoading(maxBytes: number): boolean {
     if (this.#coldRead === "loading") return true;
     if (this.#coldRead === "loaded" || !this.hasRecords) return false;
@@ -134,7 +135,9 @@ export class PartitionSender implements RecordSender {
     this.#onEnded();
   }
 
-  /** The next part; null if there is nothing new. With `maxBytes` 0 only offsets. */
+  /**
+   * Returns the next part, or null if there is nothing new. If `maxBytes` is 0, the part has only offsets.
+   */
   next(maxBytes: number, minOneBatch: boolean, buffer: MessageBuffer): PullPart | null {
     if (!this.role.isActive) return null;
     try {

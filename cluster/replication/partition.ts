@@ -1,7 +1,7 @@
 // shell: one replica of one partition on this broker: leader, follower or neither, as the committed metadata
 // says. Requests of clients go through here.
 //
-// Only the leader of the present leader epoch appends and reads, except for reads that a follower may serve.
+// Only the leader of the current leader epoch appends and reads, except for reads that a follower may serve.
 // The role changes only in `applyImage`, and the high watermark survives the change. After its log directory
 // failed, the replica stays offline; a new one may start in another directory.
 import { assert } from "../../base/assert.ts";
@@ -42,7 +42,7 @@ export class Partition implements RoleHost {
   #follower: FollowerRole | null = null;
   #leaderId = -1;
   #leaderEpoch = -1;
-  /** While it has no role; else the role has it. */
+  /** Used while the replica has no role. Otherwise the role owns the high watermark. */
   #highWatermark: number;
   #offlineReason: string | null = null;
 
@@ -99,8 +99,8 @@ export class Partition implements RoleHost {
   }
 
   /**
-   * The high watermark as far as its records survive a power failure, or with flush policy `os`, a crash of
-   * this process.
+   * The part of the high watermark whose records survive a power cut or, with flush policy `os`, a process
+   * crash.
    */
   get lastingHighWatermark(): number {
     if (this.#log === null) return this.highWatermark;
@@ -122,7 +122,7 @@ export class Partition implements RoleHost {
     return this.log.end;
   }
 
-  /** Not for appends. Throws KAFKA_STORAGE_ERROR if the log could not be opened. */
+  /** Must not be used for appends. Throws KAFKA_STORAGE_ERROR if the log could not be opened. */
   get log(): ReplicaLog {
     if (this.#log === null) throw storageError(this.id, this.#offlineReason);
     return this.#log;
@@ -159,8 +159,8 @@ export class Partition implements RoleHost {
   }
 
   /**
-   * To be called before the coordinator of a transaction is asked about this partition. Null: the transaction
-   * is open here, so the coordinator knows. `sequence`: of the batch; -1 without one. Throws like `append`.
+   * Must be called before the transaction coordinator is asked about this partition. Returns null if the
+   * transaction is already open here. `sequence` is the batch's sequence number, or -1. Throws like `append`.
    */
   guardTransaction(producer: TransactionGuard, sequence = -1): TransactionGuard | null {
     return this.#leaderIn().guardTransaction(producer, sequence);
@@ -175,13 +175,14 @@ export class Partition implements RoleHost {
     return this.#withStorage(() => leader.appendMarker(end));
   }
 
-  /** The producers that have written lately. Throws NOT_LEADER_OR_FOLLOWER. */
+  /** The producers that have written recently. Throws NOT_LEADER_OR_FOLLOWER. */
   producers(): ProducerStatus[] {
     return this.#leaderIn().log.producers();
   }
 
   /**
-   * Null if all appends are in the page cache. Else resolves once they are, or throws KAFKA_STORAGE_ERROR.
+   * Null if all appends are in the page cache. Otherwise resolves once they are, or throws
+   * KAFKA_STORAGE_ERROR.
    */
   whenWritten(): Promise<void> | null {
     const written = this.log.whenWritten();
@@ -325,8 +326,8 @@ export class Partition implements RoleHost {
   // ---- Metadata ----
 
   /**
-   * Applies the committed state of this partition. Without `isRegistered`, the image does not have the
-   * registration of this process yet, so the replica takes no role.
+   * Applies the committed state of this partition. If `isRegistered` is false, the image does not yet contain
+   * this process's registration, so the replica takes no role.
    */
   applyImage(image: PartitionImage, isRegistered: boolean): void {
     assert(
@@ -394,7 +395,7 @@ export class Partition implements RoleHost {
     this.#leader?.clusterChanged();
   }
 
-  /** Ends the role for good: the replica was removed, or the broker stops. */
+  /** Ends the role permanently: the replica was removed, or the broker stops. */
   stop(): void {
     this.#endRole();
   }

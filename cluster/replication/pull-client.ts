@@ -1,9 +1,8 @@
-// shell: the follower's end of the pull stream to one leader. It opens the stream, and opens it again when it
-// ends, sends the positions that moved once per event-loop turn, and gives the parts that arrive to their
-// partitions.
+// shell: the follower's end of the pull stream to one leader. It opens the stream and reopens it when it
+// ends, sends changed positions once per event-loop turn, and passes incoming parts to their partitions.
 //
-// Each partition starts a new round on a new stream, so no answer to an earlier request is used. Epochs and
-// logs are the business of the follower role.
+// Each partition starts a new round on a new stream, so no answer to an earlier request is used. The follower
+// role handles epochs and logs.
 import { limits } from "../../base/limits.ts";
 import type { Clock, Timer } from "../../base/ports/clock.ts";
 import type { Log } from "../../base/ports/log.ts";
@@ -30,16 +29,19 @@ export interface PullClientHost {
   readonly log: Log;
   readonly metrics: ReplicationMetrics;
   readonly intake: RecordIntake | null;
-  /** A closed intake delays positions until the first tick after this time, so the follower stays in sync. */
+  /**
+   * A closed intake delays positions only until the first tick after this time, so that the follower stays in
+   * sync.
+   */
   readonly heldMsMax: number;
   connect(nodeId: number): PeerCaller;
   /** The peer address that a broker advertises; null if it is fenced or not registered. */
   peerAddressOf(nodeId: number): string | null;
-  /** This broker, with its present epoch. */
+  /** This broker, with its current epoch. */
   identity(): { nodeId: number; brokerEpoch: number };
 }
 
-/** Received bytes that are worth an acknowledgement of their own. */
+/** After this many received bytes, an acknowledgement is sent even without positions. */
 const acknowledgeBytes = limits.pullCreditBytes / 4;
 
 /** Longer than it takes to replace a leader that has died. */
@@ -50,7 +52,7 @@ export class PullClient {
   readonly leaderId: number;
   readonly #host: PullClientHost;
   readonly #roles = new PartitionMap<FollowerRole>();
-  /** Partitions whose positions go with the message of this turn. */
+  /** Partitions whose positions are sent in this turn's message. */
   readonly #toReport = new Set<FollowerRole>();
   /** Partitions with records that are not on disk yet. They report after the sync, or at the next tick. */
   readonly #unsynced = new Set<FollowerRole>();
@@ -142,7 +144,7 @@ export class PullClient {
   #retryLater(role: FollowerRole): void {
     this.#forget(role);
     if (this.#roles.get(role.id.topicId, role.id.partition) !== role) return;
-    // Parts that are still on their way must not count.
+    // Parts that are still in flight must be ignored.
     role.startRound(++this.#lastRound);
     this.#retrying.add(role);
     const delayMs = retryPartitionMs * (0.5 + this.#host.random.float());
@@ -263,8 +265,8 @@ export class PullClient {
   }
 
   /**
-   * While the producers of this broker wait for its disk, those of the leader wait too. Otherwise they would
-   * take all of the disk's time. With `durable` they have waited for it already.
+   * While this broker's producers wait for its disk, the leader's producers must wait too, or they would take
+   * all of the disk's time. With `durable`, they have already waited for it.
    */
   #report(role: FollowerRole): void {
     if (this.#canAcknowledge || role.flushPolicy === "durable") {
@@ -302,7 +304,7 @@ export class PullClient {
     this.#stopped.clear();
     this.#toReport.clear();
     const most = limits.pullPositionsPerMessageMax;
-    // Without positions one message is sent too: a heartbeat or an acknowledgement.
+    // A message is sent even without positions, as a heartbeat or an acknowledgement.
     for (let at = 0; at === 0 || at < positions.length; at += most) {
       this.#send(positions.slice(at, at + most));
     }

@@ -1,19 +1,19 @@
-// core: the pace of pull streams: when the next message leaves, when a silent stream is given up, and how
+// core: the pacing of pull streams: when the next message is sent, when a silent stream is dropped, and how
 // fast replicas that are far behind catch up.
 import { limits } from "../../base/limits.ts";
 
 // ---- Timers ----
 
-/** After this silence an end of a stream sends an empty message. */
+/** Each end of a stream sends an empty message after this much silence. */
 export const pullHeartbeatMs = 1000;
 /**
- * A new high watermark or log start goes with the next records, or alone after this time: a message without
- * records costs both ends as much as one with a batch.
+ * A new high watermark or log start is sent with the next records, or on its own after this time. A message
+ * without records costs both ends as much as one with a batch.
  */
 export const offsetsDelayMs = 5;
 /** After this silence a stream is closed: the connection may be dead without being closed. */
 export const pullSilenceMaxMs = 5000;
-/** A slow network. While a large batch is on its way, nothing else arrives. */
+/** The assumed rate of a slow network. While a large batch is in transit, nothing else arrives. */
 const slowBytesPerMs = 1_000;
 const silenceWithBatchMaxMs = 120_000;
 
@@ -31,9 +31,9 @@ export const retryPartitionMs = 250;
 
 // ---- Credit and batching ----
 
-/** Bytes that are worth a message of their own. */
+/** This many bytes are sent without lingering. */
 const fullMessageBytes = 64 * 1024;
-/** How long fewer bytes wait while messages are in flight. */
+/** How long smaller amounts wait while messages are in flight. */
 export const lingerMs = 1;
 
 /**
@@ -54,7 +54,7 @@ export class PullFlow {
     return limits.pullCreditBytes - (this.#sentBytes - this.#acknowledgedBytes);
   }
 
-  /** This many more bytes wait to be sent; Infinity if the number is unknown. */
+  /** Adds bytes that are waiting to be sent; Infinity if the amount is unknown. */
   addWaiting(bytes: number): void {
     this.#waitingBytes += bytes;
   }
@@ -81,21 +81,21 @@ export class PullFlow {
 
 // ---- Catching up ----
 
-/** The average wait of producers is taken over this time. */
+/** The window over which the producers' wait is averaged. */
 const windowMs = 100;
 /**
- * Unused allowance is kept for this time at the present rate; more would be a burst that delays producers.
+ * Unused allowance is kept for this time at the current rate; more would be a burst that delays producers.
  */
 const burstMs = 20;
-/** The same for the operator's limit. */
+/** Like `burstMs`, for the operator's limit. */
 const limitBurstMs = 100;
-/** Without a write for this time, catching up disturbs no producer. */
+/** After this long without a write, catching up is assumed to disturb no producer. */
 const idleMs = 250;
 /** The wait of producers that catching up may cause, as a multiple of the wait without it. */
 const waitFactorMax = 1.25;
-/** Shorter waits count as this long, ms. */
+/** Shorter waits are rounded up to this many milliseconds. */
 const waitMinMs = 2;
-/** The part by which the rate grows in a window in which producers waited no longer than usual. */
+/** The fraction by which the rate grows after a window in which producers waited no longer than usual. */
 const growth = 0.1;
 /** The largest decrease in a window, as a multiple of `growth`. */
 const shrinkMax = -2;
@@ -121,21 +121,21 @@ export class CatchUpThrottle {
   /** Negative after a message that was larger than the allowance. */
   #allowance = 0;
   #allowanceMs = 0;
-  /** The same for the operator's limit. */
+  /** Like `#allowance`, for the operator's limit. */
   #limitAllowance = 0;
   #limitAllowanceMs = 0;
   #lastWriteMs = Number.NEGATIVE_INFINITY;
   #writtenPerSecond = 0;
   /** Average wait without catching up; null before the first. */
   #normalWaitMs: number | null = null;
-  // The present window.
+  // The current window.
   #windowEndMs = 0;
   #writtenBytes = 0;
   #waitedMs = 0;
   #waits = 0;
   #hasSent = false;
 
-  /** `operatorLimit` returns the present limit in bytes a second. */
+  /** `operatorLimit` returns the current limit in bytes a second. */
   constructor(operatorLimit: () => number = () => Number.POSITIVE_INFINITY) {
     this.#operatorLimit = operatorLimit;
   }
@@ -213,7 +213,7 @@ export class CatchUpThrottle {
       this.#normalWaitMs = normalMs === null ? waitMs : normalMs + weight * (waitMs - normalMs);
       return;
     }
-    // If producers never wrote without catching up, the present wait counts as normal.
+    // If producers never wrote without catching up, the current wait counts as normal.
     const normalMs = Math.max(waitMinMs, this.#normalWaitMs ?? waitMs);
     // 1 while producers wait as long as usual, 0 at the longest allowed wait, and negative above it.
     const reserve = (waitFactorMax - waitMs / normalMs) / (waitFactorMax - 1);

@@ -40,7 +40,7 @@ interface PullServerHost {
   readonly buffer: MessageBuffer;
   partition(topicId: Uuid, partition: number): Partition | undefined;
   brokerStatus(nodeId: number): BrokerStatus;
-  /** The first message named the follower. Its earlier stream must be closed. */
+  /** Called when the first message has identified the follower. Its earlier stream must then be closed. */
   identified(server: PullServer): void;
   closed(server: PullServer): void;
 }
@@ -51,7 +51,9 @@ export class PullServer {
   #nodeId = -1;
   #brokerEpoch = -1;
   readonly #senders = new PartitionMap<PartitionSender>();
-  /** Positions with a newer leader epoch or topic than this broker knows. Checked again after each image. */
+  /**
+   * Positions whose leader epoch or topic this broker does not know yet. They are rechecked after each image.
+   */
   readonly #early = new PartitionMap<PullPosition>();
   /** Rounds that ended with an error. The follower may have sent more positions before it read the error. */
   readonly #endedRounds = new PartitionMap<number>();
@@ -134,7 +136,7 @@ export class PullServer {
     this.#schedule();
   }
 
-  /** The follower has registered again since, so the stream is from a process that is gone. */
+  /** True if the follower has registered again since then, so the stream belongs to a dead process. */
   #isStale(): boolean {
     const registered = this.#host.brokerStatus(this.#nodeId).epoch;
     if (this.#nodeId < 0 || this.#brokerEpoch >= registered) return false;
@@ -237,7 +239,10 @@ export class PullServer {
     this.#offsetsOnly.delete(sender);
   }
 
-  /** Early positions may have their leader now, and the stream may be of an older registration. */
+  /**
+   * This broker may now lead the partitions of early positions, and the stream may belong to a stale
+   * registration.
+   */
   imageChanged(): void {
     if (this.#isClosed) return;
     if (this.#isStale()) {

@@ -8,7 +8,7 @@
 // Source of the lag rule: Kafka, Replica.updateFetchStateOrThrow.
 import { type Uuid, zeroUuid } from "../../base/uuid.ts";
 
-/** The follower has reported no position that counts. */
+/** The offset of a follower that has not reported a valid position. */
 export const unknownOffset = -1;
 
 export interface ReportedPosition {
@@ -24,7 +24,7 @@ export interface ReportedPosition {
 export interface BrokerStatus {
   /** -1 if the broker is not registered. */
   epoch: number;
-  /** The broker is neither fenced nor shutting down, so it can join in-sync sets. */
+  /** True if the broker is neither fenced nor shutting down, so it can join in-sync sets. */
   eligible: boolean;
 }
 
@@ -49,7 +49,7 @@ export class RemoteReplica {
     this.#durableMovedMs = options.nowMs;
   }
 
-  /** The pull stream of the last report is open. */
+  /** True if the pull stream of the last report is open. */
   get isConnected(): boolean {
     return this.#isConnected;
   }
@@ -70,7 +70,10 @@ export class RemoteReplica {
     return this.#logStartOffset;
   }
 
-  /** The positions count: they are of the registered broker epoch and of the log in this directory. */
+  /**
+   * True if the positions are valid: they belong to the registered broker epoch and to the log in this
+   * directory.
+   */
   isCurrent(status: BrokerStatus, directoryId: Uuid): boolean {
     if (this.#brokerEpoch !== status.epoch) return false;
     return directoryId === zeroUuid || directoryId === this.#directoryId;
@@ -108,9 +111,9 @@ export class RemoteReplica {
   }
 
   /**
-   * The follower was at the leader's log end within the last `lagTimeMaxMs`. If durable offsets count, its
-   * disk must also have moved within that time: a follower that reads on without syncing would hold up the
-   * high watermark for ever.
+   * True if the follower was at the leader's log end within the last `lagTimeMaxMs`. If durable offsets
+   * count, its disk must also have advanced within that time, because a follower that keeps reading without
+   * syncing would block the high watermark forever.
    */
   isCaughtUp(options: {
     leaderEnd: number;

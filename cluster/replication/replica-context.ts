@@ -38,8 +38,8 @@ export interface RoleHost {
   /** Calls `checkLag` periodically until the leader state is quiet. */
   scheduleLagCheck(): void;
   /**
-   * Takes the partition offline if the error says that the log directory failed, and returns whether it did.
-   * A full disk is no such failure.
+   * Takes the partition offline if the error means that the log directory has failed, and returns whether it
+   * did. A full disk is not such a failure.
    */
   handleStorageError(error: unknown): boolean;
 }

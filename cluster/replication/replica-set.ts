@@ -55,7 +55,7 @@ export class ReplicaSet implements PartitionOwner {
   #brokerEpoch = -1;
   #timer: Timer | null = null;
   #hasDeletedStrays = false;
-  /** The next tick updates the gauges. */
+  /** If true, the next tick updates the gauges. */
   #haveRolesChanged = true;
   #isStopped = false;
 
@@ -140,8 +140,8 @@ export class ReplicaSet implements PartitionOwner {
   // ---- Committed metadata ----
 
   /**
-   * What `applyImage` needs for the next image: `delta`, the difference to the image before, with all
-   * partitions if the registration of this process changes, since every role depends on it.
+   * Returns the delta that `applyImage` needs for the next image. That is `delta`, extended to all partitions
+   * if this process's registration has changed, since every role depends on it.
    */
   deltaToApply(image: MetadataImage, delta: MetadataDelta): MetadataDelta {
     if (this.#registeredEpoch(image) === this.#brokerEpoch) return delta;
@@ -182,7 +182,7 @@ export class ReplicaSet implements PartitionOwner {
     return { epoch: broker.epoch, eligible: !broker.fenced && !broker.inControlledShutdown };
   }
 
-  /** Before any log is created: an empty one would pass for the lost one. */
+  /** Must run before any log is created, because an empty log would be mistaken for the lost one. */
   #checkForLostLogs(image: MetadataImage): void {
     const { logs, nodeId } = this.#options;
     logs.checkForLostLogs?.(({ topicId, partition: index }) => {

@@ -1,5 +1,5 @@
-// port: what replication needs from other parts (logs, configs, the controller, a checkpoint) and the events
-// that it reports. services implements it; tests have small implementations.
+// port: what replication needs from other components (logs, configs, the controller, a checkpoint), and the
+// events that it reports. services/ implements it, and tests have small implementations of their own.
 import type { Uuid } from "../../base/uuid.ts";
 import type { RecordIntake } from "../../proto/broker-api.ts";
 import type { AlterPartitionRequest, AlterPartitionResponse, PeerCaller } from "../../proto/peer/peer-api.ts";
@@ -45,11 +45,12 @@ export interface ReplicaLogs {
    * LogBeingDeletedError while the previous log of the partition is being deleted.
    */
   openOrCreate(id: TopicIdPartition, assigned: Uuid): OpenedLog;
-  /** All logs on disk, with those that the metadata does not assign to this broker. */
+  /** All logs on disk, including those that the metadata does not assign to this broker. */
   list(): readonly TopicIdPartition[];
   /**
-   * Fails the directories that have lost the folder of a replica. Only the metadata can tell such a log from
-   * one of a deleted topic: `assignedTo` returns the replica's log directory, or null if it has none here.
+   * Fails the directories that have lost the folder of a replica. Only the metadata can distinguish such a
+   * log from one of a deleted topic: `assignedTo` returns the replica's log directory, or null if it has none
+   * here.
    */
   checkForLostLogs?(assignedTo: (id: TopicIdPartition) => Uuid | null): void;
   /** Forgets a log in a failed directory, and leaves its files there. */
@@ -67,11 +68,11 @@ export interface HighWatermarkEntry {
   readonly highWatermark: number;
 }
 
-/** High watermarks on disk. They are only where replicas start, so losing some does no harm. */
+/** High watermarks on disk. Replicas use them only as a starting point, so losing some is harmless. */
 export interface HighWatermarkCheckpoint {
   /** 0 if none is stored. */
   load(topicId: Uuid, partition: number): number;
-  /** `changed` and `removed` since the last call. */
+  /** `changed` and `removed` cover the time since the last call. */
   store(changed: readonly HighWatermarkEntry[], removed: readonly TopicIdPartition[]): Promise<void>;
 }
 
@@ -99,14 +100,14 @@ export type ReplicationEvent = TopicIdPartition & { readonly leaderEpoch: number
 
 export interface ReplicaSetOptions {
   readonly nodeId: number;
-  /** Of this process. No replica takes a role until the image has its registration. */
+  /** Identifies this process. No replica takes a role until the image contains its registration. */
   readonly incarnationId: Uuid;
   readonly logs: ReplicaLogs;
   readonly highWatermarks: HighWatermarkCheckpoint;
   configOf(topicName: string): PartitionConfig;
   /** replica.lag.time.max.ms. */
   readonly lagTimeMaxMs: number;
-  /** leader.replication.throttled.rate, its present value; no limit by default. */
+  /** leader.replication.throttled.rate, its current value; no limit by default. */
   catchUpBytesPerSecondMax?(): number;
   /** While the intake is closed, this broker acknowledges nothing to its leaders, so they stop sending. */
   readonly intake?: RecordIntake;

@@ -1,10 +1,12 @@
-// core: guards for the first write of a transaction to a partition. The coordinator of the transaction is
-// asked whether it has the partition, and the transaction can end meanwhile: then the write must not be
-// appended, or it would begin a transaction that nobody ends (KIP-890).
+// core: guards for a transaction's first write to a partition. While the leader asks the coordinator whether
+// the transaction includes the partition, the transaction can end. The write must then be refused, or it
+// would open a transaction that nobody ends (KIP-890).
 import { BrokerError } from "../../proto/errors.ts";
 import type { TransactionEnd } from "../../proto/peer/peer-api.ts";
 
-/** Of one producer in one epoch. Taken before the coordinator is asked, and shown with the write. */
+/**
+ * Belongs to one producer in one epoch. Taken before the coordinator is asked, and presented with the write.
+ */
 export interface TransactionGuard {
   readonly producerId: number;
   readonly producerEpoch: number;
@@ -12,8 +14,9 @@ export interface TransactionGuard {
 
 interface GuardState extends TransactionGuard {
   /**
-   * Of the first batch that has asked. A later one must not be appended before it: a partition accepts any
-   * sequence number from a producer that it does not know. -1: the writes have no sequence numbers.
+   * The sequence number of the first batch that asked. No later batch may be appended before it, because a
+   * partition accepts any sequence number from an unknown producer. -1 if the writes have no sequence
+   * numbers.
    */
   firstSequence: number;
 }
@@ -25,7 +28,7 @@ const halfOfSequences = 0x4000_0000;
 interface LastMarker {
   readonly coordinatorEpoch: number;
   readonly endNumber: number;
-  /** Its next transaction has begun since. That needs all markers of the one before. */
+  /** True if the producer's next transaction has begun, which requires all markers of the previous one. */
   isOver: boolean;
 }
 
@@ -56,9 +59,10 @@ export class TransactionGuards {
   }
 
   /**
-   * To be called just before the append. `guard` null: none was needed, because the transaction was open.
-   * `isOpen`: it is. Throws TRANSACTION_ABORTABLE if the transaction has ended, OUT_OF_ORDER_SEQUENCE_NUMBER
-   * if an earlier batch is missing, and NOT_ENOUGH_REPLICAS if the coordinator has to be asked again.
+   * Must be called just before the append. `guard` is null if none was needed because the transaction was
+   * open, and `isOpen` says whether it is open now. Throws TRANSACTION_ABORTABLE if the transaction has
+   * ended, OUT_OF_ORDER_SEQUENCE_NUMBER if an earlier batch is missing, and NOT_ENOUGH_REPLICAS if the
+   * coordinator must be asked again.
    */
   use(
     guard: TransactionGuard | null,
@@ -90,14 +94,14 @@ export class TransactionGuards {
     if (lastMarker !== undefined) lastMarker.isOver = true;
   }
 
-  /** The marker belongs to a transaction before the present one, and was sent more than once. */
+  /** True if the marker is a duplicate that belongs to an earlier transaction. */
   isLate({ producerId, coordinatorEpoch, endNumber }: TransactionEnd): boolean {
     const last = this.#lastMarkers.get(producerId);
     if (last === undefined || !last.isOver || endNumber === 0) return false;
     return coordinatorEpoch === last.coordinatorEpoch && endNumber <= last.endNumber;
   }
 
-  /** A marker is about to be written. It does not concern a transaction that comes after it. */
+  /** Called just before a marker is written. The marker does not affect any later transaction. */
   end(marker: TransactionEnd): void {
     const { producerId, producerEpoch, raisesEpoch, endNumber } = marker;
     if (!raisesEpoch && endNumber > 0) this.#noteMarker(marker);

@@ -1,4 +1,4 @@
-// core: what a server-side assignor is, and the order in which assignors go through the members of a group.
+// core: the interface of server-side assignors, and the order in which they visit a group's members.
 import type { Uuid } from "../../../base/uuid.ts";
 import type { PartitionsByTopic } from "../state/group-image.ts";
 
@@ -19,7 +19,7 @@ export interface AssignorInput {
   readonly partitionCounts: ReadonlyMap<Uuid, number>;
 }
 
-/** By member id. Members without partitions are in it too. */
+/** Assignments by member id, including members that get no partitions. */
 export type AssignorOutput = ReadonlyMap<string, PartitionsByTopic>;
 
 /** The result depends on the members, not on their order in the input. */

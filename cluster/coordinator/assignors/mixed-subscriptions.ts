@@ -32,7 +32,7 @@ export function assignMixedSubscriptions(input: AssignorInput): AssignorOutput {
   return owners.toAssignment();
 }
 
-/** Members and topics are numbers in the rest of this file, for speed. */
+/** For speed, the rest of this file identifies members and topics by number. */
 interface TopicOwners {
   readonly topicId: Uuid;
   readonly subscribers: readonly number[];
@@ -121,9 +121,7 @@ class PartitionOwners {
     this.#addToLoad(topic, member, 1);
   }
 
-  /**
-   * Gives one partition of the topic from one member to another. Prefers a partition that has moved already.
-   */
+  /** Moves one partition of the topic between two members. Prefers a partition that has already moved. */
   move(topic: number, from: number, to: number): void {
     const { owners, previousOwners } = this.topics[topic]!;
     let chosen = -1;
@@ -165,7 +163,7 @@ class PartitionOwners {
 
 // ---- Balancing within one topic ----
 
-/** A member in a heap, with its load at the time when it was put there. */
+/** A heap entry: a member, with its load at the time of insertion. */
 interface Entry {
   readonly member: number;
   readonly load: number;
@@ -268,7 +266,7 @@ class ChainSearch {
     return this.#steps >= limits.assignmentSearchStepsMax;
   }
 
-  /** Members with at least two partitions more than the lightest: no chain can start at others. */
+  /** Members with at least two more partitions than the least loaded one. Chains can start only at these. */
   #heaviestFirst(): number[] {
     const { loads } = this.#owners;
     let lowest = Number.POSITIVE_INFINITY;
@@ -288,7 +286,7 @@ class ChainSearch {
       this.#passAlong(start, end);
       return true;
     }
-    // The members in reach reach no others, so those with the same load or less are settled too.
+    // The reachable members lead to no others, so those with the same or a lower load are settled too.
     for (const member of reached) if (loads[member]! <= loads[start]!) this.#isSettled[member] = 1;
     return false;
   }

@@ -1,6 +1,6 @@
-// core: the range assignor. It splits each topic into as many ranges as the topic has subscribers, and gives
-// them out in the order of the members. Topics with the same number of partitions and the same subscribers
-// are split alike, as joins need it. What members own now does not matter.
+// core: the range assignor. It splits each topic into as many ranges as the topic has subscribers, and hands
+// them out in member order. Topics with the same number of partitions and the same subscribers are split
+// identically, which joins require. Current ownership is ignored.
 //
 // Source: KIP-848, "range"; org.apache.kafka.coordinator.group.assignor.RangeAssignor
 import type { Uuid } from "../../../base/uuid.ts";
@@ -14,7 +14,7 @@ import {
 interface TopicSplit {
   readonly partitions: number;
   readonly subscribers: number;
-  /** Ranges that have a member. */
+  /** The number of ranges that have been assigned. */
   assigned: number;
 }
 
@@ -39,7 +39,7 @@ function assign({ members, partitionCounts }: AssignorInput): AssignorOutput {
   return assignment;
 }
 
-/** The first ranges have one partition more where the topic cannot be split evenly. */
+/** If the topic cannot be split evenly, the first ranges get one extra partition. */
 function nextRange(split: TopicSplit): number[] {
   const { partitions, subscribers, assigned } = split;
   const shortLength = Math.floor(partitions / subscribers);

@@ -38,7 +38,7 @@ interface Share {
   quota: number;
 }
 
-/** By topic, for each partition: 1 if a share has it. */
+/** For each topic and partition: 1 if it belongs to a share. */
 type TakenPartitions = ReadonlyMap<Uuid, Uint8Array>;
 
 /**
@@ -98,7 +98,10 @@ function setQuotas(shares: readonly Share[], total: number): void {
   }
 }
 
-/** Takes what is over the quota from the topics with the most partitions, so that topics stay spread. */
+/**
+ * Releases partitions over the quota, starting with the topics that have the most, so that topics stay
+ * spread.
+ */
 function releaseSurplus(share: Share, taken: TakenPartitions): void {
   let surplus = share.count - share.quota;
   if (surplus <= 0) return;
@@ -117,7 +120,7 @@ function releaseSurplus(share: Share, taken: TakenPartitions): void {
   }
 }
 
-/** The greatest length such that cutting all lists to it removes at least `count` numbers. */
+/** The greatest length at which truncating all lists removes at least `count` numbers. */
 function cutLengthFor(lists: readonly (readonly number[])[], count: number): number {
   let low = 0;
   let high = Math.max(...lists.map((numbers) => numbers.length));
@@ -130,7 +133,7 @@ function cutLengthFor(lists: readonly (readonly number[])[], count: number): num
   return low;
 }
 
-/** A partition that no share has stays with the member that still owns it. */
+/** A partition that is in no share stays with the member that still owns it. */
 function keepOwned(share: Share, assigned: AssignedMember["assigned"], taken: TakenPartitions): void {
   if (share.count >= share.quota) return;
   for (const [topicId, numbers] of assigned) {

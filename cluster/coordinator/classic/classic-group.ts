@@ -1,5 +1,6 @@
-// core: a group of the classic protocol, as its coordinator knows it: the members, who waits for what, and
-// the state of the rebalance. This file keeps the facts; join.ts, sync.ts and rebalance.ts change the state.
+// core: a group of the classic protocol, as its coordinator knows it: the members, their pending requests,
+// and the state of the rebalance. This file holds the data; join.ts, sync.ts and rebalance.ts change the
+// state.
 //
 //            first join                  all joined, or time is up            leader's assignment committed
 //   Empty --------------> PreparingRebalance ---------------> CompletingRebalance ---------------> Stable
@@ -18,13 +19,13 @@ import type { ClassicGroupImage, ClassicMemberImage } from "../state/group-image
 
 /** The time of one step: a request, a deadline, or the result of a write. */
 export interface DecisionTime {
-  /** Of the paced clock, for deadlines. */
+  /** Paced clock time, for deadlines. */
   readonly nowMs: number;
   /** Unix ms, for records. */
   readonly wallMs: number;
 }
 
-/** As Kafka's tools name the states. */
+/** The states, under the names that Kafka's tools use. */
 type ClassicState = "Empty" | "PreparingRebalance" | "CompletingRebalance" | "Stable" | "Dead";
 
 export type JoinReply = Omit<ResponseOf<"JoinGroup">, "throttleTimeMs">;
@@ -57,15 +58,18 @@ export class ClassicMember {
   /** The preferred one first. */
   protocols: readonly Protocol[];
   assignment: Uint8Array = noBytes;
-  /** Its JoinGroup that waits for a reply. */
+  /** The member's pending JoinGroup request. */
   joining: { readonly token: Token; readonly apiVersion: number } | null = null;
-  /** Its SyncGroup that waits for a reply. */
+  /** The member's pending SyncGroup request. */
   syncing: Token | null = null;
-  /** It was never in a generation, so its client may have given up waiting for the first reply. */
+  /**
+   * True if the member has never been in a generation. Its client may have given up waiting for the first
+   * reply.
+   */
   isNew = false;
-  /** It is known from the log only: this coordinator has had no request from it. */
+  /** True if the member is known only from the log, and has sent no request to this coordinator. */
   isSilentSinceLoad = false;
-  /** Its session ends then. */
+  /** When the member's session expires. */
   deadlineMs = Number.POSITIVE_INFINITY;
 
   constructor(options: {
@@ -112,7 +116,9 @@ export class ClassicMember {
     return this.groupInstanceId !== null;
   }
 
-  /** While a member waits for a reply it may send nothing else, so its session does not end. */
+  /**
+   * A member that is waiting for a reply may be unable to send anything else, so its session does not expire.
+   */
   get isWaiting(): boolean {
     return !this.isNew && (this.joining !== null || this.syncing !== null);
   }
@@ -155,26 +161,26 @@ export class ClassicGroup {
   readonly members = new Map<string, ClassicMember>();
   /** Member ids by group instance id. */
   readonly staticMembers = new Map<string, string>();
-  /** Member ids that were given out and with which no client has joined yet, with their deadlines. */
+  /** Member ids that were handed out but not yet used to join, with their deadlines. */
   readonly pendingMembers = new Map<string, number>();
   /** Members of this generation that have not sent SyncGroup. */
   readonly unsynced = new Set<string>();
 
-  /** While members join: when the generation starts without the others. */
+  /** During the join phase: when the generation starts without the missing members. */
   joinDeadlineMs = Number.POSITIVE_INFINITY;
   /**
-   * Only while the first members of an empty group join. `leftMs`: how much longer it may wait for more
-   * members; `hasGrown`: a member joined since the wait began.
+   * Set only while the first members of an empty group join. `leftMs` is how much longer the group may wait
+   * for more members. `hasGrown` is true if a member has joined since the wait began.
    */
   initialWait: { leftMs: number; hasGrown: boolean } | null = null;
   /** When members that have not sent SyncGroup are removed. */
   syncDeadlineMs = Number.POSITIVE_INFINITY;
-  /** When the record of an empty group is written again, because the log refused it. */
+  /** When to retry writing the record of an empty group, after the log refused it. */
   rewriteMs = Number.POSITIVE_INFINITY;
-  /** No deadline of the group is earlier. */
+  /** A lower bound for all deadlines of the group. */
   dueMs = Number.POSITIVE_INFINITY;
 
-  /** The number of the last record that was proposed, and of the last one that is committed or has failed. */
+  /** The numbers of the last record that was proposed, and of the last one that was committed or failed. */
   lastWrite = 0;
   lastSettledWrite = 0;
   /** The record with the leader's assignment, until it is committed or has failed. */
@@ -239,7 +245,7 @@ export class ClassicGroup {
     return this.lastSettledWrite < this.lastWrite;
   }
 
-  /** No one is or will be a member, as far as is known. */
+  /** True if the group has neither members nor pending members. */
   get isEmpty(): boolean {
     return this.state === "Empty" && this.pendingMembers.size === 0;
   }
@@ -280,12 +286,12 @@ export class ClassicGroup {
     this.addDeadline(member.deadlineMs);
   }
 
-  /** Call it for every new deadline. */
+  /** Must be called for every new deadline. */
   addDeadline(deadlineMs: number): void {
     if (deadlineMs < this.dueMs) this.dueMs = deadlineMs;
   }
 
-  /** The longest one of all members. */
+  /** The longest timeout among the members. */
   get rebalanceTimeoutMs(): number {
     let longestMs = 0;
     for (const { rebalanceTimeoutMs } of this.members.values())
@@ -300,8 +306,8 @@ export class ClassicGroup {
   }
 
   /**
-   * Finds the member that sent a request. `generation`: as the request says; null: it says none. Throws
-   * UNKNOWN_MEMBER_ID, and FENCED_INSTANCE_ID when another member id has taken over the instance id.
+   * Finds the member that sent a request. `generation` is the one in the request, or null if it has none.
+   * Throws UNKNOWN_MEMBER_ID, or FENCED_INSTANCE_ID if another member id has taken over the instance id.
    */
   requireMember(memberId: string, groupInstanceId: string | null, generation: number | null): ClassicMember {
     if (groupInstanceId !== null) {
@@ -316,9 +322,9 @@ export class ClassicGroup {
   }
 
   /**
-   * Usually the member id that is not in the group is the older one, and is fenced. But the last coordinator
-   * may have given it to the instance in a generation that never reached the log. Then the member has to join
-   * again: fencing would stop the only process with this instance id.
+   * Usually, the member id that is not in the group is the older one, and is fenced. But the previous
+   * coordinator may have issued it in a generation that never reached the log. The member must then rejoin,
+   * because fencing would stop the only process with this instance id.
    */
   #wrongHolder(
     holder: string,
@@ -335,7 +341,7 @@ export class ClassicGroup {
     return new BrokerError("FENCED_INSTANCE_ID", text);
   }
 
-  /** `member` with its kind: `member "a"`. */
+  /** `member` includes its kind, as in `member "a"`. */
   unknownMember(member: string): BrokerError {
     const text = `group "${this.groupId}" has no ${member}: it left, or its session timed out`;
     return new BrokerError("UNKNOWN_MEMBER_ID", text);
@@ -352,7 +358,9 @@ export class ClassicGroup {
     return protocols.some(({ name }) => others.every((member) => member.supports(name)));
   }
 
-  /** Of the protocols that all members support, the one that most members prefer. Null: there is none. */
+  /**
+   * Among the protocols that all members support, returns the one that most prefer, or null if there is none.
+   */
   chooseProtocol(): string | null {
     const members = [...this.members.values()];
     const [first] = members;
@@ -379,7 +387,7 @@ export class ClassicGroup {
     }));
   }
 
-  /** Null: unknown, because the members are no consumers, or are in a rebalance. */
+  /** Null if the topics are unknown, because the members are not consumers or a rebalance is in progress. */
   subscribedTopics(): ReadonlySet<string> | null {
     const { protocolType, protocol, state } = this;
     if (protocolType !== consumerProtocolType || protocol === null || state !== "Stable") return null;

@@ -1,9 +1,9 @@
 // shell: answers the requests of members of classic groups, for one shard. The functions on ClassicGroup
-// decide; the handler carries out their effects. A request that has to wait is a token for them and a promise
-// here.
+// decide; the handler carries out their effects. They see a waiting request as a token, which the handler
+// maps to a promise.
 //
-// Keeps true: every request gets a reply, at the latest when the leadership of the shard ends. The record of
-// a group is proposed in the same turn as the step that produced it, so records have the order of the steps.
+// Invariants: every request gets a reply, at the latest when the leadership of the shard ends. The record of
+// a group is proposed in the same turn as the step that produced it, so records are in step order.
 import { limits } from "../../../base/limits.ts";
 import { BrokerError, ErrorCode } from "../../../proto/errors.ts";
 import type { GroupContext, GroupStore } from "../group-store.ts";
@@ -42,8 +42,8 @@ export class ClassicHandler {
   readonly #store: GroupStore;
   readonly #context: GroupContext;
   /**
-   * Groups that have members or soon will. The log says all about the others. Empty groups of the log come
-   * here only when a client joins.
+   * Groups that have members or soon will. The log fully describes all others. An empty group is loaded into
+   * this map only when a client joins it.
    */
   #groups = new Map<string, ClassicGroup>();
   #deadlines = new DeadlineQueue<ClassicGroup>();
@@ -55,9 +55,9 @@ export class ClassicHandler {
     this.#context = context;
   }
 
-  // ---- The life of the shard ----
+  // ---- Shard lifecycle ----
 
-  /** The store is loaded. All sessions begin again. */
+  /** Called once the store is loaded. All sessions start over. */
   load(): void {
     this.#reset();
     for (const { groupId, classic } of this.#store.groups()) {
@@ -66,7 +66,7 @@ export class ClassicHandler {
     }
   }
 
-  /** The leadership is over. */
+  /** Called when the leadership ends. */
   unload(): void {
     this.#reset();
     const waiting = [...this.#waiting.values()];
@@ -100,7 +100,7 @@ export class ClassicHandler {
 
   // ---- Requests. All throw or reject with BrokerError. ----
 
-  /** Resolves when the rebalance that the request starts, or finds, is over. */
+  /** Resolves when the rebalance that this request starts or joins is complete. */
   join(groupId: string, request: Omit<JoinRequest, "token">): Promise<JoinReply> {
     this.#store.requireLoaded();
     const { memberId, apiVersion } = request;
@@ -146,14 +146,14 @@ export class ClassicHandler {
 
   // ---- Groups ----
 
-  /** Null: the group does not exist, or is not of the classic protocol. */
+  /** Null if the group does not exist, or is not of the classic protocol. */
   find(groupId: string): ClassicGroup | null {
     const known = this.#groups.get(groupId);
     if (known !== undefined) return known;
     const classic = this.#store.group(groupId)?.classic ?? null;
     if (classic === null) return null;
     if (classic.members.length > 0) return this.#loadGroup(groupId, classic);
-    // Not kept: an administrator may look at thousands of empty groups.
+    // Not cached, because an administrator may inspect thousands of empty groups.
     return ClassicGroup.load(groupId, classic, this.#time().nowMs, this.#context.settings);
   }
 
@@ -202,7 +202,8 @@ export class ClassicHandler {
   // ---- Groups that change their protocol ----
 
   /**
-   * The group with its present members, for a conversion. Null: it has none; then the log says all about it.
+   * The group with its current members, for a conversion. Null if it has none, in which case the log
+   * describes it fully.
    */
   imageForConversion(groupId: string): { image: ClassicGroupImage; protocols: MemberProtocols } | null {
     const group = this.#groups.get(groupId);
@@ -211,7 +212,7 @@ export class ClassicHandler {
     return { image: group.toImage(), protocols };
   }
 
-  /** The group uses the consumer protocol now. Members that wait here have to join again. */
+  /** The group uses the consumer protocol now. Members that wait here have to rejoin. */
   convertToConsumer(groupId: string): void {
     const group = this.#groups.get(groupId);
     if (group === undefined) return;
@@ -253,7 +254,8 @@ export class ClassicHandler {
     const { promise, resolve } = Promise.withResolvers<Reply>();
     try {
       this.#step(group, () => {
-        // Checked within the step, whose end removes a group that was created for the refused request.
+        // Checked inside the step, because the end of the step removes a group that was created for a refused
+        // request.
         this.#requireRoom();
         this.#waiting.set(token, { resolve: (reply) => resolve(reply as Reply), errorReply });
         step(token);
@@ -313,7 +315,7 @@ export class ClassicHandler {
       records: [{ kind: "classicGroup", groupId, value }],
       reply: undefined,
     }));
-    // Another leadership, or another group with this id, has another object.
+    // After a new leadership, or if the group was recreated, this is a different object.
     const isCurrent = (): boolean => this.#groups.get(groupId) === group;
     written.then(
       () => {

@@ -1,5 +1,5 @@
-// core: JoinGroup of the classic protocol. The reply is an effect, now or at the end of the rebalance that
-// the request starts; a refusal is thrown.
+// core: JoinGroup of the classic protocol. The reply is emitted as an effect, either now or when the
+// rebalance ends. Refusals are thrown.
 //
 // Source: kafka-protocol JoinGroup; KIP-394 (member id first), KIP-345 (static members), KIP-814.
 import { BrokerError, ErrorCode } from "../../../proto/errors.ts";
@@ -28,16 +28,16 @@ const firstVersionWithMemberIdFirst = 4;
 const firstVersionWithSkipAssignment = 9;
 
 /**
- * A client that gives up waiting and joins again leaves its first request behind, with a member that does not
- * exist. Such a new member is removed after this time, however long the rebalance takes. Kafka has no setting
- * for it either.
+ * A client that gives up waiting and rejoins leaves its first request behind, and with it a phantom member.
+ * Such a new member is removed after this time, however long the rebalance takes. Kafka has no setting for
+ * this either.
  */
 const newMemberTimeoutMs = 300_000;
 
 export interface JoinRequest {
   readonly token: Token;
   readonly apiVersion: number;
-  /** Empty: the client has none yet. */
+  /** Empty if the client has none yet. */
   readonly memberId: string;
   readonly groupInstanceId: string | null;
   readonly clientId: string;
@@ -46,7 +46,7 @@ export interface JoinRequest {
   readonly protocols: readonly Protocol[];
   readonly sessionTimeoutMs: number;
   readonly rebalanceTimeoutMs: number;
-  /** Unique. For a client that has no member id. */
+  /** A unique id, used if the client has none. */
   readonly newMemberId: string;
 }
 
@@ -79,7 +79,7 @@ function checkGroupSize(group: ClassicGroup, { memberId, groupInstanceId }: Join
   const isMember =
     group.members.has(memberId) || (groupInstanceId !== null && group.staticMembers.has(groupInstanceId));
   if (isMember) return;
-  // Member ids that were given out count as members, or too many clients could join with theirs at once.
+  // Pending member ids count as members. Otherwise too many clients could join with them at once.
   const { groupSizeMax } = group.settings;
   const isPending = group.pendingMembers.has(memberId);
   const others = group.members.size + group.pendingMembers.size - (isPending ? 1 : 0);
@@ -88,7 +88,7 @@ function checkGroupSize(group: ClassicGroup, { memberId, groupInstanceId }: Join
   throw new BrokerError("GROUP_MAX_SIZE_REACHED", text);
 }
 
-/** The client has to join again with the id that it gets. */
+/** The client has to rejoin with the id that it gets. */
 function sendMemberId(group: ClassicGroup, request: JoinRequest, { nowMs }: DecisionTime): void {
   const { newMemberId, sessionTimeoutMs, token, apiVersion } = request;
   const deadlineMs = nowMs + sessionTimeoutMs;
@@ -119,19 +119,19 @@ function rejoin(group: ClassicGroup, request: JoinRequest, time: DecisionTime): 
   }
   const member = group.requireMember(memberId, groupInstanceId, null);
   if (group.state === "Empty" || group.state === "Dead") throw group.unknownMember(`member "${memberId}"`);
-  // The leader of a stable group joins again to get a new assignment. Only it knows why.
+  // The leader of a stable group rejoins to trigger a new assignment, for reasons that only it knows.
   const wantsRebalance =
     group.state === "PreparingRebalance" ||
     (group.state === "Stable" && memberId === group.leader) ||
     !member.hasSameProtocols(request.protocols);
   if (wantsRebalance) {
-    // If a first request of the member still waits, its client has given up on it.
+    // If an earlier request from this member is still waiting, the client has abandoned it.
     refuseJoin(group, member, ErrorCode.REBALANCE_IN_PROGRESS);
     applyRequest(member, request);
     afterJoin(group, time);
     return;
   }
-  // The client did not get the reply about this generation.
+  // The client missed the reply for this generation.
   applyRequest(member, request);
   answerJoin(group, member, joinReply(group, member));
   group.renewSession(member, time.nowMs);
@@ -197,7 +197,8 @@ function answerReturned(
   group.afterWrite.set(group.lastWrite + 1, {
     kind: "joined",
     token,
-    // An older client that finds itself leader would compute an assignment, so it gets another leader.
+    // An older client would compute an assignment if it saw itself as the leader, so the reply names another
+    // leader.
     reply:
       apiVersion >= firstVersionWithSkipAssignment
         ? { ...reply, skipAssignment: group.leader === member.memberId }

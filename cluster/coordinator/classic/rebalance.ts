@@ -9,7 +9,7 @@ const noBytes = new Uint8Array(0);
 
 // ---- Replies ----
 
-/** From this version on the protocol name in a reply may be null. */
+/** Since this version, the protocol name in a reply may be null. */
 const firstVersionWithNullProtocol = 7;
 
 export function joinError(errorCode: number, memberId: string, apiVersion: number): JoinReply {
@@ -51,7 +51,7 @@ export function answerJoin(group: ClassicGroup, member: ClassicMember, reply: Jo
 }
 
 export function refuseJoin(group: ClassicGroup, member: ClassicMember, errorCode: number): void {
-  // A reply may wait for a record. What it says about the member is outdated.
+  // A reply may still be waiting for a record. What it says about this member is now out of date.
   for (const [number, effect] of group.afterWrite) {
     if (effect.reply.memberId !== member.memberId) continue;
     group.afterWrite.delete(number);
@@ -61,7 +61,7 @@ export function refuseJoin(group: ClassicGroup, member: ClassicMember, errorCode
   answerJoin(group, member, joinError(errorCode, member.memberId, member.joining.apiVersion));
 }
 
-/** With the assignment, or with an error. */
+/** Responds with the assignment or with an error. */
 export function answerSync(group: ClassicGroup, member: ClassicMember, errorCode: number): void {
   const { syncing, assignment } = member;
   if (syncing === null) return;
@@ -76,7 +76,7 @@ export function answerSync(group: ClassicGroup, member: ClassicMember, errorCode
 
 // ---- The states ----
 
-/** To PreparingRebalance, from any other state. */
+/** Moves to PreparingRebalance from any other state. */
 export function startRebalance(group: ClassicGroup, time: DecisionTime): void {
   if (group.state === "CompletingRebalance") cancelSyncs(group, time);
   const wasEmpty = group.state === "Empty";
@@ -103,13 +103,13 @@ function cancelSyncs(group: ClassicGroup, { nowMs }: DecisionTime): void {
   }
 }
 
-/** Call it after a member was added, or has changed its protocols. */
+/** Call this after a member was added, or has changed its protocols. */
 export function afterJoin(group: ClassicGroup, time: DecisionTime): void {
   if (group.state === "PreparingRebalance") completeJoinIfAll(group, time);
   else startRebalance(group, time);
 }
 
-/** Call it after members were removed. */
+/** Call this after members were removed. */
 export function afterLeave(group: ClassicGroup, time: DecisionTime): void {
   if (group.state === "Stable" || group.state === "CompletingRebalance") startRebalance(group, time);
   else completeJoinIfAll(group, time);
@@ -171,7 +171,7 @@ export function writeGroup(group: ClassicGroup): void {
 
 // ---- Deadlines ----
 
-/** Does what is due by now. */
+/** Handles all deadlines that have passed. */
 export function passTime(group: ClassicGroup, time: DecisionTime): void {
   const { nowMs } = time;
   const hasLostPending = removeExpiredPending(group, nowMs);
@@ -200,7 +200,7 @@ function removeExpiredPending({ pendingMembers }: ClassicGroup, nowMs: number): 
   return pendingMembers.size < countBefore;
 }
 
-/** The first generation of an empty group waits on while members join, up to their rebalance timeout. */
+/** The first generation of an empty group keeps waiting while members join, up to their rebalance timeout. */
 function endJoining(group: ClassicGroup, time: DecisionTime): void {
   const wait = group.initialWait;
   if (wait?.hasGrown && wait.leftMs > 0) {

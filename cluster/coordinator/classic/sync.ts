@@ -1,5 +1,5 @@
-// core: what members of a classic group send once they have joined: SyncGroup, Heartbeat, LeaveGroup and
-// commits; and what follows when the log has written the group. Refusals are thrown. The reply to SyncGroup
+// core: the requests that members of a classic group send after joining (SyncGroup, Heartbeat, LeaveGroup and
+// commits), and what happens once the group's record is written. Refusals are thrown. The reply to SyncGroup
 // is an effect.
 //
 // Source: kafka-protocol SyncGroup, Heartbeat, LeaveGroup; KIP-345.
@@ -14,9 +14,9 @@ import {
   writeGroup,
 } from "./rebalance.ts";
 
-/** How a request names the member that sent it. */
+/** How a request identifies the member that sent it. */
 export interface ClassicSender {
-  /** Negative: the sender is no member. */
+  /** Negative if the sender is not a member. */
   readonly generation: number;
   readonly memberId: string;
   readonly groupInstanceId: string | null;
@@ -26,7 +26,7 @@ export interface SyncRequest extends ClassicSender {
   readonly token: Token;
   readonly protocolType: string | null;
   readonly protocolName: string | null;
-  /** Of the leader; others send none. */
+  /** Only the leader sends assignments. */
   readonly assignments: readonly { readonly memberId: string; readonly assignment: Uint8Array }[];
 }
 
@@ -39,7 +39,7 @@ export function syncGroup(group: ClassicGroup, request: SyncRequest, time: Decis
     case "PreparingRebalance":
       throw rebalanceInProgress(group);
     case "CompletingRebalance":
-      // If a first request of the member still waits, its client has given up on it.
+      // If an earlier request from this member is still waiting, the client has abandoned it.
       answerSync(group, member, ErrorCode.REBALANCE_IN_PROGRESS);
       member.syncing = token;
       group.unsynced.delete(memberId);
@@ -85,9 +85,9 @@ export function writeCommitted(group: ClassicGroup, number: number, time: Decisi
 const rewriteAfterMs = 1_000;
 
 /**
- * When the log refuses an assignment, a rebalance makes the leader send another. When it refuses the record
- * of an empty group, no client will cause another, so the group writes it again: a later coordinator would
- * take the old members for alive.
+ * If the log refuses an assignment, a rebalance makes the leader send a new one. If it refuses the record of
+ * an empty group, no client will trigger another write, so the group retries by itself. Otherwise a later
+ * coordinator would consider the old members alive.
  */
 export function writeFailed(
   group: ClassicGroup,
@@ -121,7 +121,7 @@ function answerSyncs(group: ClassicGroup, errorCode: number, { nowMs }: Decision
 
 // ---- Heartbeats ----
 
-/** Returns an error code: NONE, or REBALANCE_IN_PROGRESS if the member has to join again. */
+/** Returns an error code: NONE, or REBALANCE_IN_PROGRESS if the member has to rejoin. */
 export function acceptHeartbeat(group: ClassicGroup, sender: ClassicSender, { nowMs }: DecisionTime): number {
   const { memberId, groupInstanceId, generation } = sender;
   const member = group.requireMember(memberId, groupInstanceId, generation);
@@ -158,7 +158,7 @@ function rebalanceInProgress({ groupId }: ClassicGroup): BrokerError {
 // ---- Leaving ----
 
 export interface LeavingMember {
-  /** Empty: an administrator names the instance alone. */
+  /** Empty if an administrator specifies only the instance id. */
   readonly memberId: string;
   readonly groupInstanceId: string | null;
 }
@@ -171,7 +171,7 @@ export function leaveGroup(
 ): number[] {
   let hasLostMember = false;
   const codes = leaving.map((one) => {
-    // A client that never joined with its id is no member; its leaving needs no rebalance.
+    // A client that never joined with its id is not a member, so no rebalance is needed.
     if (group.pendingMembers.delete(one.memberId)) return ErrorCode.NONE;
     try {
       removeMember(group, findLeaving(group, one));
@@ -194,7 +194,7 @@ function findLeaving(group: ClassicGroup, { memberId, groupInstanceId }: Leaving
     if (holder === undefined) throw group.unknownMember(`instance "${groupInstanceId}"`);
     leavingId = holder;
   }
-  // LeaveGroup has no generation that could show a member id to be newer than the log, so an unknown one is
+  // LeaveGroup carries no generation that could prove a member id newer than the log, so an unknown id is
   // fenced.
   return group.requireMember(leavingId, groupInstanceId, group.loadedGeneration);
 }

@@ -1,6 +1,6 @@
 // core: members of the classic protocol in a group of the consumer protocol. The broker computes the
 // assignment, so no member waits for others: JoinGroup is answered at once, with the member epoch as the
-// generation, and SyncGroup returns the assignment. The response to a heartbeat says when to join again.
+// generation, and SyncGroup returns the assignment. The response to a heartbeat says when to rejoin.
 //
 // Source: KIP-848, "Upgrade"; org.apache.kafka.coordinator.group.GroupMetadataManager
 import { BrokerError, ErrorCode } from "../../../proto/errors.ts";
@@ -44,7 +44,7 @@ export type ConsumerGroup = GroupImage & { readonly consumer: ConsumerGroupImage
 type JoinGroupRequest = RequestOf<"JoinGroup">;
 type JoinGroupResponse = ResponseOf<"JoinGroup">;
 
-/** From this version on the first response only gives the member its id. */
+/** Since this version, the first response only assigns the member id. */
 const firstVersionWithMemberIdFirst = 4;
 
 /**
@@ -63,7 +63,7 @@ export function decideClassicJoin(
     request.protocols.flatMap(({ name, metadata }) => [name, metadata]),
   );
   checkProtocols(consumer, request);
-  // The group outlives the request and its buffer. (A slice of a Buffer is no copy.)
+  // The group outlives the request's buffer, and slicing a Buffer does not copy it.
   const protocols = request.protocols.map(({ name, metadata }) => ({
     name,
     metadata: new Uint8Array(metadata),
@@ -114,8 +114,8 @@ function findSender(
   group: ConsumerGroupImage,
   sender: { groupId: string; memberId: string; instanceId: string | null; hasMemberId: boolean },
 ): JoiningMember {
-  // With both ids the sender must be the present holder of the instance id; without a member id it replaces
-  // the holder.
+  // A sender with both ids must be the current holder of the instance id. A sender without a member id
+  // replaces the holder.
   if (sender.instanceId !== null && sender.hasMemberId) {
     return { known: requireMember(group, sender), replaced: null };
   }
@@ -228,7 +228,9 @@ export function decideClassicHeartbeat(
   return replyOnly({ throttleTimeMs: 0, errorCode: ErrorCode.REBALANCE_IN_PROGRESS }, timers);
 }
 
-/** There is a newer epoch, or something to revoke, or the partitions that the member waits for are free. */
+/**
+ * True if there is a newer epoch, something to revoke, or the partitions that the member waits for are free.
+ */
 function mustJoinAgain(group: ConsumerGroupImage, member: ConsumerMember): boolean {
   if (member.memberEpoch < group.epoch) return true;
   if (member.state === memberState.unrevokedPartitions) return true;

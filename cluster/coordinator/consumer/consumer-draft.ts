@@ -23,7 +23,7 @@ export interface RequestSender {
   readonly clientId: string;
   readonly clientHost: string;
   readonly apiVersion: number;
-  /** Unique. For a member that has no id. */
+  /** A unique id, used if the member has none. */
   readonly newMemberId: string;
 }
 
@@ -34,15 +34,15 @@ export interface ConsumerContext extends RequestSender {
   /** For members that do not wait for partitions of others. */
   readonly heartbeatIntervalMs: number;
   /**
-   * Only for a classic group that this coordinator has in memory: all protocols of its members. The log has
-   * only the one that the group chose.
+   * All protocols of the members; set only for a classic group that this coordinator has in memory. The log
+   * has only the protocol that the group chose.
    */
   readonly classicProtocols?: MemberProtocols;
 }
 
 /**
- * Timers are not in the log. `session`, `sync` and `revocation` start again each time; `join` does not change
- * one that runs. When one ends, the handler proposes `expireMember`.
+ * Timers are not stored in the log. `session`, `sync` and `revocation` restart each time, while `join` leaves
+ * a running timer alone. When a timer fires, the handler proposes `expireMember`.
  */
 export type TimerChange =
   | { readonly kind: "session" | "join" | "sync"; readonly memberId: string; readonly afterMs: number }
@@ -65,7 +65,7 @@ export type Conversion =
       readonly to: "classic";
       readonly image: ClassicGroupImage;
       readonly protocols: MemberProtocols;
-      /** False: a static member was replaced, and all members have their target assignments. */
+      /** False if a static member was replaced and all members have their target assignments. */
       readonly needsRebalance: boolean;
     };
 
@@ -98,8 +98,8 @@ export function metadataOf(member: ConsumerMember): MemberMetadata {
 type Mutable<T> = { -readonly [Key in keyof T]: T[Key] };
 
 /**
- * A group while a decision is made. Each change adds its record, and is applied as replay will apply it, so
- * that later steps see it. The group that the draft was made from does not change.
+ * A working copy of a group during a decision. Each change adds its record and is applied as replay will
+ * apply it, so that later steps see it. The original group is not modified.
  */
 export class ConsumerDraft {
   readonly groupId: string;
@@ -115,7 +115,7 @@ export class ConsumerDraft {
     this.#group = { ...(base ?? emptyConsumerGroup) };
   }
 
-  /** With all changes so far. */
+  /** The group with all changes so far. */
   get group(): ConsumerGroupImage {
     return this.#group;
   }
@@ -165,7 +165,7 @@ export class ConsumerDraft {
     const { groupId } = this;
     this.#copiedMembers().delete(memberId);
     this.#copiedTarget().delete(memberId);
-    // The metadata goes last: in between, replay must not see an assignment of an unknown member.
+    // The metadata is removed last, so that replay never sees an assignment for an unknown member.
     this.records.push(
       { kind: "currentAssignment", groupId, memberId, value: null },
       { kind: "targetAssignment", groupId, memberId, value: null },
@@ -187,7 +187,7 @@ export class ConsumerDraft {
   }
 }
 
-/** The records that end a group, its epoch last. */
+/** The tombstones that delete a group. The one for its epoch comes last. */
 export function tombstonesFor(groupId: string, { members, regexes }: ConsumerGroupImage): WrittenRecord[] {
   const memberIds = [...members.keys()];
   const ofMembers = (kind: "currentAssignment" | "targetAssignment" | "member"): WrittenRecord[] =>

@@ -31,7 +31,7 @@ import {
 import { decideHeartbeat } from "./heartbeat.ts";
 import { expireMember, type MemberExpiry } from "./leave.ts";
 
-/** If the log refuses the removal of a member, it is tried again after this time. */
+/** If the log refuses the removal of a member, it is retried after this time. */
 const retryExpiryMs = 1_000;
 
 /** For decisions without a request. */
@@ -51,9 +51,9 @@ export class ConsumerHandler {
     this.#context = context;
   }
 
-  // ---- The life of the shard ----
+  // ---- Shard lifecycle ----
 
-  /** The store is loaded. All sessions begin again, since timers are not in the log. */
+  /** Called once the store is loaded. All sessions start over, since timers are not in the log. */
   load(): void {
     this.#timers = new MemberTimers();
     const { settings } = this.#context;
@@ -63,7 +63,7 @@ export class ConsumerHandler {
     }
   }
 
-  /** The leadership is over. */
+  /** Called when the leadership ends. */
   unload(): void {
     this.#timers = new MemberTimers();
   }
@@ -191,7 +191,7 @@ export class ConsumerHandler {
     });
   }
 
-  /** The records are in the log. */
+  /** Called once the records are in the log. */
   #applyDecision(groupId: string, { records, timers, conversion }: ConsumerDecision<unknown>): void {
     if (conversion?.to === "consumer") this.#classic.convertToConsumer(groupId);
     if (conversion?.to === "classic") {
@@ -229,13 +229,13 @@ interface MemberTimer extends Timed {
   readonly groupId: string;
   readonly memberId: string;
   readonly kind: TimerKind;
-  /** Of a revocation: the member epoch in which it started. Else -1. */
+  /** For a revocation, the member epoch in which it started; otherwise -1. */
   memberEpoch: number;
 }
 
 const timerKinds: readonly TimerKind[] = ["session", "revocation", "join", "sync"];
 
-/** The timers of all members of one shard. A heartbeat, which renews a session, changes one number. */
+/** The timers of all members in one shard. Renewing a session on a heartbeat only updates one number. */
 class MemberTimers {
   /** By group id, then by kind and member id. */
   readonly #timers = new Map<string, Map<string, MemberTimer>>();
@@ -264,7 +264,7 @@ class MemberTimers {
         return;
       default: {
         const { kind, afterMs } = change;
-        // A second request to join again does not extend the time for it.
+        // Asking a member to rejoin a second time does not extend its deadline.
         if (kind === "join" && this.#timers.get(groupId)?.has(keyOf(memberId, kind))) return;
         const memberEpoch = kind === "revocation" ? change.memberEpoch : -1;
         this.#start({ groupId, memberId, kind, memberEpoch, dueMs: nowMs + afterMs });
@@ -309,7 +309,7 @@ class MemberTimers {
     this.#timers.delete(groupId);
   }
 
-  /** Removes and returns a timer that has expired; null: none has. */
+  /** Removes and returns a timer that has expired; null if none has. */
   takeExpired(nowMs: number): MemberTimer | null {
     const timer = this.#deadlines.takeDue(nowMs);
     if (timer !== null) this.#cancel(timer.groupId, timer.memberId, timer.kind);

@@ -1,5 +1,5 @@
-// core: groups that change their protocol while their members go on. A classic group is upgraded when a
-// member of the consumer protocol joins it. The group is downgraded when the last such member leaves. In
+// core: groups that change their protocol while their members keep running. A classic group is upgraded when
+// a member of the consumer protocol joins it. The group is downgraded when the last such member leaves. In
 // between it has members of both protocols.
 //
 // Source: KIP-848, "Upgrade", "Downgrade"
@@ -39,8 +39,8 @@ import { normalizeNames } from "./subscriptions.ts";
 
 /**
  * Returns a draft with the members and their assignments. The member that caused the upgrade joins next,
- * which raises the epoch, so the others have to join again at their next heartbeat. Throws GROUP_ID_NOT_FOUND
- * if the group cannot change its protocol.
+ * which raises the epoch, so the others have to rejoin at their next heartbeat. Throws GROUP_ID_NOT_FOUND if
+ * the group cannot change its protocol.
  */
 export function upgradeGroup(
   groupId: string,
@@ -80,7 +80,7 @@ export function upgradeGroup(
   return draft;
 }
 
-/** Returns its assignment. */
+/** Returns the member's assignment. */
 function addClassicMember(
   draft: ConsumerDraft,
   member: ClassicMemberImage,
@@ -111,7 +111,7 @@ function addClassicMember(
   return toPartitionsByTopic(assignment.assignedPartitions, image);
 }
 
-/** The assignor of a client may assign a partition to two members. The first one keeps it. */
+/** A client-side assignor may assign a partition to two members. The first one keeps it. */
 function removeDuplicates(assignments: PartitionsByTopic[]): void {
   const taken = new Map<Uuid, Set<number>>();
   assignments.forEach((partitions, index) => {
@@ -135,7 +135,7 @@ function cannotUpgrade(groupId: string, why: string): BrokerError {
 // ---- To the classic protocol ----
 
 /**
- * `before`: the group in the log; `after`: the group with the changes of the request. Null: the group keeps
+ * `before`: the group in the log; `after`: the group with the changes of the request. Null if the group keeps
  * its protocol, because it still has members of the consumer protocol, has no members, or cannot change.
  */
 export function downgradeGroup(
@@ -172,7 +172,7 @@ function canDowngrade(
   return wasMixed && [...after.members.values()].every((member) => member.classic !== null);
 }
 
-/** Of the protocols that all members support, the one that most members prefer. */
+/** Among the protocols that all members support, returns the one that most prefer. */
 function chooseSharedProtocol(all: readonly ClassicMemberMetadata["protocols"][]): string | null {
   const counts = new Map<string, number>();
   for (const protocols of all) {
@@ -190,7 +190,7 @@ function chooseSharedProtocol(all: readonly ClassicMemberMetadata["protocols"][]
   return ranked[0]?.[0] ?? null;
 }
 
-/** The members get their target assignments. Null: a subscription has an unknown format. */
+/** The members get their target assignments. Null if a subscription has an unknown format. */
 function toClassicGroup(
   { members, target, epoch }: ConsumerGroupImage,
   protocol: string,
@@ -222,9 +222,9 @@ function toClassicGroup(
   };
 }
 
-// ---- Partitions of classic members, which name topics ----
+// ---- Partitions of classic members, which identify topics by name ----
 
-/** Leaves out topics that do not exist. */
+/** Omits topics that do not exist. */
 export function toPartitionsByTopic(
   partitions: readonly { readonly topic: string; readonly partitions: readonly number[] }[],
   image: MetadataImage,
@@ -237,7 +237,7 @@ export function toPartitionsByTopic(
   );
 }
 
-/** In a version that the member with this subscription can read. Leaves out topics that do not exist. */
+/** Uses a version that a member with this subscription can read. Omits topics that do not exist. */
 export function encodeAssignmentFor(
   partitions: PartitionsByTopic,
   subscription: Uint8Array,

@@ -16,7 +16,7 @@ import {
 import { tombstonesFor } from "./consumer-draft.ts";
 import { chooseAssignor } from "./membership.ts";
 
-/** As Kafka's tools name the states. They show "Dead" for a group that does not exist. */
+/** Uses the state names of Kafka's tools, which show "Dead" for a group that does not exist. */
 export function consumerGroupStateOf({
   members,
   epoch,
@@ -35,7 +35,7 @@ type DescribedMember = DescribedGroup["members"][number];
 
 const memberTypes = { classic: 0, consumer: 1 } as const;
 
-/** `group` null, or a classic group: the entry has the error GROUP_ID_NOT_FOUND. */
+/** If `group` is null or a classic group, the entry has the error GROUP_ID_NOT_FOUND. */
 export function describeConsumerGroup(
   group: GroupImage | null,
   groupId: string,
@@ -87,7 +87,7 @@ function describeMember(
   };
 }
 
-/** Leaves out deleted topics, whose names are unknown. */
+/** Omits deleted topics, whose names are unknown. */
 function describePartitions(
   partitions: PartitionsByTopic,
   image: MetadataImage,

@@ -36,7 +36,7 @@ import { fromPartitionList, samePartitions, toPartitionList } from "./partition-
 import { checkRegex } from "./regexes.ts";
 import { normalizeNames } from "./subscriptions.ts";
 
-/** For a member that waits for partitions of others: they may be free at any moment. */
+/** The interval for a member that is waiting for others' partitions, which may become free at any moment. */
 const waitingIntervalMs = 200;
 
 type Request = RequestOf<"ConsumerGroupHeartbeat">;
@@ -127,7 +127,7 @@ function updatedMetadata(
     clientHost: context.clientHost,
     subscribedTopicNames:
       names === null ? (before?.subscribedTopicNames ?? []) : normalizeNames(names, group),
-    // An empty expression removes the last one.
+    // An empty expression removes the previous one.
     subscribedTopicRegex: regex === null ? (before?.subscribedTopicRegex ?? null) : regex || null,
     rebalanceTimeoutMs: rebalanceTimeoutMs === -1 ? (before?.rebalanceTimeoutMs ?? -1) : rebalanceTimeoutMs,
     serverAssignor: request.serverAssignor ?? before?.serverAssignor ?? null,
@@ -162,7 +162,7 @@ function replyTo(
 
 // ---- Validation, whatever the state of the group ----
 
-/** From this version on members create their ids themselves. */
+/** Since this version, members generate their own ids. */
 const firstVersionWithOwnMemberId = 1;
 
 function checkRequest(request: Request, { settings, apiVersion }: ConsumerContext): void {

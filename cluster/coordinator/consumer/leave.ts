@@ -70,7 +70,7 @@ function leaveTemporarily(
   return { records: draft.records, reply, timers, conversion: null };
 }
 
-/** All `memberIds` are members. An empty list changes nothing. */
+/** All `memberIds` must be members. An empty list changes nothing. */
 export function removeMembers<T>(
   groupId: string,
   before: ConsumerGroupImage,
@@ -90,9 +90,9 @@ export function removeMembers<T>(
 
 export interface MemberExpiry {
   readonly memberId: string;
-  /** The timer that ended. */
+  /** The timer that fired. */
   readonly timer: "session" | "revocation" | "join" | "sync";
-  /** Of a revocation: the member epoch in which it started. */
+  /** For a revocation, the member epoch in which it started. */
   readonly memberEpoch?: number;
 }
 

@@ -8,9 +8,9 @@ import type { CoordinatorSettings } from "../coordinator-settings.ts";
 import type { ConsumerGroupImage, ConsumerMember, PartitionsByTopic } from "../state/group-image.ts";
 import { isSubset } from "./partition-sets.ts";
 
-/** The member epoch in a heartbeat that joins. With -1 a member leaves. */
+/** The member epoch of a heartbeat that joins the group. An epoch of -1 leaves it. */
 export const joiningEpoch = 0;
-/** With this one a static member leaves, and will come back with a new member id. */
+/** The member epoch of a static member that is leaving and will return with a new member id. */
 export const staticLeavingEpoch = -2;
 
 export function findStaticMember({ members }: ConsumerGroupImage, instanceId: string): ConsumerMember | null {
@@ -78,7 +78,7 @@ export function findJoining(
 
 /**
  * A member may be one epoch behind if it owns no more than it is assigned: the response with the new epoch
- * was lost. A member that joins again owns nothing, so any epoch will do. Throws FENCED_MEMBER_EPOCH.
+ * was lost. A member that rejoins owns nothing, so any epoch will do. Throws FENCED_MEMBER_EPOCH.
  */
 export function checkMemberEpoch(
   member: ConsumerMember,
@@ -99,7 +99,7 @@ export function noConsumerGroup(groupId: string): BrokerError {
   return new BrokerError("GROUP_ID_NOT_FOUND", `there is no group '${groupId}' of the consumer protocol`);
 }
 
-/** Call it before a member is added. Throws GROUP_MAX_SIZE_REACHED. */
+/** Call this before a member is added. Throws GROUP_MAX_SIZE_REACHED. */
 export function checkGroupSize(
   { members }: ConsumerGroupImage,
   groupId: string,
@@ -138,14 +138,16 @@ export function invalidRequest(why: string): BrokerError {
 interface CommitSender {
   readonly groupId: string;
   readonly memberId: string;
-  /** A classic member sends its generation, which is the same number. Negative: the sender is no member. */
+  /**
+   * A classic member sends its generation, which is the same number. Negative if the sender is not a member.
+   */
   readonly memberEpoch: number;
   readonly apiVersion: number;
   /** The request is TxnOffsetCommit, which has versions of its own. */
   readonly isTransactional: boolean;
 }
 
-/** OffsetCommit: clients know STALE_MEMBER_EPOCH from this version on. */
+/** Clients understand STALE_MEMBER_EPOCH since this version of OffsetCommit. */
 const firstCommitVersionWithEpoch = 9;
 
 /**
@@ -170,7 +172,7 @@ export function checkCommitSender(group: ConsumerGroupImage, sender: CommitSende
   checkOffsetEpoch(member, memberEpoch);
 }
 
-/** A sender without member id and epoch is no member, and may fetch all offsets. */
+/** A sender with no member id and no epoch is not a member, and may fetch all offsets. */
 export function checkFetchSender(
   group: ConsumerGroupImage,
   sender: { groupId: string; memberId: string | null; memberEpoch: number },

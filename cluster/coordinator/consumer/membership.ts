@@ -1,5 +1,6 @@
-// core: what follows when a member joins a consumer group, changes its subscription or reports: the group's
-// epoch, the target assignment and the member's next assignment. The same for members of both protocols.
+// core: updates the group epoch, the target assignment and the member's next assignment when a member joins a
+// consumer group, changes its subscription or reports its partitions. This applies to members of both
+// protocols.
 import type { Uuid } from "../../../base/uuid.ts";
 import type { AssignedMember, ServerAssignor } from "../assignors/assignor.ts";
 import { rangeAssignor } from "../assignors/range.ts";
@@ -34,7 +35,7 @@ interface MemberUpdate extends JoiningMember {
   readonly report: MemberReport;
 }
 
-/** Writes all changes to the draft and returns the member with them. */
+/** Writes all changes to the draft and returns the updated member. */
 export function updateMember(
   draft: ConsumerDraft,
   update: MemberUpdate,
@@ -137,7 +138,7 @@ function sameClassicMetadata(one: MemberMetadata["classic"], other: MemberMetada
 
 const serverAssignors: readonly ServerAssignor[] = [uniformAssignor, rangeAssignor];
 
-/** Computes it for the epoch of the group, and writes what differs. */
+/** Computes the target assignment for the group's epoch, and writes the differences. */
 function updateTarget(draft: ConsumerDraft, settings: CoordinatorSettings): void {
   const { members, topics, target, regexes, epoch } = draft.group;
   const topicIdsByNames = new Map<readonly string[], readonly Uuid[]>();
@@ -161,7 +162,9 @@ function updateTarget(draft: ConsumerDraft, settings: CoordinatorSettings): void
   draft.setTargetEpoch(epoch);
 }
 
-/** The one that most members ask for; without a vote the first one in the settings. */
+/**
+ * Returns the assignor that most members ask for. If none has a preference, returns the first configured one.
+ */
 export function chooseAssignor(
   { members }: ConsumerGroupImage,
   settings: CoordinatorSettings,

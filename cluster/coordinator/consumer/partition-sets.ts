@@ -1,9 +1,9 @@
-// core: operations on sets of partitions. Results are in one form, so that equal sets compare as equal:
-// numbers ascend, and no topic has an empty list.
+// core: operations on sets of partitions. Results are normalized so that equal sets compare as equal: numbers
+// ascend, and no topic has an empty list.
 import type { Uuid } from "../../../base/uuid.ts";
 import type { PartitionsByTopic } from "../state/group-image.ts";
 
-/** As requests and responses have them. */
+/** The format used in requests and responses. */
 interface PartitionList {
   topicId: Uuid;
   partitions: number[];

@@ -21,12 +21,12 @@ import { difference, intersection, intersects, samePartitions, union } from "./p
 
 /** What a member reports with its request. */
 export interface MemberReport {
-  /** The partitions that it owns; null: as in its last report. */
+  /** The partitions that it owns; null if they are unchanged since its last report. */
   readonly owned: PartitionsByTopic | null;
   readonly epoch: number;
 }
 
-/** Returns the next assignment of the member; null: it does not change. */
+/** Returns the next assignment of the member; null if it does not change. */
 export function reconcile(
   group: ConsumerGroupImage,
   member: ConsumerMember,
@@ -40,7 +40,7 @@ export function reconcile(
     case memberState.unreleasedPartitions:
       return nextAssignment(group, member, report);
     default:
-      // A newer release wrote this state. What it means for owned partitions is unknown.
+      // A newer release wrote this state, so its meaning for owned partitions is unknown.
       if (report.owned?.size !== 0) {
         throw new BrokerError(
           "FENCED_MEMBER_EPOCH",

@@ -3,8 +3,8 @@
 // topics match only an expression that spells out their name. In Kafka they match any, so that a subscription
 // to ".*" reads its own commits.
 //
-// A cache keeps compiled expressions with their matches. While no topic is created a match costs nothing, and
-// then only new topics are matched. The cache changes no result.
+// Compiled expressions are cached with their matches, so only newly created topics need to be matched. The
+// cache never changes a result.
 import { RE2JS, RE2JSException } from "re2js";
 import { limits } from "../../../base/limits.ts";
 import { BrokerError } from "../../../proto/errors.ts";
@@ -51,7 +51,7 @@ export function matchTopicNames(regex: string, topics: TopicIdsByName): readonly
 
 function cachedRegex(regex: string): CachedRegex {
   const cached = cache.get(regex) ?? { expression: compileRegex(regex), topics: noTopics, matched: [] };
-  // Deleted first, so that it goes to the end.
+  // Delete the entry first, so that it moves to the end.
   cache.delete(regex);
   cache.set(regex, cached);
   for (const oldest of cache.keys()) {
@@ -94,10 +94,10 @@ function invalidRegex(regex: string, why: string): BrokerError {
 /** Topics that are created in quick succession should cause one rebalance, not one each. */
 const matchIntervalMs = 1_000;
 
-/** Cache: by the expressions of a group, the topics of the cluster when no match had changed. */
+/** Caches, per set of expressions, the cluster's topics at the last check that found no change. */
 const unchangedRegexes = new WeakMap<ConsumerGroupImage["regexes"], TopicIdsByName>();
 
-/** Whether an expression of the group matches other topics than its record says, and may be updated now. */
+/** True if one of the group's expressions matches different topics than recorded, and an update is due. */
 export function areRegexesChanged(
   { regexes }: ConsumerGroupImage,
   { image, now }: Pick<ConsumerContext, "image" | "now">,
@@ -151,7 +151,7 @@ function currentMatches(
   }
 }
 
-/** False after the clock was set back, so that updates go on. */
+/** False if the clock was set back, so that updates continue. */
 function isRecent({ resolvedAtMs }: ResolvedRegex, nowMs: number): boolean {
   return nowMs >= resolvedAtMs && nowMs - resolvedAtMs < matchIntervalMs;
 }

@@ -5,7 +5,7 @@ import type { ConsumerGroupImage, ConsumerMember, SubscribedTopic } from "../sta
 
 type MemberSubscription = Pick<ConsumerMember, "subscribedTopicNames" | "subscribedTopicRegex">;
 
-/** The subscribed names of one member, with those that its regular expression matched. */
+/** The topic names that one member subscribes to, including the matches of its regular expression. */
 export function topicNamesOf(
   member: MemberSubscription,
   regexes: ConsumerGroupImage["regexes"],
@@ -29,8 +29,8 @@ export function allTopicNames(group: Pick<ConsumerGroupImage, "members" | "regex
 }
 
 /**
- * Sorts the names and removes duplicates. If the first member has the same names, returns its list: most
- * groups have one subscription, and `allTopicNames` goes through a shared list once.
+ * Sorts the names and removes duplicates. If the first member has the same names, returns its list instead:
+ * most groups have a single subscription, and `allTopicNames` visits a shared list only once.
  */
 export function normalizeNames(
   names: readonly string[],
@@ -87,8 +87,8 @@ interface UnchangedTopics {
 }
 
 /**
- * Cache: by the topics of a group, the epoch and the metadata with which they were last found unchanged. A
- * change of the subscribed names raises the epoch.
+ * Caches, per set of topics, the epoch and metadata at the last check that found no change. Changing the
+ * subscribed names raises the epoch.
  */
 const unchangedTopics = new WeakMap<ConsumerGroupImage["topics"], UnchangedTopics>();
 

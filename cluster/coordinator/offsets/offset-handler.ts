@@ -24,13 +24,16 @@ import {
   pendingPartitions,
 } from "./offsets.ts";
 
-/** Groups that are checked in one turn of the process. */
+/** The number of groups to check per event loop turn. */
 const groupsPerTurn = 200;
 
-/** OffsetCommit: clients know GROUP_ID_NOT_FOUND from this version on. */
+/** Clients understand GROUP_ID_NOT_FOUND since this version of OffsetCommit. */
 const firstVersionWithGroupNotFound = 9;
 
-/** Shorter than the timeout of the request that brings markers, which then names the slow partitions. */
+/**
+ * Shorter than the timeout of the request that carries the markers, so that its response can name the slow
+ * partitions.
+ */
 const markerTimeoutMs = 4_000;
 
 /** A consumer member sends its epoch as the generation. */
@@ -42,7 +45,7 @@ interface CommitRequest extends ClassicSender {
 
 interface FetchSender {
   readonly memberId: string | null;
-  /** Negative: the sender is no member, or its version has no epoch. */
+  /** Negative if the sender is not a member, or the request version has no epoch. */
   readonly memberEpoch: number;
   readonly requireStable: boolean;
 }
@@ -91,8 +94,8 @@ export class OffsetHandler {
   // ---- Offsets in transactions ----
 
   /**
-   * To be called before the coordinator of the transaction is asked whether it has this partition. Null: it
-   * has it.
+   * Must be called before the transaction coordinator is asked whether the transaction includes this
+   * partition. Returns null if that is already known.
    */
   guardTransaction(producer: ProducerIdentity): ProducerIdentity | null {
     this.#store.requireLoaded();
@@ -100,8 +103,8 @@ export class OffsetHandler {
   }
 
   /**
-   * The offsets take effect when the transaction is committed. `guard`: of `guardTransaction`, after the
-   * coordinator has confirmed. Rejects with TRANSACTION_ABORTABLE if it is void.
+   * The offsets take effect when the transaction commits. `guard` is the result of `guardTransaction`, passed
+   * after the coordinator has confirmed. Rejects with TRANSACTION_ABORTABLE if the guard is no longer valid.
    */
   async commitInTransaction(
     groupId: string,
@@ -124,7 +127,7 @@ export class OffsetHandler {
     this.#store.requireLoaded();
     const isNeeded = this.#store.log.needsMarker(end);
     const { producerId, producerEpoch, isCommit, coordinatorEpoch } = end;
-    // Without records this waits until the marker that was written before is committed.
+    // If there are no records, this waits until the earlier marker is committed.
     await this.#store.proposeWithin(markerTimeoutMs, () => ({
       records: isNeeded
         ? [{ kind: "transactionEnd", producerId, producerEpoch, isCommit, coordinatorEpoch }]
@@ -156,8 +159,8 @@ export class OffsetHandler {
   }
 
   /**
-   * Returns committed offsets only: no failure can take them back. `requireStable`: partitions with an offset
-   * in an open transaction have the error UNSTABLE_OFFSET_COMMIT.
+   * Returns only committed offsets, which no failure can undo. With `requireStable`, partitions that have an
+   * offset in an open transaction get the error UNSTABLE_OFFSET_COMMIT.
    */
   fetch(
     groupId: string,
@@ -185,7 +188,7 @@ export class OffsetHandler {
     });
   }
 
-  /** Throws NON_EMPTY_GROUP if the group has members that are no consumers, whose topics are unknown. */
+  /** Throws NON_EMPTY_GROUP if the group has members that are not consumers, whose topics are unknown. */
   #subscriptionOf(groupId: string): (topic: string) => boolean {
     const consumer = this.#store.group(groupId)?.consumer ?? null;
     if (consumer !== null) return (topic) => isSubscribed(consumer, topic);
@@ -201,7 +204,9 @@ export class OffsetHandler {
 
   // ---- Deleted topics ----
 
-  /** The store is loaded. The last coordinator may have stopped before it had deleted all offsets. */
+  /**
+   * Called once the store is loaded. The previous coordinator may have stopped before it deleted all offsets.
+   */
   load(): void {
     this.#mustCheckAllTopics = true;
     this.#context.clock.endOfTurn(() => void this.#deleteOffsetsOfTopics());
@@ -211,7 +216,7 @@ export class OffsetHandler {
   async topicsDeleted(names: readonly string[]): Promise<void> {
     const { clock } = this.#context;
     for (const name of names) this.#deletedTopics.set(name, clock.wallMs());
-    // Commits that were accepted before are written by then.
+    // By then, all commits that were accepted earlier have been written.
     await new Promise<void>((resolve) => clock.endOfTurn(resolve));
     await this.#deleteOffsetsOfTopics();
   }
@@ -320,7 +325,7 @@ export class OffsetHandler {
     }
   }
 
-  /** Returns the number of records; null: the log refused them. */
+  /** Returns the number of records, or null if the log refused them. */
   async #deleteRecords(
     groupId: string,
     find: (group: GroupImage, wallMs: number) => readonly WrittenRecord[],

@@ -1,5 +1,5 @@
 // core: the records that offset requests write, what OffsetFetch returns, and which offsets have expired.
-// Whether the sender may commit is checked before, by the rules of the group's protocol.
+// Whether the sender may commit has already been checked by the group's protocol.
 //
 // Source: KIP-211, KIP-496; Kafka, OffsetMetadataManager.cleanupExpiredOffsets
 import type { Uuid } from "../../../base/uuid.ts";
@@ -25,10 +25,10 @@ export function commitOffsets(options: {
   readonly groupId: string;
   readonly topics: CommitTopics;
   /**
-   * How long the client wants its offsets kept (versions 2 to 4); -1: the retention of the broker applies.
+   * How long the client wants its offsets kept (versions 2 to 4); -1 if the retention of the broker applies.
    */
   readonly retentionTimeMs: number;
-  /** Longest metadata text, in UTF-8. */
+  /** The maximum length of the metadata string, in UTF-8 bytes. */
   readonly metadataBytesMax: number;
   readonly wallMs: number;
   readonly topicIds: TopicIds;
@@ -62,7 +62,7 @@ export function commitOffsets(options: {
 /** Partition numbers by topic name, as the keys of maps or in sets. */
 type PartitionSets = ReadonlyMap<string, Pick<ReadonlySet<number>, "has" | "keys">>;
 
-/** The partitions with offsets in transactions that have not ended. Null: the group does not exist. */
+/** The partitions with offsets in transactions that have not ended. Null if the group does not exist. */
 export function pendingPartitions(...groups: readonly (GroupImage | null)[]): PartitionSets {
   return unionOf(groups.flatMap((group) => [...(group?.pendingOffsets.values() ?? [])]));
 }
@@ -87,7 +87,7 @@ function unionOf(all: readonly PartitionSets[]): PartitionSets {
 
 // ---- Deletion. A tombstone drops the offsets of open transactions too. ----
 
-/** Offsets of topics to which the group is subscribed stay. */
+/** Keeps the offsets of topics that the group subscribes to. */
 export function deleteOffsets(
   group: GroupImage,
   topics: RequestOf<"OffsetDelete">["topics"],
@@ -115,14 +115,14 @@ export function deleteAllOffsets(group: GroupImage): OffsetRecord[] {
   );
 }
 
-/** What says whether an offset is for a topic that was deleted. A new topic may have its name. */
+/** Identifies offsets that belong to a deleted topic, even if a new topic has the same name. */
 export interface DeletedTopics {
   readonly topicIds: TopicIds;
   /** When topics were deleted, unix ms. For offsets without a topic id. */
   readonly deletedAtMs: ReadonlyMap<string, number>;
 }
 
-/** `topics`: those to look at; null: all. */
+/** Checks only `topics`, or all topics if that is null. */
 export function deleteOffsetsOfDeletedTopics(
   group: GroupImage,
   topics: Iterable<string> | null,
@@ -161,11 +161,14 @@ function tombstone(groupId: string, topic: string, partition: number): OffsetRec
 
 /** How the offsets of a group expire. */
 export type ExpiryRule =
-  /** None does: the group has members, and their topics are unknown. */
+  /** No offset expires, because the group has members whose topics are unknown. */
   | { readonly kind: "none" }
-  /** Those of topics without subscription, some time after their commit. */
+  /** Offsets of unsubscribed topics expire some time after their commit. */
   | { readonly kind: "unsubscribed"; isSubscribed(topic: string): boolean }
-  /** All, some time after the group became empty (unix ms; -1: unknown) and after their commit. */
+  /**
+   * All offsets expire some time after both their commit and the moment the group became empty (unix ms; -1
+   * if unknown).
+   */
   | { readonly kind: "emptySince"; readonly sinceMs: number };
 
 /** Partitions with offsets in open transactions keep theirs. */
@@ -198,8 +201,9 @@ type RequestedTopics = RequestOf<"OffsetFetch">["groups"][number]["topics"];
 export type FetchedTopic = ResponseOf<"OffsetFetch">["groups"][number]["topics"][number];
 
 /**
- * `topics` null: all offsets of the group. A partition without a committed offset has offset -1 and no error.
- * `unstable`: their offset may change with the end of a transaction, and they have an error instead.
+ * If `topics` is null, returns all offsets of the group. A partition without a committed offset has offset -1
+ * and no error. Partitions in `unstable` get an error instead, because their offset may change when a
+ * transaction ends.
  */
 export function fetchOffsets(
   group: GroupImage | null,
@@ -216,7 +220,7 @@ export function fetchOffsets(
         if (unstable.get(name)?.has(partition)) return unstablePartition(partition);
         const stored = offsets?.get(partition);
         const storedId = stored?.topicId ?? null;
-        // The topic was deleted, and this is the next one with its name.
+        // The topic was deleted and recreated with the same name.
         const isOutdated = presentId !== undefined && storedId !== null && storedId !== presentId;
         return toFetchedPartition(partition, isOutdated ? undefined : stored);
       }),

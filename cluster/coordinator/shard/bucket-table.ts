@@ -1,5 +1,5 @@
-// core: the state of a coordinator's shard: an immutable table by id. The entries are in buckets by the hash
-// of their id, so that a change of one entry copies one small map.
+// core: the state of a coordinator's shard: an immutable table by id. Entries are bucketed by the hash of
+// their id, so changing one entry copies only one small map.
 import { javaHash } from "./coordinator-topic.ts";
 
 const bucketBits = 10;

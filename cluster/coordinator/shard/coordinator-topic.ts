@@ -3,7 +3,7 @@
 
 import { readInt16, readInt32, readInt64, writeInt64 } from "../../../proto/batch/header.ts";
 
-/** `String.hashCode` of Java, by which Kafka distributes groups and transactional ids. */
+/** Java's `String.hashCode`, which Kafka uses to distribute groups and transactional ids. */
 export function javaHash(text: string): number {
   let hash = 0;
   for (let index = 0; index < text.length; index++) hash = (Math.imul(hash, 31) + text.charCodeAt(index)) | 0;
@@ -13,13 +13,13 @@ export function javaHash(text: string): number {
 /** The partition that coordinates a group or a transactional id. */
 export function coordinatorPartition(id: string, partitionCount: number): number {
   const hash = javaHash(id);
-  // The absolute value of the smallest int32 is not an int32. Kafka takes 0 for it.
+  // The absolute value of the smallest int32 is not an int32. Kafka uses 0 instead.
   return (hash === -(2 ** 31) ? 0 : Math.abs(hash)) % partitionCount;
 }
 
 interface KeyAndValue {
   readonly key: Uint8Array;
-  /** Null: a tombstone. */
+  /** Null for a tombstone. */
   readonly value: Uint8Array | null;
 }
 
@@ -28,7 +28,8 @@ interface KeyAndValue {
  * they are never empty.
  */
 export function packRecord({ key, value }: KeyAndValue): Uint8Array {
-  // From Node's buffer pool: loading a partition makes millions of them, and none lives long.
+  // Allocated from Node's buffer pool, because loading a partition creates millions of these short-lived
+  // buffers.
   const bytes = Buffer.allocUnsafe(4 + key.length + (value?.length ?? 0));
   bytes[0] = key.length >>> 24;
   bytes[1] = key.length >>> 16;
@@ -62,11 +63,11 @@ export interface ProducerIdentity {
 
 /** The marker that ends a transaction in a partition, or the producer of a record that was written in one. */
 export interface TransactionPart extends ProducerIdentity {
-  /** Null: it belongs to a record. */
+  /** Null if this describes a record and not a marker. */
   readonly marker: { readonly isCommit: boolean; readonly coordinatorEpoch: number } | null;
 }
 
-/** In place of the length of a key. */
+/** Takes the place of the key length. */
 const transactionMark = 0xffff_ffff;
 const transactionBytes = 19;
 
@@ -85,7 +86,7 @@ export function packInTransaction(part: TransactionPart, record?: Uint8Array): U
   return bytes;
 }
 
-/** Null: the record was not written in a transaction. For a marker, `record` is empty. */
+/** Null if the record was not written in a transaction. For a marker, `record` is empty. */
 export function unpackTransaction(
   bytes: Uint8Array,
 ): { readonly part: TransactionPart; readonly record: Uint8Array } | null {

@@ -1,5 +1,5 @@
-// core: a queue of items by the time at which they are due. Postponing an item costs only an assignment to
-// its `dueMs`: the queue reads the new time when the old one comes.
+// core: a queue of items ordered by due time. To postpone an item, just assign its `dueMs`: the queue rereads
+// it when the old time arrives.
 import { MinHeap } from "../../../base/min-heap.ts";
 
 export interface Timed {
@@ -21,7 +21,7 @@ export class DeadlineQueue<T extends Timed> {
     return this.#queued.size === 0;
   }
 
-  /** Call it for a new item, and whenever `dueMs` became earlier. */
+  /** Call this for a new item, and whenever `dueMs` became earlier. */
   schedule(item: T): void {
     const { dueMs } = item;
     if (dueMs === Number.POSITIVE_INFINITY) return;
@@ -35,7 +35,7 @@ export class DeadlineQueue<T extends Timed> {
     this.#queued.delete(item);
   }
 
-  /** Removes and returns the first item that is due; null: none is. */
+  /** Removes and returns the first item that is due; null if none is. */
   takeDue(nowMs: number): T | null {
     for (;;) {
       const first = this.#heap.peek();

@@ -1,5 +1,5 @@
 // shell: the shards of a coordinator's topic that this broker leads. A shard lives as long as one leadership
-// of its partition. Only the committed metadata says who leads.
+// of its partition. Only the committed metadata determines who leads.
 import type { Clock } from "../../../base/ports/clock.ts";
 import { BrokerError } from "../../../proto/errors.ts";
 import type { MetadataImage, TopicImage } from "../../metadata/image.ts";
@@ -17,7 +17,7 @@ export interface Shard {
     "partition" | "leaderEpoch" | "isLoaded" | "requireLoaded" | "start" | "stop"
   >;
   readonly hasDeadlines: boolean;
-  /** Does what is due by now. */
+  /** Handles all deadlines that have passed. */
   tick(): void;
 }
 
@@ -25,16 +25,16 @@ interface LedShardsOptions<S extends Shard> {
   readonly nodeId: number;
   readonly clock: Clock;
   readonly topic: string;
-  /** What has an id in this topic, for errors: "group". */
+  /** What the ids in this topic identify, for error messages, such as "group". */
   readonly keyName: string;
   image(): MetadataImage;
-  /** Null: this broker does not lead the partition. */
+  /** Null if this broker does not lead the partition. */
   ledLog(topicId: string, partition: number): LedLog | null;
   createShard(partition: number, log: LedLog): S;
 }
 
 export class LedShards<S extends Shard> {
-  /** It ticks while a shard has deadlines. A shard that gets one calls `run`. */
+  /** Ticks while any shard has deadlines. A shard calls `run` when it sets one. */
   readonly pacedClock: PacedClock;
   readonly #options: LedShardsOptions<S>;
   readonly #shards = new Map<number, S>();
@@ -52,7 +52,7 @@ export class LedShards<S extends Shard> {
     this.#dropAll();
   }
 
-  /** Call it once the replicas of this broker are as the image says. */
+  /** Call this once the broker's replicas match the image. */
   imageChanged(): void {
     if (this.#isStopped) return;
     const image = this.#options.image();
@@ -78,14 +78,14 @@ export class LedShards<S extends Shard> {
 
   #open(partition: number): void {
     const log = this.#options.ledLog(this.#topic!.topicId, partition);
-    // Its log directory failed, or the leadership is over already. A later image will say so.
+    // The log directory failed, or the leadership has already ended. A later image will reflect that.
     if (log === null) return;
     const shard = this.#options.createShard(partition, log);
     this.#shards.set(partition, shard);
     shard.store.start();
   }
 
-  /** The shard ended by itself. If this broker still leads the partition, it is loaded again. */
+  /** The shard stopped on its own. If this broker still leads the partition, the shard is reloaded. */
   ended(shard: S): void {
     const { partition } = shard.store;
     if (this.#shards.get(partition) !== shard) return;
@@ -114,7 +114,7 @@ export class LedShards<S extends Shard> {
     if (!hasDeadlines) this.pacedClock.stop();
   }
 
-  /** Loaded or not. */
+  /** Includes shards that are still loading. */
   all(): Iterable<S> {
     return this.#shards.values();
   }

@@ -1,6 +1,6 @@
-// shell: the time in which sessions and rebalances are measured. It runs like the monotonic clock, but from
-// one tick to the next it advances by at most twice the tick interval. So after a pause of the process no
-// member is removed whose heartbeats wait in the broker's sockets.
+// shell: the clock for sessions and rebalances. It runs like the monotonic clock, but from one tick to the
+// next it advances by at most twice the tick interval. A stalled broker therefore does not remove members
+// whose heartbeats are still waiting in its sockets.
 import type { Clock, Timer } from "../../../base/ports/clock.ts";
 
 export const tickMs = 50;
@@ -23,7 +23,7 @@ export class PacedClock {
     return this.#nowMs + this.#sinceTick();
   }
 
-  /** Ticks until `stop`. Call it while there are deadlines; without them no timer is needed. */
+  /** Ticks until `stop`. Call this while there are deadlines; without them no timer is needed. */
   run(): void {
     if (this.#timer !== null) return;
     this.#advance();

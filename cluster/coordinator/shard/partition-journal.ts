@@ -1,9 +1,9 @@
-// shell: a partition as the journal of a state machine, for the length of one leadership. The journal first
-// reads the log, up to the log end offset at the start of the leadership. Then the machine leads, and each
-// record that it appends comes back to it once the high watermark has passed the record.
+// shell: a partition as the journal of a state machine, during one leadership. The journal first reads the
+// log, up to the log end offset at the start of the leadership. Then the machine leads, and each record that
+// it appends comes back to it once the high watermark has passed the record.
 //
-// Keeps true: the machine gets entries in the order of their offsets, each once, none above the high
-// watermark. When the log cannot be read or another broker leads, the journal ends for good. The next
+// Invariants: the machine gets entries in the order of their offsets, each once, none above the high
+// watermark. When the log cannot be read or another broker leads, the journal ends permanently. The next
 // leadership reads the log again.
 import type { Clock } from "../../../base/ports/clock.ts";
 import type { Codecs } from "../../../base/ports/codecs.ts";
@@ -21,10 +21,10 @@ import {
   unpackTransaction,
 } from "./coordinator-topic.ts";
 
-/** Read at once while loading: about 10 ms of work, so that other work of the process has its turn. */
+/** How much to read per turn while loading: about 10 ms of work, so that the process stays responsive. */
 const loadBytesPerTurn = 256 * 1024;
 
-/** A partition that this broker leads, for the length of one leadership. */
+/** A partition that this broker leads, during one leadership. */
 export interface LedLog {
   /** Topic and partition, for logs and errors. */
   readonly name: string;
@@ -45,17 +45,17 @@ export interface LedLog {
    */
   read(offset: number, maxBytes: number): Uint8Array;
   /**
-   * To be called before the coordinator of a transaction is asked whether it has this partition. Null: the
-   * producer has a transaction open here in the same epoch, so the coordinator knows.
+   * Must be called before the transaction coordinator is asked whether the transaction includes this
+   * partition. Returns null if the producer already has a transaction open here in the same epoch.
    */
   guardTransaction(producer: ProducerIdentity): ProducerIdentity | null;
   /**
-   * To be called before a record of a transaction is appended, with the guard. Throws TRANSACTION_ABORTABLE
-   * if the transaction has ended while its coordinator was asked.
+   * Must be called with the guard before a transactional record is appended. Throws TRANSACTION_ABORTABLE if
+   * the transaction ended while its coordinator was being asked.
    */
   useGuard(producer: ProducerIdentity, guard: ProducerIdentity | null): void;
   /**
-   * To be called before a marker is appended. False: it was written before. Throws
+   * Must be called before a marker is appended. False if it was written before. Throws
    * TRANSACTION_COORDINATOR_FENCED, INVALID_PRODUCER_EPOCH.
    */
   needsMarker(end: TransactionEnd): boolean;
@@ -63,7 +63,7 @@ export interface LedLog {
   watch(listener: () => void): () => void;
 }
 
-/** What it took to load a partition. */
+/** Statistics about loading a partition. */
 export interface LoadStats {
   readonly records: number;
   readonly bytes: number;
@@ -74,9 +74,9 @@ interface PartitionJournalOptions {
   readonly log: LedLog;
   readonly clock: Clock;
   readonly codecs: Codecs;
-  /** The machine has all records of the log, and leads. */
+  /** Called once the machine has all records of the log and leads. */
   onLoaded(stats: LoadStats): void;
-  /** The journal ended by itself. */
+  /** Called if the journal stops on its own. */
   onEnded(reason: string): void;
 }
 
@@ -133,7 +133,8 @@ export class PartitionJournal implements Journal {
     }));
     const pending = { entries, end, committed: Promise.withResolvers<void>() };
     this.#pending.push(pending);
-    // With one replica the batch may be committed already; then no change of the high watermark follows.
+    // With a single replica the batch may already be committed, and then no high watermark change will
+    // follow.
     this.#scheduleAdvance();
     return { baseOffset, committed: pending.committed.promise };
   }
@@ -173,7 +174,7 @@ export class PartitionJournal implements Journal {
     // A compacted log may end with offsets that have no records.
     const isAtGap = bytes.length === 0 && this.#log.highWatermark >= this.#loadEnd;
     if (this.#position >= this.#loadEnd || isAtGap) this.#lead();
-    // At the high watermark the log calls back once that has moved.
+    // At the high watermark, wait for the log to report that it has moved.
     else if (bytes.length > 0) this.#scheduleAdvance();
   }
 
@@ -261,7 +262,7 @@ function buildJournalBatch(records: readonly Uint8Array[], timestamp: number, co
   });
 }
 
-/** Null: a control record of another kind. */
+/** Null for other kinds of control record. */
 function packMarker(
   { producerId, producerEpoch }: ReadBatch,
   record: { readonly key: Uint8Array; readonly value: Uint8Array | null },

@@ -1,8 +1,8 @@
-// shell: the state of one shard: what a coordinator knows from one partition of its topic, for the length of
-// one leadership. Requests are decided on the speculative state, which has all proposed records; a reply is
-// given once its records are committed.
+// shell: the state of one shard: what a coordinator knows from one partition of its topic, during one
+// leadership. Requests are decided on the speculative state, which has all proposed records; a reply is given
+// once its records are committed.
 //
-// Keeps true: no request is answered before all records of the log are loaded. When the leadership is over,
+// Invariants: no request is answered before all records of the log are loaded. When the leadership is over,
 // or the log fails, every waiting request gets NOT_COORDINATOR, and the store is not used again.
 import type { Clock } from "../../../base/ports/clock.ts";
 import type { Codecs } from "../../../base/ports/codecs.ts";
@@ -18,7 +18,7 @@ export interface ShardEvents {
   onLoaded(stats: LoadStats): void;
   /** The leadership is over, and the speculative state is gone. */
   onUnloaded(): void;
-  /** The store ended by itself. */
+  /** Called if the store stops on its own. */
   onEnded(reason: string): void;
 }
 
@@ -27,7 +27,7 @@ interface ShardStoreOptions<State, Rec, Change, Written> {
   readonly log: LedLog;
   /** While `isLoading()` only the machine holds a state, so it may change the state in place. */
   createMachine(isLoading: () => boolean): StateMachine<State, Rec, Change, Written>;
-  /** Proposals that may wait for their commit. */
+  /** The maximum number of proposals that may wait for their commit. */
   readonly pendingMax: number;
   readonly clock: Clock;
   readonly codecs: Codecs;
@@ -39,7 +39,7 @@ interface ShardStoreOptions<State, Rec, Change, Written> {
 export type Decide<State, Written, Reply> = (state: State, now: Moment) => Decision<Written, Reply>;
 
 export class ShardStore<State, Rec, Change, Written> {
-  /** Of the coordinator's topic. */
+  /** The partition of the coordinator's topic. */
   readonly partition: number;
   readonly leaderEpoch: number;
   readonly log: LedLog;
@@ -97,7 +97,7 @@ export class ShardStore<State, Rec, Change, Written> {
     throw new BrokerError("COORDINATOR_LOAD_IN_PROGRESS", text);
   }
 
-  /** With all proposed records. Null: the store is not loaded. */
+  /** Includes all proposed records. Null if the store is not loaded. */
   get speculative(): State | null {
     return this.#runtime.speculative;
   }
@@ -112,9 +112,9 @@ export class ShardStore<State, Rec, Change, Written> {
   }
 
   /**
-   * Resolves with the reply once the records are committed. Rejects with what `decide` throws, or with the
-   * BrokerErrors at which clients look for the coordinator again or try again, or with KAFKA_STORAGE_ERROR
-   * if the disk is full.
+   * Resolves with the reply once the records are committed. Rejects with what `decide` throws, with a
+   * BrokerError that makes clients retry or look up the coordinator again, or with KAFKA_STORAGE_ERROR if the
+   * disk is full.
    */
   async propose<Reply>(decide: Decide<State, Written, Reply>): Promise<Reply> {
     try {
@@ -134,8 +134,8 @@ export class ShardStore<State, Rec, Change, Written> {
 }
 
 /**
- * The coordinator's disk is full. Clients get this error as it is: the leadership does not move as it does
- * from a failed disk, so after NOT_COORDINATOR they would silently find the same broker again and again.
+ * The coordinator's disk is full. Clients get this error unchanged. A full disk, unlike a failed one, does
+ * not move the leadership, so NOT_COORDINATOR would silently send them back to the same broker forever.
  */
 export class CoordinatorFullError extends BrokerError {
   constructor(message: string) {

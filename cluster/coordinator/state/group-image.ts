@@ -1,22 +1,23 @@
 // core: groups, their members and their committed offsets, as the records of __consumer_offsets describe
-// them. Immutable: the state machine keeps a speculative and a committed version, which share what is equal.
+// them. Immutable: the state machine keeps a speculative and a committed version, which share their unchanged
+// parts.
 //
-// Sessions, and members that wait for a rebalance, are not in the log and not here.
+// Sessions, and members that wait for a rebalance, are stored neither in the log nor here.
 import type { Uuid } from "../../../base/uuid.ts";
 import type { ProducerIdentity } from "../shard/coordinator-topic.ts";
 
 export interface StoredOffset {
   readonly offset: number;
-  /** Of the last record that the group processed; -1: unknown. */
+  /** The leader epoch of the last record that the group processed; -1 if unknown. */
   readonly leaderEpoch: number;
   readonly metadata: string;
   /** Unix ms. */
   readonly committedAtMs: number;
-  /** Unix ms; -1: the retention of the broker applies. */
+  /** Unix ms; -1 if the retention of the broker applies. */
   readonly expiresAtMs: number;
   /**
-   * Shows an offset of a deleted topic, although a new topic may have its name. Null: an older release wrote
-   * the offset, or it has an expiry time.
+   * Identifies an offset of a deleted topic, even if a new topic has the same name. Null if an older release
+   * wrote the offset, or if it has an expiry time.
    */
   readonly topicId: Uuid | null;
 }
@@ -39,10 +40,10 @@ export interface ClassicMemberImage {
 export interface ClassicGroupImage {
   readonly protocolType: string;
   readonly generation: number;
-  /** Null: the group is empty. */
+  /** Null if the group is empty. */
   readonly protocol: string | null;
   readonly leader: string | null;
-  /** Unix ms; -1: unknown. The offsets of an empty group expire by it. */
+  /** Unix ms; -1 if unknown. The offsets of an empty group expire relative to this time. */
   readonly stateSinceMs: number;
   readonly members: readonly ClassicMemberImage[];
 }
@@ -55,7 +56,7 @@ export const noPartitions: PartitionsByTopic = new Map();
 /** The numbers that Kafka writes. */
 export const memberState = {
   stable: 0,
-  /** The member has to revoke partitions, and to confirm that, before it gets others. */
+  /** The member must revoke partitions and confirm that before it gets new ones. */
   unrevokedPartitions: 1,
   /** Other members still own partitions of its target assignment. */
   unreleasedPartitions: 2,
@@ -70,7 +71,7 @@ export interface ClassicMemberMetadata {
 /** By member id. The preferred protocol of each member comes first. */
 export type MemberProtocols = ReadonlyMap<string, ClassicMemberMetadata["protocols"]>;
 
-/** What a member says about itself. */
+/** What a member reports about itself. */
 export interface MemberMetadata {
   readonly instanceId: string | null;
   readonly rackId: string | null;
@@ -80,7 +81,7 @@ export interface MemberMetadata {
   readonly subscribedTopicRegex: string | null;
   readonly rebalanceTimeoutMs: number;
   readonly serverAssignor: string | null;
-  /** Null: the member uses the consumer protocol. */
+  /** Null if the member uses the consumer protocol. */
   readonly classic: ClassicMemberMetadata | null;
 }
 
@@ -115,7 +116,7 @@ export interface SubscribedTopic {
 export interface ResolvedRegex {
   /** The names that it matched, sorted. */
   readonly topics: readonly string[];
-  /** End of the metadata log that it was matched with. */
+  /** The metadata end offset at which it was matched. */
   readonly version: number;
   /** Unix ms. */
   readonly resolvedAtMs: number;
@@ -144,7 +145,7 @@ export const emptyConsumerGroup: ConsumerGroupImage = {
 /** An offset that was committed in a transaction which has not ended. */
 export interface PendingOffset {
   readonly value: StoredOffset;
-  /** Of its record in __consumer_offsets. The record with the highest one wins. */
+  /** The offset of its record in __consumer_offsets. The latest record wins. */
   readonly recordOffset: number;
 }
 
@@ -155,7 +156,7 @@ export const noPendingOffsets: PendingOffsets = new Map();
 
 export interface GroupImage {
   readonly groupId: string;
-  /** At most one of `classic` and `consumer` is set. Neither: the group has only offsets. */
+  /** At most one of `classic` and `consumer` is set. If neither is, the group has only offsets. */
   readonly classic: ClassicGroupImage | null;
   readonly consumer: ConsumerGroupImage | null;
   readonly offsets: Offsets;
@@ -167,7 +168,7 @@ export interface GroupImage {
 interface RecordOf<Kind extends string, Value> {
   readonly kind: Kind;
   readonly groupId: string;
-  /** Null: a tombstone. */
+  /** Null for a tombstone. */
   readonly value: Value | null;
 }
 
@@ -193,7 +194,7 @@ interface RegexRecord extends RecordOf<"regex", ResolvedRegex> {
   readonly regex: string;
 }
 
-/** The records that Ottla writes. record-codec.ts has their bytes. */
+/** The records that Ottla writes. record-codec.ts encodes them. */
 export type WrittenRecord =
   | OffsetRecord
   | RecordOf<"classicGroup", ClassicGroupImage>
@@ -206,5 +207,5 @@ export type WrittenRecord =
   | MemberRecordOf<"currentAssignment", CurrentAssignment>
   | RegexRecord;
 
-/** `other`: a record of share groups, or of a newer release. It is skipped. */
+/** `other` is a record of a share group or from a newer release, and is skipped. */
 export type GroupRecord = WrittenRecord | TransactionEndRecord | { readonly kind: "other" };

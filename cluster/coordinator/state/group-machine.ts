@@ -74,7 +74,7 @@ export class GroupTable {
     return this.#groups.values();
   }
 
-  /** Null: the producer has no open transaction with offsets in this shard. */
+  /** Null if the producer has no open transaction with offsets in this shard. */
   groupsInTransaction(producerId: number): GroupsInTransaction | null {
     return this.#transactions.get(String(producerId));
   }
@@ -197,7 +197,7 @@ class GroupDraft {
         : { ...base };
   }
 
-  /** Null: nothing is left of the group. */
+  /** Null if nothing is left of the group. */
   finish(): GroupImage | null {
     const { classic, consumer, offsets, pendingOffsets } = this.#group;
     const isEmpty = classic === null && consumer === null && offsets.size === 0 && pendingOffsets.size === 0;
@@ -321,7 +321,7 @@ class GroupDraft {
     members.set(memberId, { ...member, ...(assignment ?? initialAssignment) });
   }
 
-  /** The part of the consumer protocol, to be changed. */
+  /** Returns the group's consumer protocol state, ready to be changed. */
   #consumer(): Mutable<ConsumerGroupImage> {
     const current = this.#group.consumer;
     if (current !== null && this.#consumerCopy === current) return current;

@@ -1,8 +1,8 @@
-// core: the bytes of the records of __consumer_offsets. They are those that Kafka writes, so Kafka's tools
-// can read the topic. A key begins with its version, an int16 that says what kind of record it is. A value
-// begins with its version too.
+// core: encodes and decodes the records of __consumer_offsets. The format is Kafka's, so Kafka's tools can
+// read the topic. A key begins with its version, an int16 that says what kind of record it is. A value begins
+// with its version too.
 //
-// Decoded values hold copies of the bytes that they were read from. (A slice of a Buffer is no copy.)
+// Decoded values hold copies of the bytes that they were read from. (Slicing a Buffer does not copy it.)
 //
 // Source: Kafka, group-coordinator/src/main/resources/common/message
 import { type Uuid, zeroUuid } from "../../../base/uuid.ts";
@@ -85,7 +85,7 @@ function encodeKey(record: WrittenRecord): Uint8Array {
   }
 }
 
-/** In versions that Kafka 4.x reads. It skips tagged fields that it does not know. */
+/** Writes versions that Kafka 4.x can read. Kafka skips tagged fields that it does not know. */
 function encodeValue(record: WrittenRecord): Uint8Array | null {
   if (record.value === null) return null;
   switch (record.kind) {
@@ -197,12 +197,12 @@ function decodePlainRecord(bytes: Uint8Array): GroupRecord {
   }
 }
 
-/** Reads the key, and then the value, of one packed record. */
+/** Reads first the key and then the value of one packed record. */
 class RecordReader {
   readonly #reader: Reader;
   readonly #valueStart: number;
   readonly #end: number;
-  /** It says what kind of record this is. */
+  /** Identifies the kind of record. */
   readonly keyVersion: number;
 
   constructor(bytes: Uint8Array) {
@@ -222,7 +222,7 @@ class RecordReader {
     throw new ProtocolError(`a ${schema.name} ends at byte ${at}, not at ${this.#valueStart}`);
   }
 
-  /** Null: a tombstone. */
+  /** Null for a tombstone. */
   value<T, V>(schema: MessageSchema<T>, convert: (fields: T) => V): V | null {
     if (this.#valueStart === this.#end) return null;
     const version = this.#reader.int16();

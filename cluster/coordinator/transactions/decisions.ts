@@ -1,7 +1,7 @@
-// core: what a transaction coordinator decides on a transactional id. Nothing changes here: each function
+// core: what a transaction coordinator decides for a transactional id. Nothing changes here: each function
 // returns the transaction as it will be, and the reply.
 //
-// Sources: KIP-98; KIP-360 (a producer goes on after an error); KIP-890 (the epoch rises with each
+// Sources: KIP-98; KIP-360 (a producer resumes after an error); KIP-890 (the epoch rises with each
 // transaction); KAFKA-18019 (expired ids); Kafka, TransactionCoordinator and TransactionMetadata
 import { BrokerError } from "../../../proto/errors.ts";
 import type { TxnPartition } from "../../../proto/peer/peer-api.ts";
@@ -13,7 +13,7 @@ const epochMax = 32_766;
 
 /**
  * ending: an earlier transaction of the id is still being ended; decide again once that is over.
- * needsProducerId: decide again with a new producer id, because the epochs of the present one are used up.
+ * needsProducerId: decide again with a new producer id, because the epochs of the current one are used up.
  */
 export type Reply<Done> =
   | ({ readonly kind: "done" } & Done)
@@ -22,12 +22,12 @@ export type Reply<Done> =
 
 interface Options {
   readonly nowMs: number;
-  /** Null: none was taken yet. */
+  /** Null if none has been allocated yet. */
   readonly newProducerId: number | null;
 }
 
 interface Decided<Done> {
-  /** Null: it stays as it is. */
+  /** Null if the transaction is unchanged. */
   readonly next: Transaction | null;
   readonly reply: Reply<Done>;
 }
@@ -40,13 +40,13 @@ const needsProducerId = { next: null, reply: { kind: "needsProducerId" } } as co
 export interface InitRequest {
   readonly transactionalId: string;
   readonly timeoutMs: number;
-  /** What the producer has; null: it is a new instance. */
+  /** The producer's current id and epoch; null for a new instance. */
   readonly present: ProducerIdentity | null;
 }
 
 /**
- * Some clients (@platformatic/kafka) send this producer id with epoch 0, instead of -1, when they are new. So
- * no transactional id gets it.
+ * Some clients (@platformatic/kafka) start with this producer id and epoch 0 instead of -1, so it is never
+ * assigned to a transactional id.
  */
 export const reservedProducerId = 0;
 
@@ -96,8 +96,8 @@ function isPlaceholder({ producerId, producerEpoch }: ProducerIdentity): boolean
 }
 
 /**
- * Once an id has expired, its last producer cannot be told from one that was fenced, so neither may resume.
- * Apache Kafka lets both resume. PRODUCER_FENCED is the error that clients treat as fatal here.
+ * Once an id has expired, its last producer cannot be distinguished from one that was fenced, so neither may
+ * resume. Apache Kafka lets both resume. PRODUCER_FENCED is the error that clients treat as fatal here.
  */
 function expired(transactionalId: string, { producerId }: ProducerIdentity): BrokerError {
   const text =
@@ -110,7 +110,7 @@ function done({ producerId, producerEpoch }: ProducerIdentity): Reply<ProducerId
   return { kind: "done", producerId, producerEpoch };
 }
 
-/** What the producer has, once it has got all responses. */
+/** The id and epoch that the producer has once it has received all responses. */
 function presentIdentity({ producerId, producerEpoch, nextProducerId }: Transaction): ProducerIdentity {
   if (nextProducerId >= 0) return { producerId: nextProducerId, producerEpoch: 0 };
   return { producerId, producerEpoch };
@@ -121,10 +121,10 @@ function isPresent(current: Transaction, sent: ProducerIdentity): boolean {
   return sent.producerId === producerId && sent.producerEpoch === producerEpoch && producerEpoch <= epochMax;
 }
 
-/** The producer has not got the response to its last request, which changed its epoch. */
+/** True if the producer missed the response to its last request, which changed its epoch. */
 function repeatsLast(current: Transaction, sent: ProducerIdentity): boolean {
   const { producerId, producerEpoch, previousProducerId, lastProducerEpoch } = current;
-  // A producer id begins with epoch 0, so the epoch before that belongs to the producer id before.
+  // A producer id starts at epoch 0, so the preceding epoch belongs to the previous producer id.
   const lastProducerId = producerEpoch === 0 ? previousProducerId : producerId;
   return (
     sent.producerEpoch >= 0 && sent.producerEpoch === lastProducerEpoch && sent.producerId === lastProducerId
@@ -148,8 +148,8 @@ interface PartitionsRequest extends ProducerIdentity {
 }
 
 /**
- * Adds partitions, which may start the transaction. Throws INVALID_PRODUCER_ID_MAPPING, PRODUCER_FENCED.
- * `version` 2: the leader of the partitions asks, not the client.
+ * Adds partitions, which may start the transaction. Throws INVALID_PRODUCER_ID_MAPPING or PRODUCER_FENCED. In
+ * `version` 2, the request comes from the partitions' leader instead of the client.
  */
 export function decideAddPartitions(
   current: Transaction | null,
@@ -166,7 +166,7 @@ export function decideAddPartitions(
     ...transaction,
     state: "Ongoing",
     partitions,
-    // The producer uses its epoch, so it has got the response with it.
+    // The producer is using its new epoch, so it has received the response that carried it.
     lastProducerEpoch: -1,
     startedAtMs: isOngoing ? transaction.startedAtMs : nowMs,
     updatedAtMs: nowMs,
@@ -216,7 +216,7 @@ function checkProducer(
 interface EndRequest extends ProducerIdentity {
   readonly transactionalId: string;
   readonly isCommit: boolean;
-  /** 2: the epoch rises with each transaction, and the reply has the new one. */
+  /** In version 2, the epoch rises with each transaction, and the reply carries the new one. */
   readonly version: number;
 }
 
@@ -248,7 +248,7 @@ export function decideEnd(
   return { next, reply: done(presentIdentity(prepared)) };
 }
 
-/** The response to the same request was lost, or the transaction was aborted without the producer. */
+/** Handles a retry after a lost response, or an EndTxn for a transaction that the coordinator aborted. */
 function repeatEnd(
   current: Transaction,
   request: EndRequest,
@@ -257,7 +257,7 @@ function repeatEnd(
   const { state, producerEpoch, nextProducerId } = current;
   const isCommitted = state === "PrepareCommit" || state === "CompleteCommit";
   const isAborted = state === "PrepareAbort" || state === "CompleteAbort";
-  // The producer has started anew since, so this is an old request that arrives late.
+  // The producer has reinitialized since then, so this is a delayed old request.
   if (!isCommitted && !isAborted) throw fenced(current, request);
   if (request.isCommit && isAborted) {
     const text =
@@ -306,7 +306,7 @@ function wrongState({ transactionalId, state }: Transaction, { isCommit }: EndRe
 
 // ---- Without a request ----
 
-/** All markers are written. */
+/** Called once all markers are written. */
 export function complete(transaction: Transaction, nowMs: number): Transaction {
   const { state, nextProducerId, producerId } = transaction;
   const over = {
@@ -325,7 +325,9 @@ export function complete(transaction: Transaction, nowMs: number): Transaction {
   };
 }
 
-/** Aborts a transaction for a new instance of its producer. The higher epoch fences the old one for good. */
+/**
+ * Aborts a transaction for a new instance of its producer. The higher epoch fences the old one permanently.
+ */
 function fence(transaction: Transaction, nowMs: number): Transaction {
   return {
     ...transaction,
@@ -338,8 +340,8 @@ function fence(transaction: Transaction, nowMs: number): Transaction {
 }
 
 /**
- * Aborts a transaction after its timeout, or when its producer starts anew. The producer can go on with the
- * next one, as long as no other instance has taken over.
+ * Aborts a transaction after its timeout, or when its producer reinitializes. The producer can continue with
+ * the next transaction, unless another instance has taken over.
  */
 export function abortKeepingProducer(transaction: Transaction, nowMs: number): Transaction {
   return { ...fence(transaction, nowMs), lastProducerEpoch: transaction.producerEpoch };

@@ -1,7 +1,7 @@
 // shell: writes the markers that end transactions, through the leaders of their partitions, and tries again
 // until each is written. Markers for one broker go in few requests.
 //
-// Keeps true: `onWritten` is called once each partition of a transaction has its marker or is deleted. A
+// Invariants: `onWritten` is called once each partition of a transaction has its marker or is deleted. A
 // partition that has no leader, or commits slowly, delays only the transactions that have written to it.
 import type { Clock } from "../../../base/ports/clock.ts";
 import type { Log } from "../../../base/ports/log.ts";
@@ -16,15 +16,15 @@ import { findTopic, type MetadataImage } from "../../metadata/image.ts";
 import type { TxnPartitions } from "./transaction.ts";
 
 const requestTimeoutMs = 5_000;
-/** Before the second attempt. The time doubles with each further one, up to the longest. */
+/** The delay before the first retry. It doubles with each further attempt, up to the maximum. */
 const retryMinMs = 50;
 const retryMaxMs = 1_000;
 /**
- * A request is answered once all its markers are committed, so one slow partition delays the others. If that
- * took this long, the markers that are missing go in requests without the others.
+ * A request is answered once all its markers are committed, so one slow partition delays the others. If a
+ * request takes this long, its missing markers are resent in separate requests.
  */
 const slowMs = 1_000;
-/** To one broker at a time; as many again for its slow partitions. */
+/** The maximum number of concurrent requests per broker. Its slow partitions get the same number again. */
 const requestsPerQueueMax = 8;
 const partitionsPerRequestMax = 1_000;
 
@@ -35,7 +35,7 @@ export interface EndingTransaction {
   readonly onWritten: () => void;
   /** How many partitions have no marker yet. */
   left: number;
-  /** Its coordinator has stopped. */
+  /** True once its coordinator has stopped. */
   isDropped: boolean;
 }
 
@@ -45,11 +45,14 @@ interface PendingMarker {
   readonly topic: string;
   readonly partition: number;
   failures: number;
-  /** The request that has it; null: none. */
+  /** The request that carries it, if any. */
   request: RunningRequest | null;
 }
 
-/** Markers are taken out of it when another broker leads their partition: the old leader may never answer. */
+/**
+ * Markers are removed from a request when their partition gets a new leader, because the old one may never
+ * respond.
+ */
 interface RunningRequest {
   readonly nodeId: number;
 }
@@ -75,9 +78,9 @@ interface MarkerSenderOptions {
 
 export class MarkerSender {
   readonly #options: MarkerSenderOptions;
-  /** They are given to a queue at the end of the turn. */
+  /** Markers that will be queued at the end of the turn. */
   readonly #unsorted = new Set<PendingMarker>();
-  /** They wait for the time of the next attempt, or for a leader of their partition. */
+  /** Markers that are waiting for their next attempt, or for their partition to get a leader. */
   readonly #delayed = new Set<PendingMarker>();
   readonly #sent = new Set<PendingMarker>();
   /** By broker. */
@@ -162,7 +165,7 @@ export class MarkerSender {
     });
   }
 
-  /** Gives each marker to the queue of its partition's leader. */
+  /** Puts each marker into the queue of its partition's leader. */
   #sort(): void {
     const image = this.#options.image();
     const unsorted = [...this.#unsorted];
@@ -224,7 +227,7 @@ export class MarkerSender {
       pending.request = null;
       this.#sent.delete(pending);
       const result = results[index];
-      // Without results the broker is slow, and not some of its partitions.
+      // If there are no results at all, the whole broker is slow and not just some of its partitions.
       if (result === undefined) return true;
       if (this.#isWritten(pending, result)) return false;
       if (isLate) this.#slowPartitions.add(nameOf(pending));
@@ -243,7 +246,7 @@ export class MarkerSender {
     const { transactionalId } = pending.transaction;
     const fields = { transactionalId, topic, partition, error: errorName(errorCode) };
     const text = "a marker of a transaction was refused and will be sent again";
-    // If another broker coordinates the transaction, this one will learn it soon, and stop.
+    // If another broker now coordinates the transaction, this one will soon find out and stop.
     const isFenced = errorCode === ErrorCode.TRANSACTION_COORDINATOR_FENCED;
     if (isFenced && pending.failures === 0) this.#options.log.warn(fields, text);
     else this.#options.log.debug(fields, text);
@@ -272,7 +275,7 @@ export class MarkerSender {
   }
 }
 
-/** Undefined: the partition does not exist. -1: it has no leader. */
+/** Returns undefined if the partition does not exist, and -1 if it has no leader. */
 function leaderOf(image: MetadataImage, { topic, partition }: PendingMarker): number | undefined {
   return findTopic(image, topic)?.partitions[partition]?.leader;
 }

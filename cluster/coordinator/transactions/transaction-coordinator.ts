@@ -36,7 +36,7 @@ interface TransactionPorts {
   readonly settings: TransactionSettings;
   readonly halt: (reason: string) => never;
   image(): MetadataImage;
-  /** Null: this broker does not lead the partition. */
+  /** Null if this broker does not lead the partition. */
   ledLog(topicId: string, partition: number): LedLog | null;
   /** Resolves with an id that no producer has. Rejects with BrokerError. */
   newProducerId(): Promise<number>;
@@ -48,7 +48,7 @@ interface TransactionPorts {
   ): Promise<TxnMarkersResponse>;
 }
 
-/** What a producer asks for partitions that it writes to. */
+/** A producer's request about the partitions that it writes to. */
 export interface TxnPartitionsQuery extends ProducerIdentity {
   readonly transactionalId: string;
   readonly partitions: readonly TxnPartition[];
@@ -57,11 +57,14 @@ export interface TxnPartitionsQuery extends ProducerIdentity {
 export interface EndTransaction extends ProducerIdentity {
   readonly transactionalId: string;
   readonly isCommit: boolean;
-  /** 2: the epoch rises with each transaction, and the result has the new one. */
+  /** In version 2, the epoch rises with each transaction, and the result carries the new one. */
   readonly version: number;
 }
 
-/** Throws UNSUPPORTED_VERSION while an older broker, which knows no transactions, may be in the cluster. */
+/**
+ * Throws UNSUPPORTED_VERSION while the cluster may contain an older broker that does not support
+ * transactions.
+ */
 export function requireTransactions(image: Pick<MetadataImage, "features">): void {
   if (metadataVersionOf(image) >= requiredVersion.transactions) return;
   const text =
@@ -140,7 +143,7 @@ export class TransactionCoordinator {
     this.#shards.stop();
   }
 
-  /** Call it once the replicas of this broker are as the image says. */
+  /** Call this once the broker's replicas match the image. */
   imageChanged(): void {
     if (this.#isStopped) return;
     this.#shards.imageChanged();
@@ -164,9 +167,9 @@ export class TransactionCoordinator {
     return await this.#shardFor(request.transactionalId).init(request);
   }
 
-  /** `version` 2: the leader of the partitions asks, not the client. */
+  /** In `version` 2, the request comes from the partitions' leader instead of the client. */
   async addPartitions(request: TxnPartitionsQuery, version: number): Promise<void> {
-    // The markers would never be written in partitions that this broker does not know.
+    // Markers could never be written to partitions that this broker does not know.
     for (const { topic, partition } of request.partitions) {
       if (findTopic(this.#ports.image(), topic)?.partitions[partition] !== undefined) continue;
       throw new BrokerError("UNKNOWN_TOPIC_OR_PARTITION", `there is no partition ${topic}-${partition} here`);
@@ -185,7 +188,7 @@ export class TransactionCoordinator {
   }
 
   #shardFor(transactionalId: string): TransactionShard {
-    // First: a broker that has just started does not know the metadata.version yet, nor its shards.
+    // Checked first, because a broker that has just started knows neither metadata.version nor its shards.
     const shard = this.#shards.shardFor(transactionalId);
     requireTransactions(this.#ports.image());
     return shard;
@@ -201,12 +204,12 @@ export class TransactionCoordinator {
     return this.#shards.loaded();
   }
 
-  /** With committed records only, of all shards that are loaded. */
+  /** Reflects committed records only, and covers all loaded shards. */
   *all(): Generator<Transaction> {
     for (const { store } of this.loadedShards()) yield* store.committed.values();
   }
 
-  /** Null: there is no such id. Throws NOT_COORDINATOR, COORDINATOR_LOAD_IN_PROGRESS. */
+  /** Null if there is no such id. Throws NOT_COORDINATOR, COORDINATOR_LOAD_IN_PROGRESS. */
   find(transactionalId: string): Transaction | null {
     return this.#shardFor(transactionalId).store.committed.get(transactionalId);
   }

@@ -13,7 +13,7 @@ import {
 
 export type TransactionTable = BucketTable<Transaction>;
 
-/** Null: a record that this release cannot read. It is skipped. */
+/** Null for a record that this release cannot read, which is skipped. */
 type ReadRecord = TransactionRecord | null;
 
 export function createTransactionMachine(

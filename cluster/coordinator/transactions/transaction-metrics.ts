@@ -5,7 +5,7 @@ import type { Transaction } from "./transaction.ts";
 const loadMsBuckets = [1, 5, 20, 100, 500, 1_000, 5_000, 20_000];
 
 interface ObservedTransactions {
-  /** With committed records only. */
+  /** Reflects committed records only. */
   transactions(): Iterable<Transaction>;
   markersPending(): number;
   wallMs(): number;

@@ -1,6 +1,6 @@
-// shell: the transactional ids of one partition of __transaction_state, for the length of one leadership.
-// Proposes what decisions.ts decides, aborts transactions at their timeout, and has the markers written once
-// the outcome of a transaction is committed.
+// shell: the transactional ids of one partition of __transaction_state, during one leadership. Proposes what
+// decisions.ts decides, aborts transactions at their timeout, and has the markers written once the outcome of
+// a transaction is committed.
 import { limits } from "../../../base/limits.ts";
 import type { Clock } from "../../../base/ports/clock.ts";
 import type { Codecs } from "../../../base/ports/codecs.ts";
@@ -33,13 +33,13 @@ import type { TransactionMetrics } from "./transaction-metrics.ts";
 
 /** How long a change may take to be committed before the client is told to try again. */
 const commitTimeoutMs = 5_000;
-/** How long a request waits for the end of the transaction before. Clients wait much longer. */
+/** How long a request waits for the previous transaction to end. Clients wait much longer. */
 const endingTimeoutMs = 5_000;
-/** If the log refuses a change that no request has asked for, it is tried again after this time. */
+/** If the log refuses a change that no request is waiting for, it is retried after this time. */
 const retryMs = 500;
-/** Transactional ids that are removed with one batch of records. */
+/** The number of expired transactional ids to remove per batch. */
 const expiredPerBatch = 500;
-/** No transactional id is empty. */
+/** This record has no effect, because a transactional id is never empty. */
 const recordWithoutEffect: TransactionRecord = { transactionalId: "", transaction: null };
 
 /** What the shards of a transaction coordinator share. */
@@ -73,7 +73,7 @@ export class TransactionShard implements Shard {
   readonly store: TransactionStore;
   readonly #context: TransactionContext;
   readonly #timeouts = new DeadlineQueue<Timeout>();
-  /** Of all ids that had a transaction, so that each new one does not add an entry to the queue. */
+  /** Kept for every id that has had a transaction, so that each new transaction can reuse the queue entry. */
   readonly #timeoutsById = new Map<string, Timeout>();
   /** Transactions whose markers are being written. */
   readonly #ending = new Map<string, EndingTransaction>();
@@ -117,7 +117,7 @@ export class TransactionShard implements Shard {
     return { producerId, producerEpoch };
   }
 
-  /** `version` 2: the leader of the partitions asks, not the client. */
+  /** In `version` 2, the request comes from the partitions' leader instead of the client. */
   async addPartitions(request: PartitionsRequest, version: number): Promise<void> {
     await this.#decide<object>(request.transactionalId, (current, { nowMs }) =>
       decideAddPartitions(current, request, { nowMs, version }),
@@ -143,11 +143,12 @@ export class TransactionShard implements Shard {
   }
 
   /**
-   * Decides until nothing is in the way: an earlier transaction that ends, or a missing producer id.
+   * Repeats the decision until nothing blocks it, such as an earlier transaction that is still ending, or a
+   * missing producer id.
    *
-   * An answer that changes nothing waits for the commit of a record too. Otherwise a broker that does not
-   * know yet that another one coordinates the id would answer from an old state: for example, that the
-   * transaction is committed, and mean the one before.
+   * Even a reply that changes nothing waits for a record to commit. Otherwise a deposed coordinator could
+   * respond from stale state, and for example report a transaction as committed when it means the previous
+   * one.
    */
   async #decide<Done>(
     transactionalId: string,
@@ -210,10 +211,10 @@ export class TransactionShard implements Shard {
     });
   }
 
-  // ---- What follows from the committed state ----
+  // ---- Reacting to the committed state ----
 
   /**
-   * Call it after each committed change. By then the state may have changed again, so it may be called more
+   * Call this after each committed change. By then the state may have changed again, so it may be called more
    * than once for one state, and not at all for others.
    */
   #follow(transactionalId: string): void {
@@ -224,7 +225,7 @@ export class TransactionShard implements Shard {
       this.#writeMarkers(current);
       return;
     }
-    // Also if the next transaction has begun: both changes may be committed together.
+    // This also applies if the next transaction has begun, because both changes may be committed together.
     this.#wake(transactionalId);
     if (current?.state === "Ongoing") {
       this.#startTimeout(current);
@@ -235,8 +236,8 @@ export class TransactionShard implements Shard {
   }
 
   /**
-   * If the markers of an earlier transaction of the id are written, but `#complete` has not gone on yet, it
-   * follows the state again.
+   * If the markers of the id's previous transaction are written but `#complete` has not resumed yet, it will
+   * follow the state again when it does.
    */
   #writeMarkers(transaction: Transaction): void {
     const { transactionalId, producerId, producerEpoch, partitions, state, version } = transaction;
@@ -314,7 +315,7 @@ export class TransactionShard implements Shard {
     if (known !== undefined && known.dueMs < Number.POSITIVE_INFINITY && known.startedAtMs === startedAtMs)
       return;
     const { clock, pacedClock } = this.#context;
-    // After a load. The wall clock may have been set since, or be that of another broker.
+    // After a load, the wall clock may have been adjusted, or the timestamp may come from another broker.
     const leftMs = Math.min(timeoutMs, Math.max(0, startedAtMs + timeoutMs - clock.wallMs()));
     const timeout = known ?? { transactionalId, startedAtMs, dueMs: 0 };
     timeout.startedAtMs = startedAtMs;
@@ -358,7 +359,7 @@ export class TransactionShard implements Shard {
     );
   }
 
-  /** Removes ids that were not used for long. Resolves after the last one, or when the leadership ends. */
+  /** Removes ids that have long been unused. Resolves after the last one, or when the leadership ends. */
   async expire(): Promise<void> {
     const { clock, expirationMs, log } = this.#context;
     const isExpired = (one: Transaction | null, nowMs: number): boolean =>

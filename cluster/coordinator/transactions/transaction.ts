@@ -14,7 +14,7 @@ import { Reader } from "../../../proto/kafka/reader.ts";
 import { recordSchemas } from "../../../proto/kafka/record-schemas.ts";
 import { packRecord, unpackRecord } from "../shard/coordinator-topic.ts";
 
-/** By the number in Kafka's records. */
+/** Indexed by the state's number in Kafka's records. */
 const states = [
   "Empty",
   "Ongoing",
@@ -50,7 +50,7 @@ export interface Transaction {
   readonly startedAtMs: number;
   /** Unix ms. */
   readonly updatedAtMs: number;
-  /** 2: the transaction ends, or has ended, with a higher epoch than it had. */
+  /** Version 2 means that the transaction ends, or has ended, with a raised epoch. */
   readonly version: number;
 }
 
@@ -65,15 +65,18 @@ export function isEnding(state: TransactionState): boolean {
   return state === "PrepareCommit" || state === "PrepareAbort";
 }
 
-// ---- Records, as Kafka writes them ----
+// ---- Records, in Kafka's format ----
 
 export interface TransactionRecord {
   readonly transactionalId: string;
-  /** Null: the id has expired. */
+  /** Null if the id has expired. */
   readonly transaction: Transaction | null;
 }
 
-/** The first version with tagged fields. Kafka reads it from 4.0 on, and writes 0 without them. */
+/**
+ * The first version with tagged fields. Kafka reads it since 4.0, and writes version 0 if it has no such
+ * fields.
+ */
 const valueVersion = 1;
 
 export function encodeTransactionRecord({ transactionalId, transaction }: TransactionRecord): Uint8Array {
@@ -100,7 +103,7 @@ export function encodeTransactionRecord({ transactionalId, transaction }: Transa
   });
 }
 
-/** Null: a record of another kind. Throws ProtocolError for damaged bytes and unknown versions. */
+/** Returns null for other kinds of record. Throws ProtocolError for damaged bytes and unknown versions. */
 export function decodeTransactionRecord(bytes: Uint8Array): TransactionRecord | null {
   const { key, value } = unpackRecord(bytes);
   const keyReader = new Reader(key, 0);

@@ -1,8 +1,8 @@
 // core: what compaction keeps of each batch.
 //
-// Keeps true: the last record of each key stays; a tombstone only until its delete horizon; nothing at or
-// above the end of the offset map is removed. A batch that stays keeps its offsets and sequence numbers.
-// Some batches stay even when they are empty: the last one of an active producer, whose next sequence number
+// Invariants: the last record of each key stays; a tombstone only until its delete horizon; nothing at or
+// above the end of the offset map is removed. A batch that stays keeps its offsets and sequence numbers. Some
+// batches stay even when they are empty: the last one of an active producer, whose next sequence number
 // depends on it; the last one of a cleaned segment, so that the next segment begins where it ends; and those
 // on both sides of a change of leader epoch, so that a replica that copies the log learns the exact epochs.
 //
@@ -19,7 +19,7 @@ import type { OffsetMap } from "./offset-map.ts";
 export interface ActiveProducer {
   readonly id: number;
   readonly epoch: number;
-  /** Of its last batch with a sequence number, or else of its last marker; -1: unknown. */
+  /** The offset of its last batch with a sequence number, or else of its last marker; -1 if unknown. */
   readonly lastOffset: number;
 }
 
@@ -58,14 +58,14 @@ export class BatchCleaner {
   readonly #options: BatchCleanerOptions;
   readonly #producers: ReadonlyMap<number, ActiveProducer>;
   /**
-   * Those with records or empty batches. The ones that this pass removes count too, so a marker is obsolete
-   * only in a later pass.
+   * Transactions that have records or empty batches. Batches that this pass removes count too, so a marker
+   * becomes obsolete only in a later pass.
    */
   readonly #transactions = new OpenTransactions();
   readonly #epochBoundaries: ReadonlySet<number>;
   #index = new TransactionIndex();
   stats = emptyStats();
-  /** One past the last tombstone or marker that was removed because its horizon has passed; 0: none was. */
+  /** One past the last tombstone or marker that was removed because its horizon has passed; 0 if none was. */
   purgedEnd = 0;
 
   constructor(options: BatchCleanerOptions) {
@@ -74,7 +74,7 @@ export class BatchCleaner {
     this.#epochBoundaries = new Set(options.epochBoundaries);
   }
 
-  /** Ends a cleaned segment. Returns the entries of its index of transactions. */
+  /** Ends a cleaned segment. Returns the entries of its transaction index. */
   endSegment(): Uint8Array {
     this.#index.seal(this.#transactions);
     const { bytes } = this.#index;
@@ -94,8 +94,8 @@ export class BatchCleaner {
     const isObsolete = this.#isObsolete(bytes, at, isControl);
     const end = batch.nextOffset(bytes, at);
     const hasHorizon = batch.hasDeleteHorizon(bytes, at);
-    // A horizon counts from when this replica removed the records that the batch cancels. One that was copied
-    // from the leader says nothing about that, and is set again.
+    // A delete horizon counts from when this replica removed the records that the batch cancels. A horizon
+    // that was copied from the leader says nothing about that, so it is reset.
     const isOwnHorizon = hasHorizon && end <= firstDirty && (isObsolete || !isControl);
     const isExpired = isOwnHorizon && batch.baseTimestamp(bytes, at) <= nowMs && end <= purgeLimit;
     const filter = new BatchFilter(bytes, at, codecs);
@@ -162,7 +162,7 @@ export class AbortedRecords {
   /** By producer, in the order of the log. */
   readonly #ranges = new Map<number, { readonly first: number; readonly last: number }[]>();
 
-  /** Three numbers for each transaction, which go quickly from one thread to another. */
+  /** Packs each transaction as three numbers, which are cheap to send to another thread. */
   static pack(aborted: readonly AbortedRange[]): Float64Array {
     const packed = new Float64Array(3 * aborted.length);
     for (const [n, { producerId, firstOffset, lastOffset }] of aborted.entries())
@@ -185,7 +185,8 @@ export class AbortedRecords {
     const ranges = this.#ranges.get(batch.producerId(bytes, at));
     if (ranges === undefined) return false;
     const offset = batch.baseOffset(bytes, at);
-    // A binary search, since there can be very many: for the last one that begins at or before the offset.
+    // Binary search for the last transaction that starts at or before the offset, since there can be very
+    // many.
     let low = 0;
     let high = ranges.length;
     while (low < high) {

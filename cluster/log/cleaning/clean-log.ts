@@ -1,7 +1,7 @@
-// shell: compacts one log: has the dirty part cleaned, and replaces segments by cleaned ones, from the first
-// on.
+// shell: compacts one log. It has the executor clean the dirty part, and replaces the segments with cleaned
+// ones, oldest first.
 //
-// Keeps true: a tombstone is removed only after every older value of its key. Those are in the same segment
+// Invariants: a tombstone is removed only after every older value of its key. Those are in the same segment
 // or in earlier ones, or an earlier pass has removed them: the cleaned end is noted only when all of a pass
 // is on stable storage. A segment loses a tombstone or marker only once the purged end is on stable storage,
 // and no follower is reading below it.
@@ -57,20 +57,23 @@ export async function cleanLog(log: PartitionLog, options: CleanLogOptions): Pro
   return await new LogCleaning(log, options).run();
 }
 
-/** A pass remembers the aborted transactions of its segments: so many bytes of indexes, or one segment. */
+/**
+ * A pass keeps the aborted transactions of its segments in memory: at most this many index bytes, or one
+ * segment.
+ */
 const abortedBytesMax = 4 * 1024 * 1024;
 
-/** Segments that become one. */
+/** Segments that are merged into one. */
 interface SegmentGroup {
   readonly segments: readonly Segment[];
-  /** Of the segments when the group was made. */
+  /** The sizes of the segments when the group was formed. */
   readonly sizes: readonly number[];
 }
 
 class LogCleaning {
   readonly #log: PartitionLog;
   readonly #options: CleanLogOptions;
-  /** Of the log when the pass began. */
+  /** The log's truncation count when the pass began. */
   readonly #truncations: number;
   #keys = 0;
   #cleanedEnd = 0;
@@ -137,7 +140,7 @@ class LogCleaning {
       const outcome = await this.#cleanGroup(pass, segments);
       if (outcome !== "done") return this.#report(outcome);
     }
-    // The checkpoint goes by the name of the log, which another log may have by now.
+    // The checkpoint is keyed by the log's name, which may belong to another log by now.
     if (this.#hasLogChanged) return this.#report("changed");
     this.#log.folder.setCleanedEnd(end);
     this.#cleanedEnd = end;
@@ -196,10 +199,10 @@ class LogCleaning {
     }
   }
 
-  /** False: the log has changed, or the disk is full. */
+  /** False if the log has changed, or the disk is full. */
   async #storePurgedEnd({ purgedEnd }: Rewritten): Promise<boolean> {
     const { purges, folder } = this.#log;
-    // The checkpoint goes by the name of the log, which another log may have by now.
+    // The checkpoint is keyed by the log's name, which may belong to another log by now.
     if (this.#hasLogChanged) return false;
     if (purges.raiseEnd(purgedEnd)) return true;
     try {
@@ -238,7 +241,7 @@ class LogCleaning {
   // the segment before them holds their records. The index files of the first segment are removed before the
   // rename, because they do not fit the new file.
 
-  /** The log still has the segments of the group, as they were, and none waits for a sync. */
+  /** True if the group's segments are still in the log, unchanged, and none is waiting for a sync. */
   #isUnchanged({ segments, sizes }: SegmentGroup): boolean {
     const log = this.#log;
     if (this.#hasLogChanged) return false;
@@ -249,7 +252,7 @@ class LogCleaning {
     );
   }
 
-  /** False: the log has changed meanwhile, and is left as it is. Throws BrokerError when the disk fails. */
+  /** False if the log has changed meanwhile, and is left as it is. Throws BrokerError when the disk fails. */
   async #replace(group: SegmentGroup, from: string, written: Rewritten): Promise<boolean> {
     const { folder } = this.#log;
     try {

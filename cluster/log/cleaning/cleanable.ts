@@ -24,18 +24,18 @@ interface SegmentAge {
   readonly end: number;
   readonly size: number;
   readonly firstTimestamp: number;
-  /** Time of its youngest record. */
+  /** The timestamp of its newest record. */
   readonly youngestMs: number;
 }
 
 interface CompactedLog {
   readonly segments: readonly SegmentAge[];
   readonly start: number;
-  /** Records below are on stable storage and will never be truncated. */
+  /** Records below this offset are on stable storage and will never be truncated. */
   readonly recoveryPoint: number;
-  /** No transaction that is open has records below. */
+  /** No open transaction has records below this offset. */
   readonly stableEnd: number;
-  /** By the checkpoint; 0: nothing was cleaned. */
+  /** According to the checkpoint; 0 if nothing has been cleaned. */
   readonly cleanedEnd: number;
   readonly nowMs: number;
 }
@@ -140,13 +140,13 @@ export function groupSegments<One extends SegmentSize>(
 
 // ---- The rate ----
 
-/** After a pause the cleaner may exceed its rate, to make up for this much time at most. */
+/** After a pause, the cleaner may exceed its rate to make up for at most this much time. */
 const burstMs = 100;
 
 export class RateLimit {
   /** 0: no limit. */
   bytesPerSecond: number;
-  /** When everything up to now would be done at this rate, ms. */
+  /** The time (ms) at which all work so far would have finished at this rate. */
   #dueMs = Number.NEGATIVE_INFINITY;
 
   constructor(bytesPerSecond: number) {

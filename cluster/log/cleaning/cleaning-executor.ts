@@ -4,7 +4,7 @@ import type { WrittenSegment } from "../segment.ts";
 import type { ActiveProducer, CleaningStats } from "./batch-cleaner.ts";
 import type { HashSecret } from "./offset-map.ts";
 
-/** A segment that takes no more appends. */
+/** A segment that accepts no more appends. */
 export interface SealedSegment {
   readonly path: string;
   readonly baseOffset: number;
@@ -37,7 +37,7 @@ export interface GatheredKeys {
 }
 
 export interface RewriteJob {
-  /** They become one segment. */
+  /** The segments to merge into one. */
   readonly segments: readonly SealedSegment[];
   /** Path of the file to write, which may exist. */
   readonly to: string;
@@ -45,29 +45,29 @@ export interface RewriteJob {
 }
 
 export interface Rewritten extends WrittenSegment {
-  /** There was one segment, and nothing in it changed. */
+  /** True if there was a single segment and nothing in it changed. */
   readonly isSame: boolean;
   readonly stats: CleaningStats;
-  /** One past the last tombstone or marker that was purged from these segments; 0: none was. */
+  /** One past the last tombstone or marker that was purged from these segments; 0 if none was. */
   readonly purgedEnd: number;
   readonly bytesRead: number;
 }
 
-/** One pass over one log. Its calls come one after the other, and reject with CleaningError. */
+/** One pass over one log. Its calls come one at a time, and reject with CleaningError. */
 export interface CleaningPass {
   gather(): Promise<GatheredKeys>;
   /**
-   * Called in the order of the log. When it resolves, the content of the file is on stable storage, its name
-   * is not.
+   * Must be called in log order. When it resolves, the file's content is on stable storage, but its name is
+   * not.
    */
   rewrite(job: RewriteJob): Promise<Rewritten>;
-  /** Aborts a call that runs, and frees the memory. */
+  /** Aborts any running call, and frees the memory. */
   end(): void;
 }
 
 export interface CleaningExecutor {
   begin(job: CleaningJob): CleaningPass;
-  /** Limit for bytes read and written each second, together; 0: none. */
+  /** Limits the bytes read plus written per second; 0 means no limit. */
   setRate(bytesPerSecond: number): void;
   stop(): void;
 }

@@ -24,9 +24,9 @@ import { CleaningError, SegmentReader, SegmentWriter } from "./segment-copy.ts";
 interface PassEnv {
   readonly disk: Disk;
   readonly codecs: Codecs;
-  /** After so many bytes the pass calls `pause`. */
+  /** The pass calls `pause` each time it has processed this many bytes. */
   readonly stepBytes: number;
-  /** `bytes`: read or written since the last call. The pass continues when it resolves. */
+  /** `bytes` were read or written since the last call. The pass continues when this resolves. */
   pause(bytes: number): Promise<void>;
 }
 
@@ -184,8 +184,8 @@ export class LocalCleaningPass implements CleaningPass {
   }
 
   /**
-   * Runs `decode` on the reader's current batch. Its CRC was right, so a batch that cannot be decoded was
-   * written like that, and the log is not damaged.
+   * Runs `decode` on the reader's current batch. Its CRC is valid, so a batch that cannot be decoded was
+   * written that way, and the log is not damaged.
    */
   #decode<T>(reader: SegmentReader, decode: () => T): T {
     try {

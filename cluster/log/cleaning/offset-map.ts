@@ -1,18 +1,18 @@
 // core: the last offset of each key in a part of a log, in bounded memory. Keys are kept as 128-bit hashes.
 //
-// Keeps true: the map forgets no key. When it is full it says so, and the cleaner ends its pass there.
+// Invariants: the map never forgets a key. It reports when it is full, and the cleaner ends its pass there.
 // Source: Kafka, SkimpyOffsetMap (which hashes with MD5).
 
 /** Four words of hash and an offset. */
 export const mapEntryBytes = 24;
-/** The part of the slots that is used. With more, searches become long. */
+/** The maximum load factor. Above it, probe sequences get long. */
 const load = 0.9;
 
 export class OffsetMap {
   readonly #hash: KeyedHash;
   readonly #slots: number;
   readonly #words: Int32Array;
-  /** -1: the slot is free. */
+  /** -1 if the slot is free. */
   readonly #offsets: Float64Array;
   readonly capacity: number;
   size = 0;
@@ -27,7 +27,10 @@ export class OffsetMap {
     this.#offsets = new Float64Array(this.#slots).fill(-1);
   }
 
-  /** Sets the offset of a key, which is above all before. False: the key is new, and the map is full. */
+  /**
+   * Sets a key's offset, which must be higher than all earlier ones. Returns false if the key is new and the
+   * map is full.
+   */
   put(bytes: Uint8Array, at: number, length: number, offset: number): boolean {
     const slot = this.#find(bytes, at, length);
     if (this.#offsets[slot]! < 0) {
@@ -68,7 +71,7 @@ export type HashSecret = readonly [number, number, number, number];
  * "SipHash: a fast short-input PRF", and the 128-bit variant of the reference implementation.
  */
 export class KeyedHash {
-  /** The hash that the last `update` has made. */
+  /** The hash computed by the last `update`. */
   readonly words = new Int32Array(4);
   /** v0 to v3, low word first. */
   readonly #v = new Int32Array(8);

@@ -22,7 +22,7 @@ export interface CleaningErrorFields {
   readonly what: string;
 }
 
-/** Why a pass of the cleaner was given up. */
+/** The reason why a cleaner pass was abandoned. */
 export class CleaningError extends Error {
   readonly fields: CleaningErrorFields;
 
@@ -61,7 +61,7 @@ export class SegmentReader {
     return this.#segment.path;
   }
 
-  /** Goes to the next batch; false: there is none. */
+  /** Advances to the next batch. Returns false if there is none. */
   next(): boolean {
     this.position = this.#nextPosition;
     const room = this.#segment.size - this.position;
@@ -103,10 +103,10 @@ export class SegmentReader {
 }
 
 const writeBytes = 1024 * 1024;
-/** Syncs in between leave little to do for the last one. */
+/** Syncing along the way leaves little work for the final sync. */
 const syncBytes = 8 * 1024 * 1024;
 
-/** Writes a segment from single batches, and makes its indexes. */
+/** Writes a segment batch by batch, and builds its indexes. */
 export class SegmentWriter {
   readonly #file: DiskFile;
   readonly #index: SegmentIndex;
@@ -130,12 +130,12 @@ export class SegmentWriter {
     if (position === 0) this.#firstTimestamp = batch.maxTimestamp(bytes, 0);
     this.#index.note(bytes, 0, position);
     this.#end = batch.nextOffset(bytes, 0);
-    // A copy, because a view would keep the whole window that it was read with.
+    // Copied, because a view would keep the whole read window alive.
     this.#gathered.push(new Uint8Array(bytes));
     this.#gatheredBytes += bytes.length;
   }
 
-  /** Enough batches are gathered for a write. */
+  /** True once enough batches are buffered for a write. */
   get isDue(): boolean {
     return this.#gatheredBytes >= writeBytes;
   }
@@ -156,7 +156,7 @@ export class SegmentWriter {
     return bytes;
   }
 
-  /** `transactions`: the entries of the index of transactions. */
+  /** `transactions`: the entries of the transaction index. */
   async finish(transactions: Uint8Array): Promise<WrittenSegment> {
     await this.flush();
     await this.#file.sync();

@@ -6,11 +6,11 @@
 //     |  ^------------------------------------------------'                          |
 //     '---------------------- higher term, or no majority heard --------------------'
 //
-// Keeps true: a node gives one vote in a term, and the vote is on disk before the answer is sent, also the
-// vote for itself. No node is elected whose log lacks a committed entry. A pre-vote changes nothing, so that
-// a node that was cut off does not disturb the others with its term when it returns. While a node hears a
-// leader it refuses votes and pre-votes, except in a leadership transfer. Source: Raft paper 5.2, 5.4.1;
-// dissertation 3.10, 4.2.3, 6.2, 9.6.
+// Invariants: a node casts one vote per term, and the vote is on disk before the answer is sent, including
+// its vote for itself. No node is elected whose log lacks a committed entry. A pre-vote changes nothing, so
+// that a node that was cut off does not disturb the others with its term when it returns. While a node hears
+// from a leader, it refuses votes and pre-votes, except in a leadership transfer. Source: Raft paper 5.2,
+// 5.4.1; dissertation 3.10, 4.2.3, 6.2, 9.6.
 import { assert } from "../../../base/assert.ts";
 import type { RaftMessage } from "../../../proto/peer/peer-api.ts";
 import type { VoterRefusal } from "./events.ts";
@@ -21,7 +21,7 @@ import type { RaftState } from "./state.ts";
 
 export function tickElection(state: RaftState): void {
   state.electionElapsed += 1;
-  // The only voter needs no answer from others.
+  // A single voter needs no responses.
   const isAlone = state.isVoter && state.voterSet.majority === 1;
   if (state.electionElapsed < state.electionTimeout && !isAlone) return;
   if (state.mayCampaign) {
@@ -56,8 +56,8 @@ export function onVoterConnected(state: RaftState, message: RaftMessage): void {
 }
 
 /**
- * A node that is no voter sends hello until it hears a leader. A voter finds the leader by its pre-votes, and
- * sends hello only to nodes that are no voters by its own log: it may have been removed while it was away,
+ * A non-voter sends hello until it hears from a leader. A voter finds the leader through its pre-votes, and
+ * sends hello only to nodes that its own log lists as non-voters: it may have been removed while it was away,
  * and not know the leader.
  */
 export function tickHello(state: RaftState): void {
@@ -74,7 +74,7 @@ export function tickHello(state: RaftState): void {
 
 function startPreVote(state: RaftState): void {
   if (state.lacksRoom) {
-    // It could not write the first entry of its term.
+    // The leader could not write the first entry of its term.
     becomeFollower(state, state.term, -1);
     return;
   }
@@ -100,13 +100,13 @@ function askForVotes(
   }
 }
 
-/** Granted votes or pre-votes. That of this node for itself counts only if it is a voter. */
+/** Counts granted votes or pre-votes. This node's own counts only if it is a voter. */
 function countVotes(state: RaftState): number {
   const granted = [...state.ballots].filter(([id, isGranted]) => isGranted && id !== state.nodeId).length;
   return granted + (state.isVoter && state.ballots.get(state.nodeId) === true ? 1 : 0);
 }
 
-/** The current term and vote are on disk. */
+/** Called once the current term and vote are on disk. */
 export function onPersisted(state: RaftState, number: number): void {
   state.persistedUpTo(number);
   const isDurable = state.persistNumber === state.persistedNumber;
@@ -134,9 +134,9 @@ function mayVoteFor(state: RaftState, message: RaftMessage): boolean {
   const { fromId, fromDirectoryId, term } = message;
   const { voterSet, nodeId } = state;
   if (term < state.term) return false;
-  // A node votes even if it is no voter by its own log: the candidate may have a later record that makes it
-  // one, and need its vote (dissertation 4.1). The candidate counts the votes by its own log. A node never
-  // votes in place of a voter with the same id and another directory.
+  // A node votes even if its own log says that it is not a voter: the candidate may have a later record that
+  // makes it one, and may need its vote (dissertation 4.1). The candidate counts votes according to its own
+  // log. A node never votes in place of a voter with the same id and another directory.
   if (voterSet.get(nodeId) !== null && !state.isVoter) return false;
   const own = state.lastPoint();
   const asked = { end: message.previousEnd, epoch: message.previousEpoch };
@@ -158,7 +158,7 @@ function answer(state: RaftState, message: RaftMessage, granted: boolean): void 
   state.send({ kind, toId: message.fromId, term, granted });
 }
 
-/** In the current term, or in the next one for a granted pre-vote. */
+/** Handles a vote response for the current term, or a granted pre-vote for the next one. */
 export function onBallot(state: RaftState, message: RaftMessage): void {
   const isPre = message.kind === "preVoteReply";
   if (state.role !== (isPre ? "preCandidate" : "candidate")) return;
@@ -189,7 +189,7 @@ export function becomeFollower(state: RaftState, term: number, leaderId: number)
   if (term > state.term) {
     state.term = term;
     state.vote = null;
-    // Of the log, only committed entries are known to be in a new leader's log.
+    // Only committed entries are known to be in a new leader's log.
     state.agreedEnd = state.commitEnd;
     state.acknowledgedEnd = 0;
     state.lastRound = 0;
@@ -239,7 +239,7 @@ function becomeLeader(state: RaftState): void {
   state.heartbeatElapsed = 0;
   state.round = 0;
   for (const { id, directoryId } of state.voterSet.voters) {
-    // Followers most likely have the same log. If not, they refuse, and say how far theirs agrees.
+    // Followers most likely have the same log. If not, they refuse and report how far theirs matches.
     if (id !== state.nodeId) state.progress.set(id, new FollowerProgress(id, directoryId, state.log.end));
   }
   setLeader(state, state.nodeId);
@@ -267,7 +267,7 @@ function leaveRole(state: RaftState): void {
   state.isRetiring = false;
 }
 
-/** The change may have been made or not. The caller has to check. */
+/** The change may or may not have been made. The caller has to check. */
 function abortVoterChange(state: RaftState): void {
   const { voterChange } = state;
   if (voterChange === null) return;

@@ -9,7 +9,7 @@ import type { EpochEnd } from "../../log/replica-log.ts";
 export interface RaftLogView {
   readonly startOffset: number;
   readonly end: number;
-  /** Everything below it is on stable storage. */
+  /** Everything below this offset is on stable storage. */
   readonly durableEnd: number;
   endOfEpoch(epoch: number): EpochEnd;
   epochAt(offset: number): number;
@@ -31,7 +31,7 @@ export interface HardState {
 /** Identified by id and directory id: a node with the same id and another directory is not this voter. */
 export interface Voter {
   readonly id: number;
-  /** Null: not known yet, and any directory is accepted (see voters.ts). */
+  /** Null if it is not known yet, in which case any directory is accepted (see voters.ts). */
   readonly directoryId: Uuid | null;
   readonly host: string;
   readonly port: number;
@@ -56,10 +56,10 @@ export interface SnapshotMark {
 }
 
 export interface RaftTicks {
-  /** Ticks without a leader before an election: drawn from [this, twice this). */
+  /** Ticks without a leader before an election. The actual timeout is drawn from [this, twice this). */
   readonly election: number;
   readonly heartbeat: number;
-  /** Least ticks between campaigns while there is no leader, or none that can be reached. */
+  /** The minimum number of ticks between campaigns while there is no reachable leader. */
   readonly seek: number;
 }
 
@@ -70,7 +70,7 @@ export interface RaftCoreOptions {
   readonly ticks: RaftTicks;
   readonly log: RaftLogView;
   readonly codecs: Codecs;
-  /** A whole number, uniform in [0, below). */
+  /** Returns a uniformly distributed integer in [0, below). */
   readonly random: (below: number) => number;
   readonly hardState: HardState;
   /** From the configuration; used until the log or a snapshot has a voters record. */
@@ -79,7 +79,7 @@ export interface RaftCoreOptions {
   readonly mayVote?: boolean;
   /** The largest metadata.version that this node supports. Default: 0. */
   readonly versionMax?: number;
-  /** `end` 0: there is no snapshot. `snapshotVoters` null: it has no voters record. */
+  /** `end` is 0 if there is no snapshot. `snapshotVoters` is null if the snapshot has no voters record. */
   readonly snapshot: SnapshotMark;
   readonly snapshotVoters: readonly Voter[] | null;
 }
@@ -108,7 +108,7 @@ export type RaftEvent =
   | { kind: "snapshotReceived"; end: number; epoch: number; voters: readonly Voter[] | null }
   /** A snapshot from the leader was damaged, and was dropped. */
   | { kind: "snapshotDamaged"; end: number; epoch: number }
-  /** A piece of a snapshot to send does not exist any longer. */
+  /** A snapshot piece that was to be sent no longer exists. */
   | { kind: "snapshotUnavailable"; to: number }
   /** The connection to this node broke. Messages to it may be lost. */
   | { kind: "unreachable"; id: number }
@@ -121,12 +121,12 @@ export type RaftEvent =
 export interface FollowerAppend {
   readonly batches: Uint8Array;
   readonly term: number;
-  /** Up to here the log then agrees with the leader's. */
+  /** After the append, the log matches the leader's up to this offset. */
   readonly agreedEnd: number;
   readonly commitEnd: number;
 }
 
-/** The owner builds the control batches, because it knows the time. */
+/** The owner builds the control batches, because only it has a clock. */
 export type LeaderContent =
   | { kind: "batches"; batches: Uint8Array }
   | { kind: "leaderChange"; voters: readonly number[]; granting: readonly number[] }
@@ -160,10 +160,10 @@ export type RaftEffect =
    * "snapshotDamaged".
    */
   | { kind: "storePiece"; end: number; epoch: number; position: number; payload: Uint8Array; last: boolean }
-  /** Delete the log, begin it again at `end`, and load the stored snapshot into the state machine. */
+  /** Delete the log, restart it at `end`, and load the stored snapshot into the state machine. */
   | { kind: "installSnapshot"; end: number; epoch: number }
-  /** No voter could take over, or the chosen one did not in time. */
+  /** No voter could take over, or the chosen one did not do so in time. */
   | { kind: "transferFailed" }
-  /** `refusal` null: the change is committed. */
+  /** `refusal` is null if the change was committed. */
   | { kind: "voterChangeEnded"; number: number; refusal: VoterRefusal | null }
   | { kind: "note"; level: "info" | "warn" | "error"; text: string; fields: Record<string, unknown> };

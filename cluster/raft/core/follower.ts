@@ -1,12 +1,12 @@
 // core: the follower's side of replication, for voters and observers: appends and snapshots from the leader.
 //
-// Keeps true: entries below the commit end are never truncated, and others only where the leader's log
+// Invariants: entries below the commit end are never truncated, and others only where the leader's log
 // differs; entries are acknowledged only when they are on disk. `agreedEnd` is how far the log is known to
 // agree with the leader's. Entries are committed up to the smaller of `agreedEnd` and the leader's commit
 // end.
 //
-// A snapshot comes in pieces, in order, and each answer says which piece is next. The pieces that have come
-// stay valid if the stream breaks or the leader changes, as long as the same node goes on with the same
+// A snapshot comes in pieces, in order, and each answer says which piece is next. The pieces already received
+// stay valid if the stream breaks or the leader changes, as long as the same node continues with the same
 // snapshot. The log is replaced when the whole snapshot is verified and stored. Source: Raft paper 5.3, 7;
 // KIP-101, KIP-595, KIP-630.
 import { assert } from "../../../base/assert.ts";
@@ -17,7 +17,7 @@ import type { FollowerAppend, Voter } from "./events.ts";
 import { type BatchSpan, largestAgreement, spansOf } from "./log-matching.ts";
 import type { RaftState, SnapshotReceiving } from "./state.ts";
 
-/** From the leader of the current term. */
+/** Handles an append from the leader of the current term. */
 export function onAppend(state: RaftState, message: RaftMessage): void {
   const spans = spansOf(message.payload, message.previousEnd);
   if (spans === null || spans.some(({ epoch }) => epoch > message.term)) {
@@ -82,7 +82,7 @@ function appendFrom(
   state.emit({ kind: "appendAsFollower", append: { batches, term, agreedEnd, commitEnd } });
 }
 
-/** They are acknowledged once they are on disk (onFollowerDurable). */
+/** The entries are acknowledged once they are on disk (onFollowerDurable). */
 export function onFollowerAppended(state: RaftState, append: FollowerAppend): void {
   assert(append.term === state.term, `entries of term ${append.term} came into term ${state.term}`);
   for (const { at } of walkBatches(append.batches))
@@ -111,7 +111,7 @@ function advanceCommitEnd(state: RaftState, leaderCommitEnd: number): void {
   state.emit({ kind: "commit", end });
 }
 
-/** `round` is the last one, so that the leader ignores earlier refusals that arrive later. */
+/** Sends the latest `round`, so that the leader ignores earlier refusals that arrive late. */
 function acknowledge(state: RaftState): void {
   const { agreedEnd } = state;
   state.acknowledgedEnd = Math.min(state.log.durableEnd, agreedEnd);
@@ -139,7 +139,7 @@ export function answerOldLeader(state: RaftState, message: RaftMessage): void {
   state.send({ kind: "appendReply", toId: message.fromId, term: state.term, round: message.round });
 }
 
-/** From the leader of the current term. */
+/** Handles a snapshot piece from the leader of the current term. */
 export function onSnapshotPiece(state: RaftState, message: RaftMessage): void {
   const { snapshotEnd: end, snapshotEpoch: epoch } = message;
   if (state.receiving?.isWhole) {

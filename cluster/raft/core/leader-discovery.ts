@@ -1,6 +1,6 @@
 // core: how a node finds the leader if the voters have changed while it was away, or if it starts with an old
-// configuration. It asks all nodes it knows of. One that does not lead answers with the voters in its own
-// log, and these are asked next. Such an answer never decides who votes; only the node's own log does.
+// configuration. It asks every node that it knows. A node that does not lead answers with the voters in its
+// own log, and these are asked next. Such an answer never decides who votes; only the node's own log does.
 import { limits } from "../../../base/limits.ts";
 import type { RaftMessage } from "../../../proto/peer/peer-api.ts";
 import type { RaftState } from "./state.ts";
@@ -13,7 +13,7 @@ export function idsToAsk(state: RaftState): number[] {
   return [...new Set([...voterSet.ids, ...hinted, ...configuredIds])].sort((a, b) => a - b);
 }
 
-/** To a node that looks for the leader, from one that does not lead. */
+/** Sent by a node that does not lead, to a node that is looking for the leader. */
 export function sendVoters(state: RaftState, toId: number): void {
   if (!state.voters.isRecorded) return;
   const { term, commitEnd } = state;
@@ -31,7 +31,7 @@ export function onVoters(state: RaftState, message: RaftMessage): void {
   }
 }
 
-/** Drops the voters that others have sent once this node's log is as new. */
+/** Drops the voters reported by other nodes once this node's log has caught up with them. */
 export function dropOldHint(state: RaftState): void {
   if (state.hint !== null && state.commitEnd >= state.hint.commitEnd) state.hint = null;
 }

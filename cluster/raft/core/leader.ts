@@ -1,6 +1,6 @@
 // core: the leader's side of replication: entries and snapshots for followers, and what is committed.
 //
-// Keeps true: an entry is committed when a majority of the voters have it on stable storage, and it, or a
+// Invariants: an entry is committed when a majority of the voters have it on stable storage, and it, or a
 // later one, is of the leader's own term (Raft paper 5.4.2: entries of older terms are not committed by
 // counting). The leader counts like any other voter, by its own disk. Voters are recorded and changed only
 // after that (voter-changes.ts).
@@ -44,7 +44,7 @@ export function tickLeader(state: RaftState): void {
   for (const progress of state.progress.values()) heartbeat(state, progress);
 }
 
-/** Whether a majority of voters was heard since the last call. */
+/** Whether a majority of the voters has responded since the last call. */
 function hasQuorum(state: RaftState): boolean {
   let heard = state.isVoter ? 1 : 0;
   for (const progress of state.progress.values()) {
@@ -79,8 +79,8 @@ function heartbeat(state: RaftState, progress: FollowerProgress): void {
 }
 
 /**
- * Sends as much as the window allows. `evenEmpty`: at least one message, for its commit end. A node that
- * needs entries below the log start gets a snapshot.
+ * Sends as much as the window allows. With `evenEmpty`, sends at least one message to convey the commit end.
+ * A node that needs entries below the log start gets a snapshot.
  */
 export function sendEntries(
   state: RaftState,
@@ -131,7 +131,7 @@ function sendOne(state: RaftState, progress: FollowerProgress, payload: Uint8Arr
   });
 }
 
-/** An append that every log accepts, to learn whether the node is there. */
+/** Sends an append that every log accepts, to find out whether the node is alive. */
 function sendPing(state: RaftState, progress: FollowerProgress): void {
   state.send({
     kind: "append",
@@ -149,7 +149,7 @@ function broadcast(state: RaftState, options: { evenEmpty: boolean }): void {
 
 // ---- The leader's own log ----
 
-/** An entry of this leader is in its log. */
+/** Called when an entry from this leader has been appended to its log. */
 export function onAppended(
   state: RaftState,
   appended: { baseOffset: number; end: number; content: LeaderContent },
@@ -227,7 +227,7 @@ export function noteMessage(state: RaftState, message: RaftMessage): FollowerPro
   return progress;
 }
 
-/** A node has opened a stream, or looks for the leader. */
+/** Called when a node opens a stream or is looking for the leader. */
 export function onHello(state: RaftState, message: RaftMessage): void {
   if (state.role !== "leader") return;
   const isKnown = state.progress.has(message.fromId);
@@ -252,7 +252,7 @@ export function onUnreachable(state: RaftState, id: number): void {
   if (progress?.state === "replicate") progress.probe(progress.match);
 }
 
-/** An answer in this leader's term. */
+/** Handles a reply in this leader's term. */
 export function onAppendReply(state: RaftState, message: RaftMessage): void {
   const progress = state.role === "leader" ? noteMessage(state, message) : null;
   if (progress === null) return;
@@ -283,7 +283,8 @@ function onAccepted(state: RaftState, progress: FollowerProgress, message: RaftM
 function onRefused(state: RaftState, progress: FollowerProgress, message: RaftMessage): void {
   if (progress.state === "snapshot" || message.round < progress.refusalsFromRound) return;
   const hint = { end: message.previousEnd, epoch: message.previousEpoch };
-  // Refused after the acknowledgement of these entries: they are lost. An earlier refusal is out of date.
+  // If the node refuses entries after acknowledging them, it has lost them. An earlier refusal is just out of
+  // date.
   if (hint.end < progress.match && message.round > progress.matchRound) {
     const fields = { id: progress.id, acknowledgedEnd: progress.match, end: hint.end };
     state.note("error", "a node has lost entries that it had on disk", fields);
@@ -332,7 +333,9 @@ function tickSnapshot(state: RaftState, progress: FollowerProgress): void {
   if (sending.ticksSinceSent >= state.ticks.election) sendPiece(state, progress);
 }
 
-/** An answer in this leader's term. True: the node has the snapshot, and needs entries next. */
+/**
+ * Handles a reply in this leader's term. Returns true if the node has the snapshot and needs entries next.
+ */
 export function onSnapshotReply(state: RaftState, progress: FollowerProgress, message: RaftMessage): boolean {
   const { sending } = progress;
   progress.isActive = true;
@@ -354,7 +357,7 @@ export function onSnapshotReply(state: RaftState, progress: FollowerProgress, me
   return false;
 }
 
-/** The snapshot that was being sent does not exist any longer. Sends the latest one from its beginning. */
+/** The snapshot that was being sent no longer exists, so the latest one is sent from its beginning. */
 export function onSnapshotUnavailable(state: RaftState, id: number): void {
   const progress = state.progress.get(id);
   if (progress === undefined || progress.sending === null) return;

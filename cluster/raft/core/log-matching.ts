@@ -5,7 +5,7 @@ import { batch } from "../../../proto/batch/header.ts";
 import { wholeBatchBytes } from "../../../proto/batch/walk.ts";
 import type { RaftLogView, SnapshotMark } from "./events.ts";
 
-/** Everything below `end`, whose last record has `epoch`; -1 without a record. */
+/** A log prefix: everything below `end`. `epoch` is that of its last record, or -1 if it is empty. */
 export interface LogPoint {
   readonly end: number;
   readonly epoch: number;
@@ -34,7 +34,7 @@ export function lastPoint(log: RaftLogView, snapshot: SnapshotMark): LogPoint {
   return { end: log.end, epoch };
 }
 
-/** A later epoch, or the same epoch and at least as long (Raft paper 5.4.1). */
+/** True if the log has a later epoch, or the same epoch and at least the same length (Raft paper 5.4.1). */
 export function isUpToDate(candidate: LogPoint, own: LogPoint): boolean {
   return candidate.epoch > own.epoch || (candidate.epoch === own.epoch && candidate.end >= own.end);
 }
@@ -55,7 +55,7 @@ export function largestAgreement(log: RaftLogView, snapshot: SnapshotMark, asked
 /**
  * For a leader: up to where its log agrees with that of a follower which answered `hint`. All records of an
  * epoch come from one leader, so two logs that both have the epoch agree up to where the shorter one ends it.
- * 0: the logs differ below the start of this log, so the follower needs the snapshot.
+ * 0 if the logs differ below the start of this log, so the follower needs the snapshot.
  */
 export function agreementWith(log: RaftLogView, snapshot: SnapshotMark, hint: LogPoint): number {
   const own = log.endOfEpoch(hint.epoch);
@@ -64,7 +64,10 @@ export function agreementWith(log: RaftLogView, snapshot: SnapshotMark, hint: Lo
   return reachesSnapshot && snapshot.end === log.startOffset ? snapshot.end : 0;
 }
 
-/** The batches of a payload. Null when one is incomplete, or they do not follow each other from `from` on. */
+/**
+ * Splits a payload into batches. Returns null if one is incomplete, or if they are not contiguous from
+ * `from`.
+ */
 export function spansOf(payload: Uint8Array, from: number): BatchSpan[] | null {
   const spans: BatchSpan[] = [];
   let expected = from;

@@ -1,6 +1,6 @@
-// core: makes and checks Raft messages, and joins those of one turn. The fields of each kind:
+// core: builds and validates Raft messages, and merges those of one turn. The fields of each kind:
 //
-//   hello          first message on a stream, or from a node that is no voter and hears no leader.
+//   hello          first message on a stream, or from a node that is not a voter and hears no leader.
 //                  granted: the sender can be a voter
 //   preVote, vote  previousEnd, previousEpoch: end and last epoch of the sender's log; transfer. A pre-vote
 //                  has the term in which the sender would campaign
@@ -92,7 +92,7 @@ interface Run {
   bytes: number;
 }
 
-/** Joins appends that follow each other, so that the follower writes its log once. */
+/** Merges consecutive appends, so that the follower writes to its log only once. */
 export function mergeAppends(messages: readonly RaftMessage[]): RaftMessage[] {
   const merged: RaftMessage[] = [];
   let run: Run | null = null;
@@ -112,7 +112,7 @@ export function mergeAppends(messages: readonly RaftMessage[]): RaftMessage[] {
   return merged;
 }
 
-/** End of the batches in an append; null when it must not be joined with others. */
+/** The end offset of an append's batches; null if the append must not be merged. */
 function endOf({ payload, previousEnd }: RaftMessage): number | null {
   if (payload.length === 0) return previousEnd;
   return spansOf(payload, previousEnd)?.at(-1)?.next ?? null;

@@ -7,7 +7,7 @@
 //
 // A node that needs entries below the log start goes from probe or replicate to snapshot.
 //
-// Keeps true: `match` is what the node has acknowledged in this leader's term, from the directory
+// Invariants: `match` is what the node has acknowledged in this leader's term, from the directory
 // `directoryId`. With another directory it begins at 0.
 import { limits } from "../../../base/limits.ts";
 import type { Uuid } from "../../../base/uuid.ts";
@@ -32,7 +32,7 @@ export class FollowerProgress {
   /** Null until a message came from the node. */
   directoryId: Uuid | null;
   state: FollowerSendState = "probe";
-  /** The node has everything below on disk, and agrees with it. */
+  /** The node has everything below this offset on disk, and it matches the leader's log. */
   match = 0;
   /** The last round when `match` rose. */
   matchRound = 0;
@@ -42,16 +42,16 @@ export class FollowerProgress {
   sentCommitEnd = 0;
   /** Refusals of earlier rounds are out of date. */
   refusalsFromRound = 0;
-  /** Waits for the answer to a probe with entries. */
+  /** True while waiting for the reply to a probe with entries. */
   isPaused = false;
-  /** A message came since the last check of the quorum. */
+  /** True if a message has arrived since the last quorum check. */
   isActive = false;
   ticksSilent = 0;
   /** The largest metadata.version that the node supports; null until a message came from it. */
   versionMax: number | null = null;
-  /** A message came in this term. */
+  /** True if a message has arrived in this term. */
   isHeard = false;
-  /** The node can be a voter. */
+  /** True if the node can be a voter. */
   mayVote = true;
   sending: SnapshotSending | null = null;
   private inFlight: InFlight[] = [];
@@ -74,7 +74,10 @@ export class FollowerProgress {
     );
   }
 
-  /** Notes the directory of the node. True: it has changed, so nothing is known about the node's log. */
+  /**
+   * Records the node's directory. Returns true if it has changed, in which case nothing is known about its
+   * log.
+   */
   noteDirectory(directoryId: Uuid): boolean {
     if (this.directoryId === directoryId) return false;
     const changed = this.directoryId !== null;

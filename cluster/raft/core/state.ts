@@ -1,5 +1,5 @@
-// core: the state of one Raft node, and what all rules need: to send messages, to emit effects, and to know
-// who votes. The rules of Raft are in the other files.
+// core: the state of one Raft node, and the operations that all rules share: sending messages, emitting
+// effects and looking up voters. The rules themselves are in the other files.
 import { assert } from "../../../base/assert.ts";
 import { limits } from "../../../base/limits.ts";
 import type { Codecs } from "../../../base/ports/codecs.ts";
@@ -28,7 +28,7 @@ export interface PendingVoterChange {
   readonly number: number;
   readonly change: VoterChange;
   ticks: number;
-  /** Of catching up, for a voter that is added (voter-changes.ts). */
+  /** The catch-up round of a voter that is being added (voter-changes.ts). */
   round: number;
   roundTicks: number;
   roundEnd: number;
@@ -45,7 +45,7 @@ interface VoterHint {
 interface LeaderTransfer {
   readonly target: number;
   ticks: number;
-  /** The target was asked to take over. */
+  /** True once the target has been asked to take over. */
   isAsked: boolean;
 }
 
@@ -56,7 +56,7 @@ export interface SnapshotReceiving extends SnapshotMark {
   position: number;
   /** All pieces are here, and the snapshot is being verified and stored. */
   isWhole: boolean;
-  /** Of the last piece, for the answer. */
+  /** The round of the last piece, for the reply. */
   round: number;
 }
 
@@ -83,7 +83,7 @@ export class RaftState {
   /** Follower: ticks since it heard a leader or voted. Leader: since it checked the quorum. */
   electionElapsed = 0;
   electionTimeout = 0;
-  /** Campaigns since a leader was heard. */
+  /** The number of campaigns since this node last heard from a leader. */
   campaigns = 0;
   /**
    * Voters that have connected to this node since its start; null once it has heard a leader or campaigned.
@@ -92,7 +92,7 @@ export class RaftState {
   /** The connection to the leader broke, and no message came from it since. */
   isLeaderUnreachable = false;
   heartbeatElapsed = 0;
-  /** An append found the disk full. The node does not campaign until there is room. */
+  /** True after an append found the disk full. The node does not campaign until there is space. */
   lacksRoom = false;
 
   /**
@@ -116,12 +116,12 @@ export class RaftState {
   /** Leader: the first voters record is being appended. */
   isRecordingVoters = false;
   transfer: LeaderTransfer | null = null;
-  /** Leader: the change that it works on. */
+  /** Leader: the voter change in progress. */
   voterChange: PendingVoterChange | null = null;
   /** Leader: it was removed from the voters, and transfers its leadership. */
   isRetiring = false;
 
-  /** Voters by the log of another node, to find the leader. */
+  /** The voters according to another node's log, used to find the leader. */
   hint: VoterHint | null = null;
   readonly configuredIds: readonly number[];
   readonly mayVote: boolean;
@@ -136,7 +136,7 @@ export class RaftState {
 
   private effects: RaftEffect[] = [];
   private outbox: RaftMessage[] = [];
-  /** The last one that was given to the owner to write. It may not be on disk yet. */
+  /** The last hard state that was handed to the owner for writing. It may not be on disk yet. */
   private lastHardState: { term: number; vote: Vote | null };
 
   constructor(options: RaftCoreOptions) {
@@ -179,8 +179,8 @@ export class RaftState {
   }
 
   /**
-   * Also a voter that was removed by an uncommitted record. If no other voter has that record, this node may
-   * be the only one that can be elected (Raft dissertation 4.2.2).
+   * This includes a voter that an uncommitted record has removed. If no other voter has that record, this
+   * node may be the only one that can be elected (Raft dissertation 4.2.2).
    */
   get mayCampaign(): boolean {
     if (!this.mayVote) return false;
@@ -189,12 +189,12 @@ export class RaftState {
     return !voters.isCommitted(commitEnd) && voters.committed(commitEnd).has(nodeId, directoryId);
   }
 
-  /** The node is a voter, and uses the voter's directory. */
+  /** True if the node is a voter and uses that voter's directory. */
   counts(progress: FollowerProgress): boolean {
     return progress.directoryId !== null && this.voterSet.has(progress.id, progress.directoryId);
   }
 
-  /** A message came within an election timeout. */
+  /** True if a message has arrived within an election timeout. */
   isReachable(progress: FollowerProgress): boolean {
     return progress.isHeard && progress.ticksSilent < this.ticks.election;
   }
@@ -209,7 +209,7 @@ export class RaftState {
     return epochBefore(this.log, this.snapshot, end);
   }
 
-  /** The log has everything from `from` on, and knows the epoch before it. */
+  /** True if the log has everything from `from` onwards, and knows the preceding epoch. */
   canSendFrom(from: number): boolean {
     return from >= this.log.startOffset && this.epochBefore(from) !== null;
   }
@@ -237,7 +237,7 @@ export class RaftState {
     this.electionElapsed = Math.max(this.electionElapsed, this.electionTimeout - ticks);
   }
 
-  /** A leader was heard within the least election timeout. */
+  /** True if this node has heard from a leader within the minimum election timeout. */
   get hearsLeader(): boolean {
     if (this.role === "leader") return true;
     if (this.isLeaderUnreachable) return false;
@@ -295,7 +295,7 @@ export class RaftState {
     return effects;
   }
 
-  /** At the start: reads the voters records that are not in the snapshot. */
+  /** At startup, reads the voters records that are not in the snapshot. */
   private findVoters(): void {
     const { log } = this;
     for (let from = Math.max(log.startOffset, this.snapshot.end); from < log.end; ) {

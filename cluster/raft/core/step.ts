@@ -3,7 +3,7 @@
 // results as new events. Time comes as ticks and random numbers from the owner, and the log is only read, so
 // the same events give the same effects.
 //
-// Keeps true: no message is sent before the term and vote that it depends on are on disk (it waits for the
+// Invariants: no message is sent before the term and vote that it depends on are on disk (it waits for the
 // "persisted" event). The other rules are in election.ts, leader.ts and follower.ts. Source: Ongaro and
 // Ousterhout, "In Search of an Understandable Consensus Algorithm"; Ongaro's dissertation.
 import { assert, unreachable } from "../../../base/assert.ts";
@@ -176,7 +176,7 @@ export class RaftCore {
       const fields = { kind: message.kind, from: message.fromId };
       state.note("warn", `ignoring a message: ${why}`, fields);
     } else if (message.kind === "vote" || message.kind === "preVote") {
-      // Not through `receiveInTerm`: while a node hears a leader, it ignores the term of a candidate.
+      // Bypasses `receiveInTerm`, because a node that hears from a leader ignores a candidate's term.
       onAskedForVote(state, message);
       const isVoter = state.voterSet.has(message.fromId, message.fromDirectoryId);
       if (message.kind === "preVote" && !isVoter) this.answerHello(message);
@@ -203,7 +203,7 @@ export class RaftCore {
       if (message.kind === "append" || message.kind === "snapshot") answerOldLeader(state, message);
       return;
     }
-    // It has the term of an election that has not begun.
+    // A pre-vote carries the term of an election that has not started.
     const isGrantedPreVote = message.kind === "preVoteReply" && message.granted;
     if (message.term > state.term && !isGrantedPreVote) {
       becomeFollower(state, message.term, isFromLeader(message) ? message.fromId : -1);
@@ -211,7 +211,7 @@ export class RaftCore {
     this.dispatch(message);
   }
 
-  /** A message of the current term. */
+  /** Handles a message of the current term. */
   private dispatch(message: RaftMessage): void {
     const { state } = this;
     if (isFromLeader(message)) this.noteLeader(message);

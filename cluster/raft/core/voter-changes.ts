@@ -3,11 +3,11 @@
 //   add:     catch up in rounds (as an observer) --> voters record in the log (in use) --> committed
 //   remove:                                          voters record in the log (in use) --> committed
 //
-// Keeps true: two successive voter sets differ by one voter, so that each majority of one overlaps with each
+// Invariants: two successive voter sets differ by one voter, so that each majority of one overlaps with each
 // majority of the other. So a change begins only when the one before is committed, and when this leader has
-// committed an entry of its own term. Else an uncommitted change of an earlier leader, which this leader's
-// log lacks, could come back and differ by two voters (the error in the first published algorithm). A leader
-// that removes itself leads until that is committed, and does not count itself.
+// committed an entry of its own term. Otherwise an uncommitted change of an earlier leader, which this
+// leader's log lacks, could come back and differ by two voters (the error in the first published algorithm).
+// A leader that removes itself leads until that is committed, and does not count itself.
 //
 // A node becomes a voter only when it has nearly the whole log, or the others would have to wait for it. It
 // copies the log in rounds. Each round ends where the log ended when the round began. The node is added after
@@ -34,7 +34,7 @@ export function onChangeVoters(state: RaftState, asked: { number: number; change
   else catchUp(state);
 }
 
-/** Why no change is possible at present; null when one is. */
+/** Returns why no change is currently possible, or null if one is. */
 function refuseChange(state: RaftState): VoterRefusal | null {
   if (state.role !== "leader" || !state.isEstablished || state.transfer !== null) {
     return {
@@ -165,7 +165,7 @@ function appendVoters(state: RaftState, set: VoterSet): void {
   state.emit({ kind: "appendAsLeader", term: state.term, content: { kind: "voters", voters: set.voters } });
 }
 
-/** The voters record is in this leader's log. */
+/** Called once the voters record is in this leader's log. */
 export function onVotersAppended(state: RaftState, recordEnd: number): void {
   if (state.voterChange !== null) state.voterChange.recordEnd = recordEnd;
 }
@@ -183,8 +183,8 @@ function endChange(state: RaftState, refusal: VoterRefusal | null): void {
 }
 
 /**
- * One tick of a leader. Once a leader is certain to be no voter, it transfers its leadership, or steps down
- * if no voter takes over.
+ * Runs on each leader tick. Once a leader knows that it is no longer a voter, it transfers its leadership, or
+ * steps down if no voter takes over.
  */
 export function tickVoters(state: RaftState): void {
   tickCatchUp(state);

@@ -55,7 +55,7 @@ export class VoterSet {
 }
 
 interface RecordedVoters {
-  /** Of the voters record. */
+  /** The offset of the voters record. */
   readonly offset: number;
   readonly set: VoterSet;
 }
@@ -75,7 +75,7 @@ export class VoterHistory {
     return this.records.at(-1)?.set ?? this.base;
   }
 
-  /** No change of the voters is uncommitted. */
+  /** True if no voter change is uncommitted. */
   isCommitted(commitEnd: number): boolean {
     return (this.records.at(-1)?.offset ?? -1) < commitEnd;
   }
@@ -86,19 +86,20 @@ export class VoterHistory {
   }
 
   /**
-   * Offset of the latest committed voters record with this voter that is not in a snapshot; -1 without one.
+   * Offset of the latest committed voters record with this voter that is not in a snapshot; -1 if there is
+   * none.
    */
   lastOffsetWith(id: number, directoryId: Uuid, commitEnd: number): number {
     const record = this.records.findLast(({ offset, set }) => offset < commitEnd && set.has(id, directoryId));
     return record?.offset ?? -1;
   }
 
-  /** There is a voters record, so the configuration does not count. */
+  /** True if there is a voters record, which overrides the configuration. */
   get isRecorded(): boolean {
     return this.baseIsRecorded || this.records.length > 0;
   }
 
-  /** The set in the last voters record below `end`, for a snapshot; null without one. */
+  /** The set in the last voters record below `end`, for a snapshot; null if there is none. */
   recordedAt(end: number): VoterSet | null {
     const record = this.records.findLast((one) => one.offset < end);
     return record?.set ?? (this.baseIsRecorded ? this.base : null);
@@ -124,7 +125,8 @@ export class VoterHistory {
   }
 
   /**
-   * A snapshot has replaced log and state. `voters` null: it has no voters record, and the old base stays.
+   * Called when a snapshot has replaced the log and the state. If `voters` is null, it has no voters record
+   * and the old base stays.
    */
   replace(voters: readonly Voter[] | null): void {
     this.records = [];

@@ -1,6 +1,6 @@
-// shell: gives the state machine what the core has decided, in that order: committed entries, snapshots, and
-// changes of leadership. It reads committed entries from the log as it goes, and only so many in a turn that
-// the node stays responsive.
+// shell: passes the core's decisions to the state machine in order: committed entries, snapshots and
+// leadership changes. It reads committed entries from the log as it goes, and limits the work per turn to
+// keep the node responsive.
 import { assert } from "../../../base/assert.ts";
 import { limits } from "../../../base/limits.ts";
 import type { Codecs } from "../../../base/ports/codecs.ts";
@@ -26,7 +26,7 @@ interface ApplyListener {
 const bytesPerTurn = limits.raftMessageBytesMax / 4;
 
 export class ApplyQueue {
-  /** The state machine has applied everything below. */
+  /** The state machine has applied everything below this offset. */
   end: number;
   /** The term in which the state machine leads; null when it does not. */
   leadingTerm: number | null = null;
@@ -58,7 +58,7 @@ export class ApplyQueue {
     else this.queue.push(item);
   }
 
-  /** True: there is more to do in the next turn. */
+  /** True if there is more to do in the next turn. */
   run(): boolean {
     let bytesLeft = bytesPerTurn;
     for (let next = this.queue[0]; next !== undefined; next = this.queue[0]) {

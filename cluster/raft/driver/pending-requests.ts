@@ -14,14 +14,14 @@ interface Waiting {
 }
 
 /**
- * Appends of this leader. Those of one turn are written together at the beginning of the next turn. Their
- * offsets are known before, because nothing else is appended in between.
+ * This leader's pending appends. Those of one turn are written together at the start of the next. Their
+ * offsets are known in advance, because nothing else is appended in between.
  */
 export class Proposals {
   private readonly codecs: Codecs;
   private batches: Uint8Array[] = [];
   private term = -1;
-  /** End of the log with `batches`; null when there are none. */
+  /** The log end offset including `batches`; null if there are none. */
   private nextEnd: number | null = null;
   /** In order of `end`. */
   private waiting: Waiting[] = [];
@@ -79,7 +79,7 @@ export class Proposals {
     for (const { done } of this.waiting.splice(0, count)) done.resolve();
   }
 
-  /** Leadership was lost. The appends may be committed all the same. */
+  /** Leadership was lost. The appends may be committed anyway. */
   lose(why: string): void {
     const { waiting } = this;
     this.waiting = [];
@@ -119,7 +119,7 @@ export class VoterRequests {
     else waiter?.reject(new BrokerError(refusal.error, refusal.text));
   }
 
-  /** The node stops, so the results will not be known. */
+  /** The node is stopping, so the results will never be known. */
   lose(): void {
     const text = "this node is being stopped; the change of the voters may have been made or not";
     for (const number of [...this.waiters.keys()]) this.ended(number, { error: "REQUEST_TIMED_OUT", text });

@@ -6,7 +6,7 @@
 //   journal --append----> |                                      | --persist--> vote file --> turn
 //   log, vote file -----> |                                      | --committed--> state machine
 //
-// Keeps true: effects on the log are carried out before the next step; the core steps only within turns, so
+// Invariants: effects on the log are carried out before the next step; the core steps only within turns, so
 // that the offsets which proposals got between turns are right; several late ticks count as one; the process
 // stops when something cannot be written. The rules of Raft are in the core.
 import { assert } from "../../../base/assert.ts";
@@ -41,7 +41,7 @@ interface Running {
   readonly snapshots: SnapshotExchange;
 }
 
-/** After its disk was full, the node leads again once so many bytes are free. */
+/** After its disk was full, the node may lead again once this many bytes are free. */
 const roomToLead = 64 * 1024;
 
 export class RaftNode {
@@ -77,8 +77,8 @@ export class RaftNode {
   }
 
   /**
-   * Reads vote, snapshot and log, loads the snapshot into the state machine, and takes part in the group.
-   * Rejects when these are damaged or do not fit together.
+   * Reads the vote, snapshot and log, loads the snapshot into the state machine, and joins the Raft group.
+   * Rejects if the files are damaged or inconsistent.
    */
   async start(): Promise<void> {
     const { env, options, log } = this;
@@ -194,7 +194,7 @@ export class RaftNode {
     return this.running?.core.state.leaderId ?? -1;
   }
 
-  /** The connection to this voter is broken. */
+  /** True if the connection to this voter is broken. */
   isDisconnected(nodeId: number): boolean {
     return this.running?.transport.isDisconnected(nodeId) ?? false;
   }
@@ -203,7 +203,7 @@ export class RaftNode {
     return this.running?.core.state.term ?? 0;
   }
 
-  /** This node leads, and its state machine knows. */
+  /** True if this node leads and its state machine has been told. */
   isLeader(): boolean {
     return this.running !== null && this.running.applyQueue.leadingTerm !== null;
   }
@@ -259,14 +259,14 @@ export class RaftNode {
     const { core, applyQueue, snapshots } = running;
     this.guarded("checking a snapshot", () => this.checkSnapshot({ end, epoch }, core, applyQueue.end));
     const voters = core.recordedVotersAt(end)?.voters ?? null;
-    // Without the snapshot the log only stays longer. Others need the room more.
+    // Skipping the snapshot only leaves the log longer, and other writers need the space more.
     if (this.log.hasRoom?.(bytes.length + roomToLead) === false) return;
     const isSaved = await snapshots.save({ end, epoch, voters, state: bytes });
     if (!isSaved || this.isStopped || this.running !== running) return;
     this.post({ kind: "snapshotSaved", end, epoch, trailing: trailing ?? this.options.trailingOffsets });
   }
 
-  /** Refuses the proposals that wait. The log stays open. */
+  /** Refuses the waiting proposals. The log stays open. */
   async stop(): Promise<void> {
     if (this.isStopped) return;
     this.isStopped = true;
@@ -351,7 +351,7 @@ export class RaftNode {
     this.running!.transport.check();
     this.checkRoom();
     this.post({ kind: "tick" });
-    // Scheduled only when this tick has come, so that a process that was suspended for long counts one tick.
+    // The next tick is scheduled only now, so that a long suspension of the process counts as one tick.
     this.timer = this.clock.after(this.timing.tickMs, () => this.ticked());
   }
 

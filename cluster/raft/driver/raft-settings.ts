@@ -6,7 +6,7 @@ import type { ReplicaLog } from "../../log/replica-log.ts";
 import type { JournalEvents } from "../../machine/state-machine.ts";
 import type { RaftTicks } from "../core/events.ts";
 
-/** Without directory id any directory is accepted at first, see core/voters.ts. */
+/** Without a directory id, any directory is accepted at first (see core/voters.ts). */
 export interface ConfiguredVoter {
   readonly id: number;
   readonly host: string;
@@ -15,7 +15,7 @@ export interface ConfiguredVoter {
 }
 
 export interface RaftTiming {
-  /** Least time without a leader before an election. The actual time is up to twice as long. */
+  /** The minimum time without a leader before an election. The actual time is up to twice as long. */
   readonly electionTimeoutMs: number;
   readonly tickMs: number;
   readonly heartbeatTicks: number;
@@ -33,9 +33,9 @@ export function ticksOf({ electionTimeoutMs, tickMs, heartbeatTicks }: RaftTimin
 
 /** Events of elections and connections, for the timeline of the node. */
 export type RaftTimelineEvent =
-  /** It asks for pre-votes, for the first time since it heard a leader. */
+  /** The node asks for pre-votes, for the first time since it last heard from a leader. */
   | { readonly kind: "pre-candidate"; readonly term: number }
-  /** It asks for votes. */
+  /** The node asks for votes. */
   | { readonly kind: "candidate"; readonly term: number }
   /** A message came from a voter, for the first time since the connection was opened. */
   | { readonly kind: "peer-heard"; readonly peer: number }
@@ -46,7 +46,10 @@ export interface RaftNodeOptions {
   readonly env: Env;
   readonly clusterId: string;
   readonly nodeId: number;
-  /** Of the folder with log and votes. The same node id with another directory is another voter. */
+  /**
+   * The id of the folder with the log and the votes. The same node id with another directory is a different
+   * voter.
+   */
   readonly directoryId: Uuid;
   /** Whether the node can be a voter, and lead. Default: true. */
   readonly mayVote?: boolean;
@@ -54,11 +57,11 @@ export interface RaftNodeOptions {
   readonly versionMax?: number;
   /** All configured voters. */
   readonly voters: readonly ConfiguredVoter[];
-  /** Open. The owner closes it after `stop`. */
+  /** An open log. The owner closes it after `stop`. */
   readonly log: ReplicaLog;
-  /** For the vote file and the snapshots. It must exist. */
+  /** An existing folder for the vote file and the snapshots. */
   readonly folder: string;
-  /** Their connections carry only Raft messages, so that data does not delay these. */
+  /** These connections carry only Raft messages, so that data cannot delay them. */
   readonly peers: Peers;
   readonly events: JournalEvents;
   readonly timing?: RaftTiming;

@@ -17,7 +17,7 @@ export interface FollowerStatus {
    * The largest metadata.version that it supports; null when this node does not lead, or has not heard it.
    */
   readonly versionMax: number | null;
-  /** Heard within an election timeout. False when this node does not lead. */
+  /** True if it was heard from within an election timeout. False if this node does not lead. */
   readonly isReachable: boolean;
   /** Ticks since its last message; null when this node does not lead, or has not heard it in this term. */
   readonly ticksSilent: number | null;
@@ -28,7 +28,7 @@ export interface FollowerStatus {
 export interface RaftStatus {
   readonly nodeId: number;
   readonly role: Role;
-  /** With its current directory. */
+  /** True if the node is a voter with its current directory. */
   readonly isVoter: boolean;
   readonly term: number;
   /** -1 when no leader is known. */
@@ -42,7 +42,8 @@ export interface RaftStatus {
   /** The log or a snapshot has a voters record. */
   readonly votersAreRecorded: boolean;
   /**
-   * Offset of the latest committed voters record with this node that is not in a snapshot; -1 without one.
+   * Offset of the latest committed voters record with this node that is not in a snapshot; -1 if there is
+   * none.
    */
   readonly lastVoterOffset: number;
   readonly voters: readonly FollowerStatus[];

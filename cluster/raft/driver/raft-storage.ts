@@ -1,5 +1,5 @@
-// shell: the files of a Raft node: opens the vote, the latest snapshot and the log, checks that they fit
-// together, and trims the log after a snapshot.
+// shell: the files of a Raft node: opens the vote, the latest snapshot and the log, checks that they are
+// consistent, and trims the log after a snapshot.
 import type { Env } from "../../../base/ports/env.ts";
 import type { Uuid } from "../../../base/uuid.ts";
 import { batch } from "../../../proto/batch/header.ts";
@@ -16,7 +16,7 @@ export interface RaftStorage {
   readonly snapshot: Snapshot | null;
 }
 
-/** Throws an Error when they do not fit together. */
+/** Throws an Error if the files are inconsistent. */
 export async function openStorage(options: {
   env: Env;
   folder: string;
@@ -59,8 +59,8 @@ function alignLog(log: ReplicaLog, snapshot: Snapshot | null, folder: string): v
     );
   }
   if (snapshot === null || end === log.startOffset) return;
-  // The log lacks entries that the snapshot covers, or has others: a crash has lost entries, or undone a
-  // truncation. The snapshot was on disk before the log was changed, so it is right.
+  // The log lacks entries that the snapshot covers, or has different ones, because a crash lost entries or
+  // undid a truncation. The snapshot reached the disk before the log was changed, so the snapshot wins.
   if (log.end >= end && log.epochAt(end - 1) === snapshot.epoch) return;
   log.truncateFullyAndStartAt(end);
   log.requestSync();

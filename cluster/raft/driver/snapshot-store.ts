@@ -6,7 +6,7 @@
 // The "current" entry is written after all pieces of a snapshot. The snapshot before it is kept for transfers
 // that have begun.
 //
-// Keeps true: the current snapshot is never replaced by one that covers less. That could happen, because both
+// Invariants: the current snapshot is never replaced by one that covers less. That could happen, because both
 // the node and its leader store snapshots here, and one that waits for a full disk can be overtaken by a
 // newer one, for which the log was already trimmed.
 import { isDiskFull } from "../../../base/disk-error.ts";
@@ -42,7 +42,7 @@ interface Kept {
 export class SnapshotStore {
   private readonly store: KeyValueStore;
   private readonly codecs: Codecs;
-  /** At most two. The first one covers most. */
+  /** At most two snapshots, the newer one first. */
   private kept: Kept[] = [];
   private work: Promise<unknown> = Promise.resolve();
 
@@ -73,8 +73,7 @@ export class SnapshotStore {
   }
 
   /**
-   * When it resolves, this snapshot or one that covers more is on stable storage. Calls run one after the
-   * other.
+   * When it resolves, this snapshot or one that covers more is on stable storage. Calls run one at a time.
    */
   save(mark: SnapshotMark, bytes: Uint8Array): Promise<void> {
     const saved = this.work.then(() => this.write(mark, bytes));
@@ -82,7 +81,7 @@ export class SnapshotStore {
     return saved;
   }
 
-  /** Null when the snapshot does not exist any longer, or has no piece at this position. */
+  /** Null if the snapshot no longer exists, or has no piece at this position. */
   async piece(mark: SnapshotMark, position: number): Promise<{ payload: Uint8Array; last: boolean } | null> {
     const found = this.kept.find(({ name }) => name === nameOf(mark));
     const index = position / pieceBytes;
@@ -125,7 +124,7 @@ export class SnapshotStore {
     }
   }
 
-  /** False: the disk is too full even for deletions. The next start tries again. */
+  /** False if the disk is too full even for deletions. The next start tries again. */
   private async remove(keys: readonly string[]): Promise<boolean> {
     try {
       await this.store.write(keys.map((key) => ({ key, value: null })));
@@ -141,7 +140,7 @@ export class SnapshotStore {
     const keep = this.kept.map(({ name }) => `snapshot/${name}/`);
     let from = "snapshot/";
     for (;;) {
-      // Few at a time, because the range also returns the values.
+      // Only a few at a time, because the range query also returns the values.
       const found = await this.store.range({ from, to: "snapshot0", limit: keysPerRead });
       const old = found.filter(({ key }) => !keep.some((prefix) => key.startsWith(prefix)));
       if (old.length > 0 && !(await this.remove(old.map(({ key }) => key)))) return;
@@ -243,7 +242,7 @@ export class SnapshotExchange {
     this.options = options;
   }
 
-  /** False: the disk is full, or another snapshot is being saved. */
+  /** False if the disk is full, or another snapshot is being saved. */
   async save(snapshot: Snapshot): Promise<boolean> {
     if (this.isSaving) return false;
     this.isSaving = true;
@@ -272,7 +271,7 @@ export class SnapshotExchange {
   storePiece(piece: SnapshotMark & { position: number; payload: Uint8Array; last: boolean }): void {
     const { end, epoch, position, payload, last } = piece;
     if (position === 0) this.forget();
-    // A copy, because the buffer of the message is used again.
+    // Copied, because the message's buffer is reused.
     this.pieces.push(payload.slice());
     this.bytes += payload.length;
     if (this.bytes > limits.raftSnapshotBytesMax) {
@@ -316,7 +315,7 @@ export class SnapshotExchange {
     retryWhileDiskFull(clock, save, () => this.isClosed).then(() => {
       this.received = snapshot;
       post({ kind: "snapshotReceived", end, epoch, voters });
-      // By now the snapshot was taken, or is not needed because the log has caught up.
+      // By now the snapshot has been consumed, or is no longer needed because the log has caught up.
       clock.endOfTurn(() => {
         if (this.received === snapshot) this.received = null;
       });

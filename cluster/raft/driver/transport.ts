@@ -1,7 +1,7 @@
 // shell: the streams between Raft nodes. A node sends to a voter on the stream that it has opened, and to
 // others, or while that stream is broken, on the stream that the other node has opened.
 //
-// Keeps true: there is one inbound stream from each node. A newer one replaces it, since the older one
+// Invariants: there is one inbound stream from each node. A newer one replaces it, since the older one
 // belongs to a process that has ended or given it up. Invalid messages (from another cluster, for another
 // node, with damaged batches) are dropped here.
 import { Backoff } from "../../../base/backoff.ts";
@@ -44,7 +44,7 @@ interface TransportOptions {
   onTimelineEvent(event: RaftTimelineEvent): void;
 }
 
-/** A stream without an answer for so many election timeouts is opened again. */
+/** A stream that stays silent for this many election timeouts is reopened. */
 const timeoutsWithoutAnswer = 3;
 
 export class RaftTransport {
@@ -82,9 +82,9 @@ export class RaftTransport {
   }
 
   /**
-   * There is no working stream to this voter. For the last leader also: it was silent for an election
-   * timeout, because its process is suspended or the network drops its messages. Silence of others means
-   * nothing, since followers do not send to each other.
+   * True if there is no working stream to this voter. For the last leader, also true if it has been silent
+   * for an election timeout, because its process is suspended or the network drops its messages. Silence from
+   * other nodes means nothing, since followers do not send to each other.
    */
   isDisconnected(id: number): boolean {
     const link = this.links.get(id);
@@ -114,7 +114,7 @@ export class RaftTransport {
     if (this.isClosed || this.inboundCount > limits.raftObserversMax) stream.close();
   }
 
-  /** To be called once a tick. */
+  /** Must be called once a tick. */
   check(): void {
     for (const link of this.links.values()) link.check();
   }
@@ -139,7 +139,7 @@ export class RaftTransport {
     older?.stream.close();
   }
 
-  /** False: the message is invalid. */
+  /** False if the message is invalid. */
   private received(message: RaftMessage): boolean {
     if (this.isClosed) return true;
     const why = reasonToReject(message, this.options) ?? this.findDamage(message);
@@ -176,9 +176,9 @@ interface VoterLinkOptions {
   readonly peers: Peers;
   readonly clock: Clock;
   readonly random: Random;
-  /** The delay between attempts grows up to this. */
+  /** The maximum delay between attempts. */
   readonly pauseMsMax: number;
-  /** A stream without an answer for so long is opened again. */
+  /** A stream that stays silent for this long is reopened. */
   readonly silenceMsMax: number;
   /** The first message on each stream. */
   hello(): RaftMessage;
@@ -209,7 +209,7 @@ class VoterLink {
     this.open();
   }
 
-  /** There is no stream, or no message came since the last one was closed. */
+  /** True if there is no stream, or no message has arrived since the last one was closed. */
   get isDisconnected(): boolean {
     return this.stream === null || this.isLost;
   }
@@ -240,8 +240,8 @@ class VoterLink {
   }
 
   /**
-   * Closes a stream without answers, and opens another: the other machine may have failed without closing it.
-   * To be called once a tick.
+   * Replaces a silent stream, because the other machine may have failed without closing it. Must be called
+   * once per tick.
    */
   check(): void {
     const { clock, silenceMsMax } = this.options;
@@ -273,7 +273,10 @@ class VoterLink {
     if (this.stream === stream) stream.send(hello());
   }
 
-  /** `isClosedByPeer` false: given up for want of answers, which is normal between two followers. */
+  /**
+   * `isClosedByPeer` is false if the stream was dropped for being silent, which is normal between two
+   * followers.
+   */
   private broken(stream: RaftStream, isClosedByPeer: boolean): void {
     if (this.stream !== stream || this.isClosed) return;
     const { clock, pauseMsMax, onBroken, onTimelineEvent } = this.options;

@@ -51,8 +51,8 @@ export class VoteFile {
   }
 
   /**
-   * To be called after `read`, before the node votes: the last process may have crashed between the rename of
-   * the file and the sync of its folder.
+   * Must be called after `read`, before the node votes: the last process may have crashed between the rename
+   * of the file and the sync of its folder.
    */
   syncFolder(): Promise<void> {
     return this.options.disk.syncDirectory(this.options.folder);
@@ -114,8 +114,7 @@ interface NumberedState {
 }
 
 /**
- * Writes hard states one after the other. If several wait, only the last one is written: it replaces the
- * others.
+ * Writes hard states one at a time. If several wait, only the last one is written: it replaces the others.
  */
 export class VoteWriter {
   private readonly file: VoteFile;
@@ -143,7 +142,7 @@ export class VoteWriter {
     this.running ??= this.run();
   }
 
-  /** Resolves when no write runs. A write that a full disk has refused is given up. */
+  /** Resolves when no write is running. A write that a full disk has refused is abandoned. */
   async idle(): Promise<void> {
     this.isClosed = true;
     await this.running;
