@@ -1,9 +1,11 @@
 // adapter: the public entry, `import { source, sink } from "ottla/connect"`.
+
 import { onStopSignal } from "../base/real/stop-signals.ts";
+import { pickConnection } from "../client/core.ts";
 import type { InitialState } from "./config/properties.ts";
 import type { Connector } from "./connector.ts";
 import { configTexts } from "./options.ts";
-import { ConnectWorker } from "./worker.ts";
+import { ConnectWorker, type WorkerConnectionOptions } from "./worker.ts";
 
 export type { NewConnector } from "./config/properties.ts";
 export {
@@ -61,9 +63,10 @@ export {
 export type { ConnectRecord, Header, SinkRecord, Transform } from "./record.ts";
 export { type TransformType, transform } from "./transforms/transform-type.ts";
 export { type TryOutOptions, type TryOutResult, tryOut } from "./try-out.ts";
-export { ConnectWorker, type ConnectWorkerOptions } from "./worker.ts";
+export { ConnectWorker, type ConnectWorkerOptions, type WorkerConnectionOptions } from "./worker.ts";
 
-export interface RunConnectorOptions {
+export interface RunConnectorOptions extends WorkerConnectionOptions {
+  /** Broker addresses, as `host:port,host:port`. */
   readonly bootstrap: string;
   /** The connector's offsets are stored under this name. */
   readonly name: string;
@@ -85,6 +88,7 @@ export async function runConnector(connector: Connector, options: RunConnectorOp
   const { promise, resolve, reject } = Promise.withResolvers<void>();
   const worker = await ConnectWorker.start({
     settings: { "bootstrap.servers": bootstrap, listeners: "http://127.0.0.1:0" },
+    connection: pickConnection(options),
     tasks: "here",
     connectors: { [name]: connector },
     onError: reject,

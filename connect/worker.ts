@@ -4,10 +4,12 @@
 // with this worker's assignment, and starts or stops tasks, each in its own thread (real/). A task (task/)
 // moves records between a connector (connectors/) and Kafka through transforms (transforms/) and converters
 // (data/). The REST API (rest/) validates configurations (config/) and writes them to the config topic.
+
 import { connect } from "node:net";
 import { networkInterfaces } from "node:os";
 import type { ClientEnv } from "../base/ports/env.ts";
 import { realClientEnv } from "../base/real/client-env.ts";
+import { type ConnectionConfig, connectionRules, pickConnection, readOptions } from "../client/core.ts";
 import type { ConnectorType } from "./config/connector-types.ts";
 import type { NewConnector } from "./config/properties.ts";
 import { readRecordSteps } from "./config/record-steps.ts";
@@ -30,12 +32,20 @@ const connectVersion = "0.1.0";
 const refusalMs = 300;
 const joinMs = 10_000;
 
+/** The client's connection options, except `onEvent`: a function cannot be passed to a task's thread. */
+export type WorkerConnectionOptions = Omit<ConnectionConfig, "bootstrap" | "onEvent">;
+
 export interface ConnectWorkerOptions {
   /**
-   * Worker settings as in worker.properties, such as `{ "bootstrap.servers": "127.0.0.1:9092", "group.id":
-   * "connect" }`.
+   * Worker settings, with the names that they have in worker.properties.
+   * @example { "bootstrap.servers": "127.0.0.1:9092", "group.id": "connect" }
    */
   readonly settings?: Readonly<Record<string, string | number | boolean>>;
+  /**
+   * Connection options, such as `connectTimeoutMs`, for all clients of the worker and its tasks. The brokers'
+   * addresses come from `bootstrap.servers`. Settings such as `producer.*` take precedence.
+   */
+  readonly connection?: WorkerConnectionOptions;
   /**
    * "threads" runs each task in its own thread. "here" runs all of them in the calling thread, which starts
    * faster and suits tests.
@@ -96,8 +106,9 @@ export class ConnectWorker implements AsyncDisposable {
   /** Resolves when the worker has read the configurations and joined its group, if it has one. */
   static async start(options: ConnectWorkerOptions = {}): Promise<ConnectWorker> {
     const config = resolveWorkerConfig(configTexts(options.settings ?? {}));
-    const settings = readWorkerSettings(config);
-    const facts = withConnectors(await loadWorkerFacts(config), options);
+    const settings = withConnection(readWorkerSettings(config), options);
+    const { connection, stopMs } = settings;
+    const facts = withConnectors(await loadWorkerFacts(config, connection), options);
     // LogLines applies the level, so that it can change while the worker runs.
     const given = options.env ?? realClientEnv({ logLevel: "debug" });
     const lines = new LogLines(given.log, given.clock, (connector) => {
@@ -129,7 +140,7 @@ export class ConnectWorker implements AsyncDisposable {
       host:
         options.tasks === "here"
           ? new HereHost(env, facts)
-          : new ThreadHost({ env, worker: config, stopMs: settings.stopMs }),
+          : new ThreadHost({ env, worker: config, connection, stopMs }),
     });
     for (const warning of startWarnings(settings, facts, server)) env.log.warn({}, warning);
     observeWorker(env.metrics, herder);
@@ -174,6 +185,14 @@ export class ConnectWorker implements AsyncDisposable {
   async [Symbol.asyncDispose](): Promise<void> {
     await this.close();
   }
+}
+
+/** Throws ClientError INVALID_OPTION. */
+function withConnection(settings: WorkerSettings, options: ConnectWorkerOptions): WorkerSettings {
+  const given = { ...options.connection, ...settings.connection };
+  readOptions("ConnectWorker.start", connectionRules, given);
+  const { onEvent: _, ...connection } = pickConnection(given);
+  return { ...settings, connection };
 }
 
 function withConnectors(facts: WorkerFacts, { connectors = {}, tasks }: ConnectWorkerOptions): WorkerFacts {

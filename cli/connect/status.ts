@@ -1,4 +1,5 @@
 // adapter: `ottla connect list`, `status` and `logs`.
+import { pause } from "../../base/real/pause.ts";
 import { EndSignals } from "../launch/end-signals.ts";
 import { type Cell, print, printJson, table } from "../output/print.ts";
 import { jsonText, visible } from "../output/visible.ts";
@@ -122,10 +123,8 @@ export async function logs(
   );
   const urls = [...new Set([url, ...workers.map((worker) => `http://${worker}`)])];
   const after = new Map<string, number>();
-  let isEnded = false;
-  void signals.asked.then(() => {
-    isEnded = true;
-  });
+  const ending = new AbortController();
+  void signals.asked.then(() => ending.abort());
   do {
     const found = await Promise.all(
       urls.map(async (one) => {
@@ -148,6 +147,6 @@ export async function logs(
       if (json) print(jsonText(line));
       else print(visible(text));
     }
-    if (follow) await Promise.race([signals.asked, new Promise((resolve) => setTimeout(resolve, followMs))]);
-  } while (follow && !isEnded);
+    if (follow) await pause(followMs, ending.signal);
+  } while (follow && !ending.signal.aborted);
 }

@@ -1,10 +1,17 @@
 // core: translates the worker's `producer.*`, `consumer.*` and `admin.*` and a connector's `*.override.*`
 // into options of Ottla's clients. Each setting is honoured, or else reported.
-import { type ConsumerOptions, readConsumerOptions } from "../../client/consumer/consumer-options.ts";
-import { asError } from "../../client/errors.ts";
-import { type ConnectionOptions, parseBootstrap } from "../../client/options/connection-options.ts";
-import { type ProducerOptions, readProducerOptions } from "../../client/producer/producer-options.ts";
-import type { RawTopic } from "../../client/topics/topic.ts";
+import {
+  asError,
+  type ConnectionConfig,
+  type ConnectionOptions,
+  type ConsumerOptions,
+  type ProducerOptions,
+  parseBootstrap,
+  pickConnection,
+  type RawTopic,
+  readConsumerOptions,
+  readProducerOptions,
+} from "../../client/core.ts";
 import {
   type Config,
   type Findings,
@@ -214,6 +221,29 @@ export function readClientSettings(
   return { clients, problems, warnings };
 }
 
+/** These apply only to the client that they were set for, because they can conflict with its other options. */
+const tuningOptions = new Set([
+  "clientId",
+  "requestTimeoutMs",
+  "connectTimeoutMs",
+  "retryBackoffMs",
+  "retryBackoffMaxMs",
+  "metadataMaxAgeMs",
+]);
+
+/**
+ * How to reach the cluster of a connector's producer or consumer: the worker's connection with that client's
+ * overrides. It is for additional clients, such as the one that reads the connector's own offsets topic.
+ */
+export function connectionOf(
+  clients: ClientSettings,
+  of: "producer" | "consumer",
+  worker: ConnectionConfig,
+): ConnectionConfig {
+  const own = Object.entries(pickConnection({ bootstrap: worker.bootstrap, ...clients[of] }));
+  return { ...worker, ...Object.fromEntries(own.filter(([name]) => !tuningOptions.has(name))) };
+}
+
 /**
  * The options of an admin client that works for the producer or the consumer. It always uses that client's
  * cluster, because topics and groups must be managed where they are used.
@@ -221,7 +251,8 @@ export function readClientSettings(
 export function adminOptions(
   clients: ClientSettings,
   of: "producer" | "consumer",
-  workerBootstrap: string,
-): ClientSettings["admin"] & Pick<ConnectionOptions, "bootstrap"> {
-  return { ...clients.admin, bootstrap: clients[of].bootstrap ?? workerBootstrap };
+  worker: ConnectionConfig,
+): ClientSettings["admin"] & ConnectionConfig {
+  const cluster = connectionOf(clients, of, worker);
+  return { ...cluster, ...clients.admin, bootstrap: cluster.bootstrap };
 }

@@ -1,4 +1,5 @@
 // core: the settings of a worker, with the names of Kafka Connect's worker.properties.
+import type { ConnectionConfig } from "../../client/core.ts";
 import { ConfigError } from "../errors.ts";
 import {
   type Config,
@@ -95,7 +96,8 @@ export const workerOptions = {
 
 export interface WorkerSettings {
   readonly config: Config;
-  readonly bootstrap: string;
+  /** How to reach the worker's cluster. Every client of the worker and its tasks starts from this value. */
+  readonly connection: ConnectionConfig;
   /** Null for a standalone worker, which keeps configurations in memory. */
   readonly groupId: string | null;
   readonly topics: { readonly configs: string; readonly offsets: string; readonly statuses: string };
@@ -170,7 +172,7 @@ export function readWorkerSettings(config: Config): WorkerSettings {
   }
   return {
     config,
-    bootstrap: options["bootstrap.servers"],
+    connection: { bootstrap: options["bootstrap.servers"] },
     groupId: options["group.id"],
     topics: {
       configs: options["config.storage.topic"],

@@ -1,5 +1,6 @@
 // adapter: the contract suite's entry points. A connector keeps the contract if nothing is missing, nothing
 // is changed, and nothing is repeated without a crash.
+import { pickConnection } from "../../client/core.ts";
 import { Admin, Consumer, Producer } from "../../client/index.ts";
 import { configTexts } from "../options.ts";
 import type { ContractChange } from "./change-model.ts";
@@ -49,10 +50,10 @@ const jsonRecord = (change: ContractChange): ContractRecord => ({
   value: change.text === null ? null : JSON.stringify(change),
 });
 
-async function createTopic({ bootstrap, topic }: ContractOptions, partitions: number): Promise<void> {
-  await using admin = new Admin({ bootstrap });
-  await admin.createTopics([{ name: topic, partitions }]);
-  await admin.waitForTopic(topic);
+async function createTopic(options: ContractOptions, partitions: number): Promise<void> {
+  await using admin = new Admin(pickConnection(options));
+  await admin.createTopics([{ name: options.topic, partitions }]);
+  await admin.waitForTopic(options.topic);
 }
 
 async function run(options: ContractOptions, topicOption: string, ends: Ends): Promise<ContractReport> {
@@ -75,9 +76,9 @@ async function run(options: ContractOptions, topicOption: string, ends: Ends): P
  * });
  */
 export async function checkSource(options: SourceContractOptions): Promise<ContractReport> {
-  const { bootstrap, topic, write, changeOf = jsonChange } = options;
+  const { topic, write, changeOf = jsonChange } = options;
   await createTopic(options, 1);
-  await using consumer = new Consumer({ bootstrap, isolation: "readCommitted" });
+  await using consumer = new Consumer({ ...pickConnection(options), isolation: "readCommitted" });
   await consumer.assign([{ topic, from: "earliest" }]);
   const arrived: ContractChange[] = [];
   return await run(options, "topic", {
@@ -107,9 +108,9 @@ export async function checkSource(options: SourceContractOptions): Promise<Contr
  * });
  */
 export async function checkSink(options: SinkContractOptions): Promise<ContractReport> {
-  const { bootstrap, topic, read, recordOf = jsonRecord } = options;
+  const { topic, read, recordOf = jsonRecord } = options;
   await createTopic(options, 3);
-  await using producer = new Producer({ bootstrap });
+  await using producer = new Producer(pickConnection(options));
   return await run(options, "topics", {
     expectation: options.stores ?? "log",
     outageMayRepeat: true,

@@ -24,7 +24,12 @@ it("resumes a paused task that has not started yet", async () => {
   const connectors = join(folder, "slow.mjs");
   await writeFile(connectors, slowModule);
   const worker = { "bootstrap.servers": cluster.bootstrap, connectors };
-  const host = new ThreadHost({ env: realClientEnv({ logLevel: "error" }), worker, stopMs: 5_000 });
+  const host = new ThreadHost({
+    env: realClientEnv({ logLevel: "error" }),
+    worker,
+    connection: { bootstrap: worker["bootstrap.servers"] },
+    stopMs: 5_000,
+  });
   const config = { name: "slow", "connector.class": "slow", topic: "slow" };
   const started = Promise.withResolvers<void>();
   const task = host.start({ connector: "slow", task: 0, config, partitions: [{}] }, true, {

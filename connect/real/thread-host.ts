@@ -1,8 +1,10 @@
 // adapter: runs each task in its own thread with its own client, so that no task can block another and one
 // that hangs can be terminated.
+
 import { Worker } from "node:worker_threads";
 import type { ClientEnv } from "../../base/ports/env.ts";
 import type { LogFields } from "../../base/ports/log.ts";
+import type { ConnectionConfig } from "../../client/core.ts";
 import type { Config } from "../options.ts";
 import type {
   ConnectorTaskFailure,
@@ -38,6 +40,7 @@ export type FromThread =
 export interface ThreadData {
   readonly spec: TaskSpec;
   readonly worker: Config;
+  readonly connection: ConnectionConfig;
   readonly isPaused: boolean;
 }
 
@@ -48,6 +51,8 @@ const threadMain = new URL(isSource ? "./thread-main.ts" : "../../lib/connect-th
 export interface ThreadHostOptions {
   readonly env: ClientEnv;
   readonly worker: Config;
+  /** Copied to each thread, so it must not contain functions. */
+  readonly connection: ConnectionConfig;
   /** How long a task may take to stop before its thread is terminated. */
   readonly stopMs: number;
 }
@@ -60,9 +65,9 @@ export class ThreadHost implements TaskHost {
   }
 
   start(spec: TaskSpec, isPaused: boolean, events: TaskEvents): HostedTask {
-    const { env, worker, stopMs } = this.#options;
+    const { env, worker, connection, stopMs } = this.#options;
     const metrics = newMetrics();
-    const workerData: ThreadData = { spec, worker, isPaused };
+    const workerData: ThreadData = { spec, worker, connection, isPaused };
     const thread = new Worker(threadMain, { workerData, execArgv: [] });
     const send = (message: ToThread): void => thread.postMessage(message);
     const { promise: exited, resolve: exit } = Promise.withResolvers<void>();

@@ -14,7 +14,7 @@ import { loadWorkerFacts } from "./worker-facts.ts";
 const metricsMs = 1_000;
 
 const port = parentPort!;
-const { spec, worker, isPaused: startsPaused } = workerData as ThreadData;
+const { spec, worker, connection, isPaused: startsPaused } = workerData as ThreadData;
 const send = (message: FromThread): void => port.postMessage(message);
 const calls = new Map<number, PromiseWithResolvers<readonly StoredSourceOffset[]>>();
 const metrics = newMetrics();
@@ -44,7 +44,7 @@ port.on("message", (message: ToThread) => {
 });
 
 async function main(): Promise<void> {
-  const facts = await loadWorkerFacts(worker);
+  const facts = await loadWorkerFacts(worker, connection);
   if (isStopped) return;
   // Such as an exception in a timer of the connector. Node would pass it to the worker with its secrets.
   process.on("uncaughtException", (error) => end(failureOf(error, redactorOf(facts, spec.config))));

@@ -1,5 +1,6 @@
 // adapter: builds what tasks need from their worker: its settings, config providers, connectors and
 // transforms. Each thread builds its own, because functions cannot be sent to it.
+import type { ConnectionConfig } from "../../client/core.ts";
 import { readWorkerSettings } from "../config/worker-settings.ts";
 import { knownConnectors } from "../connectors/known-connectors.ts";
 import { ConfigError } from "../errors.ts";
@@ -10,8 +11,8 @@ import { isWithin } from "./allowed-paths.ts";
 import { configProviders } from "./config-providers.ts";
 import { loadOwnModule, type OwnModule } from "./own-modules.ts";
 
-/** Throws ConfigError. */
-export async function loadWorkerFacts(worker: Config): Promise<WorkerFacts> {
+/** `connection` replaces the one that the settings describe. Throws ConfigError. */
+export async function loadWorkerFacts(worker: Config, connection?: ConnectionConfig): Promise<WorkerFacts> {
   const settings = readWorkerSettings(worker);
   const modules: OwnModule[] = [];
   // One at a time: Node cannot `require` a package while another module is still importing it.
@@ -22,7 +23,7 @@ export async function loadWorkerFacts(worker: Config): Promise<WorkerFacts> {
   return {
     config: worker,
     transforms: new Map([...modules.flatMap((item) => item.transforms), ...transforms]),
-    bootstrap: settings.bootstrap,
+    connection: connection ?? settings.connection,
     groupId: settings.groupId ?? "connect",
     offsetsTopic: settings.topics.offsets,
     types: knownConnectors.with([...types.values()]),

@@ -1,7 +1,8 @@
 // shell: the REST routes that show, alter and reset the offsets of a source or the committed offsets of a
 // sink.
-import { AdminClient } from "../../client/admin/admin.ts";
-import { hasBrokerCode } from "../../client/errors.ts";
+
+import { hasBrokerCode } from "../../client/core.ts";
+import { AdminClient } from "../../client/shells.ts";
 import { adminOptions } from "../config/client-settings.ts";
 import type { ConnectorSettings } from "../config/connector-settings.ts";
 import { redactorOf, resolveConnector } from "../config/resolve-connector.ts";
@@ -101,8 +102,8 @@ export class OffsetsApi {
   }
 
   #ownTopic(settings: ConnectorSettings | null): OwnOffsetsTopic | null {
-    const { bootstrap, config } = this.#deps.facts;
-    return settings === null ? null : ownOffsetsTopic(settings, bootstrap, config);
+    const { connection, config } = this.#deps.facts;
+    return settings === null ? null : ownOffsetsTopic(settings, connection, config);
   }
 
   async #withGroup<T>(
@@ -111,7 +112,7 @@ export class OffsetsApi {
     use: (admin: AdminClient, group: string) => Promise<T>,
   ): Promise<T> {
     const { herder, facts } = this.#deps;
-    await using admin = new AdminClient(herder.env, adminOptions(clients, "consumer", facts.bootstrap));
+    await using admin = new AdminClient(herder.env, adminOptions(clients, "consumer", facts.connection));
     return await use(admin, clients.consumer.groupId ?? `connect-${name}`);
   }
 

@@ -1,13 +1,13 @@
 // shell: the state that the workers of a group share through topics: configurations, offsets and statuses. A
 // standalone worker keeps only the offsets in a topic.
+
 import type { ClientEnv } from "../../base/ports/env.ts";
-import { AdminClient } from "../../client/admin/admin.ts";
-import { ProducerClient } from "../../client/producer/producer.ts";
+import { AdminClient, ProducerClient, type TableRecord } from "../../client/shells.ts";
 import type { WorkerSettings } from "../config/worker-settings.ts";
 import { type ConfigCommand, ConfigState, type ConfigTopicRecord } from "../state/config-state.ts";
 import { OffsetTable, type StoredSourceOffset } from "../state/offset-table.ts";
 import { StatusTable } from "../state/status-table.ts";
-import { barrierKeys, type TableRecord, TableTopic } from "./table-topic.ts";
+import { barrierKeys, TableTopic } from "./table-topic.ts";
 
 export interface ConnectStateDeps {
   readonly env: ClientEnv;
@@ -31,10 +31,10 @@ export class ConnectState {
 
   constructor(deps: ConnectStateDeps) {
     const { env, settings, onError } = deps;
-    const { bootstrap, topics, replicas, partitions, groupId } = settings;
+    const { connection, topics, replicas, partitions, groupId } = settings;
     this.#deps = deps;
-    this.admin = new AdminClient(env, { bootstrap });
-    this.#producer = new ProducerClient(env, { bootstrap });
+    this.admin = new AdminClient(env, connection);
+    this.#producer = new ProducerClient(env, connection);
     const table = (
       name: keyof typeof topics,
       count: number,
@@ -42,7 +42,7 @@ export class ConnectState {
     ): TableTopic =>
       new TableTopic({
         env,
-        bootstrap,
+        connection,
         admin: this.admin,
         producer: this.#producer,
         topic: topics[name],

@@ -3,8 +3,8 @@
 import type { Timer } from "../../base/ports/clock.ts";
 import type { ClientEnv } from "../../base/ports/env.ts";
 import { withTimeout } from "../../base/with-timeout.ts";
-import { AdminClient } from "../../client/admin/admin.ts";
-import { hasBrokerCode } from "../../client/errors.ts";
+import { hasBrokerCode } from "../../client/core.ts";
+import { AdminClient } from "../../client/shells.ts";
 import { adminOptions } from "../config/client-settings.ts";
 import type { ConnectorSettings } from "../config/connector-settings.ts";
 import { concealPartition, redactorOf, resolveConnector } from "../config/resolve-connector.ts";
@@ -142,7 +142,7 @@ export class ConnectorJob {
   ): Promise<number> {
     if (tasksMax !== "auto" && tasksMax <= idleTasksMax) return tasksMax;
     const { env, facts } = this.#deps;
-    await using admin = new AdminClient(env, adminOptions(clients, "consumer", facts.bootstrap));
+    await using admin = new AdminClient(env, adminOptions(clients, "consumer", facts.connection));
     if (tasksMax === "auto") {
       const group = clients.consumer.groupId ?? `connect-${entry.name}`;
       const found = await admin.groupLag(group).catch(() => null);
@@ -157,7 +157,7 @@ export class ConnectorJob {
   /** Afterwards, no task of an earlier configuration can write any more. */
   async #fence({ clients }: ConnectorSettings, fenced: number, tasks: number): Promise<void> {
     const { state, facts, env } = this.#deps;
-    await using admin = new AdminClient(env, adminOptions(clients, "producer", facts.bootstrap));
+    await using admin = new AdminClient(env, adminOptions(clients, "producer", facts.connection));
     const ids = Array.from({ length: fenced }, (_, index) => `${facts.groupId}-${this.#name}-${index}`);
     await Promise.all(
       ids.map((id) =>

@@ -1,11 +1,10 @@
 // shell: what a worker is assigned in its group. Members report what they run, the leader assigns the
 // connectors and tasks, and each rebalance also tells them whether outdated tasks are still running anywhere.
+
 import type { Timer } from "../../base/ports/clock.ts";
 import type { ClientEnv } from "../../base/ports/env.ts";
 import { sleep } from "../../base/with-timeout.ts";
-import { connectionRules } from "../../client/options/connection-options.ts";
-import { readOptions } from "../../client/options/read-options.ts";
-import { murmur2 } from "../../client/producer/accumulator.ts";
+import { murmur2, readConnection } from "../../client/core.ts";
 import type { WorkerSettings } from "../config/worker-settings.ts";
 import type { Config } from "../options.ts";
 import type { ConnectorEntry } from "../state/config-state.ts";
@@ -80,12 +79,12 @@ export class GroupAssignment {
 
   constructor(deps: GroupAssignmentDeps) {
     const { env, settings, groupId, workerId, onChange, onError } = deps;
-    const given = { bootstrap: settings.bootstrap, clientId: `connect-${workerId}` };
+    const given = { ...settings.connection, clientId: `connect-${workerId}` };
     this.#deps = deps;
     this.#assignor = new WorkAssignor(settings.rebalanceDelayMs);
     this.#group = new WorkerGroup({
       env,
-      connection: readOptions("worker", connectionRules, given),
+      connection: readConnection("worker", given),
       groupId,
       sessionTimeoutMs: settings.sessionTimeoutMs,
       heartbeatMs: settings.heartbeatMs,

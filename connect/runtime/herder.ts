@@ -2,8 +2,8 @@
 // run, and a single loop starts and stops connectors and tasks to match.
 import type { ClientEnv } from "../../base/ports/env.ts";
 import { sleep } from "../../base/with-timeout.ts";
-import { asError } from "../../client/errors.ts";
-import { WakeSignal } from "../../client/wake-signal.ts";
+import { asError } from "../../client/core.ts";
+import { WakeSignal } from "../../client/shells.ts";
 import type { ConnectorSettings } from "../config/connector-settings.ts";
 import { resolveConnector } from "../config/resolve-connector.ts";
 import { resolveVariables } from "../config/variables.ts";

@@ -1,20 +1,22 @@
 // shell: the offsets of a source that does not keep them in the worker's topic. A source partition with no
 // offset there yet falls back to the worker's topic.
+
 import type { ClientEnv } from "../../base/ports/env.ts";
-import { AdminClient } from "../../client/admin/admin.ts";
-import { ProducerClient } from "../../client/producer/producer.ts";
-import { adminOptions, type ClientSettings } from "../config/client-settings.ts";
+import { untilAborted } from "../../base/with-timeout.ts";
+import type { ConnectionConfig } from "../../client/core.ts";
+import { AdminClient, ProducerClient, type TableRecord } from "../../client/shells.ts";
+import { adminOptions, type ClientSettings, connectionOf } from "../config/client-settings.ts";
 import type { FrameworkSettings } from "../config/framework-settings.ts";
 import { readWorkerSettings } from "../config/worker-settings.ts";
 import { ConfigError } from "../errors.ts";
 import type { Config } from "../options.ts";
 import { canonicalText, OffsetTable, type StoredSourceOffset } from "../state/offset-table.ts";
-import { barrierKeys, type TableRecord, TableTopic } from "./table-topic.ts";
+import { barrierKeys, TableTopic } from "./table-topic.ts";
 
 export interface OwnOffsetsTopic {
   readonly topic: string;
   /** The cluster that the connector writes to. */
-  readonly bootstrap: string;
+  readonly connection: ConnectionConfig;
   readonly clients: ClientSettings;
   readonly partitions: number;
   readonly replicationFactor: number;
@@ -30,11 +32,11 @@ export interface OpenOffsets {
 /** Returns null if the connector uses the worker's topic. Throws ConfigError. */
 export function ownOffsetsTopic(
   { ownOffsetsTopic: named, isExactlyOnce, clients }: FrameworkSettings,
-  workerBootstrap: string,
+  workerConnection: ConnectionConfig,
   worker: Config,
 ): OwnOffsetsTopic | null {
-  const bootstrap = String(clients.producer.bootstrap ?? workerBootstrap);
-  const isElsewhere = bootstrap !== workerBootstrap;
+  const connection = connectionOf(clients, "producer", workerConnection);
+  const isElsewhere = connection.bootstrap !== workerConnection.bootstrap;
   // A transaction cannot span two clusters.
   if (named === null && !(isExactlyOnce && isElsewhere)) return null;
   const { topics, partitions, replicas } = readWorkerSettings(worker);
@@ -44,7 +46,7 @@ export function ownOffsetsTopic(
     const message = `offsets.storage.topic is ${topic}, which the worker uses for something else`;
     throw new ConfigError(message, "offsets.storage.topic");
   }
-  return { topic, bootstrap, clients, partitions: partitions.offsets, replicationFactor: replicas.offsets };
+  return { topic, connection, clients, partitions: partitions.offsets, replicationFactor: replicas.offsets };
 }
 
 /** Opens the topic for the duration of `use`, and creates it if it is missing. */
@@ -57,9 +59,8 @@ export async function withOwnOffsets<T>(
   signal?.throwIfAborted();
   const table = new OffsetTable();
   const failed = Promise.withResolvers<never>();
-  signal?.addEventListener("abort", () => failed.reject(signal.reason), { once: true });
-  const admin = new AdminClient(env, adminOptions(clients, "producer", own.bootstrap));
-  const producer = new ProducerClient(env, { bootstrap: own.bootstrap });
+  const admin = new AdminClient(env, adminOptions(clients, "producer", own.connection));
+  const producer = new ProducerClient(env, own.connection);
   const topic = new TableTopic({
     ...own,
     env,
@@ -75,7 +76,10 @@ export async function withOwnOffsets<T>(
     write: (records) => topic.append(records),
   };
   try {
-    return await Promise.race([topic.open().then(() => use(offsets)), failed.promise]);
+    const work = Promise.race([topic.open().then(() => use(offsets)), failed.promise]);
+    return await untilAborted(signal, work, () => {
+      throw signal?.reason;
+    });
   } finally {
     await Promise.all([topic.close(), producer.close({ timeoutMs: 0 }), admin.close()]);
   }

@@ -1,9 +1,10 @@
 // shell: shows what a connector would do with real records, step by step. It runs the real converters and
 // transforms, but opens no sink, stores no offset and never calls a source's `onStored` listeners.
+
 import type { ClientEnv } from "../../base/ports/env.ts";
-import { withTimeout } from "../../base/with-timeout.ts";
-import { AdminClient } from "../../client/admin/admin.ts";
-import { ConsumerClient } from "../../client/consumer/consumer.ts";
+import { untilAborted, withTimeout } from "../../base/with-timeout.ts";
+import { AdminClient, ConsumerClient } from "../../client/shells.ts";
+import { connectionOf } from "../config/client-settings.ts";
 import type { ConnectorSettings } from "../config/connector-settings.ts";
 import { type RecordSteps, readRecordSteps, type TransformStep } from "../config/record-steps.ts";
 import { resolveConnector } from "../config/resolve-connector.ts";
@@ -179,12 +180,11 @@ async function previewSource(deps: PreviewDeps): Promise<Omit<Preview, "warnings
       }
     }
   };
-  const aborted = new Promise((resolve) => signal.addEventListener("abort", resolve));
   const reading = readAll().catch((error: unknown) => {
     if (!signal.aborted) throw error;
   });
   try {
-    await Promise.race([reading, aborted]);
+    await untilAborted(signal, reading);
     // The source may ignore its signal.
     await withTimeout(env.clock, idleMs, reading);
   } finally {
@@ -216,9 +216,10 @@ async function previewSink(deps: PreviewDeps): Promise<Omit<Preview, "warnings">
 /** Reads the latest records of the topics, without a consumer group. */
 async function readTopics({ env, facts, settings, max }: PreviewDeps): Promise<ReadBytes[]> {
   const { topics } = settings;
-  const { bootstrap = facts.bootstrap, isolation = "readUncommitted" } = settings.clients.consumer;
-  const admin = new AdminClient(env, { bootstrap });
-  const consumer = new ConsumerClient(env, { bootstrap, isolation });
+  const { isolation = "readUncommitted" } = settings.clients.consumer;
+  const connection = connectionOf(settings.clients, "consumer", facts.connection);
+  const admin = new AdminClient(env, connection);
+  const consumer = new ConsumerClient(env, { ...connection, isolation });
   const stopping = new AbortController();
   const timer = env.clock.after(readMs, () => stopping.abort());
   try {

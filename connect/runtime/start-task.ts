@@ -1,6 +1,8 @@
 // shell: starts a task from its description. Secrets are redacted from its log lines and errors.
+
 import type { ClientEnv } from "../../base/ports/env.ts";
 import type { Log, LogFields } from "../../base/ports/log.ts";
+import type { ConnectionConfig } from "../../client/core.ts";
 import { readRecordSteps } from "../config/record-steps.ts";
 import { type ResolveContext, resolveConnector, revealPartition } from "../config/resolve-connector.ts";
 import { type Redact, redactTree } from "../config/secrets.ts";
@@ -16,7 +18,7 @@ import type { ConnectorTaskFailure, TaskEvents, TaskSpec } from "./task-host.ts"
 
 /** The worker as its tasks see it. */
 export interface WorkerFacts extends ResolveContext {
-  readonly bootstrap: string;
+  readonly connection: ConnectionConfig;
   readonly groupId: string;
   readonly offsetsTopic: string;
 }
@@ -68,7 +70,7 @@ export function startTask(
   try {
     const deps = {
       env: { ...env, log: taskLog(env.log, spec, redact) },
-      bootstrap: facts.bootstrap,
+      connection: facts.connection,
       connector,
       task,
       settings,

@@ -3,7 +3,7 @@
 // again.
 import type { ClientEnv } from "../../base/ports/env.ts";
 import { withTimeout } from "../../base/with-timeout.ts";
-import { asError } from "../../client/errors.ts";
+import { asError } from "../../client/core.ts";
 import type { ConfigTopicRecord } from "../state/config-state.ts";
 import {
   statusRecord,

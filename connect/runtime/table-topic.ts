@@ -1,17 +1,20 @@
-// shell: a compacted topic that a worker reads to its end and then follows, as a table in memory.
+// shell: one of the worker's internal topics. It adds topic creation and read barriers to the client's
+// TableReader.
+
 import type { ClientEnv } from "../../base/ports/env.ts";
 import { SharedRounds } from "../../base/shared-rounds.ts";
-import { sleep } from "../../base/with-timeout.ts";
-import type { AdminClient } from "../../client/admin/admin.ts";
-import { ConsumerClient } from "../../client/consumer/consumer.ts";
-import { asError, hasBrokerCode, isRetriable } from "../../client/errors.ts";
-import type { ProducerClient } from "../../client/producer/producer.ts";
+import type { ConnectionConfig } from "../../client/core.ts";
+import {
+  type AdminClient,
+  ensureTopic,
+  type ProducerClient,
+  TableReader,
+  type TableRecord,
+} from "../../client/shells.ts";
 import { ConfigError } from "../errors.ts";
 import { configRecords } from "../state/config-state.ts";
 import { offsetRecord } from "../state/offset-table.ts";
 import { workKey } from "../state/status-table.ts";
-
-const pollMs = 10;
 
 /** A barrier is a tombstone for a connector of this name, which does not exist. */
 const barrierName = "__ottla-read-barrier";
@@ -21,15 +24,9 @@ export const barrierKeys = {
   statuses: workKey({ connector: barrierName, task: null }),
 };
 
-export interface TableRecord {
-  readonly key: string;
-  /** Null deletes the key. */
-  readonly value: string | null;
-}
-
 export interface TableTopicDeps {
   readonly env: ClientEnv;
-  readonly bootstrap: string;
+  readonly connection: ConnectionConfig;
   readonly admin: AdminClient;
   readonly producer: ProducerClient;
   readonly topic: string;
@@ -47,29 +44,21 @@ export interface TableTopicDeps {
   readonly onError: (error: Error) => void;
 }
 
-const decoder = new TextDecoder();
-
 export class TableTopic {
   readonly #deps: TableTopicDeps;
-  readonly #consumer: ConsumerClient;
+  readonly #reader: TableReader;
   /** Tasks that start together share a barrier. */
   readonly #barriers = new SharedRounds(() => this.#passBarrier());
-  #isClosed = false;
-  #following: Promise<void> = Promise.resolve();
 
   constructor(deps: TableTopicDeps) {
     this.#deps = deps;
-    const { env, bootstrap } = deps;
-    this.#consumer = new ConsumerClient(env, { bootstrap, isolation: "readCommitted", maxWaitMs: 500 });
+    this.#reader = new TableReader({ ...deps, consumer: { isolation: "readCommitted" } });
   }
 
   /** Creates the topic if it is missing. Resolves when it has been read to its end. */
   async open(): Promise<void> {
-    const { topic } = this.#deps;
     await this.#create();
-    await this.#consumer.assign([{ topic }]);
-    for await (const record of this.#consumer.readToEnd()) this.#apply(record);
-    this.#following = this.#follow();
+    await this.#reader.open();
   }
 
   async #create(): Promise<void> {
@@ -81,13 +70,7 @@ export class TableTopic {
       throw new ConfigError(`${text}; set config.storage.topic to another name`, "config.storage.topic");
     }
     const configs = { "cleanup.policy": "compact" };
-    try {
-      await admin.createTopics([{ name: topic, partitions, replicationFactor, configs }]);
-    } catch (error) {
-      // Another worker was faster.
-      if (!hasBrokerCode(error, "TOPIC_ALREADY_EXISTS")) throw error;
-    }
-    await admin.waitForTopic(topic);
+    await ensureTopic(admin, { name: topic, partitions, replicationFactor, configs });
   }
 
   async #checkCompaction(): Promise<void> {
@@ -101,59 +84,19 @@ export class TableTopic {
     );
   }
 
-  async #follow(): Promise<void> {
-    while (!this.#isClosed) {
-      try {
-        for await (const record of this.#consumer.records()) this.#apply(record);
-      } catch (error) {
-        if (this.#isClosed) return;
-        if (!isRetriable(error)) return this.#deps.onError(asError(error));
-        await sleep(this.#deps.env.clock, 200);
-      }
-    }
-  }
-
-  #apply(record: {
-    readonly offset: number;
-    readonly key: Uint8Array | null;
-    readonly value: Uint8Array | null;
-  }): void {
-    const { offset, key, value } = record;
-    if (key === null) return;
-    const read = { key: decoder.decode(key), value: value === null ? null : decoder.decode(value) };
-    this.#deps.onRecord(read, offset);
-  }
-
   /** Resolves when the records have been written and read back. */
-  async append(records: readonly (TableRecord & { readonly partition?: number })[]): Promise<void> {
-    if (records.length === 0) return;
-    const { producer, topic } = this.#deps;
-    const ends = await new Promise<Map<number, number>>((resolve, reject) => {
-      const accepted = producer.enqueueAll(topic, records, (error, deliveries) => {
-        if (error !== null) reject(error);
-        else resolve(new Map(deliveries.map(({ partition, lastOffset }) => [partition, lastOffset + 1])));
-      });
-      accepted?.catch(reject);
-    });
-    await this.#until(ends);
+  append(records: readonly (TableRecord & { readonly partition?: number })[]): Promise<void> {
+    return this.#reader.append(this.#deps.producer, records);
+  }
+
+  /** Trusts the end offsets that the brokers report, so use `readToBarrier` before acting on the result. */
+  readToEnd(): Promise<void> {
+    return this.#reader.readToEnd(this.#deps.admin);
   }
 
   /**
-   * Resolves when every record that is in the topic now has been read. That includes waiting for the open
-   * transactions of all tasks, because they hold back the records after them.
-   *
-   * It trusts the ends that the brokers report. In Apache Kafka, a leader that does not know of its successor
-   * reports an old one, so use `readToBarrier` before acting on the result.
-   */
-  async readToEnd(): Promise<void> {
-    const { admin, topic } = this.#deps;
-    const ends = await admin.listOffsets({ topic, at: "latest" });
-    await this.#until(new Map(ends.map(({ partition, offset }) => [partition, offset])));
-  }
-
-  /**
-   * As `readToEnd`, but the ends are the offsets of a tombstone that is written to each partition: only the
-   * current leader can acknowledge a write.
+   * Writes a tombstone to each partition and reads up to it. Unlike `readToEnd`, this cannot be misled by a
+   * deposed leader, because only the current leader can acknowledge a write.
    */
   readToBarrier(): Promise<void> {
     return this.#barriers.join();
@@ -165,21 +108,7 @@ export class TableTopic {
     await this.append(partitions.map(({ partition }) => ({ key, value: null, partition })));
   }
 
-  async #until(ends: ReadonlyMap<number, number>): Promise<void> {
-    const { topic, env } = this.#deps;
-    // The position also passes transaction markers, which are never returned.
-    const isReached = ([partition, end]: [number, number]): boolean =>
-      end <= 0 || this.#consumer.position({ topic, partition }) >= end;
-    for (;;) {
-      if (this.#isClosed) throw new Error(`the worker stopped before it had read ${topic} to its end`);
-      if ([...ends].every(isReached)) return;
-      await sleep(env.clock, pollMs);
-    }
-  }
-
-  async close(): Promise<void> {
-    this.#isClosed = true;
-    await this.#consumer.close();
-    await this.#following;
+  close(): Promise<void> {
+    return this.#reader.close();
   }
 }

@@ -1,12 +1,14 @@
 // shell: membership in the group of workers, a classic Kafka group with the protocol type `connect`.
 import type { Backoff } from "../../base/backoff.ts";
 import type { ClientEnv } from "../../base/ports/env.ts";
-import { Cluster } from "../../client/cluster/cluster.ts";
-import { asError } from "../../client/errors.ts";
-import { CoordinatorConnection } from "../../client/group/coordinator-connection.ts";
-import { actionFor, actionForFailure, type ErrorAction } from "../../client/group/membership.ts";
-import type { ConnectionOptions } from "../../client/options/connection-options.ts";
-import { WakeSignal } from "../../client/wake-signal.ts";
+import {
+  actionFor,
+  actionForFailure,
+  asError,
+  type ConnectionOptions,
+  type ErrorAction,
+} from "../../client/core.ts";
+import { Cluster, CoordinatorConnection, WakeSignal } from "../../client/shells.ts";
 import { ErrorCode } from "../../proto/errors.ts";
 import { apis } from "../../proto/kafka/apis.ts";
 

@@ -1,10 +1,9 @@
 // shell: writes the bad records of a sink, unchanged, to its dead-letter topic. Dead letters are queued until
 // the task flushes them, so that a write that is retried or abandoned does not produce them twice.
-import { AdminClient } from "../../client/admin/admin.ts";
-import { ConsumerClient } from "../../client/consumer/consumer.ts";
-import { hasBrokerCode, hasClientCode } from "../../client/errors.ts";
-import { ProducerClient } from "../../client/producer/producer.ts";
-import { adminOptions } from "../config/client-settings.ts";
+
+import { hasBrokerCode, hasClientCode } from "../../client/core.ts";
+import { AdminClient, ConsumerClient, ProducerClient } from "../../client/shells.ts";
+import { adminOptions, connectionOf } from "../config/client-settings.ts";
 import type { DeadLetterSettings } from "../config/framework-settings.ts";
 import { createTopic, topicExists } from "./output-topics.ts";
 import type { ReadBytes } from "./record-path.ts";
@@ -151,8 +150,8 @@ export class DeadLetterWriter {
 
   async #open({ topic, replicas }: DeadLetterSettings): Promise<ProducerClient> {
     if (this.#producer !== null) return this.#producer;
-    const { env, bootstrap, settings, onTopic } = this.#task;
-    await using admin = new AdminClient(env, adminOptions(settings.clients, "producer", bootstrap));
+    const { env, connection, settings, onTopic } = this.#task;
+    await using admin = new AdminClient(env, adminOptions(settings.clients, "producer", connection));
     if (!(await topicExists(admin, topic))) {
       const count = replicas ?? Math.min(3, (await admin.describeCluster()).brokers.length);
       await createTopic(admin, topic, { partitions: 1, replicas: count, configs: {} });
@@ -160,7 +159,7 @@ export class DeadLetterWriter {
     if (this.#isClosed) throw new Error("the task has stopped");
     onTopic(topic);
     this.#producer = new ProducerClient(env, {
-      bootstrap,
+      ...connection,
       maxRequestBytes,
       deliveryTimeoutMs: 2_147_483_647,
       onEvent: this.#stalls.onProducerEvent,
@@ -171,10 +170,8 @@ export class DeadLetterWriter {
 
   /** The sink has only what converters and transforms made of the record. Returns null if it is gone. */
   async #readAgain({ topic, partition, offset }: RecordPosition): Promise<ReadBytes | null> {
-    const { env, bootstrap, settings } = this.#task;
-    await using consumer = new ConsumerClient(env, {
-      bootstrap: settings.clients.consumer.bootstrap ?? bootstrap,
-    });
+    const { env, connection, settings } = this.#task;
+    await using consumer = new ConsumerClient(env, connectionOf(settings.clients, "consumer", connection));
     try {
       await consumer.assign([{ topic, partition, from: { offset }, to: { offset: offset + 1 } }]);
       for await (const record of consumer) return record;

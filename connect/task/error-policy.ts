@@ -1,28 +1,14 @@
 // shell: applies a connector's `errors.*` settings: when to retry after a transient error, and whether a bad
 // record is skipped.
+
 import { Backoff } from "../../base/backoff.ts";
-import type { Clock } from "../../base/ports/clock.ts";
+import { sleep } from "../../base/with-timeout.ts";
 import { fullMessage, isTransient } from "../errors.ts";
 import { StageError } from "./stage-error.ts";
 import type { Stalls } from "./stalls.ts";
 import type { TaskDeps } from "./task.ts";
 
 const firstDelayMs = 300;
-const timerMaxMs = 2_147_483_647;
-
-/** Resolves after `delayMs`, or as soon as the signal is aborted. */
-export function sleepUnlessAborted(clock: Clock, delayMs: number, signal: AbortSignal): Promise<void> {
-  if (signal.aborted) return Promise.resolve();
-  return new Promise((resolve) => {
-    const end = (): void => {
-      timer.cancel();
-      signal.removeEventListener("abort", end);
-      resolve();
-    };
-    const timer = clock.after(Math.min(delayMs, timerMaxMs), end);
-    signal.addEventListener("abort", end);
-  });
-}
 
 /** The retries of one operation. While it keeps failing, the task's status shows the last error. */
 export class Retries {
@@ -117,7 +103,7 @@ export class ErrorPolicy {
 
   /** Waits before a retry. Rejects when the task stops. */
   readonly wait = async (delayMs: number): Promise<void> => {
-    await sleepUnlessAborted(this.#task.env.clock, delayMs, this.#stopping);
+    await sleep(this.#task.env.clock, delayMs, this.#stopping);
     this.#stopping.throwIfAborted();
   };
 

@@ -1,9 +1,14 @@
 // shell: the topics that a task writes to. It creates missing ones, and finds the records that Kafka would
 // refuse before they are sent, because a refusal fails other records of the same batch or transaction too.
-import type { AdminClient } from "../../client/admin/admin.ts";
-import { asError, hasBrokerCode } from "../../client/errors.ts";
-import { type ProducerSettings, readProducerOptions } from "../../client/producer/producer-options.ts";
-import { checkRecordSize, encodeProducerRecord } from "../../client/producer/record.ts";
+
+import {
+  asError,
+  checkRecordSize,
+  encodeProducerRecord,
+  type ProducerSettings,
+  readProducerOptions,
+} from "../../client/core.ts";
+import { type AdminClient, createTopicIfMissing } from "../../client/shells.ts";
 import { BatchWriter } from "../../proto/batch/build.ts";
 import type { TopicCreation } from "../config/framework-settings.ts";
 import { DataError, retriable } from "../errors.ts";
@@ -24,12 +29,9 @@ export async function topicExists(admin: AdminClient, topic: string): Promise<bo
 export async function createTopic(admin: AdminClient, name: string, creation: TopicCreation): Promise<void> {
   const { partitions, replicas, configs } = creation;
   try {
-    await admin.createTopics([{ name, partitions, replicationFactor: replicas, configs }]);
-  } catch (error) {
-    // Another task was faster.
-    if (!hasBrokerCode(error, "TOPIC_ALREADY_EXISTS")) {
-      throw new Error(`the topic ${name} does not exist and cannot be created`, { cause: error });
-    }
+    await createTopicIfMissing(admin, { name, partitions, replicationFactor: replicas, configs });
+  } catch (cause) {
+    throw new Error(`the topic ${name} does not exist and cannot be created`, { cause });
   }
   await admin.waitForTopic(name);
 }
@@ -47,7 +49,7 @@ export class OutputTopics {
     this.#task = task;
     this.#admin = admin;
     this.#errors = errors;
-    this.#producer = readProducerOptions({ bootstrap: task.bootstrap, ...task.settings.clients.producer });
+    this.#producer = readProducerOptions({ ...task.connection, ...task.settings.clients.producer });
   }
 
   /** A quick test that most records pass. For the others, call `admit`. */

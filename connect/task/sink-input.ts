@@ -1,12 +1,9 @@
 // shell: the consumer of a sink task. It polls all the time and pauses its partitions when the backlog is
 // full, so that a rebalance never waits for a sink that is paused or retrying.
-import { AdminClient } from "../../client/admin/admin.ts";
-import { ConsumerClient } from "../../client/consumer/consumer.ts";
-import { asError } from "../../client/errors.ts";
-import { type TopicPartition, topicPartitionKey } from "../../client/topic-partition.ts";
-import { WakeSignal } from "../../client/wake-signal.ts";
+import { sleep } from "../../base/with-timeout.ts";
+import { asError, type TopicPartition, topicPartitionKey } from "../../client/core.ts";
+import { AdminClient, ConsumerClient, WakeSignal } from "../../client/shells.ts";
 import { adminOptions, sinkSessionTimeoutMs } from "../config/client-settings.ts";
-import { sleepUnlessAborted } from "./error-policy.ts";
 import type { ReadBytes } from "./record-path.ts";
 import { patienceMs, type Stalls } from "./stalls.ts";
 import type { TaskDeps } from "./task.ts";
@@ -59,13 +56,13 @@ export class SinkInput {
   #subscribed: readonly string[] = [];
 
   constructor(deps: SinkInputDeps) {
-    const { env, bootstrap, settings, connector, task, groupId } = deps.task;
+    const { env, connection, settings, connector, task, groupId } = deps.task;
     const { maxPollRecords = Number.POSITIVE_INFINITY, ...options } = settings.clients.consumer;
     this.#deps = deps;
     this.#maxPollRecords = maxPollRecords;
-    this.#admin = new AdminClient(env, adminOptions(settings.clients, "consumer", bootstrap));
+    this.#admin = new AdminClient(env, adminOptions(settings.clients, "consumer", connection));
     this.consumer = new ConsumerClient(env, {
-      bootstrap,
+      ...connection,
       groupId: `connect-${connector}`,
       // Static membership lets a task replace its dead predecessor at once.
       groupInstanceId: `${groupId}-${connector}-${task}`,
@@ -146,7 +143,7 @@ export class SinkInput {
         }
       }
       stalls.set("topics", reason, topicCheckMs + 500);
-      await sleepUnlessAborted(task.env.clock, topicCheckMs, signal);
+      await sleep(task.env.clock, topicCheckMs, signal);
     }
   }
 

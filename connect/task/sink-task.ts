@@ -1,8 +1,7 @@
 // shell: a sink task. It passes the records of its partitions to the connector, and commits their offsets
 // once they are stored. Calls to the connector are serialised, and rebalances run between calls.
 import { withTimeout } from "../../base/with-timeout.ts";
-import { asError, hasClientCode } from "../../client/errors.ts";
-import type { OffsetCommit } from "../../client/group/offset-commit.ts";
+import { asError, hasClientCode, type OffsetCommit } from "../../client/core.ts";
 import type { Sink, SinkContext, SinkWriter } from "../connector.ts";
 import { DataError, fullMessage, isTransient } from "../errors.ts";
 import type { SinkRecord } from "../record.ts";

@@ -1,8 +1,9 @@
 // shell: reads one source partition, such as a table or a file. It converts what the connector yields, hands
 // it to the task's writer in chunks, and calls `read` again when it ends or fails transiently.
+
 import type { Timer } from "../../base/ports/clock.ts";
-import { withTimeout } from "../../base/with-timeout.ts";
-import { asError } from "../../client/errors.ts";
+import { sleep, withTimeout } from "../../base/with-timeout.ts";
+import { asError } from "../../client/core.ts";
 import type {
   ConnectorContext,
   Source,
@@ -12,7 +13,7 @@ import type {
   SourceRecord,
 } from "../connector.ts";
 import { DataError, fullMessage } from "../errors.ts";
-import { type ErrorPolicy, type Retries, sleepUnlessAborted } from "./error-policy.ts";
+import type { ErrorPolicy, Retries } from "./error-policy.ts";
 import type { OutputTopics } from "./output-topics.ts";
 import type { PauseGate } from "./pause-gate.ts";
 import { type ConvertedRecord, RecordPath } from "./record-path.ts";
@@ -170,7 +171,7 @@ export class SourceReader {
         timer.cancel();
         this.#awaitsOffset = false;
       }
-      await sleepUnlessAborted(clock, delayMs, signal);
+      await sleep(clock, delayMs, signal);
     }
   }
 

@@ -1,8 +1,7 @@
 // shell: a source task. It loads its offsets, reads its source partitions concurrently, and writes their
 // records to topics. Whether it stops or fails, it stores the offsets of everything that Kafka acknowledged.
-import { withTimeout } from "../../base/with-timeout.ts";
-import { AdminClient } from "../../client/admin/admin.ts";
-import { ProducerClient } from "../../client/producer/producer.ts";
+import { sleep, withTimeout } from "../../base/with-timeout.ts";
+import { AdminClient, ProducerClient } from "../../client/shells.ts";
 import { adminOptions } from "../config/client-settings.ts";
 import type { Source } from "../connector.ts";
 import {
@@ -14,7 +13,7 @@ import {
 } from "../runtime/own-offsets.ts";
 import { canonicalText, offsetRecord, type StoredSourceOffset } from "../state/offset-table.ts";
 import { connectorContext } from "./connector-context.ts";
-import { ErrorPolicy, sleepUnlessAborted } from "./error-policy.ts";
+import { ErrorPolicy } from "./error-policy.ts";
 import { OutputTopics } from "./output-topics.ts";
 import { PauseGate } from "./pause-gate.ts";
 import { SourceReader } from "./source-reader.ts";
@@ -71,11 +70,11 @@ export class SourceTask implements RunningTask {
   };
 
   async #run(): Promise<void> {
-    const { env, bootstrap, settings, worker } = this.#task;
-    const admin = new AdminClient(env, adminOptions(settings.clients, "producer", bootstrap));
+    const { env, connection, settings, worker } = this.#task;
+    const admin = new AdminClient(env, adminOptions(settings.clients, "producer", connection));
     try {
       const producer = this.#recordProducer();
-      const own = ownOffsetsTopic(settings, bootstrap, worker);
+      const own = ownOffsetsTopic(settings, connection, worker);
       const loading = this.#stalls.during("waiting for the stored offsets", this.#loadOffsets(producer, own));
       const stored = await Promise.race([loading, this.#stopped.promise]);
       if (stored !== null) await this.#read(stored, admin, producer, own);
@@ -95,9 +94,9 @@ export class SourceTask implements RunningTask {
   }
 
   #producer(options: TaskDeps["settings"]["clients"]["producer"]): ProducerClient {
-    const { env, bootstrap } = this.#task;
+    const { env, connection } = this.#task;
     const defaults = { deliveryTimeoutMs: foreverMs, lingerMs: 2, onEvent: this.#stalls.onProducerEvent };
-    const producer = new ProducerClient(env, { bootstrap, ...defaults, ...options });
+    const producer = new ProducerClient(env, { ...connection, ...defaults, ...options });
     this.#producers.push(producer);
     return producer;
   }
@@ -179,7 +178,7 @@ export class SourceTask implements RunningTask {
     own: OwnOffsetsTopic | null,
   ): SourceWriter {
     const task = this.#task;
-    const { settings, connector, bootstrap, env } = task;
+    const { settings, connector, connection, env } = task;
     const offsetRecords = (offsets: Offsets) =>
       [...offsets].map(([name, offset]) => {
         const { partition, key } = partitions.get(name)!;
@@ -204,6 +203,7 @@ export class SourceTask implements RunningTask {
       },
     };
     if (settings.isExactlyOnce) return new TransactionalSourceWriter(deps, this.#stopping.signal);
+    const { bootstrap } = connection;
     const isElsewhere = own === null && (settings.clients.producer.bootstrap ?? bootstrap) !== bootstrap;
     const writer = new PlainSourceWriter(deps, isElsewhere ? this.#producer({}) : producer);
     void this.#storePeriodically(writer);
@@ -214,7 +214,7 @@ export class SourceTask implements RunningTask {
     const { env, settings } = this.#task;
     const { signal } = this.#stopping;
     while (!signal.aborted) {
-      await sleepUnlessAborted(env.clock, settings.policy.commitIntervalMs, signal);
+      await sleep(env.clock, settings.policy.commitIntervalMs, signal);
       await writer.store();
     }
   }

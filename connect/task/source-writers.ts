@@ -1,7 +1,6 @@
 // shell: writes the records of a source and then their offsets, or both in one transaction.
-import { asError } from "../../client/errors.ts";
-import type { ProducerClient } from "../../client/producer/producer.ts";
-import { WakeSignal } from "../../client/wake-signal.ts";
+import { asError } from "../../client/core.ts";
+import { type ProducerClient, WakeSignal } from "../../client/shells.ts";
 import type { SourceOffset } from "../connector.ts";
 import type { SourceOffsetRecord } from "../state/offset-table.ts";
 import type { ConvertedRecord } from "./record-path.ts";

@@ -1,7 +1,7 @@
 // shell: collects the reasons why a task makes no progress. Each reason has its own key, so that clearing one
 // does not erase another. Together they become the `trace` in the task's status.
 import type { Timer } from "../../base/ports/clock.ts";
-import type { ClientEvent } from "../../client/events.ts";
+import type { ClientEvent } from "../../client/core.ts";
 import type { TaskDeps } from "./task.ts";
 
 /** A shorter wait, such as a leader election, is not worth reporting. */

@@ -1,5 +1,7 @@
 // port: what a running task depends on, and how it is controlled.
+
 import type { ClientEnv } from "../../base/ports/env.ts";
+import type { ConnectionConfig } from "../../client/core.ts";
 import type { ConnectorSettings } from "../config/connector-settings.ts";
 import type { RecordSteps } from "../config/record-steps.ts";
 import type { SourcePartition } from "../connector.ts";
@@ -9,7 +11,7 @@ import type { TaskMetrics } from "./task-metrics.ts";
 
 export interface TaskDeps {
   readonly env: ClientEnv;
-  readonly bootstrap: string;
+  readonly connection: ConnectionConfig;
   readonly connector: string;
   readonly task: number;
   readonly settings: ConnectorSettings;

@@ -2,7 +2,7 @@
 import { expect } from "vitest";
 import { realClientEnv } from "../../base/real/client-env.ts";
 import type { Connector } from "../../connect/connector.ts";
-import { ConnectWorker } from "../../connect/worker.ts";
+import { ConnectWorker, type WorkerConnectionOptions } from "../../connect/worker.ts";
 import type { Cluster } from "../../testing/index.ts";
 
 type Settings = Readonly<Record<string, string | number | boolean>>;
@@ -26,10 +26,12 @@ export class TestWorker implements AsyncDisposable {
     { bootstrap }: Cluster,
     connectors: Readonly<Record<string, Connector>>,
     settings: Settings = {},
+    connection: WorkerConnectionOptions = {},
   ): Promise<TestWorker> {
     const common = { "bootstrap.servers": bootstrap, listeners: "http://127.0.0.1:0" };
     const worker = await ConnectWorker.start({
       settings: { ...common, "offset.storage.partitions": 1, "offset.flush.interval.ms": 50, ...settings },
+      connection,
       tasks: "here",
       connectors,
       env: realClientEnv({ logLevel: "error" }),

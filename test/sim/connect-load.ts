@@ -128,7 +128,7 @@ export class ConnectLoad {
     const facts: WorkerFacts = {
       config: {},
       transforms,
-      bootstrap,
+      connection: settings.connection,
       groupId: "workers",
       offsetsTopic: settings.topics.offsets,
       types: new ConnectorTypes(types),
