@@ -89,9 +89,7 @@ function createModule(kind: "source" | "sink", path: string): void {
   const className = `./${basename(path)}`;
   if (existsSync(configPath)) {
     writeNew([[path, text]]);
-    progress(
-      `wrote ${path}; to use it, add a configuration in the same folder with "connector.class": "${className}"`,
-    );
+    progress(`wrote ${path}; in a configuration next to it, set "connector.class": "${className}"`);
     return;
   }
   const settings = { name: basename(path, extension), "connector.class": className, ...config };

@@ -221,7 +221,7 @@ export function readClientSettings(
   return { clients, problems, warnings };
 }
 
-/** These apply only to the client that they were set for, because they can conflict with its other options. */
+/** These stay with the client that they were set for: they could conflict with another's defaults. */
 const tuningOptions = new Set([
   "clientId",
   "requestTimeoutMs",

@@ -68,7 +68,7 @@ export const sourceOptions = {
   "poll.interval.ms": duration("Polling interval in milliseconds.", 5_000),
   "batch.max.rows": integer("How many new rows to fetch per query.", 1_000, { min: 1 }),
   "timestamp.initial": integer(
-    "The timestamp at which a new connector starts, in milliseconds since 1970. -1 is now. By default, all rows are read.",
+    "Start time of a new connector, in milliseconds since 1970. -1 is now. By default, all rows are read.",
     null,
     { min: -1 },
   ),
