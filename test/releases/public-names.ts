@@ -1,5 +1,6 @@
 // test: lists what programs and scripts can refer to in a package: exported names with their members, and
 // commands with their flags. Each list has one line per export or command, followed by its words.
+import { execFileSync } from "node:child_process";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import type { Command } from "commander";
@@ -34,6 +35,14 @@ function nameOf({ name }: TypeSymbol): string {
   return name.replace(/^.*@(\w+)@\d+$/, "[Symbol.$1]");
 }
 
+/** By entry: what its bundle exports at run time. The types alone do not show that a class can be imported. */
+function exportedValues(project: string): Record<string, string[]> {
+  const fields = entries.map((entry) => `"${entry}": Object.keys(await import("${entry}"))`);
+  const script = `console.log(JSON.stringify({ ${fields.join(", ")} }))`;
+  const args = ["--input-type=module", "--eval", script];
+  return JSON.parse(execFileSync(process.execPath, args, { cwd: project, encoding: "utf8" }));
+}
+
 /** `project` is a folder in which the package is installed. */
 export function exportedNames(project: string): Names {
   const file = join(project, "entries.mts");
@@ -42,6 +51,7 @@ export function exportedNames(project: string): Names {
   const compilerOptions = { module: "nodenext", target: "esnext", strict: true, types: ["node"] };
   writeFileSync(file, text);
   writeFileSync(config, JSON.stringify({ compilerOptions, files: [file] }));
+  const values = exportedValues(project);
   const api = new API({ cwd: project });
   try {
     const { checker } = api.updateSnapshot({ openProjects: [config] }).getProject(config)!;
@@ -50,12 +60,10 @@ export function exportedNames(project: string): Names {
       const module = checker.getSymbolAtPosition(file, text.indexOf(`"${entry}"`) + 1)!;
       for (const exported of checker.getExportsOfModule(module)) {
         const symbol = exported.flags & SymbolFlags.Alias ? checker.getAliasedSymbol(exported) : exported;
-        const kinds = (["Value", "Type"] as const).filter((kind) => symbol.flags & SymbolFlags[kind]);
-        const members = [...new Set(membersOf(symbol, checker))].sort();
-        names.set(`${entry} ${exported.name}`, [
-          ...kinds.map((kind) => `(${kind.toLowerCase()})`),
-          ...members,
-        ]);
+        const words = [...new Set(membersOf(symbol, checker))].sort();
+        if (symbol.flags & SymbolFlags.Type) words.unshift("(type)");
+        if (values[entry]!.includes(exported.name)) words.unshift("(value)");
+        names.set(`${entry} ${exported.name}`, words);
       }
     }
     return names;
