@@ -16,7 +16,7 @@ export const csvOptions = {
   "csv.columns": list("The CSV columns, in order. By default, the fields of the first records.", []),
   "csv.separator": oneOf("The CSV column separator.", ["comma", "semicolon", "tab", "pipe"], "comma"),
   "csv.escape": oneOf(
-    "Which strings get a leading apostrophe so that spreadsheets show them as text: formulas, all (also text " +
+    "Which strings get a leading apostrophe to keep them as text in spreadsheets: formulas, all (also text " +
       "that looks like a number, a date or a boolean), or none.",
     ["formulas", "all", "none"],
     "formulas",

@@ -33,7 +33,7 @@ const atOffsets = (offsets: number[], key: string | null = null) =>
 describe("a response", () => {
   it.each([301, 302, 303])("with status %i fails the task instead of becoming a GET", async (status) => {
     await using server = await startHttp(() => ({ status, headers: { location: "/moved" } }));
-    await expect(send(server.url, numbered(1))).rejects.toThrow(`If ${server.url}/moved is right`);
+    await expect(send(server.url, numbered(1))).rejects.toThrow(`If ${server.url}/moved is correct`);
     expect(server.requests).toHaveLength(1);
   });
 
