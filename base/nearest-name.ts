@@ -1,28 +1,18 @@
 // core: suggestions for misspelt names.
+import { distance } from "fastest-levenshtein";
 
-/** The Levenshtein distance: letters to insert, remove or change. */
-export function editDistance(one: string, other: string): number {
-  let row = Array.from({ length: other.length + 1 }, (_, index) => index);
-  for (let at = 1; at <= one.length; at++) {
-    const next = [at];
-    for (let to = 1; to <= other.length; to++) {
-      const change = row[to - 1]! + (one[at - 1] === other[to - 1] ? 0 : 1);
-      next.push(Math.min(change, row[to]! + 1, next[to - 1]! + 1));
-    }
-    row = next;
-  }
-  return row[other.length]!;
-}
+/** The Levenshtein distance: the number of letters to insert, remove or change. */
+export const editDistance: (one: string, other: string) => number = distance;
 
-/** Null when no name is close: more than half of the letters differ. */
+/** Returns the most similar known name, or null if more than half of the letters differ from each. */
 export function nearestName(wrong: string, known: readonly string[]): string | null {
   let best: string | null = null;
   let least = Math.floor(wrong.length / 2) + 1;
   for (const name of known) {
-    const distance = editDistance(wrong, name);
-    if (distance < least) {
+    const edits = editDistance(wrong, name);
+    if (edits < least) {
       best = name;
-      least = distance;
+      least = edits;
     }
   }
   return best;

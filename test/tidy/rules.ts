@@ -80,7 +80,7 @@ export const ambient: readonly RegExp[] = [
  * Packages without effects, which any kind of file may use. re2js implements the RE2 syntax of subscription
  * patterns, which a core matches.
  */
-export const purePackages = ["@standard-schema/spec", "hdr-histogram-js", "re2js"];
+export const purePackages = ["@standard-schema/spec", "hdr-histogram-js", "fastest-levenshtein", "re2js"];
 
 export const bannedNameParts = ["manager", "util", "utils", "helper", "helpers", "common", "impl"];
 
