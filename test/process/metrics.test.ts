@@ -1,4 +1,4 @@
-// test: the metrics of a cluster are right. After load, a kill and a restart each metric of daily work has
+// test: the metrics of a cluster are right. After load, a kill and a restart each everyday metric has
 // changed, the record counts are those of the client, and so is the lag of groups.
 import { readFileSync } from "node:fs";
 import { expect, it } from "vitest";
@@ -7,7 +7,7 @@ import { createTopic, inSync, type RunningCluster, runCluster } from "./running-
 
 const page = readFileSync(new URL("../../docs/operate/metrics.md", import.meta.url), "utf8");
 const [daily, trouble] = page
-  .split("## In trouble")
+  .split("## Metrics for troubleshooting")
   .map((part) => [...part.matchAll(/^\| `(\w+)` \|/gm)].map((match) => match[1]!)) as [string[], string[]];
 
 /** The values of one node's metrics: by name, then by series. */
