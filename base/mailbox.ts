@@ -7,7 +7,7 @@ type Job = { run: () => void; refuse: (error: Error) => void };
 /** The caller should slow down and try again. */
 export class MailboxFullError extends Error {
   constructor(name: string, sizeMax: number) {
-    super(`post to mailbox ${name}: it holds ${sizeMax} jobs and takes no more`);
+    super(`post to mailbox ${name}: it is full (${sizeMax} jobs)`);
     this.name = "MailboxFullError";
   }
 }

@@ -194,8 +194,8 @@ const errorHelp: Readonly<Record<ErrorName, string>> = {
   INVALID_FETCH_SIZE: "The fetch asked for an impossible size; ask for one byte or more.",
   LEADER_NOT_AVAILABLE: "The partition has no leader; wait for the election and try again.",
   NOT_LEADER_OR_FOLLOWER:
-    "This broker does not hold that role for the partition; refresh metadata and ask the leader.",
-  REQUEST_TIMED_OUT: "The time allowed passed before the broker was done; the work may still happen.",
+    "This broker is not the partition's leader or follower; refresh metadata and ask the leader.",
+  REQUEST_TIMED_OUT: "The request timed out on the broker; it may still take effect.",
   BROKER_NOT_AVAILABLE: "The broker is not available.",
   REPLICA_NOT_AVAILABLE: "This broker does not have the replica; refresh metadata and try again.",
   MESSAGE_TOO_LARGE:
@@ -204,9 +204,9 @@ const errorHelp: Readonly<Record<ErrorName, string>> = {
   OFFSET_METADATA_TOO_LARGE:
     "The metadata string of the committed offset is longer than offset.metadata.max.bytes.",
   NETWORK_EXCEPTION:
-    "The connection broke before an answer came; whether the request was carried out is unknown.",
-  COORDINATOR_LOAD_IN_PROGRESS: "The coordinator is still reading its state; wait a little and try again.",
-  COORDINATOR_NOT_AVAILABLE: "The coordinator is not there yet; find it again and retry.",
+    "The connection broke before the response arrived; the request may or may not have taken effect.",
+  COORDINATOR_LOAD_IN_PROGRESS: "The coordinator is still loading its state; try again shortly.",
+  COORDINATOR_NOT_AVAILABLE: "The coordinator is not available; find it again and retry.",
   NOT_COORDINATOR: "This broker does not coordinate that group or transaction; find the coordinator again.",
   INVALID_TOPIC_EXCEPTION:
     "The topic is invalid or internal. Names have 1 to 249 of a-z A-Z 0-9 . _ - (but not . or ..).",
@@ -217,7 +217,8 @@ const errorHelp: Readonly<Record<ErrorName, string>> = {
     "The batch was written, but fewer replicas than min.insync.replicas held it in time.",
   INVALID_REQUIRED_ACKS: "acks must be -1 (all), 0 or 1.",
   ILLEGAL_GENERATION: "The group has rebalanced since the member's generation; join again.",
-  INCONSISTENT_GROUP_PROTOCOL: "The member's protocols fit none that all other members of the group support.",
+  INCONSISTENT_GROUP_PROTOCOL:
+    "The member supports none of the protocols that the group's other members share.",
   INVALID_GROUP_ID: "The group id is empty or not allowed.",
   UNKNOWN_MEMBER_ID: "The group does not know this member; join again.",
   INVALID_SESSION_TIMEOUT:
@@ -230,9 +231,9 @@ const errorHelp: Readonly<Record<ErrorName, string>> = {
   INVALID_TIMESTAMP:
     "A record's timestamp is outside the bounds of the topic (message.timestamp.before/after.max.ms).",
   UNSUPPORTED_SASL_MECHANISM: "The broker does not offer this SASL mechanism.",
-  ILLEGAL_SASL_STATE: "The request does not fit the present step of authentication.",
+  ILLEGAL_SASL_STATE: "The request is not valid at this stage of authentication.",
   UNSUPPORTED_VERSION:
-    "The broker does not support this version of the API; ask ApiVersions for what it does.",
+    "The broker does not support this version of the API; ApiVersions lists those it supports.",
   TOPIC_ALREADY_EXISTS: "A topic of this name already exists.",
   INVALID_PARTITIONS: "The number of partitions must be 1 or more, within the limit, and may only grow.",
   INVALID_REPLICATION_FACTOR: "The replication factor is below 1 or above the number of brokers that are up.",
@@ -242,17 +243,17 @@ const errorHelp: Readonly<Record<ErrorName, string>> = {
   NOT_CONTROLLER: "This node is not the active controller; refresh metadata and ask the one that is.",
   INVALID_REQUEST: "The request contradicts itself or breaks a rule of the protocol.",
   UNSUPPORTED_FOR_MESSAGE_FORMAT: "The record format does not support this; use record batches of magic 2.",
-  POLICY_VIOLATION: "A policy of the cluster forbids what the request asks.",
+  POLICY_VIOLATION: "The request violates a policy of the cluster.",
   OUT_OF_ORDER_SEQUENCE_NUMBER:
     "The producer's sequence number does not follow the last one; a batch before it is missing.",
-  DUPLICATE_SEQUENCE_NUMBER: "The batch was written before; it is not written twice.",
+  DUPLICATE_SEQUENCE_NUMBER: "The batch is a duplicate and was not written again.",
   INVALID_PRODUCER_EPOCH: "A newer instance of this producer has taken over; stop this one.",
   INVALID_TXN_STATE: "The transaction is not in a state that allows this.",
   INVALID_PRODUCER_ID_MAPPING:
     "The producer id does not belong to this transactional id; initialise the producer again.",
   INVALID_TRANSACTION_TIMEOUT:
     "The transaction timeout is above transaction.max.timeout.ms, or not positive.",
-  CONCURRENT_TRANSACTIONS: "The transaction before this one is still being completed; try again shortly.",
+  CONCURRENT_TRANSACTIONS: "The previous transaction is still being completed; try again shortly.",
   TRANSACTION_COORDINATOR_FENCED: "A newer transaction coordinator has taken over; the marker was refused.",
   TRANSACTIONAL_ID_AUTHORIZATION_FAILED:
     "The user may not use this transactional id; an ACL has to allow it.",
@@ -269,7 +270,7 @@ const errorHelp: Readonly<Record<ErrorName, string>> = {
   DELEGATION_TOKEN_NOT_FOUND: "There is no such delegation token.",
   DELEGATION_TOKEN_OWNER_MISMATCH: "Only the owner and the named renewers may do this with the token.",
   DELEGATION_TOKEN_REQUEST_NOT_ALLOWED:
-    "Tokens cannot be asked for over this kind of connection, nor with a token.",
+    "Tokens cannot be requested over this kind of connection, nor with a token.",
   DELEGATION_TOKEN_AUTHORIZATION_FAILED: "The user may not do this with the delegation token.",
   DELEGATION_TOKEN_EXPIRED: "The delegation token has expired; get a new one.",
   INVALID_PRINCIPAL_TYPE: "The kind of principal is not supported.",
@@ -279,26 +280,25 @@ const errorHelp: Readonly<Record<ErrorName, string>> = {
   INVALID_FETCH_SESSION_EPOCH:
     "The fetch session's epoch is not the next one; start again with a full fetch.",
   LISTENER_NOT_FOUND: "The leader has no listener of the name this request came in on.",
-  TOPIC_DELETION_DISABLED: "Deleting topics is switched off (delete.topic.enable).",
+  TOPIC_DELETION_DISABLED: "Topic deletion is disabled (delete.topic.enable).",
   FENCED_LEADER_EPOCH: "The leader epoch in the request is older than the broker's; refresh metadata.",
   UNKNOWN_LEADER_EPOCH:
     "The leader epoch in the request is newer than the broker's; it will catch up, try again.",
   UNSUPPORTED_COMPRESSION_TYPE: "This compression is unknown, or not allowed in this version of the request.",
   STALE_BROKER_EPOCH: "The broker has registered again since it sent this request.",
   OFFSET_NOT_AVAILABLE: "A new leader does not know its high watermark yet; try again shortly.",
-  MEMBER_ID_REQUIRED: "The member must join again with the member id that came with this answer.",
+  MEMBER_ID_REQUIRED: "The member must join again with the member id from this response.",
   PREFERRED_LEADER_NOT_AVAILABLE: "The preferred leader is down or not in sync; try again when it is back.",
   GROUP_MAX_SIZE_REACHED: "The group has as many members as group.max.size allows.",
   FENCED_INSTANCE_ID: "Another member has taken over this group.instance.id; this one must stop.",
   ELIGIBLE_LEADERS_NOT_AVAILABLE: "No replica that may lead the partition is up; start one of its brokers.",
   ELECTION_NOT_NEEDED: "The partition already has the desired leader.",
-  NO_REASSIGNMENT_IN_PROGRESS: "No reassignment is under way for the partition.",
+  NO_REASSIGNMENT_IN_PROGRESS: "No reassignment is in progress for the partition.",
   GROUP_SUBSCRIBED_TO_TOPIC: "The group is subscribed to the topic, so its offsets cannot be deleted.",
-  INVALID_RECORD:
-    "A record of the batch breaks a rule; the message says which. Sending it again will not help.",
+  INVALID_RECORD: "A record in the batch is invalid; the message says why. Retrying will not help.",
   UNSTABLE_OFFSET_COMMIT:
     "A transaction that commits this offset is still open; try again when it has ended.",
-  THROTTLING_QUOTA_EXCEEDED: "The quota is used up; wait the throttle time and try again.",
+  THROTTLING_QUOTA_EXCEEDED: "The quota is exceeded; wait for the throttle time and try again.",
   PRODUCER_FENCED: "A newer producer with the same transactional id has taken over; this one must stop.",
   RESOURCE_NOT_FOUND: "The request names something that does not exist.",
   DUPLICATE_RESOURCE: "The request names the same thing twice, or it exists already.",
@@ -307,7 +307,7 @@ const errorHelp: Readonly<Record<ErrorName, string>> = {
   INVALID_UPDATE_VERSION: "The change was based on an outdated state; read the state again.",
   FEATURE_UPDATE_FAILED: "The feature level could not be changed; the message says why.",
   PRINCIPAL_DESERIALIZATION_FAILURE: "The principal in a forwarded request cannot be read.",
-  SNAPSHOT_NOT_FOUND: "The node does not hold the snapshot that was asked for.",
+  SNAPSHOT_NOT_FOUND: "The node does not hold the requested snapshot.",
   POSITION_OUT_OF_RANGE: "The position is outside the snapshot.",
   UNKNOWN_TOPIC_ID: "This broker knows no topic of this id; refresh metadata.",
   DUPLICATE_BROKER_REGISTRATION:
@@ -321,25 +321,25 @@ const errorHelp: Readonly<Record<ErrorName, string>> = {
     "A fetch session must use topic ids or topic names throughout; start a new session.",
   INELIGIBLE_REPLICA:
     "A replica cannot join the ISR while its broker is fenced or shutting down, or after it restarted.",
-  NEW_LEADER_ELECTED: "The change to the in-sync set was made, and led to the election of another leader.",
+  NEW_LEADER_ELECTED: "The ISR was changed, and another leader was elected as a result.",
   OFFSET_MOVED_TO_TIERED_STORAGE: "The offset has been moved to tiered storage.",
   FENCED_MEMBER_EPOCH: "The member's epoch is behind the group's; give up all partitions and join again.",
   UNRELEASED_INSTANCE_ID: "The group.instance.id is still in use by another member.",
   UNSUPPORTED_ASSIGNOR: "The group coordinator does not have this assignor.",
-  STALE_MEMBER_EPOCH: "The member's epoch is old; heartbeat to learn the present one, then try again.",
+  STALE_MEMBER_EPOCH: "The member's epoch is stale; send a heartbeat to get the current one, then try again.",
   MISMATCHED_ENDPOINT_TYPE: "The request came to the wrong kind of endpoint (broker or controller).",
   UNSUPPORTED_ENDPOINT_TYPE: "This kind of endpoint is not supported.",
   UNKNOWN_CONTROLLER_ID: "No controller of this id is known.",
   UNKNOWN_SUBSCRIPTION_ID: "The telemetry subscription is out of date; ask for it again.",
   TELEMETRY_TOO_LARGE: "The telemetry is larger than the broker accepts.",
   INVALID_REGISTRATION: "The controller does not accept this registration; the message says why.",
-  TRANSACTION_ABORTABLE: "The transaction met an error; abort it, then carry on with the same producer.",
-  INVALID_RECORD_STATE: "The acknowledgement does not fit the record's delivery state.",
+  TRANSACTION_ABORTABLE: "The transaction failed; abort it, then continue with the same producer.",
+  INVALID_RECORD_STATE: "The acknowledgement does not match the record's delivery state.",
   SHARE_SESSION_NOT_FOUND: "The broker does not hold this share session; open a new one.",
   INVALID_SHARE_SESSION_EPOCH: "The share session's epoch is not the next one; open a new session.",
   FENCED_STATE_EPOCH: "The share coordinator was given an epoch older than the one it holds.",
   INVALID_VOTER_KEY: "The voter's id and directory id are not those of the node that got the request.",
-  DUPLICATE_VOTER: "The voter is in the quorum already.",
+  DUPLICATE_VOTER: "The voter is already in the quorum.",
   VOTER_NOT_FOUND: "The quorum has no such voter.",
   INVALID_REGULAR_EXPRESSION: "The regular expression of the subscription is not valid RE2 syntax.",
 };

@@ -140,7 +140,7 @@ export class AutoJoin {
     if (previous !== undefined) {
       if (previous.replicaDirectoryId === directoryId) return;
       const directories = { lost: previous.replicaDirectoryId, new: directoryId };
-      log.info(directories, "this controller lost its disk: removing the voter that it was");
+      log.info(directories, "this controller lost its disk: removing its old voter entry");
       await this.#removeVoter(previous.replicaDirectoryId);
     }
     if (this.#isStopped) return;
@@ -206,7 +206,7 @@ export class AutoJoin {
   #logProblem(problem: string): void {
     if (problem === this.#lastProblem) return;
     this.#lastProblem = problem;
-    this.#options.log.warn({ error: problem }, "this controller is no voter yet; trying again");
+    this.#options.log.warn({ error: problem }, "this controller is not a voter yet; trying again");
   }
 }
 

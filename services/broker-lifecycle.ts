@@ -194,7 +194,7 @@ export class BrokerLifecycle {
     const { broker, local, connect, log } = this.#options;
     this.#registeringWith = leader;
     let errorCode: number = ErrorCode.NOT_CONTROLLER;
-    let message = "this node is no controller";
+    let message = "this node is not a controller";
     let brokerEpoch = -1;
     try {
       const response =

@@ -124,7 +124,7 @@ export class ControllerChannel implements ControllerPort {
     const leader = leaderId();
     if (leader < 0) throw new BrokerError("NOT_CONTROLLER", "no active controller is known");
     const controller = leader === broker.nodeId ? local : connect(leader);
-    if (controller === null) throw new BrokerError("NOT_CONTROLLER", "this node is no controller");
+    if (controller === null) throw new BrokerError("NOT_CONTROLLER", "this node is not a controller");
     const { promise: abandoned, reject: abandon } = Promise.withResolvers<never>();
     const deadlineMs = clock.monotonicMs() + timeoutMs;
     const check = (): void => {

@@ -45,11 +45,11 @@ export function peerApi(node: {
 }): PeerApi {
   const { controller, raft, broker } = node;
   const requireController = (): ControllerApi => {
-    if (controller === null) throw new BrokerError("NOT_CONTROLLER", "this node is no controller");
+    if (controller === null) throw new BrokerError("NOT_CONTROLLER", "this node is not a controller");
     return controller;
   };
   const requireBroker = (): PeersBroker => {
-    if (broker === null) throw new BrokerError("NOT_LEADER_OR_FOLLOWER", "this node is no broker");
+    if (broker === null) throw new BrokerError("NOT_LEADER_OR_FOLLOWER", "this node is not a broker");
     return broker;
   };
   return {
@@ -220,7 +220,7 @@ class QuorumRequests {
     if (listener !== undefined) return { host: listener.host, port: listener.port };
     const broker = this.#options.image().brokers.get(voterId);
     if (broker !== undefined) return { host: broker.peerHost, port: broker.peerPort };
-    const text = `the request must have the address of node ${voterId}: it is no registered broker`;
+    const text = `the request must have the address of node ${voterId}: it is not a registered broker`;
     throw new BrokerError("INVALID_REQUEST", text);
   }
 }

@@ -138,7 +138,7 @@ async function openDirectory(
       nodeId: config.nodeId,
       reserveBytes: config.diskReserveBytes,
       onFailed: (reason) => {
-        if (isMetadata) halt(env, `the log directory of the metadata failed: ${reason}`);
+        if (isMetadata) halt(env, `the metadata log directory failed: ${reason}`);
         else failed.add(directory.identity.directoryId);
       },
     });

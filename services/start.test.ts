@@ -21,7 +21,7 @@ it("a folder without write permission causes a message with the user and a solut
   });
   const deeper = join(folder, "a", "b");
   expect(startError(refusal(deeper, "EACCES"))).toMatchObject({
-    message: `${deeper} cannot be made: ${folder} ${remedy}`,
+    message: `${deeper} cannot be created: ${folder} ${remedy}`,
   });
   expect(startError(refusal(folder, "EROFS"))).toMatchObject({
     exitCode: 2,

@@ -229,7 +229,7 @@ export function startError(error: unknown): unknown {
     return error;
   const { address, port } = error as { address?: string; port?: number };
   return new ConfigError(
-    `port ${port ?? "?"} on ${address ?? "?"} is in use; stop what listens there or choose another port`,
+    `port ${port ?? "?"} on ${address ?? "?"} is in use; stop the process that uses it or choose another port`,
   );
 }
 
@@ -237,14 +237,14 @@ function folderError({ path, cause }: DiskError): ConfigError {
   // Its permissions have to be changed on the last folder that exists.
   let existing = path;
   while (!existsSync(existing) && dirname(existing) !== existing) existing = dirname(existing);
-  const folder = existing === path ? path : `${path} cannot be made: ${existing}`;
+  const folder = existing === path ? path : `${path} cannot be created: ${existing}`;
   if ((cause as { code?: unknown } | undefined)?.code === "EROFS")
-    return new ConfigError(`${folder} is on a read-only file system; mount it so that it can be written`);
+    return new ConfigError(`${folder} is on a read-only file system; mount it read-write`);
   const user = process.getuid?.();
   const group = process.getgid?.();
   const text =
     user === undefined
-      ? `${folder} cannot be written by this user; give it the right to`
+      ? `${folder} cannot be written by this user; grant it write permission`
       : `${folder} cannot be written by user ${user}; chown ${user}:${group} it`;
   return new ConfigError(`${text}, or run as another user`);
 }

@@ -49,7 +49,7 @@ export const timelineKinds: Readonly<Record<TimelineKind, KindNote>> = {
   "peer-heard": {
     by: "every node",
     fields: ["node", "peer"],
-    meaning: "a message from another voter of the metadata log came, the first one or after a loss",
+    meaning: "the first message arrived from another voter, at startup or after a lost connection",
   },
   "peer-connection-lost": {
     by: "every node",
@@ -65,7 +65,7 @@ export const timelineKinds: Readonly<Record<TimelineKind, KindNote>> = {
   candidate: {
     by: "every node",
     fields: ["node", "term"],
-    meaning: "the node asks for votes to become leader of the metadata log, and so controller, in this term",
+    meaning: "the node asks for votes to become the active controller in this term",
   },
   elected: {
     by: "every node",
@@ -102,18 +102,17 @@ export const timelineKinds: Readonly<Record<TimelineKind, KindNote>> = {
   "session-connection-lost": {
     by: "active controller",
     fields: ["broker"],
-    meaning:
-      "the connection of a broker's session closed; the session ends soon unless the broker reconnects",
+    meaning: "a broker's heartbeat connection closed; its session ends soon unless it reconnects",
   },
   "heartbeat-missed": {
     by: "active controller",
     fields: ["broker"],
-    meaning: "no heartbeat of a broker came for two intervals; recorded once until the next one comes",
+    meaning: "a broker missed two heartbeats; recorded once until the next one arrives",
   },
   "session-expired": {
     by: "active controller",
     fields: ["broker"],
-    meaning: "the session of a broker ended because no heartbeat came in time",
+    meaning: "a broker's session expired because no heartbeat arrived in time",
   },
   registered: {
     by: "active controller",

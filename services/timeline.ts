@@ -81,7 +81,7 @@ const loggedInFullMax = 3;
 const logMessages: Readonly<Partial<Record<TimelineKind, string>>> = {
   elected: "the metadata log has a leader",
   "controller-lost": "no leader of the metadata log is known",
-  "session-connection-lost": "a broker lost the connection of its heartbeats",
+  "session-connection-lost": "a broker's heartbeat connection was lost",
   "session-expired": "the session of a broker has expired",
   registered: "a broker registered",
   fenced: "a broker is fenced: it leads nothing, and clients do not see it",

@@ -79,7 +79,7 @@ function lz4Decompress(bytes: Uint8Array, maxBytes: number): Uint8Array {
   const expected = lz4FrameContentBytes(bytes, maxBytes);
   const content = lz4().decompressFrameSync(asBuffer(bytes));
   if (content.length !== expected) {
-    throw new Error(`damaged lz4 frame: it gave ${content.length} bytes instead of ${expected}`);
+    throw new Error(`damaged lz4 frame: it has ${content.length} bytes instead of ${expected}`);
   }
   return content;
 }

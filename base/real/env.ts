@@ -44,6 +44,6 @@ export function realEnv(options: RealEnvOptions = {}): RealEnv {
     log,
     logControl: control,
     metrics: realMetrics({ withProcess: options.processMetrics ?? true }),
-    host: realHost((reason) => log.error({ reason }, "stopping this process at once")),
+    host: realHost((reason) => log.error({ reason }, "stopping this process immediately")),
   };
 }

@@ -105,7 +105,7 @@ const messages = {
   "file-calls": "the main thread was held up by many file-system calls",
   "garbage-collection": "the main thread was held up by a garbage collection",
   "no-cpu": "the main thread was held up: it got no CPU (a busy, paused or swapping machine)",
-  unknown: "the main thread was held up by work of its own that has no name",
+  unknown: "the main thread was held up by unidentified work",
 } as const;
 
 /** What took more than half of the time. Named work is its own cause. */
@@ -134,11 +134,11 @@ export class StallLog {
     this.#log = log;
     this.#lengths = metrics.histogram(
       "ottla_main_thread_held_ms",
-      "Times of 10 ms and more in which the main thread did nothing else, ms",
+      "Stalls of the main thread of 10 ms or more, ms",
       [20, 50, 100, 200, 500, 1_000, 2_000, 5_000, 10_000],
       ["cause"],
     );
-    const help = "The longest of the last minute, ms";
+    const help = "Longest stall of the main thread in the last minute, ms";
     metrics.observed("ottla_main_thread_held_max_ms", help, [], () => {
       this.look(nowMs());
       return [{ labels: {}, value: Math.round(Math.max(...this.#longest)) }];

@@ -71,6 +71,6 @@ function fieldsText(fields: LogFields): string {
       return typeof value === "bigint" ? String(value) : value;
     });
   } catch {
-    return "(fields that are no JSON)";
+    return "(fields that are not JSON)";
   }
 }

@@ -163,7 +163,7 @@ function checkRecords(records: readonly RecordToWrite[]): void {
   let last = -1;
   for (let index = 0; index < records.length; index += 1) {
     const { timestamp, offsetDelta = index } = records[index]!;
-    assert(Number.isSafeInteger(timestamp), `record ${index}: timestamp ${timestamp} is no whole number`);
+    assert(Number.isSafeInteger(timestamp), `record ${index}: timestamp ${timestamp} is not an integer`);
     assert(offsetDelta > last, `record ${index}: offset delta ${offsetDelta} does not follow ${last}`);
     last = offsetDelta;
   }

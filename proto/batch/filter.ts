@@ -42,7 +42,7 @@ export class BatchFilter {
     this.#codecs = codecs;
     this.recordCount = batch.recordCount(bytes, at);
     if (this.recordCount < 0 || this.recordCount > limits.recordsPerBatchMax)
-      throw new ProtocolError(`a batch says ${this.recordCount} records`);
+      throw new ProtocolError(`a batch declares ${this.recordCount} records`);
     this.#plain = plainRecords(bytes, at, codecs);
   }
 

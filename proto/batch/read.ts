@@ -81,7 +81,7 @@ export function readRecords(bytes: Uint8Array, at: number, codecs: Codecs): Read
   const count = batch.recordCount(bytes, at);
   if (count < 0 || count > limits.recordsPerBatchMax) {
     throw new ProtocolError(
-      `the batch at ${at} says ${count} records, of ${limits.recordsPerBatchMax} allowed`,
+      `the batch at ${at} declares ${count} records, of ${limits.recordsPerBatchMax} allowed`,
     );
   }
   const records: ReadRecord[] = [];

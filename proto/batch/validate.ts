@@ -67,9 +67,12 @@ function refuse(name: ErrorName, message: string): never {
 }
 
 function checkEnvelope(bytes: Uint8Array, rules: ProducedRules): void {
-  if (bytes.length === 0) refuse("INVALID_RECORD", "there is no batch; exactly one is needed");
+  if (bytes.length === 0) refuse("INVALID_RECORD", "there is no batch; exactly one is required");
   if (bytes.length < batchOverheadBytes + 5) {
-    refuse("CORRUPT_MESSAGE", `${bytes.length} bytes are no batch; its header takes ${batchHeaderBytes}`);
+    refuse(
+      "CORRUPT_MESSAGE",
+      `${bytes.length} bytes are too few for a batch, whose header takes ${batchHeaderBytes}`,
+    );
   }
   const magic = batch.magic(bytes, 0);
   if (magic !== 2) refuse("INVALID_RECORD", `the batch has magic ${magic}; only magic 2 is accepted`);
@@ -85,7 +88,7 @@ function checkEnvelope(bytes: Uint8Array, rules: ProducedRules): void {
     refuse("MESSAGE_TOO_LARGE", `the batch has ${byteLength} bytes; max.message.bytes is ${rules.maxBytes}`);
   }
   if (!verifyCrc(bytes, 0, rules.codecs)) {
-    refuse("CORRUPT_MESSAGE", `the batch's checksum ${batch.crc(bytes, 0)} does not fit its bytes`);
+    refuse("CORRUPT_MESSAGE", `the batch's checksum ${batch.crc(bytes, 0)} does not match its bytes`);
   }
 }
 
@@ -96,7 +99,7 @@ function checkHeader(bytes: Uint8Array, rules: ProducedRules): void {
   if (count <= 0 || count > limits.recordsPerBatchMax) {
     refuse(
       "INVALID_RECORD",
-      `the batch says ${count} records; 1 to ${limits.recordsPerBatchMax} are allowed`,
+      `the batch declares ${count} records; 1 to ${limits.recordsPerBatchMax} are allowed`,
     );
   }
   const delta = batch.lastOffsetDelta(bytes, 0);
@@ -113,7 +116,7 @@ function checkHeader(bytes: Uint8Array, rules: ProducedRules): void {
   const producerId = batch.producerId(bytes, 0);
   const sequence = batch.baseSequence(bytes, 0);
   if (producerId >= 0 && (sequence < 0 || batch.producerEpoch(bytes, 0) < 0)) {
-    refuse("INVALID_RECORD", `producer ${producerId} gave no sequence number or epoch (${sequence})`);
+    refuse("INVALID_RECORD", `producer ${producerId} sent no sequence number or epoch (${sequence})`);
   }
   if (producerId < 0 && batch.isTransactional(bytes, 0)) {
     refuse("INVALID_RECORD", "a transactional batch needs a producer id");
@@ -193,7 +196,7 @@ function checkRecords(bytes: Uint8Array, rules: ProducedRules): Largest {
     }
   }
   refusals.throwIfAny(count);
-  if (!cursor.atEnd) refuse("INVALID_RECORD", `the batch holds more than the ${count} records it says`);
+  if (!cursor.atEnd) refuse("INVALID_RECORD", `the batch holds more than the ${count} records it declares`);
   return largest;
 }
 

@@ -137,7 +137,7 @@ function nullableStructPlan(plan: ReadPlan, path: string): ReadPlan {
   const read = (reader: Reader): unknown => {
     const mark = reader.int8();
     if (mark === -1) return null;
-    if (mark !== 1) throw new ProtocolError(`${path} starts with ${mark}, it should with -1 (null) or 1`);
+    if (mark !== 1) throw new ProtocolError(`${path} starts with ${mark}, not with -1 (null) or 1`);
     return plan.read(reader);
   };
   return { read, bytesMin: 1, values: plan.values };
@@ -174,7 +174,8 @@ function readTagged(
   let last = -1;
   for (let index = 0; index < count; index += 1) {
     const tag = reader.uvarint();
-    if (tag <= last) throw new ProtocolError(`tag ${tag} follows tag ${last}; tags must rise`);
+    if (tag <= last)
+      throw new ProtocolError(`tag ${tag} follows tag ${last}; tags must be in ascending order`);
     last = tag;
     const bytes = reader.uvarint();
     const field = known.get(tag);

@@ -171,6 +171,6 @@ async function waitUntilCurrent(
   throw new BrokerError(
     "NETWORK_EXCEPTION",
     `broker ${nodeId} has not read the latest metadata of the cluster, and cannot answer; ` +
-      "if this lasts, check that a majority of the controllers runs",
+      "if this persists, check that a majority of the controllers are running",
   );
 }

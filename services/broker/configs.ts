@@ -139,7 +139,7 @@ function topicConfigs(ports: BrokerPorts, topicName: string): Described[] {
 
 function brokerConfigs(ports: BrokerPorts, resourceType: number, resourceName: string): Described[] {
   if (resourceType !== brokerResource) {
-    const text = `resources of type ${resourceType} have no settings here; topics (2) and brokers (4) have`;
+    const text = `resources of type ${resourceType} have no settings; only topics (2) and brokers (4) do`;
     throw new BrokerError("INVALID_REQUEST", text);
   }
   const { configs } = ports.metadata.image;
@@ -149,7 +149,7 @@ function brokerConfigs(ports: BrokerPorts, resourceType: number, resourceName: s
   const changeable = dynamicNames(isDefaults ? "allBrokers" : "broker");
   if (!isDefaults && resourceName !== String(ports.nodeId)) {
     const text =
-      `the settings of broker "${resourceName}" were asked for at broker ${ports.nodeId}; ` +
+      `the settings of broker "${resourceName}" were requested from broker ${ports.nodeId}; ` +
       "ask that broker";
     throw new BrokerError("INVALID_REQUEST", text);
   }

@@ -230,7 +230,10 @@ class Reader {
       const replica = needReplica(this.#ports, partition);
       const result = this.#read(replica, requested);
       if (result.records?.length || !this.#options.unconfirmed?.has(replica)) return result;
-      throw new BrokerError("NOT_LEADER_OR_FOLLOWER", "this broker cannot confirm that it still leads");
+      throw new BrokerError(
+        "NOT_LEADER_OR_FOLLOWER",
+        "this broker cannot confirm that it is still the leader",
+      );
     } catch (error) {
       this.#mustRespond = true;
       const { code } = expectedError(error);

@@ -78,7 +78,7 @@ export class CleanerThread implements CleaningExecutor {
   }
 
   stop(): void {
-    this.#stopThread("the node stops");
+    this.#stopThread("the node is stopping");
   }
 
   #startThread(): Worker {

@@ -164,7 +164,7 @@ export class Cleaner {
       // again.
       const text =
         error instanceof BrokerError
-          ? "compaction met a failure of the disk"
+          ? "compaction hit a disk error"
           : "compaction of a log failed unexpectedly";
       env.log.error({ log: log.folder.name, error: String(error) }, text);
       return;
@@ -189,9 +189,9 @@ export class Cleaner {
     if (outcome === "unreadable") {
       env.log.error({ log: name, what }, "a log cannot be compacted: records in it cannot be read");
     } else if (outcome === "noRoom") {
-      env.log.warn({ log: name, what }, "no room on the disk to compact a log; it is tried again");
+      env.log.warn({ log: name, what }, "no room on the disk to compact a log; will retry");
     } else if (outcome === "changed") {
-      env.log.debug({ log: name, what }, "a log changed while it was compacted; it is tried again");
+      env.log.debug({ log: name, what }, "a log changed during compaction; will retry");
     } else {
       const fields = {
         log: name,
@@ -227,17 +227,20 @@ class CleanerMetrics {
   readonly #uncleanable;
 
   constructor(metrics: Metrics) {
-    this.#passes = metrics.counter("ottla_log_cleaner_passes_total", "Passes of compaction over a log", [
-      "outcome",
-    ]);
-    this.#records = metrics.counter("ottla_log_cleaner_records_removed_total", "Records compaction removed", [
-      "why",
-    ]);
+    this.#passes = metrics.counter("ottla_log_cleaner_passes_total", "Compaction passes", ["outcome"]);
+    this.#records = metrics.counter(
+      "ottla_log_cleaner_records_removed_total",
+      "Records removed by compaction",
+      ["why"],
+    );
     this.#bytesRead = metrics.counter("ottla_log_cleaner_bytes_read_total", "Bytes of segments rewritten");
-    this.#bytesRemoved = metrics.counter("ottla_log_cleaner_bytes_removed_total", "Bytes compaction removed");
+    this.#bytesRemoved = metrics.counter(
+      "ottla_log_cleaner_bytes_removed_total",
+      "Bytes removed by compaction",
+    );
     this.#passMs = metrics.histogram(
       "ottla_log_cleaner_pass_ms",
-      "Time of one pass of compaction over a log, ms",
+      "Duration of one compaction pass, ms",
       [10, 100, 1_000, 10_000, 60_000, 600_000],
     );
     this.#dirtiest = metrics.gauge(

@@ -18,39 +18,38 @@ import {
 export const rackAwareSelector = "org.apache.kafka.common.replica.RackAwareReplicaSelector";
 
 export const brokerSettings = [
-  // ---- Who this node is ----
+  // ---- Identity ----
   setting(
     "process.roles",
     listOf("broker", "controller"),
     "broker,controller",
-    "What this node is: a broker (has partitions and serves clients), a controller (votes on the " +
-      "metadata), or both.",
+    "The node's roles. A broker stores partitions and serves clients; a controller is a voter in the " +
+      "metadata quorum.",
     { kafka: "none (required)", reason: "A node that has both roles needs no further settings." },
   ),
-  setting("node.id", int(0), null, "The id of this node, unique in the cluster. Required."),
-  setting("broker.id", int(0), null, "Older name of node.id."),
+  setting("node.id", int(0), null, "The node's id, unique within the cluster. Required."),
+  setting("broker.id", int(0), null, "The older name of node.id."),
   setting(
     "cluster.id",
     string,
     null,
-    "The id of the cluster, 22 characters as `ottla format` prints them. When not set, the id in the " +
-      "formatted folders is used. A folder of another cluster is refused.",
+    "The cluster's id: 22 characters of URL-safe base64. Defaults to the id stored in the log " +
+      "directories. A directory that belongs to another cluster is refused.",
   ),
   setting(
     "broker.rack",
     string,
     null,
-    "The rack of this broker. The replicas of a partition are spread over racks.",
+    "The broker's rack. Each partition's replicas are spread across racks.",
   ),
 
-  // ---- Where it listens ----
+  // ---- Listeners ----
   setting(
     "listeners",
     list,
     "PLAINTEXT://:9092",
-    "Where clients connect: NAME://host:port, separated by commas. A listener without a host uses " +
-      "ottla.listener.default.host, by default the loopback address, since there is no security. Use " +
-      "0.0.0.0 to listen on all addresses.",
+    "Where clients connect, as NAME://host:port. A listener without a host uses " +
+      "ottla.listener.default.host. Use 0.0.0.0 to listen on all interfaces.",
     {
       kafka: "PLAINTEXT://:9092 on all addresses",
       reason: "Without security, a broker should not be reachable from a network by accident.",
@@ -60,16 +59,16 @@ export const brokerSettings = [
     "advertised.listeners",
     list,
     null,
-    "The addresses that clients use, as NAME://host:port with the names from `listeners`. By default the " +
-      "same as `listeners`. The entry of the controller listener is for other nodes; it is not used when " +
-      "this node is in controller.quorum.voters.",
+    "The addresses that clients are told to use, as NAME://host:port with the names from `listeners`. " +
+      "Defaults to `listeners`. The controller listener's entry is for other nodes, and is ignored if this " +
+      "node is in controller.quorum.voters.",
   ),
   setting(
     "ottla.listener.default.host",
     string,
     "127.0.0.1",
-    "The host of listeners without one (listeners, ottla.peer.listener, ottla.http.listener). The " +
-      "container image sets 0.0.0.0, since the container's network decides who can connect.",
+    "The host for entries of listeners, ottla.peer.listener and ottla.http.listener that name none. The " +
+      "container image sets 0.0.0.0, because the container's network decides who can connect.",
     {
       kafka: "all addresses",
       reason: "Without security, a broker should not be reachable from a network by accident.",
@@ -79,78 +78,73 @@ export const brokerSettings = [
     "ottla.advertised.default.host",
     string,
     null,
-    "The host that clients and other nodes use when a listener has a wildcard (0.0.0.0) and neither " +
-      "advertised.listeners nor ottla.peer.advertised.listener names a host. The container image sets the " +
-      "container's host name. When not set, such a listener is an error.",
+    "The host to advertise for a listener on 0.0.0.0 if neither advertised.listeners nor " +
+      "ottla.peer.advertised.listener names one. Without it, such a listener is an error. The container " +
+      "image sets it to the container's host name.",
   ),
   setting(
     "inter.broker.listener.name",
     string,
     null,
-    "The client listener whose host other nodes use too. By default the first one. Brokers talk to each " +
-      "other with gRPC on a port of its own: that of ottla.peer.listener, else of the controller listener, " +
-      "else the next free port after this listener's.",
+    "The client listener whose host other nodes also use. Defaults to the first one. Nodes talk to each " +
+      "other over gRPC on a separate port: see ottla.peer.listener.",
   ),
   setting(
     "listener.security.protocol.map",
     list,
     "PLAINTEXT:PLAINTEXT,SSL:SSL,SASL_PLAINTEXT:SASL_PLAINTEXT,SASL_SSL:SASL_SSL",
-    "The security protocol of each listener name. Only PLAINTEXT can be used yet, also for the " +
+    "The security protocol for each listener name. Only PLAINTEXT is supported so far, including on the " +
       "controller listener.",
   ),
   setting(
     "controller.listener.names",
     list,
     null,
-    "Names in `listeners` that are not for clients. Other nodes connect to the first of them, unless " +
+    "The names in `listeners` that are not for clients. Other nodes connect to the first one, unless " +
       "ottla.peer.listener is set.",
   ),
   setting(
     "controller.quorum.voters",
     list,
     null,
-    "The controllers, as id@host:port or id@host:port:directoryId, separated by commas. The port is that " +
-      "of ottla.peer.listener. By default only this node.",
+    "The controllers, each as id@host:port or id@host:port:directoryId, where the port is the " +
+      "controller's peer port (ottla.peer.listener). Defaults to this node alone.",
   ),
   setting(
     "ottla.peer.listener",
     string,
     null,
-    "host:port where other nodes connect (gRPC). By default the controller listener, else the next free " +
-      "port after that of inter.broker.listener.name.",
+    "The host:port on which other nodes connect over gRPC. Defaults to the controller listener or, " +
+      "without one, to the first port after the inter-broker listener's that no other listener uses.",
   ),
   setting(
     "ottla.peer.advertised.listener",
     string,
     null,
-    "host:port that other nodes use. By default this node's entry in controller.quorum.voters, else that " +
-      "of the controller listener in advertised.listeners, else ottla.peer.listener if it has a host, else " +
-      "the advertised host of inter.broker.listener.name.",
+    "The host:port that other nodes are told to use. Defaults to the first of these that exists: this " +
+      "node's entry in controller.quorum.voters, the controller listener in advertised.listeners, " +
+      "ottla.peer.listener if it names a host, the advertised host of the inter-broker listener.",
   ),
   setting(
     "ottla.http.listener",
     string,
     null,
-    "host:port of /livez, /readyz, /healthz, /metrics and /timeline. Disabled when not set.",
+    "The host:port that serves /livez, /readyz, /healthz, /metrics and /timeline. Disabled by default.",
   ),
   setting(
     "ottla.http.allowed.hosts",
     list,
     null,
-    "Additional host names of ottla.http.listener. On loopback, or when this is set, a request must name " +
-      "one of these, an advertised host, localhost or an IP address, so that web pages cannot read it.",
+    "Additional host names for ottla.http.listener. On loopback, or when this is set, a request's Host " +
+      "header must be one of these names, an advertised host, localhost or an IP address. This keeps " +
+      "foreign web pages from reading the responses.",
   ),
 
-  // ---- Where its data is ----
-  setting(
-    "log.dirs",
-    list,
-    null,
-    "The folders for the logs, separated by commas. By default the value of log.dir.",
-  ),
-  setting("log.dir", string, "ottla-data", "The folder for the logs when log.dirs is not set.", {
+  // ---- Storage ----
+  setting("log.dirs", list, null, "The log directories. Defaults to log.dir."),
+  setting("log.dir", string, "ottla-data", "The log directory, if log.dirs is not set.", {
     kafka: "/tmp/kafka-logs",
-    reason: "Files in /tmp are removed at a restart.",
+    reason: "Files in /tmp may not survive a reboot.",
   }),
   setting(
     "ottla.log.dir.reserve.bytes",
@@ -163,25 +157,25 @@ export const brokerSettings = [
     "metadata.log.dir",
     string,
     null,
-    "The folder of the metadata log. By default the first of log.dirs.",
+    "The directory of the metadata log. Defaults to the first of log.dirs.",
   ),
   setting(
     "ottla.flush.policy",
     choice("durable", "os"),
     "durable",
-    "When a replica counts a record as written. durable: once it is on disk (with group commit). os: " +
-      "once it is in the page cache, as in Kafka.",
+    "When a replica counts a record as written. durable: once it is on disk (concurrent writes share an " +
+      "fsync). os: once it is in the page cache, as in Kafka.",
     {
       kafka: "os (log.flush.interval.messages never)",
-      reason: "Acknowledged records survive a power cut of all machines at once.",
+      reason: "Acknowledged records survive even if all machines lose power at once.",
     },
   ),
   setting(
     "ottla.produce.validation",
     choice("full", "header"),
     "full",
-    "What is checked in a produced batch. full: each record. header: only the batch's header and " +
-      "checksum.",
+    "How much of a produced batch is validated. full: every record. header: only the batch header and " +
+      "the checksum.",
   ),
 
   // ---- Clients ----
@@ -193,7 +187,7 @@ export const brokerSettings = [
     "The maximum number of client connections. A low open file limit lowers it.",
     {
       kafka: "2147483647",
-      reason: "All queues and tables have a limit.",
+      reason: "A limit protects the broker from running out of memory.",
     },
   ),
   setting(
@@ -206,28 +200,28 @@ export const brokerSettings = [
     "connections.max.idle.ms",
     long(-1),
     "600000",
-    "Client connections that are idle for this long are closed; -1: never.",
+    "How long a client connection may be idle before it is closed. -1 keeps it open.",
   ),
   setting(
     "replica.selector.class",
     choice(rackAwareSelector, "org.apache.kafka.common.replica.LeaderSelector"),
     null,
-    "Which replica consumers read from. With RackAwareReplicaSelector, a consumer with a rack " +
-      "(client.rack) reads from an in-sync replica in the same rack (KIP-392). By default from the leader.",
+    "Which replica consumers read from; by default the leader. With RackAwareReplicaSelector, a consumer " +
+      "that sets client.rack reads from an in-sync replica in its own rack (KIP-392).",
   ),
   setting("fetch.max.bytes", int(1024), "57671680", "The maximum number of bytes in a Fetch response."),
   setting(
     "max.incremental.fetch.session.cache.slots",
     int(0),
     "1000",
-    "The maximum number of incremental fetch sessions; 0: none.",
+    "The maximum number of incremental fetch sessions. 0 disables them.",
   ),
   setting("delete.topic.enable", boolean, "true", "Whether topics can be deleted."),
   setting(
     "auto.create.topics.enable",
     boolean,
     "true",
-    "Whether a missing topic is created when a client that allows this requests its metadata.",
+    "Whether a metadata request creates a missing topic, if the client allows it.",
   ),
   setting(
     "max.request.partition.size.limit",
@@ -235,14 +229,14 @@ export const brokerSettings = [
     "2000",
     "The maximum number of partitions in a DescribeTopicPartitions response.",
   ),
-  setting("num.partitions", int(1), "1", "The number of partitions of topics that are created without one."),
+  setting("num.partitions", int(1), "1", "The default number of partitions for new topics."),
   setting(
     "default.replication.factor",
     int(-1, 32_767),
     "-1",
-    "The number of replicas of topics that are created without one; -1: 3, or the number of brokers if " +
-      "that is smaller.",
-    { kafka: "1", reason: "With one replica, records are lost with one disk." },
+    "The default number of replicas for new topics. -1 means 3, or the number of brokers if there are " +
+      "fewer.",
+    { kafka: "1", reason: "With one replica, a single disk failure loses records." },
   ),
 
   // ---- Failure detection and replication ----
@@ -250,26 +244,26 @@ export const brokerSettings = [
     "broker.heartbeat.interval.ms",
     int(10),
     "250",
-    "The interval between heartbeats of a broker to the controller.",
+    "How often a broker sends a heartbeat to the controller.",
     {
       kafka: "2000",
-      reason: "A failed broker is noticed within a second or two, and heartbeats on a stream are cheap.",
+      reason: "A failed broker is noticed within a second or two, and heartbeats are cheap.",
     },
   ),
   setting(
     "broker.session.timeout.ms",
     int(100),
     "1500",
-    "When no heartbeat came for this long, the controller fences a broker and elects other leaders for " +
-      "its partitions.",
+    "How long the controller waits for a heartbeat before it fences the broker and elects new leaders " +
+      "for its partitions.",
     { kafka: "9000", reason: "Clients wait one or two seconds for a new leader instead of ten." },
   ),
   setting(
     "ottla.session.disconnect.grace.ms",
     int(0),
     "200",
-    "How soon a broker's session ends after its connection to the controller closed, unless it " +
-      "reconnects.",
+    "How long a broker has to reconnect after its connection to the controller closes, before its " +
+      "session ends.",
   ),
   setting(
     "auto.leader.rebalance.enable",
@@ -281,61 +275,61 @@ export const brokerSettings = [
     "leader.imbalance.check.interval.seconds",
     long(1),
     "300",
-    "The interval between checks whether preferred replicas should become leaders again.",
+    "How often the controller checks whether preferred replicas should become leaders again.",
   ),
   setting(
     "leader.imbalance.per.broker.percentage",
     int(0),
     "10",
-    "The percentage of a broker's preferred leaderships that other brokers may have before it gets them " +
-      "back.",
+    "The percentage of a broker's preferred partitions that other brokers may lead before leadership " +
+      "moves back.",
   ),
   setting(
     "replica.lag.time.max.ms",
     long(1),
     "5000",
-    "How long a follower may be behind before it leaves the in-sync replicas.",
+    "How long a follower may lag before it is removed from the in-sync replicas.",
     { kafka: "30000", reason: "A follower that hangs delays all writes with acks=all for this long." },
   ),
   setting(
     "controller.quorum.election.timeout.ms",
     int(50),
     "1000",
-    "When the active controller has been silent for this long, the others elect a new one.",
+    "How long the active controller may be silent before the others elect a new one.",
   ),
   setting(
     "controller.quorum.auto.join.enable",
     boolean,
     "false",
-    "Whether a controller that is not a voter makes itself one. A controller that lost its disk first " +
-      "removes its old voter. The container image sets true. A controller that was removed for good must " +
-      "not be started with true.",
+    "Whether a controller that is not a voter adds itself to the quorum. One that lost its disk first " +
+      "removes its old voter entry. The container image sets this to true. Set it to false before you " +
+      "start a controller that you removed permanently.",
   ),
   setting(
     "metadata.log.max.record.bytes.between.snapshots",
     long(1024),
     "20971520",
-    "The size of new metadata records, in bytes, after which a snapshot is written.",
+    "How many bytes of metadata records are appended between snapshots.",
   ),
   setting(
     "ottla.metadata.log.trailing.records",
     int(0),
     "10000",
-    "The number of metadata records that are kept although the latest snapshot contains them, for " +
-      "followers that are a little behind.",
+    "How many metadata records are kept from before the latest snapshot, so that a follower that is " +
+      "slightly behind does not need the snapshot.",
   ),
   setting(
     "controlled.shutdown.enable",
     boolean,
     "true",
-    "Whether a broker moves its leaderships to others before it stops.",
+    "Whether a broker hands over leadership of its partitions before it stops.",
   ),
   setting(
     "unclean.leader.election.enable",
     boolean,
     "false",
-    "Whether a replica that is not in sync may become the leader when no other is left, which loses " +
-      "records. Topics can override it.",
+    "Whether an out-of-sync replica may become leader when no in-sync replica is left. This loses " +
+      "records.",
   ),
 
   // ---- Logs of all topics ----
@@ -343,13 +337,13 @@ export const brokerSettings = [
     "producer.id.expiration.ms",
     int(1),
     "86400000",
-    "The state of an idempotent producer can be removed after this much inactivity.",
+    "How long an idempotent producer may be inactive before its state can be removed.",
   ),
   setting(
     "log.retention.check.interval.ms",
     long(1),
     "300000",
-    "The interval between checks for old segments to remove.",
+    "How often the broker checks for segments to delete.",
   ),
   setting(
     "log.cleaner.enable",
@@ -361,35 +355,35 @@ export const brokerSettings = [
     "log.cleaner.backoff.ms",
     long(1),
     "15000",
-    "The interval between checks for logs to compact when none needs it.",
+    "How long compaction waits before it checks again, when no log needs compacting.",
   ),
   setting(
     "log.cleaner.dedupe.buffer.size",
     long(1024),
     "134217728",
-    "The maximum memory for the keys of one pass of compaction, in bytes. A key takes 27; more keys take " +
-      "more passes.",
+    "The maximum memory for the keys of one compaction pass, in bytes. Each key takes 27 bytes; a log " +
+      "with more keys takes several passes.",
   ),
   setting(
     "log.cleaner.io.max.bytes.per.second",
     positive,
     "33554432",
-    "The maximum number of bytes that compaction reads and writes in a second.",
+    "The maximum number of bytes per second that compaction reads and writes.",
     { kafka: "no limit", reason: "Compaction should not slow down producers and consumers." },
   ),
   setting(
     "leader.replication.throttled.rate",
     long(1),
     longMaxText,
-    "The maximum number of bytes in a second that this broker sends to replicas that are not in sync. By " +
-      "default the broker adapts the rate so that writers are not slowed down.",
+    "The maximum number of bytes per second that this broker sends to out-of-sync replicas. By default " +
+      "the broker adapts the rate so that producers are not slowed down.",
   ),
   setting(
     "ottla.broker.replace.after.ms",
     long(-1),
     "-1",
-    "When a broker has been away for this many ms, the controller gives its replicas to other brokers; " +
-      "-1: never. A broker that is stopped for maintenance is away too.",
+    "How long a broker may be down before the controller reassigns its replicas to other brokers. -1 " +
+      "disables this. Downtime for maintenance counts too.",
   ),
   setting(
     "ottla.log.level",

@@ -1,10 +1,12 @@
 // test: settings from all sources, the configuration that results from them, and the messages about wrong
 // ones.
+
 import { readFileSync } from "node:fs";
 import { describe, expect, it } from "vitest";
 import { configDoc } from "../../scripts/generate-config-doc.ts";
 import { brokerSettingProblem, dynamicNames } from "./dynamic-settings.ts";
 import { resolveConfig } from "./node-config.ts";
+import { topicSettings } from "./topic-settings.ts";
 import { allSettings, parseProperties } from "./values.ts";
 
 function resolve(lines: string[], environment: Record<string, string> = {}, overrides: string[] = []) {
@@ -71,7 +73,7 @@ describe("sources of settings", () => {
 
   it("refuse an unknown name, and suggest the nearest known one", () => {
     expect(() => resolve(["num.partition=3"])).toThrow(
-      'server.properties line 2: "num.partition" is no setting; the nearest one is num.partitions',
+      'server.properties line 2: "num.partition" is not a setting; the nearest one is num.partitions',
     );
     expect(() => resolve([], {}, ["min.insync.replica=1"])).toThrow("min.insync.replicas");
     expect(() => resolve([], {}, ["novalue"])).toThrow("name=value");
@@ -163,7 +165,7 @@ describe("the configuration of a node", () => {
     expect(peers("inter.broker.listener.name=in", given)).toEqual({ at: "0.0.0.0:7000", as: "inside:7000" });
     expect(peers("ottla.peer.listener=10.1.1.1:7000").as).toBe("10.1.1.1:7000");
     expect(peers("ottla.peer.advertised.listener=x:1").as).toBe("x:1");
-    expect(() => peers("inter.broker.listener.name=MID")).toThrow("MID is no client listener of this broker");
+    expect(() => peers("inter.broker.listener.name=MID")).toThrow("MID is not a client listener");
   });
 
   it("uses the default hosts for listeners without a host", () => {
@@ -183,9 +185,9 @@ describe("the configuration of a node", () => {
   it("reports settings that contradict each other", () => {
     expect(() => resolveConfig({})).toThrow("node.id is not set");
     expect(() => resolve(["listeners=PLAINTEXT://0.0.0.0:9092"])).toThrow("advertised.listeners");
-    expect(() => resolve(["listeners=SSL://:9092"])).toThrow("SSL asks for SSL, which is not there yet");
+    expect(() => resolve(["listeners=SSL://:9092"])).toThrow("SSL asks for SSL, which is not supported yet");
     expect(() => resolve(["listeners=INSIDE://:9092"])).toThrow("INSIDE:PLAINTEXT");
-    expect(() => resolve(["listeners=A://:1,A://:2"])).toThrow("comes twice");
+    expect(() => resolve(["listeners=A://:1,A://:2"])).toThrow("appears twice");
     expect(() => resolve(["listeners=PLAINTEXT://:70000"])).toThrow('":70000"');
     // A controller that is not one of the voters follows them until it is added.
     expect(resolve(["controller.quorum.voters=2@a:1"]).voters.map(({ id }) => id)).toEqual([2]);
@@ -217,6 +219,8 @@ describe("the table of settings", () => {
   it("is up to date in docs/reference/config.md", () => {
     const text = readFileSync(new URL("../../docs/reference/config.md", import.meta.url), "utf8");
     expect(text).toBe(configDoc());
+    const names = [...allSettings.map(({ name }) => name), ...topicSettings.keys()];
+    expect(names.filter((name) => !text.includes(`\`${name}\``))).toEqual([]);
   });
 });
 

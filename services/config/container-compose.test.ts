@@ -121,7 +121,7 @@ describe("settings that Ottla does not have", () => {
     expect(warnings).toEqual([
       "KAFKA_METRIC_REPORTERS has no effect in Ottla",
       expect.stringContaining("KAFKA_SSL_KEYSTORE_FILENAME has no effect in Ottla. There is no security yet"),
-      expect.stringContaining("KAFKA_CREATE_TOPICS was ignored: create.topics is no setting"),
+      expect.stringContaining("KAFKA_CREATE_TOPICS was ignored: create.topics is not a setting"),
     ]);
   });
 });
@@ -132,7 +132,7 @@ describe("a CLUSTER_ID that is a name", () => {
     const { clusterId } = configOf(named);
     expect(clusterId).toBe("DVkDpbak2WtFqxVEendFLQ");
     expect(configOf({ ...named, KAFKA_NODE_ID: "1" }, { isFormatted: () => true }).clusterId).toBe(clusterId);
-    expect(settingsOf(named).notes).toEqual([expect.stringContaining(`${clusterId}, made of the text`)]);
+    expect(settingsOf(named).notes).toEqual([expect.stringContaining(`${clusterId}, derived from the text`)]);
     // Without the container image, such a name is reported as a typing error.
     const environment = { KAFKA_NODE_ID: "1", KAFKA_CLUSTER_ID: "orderly-kafka-cluster-001" };
     expect(() => resolveConfig({ environment })).toThrow("22 characters");
@@ -170,7 +170,7 @@ describe("data", () => {
       isFormatted: (path) => path === "/var/lib/ottla",
     });
     expect(folder).toBe("/var/lib/ottla");
-    expect(warning).toContain("has its data there already");
+    expect(warning).toContain("already has its data there");
     const moved = { isFormatted: () => true };
     expect(logDirs(["/tmp/kafka-logs"], moved)[0]).toBe("/tmp/kafka-logs/ottla");
     expect(logDirs(["/tmp/kafka-logs"], { isWritable: () => false })[1]).toContain("cannot write there");

@@ -155,8 +155,8 @@ describe("variables that are not settings", () => {
 
   it("with an unknown name are errors that suggest the nearest setting", () => {
     const { warnings } = settingsOf({ KAFKA_NUM_PARTITION: "3", KAFKA_MY__OWN___NAME: "x" });
-    expect(warnings[0]).toContain("num.partition is no setting; the nearest one is num.partitions");
-    expect(warnings[1]).toContain("my_own-name is no setting");
+    expect(warnings[0]).toContain("num.partition is not a setting; the nearest one is num.partitions");
+    expect(warnings[1]).toContain("my_own-name is not a setting");
   });
 
   it("include log4j's level, which becomes the log level", () => {

@@ -54,7 +54,7 @@ export function containerEnvironment(facts: ContainerFacts): ContainerSettings {
     // start.
     const id = uuidFromBytes(facts.sha256(clusterId));
     given.set("cluster.id", id);
-    notes.push(`the id of the cluster is ${id}, made of the text "${clusterId}"`);
+    notes.push(`the cluster id is ${id}, derived from the text "${clusterId}"`);
   }
   let logDirs = textOf("log.dirs") ?? textOf("log.dir");
   if (logDirs === null) {
@@ -132,7 +132,7 @@ function whyPassedOver(variable: string, name: string): string[] {
   if (kafkas !== null) return [kafkas];
   const nearest = nearestName(name, knownSettings);
   const hint = nearest === null ? "" : `; the nearest one is ${nearest} (${environmentName(nearest)})`;
-  return [`${variable} was ignored: ${name} is no setting${hint}`];
+  return [`${variable} was ignored: ${name} is not a setting${hint}`];
 }
 
 // ---- Settings that are not given ----
@@ -203,7 +203,7 @@ function chooseDataFolder(facts: ContainerFacts): DataFolder {
   // The volume's root may contain Kafka's data, or folders that belong to the file system.
   const folder = `${volume}/ottla`;
   if (facts.isFormatted(dataFolder) && !facts.isFormatted(folder))
-    return stay(`this node has its data there already, though a volume is mounted at ${volume}`);
+    return stay(`this node already has its data there, although a volume is mounted at ${volume}`);
   if (!facts.isWritable(volume))
     return stay(
       `a volume is mounted at ${volume}, but this user cannot write there (in the image: 1000:1000)`,

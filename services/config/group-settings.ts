@@ -8,28 +8,23 @@ export const groupSettings = [
     "group.initial.rebalance.delay.ms",
     int(0),
     "100",
-    "How long an empty group of the classic protocol waits for more members before its first rebalance. " +
-      "Each new member extends the wait.",
-    { kafka: "3000", reason: "New groups read at once. Members that come later cost one more rebalance." },
+    "How long an empty classic group waits for more members before its first rebalance. Each new member " +
+      "extends the wait.",
+    { kafka: "3000", reason: "New groups start reading right away. Late members cost one more rebalance." },
   ),
   setting(
     "group.min.session.timeout.ms",
     int(0),
     "6000",
-    "The minimum session timeout of members of the classic protocol.",
+    "The minimum session timeout that a member of a classic group may request.",
   ),
   setting(
     "group.max.session.timeout.ms",
     int(0),
     "1800000",
-    "The maximum session timeout of members of the classic protocol.",
+    "The maximum session timeout that a member of a classic group may request.",
   ),
-  setting(
-    "group.max.size",
-    int(1),
-    intMaxText,
-    "The maximum number of members of a group of the classic protocol.",
-  ),
+  setting("group.max.size", int(1), intMaxText, "The maximum number of members in a classic group."),
   setting(
     "group.coordinator.rebalance.protocols",
     listOf("classic", "consumer"),
@@ -41,22 +36,23 @@ export const groupSettings = [
     "group.consumer.session.timeout.ms",
     int(1),
     "45000",
-    "A member of the consumer protocol that is silent for this long is removed from its group.",
+    "How long a member that uses the consumer protocol may be silent before it is removed from its " +
+      "group.",
   ),
   setting(
     "group.consumer.heartbeat.interval.ms",
     int(1),
     "250",
-    "The minimum interval between heartbeats of members of the consumer protocol, and of classic members " +
-      "that let the broker choose it. Members get their assignments with heartbeats. With many members the " +
-      "broker asks for longer intervals, so that it gets about 100 heartbeats a second.",
-    { kafka: "5000", reason: "Groups react at once when members join or leave." },
+    "The minimum heartbeat interval for members that use the consumer protocol, and for classic members " +
+      "that let the broker choose it. Assignments arrive in heartbeat responses. With many members, the " +
+      "broker lengthens the interval so that it receives about 100 heartbeats per second.",
+    { kafka: "5000", reason: "Groups react quickly when members join or leave." },
   ),
   setting(
     "group.consumer.max.size",
     int(1),
     intMaxText,
-    "The maximum number of members of a group of the consumer protocol.",
+    "The maximum number of members in a group that uses the consumer protocol.",
   ),
   setting(
     "group.consumer.assignors",
@@ -68,22 +64,21 @@ export const groupSettings = [
     "group.consumer.migration.policy",
     choice("bidirectional", "upgrade", "downgrade", "disabled"),
     "bidirectional",
-    "Whether groups with members can change between the classic and the consumer protocol.",
+    "In which directions a non-empty group may switch between the classic and the consumer protocol.",
   ),
   setting(
     "offsets.topic.num.partitions",
     int(1),
     "50",
-    "The number of partitions of __consumer_offsets when it is created. Groups are spread over them.",
+    "The number of partitions that __consumer_offsets is created with. Groups are spread across them.",
   ),
   setting(
     "offsets.topic.replication.factor",
     int(1),
     "3",
-    "The number of replicas of __consumer_offsets when it is created, or the number of brokers if that " +
-      "is smaller.",
+    "The number of replicas that __consumer_offsets is created with, capped at the number of brokers.",
     {
-      kafka: "3, and the topic is not made with fewer brokers",
+      kafka: "3; creation fails with fewer brokers",
       reason: "A single broker works without further settings.",
     },
   ),
@@ -91,25 +86,26 @@ export const groupSettings = [
     "offsets.topic.segment.bytes",
     int(1),
     "104857600",
-    "The segment size of __consumer_offsets when it is created, in bytes.",
+    "The segment size that __consumer_offsets is created with.",
   ),
   setting("offsets.commit.timeout.ms", int(1), "5000", "How long a commit waits for the in-sync replicas."),
   setting(
     "offset.metadata.max.bytes",
     int(0),
     "4096",
-    "The maximum size of the text that is committed with an offset, in bytes.",
+    "The maximum size of the metadata string that is committed with an offset.",
   ),
   setting(
     "offsets.retention.minutes",
     int(1),
     "10080",
-    "How long committed offsets are kept once their group is empty or has no member that reads the topic.",
+    "How long committed offsets are kept after their group becomes empty or stops subscribing to the " +
+      "topic.",
   ),
   setting(
     "offsets.retention.check.interval.ms",
     long(1),
     "600000",
-    "The interval between checks for old committed offsets to remove.",
+    "How often the broker checks for expired offsets.",
   ),
 ] as const;

@@ -66,7 +66,7 @@ describe("a server.properties made for Kafka", () => {
     expect(() => resolve("node.id=1", "log.retention.hour=1")).toThrow(
       "the nearest one is log.retention.hours",
     );
-    expect(() => resolve("node.id=1", "zookeeper.conect=a:1")).toThrow('"zookeeper.conect" is no setting');
+    expect(() => resolve("node.id=1", "zookeeper.conect=a:1")).toThrow('"zookeeper.conect" is not a setting');
   });
 });
 
@@ -94,7 +94,9 @@ describe("the controller listener", () => {
   it("is refused with a security protocol, as others are", () => {
     for (const protocol of ["SSL", "SASL_PLAINTEXT", "SASL_SSL"]) {
       const map = `listener.security.protocol.map=A:PLAINTEXT,CONTROLLER:${protocol}`;
-      expect(() => resolve(...own, map)).toThrow(`CONTROLLER asks for ${protocol}, which is not there yet`);
+      expect(() => resolve(...own, map)).toThrow(
+        `CONTROLLER asks for ${protocol}, which is not supported yet`,
+      );
     }
     // Kafka has this name without an entry too.
     expect(resolve(...own, "listener.security.protocol.map=A:PLAINTEXT").peerListener.port).toBe(9093);

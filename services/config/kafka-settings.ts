@@ -13,10 +13,10 @@ import {
 } from "./setting-types.ts";
 
 /** Explains that a security setting of Kafka has no effect, and what to do instead. */
-const unprotected = "There is no security yet. Listen on the loopback address or in a closed network.";
+const unprotected = "There is no security yet. Listen on the loopback address or on a private network.";
 
 const later = "Ottla does not have this feature yet.";
-const ours = "Ottla does this in another way.";
+const ours = "Ottla works differently and does not need it.";
 
 export const kafkaSettings = [
   none("controller.quorum.bootstrap.servers", list, "", "Use controller.quorum.voters."),
@@ -32,7 +32,7 @@ export const kafkaSettings = [
     "follower.replication.throttled.rate",
     long(1),
     longMaxText,
-    "The leader limits the rate, see leader.replication.throttled.rate.",
+    "The leader limits the rate: see leader.replication.throttled.rate.",
   ),
   none(
     "replica.alter.log.dirs.io.max.bytes.per.second",
@@ -45,12 +45,7 @@ export const kafkaSettings = [
   none("replica.fetch.response.max.bytes", int(0), "10485760", ours),
   none("num.replica.fetchers", int(1), "1", ours),
   none("replica.high.watermark.checkpoint.interval.ms", long(1), "5000", ours),
-  none(
-    "log.cleaner.threads",
-    int(0),
-    "1",
-    "Compaction uses one thread, and the rest of the broker another one.",
-  ),
+  none("log.cleaner.threads", int(0), "1", "Compaction always uses one thread."),
   none("num.network.threads", int(1), "3", ours),
   none("num.io.threads", int(1), "8", ours),
   none("num.recovery.threads.per.data.dir", int(1), "2", ours),
@@ -71,7 +66,7 @@ export const kafkaSettings = [
     "transaction.abort.timed.out.transaction.cleanup.interval.ms",
     int(1),
     "10000",
-    "A transaction is aborted as soon as its timeout is over.",
+    "A transaction is aborted as soon as it times out.",
   ),
   none(
     "transaction.partition.verification.enable",

@@ -70,7 +70,7 @@ function splitListeners(values: ConfigValues): SplitListeners {
     const protocol = protocols.get(name) ?? "PLAINTEXT";
     if (protocol === "PLAINTEXT") continue;
     throw new ConfigError(
-      `listeners: ${name} asks for ${protocol}, which is not there yet; only PLAINTEXT is`,
+      `listeners: ${name} asks for ${protocol}, which is not supported yet; only PLAINTEXT is`,
     );
   }
   return { clients, controllers: all.filter(isController), controllerNames };
@@ -108,7 +108,7 @@ function advertise(
   for (const { name } of addresses) {
     if (controllerNames.includes(name) || listeners.some((listener) => listener.name === name)) continue;
     const names = listeners.map((listener) => listener.name).join(", ");
-    throw new ConfigError(`${setting}: ${name} is no client listener; those are ${names}`);
+    throw new ConfigError(`${setting}: ${name} is not a client listener; the client listeners are ${names}`);
   }
   return listeners.map(({ name, host, port }) => {
     const address = addresses.find((one) => one.name === name) ?? { host, port };
@@ -116,7 +116,7 @@ function advertise(
     if (isWildcard(advertisedHost)) {
       throw new ConfigError(
         `${setting}: clients cannot connect to ${advertisedHost}; set ${setting}=${name}://HOST:${port} ` +
-          `to what they can reach`,
+          `to an address they can reach`,
       );
     }
     return { name, host, port, advertisedHost, advertisedPort: address.port };
@@ -136,7 +136,7 @@ function interBrokerListener(
   if (found !== undefined) return found;
   const names = listeners.map((listener) => listener.name).join(", ");
   throw new ConfigError(
-    `inter.broker.listener.name: ${name} is no client listener of this broker; those are ${names}`,
+    `inter.broker.listener.name: ${name} is not a client listener; the client listeners are ${names}`,
   );
 }
 
@@ -222,9 +222,7 @@ export function parseHostPort(setting: string, text: string, defaultHost = loopb
   const found = /^(?:\[([^\]]*)\]|([^:]*)):(\d+)$/.exec(text);
   const port = found === null ? -1 : Number(found[3]);
   if (found === null || port > 65_535) {
-    throw new ConfigError(
-      `${setting}: "${text}" is no address; it must be host:port, the port at most 65535`,
-    );
+    throw new ConfigError(`${setting}: "${text}" is not an address; use host:port, with a port up to 65535`);
   }
   return { host: found[1] || found[2] || defaultHost, port };
 }
@@ -238,13 +236,13 @@ export function parseListeners(
   const listeners = items.map((item) => {
     const found = /^([A-Za-z0-9_-]+):\/\/(.*)$/.exec(item);
     if (found === null) {
-      throw new ConfigError(`${setting}: "${item}" is no listener; it must be NAME://host:port`);
+      throw new ConfigError(`${setting}: "${item}" is not a listener; it must be NAME://host:port`);
     }
     return { name: found[1]!.toUpperCase(), ...parseHostPort(setting, found[2]!, defaultHost) };
   });
   for (const { name } of listeners) {
     if (listeners.filter((other) => other.name === name).length > 1) {
-      throw new ConfigError(`${setting}: the name ${name} comes twice; every listener needs its own`);
+      throw new ConfigError(`${setting}: the name ${name} appears twice; listener names must be unique`);
     }
   }
   return listeners;
@@ -253,7 +251,9 @@ export function parseListeners(
 function parseVoter(setting: string, item: string): VoterConfig {
   const found = /^(\d+)@(.+)$/.exec(item);
   const refuse = (): ConfigError =>
-    new ConfigError(`${setting}: "${item}" is no voter; it must be id@host:port or id@host:port:directoryId`);
+    new ConfigError(
+      `${setting}: "${item}" is not a voter; it must be id@host:port or id@host:port:directoryId`,
+    );
   if (found === null) throw refuse();
   const rest = found[2]!;
   const withDirectory = /^(.*:\d+):([^:\]]+)$/.exec(rest);
@@ -298,7 +298,7 @@ export function votersOf(values: ConfigValues, node: ThisNode): VoterConfig[] {
   if (voters.length === 0) {
     refuseOneOfSeveral(values, node);
     if (!isController) {
-      throw new ConfigError(`${setting} is not set; a node that is no controller needs it: ${remedy}`);
+      throw new ConfigError(`${setting} is not set; a node that is not a controller needs it: ${remedy}`);
     }
     const { host, port } = listeners.peerListener;
     return [{ id: nodeId, host: isWildcard(host) ? "127.0.0.1" : host, port, directoryId: null }];

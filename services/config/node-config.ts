@@ -99,7 +99,7 @@ function nodeIdOf(values: ConfigValues): number {
   }
   const id = nodeId ?? brokerId;
   if (id === null)
-    throw new ConfigError("node.id is not set; every node needs a number of its own, for example node.id=1");
+    throw new ConfigError("node.id is not set; every node needs a unique id, for example node.id=1");
   return id;
 }
 

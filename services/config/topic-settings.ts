@@ -30,13 +30,14 @@ const rows = [
     "retention.ms",
     long(-1),
     null,
-    "How long records are kept, in ms, by the largest timestamp of their segment; -1: for ever.",
+    "How long records are kept, measured from the largest timestamp in their segment. -1 keeps them " +
+      "forever.",
   ),
   setting(
     "retention.bytes",
     long(-1),
     null,
-    "The size of a partition above which old segments are removed, in bytes; -1: no limit.",
+    "The partition size above which old segments are deleted. -1 means no limit.",
   ),
   setting("segment.bytes", int(14), null, "The maximum size of a segment, in bytes."),
   setting("segment.ms", long(1), null, "The age at which a new segment is started, in ms."),
@@ -44,7 +45,7 @@ const rows = [
     "segment.jitter.ms",
     long(0),
     null,
-    "The maximum random time by which segments are started earlier, in ms.",
+    "The maximum random jitter subtracted from the segment roll time, in ms.",
   ),
   setting(
     "segment.index.bytes",
@@ -57,20 +58,21 @@ const rows = [
     "max.message.bytes",
     int(0),
     null,
-    "The maximum size of a record batch, compressed and with its header, in bytes.",
+    "The maximum size of a record batch after compression, including its header.",
   ),
   setting(
     "min.insync.replicas",
     int(1),
     null,
-    "The number of in-sync replicas, with the leader, that writes with acks=all need. For topics with " +
-      "fewer replicas, all of them.",
+    "How many in-sync replicas, including the leader, a write with acks=all requires. A topic with fewer " +
+      "replicas requires all of them.",
   ),
   withoutEffect(
     "compression.type",
     choice("producer", "uncompressed", "gzip", "snappy", "lz4", "zstd"),
     null,
-    "How batches are stored. Only `producer` works yet: as the producer sent them.",
+    "How batches are stored. Only `producer` is supported so far: batches keep the producer's " +
+      "compression.",
   ),
   withoutEffect("compression.gzip.level", int(-1, 9), "-1", later),
   withoutEffect("compression.lz4.level", int(1, 17), "9", later),
@@ -85,13 +87,13 @@ const rows = [
     "message.timestamp.before.max.ms",
     long(0),
     null,
-    "How far a producer's timestamp may be before the broker's clock, in ms.",
+    "How far a producer's timestamp may be behind the broker's clock, in ms.",
   ),
   setting(
     "message.timestamp.after.max.ms",
     long(0),
     null,
-    "How far a producer's timestamp may be after the broker's clock, in ms.",
+    "How far a producer's timestamp may be ahead of the broker's clock, in ms.",
   ),
   setting(
     "delete.retention.ms",
@@ -99,28 +101,33 @@ const rows = [
     null,
     "How long compaction keeps tombstones and transaction markers once it has seen them, in ms.",
   ),
-  setting("min.compaction.lag.ms", long(0), null, "The minimum age of records that are compacted, in ms."),
+  setting(
+    "min.compaction.lag.ms",
+    long(0),
+    null,
+    "How old records must be before they are compacted, in ms.",
+  ),
   setting(
     "max.compaction.lag.ms",
     long(1),
     null,
-    "The age at which records must be compacted, whatever min.cleanable.dirty.ratio says, in ms.",
+    "The age at which records must be compacted, regardless of min.cleanable.dirty.ratio.",
   ),
   setting(
     "min.cleanable.dirty.ratio",
     fraction(),
     null,
-    "The part of a log that must be new since the last compaction before the next one, from 0 to 1.",
+    "The fraction of a log that must be uncompacted before it is compacted again.",
   ),
   setting("file.delete.delay.ms", long(0), null, "How long the file of a removed segment is kept, in ms."),
   withoutEffect("flush.messages", long(1), null, flush),
   withoutEffect("flush.ms", long(0), "9223372036854775807", flush),
-  withoutEffect("preallocate", boolean, null, "Whether segment files get their full size at once."),
+  withoutEffect("preallocate", boolean, null, "Whether segment files are preallocated."),
   setting(
     "unclean.leader.election.enable",
     boolean,
     null,
-    "Whether a replica that is not in sync may become the leader when no other is left, which loses " +
+    "Whether an out-of-sync replica may become leader when no in-sync replica is left. This loses " +
       "records.",
   ),
   withoutEffect("leader.replication.throttled.replicas", list, "", throttle),
@@ -142,7 +149,7 @@ export const topicSettings: ReadonlyMap<string, ConfigDefinition> = new Map(
 /** Returns why topics cannot have this setting, or null. */
 export function topicSettingProblem(name: string, value: string | null): string | null {
   const definition = topicSettings.get(name);
-  if (definition === undefined) return `"${name}" is no setting of topics`;
+  if (definition === undefined) return `"${name}" is not a topic setting`;
   if (value === null) return `${name}: there is no value`;
   try {
     definition.type.parse(name, value);
@@ -165,40 +172,40 @@ export const topicDefaultSettings = [
     "log.retention.ms",
     long(-1),
     null,
-    "How long records are kept; -1: for ever. Wins over log.retention.minutes.",
+    "How long records are kept. -1 keeps them forever. Overrides log.retention.minutes.",
   ),
   setting(
     "log.retention.minutes",
     int(-1),
     null,
-    "How long records are kept; -1: for ever. Wins over log.retention.hours.",
+    "How long records are kept. -1 keeps them forever. Overrides log.retention.hours.",
   ),
-  setting("log.retention.hours", int(-1), "168", "How long records are kept; -1: for ever."),
+  setting("log.retention.hours", int(-1), "168", "How long records are kept. -1 keeps them forever."),
   setting(
     "log.retention.bytes",
     long(-1),
     "-1",
-    "The size of a partition above which old segments are removed; -1: no limit.",
+    "The partition size above which old segments are deleted. -1 means no limit.",
   ),
   setting("log.segment.bytes", int(14), "1073741824", "The maximum size of a segment."),
   setting(
     "log.roll.ms",
     long(1),
     null,
-    "The age at which a new segment is started. Wins over log.roll.hours.",
+    "The age at which a new segment is started. Overrides log.roll.hours.",
   ),
   setting("log.roll.hours", int(1), "168", "The age at which a new segment is started."),
   withoutEffect(
     "log.roll.jitter.ms",
     long(0),
     null,
-    "The maximum random time by which segments are started earlier.",
+    "The maximum random jitter subtracted from the segment roll time.",
   ),
   withoutEffect(
     "log.roll.jitter.hours",
     int(0),
     "0",
-    "The maximum random time by which segments are started earlier.",
+    "The maximum random jitter subtracted from the segment roll time.",
   ),
   setting(
     "log.index.size.max.bytes",
@@ -211,21 +218,22 @@ export const topicDefaultSettings = [
     "message.max.bytes",
     int(0),
     "1048588",
-    "The maximum size of a record batch, compressed and with its header.",
+    "The maximum size of a record batch after compression, including its header.",
   ),
   setting(
     "min.insync.replicas",
     int(1),
     "2",
-    "The number of in-sync replicas, with the leader, that writes with acks=all need. For topics with " +
-      "fewer replicas, all of them.",
-    { kafka: "1", reason: "With 1, an acknowledged record can be lost with one broker." },
+    "How many in-sync replicas, including the leader, a write with acks=all requires. A topic with fewer " +
+      "replicas requires all of them.",
+    { kafka: "1", reason: "With 1, a single broker failure can lose acknowledged records." },
   ),
   withoutEffect(
     "compression.type",
     choice("producer", "uncompressed", "gzip", "snappy", "lz4", "zstd"),
     "producer",
-    "How batches are stored. Only `producer` works yet: as the producer sent them.",
+    "How batches are stored. Only `producer` is supported so far: batches keep the producer's " +
+      "compression.",
   ),
   setting(
     "log.message.timestamp.type",
@@ -237,20 +245,20 @@ export const topicDefaultSettings = [
     "log.message.timestamp.before.max.ms",
     long(0),
     longMaxText,
-    "How far a producer's timestamp may be before the broker's clock.",
+    "How far a producer's timestamp may be behind the broker's clock.",
   ),
   setting(
     "log.message.timestamp.after.max.ms",
     long(0),
     "3600000",
-    "How far a producer's timestamp may be after the broker's clock.",
+    "How far a producer's timestamp may be ahead of the broker's clock.",
   ),
   setting("log.cleaner.delete.retention.ms", long(0), "86400000", "How long compaction keeps tombstones."),
   setting(
     "log.cleaner.min.compaction.lag.ms",
     long(0),
     "0",
-    "The minimum age of records that are compacted.",
+    "How old records must be before they are compacted.",
   ),
   setting(
     "log.cleaner.max.compaction.lag.ms",
@@ -262,12 +270,12 @@ export const topicDefaultSettings = [
     "log.cleaner.min.cleanable.ratio",
     fraction(),
     "0.5",
-    "The part of a log that must be new since the last compaction before the next one.",
+    "The fraction of a log that must be uncompacted before it is compacted again.",
   ),
   setting("log.segment.delete.delay.ms", long(0), "60000", "How long the file of a removed segment is kept."),
   withoutEffect("log.flush.interval.messages", long(1), longMaxText, "See ottla.flush.policy."),
   withoutEffect("log.flush.interval.ms", long(0), null, "See ottla.flush.policy."),
-  withoutEffect("log.preallocate", boolean, "false", "Whether segment files get their full size at once."),
+  withoutEffect("log.preallocate", boolean, "false", "Whether segment files are preallocated."),
 ] as const;
 
 interface Synonym {

@@ -6,7 +6,8 @@ export const transactionSettings = [
     "transaction.max.timeout.ms",
     int(1),
     "900000",
-    "The longest timeout that a producer can ask for. A transaction that takes longer is aborted.",
+    "The maximum transaction timeout that a producer may request. A transaction that exceeds its timeout " +
+      "is aborted.",
   ),
   setting(
     "transactional.id.expiration.ms",
@@ -18,23 +19,22 @@ export const transactionSettings = [
     "transaction.remove.expired.transaction.cleanup.interval.ms",
     int(1),
     "3600000",
-    "The interval between checks for transactional ids to forget.",
+    "How often the broker checks for expired transactional ids.",
   ),
   setting(
     "transaction.state.log.num.partitions",
     int(1),
     "50",
-    "The number of partitions of __transaction_state when it is created. Transactional ids are spread over " +
-      "them.",
+    "The number of partitions that __transaction_state is created with. Transactional ids are spread " +
+      "across them.",
   ),
   setting(
     "transaction.state.log.replication.factor",
     int(1),
     "3",
-    "The number of replicas of __transaction_state when it is created, or the number of brokers if that " +
-      "is smaller.",
+    "The number of replicas that __transaction_state is created with, capped at the number of brokers.",
     {
-      kafka: "3, and the topic is not made with fewer brokers",
+      kafka: "3; creation fails with fewer brokers",
       reason: "A single broker works without further settings.",
     },
   ),
@@ -42,12 +42,12 @@ export const transactionSettings = [
     "transaction.state.log.min.isr",
     int(1),
     "2",
-    "min.insync.replicas of __transaction_state when it is created.",
+    "The min.insync.replicas that __transaction_state is created with.",
   ),
   setting(
     "transaction.state.log.segment.bytes",
     int(1),
     "104857600",
-    "The segment size of __transaction_state when it is created, in bytes.",
+    "The segment size that __transaction_state is created with.",
   ),
 ] as const;

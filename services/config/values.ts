@@ -110,12 +110,12 @@ export class ConfigValues {
   #warnIfMistyped(variable: string): void {
     const meant = [...byEnvironment.keys()].find((known) => editDistance(known, variable) <= 1);
     if (meant !== undefined)
-      this.warnings.push(`${variable} is no setting, and was ignored; was ${meant} meant?`);
+      this.warnings.push(`${variable} is not a setting and was ignored; did you mean ${meant}?`);
   }
 
   #takeOverride(override: string): void {
     const at = override.indexOf("=");
-    if (at <= 0) throw new ConfigError(`--set ${override}: a setting is given as name=value`);
+    if (at <= 0) throw new ConfigError(`--set ${override}: expected name=value`);
     this.#set(override.slice(0, at).trim(), override.slice(at + 1).trim(), "override", "--set");
   }
 
@@ -130,7 +130,7 @@ export class ConfigValues {
       const nearest = nearestName(name, knownSettings);
       const hint =
         nearest === null ? "docs/reference/config.md lists all settings" : `the nearest one is ${nearest}`;
-      throw new ConfigError(`${origin}: "${name}" is no setting; ${hint}`);
+      throw new ConfigError(`${origin}: "${name}" is not a setting; ${hint}`);
     }
     // An empty value removes a setting that has no default.
     const plain = plainText(definition.type, text);

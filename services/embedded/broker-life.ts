@@ -74,7 +74,7 @@ export class BrokerLife {
       return;
     }
     this.#queue.push(job);
-    if (this.#queue.length > limits.mailboxMax) this.#fail("too much came in while it was paused");
+    if (this.#queue.length > limits.mailboxMax) this.#fail("it received too much data while it was paused");
   }
 
   pause(): void {

@@ -172,7 +172,7 @@ function refuseFixed(option: string, settings: Settings): void {
   }
   const fixed = Object.keys(settings).find((name) => fixedSettings.includes(name));
   if (fixed === undefined) return;
-  fail(`${option} has "${fixed}", which a cluster inside a test decides itself`);
+  fail(`${option} has "${fixed}", which a test cluster sets itself`);
 }
 
 function wholeNumber(name: string, value: number, most: number): void {

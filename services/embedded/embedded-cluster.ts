@@ -262,7 +262,7 @@ interface BrokerView {
  */
 function whyUnsettled(brokers: readonly BrokerView[]): string[] {
   const reachable = brokers.filter(({ isReachable }) => isReachable);
-  if (reachable.length === 0) return ["no broker runs that others can reach"];
+  if (reachable.length === 0) return ["no reachable broker is running"];
   return reachable.flatMap((broker) => [
     ...broker.notReady.map((reason) => `broker ${broker.id}: ${reason}`),
     ...differencesSeenBy(broker, brokers),
@@ -274,9 +274,10 @@ function differencesSeenBy({ id, image }: BrokerView, brokers: readonly BrokerVi
   const reasons: string[] = [];
   for (const other of brokers) {
     const isFenced = image.brokers.get(other.id)?.fenced ?? true;
-    if (other.isReachable && isFenced) reasons.push(`broker ${id} does not see broker ${other.id} serve yet`);
+    if (other.isReachable && isFenced)
+      reasons.push(`broker ${id} does not see broker ${other.id} as available yet`);
     if (!other.isReachable && !isFenced)
-      reasons.push(`broker ${id} has not noticed that ${other.id} is away`);
+      reasons.push(`broker ${id} has not noticed that ${other.id} is down`);
   }
   const reachable = new Set(brokers.filter(({ isReachable }) => isReachable).map((broker) => broker.id));
   for (const topic of image.topics.values()) {

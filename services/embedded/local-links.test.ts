@@ -108,7 +108,7 @@ describe("links between embedded brokers", () => {
     const stage = new Stage();
     const refused = stage.open();
     await stage.run();
-    expect(refused.peer.events).toEqual(["error: connect to b: no one listens there"]);
+    expect(refused.peer.events).toEqual(["error: connect to b: nothing is listening there"]);
     stage.listen();
     stage.b.pause();
     const late = stage.open();
@@ -133,7 +133,7 @@ describe("links between embedded brokers", () => {
     expect(client.peer.events).toEqual(["error: the other end closed the link"]);
     const again = stage.open();
     await stage.run();
-    expect(again.peer.events).toEqual(["error: connect to b: no one listens there"]);
+    expect(again.peer.events).toEqual(["error: connect to b: nothing is listening there"]);
   });
 
   it("deliver messages after a short isolation", async () => {

@@ -113,7 +113,7 @@ class Connection {
     const listening = this.context.listening();
     if (this.context.isCut()) return;
     if (listening === null) {
-      this.#fail("no one listens there");
+      this.#fail("nothing is listening there");
       return;
     }
     if (!listening.life.runsAtOnce) return;

@@ -101,7 +101,7 @@ async function routeRequest(
   options: RequestHandlers,
   request: IncomingMessage,
 ): Promise<HttpResponse | number> {
-  if (request.method !== "GET") return { status: 405, type: text, body: "only GET is answered here\n" };
+  if (request.method !== "GET") return { status: 405, type: text, body: "only GET is supported\n" };
   const url = URL.parse(request.url ?? "/", "http://node");
   if (url === null) return { status: 400, type: text, body: `${request.url} is not a path\n` };
   switch (url.pathname) {
@@ -120,7 +120,7 @@ async function routeRequest(
     }
     default: {
       const paths = "/livez, /readyz, /healthz, /metrics, /timeline and /timeline/stream";
-      const body = `${url.pathname} is not here; ${paths} are\n`;
+      const body = `${url.pathname} was not found; the paths are ${paths}\n`;
       return { status: 404, type: text, body };
     }
   }
@@ -168,7 +168,7 @@ function timeline(
     };
   }
   if (isStream && streams.isFull)
-    return { status: 503, type: text, body: "too many read the timeline already; ask again later\n" };
+    return { status: 503, type: text, body: "the timeline has too many readers; try again later\n" };
   if (isStream) return Number(from);
   const { node, incarnation, nowMs, first, next } = source;
   const events = source.since(Number(from));

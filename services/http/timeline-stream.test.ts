@@ -205,7 +205,7 @@ describe("the stream of a timeline", () => {
     const refused = await fetch(`${base}/timeline/stream`);
     expect([refused.status, await refused.text()]).toEqual([
       503,
-      "too many read the timeline already; ask again later\n",
+      "the timeline has too many readers; try again later\n",
     ]);
     await all[0]!.cancel();
     while (timeline.events.watchers === limits.timelineStreamsMax)

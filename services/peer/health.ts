@@ -58,7 +58,7 @@ export class HealthService {
     if (this.watchers.size >= limits.healthWatchersMax) {
       call.emit("error", {
         code: status.RESOURCE_EXHAUSTED,
-        details: "too many watch this node",
+        details: "this node has too many health watchers",
       });
       return;
     }

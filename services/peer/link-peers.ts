@@ -215,7 +215,7 @@ function serveCall(call: CallName, link: Link, wiring: LinkWiring & { api: PeerA
   const run = (api[call] as (request: object) => Promise<object>).bind(api);
   const failed = (error: unknown): void => {
     if (error instanceof InvariantError) env.host.halt(`${call}: ${error.message}`);
-    env.log.warn({ method: call, error: String(error) }, "a call of a peer failed");
+    env.log.warn({ method: call, error: String(error) }, "a call from a peer failed");
     link.destroy();
   };
   link.start({

@@ -120,7 +120,7 @@ function unaryMethods({ api, nodeId, log, process }: PeerServerOptions): {
     (call: ServerUnaryCall<Req, Res>, respond: sendUnaryData<Res>): void => {
       const fail = (error: unknown): void => {
         if (error instanceof InvariantError) process.halt(`${name}: ${error.message}`);
-        log.warn({ method: name, error: String(error) }, "a call of a peer failed");
+        log.warn({ method: name, error: String(error) }, "a call from a peer failed");
         respond({ code: status.INTERNAL, details: String(error) });
       };
       const refusal = refuseOtherTarget(call, nodeId);

@@ -79,7 +79,7 @@ class GrpcStream<Out, In> implements PeerStream<Out, In> {
     const counted = Math.min(bytes.length, limits.peerMessageBytesMax);
     this.queuedBytes += counted;
     if (this.queuedBytes > limits.peerStreamQueuedBytesMax) {
-      const text = `${this.queuedBytes} bytes are queued on a stream to a peer that does not take them`;
+      const text = `${this.queuedBytes} bytes are queued on a stream to a peer that is not reading`;
       this.fail(new Error(text));
       return;
     }

@@ -73,7 +73,7 @@ describe("the image", { ...skipWhen(found.missing), timeout: 60_000 }, () => {
       writeFileSync(file, "num.partition=7\n");
       const wrong = run("docker", ["run", "--rm", "-v", mount, found.image]);
       expect(wrong.status).toBe(2);
-      expect(wrong.output).toContain('"num.partition" is no setting; the nearest one is num.partitions');
+      expect(wrong.output).toContain('"num.partition" is not a setting; the nearest one is num.partitions');
     } finally {
       rmSync(folder, { recursive: true, force: true });
     }

@@ -68,7 +68,7 @@ describe("failing disk calls", skipWhen(missingFiu), () => {
       expect(await disk.ended(process)).toEqual({ code: haltExitCode, signal: null });
       expect(disk.log).toMatch(reason);
       expect(disk.log).toContain("log directory failed; this process stops using it");
-      expect(disk.log).toContain("stopping this process at once");
+      expect(disk.log).toContain("stopping this process immediately");
       await target.load.progress(300);
       await disk.restart();
       await target.load.progress(300);

@@ -213,7 +213,7 @@ function fetchGroup(
     validateGroupId(groupId);
     const shard = ports.groups.shardFor(groupId);
     if (!isConfirmed)
-      throw new BrokerError("NOT_COORDINATOR", "another broker may coordinate the group by now");
+      throw new BrokerError("NOT_COORDINATOR", "the group may have moved to another coordinator");
     const sender = { ...requested, requireStable };
     return { groupId, topics: shard.offsets.fetch(groupId, topics, sender), errorCode: ErrorCode.NONE };
   } catch (error) {

@@ -116,7 +116,7 @@ const producedErrors: Partial<Record<ErrorName, ErrorName>> = {
 };
 
 function problemOf(result: TxnPartitionResult | undefined): BrokerError | null {
-  if (result === undefined) return new BrokerError("NOT_ENOUGH_REPLICAS", "the coordinator gave no answer");
+  if (result === undefined) return new BrokerError("NOT_ENOUGH_REPLICAS", "the coordinator did not respond");
   if (result.errorCode === ErrorCode.NONE) return null;
   const name = errorName(result.errorCode);
   return new BrokerError(producedErrors[name] ?? name, result.errorMessage);
