@@ -17,7 +17,7 @@ import {
 import type { StoreSpec } from "../state/store-spec.ts";
 import { StoreReplica } from "./task-state.ts";
 
-/** Version of the on-disk layout; see docs/operate/upgrade.md. */
+/** Version of the on-disk layout; see docs/reference/formats.md. */
 const format = 1;
 const instancesMax = 1_000;
 

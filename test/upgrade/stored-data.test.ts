@@ -15,7 +15,7 @@ const upgrades = readFileSync(join(here, "../../docs/operate/upgrade.md"), "utf8
 const numbers = globSync("formats-*.tar.gz", { cwd: here }).map((name) => /\d+/.exec(name)![0]);
 
 it("has data of every commit that docs/operate/upgrade.md names", () => {
-  const named = [...upgrades.matchAll(/^formats (\d+): commit [0-9a-f]{7,}/gm)].map(([, number]) => number);
+  const named = [...upgrades.matchAll(/^\| formats (\d+) \| [0-9a-f]{7,}/gm)].map(([, number]) => number);
   expect(named.length).toBeGreaterThan(0);
   expect(numbers.sort()).toEqual(named.sort());
 });
