@@ -2,12 +2,13 @@
 // network and disk.
 import { realClientEnv } from "../base/real/client-env.ts";
 import { onStopSignal } from "../base/real/stop-signals.ts";
-import { AdminClient } from "../client/admin/admin.ts";
+import type { ConnectionConfig } from "../client/core.ts";
+import { AdminClient } from "../client/shells.ts";
 import { StreamsDefinition } from "./dsl/definition.ts";
 import { type PlanReport, planReport } from "./inspect/plan-report.ts";
 import { draw, type PictureFormat } from "./plan/picture.ts";
 import { askInstance, serveQueries } from "./runtime/query-server.ts";
-import { readStreamsOptions, type StreamsOptions } from "./runtime/run-options.ts";
+import { connectionOf, readStreamsOptions, type StreamsOptions } from "./runtime/run-options.ts";
 import { RunningStreams } from "./runtime/running-streams.ts";
 import { levelDisks } from "./state/level-disk.ts";
 
@@ -83,9 +84,9 @@ export class Streams extends StreamsDefinition {
    * Says which topics and stores the application needs, before it runs, and what a change of its operators
    * would lose. Changes nothing.
    */
-  async plan(options: Pick<StreamsOptions, "bootstrap">): Promise<PlanReport> {
+  async plan(options: Omit<ConnectionConfig, "onEvent">): Promise<PlanReport> {
     const env = realClientEnv();
-    const connection = { bootstrap: options.bootstrap };
+    const connection = connectionOf(options);
     const admin = new AdminClient(env, connection);
     try {
       return await planReport({ env, admin, connection }, this);

@@ -2,11 +2,14 @@
 import { existsSync, readdirSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import type { Command } from "commander";
+import { pause } from "../../base/real/pause.ts";
 import { typedCommand } from "../../base/shell-command.ts";
-import { type ApplicationSummary, describeApplication } from "../../streams/inspect/application.ts";
+import type { Admin } from "../../client/index.ts";
+import type { ApplicationSummary } from "../../streams/inspect/application.ts";
 import type { KeptTopic } from "../../streams/inspect/reset.ts";
 import { print, printJson, progress, table } from "../output/print.ts";
 import { jsonText, visible, visibleText } from "../output/visible.ts";
+import { connectionArguments, connectionOf } from "./connection.ts";
 import {
   type ConnectionFlags,
   type ExecuteOptions,
@@ -27,13 +30,19 @@ export function addStreamsCommands(program: Command): void {
   withCluster(streams.command("top"))
     .argument("<application>", "the application id")
     .description("show the rate and lag of each task until Ctrl-C")
-    .option("--every <seconds>", "refresh interval", wholeNumber(1, 3_600), 2)
+    .option("--every <seconds>", "refresh interval in seconds", wholeNumber(1, 3_600), 2)
     .action(top);
   withExecute(streams.command("reset"))
     .argument("<application>", "the application id; stop all its instances first")
     .description("start from scratch: delete the internal topics, the state and the committed offsets")
-    .option("--state <dir>", "the `stateFolder` on this machine; the application's part of it is deleted too")
+    .option("--state <dir>", "also delete the application's state in this `stateFolder`")
     .action(reset);
+}
+
+/** Streams is loaded on demand, because `ottla start` should not load the client. */
+async function describeApplication(admin: Admin, application: string): Promise<ApplicationSummary> {
+  const inspect = await import("../../streams/inspect/application.ts");
+  return await inspect.describeApplication(admin, application);
 }
 
 function instanceTable({ instances }: ApplicationSummary): string {
@@ -90,7 +99,7 @@ async function top(application: string, options: TopOptions): Promise<void> {
       before = new Map(tasks.map(({ task, committed }) => [task, committed]));
       beforeMs = performance.now();
       show(found, tasks, options.json === true);
-      await wait(options.every * 1_000, stop.signal);
+      await pause(options.every * 1_000, stop.signal);
     }
   });
 }
@@ -127,26 +136,12 @@ function show(
   print(`${title}  ${sum} records/s  lag ${lag}\n${shown}\n`);
 }
 
-function wait(delayMs: number, signal: AbortSignal): Promise<void> {
-  return new Promise((resolve) => {
-    const end = (): void => {
-      clearTimeout(timer);
-      signal.removeEventListener("abort", end);
-      resolve();
-    };
-    const timer = setTimeout(end, delayMs);
-    signal.addEventListener("abort", end);
-    if (signal.aborted) end();
-  });
-}
-
 interface ResetOptions extends ExecuteOptions {
   state?: string;
 }
 
 async function reset(application: string, options: ResetOptions): Promise<void> {
   const execute = isExecuted(options);
-  // Loaded only when needed, because `ottla start` should not load the client.
   const { realClientEnv } = await import("../../base/real/client-env.ts");
   const { checkResetName, planApplicationReset, resetApplication, storesIn } = await import(
     "../../streams/inspect/reset.ts"
@@ -163,7 +158,7 @@ async function reset(application: string, options: ResetOptions): Promise<void> 
     );
   };
   await withAdmin(options, async (admin) => {
-    const access = { env: realClientEnv(), admin, connection: { bootstrap: options.bootstrap } };
+    const access = { env: realClientEnv(), admin, connection: connectionOf(options) };
     const plan = await planApplicationReset(access, application, readStores);
     if (execute) {
       await resetApplication(access, plan, () => {
@@ -180,15 +175,16 @@ async function reset(application: string, options: ResetOptions): Promise<void> 
       ...kept.map(({ name }) => ["keep the topic", name]),
     ];
     print(table(["what", "name"], rows));
-    for (const topic of kept) progress(whyKept(application, topic, options.bootstrap));
-    if (folder === null) progress("the state folders of the instances have to be deleted too: see --state");
+    for (const topic of kept) progress(whyKept(application, topic, options));
+    if (folder === null)
+      progress("no state folder is deleted; pass --state to delete the one on this machine");
     if (!execute) progress(notExecuted);
   });
 }
 
-function whyKept(application: string, { name, usedBy }: KeptTopic, bootstrap: string): string {
+function whyKept(application: string, { name, usedBy }: KeptTopic, flags: ConnectionFlags): string {
   if (usedBy.length > 0) return `${name} is kept: the application ${usedBy.join(", ")} uses it`;
-  const command = typedCommand(["ottla", "topic", "delete", name, "--bootstrap", bootstrap]);
+  const command = typedCommand(["ottla", "topic", "delete", name, ...connectionArguments(flags)]);
   const text = `${name} is kept: nothing proves that it belongs to ${application}`;
   return `${text}; if it does, delete it with: ${command}`;
 }

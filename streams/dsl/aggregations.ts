@@ -1,5 +1,5 @@
 // core: adds aggregations to a topology, with and without windows.
-import type { AnyTopic } from "../../client/topics/topic.ts";
+import type { AnyTopic } from "../../client/core.ts";
 import {
   type Aggregation,
   aggregateOperators,

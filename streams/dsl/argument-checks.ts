@@ -1,7 +1,6 @@
 // core: checks the arguments of operators when an application is defined, so that a mistake is reported at
 // the call that made it and not when the first record arrives.
-import { quote } from "../../client/options/read-options.ts";
-import type { AnyTopic } from "../../client/topics/topic.ts";
+import { type AnyTopic, quote } from "../../client/core.ts";
 import { topologyError } from "../errors.ts";
 import type { AnyCodec } from "../topology/operator.ts";
 import { internalCodec, jsonCodec } from "./codec-types.ts";

@@ -1,6 +1,6 @@
 // core: chooses the codecs of stores and internal topics. They hold decoded keys and values, so they cannot
 // simply reuse the codec of a source topic: its schema would transform a value a second time.
-import { int64, nullable, recipeOf, withRecipe } from "../../client/topics/codecs.ts";
+import { int64, nullable, recipeOf, withRecipe } from "../../client/core.ts";
 import { topologyError } from "../errors.ts";
 import type { AnyCodec } from "../topology/operator.ts";
 import { decodedJson, jsonCodec, type NumberCodec } from "./internal-json.ts";

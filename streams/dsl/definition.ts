@@ -1,6 +1,5 @@
 // core: the definition of an application. Its methods add sources; all other operators are chained to those.
-import { quote } from "../../client/options/read-options.ts";
-import type { AnyTopic, KeyOf, ValueOf } from "../../client/topics/topic.ts";
+import { type AnyTopic, type KeyOf, quote, type ValueOf } from "../../client/core.ts";
 import { topologyError } from "../errors.ts";
 import { mergeOperator } from "../operators/stateless.ts";
 import { mixedCodec } from "./codec-types.ts";

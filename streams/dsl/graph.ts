@@ -1,8 +1,6 @@
 // core: the topology under construction. Each stream, table and group of the DSL is a node: an operator
 // together with the codecs of the keys and values that it emits.
-import { quote } from "../../client/options/read-options.ts";
-import { recipeOf } from "../../client/topics/codecs.ts";
-import type { AnyTopic } from "../../client/topics/topic.ts";
+import { type AnyTopic, quote, recipeOf } from "../../client/core.ts";
 import { topologyError } from "../errors.ts";
 import { repartitionSink, repartitionSource } from "../operators/repartition.ts";
 import { mergeOperator } from "../operators/stateless.ts";

@@ -1,6 +1,5 @@
 // core: implements `StreamGroup`, `Cogroup` and `TableGroup`. Their methods add aggregations.
-import { type OptionRules, quote, readOptions } from "../../client/options/read-options.ts";
-import type { AnyTopic } from "../../client/topics/topic.ts";
+import { type AnyTopic, type OptionRules, quote, readOptions } from "../../client/core.ts";
 import { topologyError } from "../errors.ts";
 import type { GroupAggregator } from "../operators/aggregate.ts";
 import {

@@ -8,7 +8,7 @@ import {
   stringifyJson,
   validate,
   withRecipe,
-} from "../../client/topics/codecs.ts";
+} from "../../client/core.ts";
 
 /** A codec that lets a store keep some numbers without encoding them. */
 export interface NumberCodec extends Codec<unknown> {

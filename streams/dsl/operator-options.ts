@@ -1,11 +1,5 @@
 // core: the options of joins and other operators, and the rules that validate them.
-import {
-  type OptionRule,
-  type OptionRules,
-  oneOf,
-  readOptions,
-  whole,
-} from "../../client/options/read-options.ts";
+import { type OptionRule, type OptionRules, oneOf, readOptions, whole } from "../../client/core.ts";
 import type { AsyncOptions } from "../operators/async.ts";
 import type { NotAsync, ReturnsJson } from "./type-checks.ts";
 

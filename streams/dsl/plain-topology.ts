@@ -1,5 +1,5 @@
 // core: the Processor API: sources, processors and sinks that are connected by name.
-import type { AnyTopic, KeyOf, ValueOf } from "../../client/topics/topic.ts";
+import type { AnyTopic, KeyOf, ValueOf } from "../../client/core.ts";
 import { topologyError } from "../errors.ts";
 import { gateOperator } from "../operators/process.ts";
 import { sinkOperator } from "../operators/sink.ts";

@@ -1,5 +1,5 @@
 // core: adds processors, the operators that users write themselves, to a topology.
-import type { Codec } from "../../client/topics/codecs.ts";
+import type { Codec } from "../../client/core.ts";
 import { topologyError } from "../errors.ts";
 import { type ProcessContext, type ProcessRecord, processOperator } from "../operators/process.ts";
 import type { StoreSpec } from "../state/store-spec.ts";

@@ -1,6 +1,5 @@
 // core: the options of sources: streams, tables and topic patterns.
-import { type OptionRule, readOptions, whole } from "../../client/options/read-options.ts";
-import { bytes, type Codec } from "../../client/topics/codecs.ts";
+import { bytes, type Codec, type OptionRule, readOptions, whole } from "../../client/core.ts";
 import { topologyError } from "../errors.ts";
 import type { AnyCodec, RecordTime } from "../topology/operator.ts";
 

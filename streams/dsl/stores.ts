@@ -1,6 +1,5 @@
 // core: defines the key-value stores of processors.
-import { flag, quote, readOptions } from "../../client/options/read-options.ts";
-import type { Codec } from "../../client/topics/codecs.ts";
+import { type Codec, flag, quote, readOptions } from "../../client/core.ts";
 import { topologyError } from "../errors.ts";
 import type { KeyValueStore } from "../operators/process.ts";
 import type { StoreSpec } from "../state/store-spec.ts";

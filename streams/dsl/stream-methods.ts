@@ -1,5 +1,5 @@
 // core: implements `Stream`. Each method adds operators downstream of the stream.
-import type { AnyTopic } from "../../client/topics/topic.ts";
+import type { AnyTopic } from "../../client/core.ts";
 import { topologyError } from "../errors.ts";
 import { asyncOperator } from "../operators/async.ts";
 import { sinkOperator } from "../operators/sink.ts";

@@ -1,7 +1,6 @@
 // core: the public types of streams and tables. groups.ts adds the methods that group them, and
 // stream-methods.ts and table-methods.ts implement them. test/streams/types.test.ts compiles every example.
-import type { Codec } from "../../client/topics/codecs.ts";
-import type { Topic } from "../../client/topics/topic.ts";
+import type { Codec, Topic } from "../../client/core.ts";
 import type { RecordView } from "../task/record-view.ts";
 import type {
   AsyncCallOptions,

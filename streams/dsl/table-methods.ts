@@ -1,5 +1,5 @@
 // core: implements `Table`. Each method adds operators downstream of the table.
-import type { AnyTopic } from "../../client/topics/topic.ts";
+import type { AnyTopic } from "../../client/core.ts";
 import { topologyError } from "../errors.ts";
 import { tableGroupSink, tableGroupSource } from "../operators/repartition.ts";
 import { sinkOperator } from "../operators/sink.ts";

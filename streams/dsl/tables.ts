@@ -1,5 +1,5 @@
 // core: adds tables to a topology. A table holds the latest value per key of a topic or a stream.
-import type { AnyTopic } from "../../client/topics/topic.ts";
+import type { AnyTopic } from "../../client/core.ts";
 import { storeView, type TableEntries, tableOperator } from "../operators/table-operators.ts";
 import { versionsCodec } from "../operators/versions.ts";
 import type { StoreSpec } from "../state/store-spec.ts";

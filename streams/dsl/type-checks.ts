@@ -1,7 +1,7 @@
 // core: types that make the compiler reject async functions, and values that cannot be stored without a
 // codec. Their string literals are the compiler's messages. When in doubt (`any`, `unknown`, type parameters)
 // they accept the program, because the same mistakes are also caught at run time.
-import type { Codec } from "../../client/topics/codecs.ts";
+import type { Codec } from "../../client/core.ts";
 
 // biome-ignore lint/suspicious/noExplicitAny: only `any` is compatible with every outcome of a check.
 export type Unchecked = any;

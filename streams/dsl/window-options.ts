@@ -1,6 +1,5 @@
 // core: the four kinds of windows and their options.
-import { ClientError } from "../../client/errors.ts";
-import { type OptionRules, oneOf, readOptions, whole } from "../../client/options/read-options.ts";
+import { ClientError, type OptionRules, oneOf, readOptions, whole } from "../../client/core.ts";
 import type { SessionWindows, SlidingWindows, TimeWindows } from "../operators/windows.ts";
 
 interface CommonOptions {

@@ -1,5 +1,5 @@
 // core: codecs for the keys of windowed tables.
-import { type Codec, withRecipe } from "../../client/topics/codecs.ts";
+import { type Codec, withRecipe } from "../../client/core.ts";
 import type { Windowed } from "../operators/windows.ts";
 import type { AnyCodec } from "../topology/operator.ts";
 

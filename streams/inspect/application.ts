@@ -1,6 +1,5 @@
 // shell: describes an application from outside, through its consumer group.
-import type { AdminClient } from "../../client/admin/admin.ts";
-import type { PartitionLag } from "../../client/admin/group-offsets.ts";
+import type { AdminClient, PartitionLag } from "../../client/shells.ts";
 import { StreamsError } from "../errors.ts";
 import { decodeInfo, type MemberInfo } from "../runtime/member-data.ts";
 

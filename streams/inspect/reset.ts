@@ -1,8 +1,8 @@
 // shell: resets an application: deletes its committed offsets and the internal topics that provably belong to
 // it. The manifest is marked first and deleted last, so an interrupted reset can be repeated, and no instance
 // starts on what is left in between.
-import type { AdminClient } from "../../client/admin/admin.ts";
-import { hasBrokerCode, hasClientCode } from "../../client/errors.ts";
+import { hasBrokerCode, hasClientCode } from "../../client/core.ts";
+import type { AdminClient } from "../../client/shells.ts";
 import { isApplicationId } from "../dsl/definition.ts";
 import { StreamsError } from "../errors.ts";
 import { type ManifestEntry, manifestName, resetKey } from "../plan/manifest.ts";

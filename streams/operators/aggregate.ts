@@ -1,6 +1,6 @@
 // core: aggregations without windows, of grouped streams and grouped tables, and what windowed aggregations
 // have in common with them.
-import type { AnyTopic } from "../../client/topics/topic.ts";
+import type { AnyTopic } from "../../client/core.ts";
 import type { Entry } from "../state/entry.ts";
 import type { StoreSpec } from "../state/store-spec.ts";
 import type { Operator, Receive, TaskContext } from "../topology/operator.ts";

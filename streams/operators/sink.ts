@@ -1,5 +1,5 @@
 // core: operators that write records to the program's topics.
-import type { AnyTopic } from "../../client/topics/topic.ts";
+import type { AnyTopic } from "../../client/core.ts";
 import { StepError } from "../errors.ts";
 import { copyBytes } from "../task/copy-value.ts";
 import type { RecordView } from "../task/record-view.ts";

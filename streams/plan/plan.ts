@@ -1,6 +1,6 @@
 // core: what an application needs from a cluster: the topics that each sub-topology reads, the number of its
 // tasks, and the internal topics.
-import type { FailurePolicy } from "../../client/run/failure-policy.ts";
+import type { FailurePolicy } from "../../client/core.ts";
 import type { StreamsDefinition } from "../dsl/definition.ts";
 import { StreamsError } from "../errors.ts";
 import type { StoreSpec } from "../state/store-spec.ts";

@@ -3,7 +3,7 @@
 // Queries are built in layers. task-reader.ts reads one task, and is all that the test driver needs.
 // task-scan.ts adds the keys on disk, local-queries.ts the tasks of an instance, and cluster-queries.ts the
 // other instances, which it reaches through query-protocol.ts.
-import { quote } from "../../client/options/read-options.ts";
+import { quote } from "../../client/core.ts";
 import { codecFor, type NodeCodec } from "../dsl/codec-types.ts";
 import { type Graph, nodeOf, type TableNode } from "../dsl/graph.ts";
 import type { StoreDefinition } from "../dsl/stores.ts";

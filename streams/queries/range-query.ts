@@ -1,7 +1,12 @@
 // core: the options of range and window queries, and which keys they select.
-import { ClientError } from "../../client/errors.ts";
-import { type OptionRule, type OptionRules, readOptions } from "../../client/options/read-options.ts";
-import { nullable, recipeOf } from "../../client/topics/codecs.ts";
+import {
+  ClientError,
+  nullable,
+  type OptionRule,
+  type OptionRules,
+  readOptions,
+  recipeOf,
+} from "../../client/core.ts";
 import { StreamsError } from "../errors.ts";
 import type { Windowed } from "../operators/windows.ts";
 import type { AnyCodec } from "../topology/operator.ts";

@@ -1,8 +1,8 @@
 // shell: the tasks that the group has assigned to this instance, from the restoration of their state until
 // they are closed, and the standby replicas of other tasks.
 import type { ClientEnv } from "../../base/ports/env.ts";
-import type { ConsumerClient } from "../../client/consumer/consumer.ts";
-import { type TopicPartition, topicPartitionKey, topicPartitionKeys } from "../../client/topic-partition.ts";
+import { type TopicPartition, topicPartitionKey, topicPartitionKeys } from "../../client/core.ts";
+import type { ConsumerClient } from "../../client/shells.ts";
 import { changelogName, type Plan } from "../plan/plan.ts";
 import { Task } from "../task/task.ts";
 import type { ReaderDeps } from "./changelog-reader.ts";

@@ -3,10 +3,8 @@
 import type { ClientEnv } from "../../base/ports/env.ts";
 import { zeroUuid } from "../../base/uuid.ts";
 import { sleep } from "../../base/with-timeout.ts";
-import type { AdminClient } from "../../client/admin/admin.ts";
-import { ConsumerClient } from "../../client/consumer/consumer.ts";
-import { hasBrokerCode } from "../../client/errors.ts";
-import type { ConnectionOptions } from "../../client/options/connection-options.ts";
+import { type ConnectionConfig, hasBrokerCode } from "../../client/core.ts";
+import { type AdminClient, ConsumerClient } from "../../client/shells.ts";
 import { StreamsError } from "../errors.ts";
 import type { Lease, StoreReplica } from "./task-state.ts";
 
@@ -20,7 +18,7 @@ const verifiedOffsets = 1_000;
 
 export interface ReaderDeps {
   readonly env: ClientEnv;
-  readonly connection: Partial<ConnectionOptions> & Pick<ConnectionOptions, "bootstrap">;
+  readonly connection: ConnectionConfig;
   /** The isolation level of the application's inputs. */
   readonly isolation: "readCommitted" | "readUncommitted";
   readonly admin: AdminClient;

@@ -1,10 +1,13 @@
 // shell: copies changelogs into local replicas: up to their current ends before a task starts, or
 // continuously for standby replicas.
-import { ConsumerClient } from "../../client/consumer/consumer.ts";
-import type { ConsumerBatch } from "../../client/consumer/consumer-record.ts";
-import { hasClientCode } from "../../client/errors.ts";
-import { type TopicPartition, topicPartitionKey } from "../../client/topic-partition.ts";
-import type { RawTopic } from "../../client/topics/topic.ts";
+import {
+  type ConsumerBatch,
+  hasClientCode,
+  type RawTopic,
+  type TopicPartition,
+  topicPartitionKey,
+} from "../../client/core.ts";
+import { ConsumerClient } from "../../client/shells.ts";
 import {
   type CommittedEndOf,
   findMissingRanges,

@@ -1,7 +1,7 @@
 // shell: prepares the cluster for an application: creates and configures its internal topics, and records
 // them in its manifest before any task runs.
-import type { AdminClient } from "../../client/admin/admin.ts";
-import { asError } from "../../client/errors.ts";
+import { asError } from "../../client/core.ts";
+import { type AdminClient, ensureTopic } from "../../client/shells.ts";
 import type { StreamsDefinition } from "../dsl/definition.ts";
 import { type ManifestEntry, manifestName } from "../plan/manifest.ts";
 import { outsideTopics, type Plan } from "../plan/plan.ts";
@@ -29,7 +29,6 @@ import {
 import {
   type ClusterAccess,
   createManifest,
-  ensureTopic,
   isRefusal,
   type TopicListings,
   writeManifest,

@@ -1,8 +1,7 @@
 // shell: one commit of all tasks. Their changed entries go to the changelogs, and their offsets and stream
 // times to the group. The state folder is written last, so that it is never ahead of what is committed.
-import type { ConsumerClient } from "../../client/consumer/consumer.ts";
-import type { OffsetCommit } from "../../client/group/offset-commit.ts";
-import { topicPartitionKey, topicPartitionKeys } from "../../client/topic-partition.ts";
+import { type OffsetCommit, topicPartitionKey, topicPartitionKeys } from "../../client/core.ts";
+import type { ConsumerClient } from "../../client/shells.ts";
 import { StreamsError } from "../errors.ts";
 import type { StateDisk } from "../state/state-disk.ts";
 import type { InputQueue } from "../task/input-queue.ts";

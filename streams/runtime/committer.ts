@@ -2,7 +2,7 @@
 // covers all running tasks. It completes in the background while they continue, and the next one waits for
 // it.
 import type { Clock } from "../../base/ports/clock.ts";
-import type { ConsumerClient } from "../../client/consumer/consumer.ts";
+import type { ConsumerClient } from "../../client/shells.ts";
 import type { StateDisk } from "../state/state-disk.ts";
 import type { ActiveTasks } from "./active-tasks.ts";
 import { CommitRound, type LastCommits } from "./commit-round.ts";

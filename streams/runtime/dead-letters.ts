@@ -1,10 +1,16 @@
 // shell: turns the records that `onError` has given up into records of their dead-letter topics, which it
 // creates if necessary. They are committed together with the other results.
+
 import type { Clock } from "../../base/ports/clock.ts";
-import type { AdminClient } from "../../client/admin/admin.ts";
-import type { NewTopic } from "../../client/admin/topic-calls.ts";
-import { asError, hasBrokerCode, hasClientCode, isRetriable } from "../../client/errors.ts";
-import { errorHeaders, FailureTopics } from "../../client/run/retry-topics.ts";
+import {
+  asError,
+  errorHeaders,
+  FailureTopics,
+  hasBrokerCode,
+  hasClientCode,
+  isRetriable,
+} from "../../client/core.ts";
+import { type AdminClient, createTopicIfMissing, type NewTopic } from "../../client/shells.ts";
 import { StreamsError } from "../errors.ts";
 import type { FailedRecord } from "../task/task.ts";
 import type { OutputRecord } from "../topology/operator.ts";
@@ -111,15 +117,10 @@ export class DeadLetters {
       replicationFactor: settings.replicationFactor,
     };
     const configs = { "max.message.bytes": String(producerRecordBytesMax), "cleanup.policy": "delete" };
-    try {
-      await admin.createTopics([{ name, ...shape, configs }]).catch((error: unknown) => {
-        if (!hasBrokerCode(error, "POLICY_VIOLATION") && !hasBrokerCode(error, "INVALID_CONFIG")) throw error;
-        return admin.createTopics([{ name, ...shape }]);
-      });
-    } catch (error) {
-      // Another instance was faster.
-      if (!hasBrokerCode(error, "TOPIC_ALREADY_EXISTS")) throw error;
-    }
+    await createTopicIfMissing(admin, { name, ...shape, configs }).catch((error: unknown) => {
+      if (!hasBrokerCode(error, "POLICY_VIOLATION") && !hasBrokerCode(error, "INVALID_CONFIG")) throw error;
+      return createTopicIfMissing(admin, { name, ...shape });
+    });
     await admin.waitForTopic(name);
   }
 }

@@ -4,9 +4,8 @@
 // The same happens when the producer finds that such a topic has been deleted.
 import type { Clock } from "../../base/ports/clock.ts";
 import { sleep } from "../../base/with-timeout.ts";
-import type { AdminClient } from "../../client/admin/admin.ts";
-import { hasClientCode } from "../../client/errors.ts";
-import { quote } from "../../client/options/read-options.ts";
+import { hasClientCode, quote } from "../../client/core.ts";
+import type { AdminClient } from "../../client/shells.ts";
 import { StepError } from "../errors.ts";
 import type { OutputRecord } from "../topology/operator.ts";
 import { findTopicLimits } from "./cluster-topics.ts";

@@ -1,9 +1,7 @@
 // shell: global tables, which every instance holds completely in memory. They are loaded up to the ends of
 // their topics before any task starts, and then follow those topics.
-import { ConsumerClient } from "../../client/consumer/consumer.ts";
-import { asError, isRetriable } from "../../client/errors.ts";
-import type { TopicPartition } from "../../client/topic-partition.ts";
-import { WakeSignal } from "../../client/wake-signal.ts";
+import { asError, isRetriable, type TopicPartition } from "../../client/core.ts";
+import { ConsumerClient, WakeSignal } from "../../client/shells.ts";
 import type { GlobalTableSpec } from "../dsl/graph.ts";
 import type { StoreSpec } from "../state/store-spec.ts";
 import { TableStore } from "../state/table-store.ts";

@@ -1,10 +1,7 @@
 // shell: creates the consumer with which an instance joins its application's group.
 import type { ClientEnv } from "../../base/ports/env.ts";
-import { ConsumerClient } from "../../client/consumer/consumer.ts";
-import type { ConsumerOptions } from "../../client/consumer/consumer-options.ts";
-import type { ConnectionOptions } from "../../client/options/connection-options.ts";
-import type { TopicPartition } from "../../client/topic-partition.ts";
-import type { RawTopic } from "../../client/topics/topic.ts";
+import type { ConnectionConfig, ConsumerOptions, RawTopic, TopicPartition } from "../../client/core.ts";
+import { ConsumerClient } from "../../client/shells.ts";
 import type { StreamsDefinition } from "../dsl/definition.ts";
 import { describeOperators } from "../plan/picture.ts";
 import type { Plan } from "../plan/plan.ts";
@@ -20,7 +17,7 @@ export type GroupChange =
 
 interface MemberDeps {
   readonly env: ClientEnv;
-  readonly connection: Omit<ConnectionOptions, "onEvent">;
+  readonly connection: ConnectionConfig;
   readonly isolation: "readCommitted" | "readUncommitted";
   readonly app: StreamsDefinition;
   readonly plan: Plan;

@@ -11,11 +11,8 @@
 import { Backoff } from "../../base/backoff.ts";
 import type { Timer } from "../../base/ports/clock.ts";
 import type { ClientEnv } from "../../base/ports/env.ts";
-import { AdminClient } from "../../client/admin/admin.ts";
-import type { ConsumerClient } from "../../client/consumer/consumer.ts";
-import { asError, hasBrokerCode, isRetriable } from "../../client/errors.ts";
-import type { ConnectionOptions } from "../../client/options/connection-options.ts";
-import { WakeSignal } from "../../client/wake-signal.ts";
+import { asError, type ConnectionConfig, hasBrokerCode, isRetriable } from "../../client/core.ts";
+import { AdminClient, type ConsumerClient, WakeSignal } from "../../client/shells.ts";
 import type { StreamsDefinition } from "../dsl/definition.ts";
 import { StreamsError } from "../errors.ts";
 import type { Plan } from "../plan/plan.ts";
@@ -27,7 +24,7 @@ import { DropLog } from "./drop-log.ts";
 import { GlobalTables } from "./global-tables.ts";
 import type { MemberOrders } from "./member-data.ts";
 import { Reporter } from "./reporter.ts";
-import { isolationOf, type StreamsSettings } from "./run-options.ts";
+import { connectionOf, isolationOf, type StreamsSettings } from "./run-options.ts";
 import { Session } from "./session.ts";
 import { StateFolder } from "./state-folder.ts";
 import type { TaskSlot } from "./task-slot.ts";
@@ -45,7 +42,7 @@ export class StreamsInstance {
   readonly #disks: StateDisks;
   readonly #app: StreamsDefinition;
   readonly #settings: StreamsSettings;
-  readonly #connection: Omit<ConnectionOptions, "onEvent">;
+  readonly #connection: ConnectionConfig;
   readonly #reader: ReaderDeps;
   readonly #reporter: Reporter;
   readonly #drops: DropLog;
@@ -62,7 +59,7 @@ export class StreamsInstance {
   #failure: Error | null = null;
 
   constructor(env: ClientEnv, disks: StateDisks, app: StreamsDefinition, settings: StreamsSettings) {
-    const connection = connectionOf(app.id, settings);
+    const connection = connectionFor(app.id, settings);
     this.#env = env;
     this.#disks = disks;
     this.#app = app;
@@ -280,9 +277,7 @@ function refusedOptionError(error: unknown, settings: StreamsSettings): StreamsE
   return new StreamsError("INVALID_OPTION", text, error);
 }
 
-function connectionOf(application: string, settings: StreamsSettings): Omit<ConnectionOptions, "onEvent"> {
-  const { bootstrap, clientId, requestTimeoutMs, connectTimeoutMs } = settings;
-  const { retryBackoffMs, retryBackoffMaxMs, metadataMaxAgeMs } = settings;
-  const times = { requestTimeoutMs, connectTimeoutMs, retryBackoffMs, retryBackoffMaxMs, metadataMaxAgeMs };
-  return { bootstrap, clientId: clientId === "ottla" ? application : clientId, ...times };
+function connectionFor(application: string, settings: StreamsSettings): ConnectionConfig {
+  const { clientId } = settings;
+  return { ...connectionOf(settings), clientId: clientId === "ottla" ? application : clientId };
 }

@@ -1,10 +1,13 @@
 // shell: the instance as a member of its application's group. The group's changes arrive at any time, and
 // wait here until the session's loop applies them. Meanwhile this decides whether the instance may commit.
 import type { ClientEnv } from "../../base/ports/env.ts";
-import type { CloseOptions, ConsumerClient } from "../../client/consumer/consumer.ts";
-import { ClientError } from "../../client/errors.ts";
-import type { ConnectionOptions } from "../../client/options/connection-options.ts";
-import { topicPartitionKey, topicPartitionKeys } from "../../client/topic-partition.ts";
+import {
+  ClientError,
+  type ConnectionConfig,
+  topicPartitionKey,
+  topicPartitionKeys,
+} from "../../client/core.ts";
+import type { CloseOptions, ConsumerClient } from "../../client/shells.ts";
 import type { StreamsDefinition } from "../dsl/definition.ts";
 import type { Plan } from "../plan/plan.ts";
 import { createMember, type GroupChange } from "./group-member.ts";
@@ -16,7 +19,7 @@ interface MembershipDeps {
   readonly env: ClientEnv;
   readonly app: StreamsDefinition;
   readonly settings: StreamsSettings;
-  readonly connection: Omit<ConnectionOptions, "onEvent">;
+  readonly connection: ConnectionConfig;
   readonly folder: StateFolder;
   readonly plan: Plan;
   readonly newTopics: ReadonlySet<string>;

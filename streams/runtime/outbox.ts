@@ -1,7 +1,7 @@
 // shell: everything that the tasks have written and the producer does not have yet: results and dead letters.
 // Some of it can be sent only after a request to the cluster, which `prepare` makes.
 import type { ClientEnv } from "../../base/ports/env.ts";
-import type { AdminClient } from "../../client/admin/admin.ts";
+import type { AdminClient } from "../../client/shells.ts";
 import type { StreamsDefinition } from "../dsl/definition.ts";
 import { internalName, matchPatterns, type Plan } from "../plan/plan.ts";
 import type { UndoLog } from "../state/undo-log.ts";

@@ -1,7 +1,6 @@
 // shell: moves records from the consumer into the tasks' queues, and limits how many wait there.
-import type { ConsumerClient } from "../../client/consumer/consumer.ts";
-import { type TopicPartition, topicPartitionKey, topicPartitionKeys } from "../../client/topic-partition.ts";
-import { WakeSignal } from "../../client/wake-signal.ts";
+import { type TopicPartition, topicPartitionKey, topicPartitionKeys } from "../../client/core.ts";
+import { type ConsumerClient, WakeSignal } from "../../client/shells.ts";
 import type { InputQueue } from "../task/input-queue.ts";
 
 /** With more in the queues, reading waits. */

@@ -1,6 +1,6 @@
 // shell: reports what happens in an instance, to the log and to `onEvent`.
 import type { ClientEnv } from "../../base/ports/env.ts";
-import { asError } from "../../client/errors.ts";
+import { asError } from "../../client/core.ts";
 import type { TaskFailure } from "../task/task.ts";
 import type { StreamsEvent } from "./events.ts";
 

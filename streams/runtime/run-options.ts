@@ -1,15 +1,21 @@
 // core: the options of a running application: meaning, defaults, and the rules between them.
-import { ClientError } from "../../client/errors.ts";
-import { type ConnectionOptions, connectionRules } from "../../client/options/connection-options.ts";
 import {
+  ClientError,
+  type ConnectionConfig,
+  type ConnectionOptions,
+  connectionRules,
+  deadLetter,
+  type FailurePolicy,
   flag,
   type OptionRule,
   type OptionRules,
   oneOf,
+  pickConnection,
+  policyRule,
   readOptions,
+  retry,
   whole,
-} from "../../client/options/read-options.ts";
-import { deadLetter, type FailurePolicy, policyRule, retry } from "../../client/run/failure-policy.ts";
+} from "../../client/core.ts";
 import type { StreamsEvent } from "./events.ts";
 import { producerRecordBytesMax } from "./record-limits.ts";
 
@@ -178,11 +184,9 @@ function nullOr<T>({ problem }: OptionRule<T>): OptionRule<T | null> {
   return { defaultValue: null, problem: (value) => (value === null ? null : problem(value)) };
 }
 
-const { onEvent: _, ...connection } = connectionRules;
-
 function rulesFor(call: "run" | "start"): OptionRules<StreamsSettings> {
   return {
-    ...connection,
+    ...connectionRules,
     guarantee: oneOf(["atLeastOnce", "exactlyOnce"], "atLeastOnce"),
     stateFolder: folder,
     isolation: nullOr(oneOf(["readCommitted", "readUncommitted"], "readCommitted")),
@@ -224,6 +228,12 @@ export function readStreamsOptions(call: "run" | "start", given: StreamsOptions)
     throw new ClientError("INVALID_OPTION", `${call}: ${text}`);
   }
   return settings;
+}
+
+/** The options for the application's clients. `onEvent` is left out, because it expects Streams events. */
+export function connectionOf(options: Omit<ConnectionConfig, "onEvent">): ConnectionConfig {
+  const { onEvent: _, ...connection } = pickConnection(options);
+  return connection;
 }
 
 export function commitIntervalOf({ commitIntervalMs, guarantee }: StreamsSettings): number {

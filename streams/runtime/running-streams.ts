@@ -1,7 +1,7 @@
 // shell: the handle of a running application: queries, its tasks, and closing it.
 import type { Clock } from "../../base/ports/clock.ts";
 import type { ClientEnv } from "../../base/ports/env.ts";
-import type { OptionRule } from "../../client/options/read-options.ts";
+import type { OptionRule } from "../../client/core.ts";
 import type { StreamsDefinition } from "../dsl/definition.ts";
 import type { Table } from "../dsl/streams-and-tables.ts";
 import { StreamsError } from "../errors.ts";

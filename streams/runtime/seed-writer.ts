@@ -4,10 +4,8 @@
 // table's changelog was therefore committed by an instance that did not write it. The seed is written in
 // chunks, each committed with that same offset, so the group fences an instance that has lost the task. Only
 // the last commit adds the changelog to the metadata; until then, whoever opens the task seeds it again.
-import type { ConsumerClient } from "../../client/consumer/consumer.ts";
-import { ClientError, hasBrokerCode } from "../../client/errors.ts";
-import type { CommittedOffset, GroupMetadata } from "../../client/group/offset-commit.ts";
-import { ProducerClient } from "../../client/producer/producer.ts";
+import { ClientError, type CommittedOffset, type GroupMetadata, hasBrokerCode } from "../../client/core.ts";
+import { type ConsumerClient, ProducerClient } from "../../client/shells.ts";
 import { StreamsError } from "../errors.ts";
 import type { StoreChange } from "../state/store.ts";
 import { type SeedInput, TableSeed } from "./table-seed.ts";

@@ -6,9 +6,14 @@
 import { Backoff } from "../../base/backoff.ts";
 import type { Timer } from "../../base/ports/clock.ts";
 import type { ClientEnv } from "../../base/ports/env.ts";
-import { asError, ClientError, hasClientCode, isRetriable } from "../../client/errors.ts";
-import type { ConnectionOptions } from "../../client/options/connection-options.ts";
-import { WakeSignal } from "../../client/wake-signal.ts";
+import {
+  asError,
+  ClientError,
+  type ConnectionConfig,
+  hasClientCode,
+  isRetriable,
+} from "../../client/core.ts";
+import { WakeSignal } from "../../client/shells.ts";
 import type { StreamsDefinition } from "../dsl/definition.ts";
 import { StreamsError } from "../errors.ts";
 import type { Plan } from "../plan/plan.ts";
@@ -44,7 +49,7 @@ export interface SessionDeps {
   readonly env: ClientEnv;
   readonly app: StreamsDefinition;
   readonly settings: StreamsSettings;
-  readonly connection: Omit<ConnectionOptions, "onEvent">;
+  readonly connection: ConnectionConfig;
   readonly reader: ReaderDeps;
   readonly reporter: Reporter;
   readonly drops: DropLog;

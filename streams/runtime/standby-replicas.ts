@@ -1,7 +1,7 @@
 // shell: standby and warm-up replicas. They follow the changelogs of tasks that run elsewhere, so that this
 // instance can take those tasks over without a long restore.
-import type { ConsumerClient } from "../../client/consumer/consumer.ts";
-import { asError } from "../../client/errors.ts";
+import { asError } from "../../client/core.ts";
+import type { ConsumerClient } from "../../client/shells.ts";
 import { followChangelogs, type ReaderDeps } from "./changelog-reader.ts";
 import type { StoreReplica } from "./task-state.ts";
 

@@ -5,8 +5,8 @@
 // The source decides wherever it still has a valid record of a key before the committed offset. For keys that
 // compaction or retention has removed, the state folder of the earlier release and the existing changelog
 // fill in. The result is collected on disk, because a table may be larger than the heap.
-import { ConsumerClient } from "../../client/consumer/consumer.ts";
-import type { CommittedOffset } from "../../client/group/offset-commit.ts";
+import type { CommittedOffset } from "../../client/core.ts";
+import { ConsumerClient } from "../../client/shells.ts";
 import { withTimestamp } from "../state/entry.ts";
 import type { DiskChange } from "../state/state-disk.ts";
 import {

@@ -1,7 +1,7 @@
 // core: assigns the tasks of an application to its instances. A task stays where it is, or moves to an
 // instance that has its state on disk. An instance without that state first gets a warm-up replica while the
 // task keeps running on its current owner, and requests another rebalance when it has caught up.
-import type { TopicPartition } from "../../client/topic-partition.ts";
+import type { TopicPartition } from "../../client/core.ts";
 
 export interface TaskToAssign {
   /** Sub-topology and partition: "0_3". */

@@ -1,8 +1,7 @@
 // shell: a task that is assigned to this instance, and how it starts: its stores are restored, tables without
 // a current changelog are seeded, and then the task is created at its committed offsets.
-import type { ConsumerClient } from "../../client/consumer/consumer.ts";
-import type { CommittedOffset } from "../../client/group/offset-commit.ts";
-import { type TopicPartition, topicPartitionKey } from "../../client/topic-partition.ts";
+import { type CommittedOffset, type TopicPartition, topicPartitionKey } from "../../client/core.ts";
+import type { ConsumerClient } from "../../client/shells.ts";
 import type { PlannedSubTopology } from "../plan/plan.ts";
 import type { Task } from "../task/task.ts";
 import { type ReaderDeps, type RestoreCalls, restoreStores } from "./changelog-reader.ts";

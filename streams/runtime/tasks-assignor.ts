@@ -3,8 +3,14 @@
 //
 // Members notice new partitions and topics at different times. Each is given only what it knows of, since it
 // would ignore anything else, and rejoins when it learns more.
-import type { Assignor, AssignorMember, AssignorQuestion } from "../../client/group/assignors/assignor.ts";
-import { type TopicPartition, topicPartitionKey, topicPartitionKeys } from "../../client/topic-partition.ts";
+import {
+  type Assignor,
+  type AssignorMember,
+  type AssignorQuestion,
+  type TopicPartition,
+  topicPartitionKey,
+  topicPartitionKeys,
+} from "../../client/core.ts";
 import type { Plan } from "../plan/plan.ts";
 import {
   decodeInfo,

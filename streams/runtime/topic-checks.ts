@@ -1,8 +1,7 @@
 // shell: compares what an application needs with what the cluster has. It changes nothing, so `plan` reports
 // exactly the problems that would prevent a start.
-import type { AdminClient } from "../../client/admin/admin.ts";
-import { hasClientCode, isRetriable } from "../../client/errors.ts";
-import type { FailurePolicy } from "../../client/run/failure-policy.ts";
+import { type FailurePolicy, hasClientCode, isRetriable } from "../../client/core.ts";
+import type { AdminClient } from "../../client/shells.ts";
 import type { StreamsDefinition } from "../dsl/definition.ts";
 import { StreamsError } from "../errors.ts";
 import { layoutChanges } from "../plan/manifest.ts";

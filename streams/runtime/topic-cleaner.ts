@@ -4,8 +4,8 @@
 import type { Clock } from "../../base/ports/clock.ts";
 import { zeroUuid } from "../../base/uuid.ts";
 import { withTimeout } from "../../base/with-timeout.ts";
-import type { AdminClient } from "../../client/admin/admin.ts";
-import { topicPartitionKey } from "../../client/topic-partition.ts";
+import { topicPartitionKey } from "../../client/core.ts";
+import type { AdminClient } from "../../client/shells.ts";
 import type { Plan } from "../plan/plan.ts";
 import type { CommitRound, ObsoleteRecords } from "./commit-round.ts";
 

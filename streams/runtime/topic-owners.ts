@@ -1,13 +1,15 @@
 // shell: reads and writes manifests, and finds out which application owns an internal topic. A name proves
 // nothing: "shop-v2-counts-changelog" can belong to "shop", to "shop-v2", or to neither.
 import type { ClientEnv } from "../../base/ports/env.ts";
-import type { AdminClient } from "../../client/admin/admin.ts";
-import type { GroupOffset } from "../../client/admin/group-offsets.ts";
-import type { TopicListing } from "../../client/admin/topic-calls.ts";
-import { ConsumerClient } from "../../client/consumer/consumer.ts";
-import { hasBrokerCode } from "../../client/errors.ts";
-import type { ConnectionOptions } from "../../client/options/connection-options.ts";
-import { ProducerClient } from "../../client/producer/producer.ts";
+import { type ConnectionConfig, hasBrokerCode } from "../../client/core.ts";
+import {
+  type AdminClient,
+  ensureTopic,
+  type GroupOffset,
+  ProducerClient,
+  readTable,
+  type TopicListing,
+} from "../../client/shells.ts";
 import { decodeManifest, type Manifest, manifestName } from "../plan/manifest.ts";
 import { isNamedLikeInternal } from "../plan/plan.ts";
 import { repartitionSegmentBytes } from "../plan/topic-configs.ts";
@@ -15,7 +17,7 @@ import { repartitionSegmentBytes } from "../plan/topic-configs.ts";
 export interface ClusterAccess {
   readonly env: ClientEnv;
   readonly admin: AdminClient;
-  readonly connection: Pick<ConnectionOptions, "bootstrap"> & Partial<Omit<ConnectionOptions, "onEvent">>;
+  readonly connection: ConnectionConfig;
   /** Makes reads and writes of manifests reject. They use clients of their own. */
   readonly signal?: AbortSignal;
 }
@@ -33,19 +35,10 @@ export async function readManifest(
   topics: TopicListings,
 ): Promise<Manifest> {
   const topic = manifestName(application);
-  const records = new Map<string, string>();
-  if (!topics.has(topic)) return decodeManifest(records);
-  await using consumer = new ConsumerClient(env, { ...connection, offsetReset: "earliest" });
-  using _abort = onAbort(signal, () => consumer.close());
-  await consumer.assign([{ topic, from: "earliest" }]);
-  for await (const { key, value } of consumer.readToEnd()) {
-    const name = Buffer.from(key ?? []).toString();
-    if (value === null) records.delete(name);
-    else records.set(name, Buffer.from(value).toString());
-  }
-  // Closing the consumer ends the iteration early.
-  signal?.throwIfAborted();
-  return decodeManifest(records);
+  if (!topics.has(topic)) return decodeManifest(new Map());
+  return decodeManifest(
+    await readTable({ env, connection, topic, consumer: { offsetReset: "earliest" } }, signal),
+  );
 }
 
 /** Throws if `signal` is already aborted. */
@@ -55,26 +48,13 @@ function onAbort(signal: AbortSignal | undefined, listener: () => void): Disposa
   return { [Symbol.dispose]: () => signal?.removeEventListener("abort", listener) };
 }
 
-/** Succeeds if another instance has created the topic first. */
-export async function ensureTopic(
-  admin: AdminClient,
-  topic: Parameters<AdminClient["createTopics"]>[0][number],
-): Promise<void> {
-  try {
-    await admin.createTopics([topic]);
-  } catch (error) {
-    if (!hasBrokerCode(error, "TOPIC_ALREADY_EXISTS")) throw error;
-  }
-  await admin.waitForTopic(topic.name);
-}
-
-export function createManifest(
+export async function createManifest(
   admin: AdminClient,
   application: string,
   replicationFactor: number,
 ): Promise<void> {
   const configs = { "cleanup.policy": "compact" };
-  return ensureTopic(admin, { name: manifestName(application), partitions: 1, replicationFactor, configs });
+  await ensureTopic(admin, { name: manifestName(application), partitions: 1, replicationFactor, configs });
 }
 
 /** Writes the changes in order. Null deletes a key. */

@@ -1,7 +1,8 @@
 // shell: polls the metadata of a running application's topics for new partitions, new pattern matches and
 // deletions.
-import { asError, hasClientCode } from "../../client/errors.ts";
-import { WakeSignal } from "../../client/wake-signal.ts";
+
+import { sleep } from "../../base/with-timeout.ts";
+import { asError, hasClientCode } from "../../client/core.ts";
 import { StreamsError } from "../errors.ts";
 import { matchPatterns, outsideTopics, type Plan, planFor } from "../plan/plan.ts";
 import type { PreparedTopics, TopicDeps } from "./cluster-topics.ts";
@@ -26,11 +27,9 @@ export async function watchTopics(
 ): Promise<void> {
   const { env, settings } = deps;
   const watcher = new TopicWatcher(deps, prepared);
-  const aborted = new WakeSignal();
-  signal.addEventListener("abort", () => aborted.wake(), { once: true });
   while (!signal.aborted) {
     const delayMs = Math.min(settings.metadataMaxAgeMs, watcher.isInDoubt ? recheckMaxMs : pollMaxMs);
-    await aborted.waitAtMost(env.clock, delayMs);
+    await sleep(env.clock, delayMs, signal);
     try {
       if (!signal.aborted && (await watcher.isOutOfDate())) return;
     } catch (error) {

@@ -1,10 +1,8 @@
 // shell: while a watermark holds back the stream time of a task, polls the cluster for the progress of the
 // upstream tasks. See watermarks.ts.
 import type { ClientEnv } from "../../base/ports/env.ts";
-import type { AdminClient } from "../../client/admin/admin.ts";
-import { asError } from "../../client/errors.ts";
-import { topicPartitionKey } from "../../client/topic-partition.ts";
-import { WakeSignal } from "../../client/wake-signal.ts";
+import { asError, topicPartitionKey } from "../../client/core.ts";
+import { type AdminClient, WakeSignal } from "../../client/shells.ts";
 import type { Plan } from "../plan/plan.ts";
 import type { Task } from "../task/task.ts";
 import { type Watermarks, watermarksFor } from "./watermarks.ts";

@@ -11,7 +11,7 @@
 // - A repartition topic is marked with the lowest progress of the tasks that write it. A task's progress is
 //   the highest timestamp that it has written there, or the mark of its own inputs if that is higher. So a
 //   task without records holds nobody back, but one with a backlog does, even while it has no owner.
-import { type TopicPartition, topicPartitionKey } from "../../client/topic-partition.ts";
+import { type TopicPartition, topicPartitionKey } from "../../client/core.ts";
 import { internalName, type Plan, type PlannedSubTopology } from "../plan/plan.ts";
 import { highestMark, taskTime } from "../task/stream-time.ts";
 import type { Operator } from "../topology/operator.ts";

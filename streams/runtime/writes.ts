@@ -1,12 +1,13 @@
 // shell: how an instance writes its results and commits its offsets under each guarantee.
 import type { ClientEnv } from "../../base/ports/env.ts";
-import type { ConsumerClient } from "../../client/consumer/consumer.ts";
-import { hasClientCode } from "../../client/errors.ts";
-import type { GroupMetadata, OffsetCommit } from "../../client/group/offset-commit.ts";
-import { ProducerClient } from "../../client/producer/producer.ts";
-import type { ProducerOptions } from "../../client/producer/producer-options.ts";
-import type { OnAllDelivered } from "../../client/producer/record.ts";
-import type { Transaction } from "../../client/producer/transaction.ts";
+import {
+  type GroupMetadata,
+  hasClientCode,
+  type OffsetCommit,
+  type OnAllDelivered,
+  type ProducerOptions,
+} from "../../client/core.ts";
+import { type ConsumerClient, ProducerClient, type Transaction } from "../../client/shells.ts";
 import type { OutputRecord } from "../topology/operator.ts";
 import { producerRecordBytesMax } from "./record-limits.ts";
 

@@ -1,5 +1,5 @@
 // core: the description of a state store: its entries, their codecs, and where they are restored from.
-import type { Codec } from "../../client/topics/codecs.ts";
+import type { Codec } from "../../client/core.ts";
 
 export interface StoreSpec {
   readonly name: string;

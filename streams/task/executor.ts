@@ -7,7 +7,7 @@
 // A derived result first runs where it arises, under a savepoint. If it fails there, it waits in the backlog
 // with all later ones, and the unit that produced it carries on. So one bad result takes no others with it.
 // Nothing may be committed while the executor has pending work.
-import { type FailurePolicy, nextStep } from "../../client/run/failure-policy.ts";
+import { type FailurePolicy, nextStep } from "../../client/core.ts";
 import { messageOf, StepError, StreamsError } from "../errors.ts";
 import type { UndoLog } from "../state/undo-log.ts";
 import type { AsyncCall, DerivedResult, DropReason } from "../topology/operator.ts";

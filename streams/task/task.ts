@@ -1,7 +1,7 @@
 // core: a task: one sub-topology on one partition of its topics. It takes input records in the order of their
 // timestamps, keeps stream time, and decides when timers fire and cached updates are emitted. All of that
 // runs through the executor.
-import type { FailurePolicy } from "../../client/run/failure-policy.ts";
+import type { FailurePolicy } from "../../client/core.ts";
 import type { EntryStore } from "../state/entry-store.ts";
 import type { Store } from "../state/store.ts";
 import type { StoreSpec } from "../state/store-spec.ts";

@@ -1,7 +1,6 @@
 // shell: runs an application without a cluster, for tests. It drives the same tasks as a cluster does, with
 // one partition per topic and a clock that the test moves.
-import { type FailurePolicy, stop } from "../../client/run/failure-policy.ts";
-import type { AnyTopic, KeyOf, ValueOf } from "../../client/topics/topic.ts";
+import { type AnyTopic, type FailurePolicy, type KeyOf, stop, type ValueOf } from "../../client/core.ts";
 import type { StreamsDefinition } from "../dsl/definition.ts";
 import type { Table, TopicFor } from "../dsl/streams-and-tables.ts";
 import { StepError, StreamsError } from "../errors.ts";

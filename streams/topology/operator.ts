@@ -1,5 +1,5 @@
 // core: an operator of a topology: what it reads, what it stores, and what it can use once it runs in a task.
-import type { Codec } from "../../client/topics/codecs.ts";
+import type { Codec } from "../../client/core.ts";
 import type { EntryStore } from "../state/entry-store.ts";
 import type { StoreSpec } from "../state/store-spec.ts";
 import type { TableStore } from "../state/table-store.ts";
