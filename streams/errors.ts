@@ -1,25 +1,27 @@
-// core: errors of Streams. Each message names the operator, the place and the remedy.
+// core: the errors of Streams. Each message says what failed, where, and how to fix it.
 
 const codes = {
-  /** The topology cannot work as it is defined. */
+  /** The topology is invalid. */
   INVALID_TOPOLOGY: true,
-  /** An option of `run` or of an operator is wrong. */
+  /** An option of `run` or of an operator is invalid. */
   INVALID_OPTION: true,
-  /** A function of the program threw. */
+  /** A record failed, usually because a user function threw. */
   STEP_FAILED: true,
-  /** A topic is missing, or has another number of partitions than it needs. */
+  /** A topic is missing or has the wrong number of partitions. */
   WRONG_TOPIC: true,
-  /** The state folder is in use, damaged, or belongs to another application; or a changelog is cut short. */
+  /** The state folder is locked, damaged or owned by another application, or a changelog has lost records. */
   STATE_UNUSABLE: true,
-  /** The topology does not fit the state or the topics that an earlier version has left. */
+  /** The topology is incompatible with the state or topics of an earlier version of the program. */
   CHANGED_TOPOLOGY: true,
-  /** A store is not on this instance, or not ready. */
+  /** A store is not on this instance, or is not ready to be queried. */
   STORE_UNAVAILABLE: true,
+  /** The application has been closed. */
   CLOSED: true,
 } as const;
 
 export type StreamsErrorCode = keyof typeof codes;
 
+/** An error raised by Streams. Check `code` rather than the message, which may change. */
 export class StreamsError extends Error {
   readonly code: StreamsErrorCode;
 
@@ -37,7 +39,7 @@ export function messageOf(thrown: unknown): string {
   return typeof message === "string" ? message : "an object without a message was thrown";
 }
 
-/** For messages: a string is quoted, so that "1" can be told from 1. */
+/** Formats a value for a message. Strings are quoted to distinguish "1" from 1. */
 export function showValue(value: unknown): string {
   if (typeof value === "bigint") return `${value}n`;
   return typeof value === "string" ? JSON.stringify(value) : String(value);
@@ -47,7 +49,7 @@ export function topologyError(message: string): StreamsError {
   return new StreamsError("INVALID_TOPOLOGY", message);
 }
 
-/** A function of the program threw while it worked on a record. */
+/** An operator failed while processing a record. `cause` is the original error. */
 export class StepError extends StreamsError {
   /** The name of the operator. */
   readonly step: string;

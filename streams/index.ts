@@ -1,5 +1,13 @@
-// adapter: the public entry, `import { Streams } from "ottla/streams"`. Gives applications the real clock,
-// network and disk.
+// adapter: the public entry point, `import { Streams } from "ottla/streams"`. It gives applications the real
+// clock, network and disk. A program passes through the folders in this order:
+//
+//     dsl/        streams, tables and groups, whose methods add operators/ to a topology/
+//     plan/       maps the topology to tasks and internal topics
+//     runtime/    runs an instance: joins the group, restores state, feeds the tasks and commits
+//     task/       runs one sub-topology on one partition, with its stores from state/
+//
+// queries/ reads the stores of running instances, inspect/ describes and resets an application from outside,
+// and testing/ runs the same tasks without a cluster.
 import { realClientEnv } from "../base/real/client-env.ts";
 import { onStopSignal } from "../base/real/stop-signals.ts";
 import type { ConnectionConfig } from "../client/core.ts";
@@ -42,8 +50,9 @@ export {
 } from "./testing/driver.ts";
 
 /**
- * An application that reads topics, transforms, joins and counts them, and writes topics. Define its
- * operators, then `run` it. Start it several times to share the work: its name is its group.
+ * A stream processing application, which reads topics, transforms, joins and aggregates their records, and
+ * writes the results to other topics. Define its operators, then call `run`. Instances with the same
+ * application id share the work.
  *
  * @example
  * const app = new Streams("word-count");
@@ -57,9 +66,9 @@ export {
  */
 export class Streams extends StreamsDefinition {
   /**
-   * Runs the application until it is closed: by Ctrl-C, by SIGTERM, or by `signal`. Rejects with a
-   * `StreamsError` if it cannot begin, or if `onError` stops it; and with errors of the cluster that do not
-   * pass.
+   * Runs the application until Ctrl-C, SIGTERM or `signal` closes it. Rejects with a `StreamsError` if it
+   * cannot start or `onError` stops it, and with the client's error if a request to the cluster fails
+   * permanently.
    */
   async run(options: StreamsOptions): Promise<void> {
     const running = this.#begin("run", options);
@@ -67,7 +76,8 @@ export class Streams extends StreamsDefinition {
   }
 
   /**
-   * As `run`, but resolves when the application has joined its group, with an object to query and to end it.
+   * Like `run`, but resolves once the application has started, with a handle for querying and closing it.
+   * Call the handle's `ready()` to wait for its tasks.
    */
   async start(options: StreamsOptions): Promise<RunningStreams> {
     const running = this.#begin("start", options);
@@ -75,14 +85,15 @@ export class Streams extends StreamsDefinition {
     return running;
   }
 
-  /** Returns a picture of the operators and topics: as text, as Mermaid, or as SVG. */
+  /** Draws the operators and topics as text, Mermaid or SVG. */
   describe(format: PictureFormat = "text"): string {
     return draw(this, format);
   }
 
   /**
-   * Says which topics and stores the application needs, before it runs, and what a change of its operators
-   * would lose. Changes nothing.
+   * Does a dry run against a cluster: reports the topics that the application needs, the problems that would
+   * prevent it from starting, and any state that a changed program would lose. Accepts the same connection
+   * options as `run`.
    */
   async plan(options: Omit<ConnectionConfig, "onEvent">): Promise<PlanReport> {
     const env = realClientEnv();

@@ -1,16 +1,15 @@
-// Reads the log of a web server while it is written, and raises an alert when a path fails five times in a
-// minute.
+// Follows a web server's access log, and raises an alert when a path fails five times in one minute.
 import { int64, json, string, topic } from "ottla";
 import { Streams, store, tumbling } from "ottla/streams";
 
 /** The log format of nginx:
  *  10.0.0.7 - - [30/Nov/2026:10:03:12 +0000] "GET /orders/17 HTTP/1.1" 500 120 */
 const linePattern = /"[A-Z]+ (?<path>[^ "?]+)[^"]*" (?<status>\d{3}) /;
-const failuresLeast = 5;
+const alertThreshold = 5;
 
 export interface Alert {
   readonly failures: number;
-  /** Beginning of the minute, in ms since 1970. */
+  /** Start of the minute, in ms since 1970. */
   readonly fromMs: number;
 }
 
@@ -31,7 +30,7 @@ app
   .window(tumbling({ sizeMs: 60_000, graceMs: 5_000 }))
   .count("failures")
   .toStream()
-  .filter((failures) => failures !== null && failures >= failuresLeast)
+  .filter((failures) => failures !== null && failures >= alertThreshold)
   // Every failure changes the count, but one alert a minute is enough.
   .process("first-alerts", {
     key: string(),

@@ -1,8 +1,8 @@
-// The average delay of flights by airport and hour, with the name of the city.
+// Computes the average flight delay per airport and hour, and adds the name of the city.
 //
-// `flights` has lines like those of data/flights.csv in this repository:
-// date,delay,distance,origin,destination. Their hours are those of the date, so years of old flights give the
-// same results as flights of today.
+// `flights` holds lines like those of data/flights.csv in this repository:
+// date,delay,distance,origin,destination. Windows use the date of each flight, so historical data gives the
+// same results as live data.
 import { json, string, topic } from "ottla";
 import { Streams, tumbling, type Windowed } from "ottla/streams";
 
@@ -14,12 +14,12 @@ export interface Airport {
 export interface Delays {
   readonly city: string;
   readonly flights: number;
-  /** Of all flights together. */
+  /** The total delay of all flights. */
   readonly minutes: number;
 }
 
 export const flights = topic("flights", { value: string() });
-/** The key is the code of the airport. */
+/** The key is the airport code. */
 export const airports = topic("airports", { key: string(), value: json<Airport>() });
 export const delays = topic("delays", { key: json<Windowed<string>>(), value: json<Delays>() });
 

@@ -1,7 +1,7 @@
-// Sums up the sales of each shop in windows of five minutes, and writes one result for each window.
+// Totals the sales of each shop in five-minute windows, and writes one result per window.
 //
-// - The time of a sale is in its value: tills that were offline send their sales later.
-// - A window waits a minute for such sales. `app.dropped()` tells how many came too late.
+// Event time comes from the value, because tills that were offline send their sales later. Each window waits
+// a minute for them, and `running.dropped()` counts those that arrive too late.
 import { json, string, topic } from "ottla";
 import { Streams, tumbling, type Windowed } from "ottla/streams";
 

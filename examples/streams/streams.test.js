@@ -1,4 +1,4 @@
-// The examples in the test driver, and one of them on a cluster inside the test: node --test
+// Tests the examples in the test driver, and one of them on an embedded cluster. Run it with `node --test`.
 import assert from "node:assert/strict";
 import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
@@ -22,7 +22,7 @@ test("word count", () => {
   assert.equal(driver.get(words, "be"), 2);
 });
 
-test("word count on a cluster: the program can be asked while it runs", async () => {
+test("word count on a cluster: the running program can be queried", async () => {
   const cluster = await Cluster.start({ brokers: 1 });
   const stateFolder = await mkdtemp(join(tmpdir(), "word-count-"));
   try {
@@ -62,7 +62,7 @@ test("sales: one result for each window, with sales that came late", () => {
     driver.dropped().map(({ reason, count }) => [reason, count]),
     [["late", 1]],
   );
-  // Nobody buys anything, and the last window closes all the same.
+  // The last window closes even though there are no more sales.
   driver.advance(8 * minute);
   assert.deepEqual(brief(driver.read(revenue)), [
     [

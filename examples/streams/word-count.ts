@@ -1,4 +1,4 @@
-// Counts the words of a topic with lines of text. Start it several times to share the work.
+// Counts the words in a topic of text lines. Start several instances to share the work.
 import { int64, string, topic } from "ottla";
 import { Streams } from "ottla/streams";
 
@@ -7,7 +7,7 @@ export const counts = topic("counts", { key: string(), value: int64() });
 
 export const app = new Streams("word-count");
 
-/** A table, whose rows the running program can look up: see `running.get` in the test. */
+/** A table that the running program can query: see `running.get` in the test. */
 export const words = app
   .stream(lines)
   .flatMapValues((line) => line.toLowerCase().match(/\p{Letter}+/gu) ?? [])

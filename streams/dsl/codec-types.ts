@@ -43,7 +43,7 @@ export function mixedCodec(codecs: readonly NodeCodec[]): NodeCodec {
     if (merged === "mixed" || next === "mixed") return "mixed";
     const first = merged === "json" ? jsonCodec : merged;
     const other = next === "json" ? jsonCodec : next;
-    // A stream of JSON adopts the codec of the stream it is merged into. What that refuses fails its record.
+    // A JSON stream adopts the codec of the stream it is merged into. A value that the codec rejects fails.
     return commonCodec(first, other) ?? (other.name === "json" ? first : "mixed");
   });
 }

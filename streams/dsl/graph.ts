@@ -101,7 +101,7 @@ export class Graph {
   source(topic: AnyTopic, isTable: boolean, time: RecordTime, offsetReset: OffsetReset = null): StreamNode {
     const name: unknown = topic?.name;
     if (typeof name !== "string" || name === "") {
-      throw topologyError(`a source needs a topic made with topic(...), but got ${quote(topic)}`);
+      throw topologyError(`a source needs a topic created with topic(...), but got ${quote(topic)}`);
     }
     const { key, value } = topic;
     return this.#addSource(

@@ -84,7 +84,7 @@ interface Merge<Key, Total> {
   readonly merge?: (one: NoInfer<Total>, other: NoInfer<Total>, key: Key) => NoInfer<Total>;
 }
 
-/** Named for the compiler's message. */
+/** The name of this type appears in the compiler's error message. */
 interface SessionWindowsNeedMerge {
   readonly merge: unknown;
 }

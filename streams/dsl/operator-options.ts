@@ -158,8 +158,8 @@ export function readAsyncOptions(call: string, given: AsyncCallOptions): AsyncOp
 
 export interface RepartitionOptions {
   /**
-   * Number of partitions of the repartition topic. If the stream is then joined or merged with a source
-   * topic, it gets that topic's number instead.
+   * Number of partitions of the repartition topic. If the stream is later joined or merged with a source
+   * topic, that topic's partition count is used instead.
    * @default the highest number among the topics upstream
    */
   readonly partitions?: number;

@@ -11,8 +11,8 @@ export function setPartitionedLike(operator: Operator, other: Operator): void {
 }
 
 /**
- * Codecs with the same format are taken to write equal keys as equal bytes. For custom codecs the name is all
- * there is to go by.
+ * Codecs with the same format are assumed to write equal keys as equal bytes. Custom codecs can only be
+ * compared by name.
  */
 export function keyFormat(codec: AnyCodec): string {
   return String(codec.name).replaceAll(" or null", "");

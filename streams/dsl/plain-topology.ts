@@ -85,7 +85,9 @@ export class PlainTopology {
       const node = this.#nodes.get(input);
       if (node === undefined) {
         const known = [...this.#nodes.keys()].join(", ");
-        throw topologyError(`${name}: its input "${input}" has not been added; known are ${known || "none"}`);
+        throw topologyError(
+          `${name}: its input "${input}" has not been added; known inputs: ${known || "none"}`,
+        );
       }
       return node.isProcessor ? this.#graph.topology.add(gateOperator(node.operator, name)) : node.operator;
     });

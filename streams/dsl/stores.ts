@@ -6,9 +6,9 @@ import type { StoreSpec } from "../state/store-spec.ts";
 import { readCodec } from "./argument-checks.ts";
 
 export interface StoreOptions<Key, Value> {
-  /** Two keys are the same if this codec gives them the same bytes. */
+  /** Two keys are equal if this codec encodes them to the same bytes. */
   readonly key: Codec<Key, Key>;
-  /** Must return from `decode` what `encode` was given. The schema of `json(schema)` is not enforced here. */
+  /** `decode(encode(value))` must equal `value`. The schema of `json(schema)` is not enforced here. */
   readonly value: Codec<Value, Value>;
   /**
    * Keeps only recently used entries in memory and reads the others from disk, for stores that are larger

@@ -31,7 +31,7 @@ export type RecordInfo = Readonly<RecordView>;
 
 export type RecordFunction<Key, Value, Result> = (value: Value, key: Key, record: RecordInfo) => Result;
 
-/** A topic to which such keys and values can be written. */
+/** A topic that accepts these key and value types. */
 export type TopicFor<Key, Value> = Topic<Unchecked, Unchecked, Key, Value>;
 
 /** A stream or table that has the codecs it needs to be stored or repartitioned. */

@@ -84,7 +84,7 @@ export function hopping(options: Given<HoppingOptions, "sizeMs" | "advanceMs">):
   const { sizeMs, advanceMs } = read;
   if (advanceMs > sizeMs) {
     const text = `hopping: advanceMs is ${advanceMs}; it should be at most sizeMs (${sizeMs})`;
-    throw new ClientError("INVALID_OPTION", `${text}, else records between two windows would be lost`);
+    throw new ClientError("INVALID_OPTION", `${text}, or records between two windows would be lost`);
   }
   const overlap = Math.ceil(sizeMs / advanceMs);
   if (overlap > windowsPerRecordMax) {

@@ -83,9 +83,9 @@ async function findLosses(
   for (const { topic, isOwn, others } of await findOwnership(access, traces, topics)) {
     if (internalTopics.some(({ name }) => name === topic.name)) continue;
     const text = `no operator uses ${topic.name}`;
-    if (isOwn) losses.push(`${text}: its content is lost, unless an operator gets its old name back`);
+    if (isOwn) losses.push(`${text}: its contents are lost unless you restore the operator's old name`);
     else if (others.length === 0 && isUnrecorded(traces))
-      doubts.push(`${text}: if it belongs to ${applicationId}, its content is lost`);
+      doubts.push(`${text}: if it belongs to ${applicationId}, its contents are lost`);
   }
   return { losses: [...losses, ...storeLosses(plan, check)], doubts };
 }
@@ -107,7 +107,7 @@ function format(app: StreamsDefinition, report: Omit<PlanReport, "text">): strin
     "",
     `topics (${tasks} tasks)`,
     ...lines,
-    ...section("it cannot run:", problems),
+    ...section("the application cannot start:", problems),
     ...section("what is lost:", losses),
     ...section("warnings:", warnings),
     "",

@@ -33,7 +33,7 @@ export interface ResetPlan {
   readonly kept: readonly KeptTopic[];
   /** Source topics whose committed offsets are deleted. */
   readonly readAgain: readonly string[];
-  /** What the manifest holds during the reset. Null if the application needs none. */
+  /** The contents of the manifest during the reset. Null if the application needs none. */
   readonly manifest: {
     readonly entries: ReadonlyMap<string, ManifestEntry>;
     /** Null if the topic exists. */

@@ -1,5 +1,5 @@
-// core: aggregations without windows, of grouped streams and grouped tables, and what windowed aggregations
-// have in common with them.
+// core: unwindowed aggregations of grouped streams and tables, and the code that windowed aggregations share
+// with them.
 import type { AnyTopic } from "../../client/core.ts";
 import type { Entry } from "../state/entry.ts";
 import type { StoreSpec } from "../state/store-spec.ts";
@@ -13,7 +13,7 @@ import { TableUpdates } from "./table-updates.ts";
 export interface AggregateInput {
   readonly input: Operator;
   readonly aggregator: Aggregator;
-  /** Where records go that are too late for all their windows. */
+  /** The topic for records that are too late for all their windows. */
   readonly lateTo?: AnyTopic | null;
 }
 

@@ -1,4 +1,4 @@
-// core: the bytes of a table update on its way to the task of its group. As in Kafka:
+// core: encodes a table update for the repartition topic of `groupBy`. The format is Kafka's:
 //
 //   new value only    new | 01
 //   old value only    old | 00
@@ -41,7 +41,7 @@ export function changeCodec(values: AnyCodec): AnyCodec {
   };
 }
 
-/** The number, and where it ends. */
+/** Returns the number and the position after it. */
 function readVarint(bytes: Uint8Array): [number, number] {
   let raw = 0;
   for (let at = 0; at < 5; at++) {

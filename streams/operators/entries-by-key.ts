@@ -21,7 +21,7 @@ export class EntriesByTime {
     this.#entries.push(entry);
   }
 
-  /** The time of the first entry that `isWanted`, dropping those before it. Infinity if there is none. */
+  /** The time of the first entry that passes `isWanted`, or infinity. Drops the entries before it. */
   firstTime(isWanted: (entry: Entry) => boolean): number {
     for (let entry = this.#entries.peek(); entry !== null; entry = this.#entries.peek()) {
       if (entry.stored !== null && isWanted(entry)) return this.#timeOf(entry);

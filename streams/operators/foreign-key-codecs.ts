@@ -22,7 +22,7 @@ export function versionOf(value: Uint8Array): bigint {
   let low = 0x84222325;
   for (const byte of value) {
     low = (low ^ byte) >>> 0;
-    // times 0x100000001b3, in two halves
+    // Multiplies by 0x100000001b3, in two 32-bit halves.
     const product = low * 0x1b3;
     high = (Math.imul(high, 0x1b3) + Math.floor(product / 2 ** 32) + (low << 8)) >>> 0;
     low = product >>> 0;

@@ -101,7 +101,7 @@ export function subscribeOperator(join: ForeignKeyJoin): OperatorDefinition {
           return encode(foreignKey, { ...subscriber, version }, timestamp, task.record);
         };
         const end = task.tolerate("earlier", () => recordOf(old, true));
-        // Wrapped, to tell a value without a foreign key from one for which the function has failed.
+        // Wrapped to distinguish a value without a foreign key from one for which the function threw.
         const found = task.tolerate("new", () => ({ start: recordOf(value, false) }));
         const start = found?.start ?? null;
         if (end !== null && (start === null || Buffer.compare(end.key!, start.key!) !== 0)) write(end);
@@ -147,7 +147,7 @@ class Subscribers {
     for (const entry of store.takeLoaded()) this.#index(entry.key as SubscriberKey, entry);
   }
 
-  /** In the order of their keys, which a restore does not change. */
+  /** Sorted by key, so that the order is the same after a restore. */
   of(foreignKey: Uint8Array): ForeignKeySubscription[] {
     return [...(this.#byKey.get(textOf(foreignKey)) ?? [])]
       .sort(([one], [other]) => (one < other ? -1 : 1))

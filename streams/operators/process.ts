@@ -83,8 +83,8 @@ export interface ForwardOptions {
 }
 
 /**
- * What a processor can use. It may call these while it is opened, handles a record, or runs a timer, but not
- * from a promise or `setTimeout`.
+ * The API of a processor. Use it only in `open`, in the record handler or in a timer, and never from a
+ * promise or `setTimeout`.
  */
 export interface ProcessContext<Stores, Key, Value> {
   readonly stores: Stores;
@@ -111,7 +111,7 @@ export type ProcessRecord = (value: never, key: never, record: RecordView) => vo
 
 export interface Processor {
   readonly label: string;
-  /** By the names that the processor uses for them. */
+  /** Keyed by the names that the processor uses for them. */
   readonly stores: Readonly<Record<string, StoreSpec>>;
   readonly open: (context: ProcessContext<never, never, never>) => ProcessRecord;
 }
@@ -147,7 +147,7 @@ function startProcessor(task: TaskContext, next: Receive, { label, stores, open 
     }
     if (to !== undefined && routing.names.size > 0 && !routing.names.has(to))
       refuse(
-        `forward: no processor or sink named "${to}" follows; there are ${[...routing.names].join(", ")}`,
+        `forward: no processor or sink named "${to}" follows; choose from ${[...routing.names].join(", ")}`,
       );
     routing.to = to ?? null;
     try {
@@ -183,9 +183,9 @@ function startProcessor(task: TaskContext, next: Receive, { label, stores, open 
 }
 
 interface Routing {
-  /** The named followers of a processor. */
+  /** The named operators directly downstream of a processor. */
   readonly names: Set<string>;
-  /** The one for which the current record is meant; null: all. */
+  /** The target of the current record, or null for all of them. */
   to: string | null;
 }
 
@@ -195,7 +195,7 @@ function routingOf(task: TaskContext, label: string): Routing {
   return all.get(label)!;
 }
 
-/** Sits between a processor and a named follower, and passes only the records that are meant for it. */
+/** Sits between a processor and a named downstream operator, and passes only the records addressed to it. */
 export function gateOperator(processor: Operator, name: string): OperatorDefinition {
   return {
     kind: "gate",

@@ -71,7 +71,7 @@ function startSessions(
     const start = Math.min(timestamp, near[0]?.from ?? timestamp);
     const end = Math.max(timestamp, near.at(-1)?.to ?? timestamp);
     const { closeTime } = clock;
-    // As in Kafka, a session that is about to close takes no record that would be late on its own.
+    // As in Kafka, a session that is about to close rejects a record that would be late on its own.
     if (end < closeTime || (end === closeTime && timestamp < closeTime)) return false;
     let total: unknown = aggregator.create?.() ?? null;
     for (const session of near)

@@ -26,7 +26,7 @@ export function sinkOperator(input: Operator, target: AnyTopic | OverRecord<AnyT
         record.timestamp = timestamp;
         const topic = choose(value, key, record);
         if (typeof topic?.name !== "string")
-          throw new StepError(label, new Error("the function should return a topic, made with topic(...)"));
+          throw new StepError(label, new Error("the function should return a topic created with topic(...)"));
         writeTo(task, label, topic)(key, value, timestamp);
       };
     },

@@ -1,6 +1,7 @@
-// core: aggregations over sliding windows: one for each distinct set of a key's records that are at most the
-// difference apart. Each record has a window that ends with it, and one that starts right after it once
-// another record falls into that. Records with a timestamp below the difference share the window from 0.
+// core: aggregations over sliding windows. There is one window for each distinct set of a key's records that
+// are at most `differenceMs` apart. Each record has a window that ends with it, and one that starts right
+// after it as soon as another record falls into that range. Records with a timestamp below `differenceMs`
+// share the window that starts at 0.
 import { decodeStored, type Entry } from "../state/entry.ts";
 import type { StoreSpec } from "../state/store-spec.ts";
 import { copyValue } from "../task/copy-value.ts";
@@ -58,10 +59,7 @@ class SlidingAggregation {
   readonly #windows: SlidingWindows;
   readonly #difference: number;
   readonly #entries: EntriesByKey;
-  /**
-   * The windows whose final results are still to come. Closed ones stay in `#entries`, as later ones need
-   * them.
-   */
+  /** Windows that have not emitted their final results. Closed ones stay in `#entries` for later windows. */
   readonly #open: EntriesByTime;
   readonly #updates: TableUpdates;
   readonly #clock: WindowClock;

@@ -27,7 +27,7 @@ export interface StreamJoinSpec {
 /** A stored record. */
 interface Waiting {
   readonly value: unknown;
-  /** False if something remains to be done should it expire without a match. */
+  /** False if the record must be emitted or counted as dropped when it expires. */
   readonly isMatched: boolean;
 }
 
@@ -74,7 +74,7 @@ export function streamJoinOperators(
 interface Side {
   readonly isLeft: boolean;
   readonly records: EntriesByKey;
-  /** Its records without a match, if `keepsUnmatched`. */
+  /** Its unmatched records, if `keepsUnmatched` is set. */
   readonly unmatched: EntriesByTime;
   readonly keepsUnmatched: boolean;
   /** How much older, and how much newer, a partner may be. */
@@ -119,7 +119,8 @@ class StreamJoin {
     this.#expiryTime = task.checkpoint(`${label}@`, () => this.#expiryTime) ?? this.#expiryTimeNow();
     for (const side of [this.#left, this.#right]) {
       for (const entry of side.records.all()) this.#sequence = Math.max(this.#sequence, entry.to);
-      // A changelog may still hold expired records, and not the note that they were emitted as unmatched.
+      // A changelog may still hold expired records, without the flag that says they were emitted as
+      // unmatched.
       if (side.records.takeBefore(this.#expiryTime).length > 0) side.records.store.expire(this.#expiryTime);
       if (!side.keepsUnmatched) continue;
       for (const entry of side.records.all()) if (isUnmatched(entry)) side.unmatched.push(entry);
@@ -190,8 +191,8 @@ class StreamJoin {
   }
 
   /**
-   * Emits them by timestamp, the right side first. As in Kafka, a record triggers that only if the oldest of
-   * them is beyond the reach of its own side.
+   * Emits unmatched records in timestamp order, right side first. As in Kafka, a record triggers this only if
+   * the oldest of them is outside the join window of that record's side.
    */
   #emitAllUnmatched(): void {
     const { graceMs } = this.#spec;

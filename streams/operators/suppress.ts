@@ -73,7 +73,7 @@ export function suppressOperator(
     stores: [store],
     start: (task, next) => {
       const buffer = new SuppressBuffer(task, next, store, { ...spec, knowsOld: input.stores.length > 0 });
-      // A value that the codec refuses counts as absent once it is given up, and again as the next old value.
+      // A value that the codec rejects counts as absent once `onError` gives up on it, also as an old value.
       const storable = (age: "new" | "earlier", value: unknown): unknown =>
         value === null ? null : task.tolerate(age, () => store.value.values.encode(value) && value);
       return (key, value, timestamp, old = null) => {

@@ -28,7 +28,7 @@ interface TableInput {
   readonly inputs: readonly Operator[];
   readonly source: SourceSpec | null;
   readonly entries: TableEntries;
-  /** Gets the table's store once that is needed. */
+  /** The table's store is added here once it is needed. */
   readonly stores: StoreSpec[];
 }
 

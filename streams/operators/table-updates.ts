@@ -1,5 +1,6 @@
-// core: how the updates of a stored table travel downstream. Each is a unit of work of its own: at once, or
-// only the last of each key at the next commit, in the order of those last updates.
+// core: forwards the updates of a stored table downstream, each as its own unit of work. Updates are either
+// emitted immediately, or cached until the next commit, which emits the last one of each key in the order in
+// which those arrived.
 import { decodeStored, type Entry, type Stored, storedBytes } from "../state/entry.ts";
 import type { DerivedResult, Receive, TaskContext, UpdateCache } from "../topology/operator.ts";
 import type { Windowed } from "./windows.ts";
@@ -21,7 +22,7 @@ export class TableUpdates implements UpdateCache {
     if (task.cachesUpdates) task.addCache(this);
   }
 
-  /** Call it after the entry has been set. `before` is what it held until then. */
+  /** Call this after the entry has been set. `before` is its previous value. */
   changed(entry: Entry, before: Stored): void {
     const task = this.#task;
     const { cacheOrder, pendingUpdates } = entry;
@@ -65,7 +66,7 @@ export class TableUpdates implements UpdateCache {
         entry.emitted = old;
         entry.pendingUpdates++;
       });
-      // An entry that came and went again is not reported.
+      // An entry that was created and then deleted again is not emitted.
       if (stored !== null || old !== null) this.#forward(entry, stored, timestamp, old);
     });
   }

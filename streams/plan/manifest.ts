@@ -54,7 +54,7 @@ export function decodeManifest(records: ReadonlyMap<string, string>): Manifest {
       const entry = JSON.parse(text) as ManifestEntry;
       if (typeof entry.topicId === "string") topics.set(key, { ...entry, layout: entry.layout ?? null });
     } catch {
-      // Written by something else.
+      // Another program wrote this value.
     }
   }
   return { topics, isResetting: records.has(resetKey) };

@@ -5,7 +5,7 @@ import { type Arrow, type Box, type Drawing, svgOf } from "./picture-svg.ts";
 
 export type PictureFormat = "text" | "mermaid" | "svg";
 
-/** Live figures of a source topic. */
+/** Live metrics of a source topic. */
 export interface TopicFacts {
   readonly recordsPerSecond: number;
   /** Null if unknown. */

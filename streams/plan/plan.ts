@@ -116,7 +116,7 @@ function deadLetterTopics(
       const name = stage.topic(origin);
       return name === origin ? [] : [name];
     } catch {
-      // The function need not know topics that the application does not read.
+      // The function may throw for topics that the application does not read.
       return [];
     }
   });
@@ -133,7 +133,7 @@ export function planFor(
 ): Plan {
   const subTopologies = app.graph.topology.subTopologies();
   if (subTopologies.length === 0)
-    throw new StreamsError("INVALID_TOPOLOGY", `${app.id}: nothing is read; call stream()`);
+    throw new StreamsError("INVALID_TOPOLOGY", `${app.id}: it has no source; call stream() or table()`);
   checkSourcesExist(app, partitionCounts);
   const matches = matchPatterns(app, [...partitionCounts.keys()].sort(), onError);
   const facts: PartitionFacts = {

@@ -16,7 +16,7 @@ export const defaultMessageBytes = 1_048_588;
 /** A record can grow on its way into an internal topic: it gets a new key, headers or a timestamp. */
 const headroomBytes = 65_536;
 
-/** The only values with which nothing is lost, and what any other value would do. */
+/** The only values that cannot lose data, and what would happen with any other. */
 const requiredValues: Readonly<Record<string, readonly [value: string, otherwise: string]>> = {
   "retention.ms": ["-1", "the broker would delete records that are still needed"],
   "retention.bytes": ["-1", "the broker would delete records that are still needed"],

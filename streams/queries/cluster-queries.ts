@@ -32,9 +32,9 @@ export interface ClusterQueriesDeps {
 
 /** A request gets at least this long, even if the query has less time left. */
 const requestMinMs = 1_000;
-/** A lookup is quick, so a silent instance is given up early: its tasks may have moved. */
+/** A lookup is quick, so an unresponsive instance times out early: its tasks may have moved. */
 const lookupMaxMs = 5_000;
-/** How long the assignment must stay the same before a miss from version 0.1 is believed. */
+/** How long the assignment must stay the same before a miss from version 0.1 is trusted. */
 const settleMs = 250;
 
 export class ClusterQueries {
@@ -58,7 +58,7 @@ export class ClusterQueries {
     }
   }
 
-  /** Adds the partitions without the key to `covered`. Returns null only if that makes it complete. */
+  /** Adds the partitions that lack the key to `covered`. Returns null only if all are then covered. */
   async #findOnce(
     target: QueryTarget,
     key: unknown,
@@ -76,7 +76,7 @@ export class ClusterQueries {
       if (address === null) return;
       try {
         const answer = await this.#lookUpAt(address, target, key, partitions, deadline);
-        // An instance that is slow or down does not hold up a key that another one has.
+        // A slow or dead instance must not delay the result if another one has the key.
         if (answer.value !== null) found.resolve(answer.value);
         for (const partition of answer.covered) covered.add(partition);
       } catch (error) {

@@ -40,7 +40,7 @@ export class LocalQueries {
     this.#instance = instance;
   }
 
-  /** The instance has its plan, its state folder and its global tables. */
+  /** Called once the instance has its plan, its state folder and its global tables. */
   start(): void {
     if (this.#state === "starting") this.#state = "started";
   }
@@ -58,7 +58,7 @@ export class LocalQueries {
     return this.#state === "ended";
   }
 
-  /** Waits before another attempt, but not beyond the end of the instance. */
+  /** Waits before another attempt. Returns early if the instance stops. */
   async pause(delayMs: number = pollIntervalMs): Promise<void> {
     const watch = (listener: () => void): (() => void) => {
       this.#onEnd.add(listener);
@@ -86,11 +86,11 @@ export class LocalQueries {
     this.#running();
     const reason = target.operator === null ? null : this.whyNotReady(target);
     if (reason === null) return;
-    const remedy = "wait for ready(), or use find(), findRange() or findWindows(), which wait by themselves";
+    const remedy = "wait for ready(), or use find(), findRange() or findWindows(), which wait automatically";
     throw unavailable(`"${target.label}" cannot be queried yet: ${reason}; ${remedy}`);
   }
 
-  /** Not for global tables. */
+  /** Must not be called for a global table. */
   subTopologyOf({ operator }: QueryTarget): PlannedSubTopology {
     return this.#running().plan.subTopologies.find(({ operators }) => operators.includes(operator!))!;
   }

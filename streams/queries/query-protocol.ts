@@ -19,7 +19,7 @@ export interface QueryResponse {
   readonly body: Uint8Array;
 }
 
-/** `signal` aborts when the caller has gone. Never rejects. */
+/** `signal` aborts when the caller disconnects. Never rejects. */
 export type QueryHandler = (request: QueryRequest, signal: AbortSignal) => Promise<QueryResponse>;
 
 /** The transport between instances. */

@@ -60,7 +60,7 @@ export class QueryResponder {
     throw new StreamsError("INVALID_OPTION", `there is no table or store ${JSON.stringify(id)}`);
   }
 
-  /** The caller takes a 204 to cover every task of this instance, so `get` must have read them all. */
+  /** The caller assumes that a 204 covers every task of this instance, so `get` must have read them all. */
   #row(operator: number, key: Uint8Array): QueryResponse {
     if (key.length > keyBytesMax) return refusal(413, `a key may have at most ${keyBytesMax} bytes`);
     const target = this.#target(operator);

@@ -107,7 +107,7 @@ export function readQueryOptions<T extends object>(call: string, rules: OptionRu
   }
 }
 
-/** The name of a built-in codec, without `nullable`. Null for a custom codec, whatever it calls itself. */
+/** The name of a built-in codec, without `nullable`. Null for a custom codec, regardless of its name. */
 export function formatOf(codec: AnyCodec): string | null {
   const recipe = recipeOf(codec);
   if (recipe?.kind === "wrapper") return recipe.wrap === nullable ? formatOf(recipe.inner) : null;

@@ -19,10 +19,10 @@ import { openTasks, TaskSlot } from "./task-slot.ts";
 import type { StoreReplica } from "./task-state.ts";
 import { WatermarkPoller } from "./watermark-poller.ts";
 
-/** How many records a task processes at a time, and how long all tasks may block the event loop. */
+/** How many records a task processes per turn, and how long all tasks together may block the event loop. */
 const recordsAtATime = 1_000;
 const turnMs = 10;
-/** A fetch without records wakes nobody, so a task that waits for an input to catch up is polled. */
+/** An empty fetch does not wake the loop, so a task that waits for an input to catch up is polled. */
 const blockedPollMs = 50;
 
 interface ActiveTasksDeps {
@@ -50,7 +50,7 @@ export class ActiveTasks {
   readonly #watermarks: WatermarkPoller;
   /** In the order of their next turn. */
   readonly #slots = new Map<string, TaskSlot>();
-  /** The partitions for which the slots were made. */
+  /** The partitions for which the slots were created. */
   #partitions: ReadonlySet<string> | null = null;
   #restoring = new AbortController();
   /** The partitions that have nothing more to read, as of this turn. */
@@ -85,7 +85,7 @@ export class ActiveTasks {
 
   // ---- Assignment ----
 
-  /** Whether `assign` has been called with this very set, and no task was closed since. */
+  /** True if `assign` was called with this same set object, and no task has been closed since. */
   covers(partitions: ReadonlySet<string>): boolean {
     return partitions === this.#partitions;
   }
@@ -239,7 +239,7 @@ export class ActiveTasks {
     this.#caughtUp = null;
     let count = 0;
     for (const slot of this.running) {
-      // The tasks that get no turn this time come first the next time.
+      // Tasks that miss this turn go first in the next one.
       this.#slots.delete(slot.name);
       this.#slots.set(slot.name, slot);
       // Input comes first: a timer that is always due could otherwise use up the room for async calls.

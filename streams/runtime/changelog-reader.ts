@@ -107,7 +107,7 @@ async function repeatIfPositionLost({ env }: ReaderDeps, read: () => Promise<voi
       return await read();
     } catch (error) {
       if (!isPositionLost(error)) throw error;
-      env.log.info({ reason: (error as Error).message }, "a changelog has changed while it was being read");
+      env.log.info({ reason: (error as Error).message }, "a changelog changed while it was being read");
     }
   }
 }

@@ -81,7 +81,7 @@ function offsetResetWarnings({ settings }: TopicDeps, { subTopologies }: Plan): 
     .filter(({ isTable, isInternal, offsetReset }) => isTable && !isInternal && offsetReset === undefined)
     .map(({ topics }) => {
       const text = `offsetReset "latest" also applies to the table ${topics[0]}`;
-      const advice = 'to read them, use table(topic, { offsetReset: "earliest" }) from the first start on';
+      const advice = 'to read them, use table(topic, { offsetReset: "earliest" }) before the first start';
       return `${text}, which skips the entries written before its first start; ${advice}`;
     });
 }

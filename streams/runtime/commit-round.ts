@@ -138,7 +138,7 @@ export class CommitRound {
     }
   }
 
-  /** The beginnings of changelogs in which all entries have expired. */
+  /** Returns the prefixes of changelogs that contain only expired entries. */
   takeExpired(): ObsoleteRecords[] {
     return this.#stores.flatMap(({ entries }) => {
       const { spec, changelog, changelogId: topicId, partition } = entries;

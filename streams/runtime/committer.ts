@@ -12,7 +12,7 @@ import type { Reporter } from "./reporter.ts";
 import { commitIntervalOf, type StreamsSettings } from "./run-options.ts";
 import type { TopicOutput, Writes } from "./writes.ts";
 
-/** With more changed store entries, the next commit starts early. */
+/** If more store entries than this have changed, the next commit starts early. */
 const changedEntriesMax = 100_000;
 /** The time between two commits when there are no more records to process. */
 const idleCommitMs = 20;
@@ -61,7 +61,7 @@ export class Committer {
     const { clock, tasks } = this.#deps;
     if (this.#inFlight !== null || !this.#hasWork) return Number.POSITIVE_INFINITY;
     const intervalMs = commitIntervalOf(this.#deps.settings);
-    // Waiting for async calls holds up new records, so they get until the end of the interval.
+    // Waiting for async calls blocks new records, so the commit is postponed to the end of the interval.
     const waitMs = tasks.isBusy ? intervalMs : Math.min(intervalMs, idleCommitMs);
     return this.#takenAtMs + waitMs - clock.monotonicMs();
   }

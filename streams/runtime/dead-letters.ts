@@ -1,5 +1,5 @@
-// shell: turns the records that `onError` has given up into records of their dead-letter topics, which it
-// creates if necessary. They are committed together with the other results.
+// shell: writes failed records to their dead-letter topics, creating the topics if necessary. Dead letters
+// are committed together with the other results.
 
 import type { Clock } from "../../base/ports/clock.ts";
 import {
@@ -29,7 +29,7 @@ interface DeadLettersDeps {
 export class DeadLetters {
   readonly #deps: DeadLettersDeps;
   readonly #topics: FailureTopics;
-  /** Of the dead-letter topics that are known to exist. */
+  /** The limits of the dead-letter topics that are known to exist. */
   readonly #limits = new Map<string, TopicLimits>();
   #waiting: FailedRecord[] = [];
 
@@ -46,13 +46,15 @@ export class DeadLetters {
     this.#waiting.push(failed);
   }
 
-  /** For a restart, which a deleted dead-letter topic may have caused. */
+  /** Called on a restart, which may have been caused by a deleted dead-letter topic. */
   clear(): void {
     this.#waiting = [];
     this.#limits.clear();
   }
 
-  /** Rejects with StreamsError WRONG_TOPIC if a letter cannot be written. All letters then keep waiting. */
+  /**
+   * Rejects with StreamsError WRONG_TOPIC if a dead letter cannot be written. All of them then stay queued.
+   */
   async take(): Promise<TopicOutput[]> {
     const outputs = new Map<string, OutputRecord[]>();
     for (const failed of this.#waiting) {
@@ -106,8 +108,8 @@ export class DeadLetters {
   }
 
   /**
-   * The source's size limit would not do: it applies after compression, and a letter has more headers. So
-   * the topic accepts whatever the producer can send, unless the cluster forbids that.
+   * The source topic's size limit is not enough: it applies after compression, and a dead letter has more
+   * headers. So the topic accepts whatever the producer can send, unless the cluster forbids that.
    */
   async #create(name: string, failed: FailedRecord): Promise<void> {
     const { admin, settings } = this.#deps;

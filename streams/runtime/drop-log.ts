@@ -1,5 +1,5 @@
-// shell: the records that an instance has dropped: their counts, which outlive the tasks, and a warning per
-// operator and reason, at once for the first record and then at most once per interval.
+// shell: counts the records that an instance drops, across task restarts. For each operator and reason, it
+// logs a warning for the first record and then at most one per interval.
 import type { Timer } from "../../base/ports/clock.ts";
 import type { ClientEnv } from "../../base/ports/env.ts";
 import type { DroppedRecords } from "../task/dropped-records.ts";
@@ -99,7 +99,7 @@ export class DropLog {
     this.#env.log.warn(facts, `records were dropped: ${remedies[reason] ?? "see dropped()"}`);
   }
 
-  /** Logs what has been held back. */
+  /** Logs the warnings that are still pending. */
   close(): void {
     for (const warning of this.#warnings.values()) {
       warning.timer.cancel();

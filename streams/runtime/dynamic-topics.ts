@@ -1,7 +1,7 @@
-// shell: the limits of topics that `to(fn)` chooses per record. Tasks run synchronously, so the first records
-// for a topic are accepted on trust and verified before they are sent. If the topic would refuse one, the
-// tasks restart from the last commit. This time the limits are known, and the record goes to `onError`.
-// The same happens when the producer finds that such a topic has been deleted.
+// shell: tracks the limits of the topics that `to(fn)` chooses per record. Tasks run synchronously, so the
+// first records for a topic are accepted unchecked and verified before they are sent. If the topic would
+// reject one, the tasks restart from the last commit. The limits are then known, and the record goes to
+// `onError`. The same happens when the producer finds that such a topic has been deleted.
 import type { Clock } from "../../base/ports/clock.ts";
 import { sleep } from "../../base/with-timeout.ts";
 import { hasClientCode, quote } from "../../client/core.ts";
@@ -20,7 +20,7 @@ const lookupRetryMs = 200;
 /** How often missing topics are looked up again. */
 const refreshMs = 2_000;
 
-/** A record that was accepted on trust cannot be written. */
+/** A record that was accepted unchecked cannot be written. */
 export class RefusedOutputError extends Error {
   override readonly name = "RefusedOutputError";
 }
@@ -92,7 +92,7 @@ export class DynamicTopics {
     return `the topic ${quote(topic)} does not exist; create it, or correct the function given to to()`;
   }
 
-  /** Rejects with RefusedOutputError if a record that was accepted on trust does not fit its topic. */
+  /** Rejects with RefusedOutputError if a record that was accepted unchecked does not fit its topic. */
   async verify(outputs: readonly TopicOutput[]): Promise<void> {
     this.#refreshMissing();
     if (this.isReady) return;

@@ -106,7 +106,7 @@ class GlobalTable {
     }
   }
 
-  /** Retries by itself: after a transient error the session restarts its tasks, but no global table. */
+  /** Has its own retry loop, because a session restarts only its tasks after a transient error. */
   async #reload(): Promise<void> {
     const { clock, log } = this.#deps.env;
     while (!this.#isClosed) {

@@ -63,7 +63,7 @@ export function createMember(deps: MemberDeps): ConsumerClient {
       // The revocation would have triggered the next rebalance, but this process has nothing to revoke.
       else if (orders.handsOver && joinedEmpty) consumer.rejoin("it restarted while handing tasks over");
       else if (orders.topology !== hash && orders.topology !== "") {
-        const problem = "another version of the application is running, and does all the work until it ends";
+        const problem = "another version of the application is running, and keeps all tasks until it stops";
         env.log.warn({ application: app.id }, problem);
       }
     },

@@ -158,7 +158,7 @@ export class StreamsInstance {
     else this.#closeTimeout = this.#env.clock.after(this.#settings.closeTimeoutMs, disconnect);
   }
 
-  /** Closes the clients that belong to no session, which ends whatever is waiting for them. */
+  /** Closes the clients that belong to no session, which aborts their pending calls. */
   async #disconnect(): Promise<void> {
     this.#disconnected.abort();
     await Promise.all([this.globals.close(), this.#reader.admin.close()]);
@@ -271,7 +271,7 @@ function refusedOptionError(error: unknown, settings: StreamsSettings): StreamsE
     text += " settings group.min.session.timeout.ms and group.max.session.timeout.ms";
   } else if (hasBrokerCode(error, "INVALID_TRANSACTION_TIMEOUT")) {
     const value = transactionTimeoutMs ?? `${sessionTimeoutMs} (the value of sessionTimeoutMs)`;
-    text = `transactionTimeoutMs is ${value}, which the broker refuses; choose a value of at most its`;
+    text = `transactionTimeoutMs is ${value}, which the broker refuses; choose a value no higher than its`;
     text += " setting transaction.max.timeout.ms";
   } else return null;
   return new StreamsError("INVALID_OPTION", text, error);

@@ -27,7 +27,7 @@ interface MembershipDeps {
 
 export class Membership {
   readonly consumer: ConsumerClient;
-  /** From the group's leader, with the last assignment. */
+  /** What the group leader sent with the last assignment. */
   orders: MemberOrders | null = null;
   /** The keys of the partitions that the instance owns, as of the changes that were applied. */
   partitions: ReadonlySet<string> = new Set();
@@ -69,7 +69,7 @@ export class Membership {
 
   #enqueue(change: GroupChange): void {
     if (change.kind === "revoked" && this.#isClosed) change.done();
-    // Either is followed by another rebalance.
+    // A revocation or a loss is always followed by another rebalance.
     if (change.kind !== "assigned") this.#target = null;
     this.#changes.push({ change, generation: this.#generation });
     this.#wake();

@@ -1,5 +1,5 @@
-// shell: everything that the tasks have written and the producer does not have yet: results and dead letters.
-// Some of it can be sent only after a request to the cluster, which `prepare` makes.
+// shell: buffers the results and dead letters that tasks have written until the producer takes them. Some
+// need a request to the cluster before they can be sent, which `prepare` makes.
 import type { ClientEnv } from "../../base/ports/env.ts";
 import type { AdminClient } from "../../client/shells.ts";
 import type { StreamsDefinition } from "../dsl/definition.ts";
@@ -14,7 +14,7 @@ import { payloadBytesMax } from "./record-limits.ts";
 import type { StreamsSettings } from "./run-options.ts";
 import type { TopicOutput } from "./writes.ts";
 
-/** With more in memory, the tasks wait. */
+/** Tasks pause when the buffer exceeds this size. */
 const bytesMax = 32 * 1024 * 1024;
 /** The memory that a record needs besides its key and value, roughly. */
 const recordOverheadBytes = 250;
@@ -27,7 +27,7 @@ interface OutboxDeps {
   readonly app: StreamsDefinition;
   readonly settings: StreamsSettings;
   readonly plan: Plan;
-  /** Of all topics but those that are chosen per record. */
+  /** The limits of all topics except those that are chosen per record. */
   readonly limits: ReadonlyMap<string, TopicLimits>;
 }
 
@@ -73,7 +73,7 @@ export class Outbox {
     this.#letters.add(failed);
   }
 
-  /** Nothing has been written since `prepare`, or nothing that needs it. */
+  /** True if nothing that needs `prepare` has been written since its last call. */
   get isReady(): boolean {
     this.#collect();
     return this.#letters.isEmpty && this.dynamic.isReady;

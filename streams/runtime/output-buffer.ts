@@ -26,11 +26,11 @@ export class OutputBuffer {
     this.#deps = deps;
   }
 
-  /** The writer throws StepError for a record that the topic would refuse. `undo` takes its records back. */
+  /** The writer throws StepError for a record that the topic would reject. `undo` rolls its records back. */
   writer(to: OutputTopic, undo?: UndoLog): (record: OutputRecord) => void {
     const { topic, records, limits } = this.#outputFor(this.#deps.nameOf(to));
     const hasLowerLimit = Number.isFinite(limits.beforeMaxMs);
-    // Most timestamps are in the past, which takes no new reading of the clock to see.
+    // Most timestamps are in the past, and can be checked without reading the clock again.
     let nowMs = Number.NEGATIVE_INFINITY;
     return (record) => {
       let refusal = refusalOf(limits, record);

@@ -3,7 +3,7 @@ import { type TopicPartition, topicPartitionKey, topicPartitionKeys } from "../.
 import { type ConsumerClient, WakeSignal } from "../../client/shells.ts";
 import type { InputQueue } from "../task/input-queue.ts";
 
-/** With more in the queues, reading waits. */
+/** Reading pauses when the queues exceed this size. */
 const bufferedBytesMax = 16 * 1024 * 1024;
 
 export class RecordIntake {
@@ -48,7 +48,7 @@ export class RecordIntake {
     return bytes;
   }
 
-  /** The tasks have had a turn, and have processed `count` records. */
+  /** Called after a turn in which the tasks processed `count` records. */
   afterProcessing(count: number): void {
     if (this.#room.isAwaited) this.#makeRoom(count);
     for (const queue of this.#paused) {

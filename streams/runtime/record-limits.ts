@@ -17,7 +17,7 @@ export interface TopicLimits {
 /** The largest record that the application's producer sends, whatever the topic accepts. */
 export const producerRecordBytesMax = 64 * 1024 * 1024;
 
-/** The most that a batch of one record without headers needs besides the key and value. */
+/** The maximum overhead of a batch with a single record and no headers. */
 const overheadBytesMax = batchHeaderBytes + 20;
 
 /** How many bytes the key and value of a record without headers may have together. */

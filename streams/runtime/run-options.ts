@@ -221,7 +221,10 @@ export function readStreamsOptions(call: "run" | "start", given: StreamsOptions)
   const settings = readOptions<StreamsSettings>(call, rulesFor(call), given === undefined ? given : plain);
   if (settings.onError.stages.some(({ kind }) => kind === "retryTopics")) {
     const reason = "a record that waits in a retry topic would be processed out of order; use retry(...)";
-    throw new ClientError("INVALID_OPTION", `${call}: onError: Streams has no retryTopics: ${reason}`);
+    throw new ClientError(
+      "INVALID_OPTION",
+      `${call}: onError: Streams does not support retryTopics: ${reason}`,
+    );
   }
   if (settings.guarantee === "exactlyOnce" && settings.isolation === "readUncommitted") {
     const text = 'guarantee is "exactlyOnce", so isolation should be "readCommitted" or left out';

@@ -57,7 +57,7 @@ export async function seedTable(member: ConsumerClient, job: SeedJob): Promise<v
   await using writer = new SeedWriter(member, job);
   const metadata = parseMetadata(committed.metadata) ?? { v: 1 };
   const unfinished = (): Metadata => metadata;
-  // Replaces the metadata of an offset reset, with which a partial seed would count as the table.
+  // Replaces the metadata of an offset reset, which would make a partial seed look like the whole table.
   await writer.commit([], unfinished);
   let chunk: StoreChange[] = [];
   let bytes = 0;

@@ -35,7 +35,7 @@ import { PlainWrites, TransactionalWrites, type Writes } from "./writes.ts";
 const waitMaxMs = 1_000;
 /** How long closing waits for retries. With the default policy they end well within it. */
 const closeRetryMs = 2_000;
-/** After these, the same records can succeed when they are processed again. */
+/** After these errors, processing the same records again can succeed. */
 const transientCodes = [
   "COMMIT_FENCED",
   "COMMIT_UNCERTAIN",
@@ -159,7 +159,10 @@ export class Session {
     this.#wake.wake();
   }
 
-  /** Ends the session for one with another plan. A static member must leave for the group to rebalance. */
+  /**
+   * Ends the session so that one with a new plan can start. A static member must leave to trigger a
+   * rebalance.
+   */
   replan(): void {
     this.#leavesGroup = true;
     this.stop();
@@ -168,7 +171,7 @@ export class Session {
   fail(cause: Error): void {
     const mayBeDynamic = this.#outbox.dynamic.isUsed && isUnknownTopic(cause);
     const error = mayBeDynamic ? new UnknownOutputError(cause) : cause;
-    // What fails after the timeout fails because the clients were closed.
+    // Errors after the timeout are caused by closing the clients.
     if (this.#hasTimedOut && !(error instanceof StreamsError)) return;
     const isFatal = !isTransient(error);
     if (this.#failure === null || (isFatal && isTransient(this.#failure))) this.#failure = error;
@@ -251,7 +254,7 @@ export class Session {
     if (this.#failure === error && !this.#hasTimedOut) this.#failure = null;
   }
 
-  /** Only the end of the session cuts it short. No task is open, so a rebalance need not wait for it. */
+  /** Only the end of the session interrupts the wait. No task is open, so it does not block a rebalance. */
   async #backOff(): Promise<void> {
     const { clock } = this.#deps.env;
     const untilMs = clock.monotonicMs() + this.#backoff.nextMs();
@@ -278,7 +281,7 @@ export class Session {
     this.#deps.reporter.lastCommitFailed(this.#failure);
   }
 
-  /** Closing the clients ends whatever the loop is waiting for. */
+  /** Closing the clients aborts whatever the loop is waiting for. */
   #timeOut(): void {
     if (this.#disconnecting !== null) return;
     const text = `closing took longer than closeTimeoutMs (${this.#deps.settings.closeTimeoutMs})`;
@@ -287,7 +290,7 @@ export class Session {
     void this.#disconnect();
   }
 
-  /** The producer goes first: no write of this instance should follow those of the next owner of a task. */
+  /** The producer closes first, so that this instance cannot write after a task's next owner has started. */
   #disconnect(): Promise<unknown> {
     this.#disconnecting ??= this.#writes
       .close()

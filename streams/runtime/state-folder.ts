@@ -141,7 +141,7 @@ async function readInstance(
       known.application === application
         ? `was written by a newer version (format ${known.format}, this version supports ${format})`
         : `belongs to the application ${known.application}`;
-    throw new StreamsError("STATE_UNUSABLE", `the state folder ${path} ${what}; give the option stateFolder`);
+    throw new StreamsError("STATE_UNUSABLE", `the state folder ${path} ${what}; choose another stateFolder`);
   }
   const instance = randomUuid(env.random);
   const facts: InstanceFacts = { format, application, instance };

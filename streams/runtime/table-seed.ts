@@ -32,7 +32,7 @@ export interface SeedInput {
   readonly committed: CommittedOffset;
   readonly aheadMaxMs: number;
   readonly signal: AbortSignal;
-  /** True once the task is no longer this seed's to write. */
+  /** True once this seed no longer owns the task. */
   isCancelled(): boolean;
   onProgress(done: number, left: number): void;
 }
@@ -113,7 +113,7 @@ export class TableSeed {
     const { topic, partition } = committed;
     const [latest] = await admin.listOffsets({ topic, partition, at: "latest", isolation });
     this.#isComplete ||= start === 0;
-    // Later records matter only to tell a key that compaction has moved from one that was deleted.
+    // Later records are read only to distinguish a key that was overwritten and compacted from a deleted one.
     const end = replica.offset > 0 ? Math.max(committed.offset, latest!.offset) : committed.offset;
     if (start >= end) return;
     await using consumer = new ConsumerClient(env, {
@@ -132,7 +132,7 @@ export class TableSeed {
     }
   }
 
-  /** The queue of a task, so that the same records are rejected. */
+  /** Uses the same queue as a task, so that the same records are rejected. */
   #createQueue(): InputQueue {
     const { reader, source, committed, aheadMaxMs } = this.#input;
     const { topic, partition } = committed;

@@ -20,7 +20,7 @@ import type { StoreSpec } from "../state/store-spec.ts";
 import { TableStore } from "../state/table-store.ts";
 import type { UndoLog } from "../state/undo-log.ts";
 
-/** Beyond this number, neighboring stretches are merged, and the changelog is deleted in larger steps. */
+/** Beyond this many, adjacent stretches are merged, and the changelog is deleted in larger steps. */
 const stretchesMax = 64;
 
 const noProgress: StoreProgress = { offset: 0, expiredBefore: null, savedMs: 0, stretches: [] };

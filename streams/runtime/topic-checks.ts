@@ -91,7 +91,7 @@ function resetCommand(application: string): string {
 }
 
 function remedyFor(application: string, { store, aggregated = [] }: InternalTopic): string {
-  const reset = `reprocess the input from scratch after: ${resetCommand(application)}`;
+  const reset = `reprocess the input from scratch with: ${resetCommand(application)}`;
   // An aggregate of a table cannot continue with an empty store.
   if (aggregated.length > 0) return reset;
   const rename =

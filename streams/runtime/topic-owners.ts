@@ -18,7 +18,7 @@ export interface ClusterAccess {
   readonly env: ClientEnv;
   readonly admin: AdminClient;
   readonly connection: ConnectionConfig;
-  /** Makes reads and writes of manifests reject. They use clients of their own. */
+  /** Aborts reads and writes of manifests, which use their own clients. */
   readonly signal?: AbortSignal;
 }
 
@@ -98,7 +98,7 @@ export function isRefusal(error: unknown): boolean {
   return codes.some((code) => hasBrokerCode(error, code));
 }
 
-/** What the cluster shows of an application. */
+/** The evidence that an application has left in the cluster. */
 export interface Traces {
   readonly application: string;
   readonly manifest: Manifest;

@@ -15,7 +15,7 @@ interface WatermarkPollerDeps {
   readonly admin: AdminClient;
   readonly plan: Plan;
   readonly isolation: "readCommitted" | "readUncommitted";
-  /** How long a source partition must have been without records before it holds nobody back. */
+  /** How long a source partition must be idle before it stops holding back the watermark. */
   readonly idleWaitMs: number;
   /** The running tasks of a sub-topology. */
   tasksOf(subTopology: number): readonly Task[];

@@ -117,7 +117,7 @@ interface Mark {
   readonly time: number;
 }
 
-/** While a task is stalled, its later marks replace each other. */
+/** While a task is stalled, marks beyond this number replace the latest one. */
 const marksMax = 1_000;
 
 export class Watermarks {

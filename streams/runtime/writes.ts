@@ -50,7 +50,7 @@ interface GroupMember {
 }
 
 const closeTimeoutMs = 5_000;
-/** The producer measures a record a little more generously than the broker does. */
+/** The producer's size estimate for a record is slightly higher than the broker's. */
 const producerOptions = { lingerMs: 5, maxRequestBytes: producerRecordBytesMax + 1_024 };
 
 /** At least once: results are visible as soon as they are written. */

@@ -18,7 +18,7 @@ import type { StoreSpec } from "./store-spec.ts";
  */
 export type Stored = string | number | null;
 
-/** Identifies a key in a map. Strings and numbers stand for themselves. */
+/** Identifies a key in a map. Strings and numbers are used as they are. */
 export type KeyId = string | number;
 
 /** Distinguishes the ids of encoded keys from string keys. */

@@ -40,12 +40,10 @@ it("a folder that is in use, damaged, or another application's is refused with t
   await (await open()).close();
   mkdirSync(join(root, "other"));
   renameSync(path, join(root, "other", "0"));
-  await expect(open("other")).rejects.toThrow("belongs to the application app; give the option stateFolder");
+  await expect(open("other")).rejects.toThrow("belongs to the application app; choose another stateFolder");
   for (const name of readdirSync(join(root, "other", "0")))
     if (name.startsWith("MANIFEST")) writeFileSync(join(root, "other", "0", name), "no manifest");
-  await expect(open("other")).rejects.toThrow(
-    /delete the folder: its entries are read from the changelogs again/,
-  );
+  await expect(open("other")).rejects.toThrow(/delete the folder to restore the state from the changelogs/);
 });
 
 it("keeps batches whole, entries in order, and forgets ranges", async () => {

@@ -91,6 +91,6 @@ function openError(folder: string, error: unknown): StreamsError {
       error,
     );
   }
-  const advice = "delete the folder: its entries are read from the changelogs again";
+  const advice = "delete the folder to restore the state from the changelogs";
   return new StreamsError("STATE_UNUSABLE", `the state folder ${folder}: ${cause.message}; ${advice}`, error);
 }

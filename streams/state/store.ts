@@ -22,7 +22,7 @@ export interface StoreChange {
   readonly timestamp: number;
 }
 
-/** No codec that `holds` a number needs more bytes for it. */
+/** The maximum encoded size of a number for which a codec's `holds` is true. */
 const numberBytesMax = 32;
 
 export abstract class Store {

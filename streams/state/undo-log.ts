@@ -21,7 +21,7 @@ export class UndoLog {
   #listCount = 0;
   readonly #actions: (() => void)[] = [];
 
-  /** Call it before the entry's value changes. */
+  /** Call this before the entry's value changes. */
   note(entry: Entry): void {
     const at = this.#entryCount++;
     this.#entries[at] = entry;

@@ -5,7 +5,7 @@ import type { AsyncCall, Operator } from "../topology/operator.ts";
 export interface QueuedCall<Origin> {
   readonly call: AsyncCall;
   readonly origin: Origin;
-  /** How often it has been started. */
+  /** The number of attempts so far. */
   attempts: number;
   /** "failed" is final: the retries are used up. */
   state: "waiting" | "running" | "done" | "failed";
@@ -17,13 +17,13 @@ export interface QueuedCall<Origin> {
 
 interface AsyncCallsDeps {
   wallMs(): number;
-  /** How long to wait after so many failed attempts; null: the call is not retried. */
+  /** The delay after this many failed attempts, or null if the call is not retried. */
   retryDelayMs(attempts: number): number | null;
   onSettled(): void;
 }
 
 export class AsyncCalls<Origin> {
-  /** By the `start` function, which an operator shares with its definition. */
+  /** Keyed by the `start` function, which an operator shares with its definition. */
   readonly #queues = new Map<object, QueuedCall<Origin>[]>();
   readonly #deps: AsyncCallsDeps;
   #size = 0;
@@ -36,7 +36,7 @@ export class AsyncCalls<Origin> {
     return this.#size === 0;
   }
 
-  /** True if an operator has as many calls as it may run. */
+  /** True if an operator has reached its concurrency limit. */
   get isFull(): boolean {
     if (this.#size === 0) return false;
     for (const queue of this.#queues.values())
@@ -86,7 +86,7 @@ export class AsyncCalls<Origin> {
     queued.dueMs = this.#deps.wallMs() + (delayMs ?? 0);
   }
 
-  /** Removes and returns the calls that have ended and whose turn it is. Starts those that are due. */
+  /** Removes and returns the finished calls that are next in order, and starts the calls that are due. */
   takeEnded(): QueuedCall<Origin>[] {
     const ended: QueuedCall<Origin>[] = [];
     const nowMs = this.#deps.wallMs();

@@ -15,14 +15,14 @@ import { AsyncCalls, type QueuedCall } from "./async-calls.ts";
 import type { RawRecord } from "./input-queue.ts";
 import { RecordView } from "./record-view.ts";
 
-/** A record that was given up, for the dead-letter topic. */
+/** A record that has failed permanently, for the dead-letter topic. */
 export interface FailedRecord {
   /** For a derived result: the name of the application, a dash, and the name of its store or operator. */
   readonly topic: string;
   readonly partition: number;
   /** For a derived result the offset is -1. */
   readonly raw: RawRecord;
-  /** True if it was not read from `topic`: it is a table update, a final result or the like. */
+  /** True if it was not read from `topic`, but is a derived result such as a table update. */
   readonly isDerived: boolean;
   readonly attempts: number;
   readonly error: Error;
@@ -42,7 +42,7 @@ export interface ExecutorDeps {
   wake(): void;
 }
 
-/** What a dead letter is made of. */
+/** The source of a dead letter. */
 type Cause = RawRecord | DerivedResult;
 
 interface Origin {
@@ -51,14 +51,15 @@ interface Origin {
 }
 
 /**
- * Which failures of table functions are ignored, so that the value counts as absent. "earlier": those for a
- * value that was given up before. "all": the update itself was given up, and what is left of it is applied.
+ * Which failures of table functions are ignored, so that the value counts as absent. "earlier": failures for
+ * an old value that has already failed. "all": the update itself has failed permanently, and the parts of it
+ * that still succeed are applied.
  */
 type Tolerance = "none" | "earlier" | "all";
 
 export interface Unit extends Origin {
   run(): void;
-  /** If it is given up, it runs once more with all failures ignored, to keep the tables behind it in step. */
+  /** If it fails permanently, it reruns with failures ignored, to keep downstream tables consistent. */
   readonly isTableUpdate: boolean;
   attempts: number;
   tolerance: Tolerance;
@@ -78,7 +79,7 @@ export interface Failure {
 export class Executor {
   /** The current record. */
   readonly record = new RecordView();
-  /** Grows with each unit that has succeeded or was given up. */
+  /** Incremented for each unit that has succeeded or failed permanently. */
   unitCount = 0;
   readonly #deps: ExecutorDeps;
   readonly #undo: UndoLog;
@@ -87,7 +88,7 @@ export class Executor {
   readonly #backlog = new UnitQueue();
   /** Timers, continuations and other units that the task has scheduled. */
   readonly #agenda = new UnitQueue();
-  /** What happens once the current unit has succeeded. */
+  /** Callbacks to run once the current unit has succeeded. */
   readonly #afterwards: (() => void)[] = [];
   #cause: Cause | null = null;
   #tolerance: Tolerance = "none";
@@ -198,7 +199,7 @@ export class Executor {
 
   // ---- Running units ----
 
-  /** Begins the first attempt at an input record, which the task makes without allocating a unit. */
+  /** Begins the first attempt at an input record. This fast path allocates no unit. */
   begin(cause: Cause): void {
     this.#cause = cause;
     this.#tolerance = "none";
@@ -251,7 +252,7 @@ export class Executor {
   }
 
   /**
-   * Runs a unit until it has succeeded or was given up. Returns false if it has to wait for a retry. Throws
+   * Runs a unit until it succeeds or fails permanently. Returns false if it has to wait for a retry. Throws
    * StreamsError if `onError` stops the application.
    */
   finish(unit: Unit): boolean {
@@ -266,7 +267,7 @@ export class Executor {
       unit.attempts++;
       if (step.kind === "retry") unit.retryAtMs = this.#deps.wallMs() + step.delayMs;
       else if (failure.isEarlier && unit.tolerance === "none") {
-        // The earlier value was given up in its time, and this one deserves its own attempts.
+        // The old value's failure was handled when it arrived. The new value gets its own attempts.
         unit.tolerance = "earlier";
         unit.attempts = 0;
       } else {
@@ -315,7 +316,7 @@ export class Executor {
 
 /** A first-in, first-out queue whose `shift` takes constant time. */
 class UnitQueue {
-  /** Append to it. Those before `#at` have left the queue. */
+  /** Units are appended here. Those before `#at` have left the queue. */
   readonly units: Unit[] = [];
   #at = 0;
 
@@ -373,6 +374,6 @@ function stopError({ record, cause }: Origin, error: Error): StreamsError {
   const place = isDerived(cause)
     ? `a result of ${cause.name} at time ${cause.timestamp}`
     : `${record.topic}-${record.partition} at offset ${record.offset}`;
-  const advice = "correct the function, or give `onError` another policy, such as skip() or deadLetter()";
+  const advice = "fix the function, or set `onError` to another policy, such as skip() or deadLetter()";
   return new StreamsError("STEP_FAILED", `${place}: ${error.message}; ${advice}`, error);
 }

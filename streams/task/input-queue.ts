@@ -45,9 +45,9 @@ export class InputQueue {
   time = -1;
   /** The offset of the next record to process; -1 if it is not known yet. */
   position: number;
-  /** How often the position went back, as it does when the topic is created again. */
+  /** How often the position has moved backward, which happens when the topic is recreated. */
   rewinds = 0;
-  /** Since when it has been empty, by the wall clock; null if it is not. */
+  /** The wall-clock time at which it became empty, or null if it has records. */
   emptySinceMs: number | null = null;
   readonly #batches: (readonly RawRecord[])[] = [];
   #at = 0;

@@ -1,5 +1,5 @@
-// core: what user functions learn about the current record besides its key and value. One object serves all
-// records of a task, so it is valid only during the call.
+// core: the metadata of the current record that user functions receive. One object is reused for all records
+// of a task, so it is valid only during the call.
 
 export interface RecordHeader {
   readonly key: string;
@@ -9,7 +9,7 @@ export interface RecordHeader {
 const noHeaders: readonly RecordHeader[] = Object.freeze([]);
 
 export class RecordView {
-  /** The topic it was read from. Behind a repartition, that is the internal topic. */
+  /** The topic it was read from. After a repartition, this is the internal topic. */
   topic = "";
   partition = -1;
   /** -1 for a record that was not read from a topic: a table update, a final result or a timer's output. */

@@ -36,7 +36,7 @@ export class StreamTime {
     this.#onAdvance = onAdvance;
   }
 
-  /** Takes note of a timestamp, and advances as far as the watermark allows. */
+  /** Records a timestamp, and advances as far as the watermark allows. */
   reach(timestamp: number): void {
     const { value, highest } = this;
     const next = Math.min(Math.max(timestamp, highest), this.#limit.watermark);

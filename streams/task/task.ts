@@ -59,7 +59,7 @@ export interface TaskPorts {
   /** The writer throws for a record that the topic would refuse. `undo` takes its records back. */
   writer(to: OutputTopic, undo: UndoLog): (record: OutputRecord) => void;
   deadLetter(failed: FailedRecord): void;
-  /** A record or result was given up. */
+  /** A record or result has failed permanently. */
   onFailed(failure: TaskFailure): void;
   /** A record was left out without a failure: it is late, or has no key, for instance. */
   onDropped(step: string, reason: DropReason, record: RecordView): void;
@@ -99,7 +99,7 @@ export class Task implements TaskContext {
   readonly queues: InputQueue[] = [];
   readonly stores: Store[] = [];
   readonly dropped = new DropCounts();
-  /** Input records that it has processed. */
+  /** The number of input records processed. */
   count = 0;
   readonly #settings: TaskSettings;
   readonly #ports: TaskPorts;
@@ -116,7 +116,7 @@ export class Task implements TaskContext {
   /** Upstream first. */
   readonly #caches: UpdateCache[] = [];
   readonly #shared = new Map<object, unknown>();
-  /** An input record that has failed. It stays in its queue, so it does not keep the task from committing. */
+  /** An input record that has failed. It stays in its queue, so the task can still commit. */
   #failed: { readonly queue: InputQueue; readonly unit: Unit } | null = null;
   /** When stream time last followed the wall clock. */
   #idleStepAtMs = Number.NEGATIVE_INFINITY;
@@ -327,7 +327,7 @@ export class Task implements TaskContext {
     return Math.min(dueMs, this.#failed?.unit.retryAtMs ?? this.#idleWaitEndMs());
   }
 
-  /** Processes up to so many input records, and returns their number. Throws StreamsError to stop. */
+  /** Processes at most `recordsMax` input records and returns their number. Throws StreamsError to stop. */
   process(recordsMax: number): number {
     const executor = this.#executor;
     const nowMs = this.#ports.wallMs();
@@ -451,7 +451,7 @@ export class Task implements TaskContext {
 
   // ---- Time ----
 
-  /** Does what the wall clock has made due. Throws StreamsError to stop. */
+  /** Runs the work that is due by the wall clock. Throws StreamsError to stop. */
   tick(): void {
     if (!this.#runPending()) return;
     const nowMs = this.#ports.wallMs();
@@ -531,7 +531,7 @@ function describe(record: RecordView, queue: InputQueue, { raw, timestamp }: Hea
   record.partitionTime = queue.time;
 }
 
-/** Work that has no record of its own, so that its dead letter has neither key nor value. */
+/** A unit of work without a record. Its dead letter has no key or value. */
 function silentResult(name: string, timestamp: number, run: () => void): DerivedResult {
   return { name, timestamp, isTableUpdate: false, run, encode: () => ({ key: null, value: null }) };
 }

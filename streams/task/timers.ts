@@ -41,8 +41,8 @@ export class Timers {
   }
 
   /**
-   * Returns the timers that are due, and schedules their next call. One call makes up for all that were
-   * missed. Call it between units of work.
+   * Returns the timers that are due, and schedules their next call. A timer that has missed several intervals
+   * fires once. Call this between units of work.
    */
   takeDue(clock: Schedule["clock"], nowMs: number): Timer[] {
     const timers = this.#timers[clock].filter(({ isCanceled }) => !isCanceled);

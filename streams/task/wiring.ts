@@ -28,7 +28,7 @@ export function wireOperators(
     for (const input of operator.inputs) followers.get(input)?.unshift({ operator, receive });
     const { source } = operator;
     if (source === null) continue;
-    // A value of another program's topic must be decoded in any case, to see whether it is valid.
+    // Values of external topics are always decoded, to check that they are valid.
     const skipsValues = source.isInternal && next.every((each) => each.operator.ignoresValues);
     sources.set(source, { receive, skipsValues: skipsValues && next.length > 0 && !source.carriesUpdates });
   }
@@ -43,7 +43,7 @@ export function timesBehindRepartition(operators: readonly Operator[]): Set<stri
   return new Set([taskTime, ...names]);
 }
 
-/** Each follower that might mutate the record gets a copy, except the last one. */
+/** Each downstream operator that might mutate the record gets a copy, except the last one. */
 function fanOut(followers: readonly Follower[]): Receive {
   const receivers = followers.map(({ operator, receive }, index): Receive => {
     if (index === followers.length - 1 || !operator.needsCopy) return receive;

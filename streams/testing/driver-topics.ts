@@ -1,4 +1,4 @@
-// core: the topics of the test driver: one partition each, with what a crash would keep of them.
+// core: the topics of the test driver. Each has one partition, and tracks what would survive a crash.
 import type { RawRecord } from "../task/input-queue.ts";
 import type { OutputRecord } from "../topology/operator.ts";
 

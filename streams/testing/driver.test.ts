@@ -170,7 +170,7 @@ describe("a record that fails", () => {
         .to(output),
     );
     expect(() => new StreamsDriver(app).pipe(input, { key: "a", value: 1 })).toThrow(
-      "in-0 at offset 0: mapValues after in: no; correct the function, or give `onError` another policy",
+      "in-0 at offset 0: mapValues after in: no; fix the function, or set `onError` to another policy",
     );
   });
 });
@@ -182,11 +182,11 @@ describe("mistakes are found before anything runs", () => {
   > = {
     "a name that is there twice": [
       (numbers) => [numbers.groupByKey().count("counts"), numbers.groupByKey().count("counts")],
-      'the store "counts": the store has this name already',
+      'the store "counts": the store already has this name',
     ],
-    "a name that is no part of a topic's": [
+    "a name that cannot be part of a topic name": [
       (numbers) => numbers.groupByKey().count("my counts"),
-      "it has 1 to 180 letters, digits, dots, dashes and underscores",
+      "it must have 1 to 180 letters, digits, dots, dashes or underscores",
     ],
     "a changed key without a name": [
       (numbers) => numbers.selectKey(String).groupByKey(),
@@ -203,7 +203,7 @@ describe("mistakes are found before anything runs", () => {
     ],
     "windows with gaps": [
       () => hopping({ sizeMs: 10, advanceMs: 20 }),
-      "advanceMs is 20; it should be at most sizeMs (10), else records between two windows would be lost",
+      "advanceMs is 20; it should be at most sizeMs (10), or records between two windows would be lost",
     ],
     "an option that is not there": [
       () => tumbling({ sizeMs: 10, size: 10 } as never),

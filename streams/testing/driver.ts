@@ -451,7 +451,7 @@ export class StreamsDriver {
   }
 
   /**
-   * Returns the records and results that `deadLetter()` has given up.
+   * Returns the records and results that `deadLetter()` has written to dead-letter topics.
    *
    * @example
    * expect(driver.deadLetters()).toMatchObject([{ topic: "orders", raw: { offset: 3 } }]);

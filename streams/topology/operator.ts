@@ -40,12 +40,12 @@ export interface TaskContext {
   readonly hasBacklog: boolean;
   /** False between units of work. */
   readonly isInUnit: boolean;
-  /** By the option `aheadMaxMs`. */
+  /** True if the timestamp is more than `aheadMaxMs` ahead of the clock. */
   isTooFarAhead(timestamp: number): boolean;
   tableStore(spec: StoreSpec): TableStore;
   entryStore(spec: StoreSpec): EntryStore;
   globalStore(spec: StoreSpec): TableStore;
-  /** One instance of something for all operators of the task that name the same owner. */
+  /** Returns a value that is created once per task and `owner`, and shared by its operators. */
   shared<T>(owner: object, make: () => T): T;
   /** An operator's stream time. `onAdvance` also runs when it advances without a record. */
   time(name: string, onAdvance?: () => void): StreamTime;
@@ -70,9 +70,9 @@ export interface TaskContext {
   /** Starts an async call, which the next commit waits for. */
   call(call: AsyncCall): void;
   /**
-   * Runs a part of a table update. Normally its failure fails the update. Once the update has been given up,
-   * the part is rolled back instead and returns null, so that its value counts as absent. "earlier" marks a
-   * value from an earlier update, which may have been given up in its time.
+   * Runs part of a table update. Normally, a failure fails the whole update. Once the update has failed
+   * permanently, only this part is rolled back and null is returned, so that its value counts as absent.
+   * "earlier" marks a value from an earlier update, which may have failed back then.
    */
   tolerate<T>(age: "new" | "earlier", run: () => T): T | null;
 }
@@ -101,7 +101,7 @@ export interface Schedule {
 
 export interface AsyncCall {
   readonly operator: Pick<Operator, "label" | "start">;
-  /** How many calls of the operator may be in flight. The task takes no input while that many are. */
+  /** The maximum number of calls in flight. The task takes no input while the operator is at this limit. */
   readonly concurrency: number;
   /** Calls with the same lane resume in the order in which they were made. */
   readonly lane: unknown;
@@ -122,7 +122,7 @@ export interface OutputRecord {
   readonly value: Uint8Array | null;
   readonly timestamp: number;
   readonly headers?: readonly RecordHeader[];
-  /** By default the key decides. */
+  /** By default, the partition is chosen by key. */
   readonly partition?: number;
 }
 
@@ -156,7 +156,7 @@ export type RecordTime =
 /** An internal topic between two sub-topologies. */
 export interface RepartitionSpec {
   readonly name: string;
-  /** Null: as many as the widest topic that leads into it. */
+  /** Null: the highest partition count among the upstream topics. */
   readonly partitions: number | null;
 }
 
@@ -181,9 +181,7 @@ export interface Operator extends NamedOperator {
   readonly needsSamePartitions: boolean;
   /** It only checks whether a value is null. */
   readonly ignoresValues: boolean;
-  /**
-   * False if it can share a record with the other followers of its input: it only encodes it, for instance.
-   */
+  /** False if it never mutates a record, and so can share it with the other operators that receive it. */
   readonly needsCopy: boolean;
   /** Returns the receiver of its inputs' records. `next` leads to the operators that follow it. */
   start(task: TaskContext, next: Receive): Receive;

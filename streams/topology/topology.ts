@@ -15,7 +15,7 @@ type Defaults =
   | "origin";
 export type OperatorDefinition = Omit<Operator, "number" | Defaults> & Partial<Pick<Operator, Defaults>>;
 
-/** Kafka's rule for topic names, of which the names of operators become a part. */
+/** Kafka's rule for topic names, which include the names of operators. */
 const namePattern = /^[A-Za-z0-9._-]{1,180}$/;
 
 export class Topology {
@@ -42,10 +42,10 @@ export class Topology {
   claimName(name: string, what: string): void {
     if (typeof name !== "string" || !namePattern.test(name)) {
       const text = `${what}: its name is ${JSON.stringify(name)}; topics and stores are named after it`;
-      throw topologyError(`${text}, so it has 1 to 180 letters, digits, dots, dashes and underscores`);
+      throw topologyError(`${text}, so it must have 1 to 180 letters, digits, dots, dashes or underscores`);
     }
     const other = this.#names.get(name);
-    if (other !== undefined) throw topologyError(`${what} "${name}": ${other} has this name already`);
+    if (other !== undefined) throw topologyError(`${what} "${name}": ${other} already has this name`);
     this.#names.set(name, `${what}`);
   }
 

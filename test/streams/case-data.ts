@@ -1,5 +1,5 @@
-// test: the cases of cases.json. They hold what Kafka Streams 4.4 gives for the same inputs, except where it
-// is better not copied.
+// test: loads cases.json. Its expected outputs are those of Kafka Streams 4.4, except where Ottla
+// deliberately differs.
 import { readFileSync } from "node:fs";
 
 export interface CaseRecord {
@@ -18,9 +18,9 @@ export interface Case {
   readonly inputs: readonly CaseInput[];
   readonly outputs: readonly CaseRecord[];
   readonly outputsPerInput?: readonly number[];
-  /** All inputs are there before the first is processed. */
+  /** All inputs are written before the first is processed. */
   readonly together?: boolean;
-  /** When it is committed, if not after each input. */
+  /** When to commit, if not after each input. */
   readonly commit?: string;
   /** What to compare, if not all outputs. */
   readonly match?: string;

@@ -1,4 +1,4 @@
-// test: plays the cases of cases.json in the test driver.
+// test: runs the cases of cases.json in the test driver.
 import { describe, expect, it } from "vitest";
 import { skip } from "../../client/run/failure-policy.ts";
 import { StreamsDriver } from "../../streams/testing/driver.ts";
@@ -13,7 +13,7 @@ function read(driver: StreamsDriver, topics: readonly string[]): CaseRecord[] {
   );
 }
 
-/** What the application writes after each input. `restarts`: it starts again after each of them. */
+/** Returns the outputs after each input. With `restarts`, the application restarts after each one. */
 function play(one: Case, restarts = false): CaseRecord[][] {
   const commits = one.commit === undefined ? "each" : "manual";
   const driver = new StreamsDriver(defineCase(one.name), {
@@ -40,13 +40,13 @@ function play(one: Case, restarts = false): CaseRecord[][] {
   return results;
 }
 
-/** The wanted outputs after each input. */
+/** The expected outputs after each input. */
 function wanted({ outputs, outputsPerInput = [] }: Case): CaseRecord[][] {
   let at = 0;
   return outputsPerInput.map((count) => outputs.slice(at, (at += count)));
 }
 
-/** Records that are not committed yet, waits and timers begin anew after a restart. */
+/** Uncommitted records, waits and timers start over after a restart. */
 const restartable = cases.filter(
   ({ name, together, commit }) =>
     together !== true && commit === undefined && !name.startsWith("punctuation") && !name.startsWith("idle"),

@@ -1,5 +1,5 @@
-// test: the cases of cases.json on a cluster, with several partitions where the result does not depend on how
-// records of different keys follow each other. Compares the last value of each key.
+// test: runs the cases of cases.json on a cluster, and compares the last value of each key. A case uses
+// several partitions if its result does not depend on the order of records with different keys.
 import { describe, expect, it } from "vitest";
 import { realClientEnv } from "../../base/real/client-env.ts";
 import type { Admin } from "../../client/index.ts";
@@ -33,8 +33,8 @@ function partitionsFor(one: Case): number {
 }
 
 /**
- * A cluster has no clock of its own and commits by itself, no times before 1970, and does not tell when a
- * global table has a row.
+ * On a cluster, a test cannot control the clock or the commits, use times before 1970, or know when a global
+ * table has received an entry.
  */
 function isPossible(one: Case): boolean {
   const needsClock =

@@ -9,7 +9,9 @@ import { Cluster } from "../../testing/index.ts";
 import { probeConnections } from "../fakes/connection-probe.ts";
 
 const codecs = { key: string(), value: string() };
-const [orders, users, rates] = [topic("orders", codecs), topic("users", codecs), topic("rates", codecs)];
+const orders = topic("orders", codecs);
+const users = topic("users", codecs);
+const rates = topic("rates", codecs);
 const patience = { timeout: 20_000, interval: 20 };
 
 /** Besides the group's consumer, this needs clients for a manifest, changelogs, a seed and a global table. */

@@ -322,12 +322,12 @@ export const topologies: Readonly<Record<string, Define>> = {
   "stream-join-older-record-second": joined("join", 10, 10, 100),
   "stream-join-equal-timestamps": joined("join", 10, 10, 0),
   "stream-join-null-key-or-value": joined("join", 10, 10, 0),
-  "stream-join-left-lonely-after-grace": joined("leftJoin", 10, 10, 5),
+  "stream-join-left-unmatched-after-grace": joined("leftJoin", 10, 10, 5),
   "stream-join-left-right-side-never-alone": joined("leftJoin", 10, 10, 0),
   "stream-join-left-null-key": joined("leftJoin", 10, 10, 0),
-  "stream-join-outer-order-of-lonely": joined("outerJoin", 10, 10, 0),
-  "stream-join-outer-lonely-before-closing-record": joined("outerJoin", 100, 100, 0),
-  "stream-join-left-late-lonely": joined("leftJoin", 10, 10, 50),
+  "stream-join-outer-order-of-unmatched": joined("outerJoin", 10, 10, 0),
+  "stream-join-outer-unmatched-before-closing-record": joined("outerJoin", 100, 100, 0),
+  "stream-join-left-late-unmatched": joined("leftJoin", 10, 10, 50),
   "stream-join-with-itself": (app) => {
     const all = stream(app);
     all.join(all, { name: "joined", beforeMs: 10, afterMs: 10, join: dash }).to(out);
