@@ -1,5 +1,5 @@
-// core: the errors of the client, apart from those that a broker returns (BrokerError). One class with a
-// code, and subclasses that carry more. Each message says what was tried and what went wrong, `help` says
+// core: the client's own errors; those returned by a broker are BrokerErrors. There is one class with a code,
+// plus subclasses with extra fields. A message says what was attempted and what went wrong, and `help` says
 // what to do.
 import { BrokerError, type ErrorName, errorInfo } from "../proto/errors.ts";
 
@@ -17,7 +17,7 @@ const codes = {
   CLOSED: { retriable: false, help: "Create a new client; this one was closed." },
   CONNECT_FAILED: {
     retriable: true,
-    help: "Check the address, and that the broker runs and can be reached.",
+    help: "Check the address, and that the broker is running and reachable.",
   },
   CONNECTION_LOST: {
     retriable: true,
@@ -34,9 +34,9 @@ const codes = {
   },
   MALFORMED_ANSWER: {
     retriable: true,
-    help: "The response is not valid Kafka protocol. Check that host and port are those of a broker.",
+    help: "The response is not valid Kafka protocol. Check that the host and port belong to a broker.",
   },
-  CLUSTER_UNREACHABLE: { retriable: true, help: "Check `bootstrap`, and that at least one broker runs." },
+  CLUSTER_UNREACHABLE: { retriable: true, help: "Check `bootstrap`, and that at least one broker is running." },
   UNKNOWN_TOPIC: {
     retriable: false,
     help: "Check the topic's name, or create the topic: `ottla topic create NAME`, or `admin.createTopics`.",
@@ -45,7 +45,7 @@ const codes = {
     retriable: true,
     help: "The partition has no leader. Wait for the election, or start the brokers that have its replicas.",
   },
-  TIMED_OUT: { retriable: true, help: "The call took longer than allowed. The cause is the last problem." },
+  TIMED_OUT: { retriable: true, help: "The call took longer than allowed. `cause` is the last error." },
   BUFFER_FULL: {
     retriable: true,
     help: "Records are produced faster than the brokers accept them. Send fewer, or raise `bufferBytes`.",
@@ -56,7 +56,7 @@ const codes = {
   },
   SEQUENCE_BROKEN: {
     retriable: false,
-    help: "The record may be in the log. To send it again could write it twice: check the log first.",
+    help: "The record may be in the log. Resending it could duplicate it, so check the log first.",
   },
   OFFSET_OUT_OF_RANGE: {
     retriable: false,
@@ -64,7 +64,7 @@ const codes = {
   },
   LOG_TRUNCATED: {
     retriable: false,
-    help: "A change of leader lost records that were read. Seek to `divergentOffset` to continue there.",
+    help: "A leader change removed records that were already read. Seek to `divergentOffset` to continue.",
   },
   TOPIC_REPLACED: {
     retriable: false,
@@ -93,27 +93,27 @@ const codes = {
     retriable: false,
     help:
       "Close this producer: a newer one has the same `transactionalId` and has taken over. If both are " +
-      "needed, give each an id of its own. Older Kafka brokers also fence a producer whose transaction " +
+      "needed, give each its own id. Older Kafka brokers also fence a producer whose transaction " +
       "takes longer than `transactionTimeoutMs`; then create a new one. Do the same if the id has expired, " +
       "and keep `transactionalIdRenewalMs` below the brokers' `transactional.id.expiration.ms`.",
   },
   TRANSACTION_ABORTED: {
     retriable: true,
     help:
-      "Nothing of the transaction is visible, and the producer can go on. If `retriable` is true, the same " +
+      "None of the transaction took effect, and the producer can continue. If `retriable` is true, the " +
       "transaction can succeed when it is run again; otherwise `cause` says what to correct.",
   },
   COMMIT_UNCERTAIN: {
     retriable: false,
     help:
-      "The transaction is visible completely or not at all, but no broker said which. Call `commit` again " +
+      "The transaction either committed or aborted, but no broker confirmed which. Call `commit` again " +
       "to find out, or continue at the committed offsets: `await consumer.seekToCommitted()`.",
   },
   WRONG_TRANSACTION_STATE: {
     retriable: false,
     help:
       "With a `transactionalId`, a producer writes only in transactions, one at a time: " +
-      "`await producer.transaction((tx) => { tx.send(...) })`. Await everything that uses `tx` in there.",
+      "`await producer.transaction((tx) => { tx.send(...) })`. Await all work that uses `tx` inside it.",
   },
   LISTENER_FAILED: { retriable: false, help: "onAssigned, onRevoked or onLost threw the error in `cause`." },
   HANDLER_FAILED: {
@@ -123,18 +123,18 @@ const codes = {
   ALREADY_READING: { retriable: false, help: "End the first iteration before you start another." },
 } as const satisfies Record<string, { retriable: boolean; help: string }>;
 
-/** What went wrong. `help` of the error says what to do about it. */
+/** Identifies what went wrong. The error's `help` says what to do about it. */
 export type ClientErrorCode = keyof typeof codes;
 
 export interface ClientErrorDetails {
   readonly cause?: unknown;
   readonly mayHaveBeenWritten?: boolean;
-  /** By default, the code decides. */
+  /** Defaults to the value for the code. */
   readonly retriable?: boolean;
 }
 
 /**
- * An error of the client itself. Errors that a broker returned are `BrokerError`s.
+ * An error detected by the client. Errors returned by a broker are `BrokerError`s.
  *
  * @example
  * try {
@@ -150,7 +150,7 @@ export class ClientError extends Error {
   readonly retriable: boolean;
   /** What to do about the error. */
   readonly help: string;
-  /** False if the request certainly changed nothing and the record certainly is not in the log. */
+  /** False only if the request definitely had no effect, so the record is not in the log. */
   readonly mayHaveBeenWritten: boolean;
 
   constructor(code: ClientErrorCode, message: string, details: ClientErrorDetails = {}) {
@@ -200,7 +200,7 @@ export class LogTruncationError extends ClientError {
   readonly offset: number;
   /** The first offset at which the log differs. Seek here to read the records that replaced the lost ones. */
   readonly divergentOffset: number;
-  /** Leader epoch of the last record that is still the same. */
+  /** Leader epoch of the last record before the logs diverge. */
   readonly divergentEpoch: number;
 
   constructor(
@@ -230,16 +230,16 @@ export interface ValidationIssue {
 }
 
 /**
- * A key or value that does not match its topic's types. The code is INVALID_RECORD when it was to be sent,
- * and UNDECODABLE_RECORD when it was read.
+ * A key or value that does not match its topic's types. The code is INVALID_RECORD when sending and
+ * UNDECODABLE_RECORD when reading.
  */
 export class RecordFormatError extends ClientError {
   readonly topic: string;
   readonly part: "key" | "value";
   readonly issues: readonly ValidationIssue[];
-  /** -1 for a record that was to be sent. */
+  /** -1 when sending. */
   readonly partition: number;
-  /** -1 for a record that was to be sent. */
+  /** -1 when sending. */
   readonly offset: number;
 
   constructor(
@@ -272,9 +272,9 @@ export class RecordFormatError extends ClientError {
 export class HandlerError extends ClientError {
   readonly topic: string;
   readonly partition: number;
-  /** Of the record, or of the first one in a batch. The next run reads it again. */
+  /** Offset of the record, or of the first one in a batch. The next run reads it again. */
   readonly offset: number;
-  /** Calls of the handler for this record in this topic. */
+  /** How many times the handler was called for this record in this topic. */
   readonly attempts: number;
 
   constructor(

@@ -1,14 +1,14 @@
 // core: the events that a client reports to `onEvent`: connections, metadata, batches, groups and failed
 // records.
 
-/** What `onEvent` is called with. */
+/** An event passed to `onEvent`. */
 export type ClientEvent =
   /** `lane` is the purpose of the connection: "control", "produce", "fetch" or "group". */
   | { readonly kind: "connected" | "disconnected"; readonly address: string; readonly lane: string }
   | { readonly kind: "connectFailed"; readonly address: string; readonly lane: string; readonly error: Error }
   /**
-   * The address that a broker advertises does not lead to it; the client keeps trying. `isMisconfigured` is
-   * false if the broker may simply be down.
+   * A broker cannot be reached at its advertised address; the client keeps trying. `isMisconfigured` is false
+   * if the broker may simply be down.
    */
   | {
       readonly kind: "brokerUnreachable";
@@ -37,7 +37,7 @@ export type ClientEvent =
   | GroupEvent
   | RunEvent;
 
-/** An event of a consumer's membership in its group. */
+/** An event about a consumer's group membership. */
 export type GroupEvent =
   /**
    * The consumer joined a generation, or has a new member epoch. `assignor` is null if the broker assigns.
@@ -51,7 +51,7 @@ export type GroupEvent =
       readonly assignor: string | null;
       readonly isLeader: boolean;
     }
-  /** "partitionsLost": the group gave them to others before the consumer could commit. */
+  /** "partitionsLost" means that the group reassigned them before the consumer could commit. */
   | {
       readonly kind: "partitionsAssigned" | "partitionsRevoked" | "partitionsLost";
       readonly groupId: string;
@@ -59,12 +59,12 @@ export type GroupEvent =
     }
   /** `reason` is "closed", "unsubscribed" or "not polled". */
   | { readonly kind: "groupLeft"; readonly groupId: string; readonly reason: string }
-  /** The consumer cannot go on; its iteration throws the error. */
+  /** The consumer cannot continue; its iteration throws the error. */
   | { readonly kind: "groupFailed"; readonly groupId: string; readonly error: Error }
   | { readonly kind: "offsetsCommitted"; readonly groupId: string; readonly partitions: number }
   | { readonly kind: "commitFailed"; readonly groupId: string; readonly error: Error };
 
-/** What happens with a record after its handler in `consumer.run` failed. */
+/** What happened to a record after its `consumer.run` handler failed. */
 export type RunEvent =
   /** The handler is called again after `delayMs`. */
   | ({ readonly kind: "recordRetried"; readonly delayMs: number } & FailedRecordTold)
@@ -74,25 +74,25 @@ export type RunEvent =
   | ({ readonly kind: "recordNotMoved"; readonly to: string; readonly reason: Error } & FailedRecordTold)
   | ({ readonly kind: "recordSkipped" } & FailedRecordTold);
 
-/** The batch of an event. */
+/** The batch that an event refers to. */
 export interface BatchTold {
   readonly topic: string;
   readonly partition: number;
-  /** Number of its records. */
+  /** Number of records. */
   readonly records: number;
   /** Size before compression. */
   readonly bytes: number;
-  /** How often it was sent. */
+  /** How many times it has been sent. */
   readonly attempts: number;
 }
 
-/** The failed record of an event. */
+/** The failed record that an event refers to. */
 export interface FailedRecordTold {
   readonly topic: string;
   readonly partition: number;
-  /** Of the record, or of the first one in a batch. */
+  /** Offset of the record, or of the first one in a batch. */
   readonly offset: number;
-  /** Calls of the handler for this record in this topic. */
+  /** How many times the handler was called for this record in this topic. */
   readonly attempts: number;
   /** What the handler threw. */
   readonly error: Error;

@@ -1,5 +1,7 @@
-// adapter: the public entry, `import { Producer, Consumer, Admin } from "ottla"`. Gives the clients the real
-// clock, network and codecs. The import is fast, because it loads no broker code.
+// adapter: the public entry point, `import { Producer, Consumer, Admin } from "ottla"`. It binds the clients
+// to the real clock, network and codecs, and loads no broker code, so it imports quickly. connection/ talks
+// to one broker and cluster/ tracks metadata; producer/, consumer/ (with group/) and admin/ build on those,
+// and run/ adds handlers and pipelines. Streams and Connect import core.ts and shells.ts instead.
 import type { ClientEnv } from "../base/ports/env.ts";
 import { realClientEnv } from "../base/real/client-env.ts";
 import { onStopSignal } from "../base/real/stop-signals.ts";
@@ -150,12 +152,12 @@ export {
 export { type AnyTopic, type RawTopic, type Topic, topic } from "./topics/topic.ts";
 export type { AdminOptions, ProducerOptions };
 
-/** Options of `new Consumer(...)`. Only `bootstrap` is required; for a group, also `groupId`. */
+/** Options for `new Consumer(...)`. Only `bootstrap` is required, plus `groupId` to join a group. */
 export type ConsumerOptions<T extends AnyTopic = RawTopic> = ConsumerClientOptions<T> & {
   /**
    * Close the consumer on SIGINT (Ctrl-C) and SIGTERM: its iteration ends, processed records are committed,
-   * and the group assigns its partitions to other members at once. The process ends when nothing else is left
-   * to do. A second signal ends it immediately.
+   * and the group assigns its partitions to other members at once. The process exits once it has nothing else
+   * to do, or immediately on a second signal.
    * @default false
    */
   readonly closeOnSignal?: boolean;
@@ -173,8 +175,8 @@ function clientEnv(): ClientEnv {
  * Writes records to topics. It batches them, retries, and by default writes each record once and in order.
  * One producer can serve a whole process.
  *
- * Throws `ClientError` INVALID_OPTION for wrong options. It connects when the first record is sent. Close it
- * at the end, with `close()` or `await using`, so that all records are delivered.
+ * Throws `ClientError` INVALID_OPTION for invalid options. Connects when the first record is sent. Close it
+ * with `close()` or `await using`, so that all records are delivered.
  *
  * @example
  * await using producer = new Producer({ bootstrap: "localhost:9092" });
@@ -190,8 +192,8 @@ export class Producer extends ProducerClient {
  * Reads records: as a member of a group (`subscribe`), or from partitions of your choice (`assign`). Iterate
  * over the consumer, or call `run` with a handler to process several records at the same time, with retries.
  *
- * Throws `ClientError` INVALID_OPTION for wrong options. Errors that prevent it from reading, such as
- * `OffsetOutOfRangeError`, are thrown by the iteration. Close it at the end, with `close()` or `await using`.
+ * Throws `ClientError` INVALID_OPTION for invalid options. Errors that prevent it from reading, such as
+ * `OffsetOutOfRangeError`, are thrown by the iteration. Close it with `close()` or `await using`.
  *
  * @example
  * const flights = topic("flights", { key: string(), value: string() });
@@ -208,13 +210,13 @@ export class Consumer<T extends AnyTopic = RawTopic> extends ConsumerClient<T> {
   readonly #ignoreSignals: () => void = () => {};
 
   constructor(options: ConsumerOptions<T>) {
-    // Without types the options can be missing; then the check of `bootstrap` says so.
+    // Plain JavaScript can omit the options; the check for `bootstrap` then reports it.
     const { closeOnSignal = false, ...clientOptions } = options ?? {};
     checkCloseOnSignal("new Consumer", closeOnSignal);
     super(clientEnv(), clientOptions as ConsumerClientOptions<T>);
     if (!closeOnSignal || options.signal?.aborted) return;
     this.#ignoreSignals = onStopSignal(() => void this.close());
-    // Aborting `signal` closes the consumer without a call of `close` below.
+    // Aborting `signal` closes the consumer without calling `close` below.
     options.signal?.addEventListener("abort", this.#ignoreSignals, { once: true });
   }
 
@@ -229,8 +231,8 @@ export class Consumer<T extends AnyTopic = RawTopic> extends ConsumerClient<T> {
  * until `apiTimeoutMs` and then reject with a `ClientError`; they reject with a `BrokerError` if the cluster
  * refuses the change.
  *
- * Throws `ClientError` INVALID_OPTION for wrong options. It connects with the first call. Close it at the
- * end, with `close()` or `await using`.
+ * Throws `ClientError` INVALID_OPTION for invalid options. Connects on first use. Close it with `close()` or
+ * `await using`.
  *
  * @example
  * await using admin = new Admin({ bootstrap: "localhost:9092" });
@@ -248,7 +250,7 @@ function checkCloseOnSignal(caller: string, value: unknown): void {
   throw new ClientError("INVALID_OPTION", text);
 }
 
-/** Options of `pipeline(...)`. */
+/** Options for `pipeline(...)`. */
 export type PipelineOptions<T extends AnyTopic = RawTopic> = PipelineClientOptions<T> & {
   /**
    * End the pipeline on SIGINT (Ctrl-C) and SIGTERM, as `signal` does. A second signal ends the process
@@ -259,13 +261,13 @@ export type PipelineOptions<T extends AnyTopic = RawTopic> = PipelineClientOptio
 };
 
 /**
- * Reads records, transforms them and writes the results, exactly once: a result is visible once its record is
- * committed, and no record is processed twice as far as readers of committed records can see. Survives
- * restarts, rebalances and failures of brokers. Resolves once `signal` is aborted.
+ * Reads records, transforms them and writes the results exactly once. Results and input offsets are committed
+ * in the same transaction, so `readCommitted` consumers never see duplicates, even across restarts,
+ * rebalances and broker failures. Resolves once `signal` is aborted.
  *
- * Rejects with a `HandlerError` if `each` failed for good; with `ClientError` PRODUCER_FENCED if another
- * instance has the same `transactionalId`, TRANSACTION_ABORTED if brokers refuse a result, or INVALID_OPTION;
- * and with all that `consumer.records` throws.
+ * Rejects with a `HandlerError` if `each` fails permanently; with `ClientError` PRODUCER_FENCED if another
+ * instance has the same `transactionalId`, TRANSACTION_ABORTED if the brokers reject a result, or
+ * INVALID_OPTION; or with any error that `consumer.records` throws.
  *
  * @example
  * await pipeline({

@@ -2,7 +2,7 @@
 import type { Clock, Timer } from "../base/ports/clock.ts";
 import { ClientError } from "./errors.ts";
 
-/** Waits that `close` interrupts. */
+/** Sleeps that `close` interrupts. */
 export class Sleeper {
   readonly #clock: Clock;
   readonly #sleeping = new Map<Timer, (error: Error) => void>();

@@ -1,5 +1,5 @@
-// core: a topic and partition number as a value: keys, sets, differences, and the lists by topic that
-// messages have.
+// core: topic partitions as values: map keys, sets, differences, and the per-topic lists used in protocol
+// messages.
 
 export interface TopicPartition {
   readonly topic: string;
@@ -28,7 +28,7 @@ export function withoutPartitions(
   return partitions.filter((partition) => !excluded.has(topicPartitionKey(partition)));
 }
 
-/** By topic, then by partition: the order in which Kafka's assignors assign. */
+/** Sorts by topic, then by partition, as Kafka's assignors do. */
 export function sortPartitions<T extends TopicPartition>(partitions: readonly T[]): T[] {
   return [...partitions].sort(
     (one, other) => compareText(one.topic, other.topic) || one.partition - other.partition,

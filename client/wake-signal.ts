@@ -1,5 +1,5 @@
-// shell: lets one part of a client wait until another has news. A wake carries no data: those who wait look
-// again. A wake while nobody waits ends the next wait at once, so that none is lost.
+// shell: lets one part of a client wait for another. A wake-up carries no data, so waiters recheck their
+// condition. If nobody is waiting, the next wait returns immediately, so no wake-up is lost.
 import type { Clock } from "../base/ports/clock.ts";
 
 export class WakeSignal {

@@ -14,12 +14,12 @@ export interface MappedPorts {
 }
 
 export interface NodeOptions {
-  /** From 1; also the index in `hosts`. */
+  /** Starts at 1; also the position in `hosts`. */
   readonly id: number;
   readonly clusterId: string;
   /** Host names of all brokers in their network, ordered by id. */
   readonly hosts: readonly string[];
-  /** Undefined: the default network, which has no host names. */
+  /** Undefined for the default network, which has no host names. */
   readonly network: string | undefined;
   readonly ports: MappedPorts;
 }

@@ -1,6 +1,6 @@
-// adapter: a cluster of Ottla in containers. Its interface is that of the Kafka container of testcontainers,
-// so that a test suite can switch by one import: clients on the host use the mapped port 9093, other
-// containers port 9092.
+// adapter: an Ottla cluster in containers. It mirrors testcontainers' Kafka container, so that a test suite
+// can switch by changing one import: clients on the host use the mapped port 9093, other containers port
+// 9092.
 //
 // A broker tells its clients the address to connect to, so it must know its mapped port before it starts.
 // That is why the ports are chosen here, with another attempt if one is in use. They stay the same when a
@@ -45,13 +45,13 @@ export class OttlaContainer extends GenericContainer {
   readonly #image: string;
 
   /**
-   * The default image is that in the environment variable OTTLA_IMAGE, or `ottla:latest`. Throws an Error for
+   * The image defaults to the OTTLA_IMAGE environment variable, then to `ottla:latest`. Throws an Error for
    * images of Apache Kafka.
    */
   constructor(image: string = process.env.OTTLA_IMAGE || "ottla:latest") {
     if (kafkaImages.test(image)) {
       throw new Error(
-        `OttlaContainer: "${image}" is an image of Apache Kafka; leave the argument out, or set ` +
+        `OttlaContainer: "${image}" is an image of Apache Kafka; omit the argument, or set ` +
           "OTTLA_IMAGE to an image of Ottla",
       );
     }
@@ -76,11 +76,11 @@ export class OttlaContainer extends GenericContainer {
     throw new Error("withReuse: an Ottla container cannot be reused; start one for the whole suite instead");
   }
 
-  /** Resolves when all brokers serve. If one does not, all are removed. */
+  /** Resolves once all brokers are serving. If one fails to start, all are removed. */
   override async start(): Promise<StartedOttlaContainer> {
     if (this.#brokers > 1 && Object.keys(chosenPorts(this.exposedPorts)).length > 0) {
       throw new Error(
-        `withExposedPorts: ${this.#brokers} brokers cannot share one host port; leave the host port out, ` +
+        `withExposedPorts: ${this.#brokers} brokers cannot share one host port; omit the host port, ` +
           "and use getBootstrapServers()",
       );
     }
@@ -132,7 +132,7 @@ const networkPort = 9092;
 /** In ms. A broker needs time to hand over its partitions. */
 const stopMs = 10_000;
 
-/** A running cluster. The methods of testcontainers that concern one container apply to the first broker. */
+/** A running cluster. Testcontainers' single-container methods apply to the first broker. */
 export class StartedOttlaContainer extends AbstractStartedContainer {
   readonly #brokers: readonly StartedTestContainer[];
   readonly #hosts: readonly string[];
@@ -177,7 +177,7 @@ export class StartedOttlaContainer extends AbstractStartedContainer {
     return stopped[0]!;
   }
 
-  /** Restarts one broker after the other, so that a cluster of three or more stays available. */
+  /** Restarts the brokers one at a time, so that a cluster of three or more stays available. */
   override async restart(options: Partial<RestartOptions> = {}): Promise<void> {
     for (const broker of this.#brokers) await broker.restart({ timeout: stopMs, ...options });
   }

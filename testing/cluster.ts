@@ -26,9 +26,8 @@ const producerCloseMs = 1_000;
 type WithoutBootstrap<T> = Omit<T, "bootstrap">;
 
 /**
- * A cluster of complete brokers inside the process of a test. They keep their data in memory by default.
- * Start it with `Cluster.start`. At the end, `stop()` or `await using` closes the clients that it created and
- * removes all data.
+ * A real cluster inside the test process, with its data in memory by default. Start it with `Cluster.start`.
+ * `stop()` or `await using` closes the clients that it created and removes all data.
  *
  * @example
  * await using cluster = await Cluster.start({ brokers: 3 });
@@ -70,7 +69,7 @@ export class Cluster implements AsyncDisposable {
     return this.#inner.brokers;
   }
 
-  /** The last lines in the logs of the brokers, oldest first. */
+  /** The brokers' most recent log lines, oldest first. */
   get log(): readonly LogLine[] {
     return this.#inner.log;
   }
@@ -80,7 +79,7 @@ export class Cluster implements AsyncDisposable {
     return this.#inner.broker(id);
   }
 
-  /** Id of the active controller, as the running brokers know it; -1: there is none. */
+  /** Id of the active controller, as the running brokers know it; -1 if there is none. */
   controllerId(): number {
     return this.#inner.controllerId();
   }
@@ -93,16 +92,17 @@ export class Cluster implements AsyncDisposable {
   }
 
   /**
-   * Waits until the cluster is stable: all running brokers that can reach each other serve, the others are
-   * fenced, and each partition has a leader and its available replicas in sync. Rejects with `ClusterError`
-   * NOT_READY, whose message says what is missing, or HALTED if a broker stopped itself after an error.
+   * Waits until the cluster is stable: all running brokers that can reach each other are serving, the others
+   * are fenced, and each partition has a leader and its available replicas in sync. Rejects with
+   * `ClusterError` NOT_READY, whose message says what is missing, or HALTED if a broker stopped itself after
+   * an error.
    */
   waitForReady(options: { readonly timeoutMs?: number } = {}): Promise<void> {
     return this.#inner.waitForReady(options);
   }
 
   /**
-   * Creates a topic and waits until all brokers know it and it can be written. Rejects with a `BrokerError`
+   * Creates a topic and waits until all brokers know it and it accepts writes. Rejects with a `BrokerError`
    * if the cluster refuses it, or with `ClusterError` NOT_READY or HALTED.
    */
   async createTopic(topic: string | AnyTopic, options: Omit<NewTopic, "name"> = {}): Promise<CreatedTopic> {
@@ -188,7 +188,7 @@ export class Cluster implements AsyncDisposable {
   }
 
   /**
-   * Closes the clients that this cluster created, ends all brokers and removes their data. Rejects with
+   * Closes the clients that this cluster created, stops all brokers and removes their data. Rejects with
    * `ClusterError` HALTED if a broker stopped itself after an error, so that the test fails.
    */
   stop(): Promise<void> {

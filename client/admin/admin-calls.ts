@@ -1,5 +1,5 @@
-// shell: sends the requests of an admin client to the right broker, and retries them until they succeed, fail
-// for good or run out of time.
+// shell: routes an admin client's requests to the right broker, and retries them until they succeed, fail
+// permanently or time out.
 import { Backoff } from "../../base/backoff.ts";
 import type { ClientEnv } from "../../base/ports/env.ts";
 import { type ApiDefinition, apis } from "../../proto/kafka/apis.ts";
@@ -14,7 +14,7 @@ import { closedError } from "../timers.ts";
 
 interface AdminSettings extends ConnectionOptions {
   /**
-   * How long a call tries, with all its retries (Kafka: `default.api.timeout.ms`).
+   * How long a call keeps retrying, in ms (Kafka: `default.api.timeout.ms`).
    * @default 60_000
    */
   readonly apiTimeoutMs: number;
@@ -48,12 +48,12 @@ export class AdminCalls {
     };
   }
 
-  /** Milliseconds since 1970. */
+  /** Unix time in milliseconds. */
   wallMs(): number {
     return this.#env.clock.wallMs();
   }
 
-  /** The time that a broker gets for one request. */
+  /** Timeout that the broker is given for one request. */
   get brokerTimeoutMs(): number {
     return Math.min(this.settings.apiTimeoutMs, this.settings.requestTimeoutMs);
   }
@@ -90,7 +90,7 @@ export class AdminCalls {
   }
 
   /**
-   * Sends once, to the broker that metadata names as controller. It forwards the request if need be
+   * Sends one attempt to the broker that the metadata names as controller, which forwards it if necessary
    * (KIP-590).
    */
   async toController<Req, Res>(
@@ -106,7 +106,7 @@ export class AdminCalls {
     const { controllerId, brokers } = cluster.cache;
     const target = cluster.cache.broker(controllerId) === null ? brokers[0]?.id : controllerId;
     if (target === undefined) {
-      throw new ClientError("CLUSTER_UNREACHABLE", `${api.name}: the cluster names no broker`);
+      throw new ClientError("CLUSTER_UNREACHABLE", `${api.name}: the cluster reports no brokers`);
     }
     return await this.#whileListed(target, cluster.toBroker(target, "control", api, body, options));
   }
@@ -123,13 +123,13 @@ export class AdminCalls {
     if (others.length === 0) return await response;
     let isOver = false;
     let checks = 0;
-    // Not a refresh, which could wait behind the request and end its connection by timing out.
+    // Do not use a metadata refresh: it could queue behind the request, time out and close the connection.
     const check = async (): Promise<void> => {
       const { id } = others[checks++ % others.length]!;
       timer = clock.after(slowAfterMs, check);
       const metadata = await cluster.toBroker(id, "control", apis.Metadata, { topics: [] }).catch(() => null);
       if (isOver || metadata === null || metadata.brokers.some(({ nodeId }) => nodeId === brokerId)) return;
-      cluster.connections.drop(broker, "it does not respond, and has left the cluster");
+      cluster.connections.drop(broker, "it is not responding and has left the cluster");
     };
     let timer = clock.after(slowAfterMs, check);
     try {
@@ -141,8 +141,8 @@ export class AdminCalls {
   }
 
   /**
-   * Calls `ask` for every broker, all at the same time, and rejects if one of them rejects. Brokers that have
-   * joined since the last call are included.
+   * Calls `ask` for all brokers concurrently, including any that joined since the last call. Rejects if any
+   * call rejects.
    */
   async askEveryBroker<T>(what: string, ask: (brokerId: number) => Promise<T>): Promise<T[]> {
     const { cluster } = this;
@@ -153,7 +153,7 @@ export class AdminCalls {
     return await Promise.all(ids.map(ask));
   }
 
-  /** Rejects as `listOffsets` of the cluster does. */
+  /** Rejects like the function `listOffsets` in cluster/list-offsets.ts. */
   listOffsets(queries: readonly OffsetQuery[], isCommittedOnly = false): Promise<OffsetAnswer[]> {
     const { apiTimeoutMs: timeoutMs, retryBackoffMs, retryBackoffMaxMs } = this.settings;
     const options = { isCommittedOnly, timeoutMs, retryBackoffMs, retryBackoffMaxMs };

@@ -1,4 +1,5 @@
-// shell: the admin client: one method for each task. The *-calls.ts files send the requests.
+// shell: the admin client's public methods. Each delegates to a *-calls.ts file, which builds the requests;
+// admin-calls.ts routes and retries them.
 import type { ClientEnv } from "../../base/ports/env.ts";
 import { listOffsetsAt } from "../cluster/list-offsets.ts";
 import { ClientError } from "../errors.ts";
@@ -93,27 +94,27 @@ import {
 } from "./transaction-calls.ts";
 
 /**
- * Which offset to look up: the start or the end of the log, that of the first record with this timestamp (a
- * Date, or ms since 1970) or a later one, or that of the record with the largest timestamp.
+ * Which offset to look up: the start or end of the log, the first record at or after a timestamp (a Date or
+ * Unix ms), or the record with the largest timestamp.
  */
 export type OffsetPlace = "earliest" | "latest" | "maxTimestamp" | { readonly timestamp: number | Date };
 
-/** An offset of one partition, as `listOffsets` found it. */
+/** One partition's result from `listOffsets`. */
 export interface OffsetListing {
   readonly topic: string;
   readonly partition: number;
-  /** -1: there is no record with this time or a later one. */
+  /** -1 if there is no record at or after the timestamp. */
   readonly offset: number;
-  /** Of the record; -1 for "earliest" and "latest". */
+  /** The record's timestamp; -1 for "earliest" and "latest". */
   readonly timestamp: number;
-  /** Leader epoch of the record; -1: not known. */
+  /** Leader epoch of the record; -1 if unknown. */
   readonly leaderEpoch: number;
 }
 
 export class AdminClient implements AsyncDisposable {
   readonly #calls: AdminCalls;
 
-  /** Connects at the first call. Throws ClientError INVALID_OPTION. */
+  /** Connects on first use. Throws ClientError INVALID_OPTION. */
   constructor(env: ClientEnv, options: AdminOptions) {
     this.#calls = new AdminCalls(env, readAdminOptions(options));
   }
@@ -139,7 +140,7 @@ export class AdminClient implements AsyncDisposable {
   }
 
   /**
-   * Lists all topics by name.
+   * Lists all topics, sorted by name.
    *
    * @param options `internal`: include internal topics, such as `__consumer_offsets`.
    */
@@ -159,16 +160,16 @@ export class AdminClient implements AsyncDisposable {
    * Waits until every broker knows the topic and a leader for each of its partitions. Rejects with
    * `ClientError` TIMED_OUT.
    *
-   * @param options `timeoutMs`: how long to wait; `apiTimeoutMs` of the client by default.
+   * @param options `timeoutMs`: how long to wait. Defaults to the client's `apiTimeoutMs`.
    */
   waitForTopic(name: string, options: { readonly timeoutMs?: number } = {}): Promise<void> {
     return waitForTopic(this.#calls, name, options.timeoutMs ?? this.#calls.settings.apiTimeoutMs);
   }
 
   /**
-   * Adds partitions to topics. Records stay where they are, and new records with the same key may go to
-   * another partition. Rejects with `BrokerError` INVALID_PARTITIONS if a topic already has so many, and with
-   * `ClientError` UNKNOWN_TOPIC.
+   * Adds partitions to topics. Existing records are not moved, so new records with the same key may go to a
+   * different partition. Rejects with `BrokerError` INVALID_PARTITIONS if a topic already has at least that
+   * many, or with `ClientError` UNKNOWN_TOPIC.
    *
    * @param options `validateOnly`: check the request and change nothing.
    */
@@ -237,9 +238,8 @@ export class AdminClient implements AsyncDisposable {
   }
 
   /**
-   * Changes settings of topics and brokers while they run. For each subject, either all changes are made or
-   * none. Rejects with a `BrokerError` for the first subject that is refused, or with `ClientError`
-   * UNKNOWN_TOPIC.
+   * Changes topic and broker settings at run time. The changes to each subject are atomic. Rejects with a
+   * `BrokerError` for the first subject that is refused, or with `ClientError` UNKNOWN_TOPIC.
    *
    * @param options `validateOnly`: check the changes and make none.
    */
@@ -257,7 +257,7 @@ export class AdminClient implements AsyncDisposable {
 
   /**
    * Removes the registration of a broker that is stopped and has no replicas. Rejects with `BrokerError`
-   * BROKER_ID_NOT_REGISTERED, or with INVALID_REQUEST if it runs or has replicas.
+   * BROKER_ID_NOT_REGISTERED, or with INVALID_REQUEST if it is still running or has replicas.
    */
   unregisterBroker(brokerId: number): Promise<void> {
     return unregisterBroker(this.#calls, brokerId);
@@ -269,23 +269,24 @@ export class AdminClient implements AsyncDisposable {
   }
 
   /**
-   * Makes an observer of the metadata log a voter. Resolves when the change is committed. Rejects with
+   * Promotes an observer of the metadata log to a voter. Resolves when the change is committed. Rejects with
    * `BrokerError` DUPLICATE_VOTER, or with REQUEST_TIMED_OUT if the controller did not catch up in time or
-   * another change is under way.
+   * another change is in progress.
    */
   addVoter(voter: NewVoter): Promise<void> {
     return addVoter(this.#calls, voter);
   }
 
   /**
-   * Removes a voter; the leader transfers its leadership first. Rejects with `BrokerError` VOTER_NOT_FOUND.
+   * Removes a voter. If it is the leader, it transfers leadership first. Rejects with `BrokerError`
+   * VOTER_NOT_FOUND.
    */
   removeVoter(voter: VoterName): Promise<void> {
     return removeVoter(this.#calls, voter);
   }
 
   /**
-   * Describes features such as `metadata.version`: the level of the cluster and the levels that a broker
+   * Describes features such as `metadata.version`: the cluster's current level, and the range that a broker
    * supports.
    *
    * @param brokerId The broker to ask; any by default.
@@ -308,8 +309,8 @@ export class AdminClient implements AsyncDisposable {
   }
 
   /**
-   * Begins to move partitions to other brokers, or cancels moves. Each result says whether its move has
-   * begun. A move is complete when `listPartitionReassignments` does not list the partition.
+   * Starts or cancels partition reassignments. Each result says whether the reassignment has started. It is
+   * complete once `listPartitionReassignments` no longer lists the partition.
    */
   alterPartitionReassignments(moves: readonly PartitionMove[]): Promise<PartitionMoveOutcome[]> {
     return alterPartitionReassignments(this.#calls, moves);
@@ -321,8 +322,8 @@ export class AdminClient implements AsyncDisposable {
   }
 
   /**
-   * Elects leaders. "preferred": the first replica of each partition. "unclean": any replica, for partitions
-   * without a leader; records that it lacks are lost.
+   * Elects partition leaders. "preferred" elects each partition's first replica. "unclean" elects any replica
+   * for partitions without a leader, and loses the records that this replica lacks.
    */
   electLeaders(query: {
     readonly election: "preferred" | "unclean";
@@ -341,7 +342,7 @@ export class AdminClient implements AsyncDisposable {
     return describeLogDirs(this.#calls, brokers);
   }
 
-  /** Lists groups by id: all, or those with some states or types. */
+  /** Lists groups, sorted by id and optionally filtered by state or type. */
   listGroups(filter: GroupFilter = {}): Promise<GroupListing[]> {
     return listGroups(this.#calls, filter);
   }
@@ -354,9 +355,7 @@ export class AdminClient implements AsyncDisposable {
     return describeGroups(this.#calls, ids);
   }
 
-  /**
-   * Returns what the assignors of a classic group's members tell the leader (`userData`), by member id.
-   */
+  /** Returns the `userData` that each member of a classic group sent to its leader, by member id. */
   assignorData(groupId: string): Promise<Map<string, Uint8Array>> {
     return assignorData(this.#calls, groupId);
   }
@@ -375,7 +374,7 @@ export class AdminClient implements AsyncDisposable {
   }
 
   /**
-   * Sets the committed offsets of some partitions; creates the group if it does not exist. Rejects with
+   * Sets the committed offsets of the given partitions, creating the group if it does not exist. Rejects with
    * `BrokerError` NON_EMPTY_GROUP while the group has members, and with `ClientError` UNKNOWN_TOPIC. The
    * message says whether other partitions were changed.
    */
@@ -400,21 +399,21 @@ export class AdminClient implements AsyncDisposable {
   }
 
   /**
-   * Removes members from a group (KIP-345) and returns how many. A consumer that still runs joins again.
-   * Rejects with `BrokerError` GROUP_ID_NOT_FOUND, or with UNKNOWN_MEMBER_ID if a named member is not in the
-   * group.
+   * Removes members from a group (KIP-345) and returns how many were removed. A consumer that is still
+   * running rejoins. Rejects with `BrokerError` GROUP_ID_NOT_FOUND, or with UNKNOWN_MEMBER_ID if a named
+   * member is not in the group.
    */
   removeGroupMembers(group: string, removal: MemberRemoval): Promise<number> {
     return removeGroupMembers(this.#calls, group, removal);
   }
 
-  /** Returns the lag of a group, in all and by partition. Rejects as `describeGroups` does. */
+  /** Returns a group's lag, in total and per partition. Rejects like `describeGroups`. */
   async groupLag(group: string): Promise<GroupLag> {
     return (await groupLags(this.#calls, [group]))[0]!;
   }
 
   /**
-   * Returns the lags of many groups, in the order of the ids. Rejects as `describeGroups` does.
+   * Returns the lag of several groups, in the order of the ids. Rejects like `describeGroups`.
    *
    * @param options `skipMissing`: leave out groups that do not exist instead of rejecting.
    */
@@ -425,14 +424,17 @@ export class AdminClient implements AsyncDisposable {
     return groupLags(this.#calls, groups, options);
   }
 
-  /** Lists transactional ids: all, or those with some states or producers, or that are open for long. */
+  /**
+   * Lists transactional ids, optionally filtered by state, producer id or how long the transaction has been
+   * open.
+   */
   listTransactions(filter: TransactionFilter = {}): Promise<TransactionListing[]> {
     return listTransactions(this.#calls, filter);
   }
 
   /**
-   * Describes the open or last transactions of transactional ids, in the order of the ids. Rejects with
-   * `BrokerError` TRANSACTIONAL_ID_NOT_FOUND.
+   * Describes the current or most recent transaction of each transactional id, in the order of the ids.
+   * Rejects with `BrokerError` TRANSACTIONAL_ID_NOT_FOUND.
    *
    * @param options `skipMissing`: leave out ids that do not exist instead of rejecting.
    */
@@ -444,34 +446,35 @@ export class AdminClient implements AsyncDisposable {
   }
 
   /**
-   * Takes transactional ids away from the producers that have them, and aborts their open transactions: for
-   * producers that are gone, or stuck. Resolves when the transactions are aborted. The next producer with the
-   * id works as ever. Rejects with `BrokerError` TRANSACTIONAL_ID_NOT_FOUND before it changes anything.
+   * Fences the producers that hold these transactional ids and aborts their open transactions. Use it for
+   * producers that are dead or stuck; a new producer can then reuse the id. Resolves once the transactions
+   * are aborted. If an id does not exist, rejects with `BrokerError` TRANSACTIONAL_ID_NOT_FOUND without
+   * changing anything.
    */
   fenceProducers(ids: readonly string[]): Promise<void> {
     return fenceProducers(this.#calls, ids);
   }
 
   /**
-   * Describes the producers that have lately written to partitions, and where their open transactions begin.
-   * Rejects with `ClientError` UNKNOWN_TOPIC or INVALID_OPTION.
+   * Describes the producers that have recently written to partitions, and where their open transactions
+   * begin. Rejects with `ClientError` UNKNOWN_TOPIC or INVALID_OPTION.
    */
   describeProducers(partitions: readonly TopicPartition[]): Promise<PartitionProducers[]> {
     return describeProducers(this.#calls, partitions);
   }
 
   /**
-   * Finds open transactions that no coordinator will end (KIP-664). Readers of committed records wait for
-   * them for ever. End each with `abortTransaction`.
+   * Finds open transactions that no coordinator will ever end (KIP-664). They block `readCommitted` consumers
+   * indefinitely. End them with `abortTransaction`.
    */
   findHangingTransactions(query: HangingQuery = {}): Promise<HangingTransaction[]> {
     return findHangingTransactions(this.#calls, query);
   }
 
   /**
-   * Aborts a hanging transaction in one partition, without its coordinator. Do not use it for a transaction
-   * that is still coordinated: its other partitions could be committed; use `fenceProducers`. Rejects with
-   * `BrokerError` INVALID_TXN_STATE if no open transaction begins at this offset.
+   * Aborts a hanging transaction in one partition, bypassing its coordinator. If the coordinator still knows
+   * the transaction, use `fenceProducers` instead: its other partitions could otherwise be committed. Rejects
+   * with `BrokerError` INVALID_TXN_STATE if no open transaction starts at this offset.
    */
   abortTransaction(transaction: OpenTransaction): Promise<void> {
     return abortTransaction(this.#calls, transaction);

@@ -17,7 +17,7 @@ import { type QuorumDescription, quorumRequest, readQuorum } from "./quorum.ts";
 
 export interface ClusterDescription {
   readonly clusterId: string;
-  /** Brokers that are not fenced, by id. */
+  /** The unfenced brokers, sorted by id. */
   readonly brokers: readonly BrokerInfo[];
   /**
    * The broker that takes requests for the controller. With KRaft it can be any broker, which forwards them.
@@ -27,12 +27,12 @@ export interface ClusterDescription {
 
 export interface VoterName {
   readonly id: number;
-  /** From `describeQuorum`. A controller with a new directory is another voter. */
+  /** As reported by `describeQuorum`. A controller with a new directory counts as a different voter. */
   readonly directoryId: string;
 }
 
 export interface NewVoter extends VoterName {
-  /** Addresses for requests of other nodes. Clusters of Ottla know them already. */
+  /** Addresses at which other nodes reach it. An Ottla cluster already knows them. */
   readonly endpoints?: readonly { readonly name: string; readonly host: string; readonly port: number }[];
   /**
    * How long it may take to catch up with the metadata log, in ms.
@@ -46,7 +46,7 @@ export interface FeatureDescription {
   /** The levels that the broker supports. */
   readonly supportedMin: number;
   readonly supportedMax: number;
-  /** The level of the cluster; null: none is set. */
+  /** The cluster's current level; null if none is set. */
   readonly finalized: number | null;
 }
 
@@ -61,7 +61,7 @@ export interface FeatureUpdate {
 }
 
 const catchUpMsDefault = 60_000;
-/** Added to the time for catching up: for the request, and for committing the change. */
+/** Extra time, on top of catching up, for the request and for committing the change. */
 const voterGraceMs = 10_000;
 const upgradeTypes = { upgrade: 1, downgrade: 2 } as const;
 
@@ -134,7 +134,7 @@ interface VoterResponse {
 
 /**
  * Retries only while no broker can have received the request. A second one would be refused, because the
- * first change is under way.
+ * first change is in progress.
  */
 async function changeVoters<Req>(
   calls: AdminCalls,

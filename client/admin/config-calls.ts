@@ -4,11 +4,14 @@ import { apis } from "../../proto/kafka/apis.ts";
 import { brokerError, ClientError } from "../errors.ts";
 import type { AdminCalls } from "./admin-calls.ts";
 
-/** Whose settings: of a topic, of one broker, or of all brokers. */
+/** Whose settings these are: a topic's, one broker's, or those of all brokers. */
 export type ConfigSubject =
   | { readonly type: "topic"; readonly name: string }
   | { readonly type: "broker"; readonly id: number }
-  /** For every broker that does not override them. `describeConfigs` returns only those that were set. */
+  /**
+   * Applies to every broker that does not override it. `describeConfigs` returns only the settings that were
+   * set.
+   */
   | { readonly type: "allBrokers" };
 
 /** Where a value comes from. "dynamicBroker" and "dynamicDefault" were set with `alterConfigs`. */
@@ -36,11 +39,11 @@ export interface ConfigDescription {
   readonly configs: readonly ConfigEntry[];
 }
 
-/** Changes of one subject; give at least one of `set`, `delete`, `append` and `subtract`. */
+/** Changes to one subject. Set at least one of `set`, `delete`, `append` and `subtract`. */
 export interface ConfigChange {
   readonly subject: ConfigSubject;
   readonly set?: Readonly<Record<string, string | number | boolean>>;
-  /** Settings that get their default again. */
+  /** Settings to reset to their defaults. */
   readonly delete?: readonly string[];
   /** Values to add to settings that are lists. */
   readonly append?: Readonly<Record<string, string>>;
@@ -48,7 +51,7 @@ export interface ConfigChange {
   readonly subtract?: Readonly<Record<string, string>>;
 }
 
-/** By the number in the protocol. */
+/** Indexed by the protocol's number for the source. */
 const sources: readonly ConfigSource[] = [
   "unknown",
   "topic",
@@ -61,7 +64,7 @@ const sources: readonly ConfigSource[] = [
 const resourceTypes = { topic: 2, broker: 4, allBrokers: 4 } as const;
 const operations = { set: 0, delete: 1, append: 2, subtract: 3 } as const;
 
-/** Type and name in the protocol, and a text for messages. */
+/** The protocol's resource type and name, and a label for messages. */
 function resourceOf(subject: ConfigSubject): { type: number; name: string; text: string } {
   const type = resourceTypes[subject.type];
   if (subject.type === "allBrokers") return { type, name: "", text: "all brokers" };
@@ -69,7 +72,7 @@ function resourceOf(subject: ConfigSubject): { type: number; name: string; text:
   return { type, name, text: `${subject.type} ${name}` };
 }
 
-/** The broker's error would be retried. */
+/** A ClientError, because the broker's own error is retriable. */
 function unknownTopic(what: string): ClientError {
   return new ClientError("UNKNOWN_TOPIC", `${what}: the cluster does not have this topic`);
 }

@@ -1,5 +1,5 @@
-// shell: sends admin requests about groups and transactions to their coordinators, and retries them for those
-// whose coordinator moved, is loading or could not be reached.
+// shell: sends admin requests about groups and transactions to their coordinators, and retries when a
+// coordinator has moved, is loading or is unreachable.
 import { limits } from "../../base/limits.ts";
 import { BrokerError, type ErrorName } from "../../proto/errors.ts";
 import type { ApiDefinition } from "../../proto/kafka/apis.ts";
@@ -17,7 +17,7 @@ const idNames: Readonly<Record<CoordinatorKind, string>> = {
   transaction: "transactional id",
 };
 
-/** A coordinator moves, loads or is busy. The other retriable errors are final for these requests. */
+/** The coordinator is moving, loading or busy. Other retriable errors are final for these requests. */
 const coordinatorErrors: ReadonlySet<ErrorName> = new Set<ErrorName>([
   "COORDINATOR_LOAD_IN_PROGRESS",
   "COORDINATOR_NOT_AVAILABLE",
@@ -53,8 +53,8 @@ export interface CoordinatorQuery {
 
 /**
  * Calls `request` for the ids of each coordinator, and again for those whose coordinator moved or is not
- * ready. Returns for each id the result, or the error that is final. Rejects with ClientError TIMED_OUT, or
- * INVALID_OPTION for an id that is not possible.
+ * ready. Returns each id's result or final error. Rejects with ClientError TIMED_OUT, or INVALID_OPTION for
+ * an invalid id.
  */
 export async function askCoordinators<T>(
   calls: AdminCalls,
@@ -68,7 +68,7 @@ export async function askCoordinators<T>(
     let retriable: Error | null = null;
     const settle = (id: string, result: T | Error): void => {
       if (result instanceof BrokerError && hasMoved(result)) coordinators.forget(id);
-      if (result instanceof Error && mayPass(result)) retriable ??= result;
+      if (result instanceof Error && isTransient(result)) retriable ??= result;
       else results.set(id, result);
     };
     const sendSome = async (coordinator: Coordinator, some: readonly string[]): Promise<void> => {
@@ -102,7 +102,7 @@ export async function askCoordinators<T>(
   return results;
 }
 
-/** As `askCoordinators`, for one id. Rejects with the final error. */
+/** Like `askCoordinators`, for one id. Rejects with the final error. */
 export async function askCoordinator<T>(
   calls: AdminCalls,
   { kind, what, id }: { readonly kind: CoordinatorKind; readonly what: string; readonly id: string },
@@ -118,7 +118,7 @@ export async function askCoordinator<T>(
   return result;
 }
 
-function mayPass(error: Error): boolean {
+function isTransient(error: Error): boolean {
   return error instanceof BrokerError ? coordinatorErrors.has(error.errorName) : isRetriable(error);
 }
 
@@ -127,10 +127,10 @@ function hasMoved({ errorName }: BrokerError): boolean {
 }
 
 function leftOut(what: string, id: string): ClientError {
-  return new ClientError("MALFORMED_ANSWER", `${what}: the response leaves out ${id}`);
+  return new ClientError("MALFORMED_ANSWER", `${what}: the response omits ${id}`);
 }
 
-/** Throws ClientError INVALID_OPTION when no group, or no producer, can have this id. */
+/** Throws ClientError INVALID_OPTION if this is not a valid group id or transactional id. */
 export function checkId(kind: CoordinatorKind, what: string, id: unknown): void {
   if (typeof id !== "string" || id === "") {
     const text = `${what}: the ${idNames[kind]} is ${quote(id)}; it should be a name`;
@@ -142,7 +142,7 @@ export function checkId(kind: CoordinatorKind, what: string, id: unknown): void 
   throw new ClientError("INVALID_OPTION", `${text}; at most ${idBytesMax} are possible`);
 }
 
-/** Throws ClientError INVALID_OPTION when a filter has a name that does not exist. */
+/** Throws ClientError INVALID_OPTION if a filter contains an unknown name. */
 export function checkFilter<T extends string>(
   what: string,
   filter: string,

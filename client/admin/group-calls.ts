@@ -42,7 +42,7 @@ export type GroupType = (typeof groupTypes)[number];
 
 /**
  * "PreparingRebalance" and "CompletingRebalance" are states of classic groups, "Assigning" and "Reconciling"
- * of the others.
+ * of groups that use the consumer protocol.
  */
 export type GroupState = (typeof groupStates)[number];
 
@@ -56,11 +56,11 @@ export interface GroupListing {
   readonly coordinatorId: number;
 }
 
-/** Without `states` and `types`: all groups. */
+/** Omit both `states` and `types` to list all groups. */
 export interface GroupFilter {
-  /** Needs Kafka 2.6 or later. */
+  /** Requires Kafka 2.6 or later. */
   readonly states?: readonly GroupState[];
-  /** Needs Kafka 3.8 or later. */
+  /** Requires Kafka 3.8 or later. */
   readonly types?: readonly GroupType[];
 }
 
@@ -70,17 +70,17 @@ export interface GroupMember {
   readonly instanceId: string | null;
   readonly clientId: string;
   readonly host: string;
-  /** Null: the member has none, or the group is classic. */
+  /** Null if the member has none, or the group is classic. */
   readonly rack: string | null;
   /** The member epoch; -1 in classic groups. */
   readonly epoch: number;
-  /** The protocol of the member; while a group migrates it has members of both. */
+  /** The member's protocol. A group that is migrating has members of both. */
   readonly type: "classic" | "consumer";
-  /** Empty for members of a classic group that rebalances. */
+  /** Empty while a classic group is rebalancing. */
   readonly subscribedTopics: readonly string[];
-  /** A regular expression (RE2/J) that subscribes to further topics. */
+  /** A regular expression (RE2/J) for additional topics. */
   readonly subscribedPattern: string | null;
-  /** By topic and partition; null: the member is not a consumer. */
+  /** Sorted by topic and partition; null if the member is not a consumer. */
   readonly assignment: readonly TopicPartition[] | null;
   /** The assignment that the member will have after the rebalance; null in classic groups. */
   readonly targetAssignment: readonly TopicPartition[] | null;
@@ -92,9 +92,9 @@ export interface GroupDescription {
   readonly state: GroupState;
   /** "consumer" for consumers; empty for a group that has only committed offsets. */
   readonly protocolType: string;
-  /** Empty while there is none. */
+  /** Empty until the group has chosen one. */
   readonly assignor: string;
-  /** Grows with every change of members or subscriptions; -1 in classic groups. */
+  /** Increases with every change of members or subscriptions; -1 in classic groups. */
   readonly epoch: number;
   /** The group epoch for which the assignment was computed; -1 in classic groups. */
   readonly assignmentEpoch: number;
@@ -102,12 +102,12 @@ export interface GroupDescription {
   readonly members: readonly GroupMember[];
 }
 
-/** A static member by its `group.instance.id`, or any member by the id that the broker gave it. */
+/** Identifies a static member by its `group.instance.id`, or any member by its broker-assigned id. */
 export type MemberName = { readonly instanceId: string } | { readonly memberId: string };
 
 export interface MemberRemoval {
   readonly members: readonly MemberName[] | "all";
-  /** For the broker's log. */
+  /** Appears in the broker's log. */
   readonly reason?: string;
 }
 
@@ -125,7 +125,7 @@ function groupTypeOf(name: string): GroupType {
   return groupTypes.find((type) => type === name.toLowerCase()) ?? "unknown";
 }
 
-/** By id. Each broker knows the groups that it coordinates, so all are asked. */
+/** Sorted by id. Asks every broker, because each knows only the groups that it coordinates. */
 export async function listGroups(calls: AdminCalls, filter: GroupFilter): Promise<GroupListing[]> {
   const what = "list groups";
   checkFilter(what, "states", filter.states, groupStates);
@@ -176,7 +176,7 @@ export async function describeGroups(
   });
 }
 
-/** The description of each group, or why there is none. */
+/** Returns each group's description or error. */
 export async function tryDescribeGroups(
   calls: AdminCalls,
   groupIds: readonly string[],
@@ -379,5 +379,5 @@ function toLeaveGroupName(what: string, name: MemberName): LeaveGroupName {
   if ("instanceId" in name && name.instanceId !== "")
     return { memberId: "", groupInstanceId: name.instanceId };
   if ("memberId" in name && name.memberId !== "") return { memberId: name.memberId, groupInstanceId: null };
-  throw new ClientError("INVALID_OPTION", `${what}: a member is named by its instanceId or memberId`);
+  throw new ClientError("INVALID_OPTION", `${what}: each member needs an instanceId or a memberId`);
 }

@@ -12,11 +12,11 @@ import { askCoordinator, askCoordinators, type CoordinatorRequest, checkId } fro
 import { type GroupDescription, type GroupMember, tryDescribeGroups } from "./group-calls.ts";
 
 export interface GroupOffset extends TopicPartition {
-  /** The next record that the group reads. */
+  /** Offset of the next record that the group will read. */
   readonly offset: number;
-  /** Leader epoch of the last record that was read; -1: not known. */
+  /** Leader epoch of the last record that was read; -1 if unknown. */
   readonly leaderEpoch: number;
-  /** Text that was committed with the offset; mostly empty. */
+  /** The string committed with the offset; usually empty. */
   readonly metadata: string;
 }
 
@@ -27,44 +27,44 @@ export interface NewGroupOffset extends TopicPartition {
 }
 
 export interface PartitionLag extends TopicPartition {
-  /** The next record that the group reads; -1: no offset is committed. */
+  /** Offset of the next record that the group will read; -1 if none is committed. */
   readonly committed: number;
-  /** -1: the partition has no leader or does not exist. */
+  /** -1 if the partition has no leader or does not exist. */
   readonly logStartOffset: number;
-  /** -1: the partition has no leader or does not exist. */
+  /** -1 if the partition has no leader or does not exist. */
   readonly logEndOffset: number;
   /**
-   * Readers of committed records get the records before this offset, which is where the first open
-   * transaction begins, or `logEndOffset`. -1: the partition has no leader or does not exist.
+   * `readCommitted` consumers can read up to this offset: the start of the first open transaction, or else
+   * `logEndOffset`. -1 if the partition has no leader or does not exist.
    */
   readonly lastStableOffset: number;
   /**
-   * Records from the committed offset to the end of the log, without deleted ones. 0 when the offset is
-   * beyond the end, -1 when one of the two is not known.
+   * Number of offsets between the committed offset and the end of the log, excluding deleted records. 0 if
+   * the committed offset is past the end; -1 if either is unknown.
    */
   readonly lag: number;
-  /** The member that reads the partition; null: none does. */
+  /** The member that reads the partition, if any. */
   readonly member: Pick<GroupMember, "memberId" | "instanceId" | "clientId" | "host"> | null;
 }
 
 export interface GroupLag {
   readonly groupId: string;
-  /** Null: the group has only committed offsets. */
+  /** Null if the group has only committed offsets. */
   readonly group: GroupDescription | null;
-  /** The sum of all partitions whose lag is known. */
+  /** Total lag of all partitions whose lag is known. */
   readonly lag: number;
-  /** All partitions of the topics that the group commits to, subscribes to or has assigned. */
+  /** Every partition of the topics that the group commits offsets for, subscribes to or is assigned. */
   readonly partitions: readonly PartitionLag[];
 }
 
 /** OffsetFetch takes many groups (KIP-709). */
 const manyGroupsSince = 8;
-/** OffsetFetch returns all partitions without their names. */
+/** OffsetFetch can return all partitions without being given their names. */
 const allPartitionsSince = 2;
 /** OffsetFetch has `requireStable` (KIP-447). */
 const requireStableSince = 7;
 
-/** By topic and partition; empty when the group does not exist. */
+/** Sorted by topic and partition; empty if the group does not exist. */
 export async function listGroupOffsets(
   calls: AdminCalls,
   groupId: string,
@@ -75,7 +75,7 @@ export async function listGroupOffsets(
   return offsets;
 }
 
-/** The offsets of each group, or why they are not known. */
+/** Returns each group's offsets or error. */
 async function tryListOffsets(
   calls: AdminCalls,
   groupIds: readonly string[],
@@ -183,7 +183,7 @@ interface TopicResult {
   readonly partitions: readonly { readonly partitionIndex: number; readonly errorCode: number }[];
 }
 
-/** The first partition that was refused and how many others were; null: none. */
+/** Describes the first rejected partition and counts the others; null if none was rejected. */
 function refusalIn(what: string, topics: readonly TopicResult[], requested: number): Error | null {
   const refused = topics.flatMap(({ name, partitions }) =>
     partitions
@@ -196,12 +196,12 @@ function refusalIn(what: string, topics: readonly TopicResult[], requested: numb
   if (errorCode === ErrorCode.UNKNOWN_MEMBER_ID || errorCode === ErrorCode.REBALANCE_IN_PROGRESS) {
     // A group with members accepts commits only from them.
     const { errorName } = brokerError(what, errorCode);
-    const text = "it has members, which commit themselves; stop them first";
-    return new BrokerError("NON_EMPTY_GROUP", `${what}: ${text} (the broker said ${errorName})`);
+    const text = "it has active members; stop them first";
+    return new BrokerError("NON_EMPTY_GROUP", `${what}: ${text} (the broker returned ${errorName})`);
   }
   const succeeded = requested - refused.length;
   const others = refused.length === 1 ? "" : ` (and ${refused.length - 1} more)`;
-  const rest = succeeded === 0 ? "" : `; ${succeeded} other partitions were done`;
+  const rest = succeeded === 0 ? "" : `; ${succeeded} other partitions succeeded`;
   if (errorCode === ErrorCode.UNKNOWN_TOPIC_OR_PARTITION) {
     const text = `${what}: the cluster does not have ${partition}${others}${rest}`;
     return new ClientError("UNKNOWN_TOPIC", text);
@@ -281,7 +281,7 @@ async function partitionsOf(
   return new Map(await Promise.all(found));
 }
 
-/** By the key of the partition, without partitions that have no leader. */
+/** Keyed by partition. Omits partitions without a leader. */
 async function logBoundsOf(
   calls: AdminCalls,
   topics: ReadonlyMap<string, readonly TopicPartition[]>,
@@ -296,7 +296,7 @@ async function logBoundsOf(
   const queriesAt = (timestamp: number) => led.map((partition) => ({ ...partition, timestamp }));
   const ends = queriesAt(listOffsetsAt.latest);
   const offsets = await calls.listOffsets([...queriesAt(listOffsetsAt.earliest), ...ends]);
-  // After the ends: without an open transaction, it is at least as high.
+  // Fetched after the end offsets, so that it is at least as high unless a transaction is open.
   const stable = await calls.listOffsets(ends, true);
   return new Map(
     led.map((partition, index) => {

@@ -227,13 +227,13 @@ describe("offsets of groups", () => {
     const live = await failing(admin.alterGroupOffsets("classic", [{ topic: "t", partition: 0, offset: 1 }]));
     expect(live).toMatchObject({ errorName: "NON_EMPTY_GROUP" });
     expect(live.message).toBe(
-      "alter the offsets of group classic: it has members, which commit themselves; stop them first " +
-        "(the broker said UNKNOWN_MEMBER_ID)",
+      "alter the offsets of group classic: it has active members; stop them first " +
+        "(the broker returned UNKNOWN_MEMBER_ID)",
     );
     const offsets = [0, 7].map((partition) => ({ topic: "t", partition, offset: 1 }));
     const error = await failing(admin.alterGroupOffsets("idle", offsets));
     expect(error).toMatchObject({ code: "UNKNOWN_TOPIC" });
-    expect(error.message).toContain("the cluster does not have t-7; 1 other partitions were done");
+    expect(error.message).toContain("the cluster does not have t-7; 1 other partitions succeeded");
     expect(groups.offset("idle", "t", 0)).toBe(1);
     const wrong = await failing(admin.alterGroupOffsets("idle", [{ topic: "t", partition: 0, offset: -1 }]));
     expect(wrong.message).toContain("the offset of t-0 is -1; it should be a whole number of 0 or more");

@@ -1,8 +1,8 @@
-// shell: admin calls to the leaders of partitions about the transactions in their logs: what producers have
-// open there, which of these transactions hang, and the abort of one that does.
+// shell: admin calls to partition leaders about the transactions in their logs: listing open transactions,
+// finding those that hang, and aborting them.
 //
-// A transaction hangs when its coordinator does not know that the partition belongs to it, so that no marker
-// will end it: readers of committed records wait there for ever.
+// A transaction hangs when its coordinator does not know that it includes the partition. No marker will ever
+// end it there, so `readCommitted` consumers are blocked indefinitely.
 //
 // Source: KIP-664
 import { BrokerError, ErrorCode } from "../../proto/errors.ts";
@@ -14,17 +14,17 @@ import type { AdminCalls } from "./admin-calls.ts";
 import { fetchDescriptions, listTopics, type TopicDescription } from "./topic-calls.ts";
 import { describeTransactions, listTransactions } from "./transaction-calls.ts";
 
-/** A producer that has written to a partition lately, idempotent or in transactions. */
+/** An idempotent or transactional producer that has recently written to a partition. */
 export interface ProducerDescription {
   readonly producerId: number;
   readonly producerEpoch: number;
-  /** Sequence number of its last record; -1: not known. */
+  /** Sequence number of its last record; -1 if unknown. */
   readonly lastSequence: number;
-  /** Timestamp of its last record, in milliseconds since 1970; -1: not known. */
+  /** Timestamp of its last record, in Unix ms; -1 if unknown. */
   readonly lastTimestamp: number;
-  /** Leader epoch of the coordinator that ended its last transaction here; -1: none has ended. */
+  /** Leader epoch of the coordinator that ended its last transaction here; -1 if none has ended. */
   readonly coordinatorEpoch: number;
-  /** Offset of the first record of its open transaction; -1: none is open. */
+  /** Offset of the first record of its open transaction; -1 if none is open. */
   readonly startOffset: number;
 }
 
@@ -32,10 +32,10 @@ export interface PartitionProducers extends TopicPartition {
   readonly producers: readonly ProducerDescription[];
 }
 
-/** An open transaction that nobody will end. */
+/** An open transaction that no coordinator will end. */
 export interface HangingTransaction extends TopicPartition, ProducerDescription {}
 
-/** An open transaction in one partition, by its first record. */
+/** An open transaction in one partition, identified by its first record. */
 export interface OpenTransaction extends TopicPartition {
   readonly startOffset: number;
 }
@@ -44,8 +44,8 @@ export interface HangingQuery {
   /** @default all partitions */
   readonly partitions?: readonly TopicPartition[];
   /**
-   * Leave out transactions whose last record is not older than this. It should be at least
-   * `transaction.max.timeout.ms` of the brokers.
+   * Only include transactions whose last record is older than this. It should be at least the brokers'
+   * `transaction.max.timeout.ms`.
    * @default 900_000
    */
   readonly idleForMs?: number;
@@ -60,7 +60,7 @@ const producerIdsPerRequest = 1_000;
 type ProducersByPartition = Map<string, readonly ProducerDescription[]>;
 
 interface MissingTopics {
-  /** A topic that does not exist has no producers. Else it is an error. */
+  /** Treat a missing topic as having no producers, instead of failing. */
   readonly skipMissing?: boolean;
 }
 
@@ -149,7 +149,7 @@ async function requestProducersOf(
   if (problem !== null) throw problem;
   const leftOut = partitions.find((partition) => !found.has(topicPartitionKey(partition)));
   if (leftOut === undefined) return;
-  const text = `describe producers: the response leaves out ${leftOut.topic}-${leftOut.partition}`;
+  const text = `describe producers: the response omits ${leftOut.topic}-${leftOut.partition}`;
   throw new ClientError("MALFORMED_ANSWER", text);
 }
 
@@ -225,10 +225,10 @@ async function partitionsToBeEnded(
   );
 }
 
-/** Without a coordinator, the transactions of a whole partition would look as if nobody knew them. */
+/** If a coordinator were missing, all of its transactions would appear to hang. */
 async function needCoordinators(calls: AdminCalls): Promise<void> {
   await calls.retry("find the coordinators of all transactions", async () => {
-    // Without the topic, there was never a transaction.
+    // If the topic does not exist, no transaction has ever run.
     const [topic] = await fetchDescriptions(calls, [transactionsTopic], { skipMissing: true });
     const leaderless = topic?.partitions.find(({ leader }) => leader < 0);
     if (leaderless === undefined) return;
@@ -246,7 +246,7 @@ export async function abortTransaction(calls: AdminCalls, transaction: OpenTrans
     await requestProducers(calls, [{ topic, partition }], found, {});
     const open = found.get(topicPartitionKey(transaction))!.filter((producer) => producer.startOffset >= 0);
     const producer = open.find((one) => one.startOffset === startOffset) ?? sent;
-    if (producer === null) throw new BrokerError("INVALID_TXN_STATE", `${what}: none is open there`);
+    if (producer === null) throw new BrokerError("INVALID_TXN_STATE", `${what}: no open transaction starts there`);
     // It has ended, and another marker would abort the next transaction of the same producer.
     if (open.some((one) => one.producerId === producer.producerId && one.startOffset !== startOffset)) return;
     sent = producer;

@@ -1,16 +1,16 @@
-// core: the request that describes the controller quorum, and what its response means (KIP-595).
+// core: builds the DescribeQuorum request and interprets its response (KIP-595).
 import { ErrorCode } from "../../proto/errors.ts";
 import type { ResponseOf } from "../../proto/kafka/apis.ts";
 import { brokerError } from "../errors.ts";
 
 export interface QuorumMember {
   readonly id: number;
-  /** Identifies the directory of its metadata log; all zeros: not known. */
+  /** Identifies the directory of its metadata log; all zeros if unknown. */
   readonly directoryId: string;
   readonly logEndOffset: number;
-  /** When it last fetched; milliseconds since 1970, -1: not known. */
+  /** When it last fetched, in Unix ms; -1 if unknown. */
   readonly lastFetchMs: number;
-  /** When it last had the whole log; milliseconds since 1970, -1: not known. */
+  /** When it was last caught up, in Unix ms; -1 if unknown. */
   readonly lastCaughtUpMs: number;
 }
 
@@ -22,7 +22,7 @@ export interface QuorumDescription {
   readonly highWatermark: number;
   readonly voters: readonly QuorumMember[];
   readonly observers: readonly QuorumMember[];
-  /** Addresses for requests of other nodes; empty when the brokers do not name them. */
+  /** Addresses at which other nodes reach it; empty if the brokers do not report them. */
   readonly nodes: readonly { readonly id: number; readonly host: string; readonly port: number }[];
 }
 

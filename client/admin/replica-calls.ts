@@ -15,38 +15,41 @@ export interface PartitionMove extends TopicPartition {
 
 export interface PartitionMoveOutcome extends TopicPartition {
   /**
-   * Null: the reassignment has begun. Else INVALID_REPLICA_ASSIGNMENT, NO_REASSIGNMENT_IN_PROGRESS and
-   * others.
+   * Null if the reassignment has started. Otherwise an error such as INVALID_REPLICA_ASSIGNMENT or
+   * NO_REASSIGNMENT_IN_PROGRESS.
    */
   readonly error: BrokerError | null;
 }
 
 export interface MovingPartition extends TopicPartition {
-  /** The replicas that it will have, then those that will be removed. */
+  /** The target replicas, followed by those being removed. */
   readonly replicas: readonly number[];
   readonly adding: readonly number[];
   readonly removing: readonly number[];
 }
 
 export interface LeaderElection extends TopicPartition {
-  /** Null: a leader was elected. Else ELECTION_NOT_NEEDED, PREFERRED_LEADER_NOT_AVAILABLE and others. */
+  /**
+   * Null if a leader was elected. Otherwise an error such as ELECTION_NOT_NEEDED or
+   * PREFERRED_LEADER_NOT_AVAILABLE.
+   */
   readonly error: BrokerError | null;
 }
 
 export interface LogDirDescription {
   readonly brokerId: number;
   readonly path: string;
-  /** Null: the directory is online. */
+  /** Null if the directory is online. */
   readonly error: BrokerError | null;
-  /** Size of the disk; -1: not known. */
+  /** Size of the disk; -1 if unknown. */
   readonly totalBytes: number;
-  /** Free space; -1: not known. */
+  /** Free space; -1 if unknown. */
   readonly usableBytes: number;
   readonly replicas: readonly {
     readonly topic: string;
     readonly partition: number;
     readonly sizeBytes: number;
-    /** Offsets that the replica is behind the high watermark. */
+    /** How many offsets the replica is behind the high watermark. */
     readonly offsetLag: number;
   }[];
 }
@@ -95,7 +98,7 @@ function errorOf(
 }
 
 export async function listPartitionReassignments(calls: AdminCalls): Promise<MovingPartition[]> {
-  const what = "list partitions that move";
+  const what = "list partition reassignments";
   return await calls.retry(what, async () => {
     const body = { timeoutMs: calls.brokerTimeoutMs, topics: null };
     const response = await calls.toController(apis.ListPartitionReassignments, body);

@@ -16,19 +16,20 @@ export interface NewTopic {
   /** @default `default.replication.factor` of the cluster */
   readonly replicationFactor?: number;
   /**
-   * Replaces `partitions` and `replicationFactor`: the brokers of each partition, the preferred leader first.
+   * The broker ids for each partition, preferred leader first. Overrides `partitions` and
+   * `replicationFactor`.
    */
   readonly replicaAssignments?: readonly (readonly number[])[];
-  /** Topic settings, by Kafka's names. */
+  /** Topic settings, using Kafka's names. */
   readonly configs?: Readonly<Record<string, string | number | boolean>>;
 }
 
 export interface CreatedTopic {
   readonly name: string;
   readonly topicId: string;
-  /** -1: the broker did not say. */
+  /** -1 if the broker did not report it. */
   readonly partitions: number;
-  /** -1: the broker did not say. */
+  /** -1 if the broker did not report it. */
   readonly replicationFactor: number;
 }
 
@@ -42,7 +43,7 @@ export interface TopicListing {
 
 export interface PartitionDescription {
   readonly partition: number;
-  /** Broker id; -1: the partition has no leader. */
+  /** Broker id; -1 if the partition has no leader. */
   readonly leader: number;
   readonly leaderEpoch: number;
   readonly replicas: readonly number[];
@@ -58,7 +59,7 @@ export interface TopicDescription {
   readonly partitions: readonly PartitionDescription[];
 }
 
-/** A topic that gets more partitions. */
+/** A topic to add partitions to. */
 export interface PartitionGrowth {
   readonly topic: string;
   /** The new total. */
@@ -68,7 +69,7 @@ export interface PartitionGrowth {
 }
 
 export interface RecordDeletion extends TopicPartition {
-  /** The first offset that stays; "all" deletes every committed record. */
+  /** The first offset to keep; "all" deletes every committed record. */
   readonly before: number | "all";
 }
 
@@ -158,7 +159,7 @@ export async function deleteTopics(calls: AdminCalls, names: readonly string[]):
   });
 }
 
-/** `names` null: all topics. */
+/** Fetches all topics if `names` is null. */
 async function fetchMetadata(
   calls: AdminCalls,
   names: readonly string[] | null,
@@ -193,7 +194,7 @@ export async function describeTopics(
   return await calls.retry("describe topics", () => fetchDescriptions(calls, names));
 }
 
-/** As `describeTopics`, in one attempt. `skipMissing`: leave out topics that do not exist. */
+/** Like `describeTopics`, without retries. `skipMissing` omits topics that do not exist. */
 export async function fetchDescriptions(
   calls: AdminCalls,
   names: readonly string[],
@@ -208,7 +209,7 @@ export async function fetchDescriptions(
       if (options.skipMissing === true) return [];
       throw unknownTopic("describe", name);
     }
-    // LEADER_NOT_AVAILABLE: a partition has no leader; the description is complete all the same.
+    // LEADER_NOT_AVAILABLE only means that a partition has no leader. The description is still complete.
     if (code !== ErrorCode.NONE && code !== ErrorCode.LEADER_NOT_AVAILABLE) {
       throw brokerError(`describe topic ${name}`, code);
     }
@@ -238,7 +239,7 @@ export async function waitForTopic(calls: AdminCalls, name: string, timeoutMs: n
   const notReady = (why: string): ClientError => new ClientError("NO_LEADER", `topic ${name}: ${why}`);
   const attempt = async (): Promise<void> => {
     const [topic] = await fetchMetadata(calls, [name]);
-    if (topic?.errorCode !== ErrorCode.NONE) throw notReady("no broker describes it yet");
+    if (topic?.errorCode !== ErrorCode.NONE) throw notReady("no broker knows it yet");
     for (const { id } of calls.cluster.cache.brokers) {
       const body = { topics: [{ name }], allowAutoTopicCreation: false };
       const response = await calls.cluster.toBroker(id, "control", apis.Metadata, body);

@@ -42,11 +42,11 @@ export interface TransactionListing {
   readonly coordinatorId: number;
 }
 
-/** Without any: all transactional ids. */
+/** Omit all fields to list every transactional id. */
 export interface TransactionFilter {
   readonly states?: readonly TransactionState[];
   readonly producerIds?: readonly number[];
-  /** Only transactions that have been open for longer than this. Needs Kafka 3.8 or later. */
+  /** Only transactions that have been open for longer than this. Requires Kafka 3.8 or later. */
   readonly openForMs?: number;
 }
 
@@ -57,9 +57,9 @@ export interface TransactionDescription {
   readonly producerEpoch: number;
   /** The coordinator aborts a transaction that is open for longer. */
   readonly timeoutMs: number;
-  /** When the open or the last transaction started; milliseconds since 1970, -1: there was none. */
+  /** When the current or most recent transaction started, in Unix ms; -1 if there has been none. */
   readonly startedAtMs: number;
-  /** Where the open transaction has written, without those that know its outcome. By topic and partition. */
+  /** The partitions in the transaction that do not have its outcome yet, sorted by topic and partition. */
   readonly partitions: readonly TopicPartition[];
   readonly coordinator: Coordinator;
 }
@@ -68,7 +68,7 @@ function stateOf(name: string): TransactionState {
   return transactionStates.find((state) => state === name) ?? "Unknown";
 }
 
-/** By id. Each broker knows the transactions that it coordinates, so all are asked. */
+/** Sorted by id. Asks every broker, because each knows only the transactions that it coordinates. */
 export async function listTransactions(
   calls: AdminCalls,
   filter: TransactionFilter,
@@ -129,7 +129,7 @@ function notFound(id: string): Error {
   return brokerError(`describe the transaction of ${id}`, ErrorCode.TRANSACTIONAL_ID_NOT_FOUND);
 }
 
-/** Null: there is no such id. */
+/** Null if there is no such id. */
 async function describeSome({
   ids,
   coordinator,
@@ -156,7 +156,7 @@ async function describeSome({
   );
 }
 
-/** Rejects before it changes anything when there is no such id. */
+/** If an id does not exist, rejects without changing anything. */
 export async function fenceProducers(calls: AdminCalls, ids: readonly string[]): Promise<void> {
   const described = await describeTransactions(calls, ids);
   const timeouts = new Map(described.map(({ transactionalId, timeoutMs }) => [transactionalId, timeoutMs]));

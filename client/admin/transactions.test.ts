@@ -234,7 +234,7 @@ describe("aborting a transaction in one partition", () => {
     expect(cluster.requests.find(({ api }) => api === "WriteTxnMarkers")!.broker).toBe(2);
     const again = await failing(admin.abortTransaction(at));
     expect(again).toMatchObject({ errorName: "INVALID_TXN_STATE" });
-    expect(again.message).toBe("abort the transaction at offset 5 of t-1: none is open there");
+    expect(again.message).toBe("abort the transaction at offset 5 of t-1: no open transaction starts there");
   });
 
   it("survives a lost response, and spares the next transaction of the producer", async () => {

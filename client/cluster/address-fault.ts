@@ -1,4 +1,4 @@
-// core: the ways in which a broker's advertised address can fail to lead to it, and what to tell the user.
+// core: classifies why a broker cannot be reached at its advertised address, and words the warning.
 import type { Address } from "../../base/ports/network.ts";
 import { addressText } from "../options/connection-options.ts";
 
@@ -7,7 +7,10 @@ export interface AdvertisedBroker extends Address {
 }
 
 export type AddressFault =
-  /** `answersAt`: a bootstrap server that is this very broker. Null: the broker may be down. */
+  /**
+   * `answersAt` is a bootstrap address at which this same broker responds. If it is null, the broker may be
+   * down.
+   */
   | { readonly kind: "unreachable"; readonly error: Error; readonly answersAt: Address | null }
   | { readonly kind: "otherCluster"; readonly clusterId: string }
   | { readonly kind: "otherBroker"; readonly id: number };

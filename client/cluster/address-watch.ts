@@ -1,6 +1,6 @@
-// shell: notices when the address that a broker advertises does not lead to it, and warns within seconds.
-// Requests are retried as long as ever: the broker may be restarting, or its name may not be in DNS yet. A
-// connection to another cluster is refused, because records must not be written there.
+// shell: detects that a broker cannot be reached at its advertised address, and warns within seconds.
+// Requests are still retried as usual, because the broker may be restarting or its name may not be in DNS
+// yet. A connection to a different cluster is refused, because records must not be written there.
 //
 // A healthy client pays one Metadata request for each advertised address that is not a bootstrap server.
 import type { Timer } from "../../base/ports/clock.ts";
@@ -19,7 +19,7 @@ import type { BrokerInfo, MetadataCache } from "./metadata-cache.ts";
 const patienceMs = 2_000;
 /** Timeout of each step of a check. */
 const answerMs = 2_000;
-/** Lookups with shorter pauses between them are retries of the same trouble. */
+/** Lookups that are closer together than this count as retries of the same problem. */
 const retryPauseMaxMs = 1_500;
 /** Fewer lookups than this are routine, as after a change of coordinator. */
 const retriesMin = 8;
@@ -72,7 +72,10 @@ export class AddressWatch implements AddressObserver {
     });
   }
 
-  /** The client asks which broker to send to. At the wrong broker, it is refused and asks again and again. */
+  /**
+   * Called when the client looks up which broker to send to. A client that keeps reaching the wrong broker
+   * repeats these lookups.
+   */
   lookedUp(): void {
     const nowMs = this.#env.clock.monotonicMs();
     const isRetry = nowMs - this.#lookUps.lastMs <= retryPauseMaxMs;
@@ -102,7 +105,7 @@ export class AddressWatch implements AddressObserver {
     return new ClientError(error.code, text, { cause: error.cause });
   }
 
-  /** Adds to the message of a call that timed out which brokers were found to advertise another's address. */
+  /** Extends a timeout's message with the brokers that were found to advertise another broker's address. */
   withFindings(message: string): string {
     const findings = this.#source.cache.brokers.map((broker) => this.#checked.get(keyOf(broker)));
     const texts = findings.flatMap((one) => (one?.fault.kind === "otherBroker" ? [one.text] : []));
@@ -120,7 +123,7 @@ export class AddressWatch implements AddressObserver {
     // A coordinator can be found before any metadata.
     const metadata = cache.brokers.length === 0 ? this.#source.refreshed() : null;
     const asking = clusterIdAt(connection, this.#options.connectTimeoutMs).catch((error: unknown) => {
-      // Nothing of the caller's was sent.
+      // None of the caller's requests has been sent.
       throw new ClientError("CONNECT_FAILED", `connect to ${where}: ${asError(error).message}`, {
         cause: error,
       });
@@ -135,7 +138,7 @@ export class AddressWatch implements AddressObserver {
   #noteReached(where: string): void {
     if (this.#reached.has(where)) return;
     this.#reached.add(where);
-    // It was down, and is still to be identified.
+    // It was down, so it has not been identified yet.
     for (const broker of this.#brokersAt(where)) this.#checked.delete(keyOf(broker));
     if (this.#hasUnreached()) return;
     this.#timer?.cancel();

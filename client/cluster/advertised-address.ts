@@ -60,10 +60,15 @@ export async function clusterIdAt(connection: Connection, timeoutMs?: number): P
 }
 
 const brokerResource = 4;
-/** How Ottla and Apache Kafka name themselves when they are asked for the settings of another broker. */
+/**
+ * Matches the broker id in the error that Ottla and Apache Kafka return when asked for another broker's
+ * settings.
+ */
 const ownIdPattern = /(?:were asked for at broker|Unexpected broker id, expected) (\d+)/;
 
-/** No response has the id of its sender, but a broker describes only its own settings. Never rejects. */
+/**
+ * Responses do not identify their sender, but a broker will describe only its own settings. Never rejects.
+ */
 export async function identify(
   connection: Connection,
   clusterId: string | null,

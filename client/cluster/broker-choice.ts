@@ -1,12 +1,12 @@
-// core: which broker a client asks when any broker can answer. It stays with one, so that it reads its own
-// changes. But a broker that is cut off from the cluster answers promptly with old metadata, so a client
-// that is in trouble asks the brokers in turn.
+// core: chooses a broker for requests that any broker can answer. A client sticks to one broker so that it
+// reads its own writes. However, a broker that is cut off from the cluster responds promptly with stale
+// metadata, so a client that is failing rotates through the brokers.
 import type { Address } from "../../base/ports/network.ts";
 import { addressText } from "../options/connection-options.ts";
 
-/** A client in trouble stays with each broker for this long. */
+/** How long a failing client stays with each broker. */
 const turnMs = 500;
-/** A broker that left a request unanswered has no turn for this long. */
+/** How long a broker is skipped after it fails to respond. */
 const silentMs = 10_000;
 
 interface Asked {
@@ -30,12 +30,15 @@ export class BrokerChoice {
   #isDoubted = false;
   #turnEndMs = Number.NEGATIVE_INFINITY;
 
-  /** What the client knows may be out of date. */
+  /** Notes that the client's metadata may be stale. */
   doubt(): void {
     this.#isDoubted = this.#current !== null;
   }
 
-  /** Returns the function to call when the broker answers. `isFirst`: no other one has answered before. */
+  /**
+   * Returns a callback for when the broker responds. Its `isFirst` is true if no other broker responded
+   * earlier.
+   */
   ask(address: Address, nowMs: number): (isFirst: boolean) => void {
     const key = addressText(address);
     const asked = { atMs: nowMs, hasAnswered: false };
@@ -62,7 +65,7 @@ export class BrokerChoice {
     });
   }
 
-  /** The other listed brokers, first the one that was not asked for the longest time. */
+  /** The other listed brokers, least recently asked first. */
   #nextInTurn(listed: readonly Address[], nowMs: number): string[] {
     const askedMs = (key: string): number => this.#asked.get(key)?.atMs ?? Number.MIN_SAFE_INTEGER;
     const isSilent = (key: string): boolean =>

@@ -1,5 +1,5 @@
-// shell: the cluster as a client sees it. Keeps the metadata up to date and sends requests: to a broker, or
-// to any broker. Producer, consumer and admin client are built on it.
+// shell: the client's view of the cluster, on which producer, consumer and admin client are built. It keeps
+// the metadata fresh and sends requests to a specific broker or to any broker.
 import { assert } from "../../base/assert.ts";
 import { Backoff } from "../../base/backoff.ts";
 import { limits } from "../../base/limits.ts";
@@ -24,9 +24,9 @@ import { type LeaderHint, MetadataCache, type TopicInfo } from "./metadata-cache
 const nextBrokerAfterMs = 400;
 /** Metadata is small; a broker that needs longer than this is not worth waiting for. */
 const metadataTimeoutMs = 5_000;
-/** The backoff between refreshes starts again after a pause of this length. */
+/** The backoff between refreshes resets after a pause of this length. */
 const quietMs = 1_000;
-/** Backoff between refreshes. It grows slowly, because a client waits for a new leader with it. */
+/** Backoff between refreshes. It grows slowly, because it determines how soon a client finds a new leader. */
 const refreshBackoffMinMs = 20;
 const refreshBackoffFactor = 1.15;
 const refreshBackoffMaxMs = 250;
@@ -96,15 +96,17 @@ export class Cluster {
     this.cache.forget(topic);
   }
 
-  /** A client that looks for the same coordinator again has trouble with it, and asks another broker. */
+  /**
+   * Repeated lookups of the same coordinator indicate a problem, so the client switches to another broker.
+   */
   noteCoordinatorLookUp(kind: string, key: string): void {
     if (this.#lastCoordinatorKeys.get(kind) === key) this.#choice.doubt();
     this.#lastCoordinatorKeys.set(kind, key);
   }
 
   /**
-   * For metadata that may be out of date: starts a refresh without waiting for it, from another broker than
-   * the last one. Requests during a refresh lead to one more.
+   * Starts a background refresh from a different broker, because the metadata may be stale. Calls during a
+   * refresh trigger one more.
    */
   requestRefresh(): void {
     this.#choice.doubt();
@@ -120,7 +122,7 @@ export class Cluster {
   }
 
   /**
-   * Resolves after the next refresh, also if that fails (see `lastProblem`). Rejects if the client is closed.
+   * Resolves after the next refresh, even if it fails (see `lastProblem`). Rejects if the client is closed.
    */
   refreshed(): Promise<void> {
     if (this.isClosed) return Promise.reject(closedError());
@@ -169,10 +171,7 @@ export class Cluster {
     return await connection.request(api, body, options);
   }
 
-  /**
-   * Sends a request to several brokers, one after the other, until one responds. Rejects with
-   * CLUSTER_UNREACHABLE.
-   */
+  /** Tries one broker after another until one responds. Rejects with CLUSTER_UNREACHABLE. */
   async toAny<Req, Res>(
     api: ApiDefinition<Req, Res>,
     body: RequestBody<Req>,
@@ -305,7 +304,7 @@ export class Cluster {
     });
     if (formerId !== null && this.cache.clusterId !== formerId) {
       const facts = { before: formerId, now: this.cache.clusterId };
-      this.#env.log.warn(facts, "the bootstrap addresses lead to another cluster than before");
+      this.#env.log.warn(facts, "the bootstrap addresses now lead to a different cluster");
     }
   }
 
@@ -359,8 +358,8 @@ export class Cluster {
 }
 
 /**
- * Starts the attempts one after the other, the next one when the last has failed or `stepMs` have passed.
- * Resolves with the first success. Rejects with an AggregateError when all have failed.
+ * Starts each attempt when the previous one has failed or `stepMs` has passed. Resolves with the first
+ * success, or rejects with an AggregateError if all fail.
  */
 function firstSuccess<T>(clock: Clock, attempts: readonly (() => Promise<T>)[], stepMs: number): Promise<T> {
   return new Promise<T>((resolve, reject) => {

@@ -21,7 +21,7 @@ export interface Coordinator {
 export type CoordinatorKind = "group" | "transaction";
 
 const keyTypes: Readonly<Record<CoordinatorKind, number>> = { group: 0, transaction: 1 };
-/** Before, all keys are those of groups. */
+/** Earlier versions support only group keys. */
 const keyTypeSince = 1;
 const manyKeysSince = 4;
 
@@ -36,8 +36,8 @@ export function keyText(key: string, kind: CoordinatorKind): string {
 }
 
 /**
- * Asks the cluster for the coordinator of one group or transactional id. Rejects with ClientError when no
- * broker could be asked, else with BrokerError, of which COORDINATOR_NOT_AVAILABLE is retriable.
+ * Looks up the coordinator of one group or transactional id. Rejects with ClientError if no broker is
+ * reachable, and otherwise with BrokerError (COORDINATOR_NOT_AVAILABLE is retriable).
  */
 export async function lookUpCoordinator(
   cluster: Cluster,
@@ -81,17 +81,17 @@ export class Coordinators {
     this.#kind = kind;
   }
 
-  /** The cached coordinator; null: not known. */
+  /** The cached coordinator; null if unknown. */
   known(key: string): Coordinator | null {
     return this.#known.get(key) ?? null;
   }
 
-  /** The next search asks the cluster again. */
+  /** Drops the cached coordinator, so that the next lookup asks the cluster. */
   forget(key: string): void {
     this.#known.delete(key);
   }
 
-  /** The coordinator of each key, or why the cluster names none. Rejects with ClientError. */
+  /** Returns each key's coordinator or error. Rejects with ClientError. */
   async findAll(keys: readonly string[]): Promise<Map<string, Coordinator | Error>> {
     const found = new Map<string, Coordinator | Error>();
     const missing: string[] = [];
@@ -163,7 +163,7 @@ export class Coordinators {
     for (const id of keys) {
       const row = rows.get(id);
       if (row === undefined) {
-        const text = `find the coordinator of ${keyText(id, this.#kind)}: the response leaves it out`;
+        const text = `find the coordinator of ${keyText(id, this.#kind)}: the response omits it`;
         found.set(id, new ClientError("MALFORMED_ANSWER", text));
       } else found.set(id, readCoordinator(keyText(id, this.#kind), row));
     }

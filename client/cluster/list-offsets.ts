@@ -1,5 +1,5 @@
-// shell: looks up offsets at the leaders of partitions: the ends of the logs, and the first records after a
-// time.
+// shell: asks partition leaders for offsets: the start or end of a log, or the first record at or after a
+// timestamp.
 import { Backoff } from "../../base/backoff.ts";
 import type { ClientEnv } from "../../base/ports/env.ts";
 import { ErrorCode, errorInfo } from "../../proto/errors.ts";
@@ -14,12 +14,12 @@ export const listOffsetsAt = { latest: -1, earliest: -2, maxTimestamp: -3 } as c
 export interface OffsetQuery {
   readonly topic: string;
   readonly partition: number;
-  /** Milliseconds since 1970, or one of `listOffsetsAt`. */
+  /** Unix time in milliseconds, or one of `listOffsetsAt`. */
   readonly timestamp: number;
 }
 
 export interface OffsetAnswer extends OffsetQuery {
-  /** Of the first record at `timestamp` or later; -1: there is none. */
+  /** Offset of the first record at or after `timestamp`; -1 if there is none. */
   readonly offset: number;
   /** Timestamp of that record; -1 for the ends of the log. */
   readonly foundTimestamp: number;
@@ -28,7 +28,7 @@ export interface OffsetAnswer extends OffsetQuery {
 }
 
 export interface OffsetLookup {
-  /** True: the end of the log is the last stable offset (isolation level readCommitted). */
+  /** If true, the end of the log is the last stable offset (readCommitted). */
   readonly isCommittedOnly: boolean;
   readonly timeoutMs: number;
   readonly retryBackoffMs: number;
@@ -37,8 +37,8 @@ export interface OffsetLookup {
 
 /**
  * Returns one answer for each query, in the same order. The cluster must track the topics. Retries until
- * `timeoutMs`, then rejects with ClientError TIMED_OUT. Rejects with BrokerError if a leader returns an error
- * that a retry cannot solve.
+ * `timeoutMs`, then rejects with ClientError TIMED_OUT. Rejects with BrokerError if a leader returns a
+ * non-retriable error.
  */
 export async function listOffsets(
   env: ClientEnv,
@@ -75,7 +75,7 @@ export async function listOffsets(
 
 /** The queries of one request. */
 interface LeaderQueries {
-  /** Broker id; -1: the partitions have no leader. */
+  /** Broker id; -1 if the partitions have no leader. */
   readonly leader: number;
   readonly queries: OffsetQuery[];
 }

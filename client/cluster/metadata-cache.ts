@@ -1,6 +1,5 @@
-// core: what a client knows of the cluster: its brokers, topics and partition leaders. A response never
-// replaces the leader of a partition by one of an older leader epoch, since brokers can lag behind (KIP-320,
-// KIP-951).
+// core: what a client knows of the cluster: its brokers, topics and partition leaders. A partition's leader
+// is never replaced by one from an older epoch, since brokers can lag behind (KIP-320, KIP-951).
 import { ErrorCode } from "../../proto/errors.ts";
 import type {
   MetadataResponse,
@@ -17,7 +16,7 @@ export interface BrokerInfo {
 
 export interface PartitionInfo {
   readonly partition: number;
-  /** Broker id; -1: none. */
+  /** Broker id; -1 if there is none. */
   leader: number;
   /** -1 from old brokers. */
   leaderEpoch: number;
@@ -35,7 +34,7 @@ export interface TopicInfo {
   readonly partitions: readonly PartitionInfo[];
 }
 
-/** The new leader of a partition, as the former one returns it with an error. */
+/** A partition's new leader, as reported in an error response from the old one. */
 export interface LeaderHint {
   readonly topic: string;
   readonly partition: number;
@@ -85,7 +84,7 @@ export class MetadataCache {
     for (const { name, topicId, isInternal, errorCode, partitions: rows } of response.topics) {
       if (name === null) continue;
       if (errorCode !== ErrorCode.NONE) {
-        // The topic stays known: a broker that lags behind may not know it yet.
+        // Keep the topic: the broker may be lagging and not know it yet.
         this.#errors.set(name, errorCode);
         continue;
       }

@@ -1,6 +1,5 @@
-// shell: the connections of a client to all brokers. A connection is opened when it is first needed, and
-// again after it ended, with a backoff. A broker has one connection for each purpose, so that a long poll
-// does not delay other requests.
+// shell: a client's connections to all brokers. Connections are opened on demand and reopened with backoff.
+// There is one per broker and purpose, so that a long poll does not delay other requests.
 import { Backoff } from "../../base/backoff.ts";
 import type { ClientEnv } from "../../base/ports/env.ts";
 import type { Address } from "../../base/ports/network.ts";
@@ -29,11 +28,13 @@ export interface PoolSettings extends ConnectionSettings {
   readonly onEvent: OnClientEvent | null;
 }
 
-/** Is told about the addresses in use, and can refuse a connection. */
+/** Observes the addresses in use, and can refuse a connection. */
 export interface AddressObserver {
-  /** A request can be sent only to this address. */
+  /** Called when a request can only be sent to this address. */
   needs(address: Address): void;
-  /** Called before a new connection is used, and rejects if it must not be. Null: nothing to wait for. */
+  /**
+   * Called before a new connection is used; rejects to refuse it. Returns null if there is nothing to check.
+   */
   admit(connection: Connection): Promise<void> | null;
   /** The error for callers, after an attempt to connect has failed. */
   explain(address: Address, error: Error): Error;
@@ -70,7 +71,7 @@ export class ConnectionPool {
     return this.tryAddress(address, purpose);
   }
 
-  /** As `connect`, for a request that another broker can answer just as well. */
+  /** Like `connect`, for a request that another broker can answer just as well. */
   tryAddress(address: Address, purpose: ConnectionPurpose): Promise<Connection> {
     const key = keyOf(address, purpose);
     let slot = this.#slots.get(key);
@@ -155,7 +156,7 @@ export class ConnectionPool {
     if (connection.isOpen) return;
     throw new ClientError(
       "CONNECT_FAILED",
-      `connect to ${addressText(connection.address)}: it closed at once`,
+      `connect to ${addressText(connection.address)}: the connection closed immediately`,
     );
   }
 

@@ -117,7 +117,7 @@ export class Connection {
     return this.#versions;
   }
 
-  /** The levels of the features that the whole cluster uses, as the broker knew them when it connected. */
+  /** The cluster's finalized feature levels, as the broker reported them when the connection opened. */
   get features(): ReadonlyMap<string, number> {
     return this.#features;
   }
@@ -140,7 +140,7 @@ export class Connection {
   }
 
   /**
-   * Sends a request. Resolves with the response, also if that contains error codes. Rejects with ClientError,
+   * Sends a request. Resolves with the response, even if it contains error codes. Rejects with ClientError,
    * whose `mayHaveBeenWritten` is false if nothing was sent.
    */
   request<Req, Res>(
@@ -189,7 +189,7 @@ export class Connection {
       });
     }
     if (this.#pending.length >= limits.requestsInFlightPerConnectionMax) {
-      const text = `${action}: ${this.#pending.length} requests already wait for a response`;
+      const text = `${action}: ${this.#pending.length} requests are already in flight`;
       throw new ClientError("TOO_MANY_REQUESTS", text);
     }
     const version = this.#chooseVersion(api as ApiDefinition, options.versions);
@@ -218,7 +218,7 @@ export class Connection {
     if (version < min || version < offered.min) {
       throw new ClientError(
         "UNSUPPORTED_BY_BROKER",
-        `${api.name}: the broker has versions ${offered.min} to ${offered.max}, this needs ${min} to ${max}`,
+        `${api.name}: the broker supports versions ${offered.min} to ${offered.max}, but the client needs ${min} to ${max}`,
       );
     }
     return version;
@@ -233,8 +233,8 @@ export class Connection {
       });
     let response = await request(apiVersionsVersion);
     if (response.errorCode === ErrorCode.UNSUPPORTED_VERSION) {
-      // KIP-511: the response names the versions of ApiVersions itself. If not, version 0 works with every
-      // broker.
+      // KIP-511: the response lists the supported versions of ApiVersions. Otherwise fall back to version 0,
+      // which every broker supports.
       const offered = response.apiKeys.find((row) => row.apiKey === apis.ApiVersions.key);
       response = await request(Math.max(0, Math.min(apiVersionsVersion - 1, offered?.maxVersion ?? 0)));
     }

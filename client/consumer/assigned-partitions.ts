@@ -1,5 +1,5 @@
-// shell: the partitions that a consumer reads, assigned by the program or by its group. They take turns in
-// handing out batches. An iteration that waits for records is woken when there may be some, or when it ends.
+// shell: the partitions that a consumer reads, whether assigned manually or by its group. They return batches
+// in round-robin order. A waiting iteration is woken when records may be available or when it has to end.
 import { ClientError, type RecordFormatError } from "../errors.ts";
 import { type TopicPartition, topicPartitionKey } from "../topic-partition.ts";
 import type { AnyTopic } from "../topics/topic.ts";
@@ -25,20 +25,20 @@ type Ends = ReadonlyMap<PartitionReader, number>;
 
 interface IterationScope {
   readonly signal?: AbortSignal | undefined;
-  /** Finds where the iteration ends; null: it does not. */
+  /** Finds the iteration's end offsets; null for an unbounded iteration. */
   readonly findEnds: (() => Promise<Ends>) | null;
 }
 
 export class AssignedPartitions {
-  /** The group assigns them: an iteration waits while there are none. */
+  /** True if the group assigns the partitions. An iteration then waits while there are none. */
   isOfGroup = false;
-  /** Called when the program asks for records and has to wait. */
+  /** Called when the application asks for records and has to wait. */
   onWait: (() => void) | null = null;
   readonly #env: AssignedPartitionsEnv;
   readonly #changed = new WakeSignal();
   #all: readonly AssignedPartition[] = [];
   #byKey = new Map<string, PartitionReader>();
-  /** The partition that hands out next. */
+  /** The partition that returns a batch next. */
   #turn = 0;
   #polls = 0;
   #waiting = 0;
@@ -54,12 +54,12 @@ export class AssignedPartitions {
     return this.#all;
   }
 
-  /** Grows whenever the program asks for records (max.poll.interval.ms counts from then on). */
+  /** Incremented whenever the application asks for records, which restarts max.poll.interval.ms. */
   get polls(): number {
     return this.#polls;
   }
 
-  /** The program waits for records. */
+  /** True while the application is waiting for records. */
   get isPolling(): boolean {
     return this.#waiting > 0;
   }
@@ -73,7 +73,7 @@ export class AssignedPartitions {
     // Records of the removed partitions that were fetched, or are being fetched, must not be handed out.
     for (const item of this.#all) if (!kept.has(item)) item.reader.rewind();
     this.#all = all;
-    // The program may assign a partition twice. Its name then means the first.
+    // A partition can be assigned twice. Lookups by name then return the first reader.
     this.#byKey = new Map(all.toReversed().map(({ reader }) => [topicPartitionKey(reader), reader]));
     this.#env.setReaders(all.map((item) => item.reader));
     this.notify();
@@ -91,7 +91,7 @@ export class AssignedPartitions {
     throw new ClientError("NOTHING_ASSIGNED", text);
   }
 
-  /** Every iteration throws this error; with `isOnce` only the next one. */
+  /** Makes every iteration throw this error, or only the next one if `isOnce` is set. */
   fail(error: Error, isOnce: boolean): void {
     if (this.#failure !== null && !this.#failure.isOnce) return;
     this.#failure = { error, isOnce };
@@ -102,18 +102,18 @@ export class AssignedPartitions {
     this.#failure = null;
   }
 
-  /** There may be something to hand out, or a reason to stop. */
+  /** Wakes the iteration: there may be records, or a reason to stop. */
   notify(): void {
     this.#changed.wake();
   }
 
-  /** There may be something to fetch as well. */
+  /** Like `notify`, and also wakes the fetcher. */
   notifyAndFetch(): void {
     this.#env.wakeFetcher();
     this.notify();
   }
 
-  /** Resolves once no loop processes a record of these partitions, or the consumer is closed. */
+  /** Resolves once no loop is processing a record from these partitions, or the consumer is closed. */
   async waitForLoops(partitions: readonly TopicPartition[]): Promise<void> {
     const isInLoop = (partition: TopicPartition): boolean => this.find(partition)?.isInLoop === true;
     while (!this.#isClosed && partitions.some(isInLoop)) await this.#changed.wait();
@@ -155,8 +155,8 @@ export class AssignedPartitions {
   }
 
   /**
-   * The next batch, handed out as a whole to a caller that reports to the reader what is processed
-   * (`processedInRun`). Null: the consumer was closed or the signal aborted. Throws as an iteration does.
+   * Returns the next whole batch to a caller that reports its own progress (`processedInRun`), or null if the
+   * consumer is closed or the signal aborted. Throws like an iteration.
    */
   async takeBatch(signal: AbortSignal | undefined): Promise<FetchedBatch | null> {
     this.polled();
@@ -172,7 +172,7 @@ export class AssignedPartitions {
 
   /** Throws ClientError ALREADY_READING, NOTHING_ASSIGNED. */
   #startReading(signal: AbortSignal | undefined): () => void {
-    if (this.#isReading) throw new ClientError("ALREADY_READING", "read: another iteration is under way");
+    if (this.#isReading) throw new ClientError("ALREADY_READING", "read: another iteration is in progress");
     if (this.#all.length === 0 && !this.isOfGroup && !this.#isClosed) {
       throw new ClientError("NOTHING_ASSIGNED", "read: no partitions are assigned");
     }
@@ -188,7 +188,10 @@ export class AssignedPartitions {
     };
   }
 
-  /** A batch of any partition; null: there will be none. Throws what stops a partition. */
+  /**
+   * Returns a batch from any partition, or null if there will be no more. Throws the error of a failed
+   * partition.
+   */
   async #next(signal: AbortSignal | undefined, ends: Ends | null): Promise<FetchedBatch | null> {
     for (;;) {
       if (this.#isClosed || signal?.aborted) return null;
@@ -215,7 +218,7 @@ export class AssignedPartitions {
     return !this.isOfGroup && this.#all.every(({ reader }) => reader.isAtEnd);
   }
 
-  /** From the partition whose turn it is. */
+  /** Takes a batch from the next partition in turn. */
   #take(ends: Ends | null): FetchedBatch | null {
     const count = this.#all.length;
     for (let n = 0; n < count; n++) {

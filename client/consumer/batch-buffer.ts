@@ -14,11 +14,11 @@ export interface TakenBatch {
   readonly leaderEpoch: number;
 }
 
-/** The batches of one response, unread from `at` on. */
+/** The batches of one response. Those from `at` onwards are unread. */
 interface Chunk {
   readonly bytes: Uint8Array;
   at: number;
-  /** Aborted transactions by their first offset; only for readers of committed records. */
+  /** Aborted transactions by their first offset; only for `readCommitted` consumers. */
   readonly aborted: { producerId: number; firstOffset: number }[];
   /** Ids of the producers whose records at `at` belong to an aborted transaction. */
   readonly abortedNow: Set<number>;
@@ -27,7 +27,7 @@ interface Chunk {
 export class BatchBuffer {
   /** The offset of the next fetch. */
   endOffset = 0;
-  /** Leader epoch of the last batch; -1: not known. */
+  /** Leader epoch of the last batch; -1 if unknown. */
   endEpoch = -1;
   bytes = 0;
   readonly #name: string;
@@ -71,7 +71,10 @@ export class BatchBuffer {
     this.endEpoch = epoch;
   }
 
-  /** The next batch, with its records in [from, end). Null: none is left. One that cannot be read stays. */
+  /**
+   * Returns the next batch with its records in [from, end), or null if none is left. An unreadable batch
+   * stays in the buffer.
+   */
   take(from: number, end: number | null): TakenBatch | null {
     const chunk = this.#chunks[0];
     if (chunk === undefined) return null;

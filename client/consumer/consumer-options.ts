@@ -1,4 +1,4 @@
-// core: the options of a consumer, and what it can be assigned.
+// core: consumer options, and the types of manual assignments.
 import { limits } from "../../base/limits.ts";
 import type { RecordFormatError } from "../errors.ts";
 import { ClientError } from "../errors.ts";
@@ -28,31 +28,30 @@ export interface ConsumerSettings extends ConnectionOptions, GroupSettings {
    */
   readonly maxWaitMs: number;
   /**
-   * Most bytes of records in one response (`fetch.max.bytes`; 50 MiB in Kafka).
+   * Maximum bytes of records in one response (`fetch.max.bytes`; 50 MiB in Kafka).
    * @default 16_777_216 (16 MiB)
    */
   readonly fetchBytes: number;
   /**
-   * Most bytes of records of one partition in one response (`max.partition.fetch.bytes`).
+   * Maximum bytes of records per partition in one response (`max.partition.fetch.bytes`).
    * @default 1_048_576 (1 MiB)
    */
   readonly partitionBytes: number;
   /**
-   * Most bytes that are fetched ahead of the program, up to 64 MiB. Compressed batches count with their
+   * Maximum bytes to fetch ahead of the application, up to 64 MiB. Compressed batches count at their
    * compressed size.
    * @default 33_554_432 (32 MiB)
    */
   readonly prefetchBytes: number;
   /**
-   * `"readCommitted"` leaves out records of aborted transactions, and waits for open ones to end
-   * (`isolation.level`).
+   * `"readCommitted"` skips aborted transactions and waits for open ones to end (`isolation.level`).
    * @default "readUncommitted"
    */
   readonly isolation: "readUncommitted" | "readCommitted";
   /**
-   * What to do if the position is not in the log, or the group has committed no offset (`auto.offset.reset`):
-   * continue at the start or the end of the log, or throw an error. Partitions that are added to a topic
-   * while a group reads it are read from their first record, also with `"latest"`.
+   * What to do if the position is out of range or the group has no committed offset (`auto.offset.reset`):
+   * continue from the start or end of the log, or throw. Partitions that are added while a group is reading
+   * the topic are read from the beginning, even with `"latest"`.
    * @default "latest" with a `groupId`, otherwise "error"
    */
   readonly offsetReset: "error" | "earliest" | "latest";
@@ -68,13 +67,13 @@ export interface ConsumerSettings extends ConnectionOptions, GroupSettings {
    */
   readonly checkCrcs: boolean;
   /**
-   * How long calls such as `assign`, `seek` and `commit` try, in ms (`default.api.timeout.ms`).
+   * How long calls such as `assign`, `seek` and `commit` keep retrying, in ms (`default.api.timeout.ms`).
    * @default 60_000
    */
   readonly apiTimeoutMs: number;
   /**
-   * How long the brokers may not know a topic before `assign`, or the iteration over a range, fails with
-   * UNKNOWN_TOPIC, in ms. A topic that was just created takes a moment to reach all brokers.
+   * How long `assign` or a range waits for an unknown topic before it fails with UNKNOWN_TOPIC, in ms. A new
+   * topic takes a moment to reach all brokers.
    * @default 5_000
    */
   readonly unknownTopicMs: number;
@@ -98,8 +97,8 @@ export type ConsumerOptions<T extends AnyTopic> = Partial<Omit<ConsumerSettings,
   };
 
 /**
- * Where to begin: at the start or the end of the log, at an offset, or at the first record with this
- * timestamp (a Date, or ms since 1970) or a later one. If there is no such record, at the end of the log.
+ * Where to start: at the start or end of the log, at an offset, or at the first record at or after a
+ * timestamp (a Date or Unix ms). If there is no such record, reading starts at the end of the log.
  */
 export type From =
   | "earliest"
@@ -108,8 +107,8 @@ export type From =
   | { readonly timestamp: number | Date };
 
 /**
- * Where to stop: before an offset, before the first record with this timestamp or a later one, or at the end
- * of the log as it is when `assign` is called. If there is no such record, reading stops at that end too.
+ * Where to stop (exclusive): at an offset, at the first record at or after a timestamp, or at the end of the
+ * log as of the `assign` call. If no record has such a timestamp, reading also stops at that end.
  */
 export type To = "end" | { readonly offset: number } | { readonly timestamp: number | Date };
 
@@ -163,7 +162,7 @@ export function startTargetOf(
   throw new ClientError("INVALID_OPTION", text);
 }
 
-/** The same for the end; null: reading does not stop. */
+/** The same for the end position; null if reading does not stop. */
 export function endTargetOf(
   to: To | undefined,
 ): { readonly offset: number } | { readonly timestamp: number } | null {

@@ -1,14 +1,14 @@
-// core: records as a consumer hands them out, decoded by the definitions of their topics.
+// core: the records that a consumer returns, decoded according to their typed topics.
 import type { ReadRecord } from "../../proto/batch/read.ts";
 import { ClientError, RecordFormatError } from "../errors.ts";
 import { type AnyTopic, decodePart, type KeyOf, rawTopic, type ValueOf } from "../topics/topic.ts";
 
-/** Byte arrays are views into the fetched response: copy those that you keep for long. */
+/** A consumed record. Its byte arrays are views into the fetch response, so copy any that you keep. */
 export interface ConsumerRecord<Key = Uint8Array | null, Value = Uint8Array | null> {
   readonly topic: string;
   readonly partition: number;
   readonly offset: number;
-  /** Milliseconds since 1970. */
+  /** Unix time in milliseconds. */
   readonly timestamp: number;
   readonly key: Key;
   readonly value: Value;
@@ -25,27 +25,27 @@ export interface ConsumerBatch<T extends AnyTopic> {
   readonly records: readonly RecordOf<T>[];
   /** The offset after this batch. */
   readonly nextOffset: number;
-  /** End of the committed records when this was fetched, exclusive. */
+  /** The partition's high watermark at the time of the fetch. */
   readonly highWatermark: number;
 }
 
 /** The definitions of a consumer's topics, by name. */
 export class TopicTable<T extends AnyTopic> {
   readonly #given: ReadonlyMap<string, T> | null;
-  /** Definitions that the program named later. */
+  /** Definitions that were passed to later calls. */
   readonly #named = new Map<string, T>();
 
-  /** Null: the consumer may read any topic, and records of topics without a definition are plain bytes. */
+  /** If null, the consumer may read any topic, and topics without a definition yield raw bytes. */
   constructor(topics: readonly T[] | null) {
     this.#given = topics === null ? null : new Map(topics.map((item) => [item.name, item]));
   }
 
-  /** Null: the topic has no definition. */
+  /** Null if the topic has no definition. */
   known(name: string): T | null {
     return this.#given?.get(name) ?? this.#named.get(name) ?? null;
   }
 
-  /** Throws ClientError INVALID_OPTION for a topic that is not among those of the consumer. */
+  /** Throws ClientError INVALID_OPTION for a topic that is not in the `topics` option. */
   find(given: string | T, call: string): AnyTopic {
     const name = typeof given === "string" ? given : given?.name;
     if (typeof name !== "string" || name === "") {
@@ -59,7 +59,7 @@ export class TopicTable<T extends AnyTopic> {
     const known = this.#given.get(name);
     if (known !== undefined) return known;
     const names = [...this.#given.keys()].join(", ");
-    const text = `${call}: this consumer was made for the topics ${names}; ${name} is not among them`;
+    const text = `${call}: this consumer was created for the topics ${names}; ${name} is not among them`;
     throw new ClientError("INVALID_OPTION", text);
   }
 }

@@ -1,6 +1,7 @@
-// shell: reads records of the partitions that the program names (`assign`) or its group assigns
-// (`subscribe`). Records of a partition come in the order of their offsets. None is skipped, except as
-// `offsetReset` and `onInvalid` allow.
+// shell: the consumer. It reads partitions that the application chooses (`assign`) or its group assigns
+// (`subscribe`). The fetcher fills a reader per partition in the background, and iterations drain the
+// readers. Each partition's records come in offset order, and none is skipped unless `offsetReset` or
+// `onInvalid` allows it.
 import type { ClientEnv } from "../../base/ports/env.ts";
 import { ErrorCode } from "../../proto/errors.ts";
 import { Cluster } from "../cluster/cluster.ts";
@@ -32,7 +33,7 @@ import { OpenRanges, RecordRange } from "./range.ts";
 import { planRange, type RangeQuery } from "./range-query.ts";
 
 export interface ReadOptions {
-  /** Aborting it ends the iteration as if all records were read. */
+  /** Aborting it ends the iteration normally, without an error. */
   readonly signal?: AbortSignal | undefined;
 }
 
@@ -45,25 +46,26 @@ export interface CloseOptions {
   readonly leaveGroup?: boolean;
 }
 
-/** What other parts of the client tell a consumer that they create. */
+/** Internal options for consumers that other parts of Ottla create. */
 interface ConsumerRole {
-  /** No other consumer has its `groupInstanceId`, now or later. */
+  /** True if no other consumer will ever use its `groupInstanceId`. */
   readonly isInstanceIdGenerated?: boolean;
-  /** A seek to the record in hand retries that record, so it stays in its topic even if that was replaced. */
+  /**
+   * Treat a seek to the current record as a retry, which stays in the same topic even if that was recreated.
+   */
   readonly retriesBySeek?: boolean;
-  /** Replaces `offsetReset`, topic by topic. */
+  /** Overrides `offsetReset` per topic. */
   readonly offsetResetOf?: (topic: string) => "earliest" | "latest";
 }
 
 /** How far the consumer is behind in a partition. */
 export interface PositionLag extends TopicPartition {
-  /** Offset of the next record to read; -1: not known yet. */
+  /** Offset of the next record to read; -1 if not known yet. */
   readonly position: number;
   /** As of the last fetch; null before the first. */
   readonly highWatermark: number | null;
   /**
-   * Offsets from the position to the high watermark, without those that the log start has passed; null: not
-   * known.
+   * Number of offsets from the position to the high watermark, excluding deleted records; null if unknown.
    */
   readonly lag: number | null;
 }
@@ -130,12 +132,12 @@ export class ConsumerClient<T extends AnyTopic = RawTopic>
   }
 
   /**
-   * Reads these partitions from now on, and no others. A topic without `partition` and `to` includes
-   * partitions that are added later, from their first record. Resolves once all start and end offsets are
-   * known; `"latest"` is the end of the log at that time.
+   * Replaces the assignment with these partitions. A topic without `partition` and `to` includes partitions
+   * that are added later, from their first record. Resolves once all start and end offsets are known;
+   * `"latest"` is the end of the log at that time.
    *
    * Rejects with a `ClientError` (INVALID_OPTION, UNKNOWN_TOPIC, CLUSTER_UNREACHABLE, TIMED_OUT, CLOSED, or
-   * MIXED_ASSIGNMENT after `subscribe`) or a `BrokerError`. The former assignment then stays.
+   * MIXED_ASSIGNMENT after `subscribe`) or a `BrokerError`. The previous assignment then remains in effect.
    */
   async assign(assignments: readonly Assignment<T>[]): Promise<void> {
     if (this.#isClosed) throw closedError();
@@ -145,10 +147,9 @@ export class ConsumerClient<T extends AnyTopic = RawTopic>
   }
 
   /**
-   * Joins the group, or changes the subscription. Topics are given as a list of names and typed topics, as a
-   * RegExp that this client matches regularly, or as `{ re2 }`, which the broker matches (consumer protocol
-   * only). Topics that a pattern matches have keys and values of bytes, unless the option `topics` defines
-   * them.
+   * Joins the group, or changes the subscription. Pass an array of names and typed topics, a RegExp that the
+   * client re-evaluates periodically, or `{ re2 }`, which the broker evaluates (consumer protocol only).
+   * Topics matched by a pattern yield raw bytes unless the `topics` option defines them.
    *
    * Resolves before the consumer has joined; the iteration throws errors that the group returns later.
    * Rejects with `ClientError` NO_GROUP, INVALID_OPTION, CLOSED, or MIXED_ASSIGNMENT after `assign`.
@@ -162,26 +163,25 @@ export class ConsumerClient<T extends AnyTopic = RawTopic>
   }
 
   /**
-   * Asks the group to assign its partitions anew: for assignors of a program whose answer would be another
-   * one. It has no effect with the consumer protocol, where brokers assign. Throws `ClientError` NO_GROUP.
+   * Triggers a rebalance. Use it when a custom assignor would now produce a different assignment. It has no
+   * effect with the consumer protocol, where the broker assigns partitions. Throws `ClientError` NO_GROUP.
    */
   rejoin(reason: string): void {
     this.#needGroup("rejoin").rejoin(reason);
   }
 
   /**
-   * Gives up all partitions and leaves the group. Before that it waits for records that are being processed,
-   * for ten seconds at most, and commits processed ones (unless `autoCommit` is off). `subscribe` joins the
-   * group again. Never rejects.
+   * Gives up all partitions and leaves the group. First it waits up to ten seconds for records that are being
+   * processed, and commits (unless `autoCommit` is off). Call `subscribe` to rejoin. Never rejects.
    */
   async unsubscribe(): Promise<void> {
     await this.#group?.unsubscribe();
   }
 
   /**
-   * Commits offsets for the group. Without a list, it commits all records that were handed out, so call it
-   * when the current record is processed; during `run`, only processed records. With a list, it commits these
-   * offsets, each that of the next record to read.
+   * Commits offsets for the group. Without arguments, it commits every record returned so far, so call it
+   * after you have processed the current one; during `run`, it commits only processed records. If you pass
+   * offsets, each must be the offset of the next record to read.
    *
    * Rejects with a `ClientError` (NO_GROUP, INVALID_OPTION, TIMED_OUT, CLOSED, or COMMIT_FENCED if another
    * member has the partition) or a `BrokerError`.
@@ -213,8 +213,8 @@ export class ConsumerClient<T extends AnyTopic = RawTopic>
   }
 
   /**
-   * Returns the assigned partitions that had nothing more to read at their last fetch. With `readCommitted`,
-   * records of open transactions count as lag, but not here: they cannot be read yet.
+   * Returns the assigned partitions that were caught up at their last fetch. With `readCommitted`, records in
+   * open transactions are ignored here, although they count as lag, because they cannot be read yet.
    */
   caughtUp(): TopicPartition[] {
     return this.#assigned.all.flatMap(({ reader: { topic, partition, isCaughtUp } }) =>
@@ -228,33 +228,33 @@ export class ConsumerClient<T extends AnyTopic = RawTopic>
   }
 
   /**
-   * Returns the offsets after the records that the program has got, where they are not committed yet;
-   * `"processed"` leaves out the record that a loop has in hand. For `transaction.sendOffsets(consumer)`.
+   * Returns the uncommitted offsets that cover the records returned so far. `"processed"` excludes the record
+   * that a loop is currently processing. `transaction.sendOffsets(consumer)` calls this.
    *
-   * Throws a `ClientError`: COMMIT_FENCED if the group has taken a partition away before its records were
-   * committed, and another member reads them again; INVALID_OPTION if `autoCommit` is on; NO_GROUP.
+   * Throws a `ClientError`: COMMIT_FENCED if a partition was reassigned before its records were committed, so
+   * that another member will read them again; INVALID_OPTION if `autoCommit` is on; or NO_GROUP.
    */
   offsetsToCommit(of: "returned" | "processed" = "returned"): GroupOffsets {
     return this.#needGroup("offsetsToCommit").committer.offsetsToCommit(of);
   }
 
   /**
-   * Adds to each offset the id of the topic that this consumer has read it from, for a list that you give to
-   * `transaction.sendOffsets`. An offset is then not committed for a new topic of the same name. Throws
-   * `ClientError` NO_GROUP or INVALID_OPTION.
+   * Adds the id of the topic that each offset was read from. Use it on offsets for `transaction.sendOffsets`,
+   * so that they cannot be committed for a recreated topic with the same name. Throws `ClientError` NO_GROUP
+   * or INVALID_OPTION.
    */
   withTopicIds(offsets: readonly OffsetCommit[]): OffsetCommit[] {
     return this.#needGroup("withTopicIds").committer.withTopicIds(offsets, "withTopicIds");
   }
 
-  /** Whether the latest metadata said that the topic does not exist, as after it was deleted. */
+  /** True if the topic did not exist in the latest metadata, for example because it was deleted. */
   isTopicMissing(topic: string): boolean {
     return this.#cluster.cache.errorOf(topic) === ErrorCode.UNKNOWN_TOPIC_OR_PARTITION;
   }
 
   /**
-   * Continues each partition at its committed offset, or where it began if there is none. Call it after an
-   * aborted transaction, so that its records are read again.
+   * Rewinds each partition to its committed offset, or to its starting position if there is none. Call it
+   * after an aborted transaction, so that its records are read again.
    *
    * Rejects with `ClientError` NO_GROUP, TIMED_OUT or CLOSED, or with a `BrokerError`.
    */
@@ -265,14 +265,14 @@ export class ConsumerClient<T extends AnyTopic = RawTopic>
   }
 
   /**
-   * Calls a handler for each record or batch, for several at the same time. Records are ordered by partition
-   * or by key, and those that fail can be retried or written to a dead-letter topic (`onError`). Commits
-   * processed records, unless `autoCommit` is off.
+   * Calls a handler for each record or batch, running several concurrently. Order is preserved per partition
+   * or per key. Failed records can be retried or written to a dead-letter topic (`onError`). Processed
+   * records are committed unless `autoCommit` is off.
    *
-   * Resolves when the consumer is closed or `signal` is aborted, after it has waited for running handlers,
-   * for `closeTimeoutMs` at most. Rejects with a `HandlerError` if a record failed for good, with
-   * `ClientError` INVALID_OPTION, CLOSED, or NO_GROUP for `retryTopics` without a group, and with all that
-   * `records` throws.
+   * Resolves when the consumer is closed or `signal` is aborted, after waiting up to `closeTimeoutMs` for
+   * running handlers. Rejects with a `HandlerError` if a record fails permanently; with `ClientError`
+   * INVALID_OPTION, CLOSED, or NO_GROUP (`retryTopics` without a group); or with any error that `records`
+   * throws.
    */
   async run(options: RunOptions<RecordOf<T>>): Promise<void> {
     if (this.#isClosed) throw closedError();
@@ -293,8 +293,8 @@ export class ConsumerClient<T extends AnyTopic = RawTopic>
   }
 
   /**
-   * Continues reading a partition at another position, also after an error. An offset is not checked: if the
-   * log does not have it, reading continues as `offsetReset` says.
+   * Moves a partition's position, which also resumes it after an error. The offset is not validated: if it is
+   * out of range, `offsetReset` applies.
    *
    * Rejects with `ClientError` NOTHING_ASSIGNED, INVALID_OPTION, TIMED_OUT or CLOSED, or with a
    * `BrokerError`.
@@ -318,14 +318,14 @@ export class ConsumerClient<T extends AnyTopic = RawTopic>
   }
 
   /**
-   * Returns no more records of these partitions until `resume`, or until they are assigned anew. Throws
+   * Stops returning records from these partitions until you call `resume` or they are reassigned. Throws
    * `ClientError` NOTHING_ASSIGNED if one is not assigned.
    */
   pause(partitions: readonly TopicPartition[]): void {
     for (const partition of partitions) this.#assigned.get(partition, "pause").pause();
   }
 
-  /** Ends a `pause`. Throws `ClientError` NOTHING_ASSIGNED if a partition is not assigned. */
+  /** Resumes paused partitions. Throws `ClientError` NOTHING_ASSIGNED if a partition is not assigned. */
   resume(partitions: readonly TopicPartition[]): void {
     for (const partition of partitions) this.#assigned.get(partition, "resume").resume();
     this.#assigned.notifyAndFetch();
@@ -334,11 +334,11 @@ export class ConsumerClient<T extends AnyTopic = RawTopic>
   /**
    * Iterates over the records of the assigned partitions, as `for await (const record of consumer)` does. It
    * waits for new records. It ends when all partitions have reached their `to` (see `assign`), when `signal`
-   * is aborted, or when the consumer is closed. There can be one iteration at a time; the next one continues
+   * is aborted, or when the consumer is closed. Only one iteration can run at a time; the next one continues
    * where the last one stopped.
    *
    * A record counts as processed, and is committed automatically, once the loop asks for the next one. If the
-   * loop ends by `break` or an error, its last record counts as processed when another iteration begins.
+   * loop ends with `break` or an error, its last record counts as processed when another iteration begins.
    *
    * Throws a `ClientError`: NOTHING_ASSIGNED, ALREADY_READING, LISTENER_FAILED, or, until you `seek` past the
    * problem, OFFSET_OUT_OF_RANGE, NO_COMMITTED_OFFSET, LOG_TRUNCATED, TOPIC_REPLACED or UNDECODABLE_RECORD.
@@ -365,9 +365,9 @@ export class ConsumerClient<T extends AnyTopic = RawTopic>
   }
 
   /**
-   * Iterates over the records up to the log end of each assigned partition, as it is when the iteration
-   * begins. With `readCommitted` the end is the last stable offset, which can be before a transaction that
-   * was committed a moment ago. Otherwise the same as `records`.
+   * Like `records`, but stops at the end offsets that the assigned partitions have when the iteration begins.
+   * With `readCommitted` that is the last stable offset, which can precede a transaction that has only just
+   * committed.
    */
   readToEnd(options: ReadOptions = {}): AsyncIterableIterator<RecordOf<T>> {
     const findEnds = async (): Promise<Map<PartitionReader, number>> => {
@@ -383,9 +383,8 @@ export class ConsumerClient<T extends AnyTopic = RawTopic>
   }
 
   /**
-   * Selects a part of a topic by time or offset. Iterate over the result to read it: that needs no
-   * assignment, has connections of its own, and commits nothing. Throws `ClientError` INVALID_OPTION or
-   * CLOSED.
+   * Selects part of a topic by time or offset. Iterate over the result to read it. A range needs no
+   * assignment, opens its own connections and commits nothing. Throws `ClientError` INVALID_OPTION or CLOSED.
    */
   range(query: RangeQuery<T>): RecordRange<T> {
     if (this.#isClosed) throw closedError();
@@ -426,7 +425,7 @@ export class ConsumerClient<T extends AnyTopic = RawTopic>
 
   #needGroup(call: string): GroupSession {
     if (this.#group !== null) return this.#group;
-    throw new ClientError("NO_GROUP", `${call}: this consumer was made without a groupId`);
+    throw new ClientError("NO_GROUP", `${call}: this consumer was created without a groupId`);
   }
 
   #refuseMix(isMixed: boolean, call: string): void {

@@ -1,6 +1,5 @@
 // core: which partitions a consumer fetches from which broker, and the request to each. Buffered bytes stay
-// within the prefetch, except that a partition without which no record can be handed out may always be
-// fetched once.
+// within `prefetchBytes`, except that a partition that is blocking all progress may always be fetched once.
 import { zeroUuid } from "../../base/uuid.ts";
 import type { FetchRequest } from "../../proto/kafka/generated/messages.ts";
 import type { Input } from "../../proto/kafka/schema.ts";
@@ -15,7 +14,7 @@ import type { PartitionReader } from "./partition-reader.ts";
  */
 const leaderOnlyMs = 5_000;
 
-/** A replica in the consumer's rack that the leader of an epoch named. */
+/** A replica in the consumer's rack, recommended by the leader in a given epoch. */
 interface PreferredReplica {
   readonly nodeId: number;
   readonly leaderEpoch: number;
@@ -23,9 +22,9 @@ interface PreferredReplica {
 }
 
 /**
- * The broker that each partition is read from: its leader, or the replica in the consumer's rack that the
- * leader named (KIP-392). A named replica is left when it fails, when the leader changes, and after some
- * time, so that the leader can name a better one.
+ * Tracks which broker each partition is read from: its leader, or a replica in the consumer's rack that the
+ * leader recommended (KIP-392). The consumer returns to the leader when that replica fails, when the leader
+ * changes, and periodically, so that the leader can recommend a better one.
  */
 export class ReadReplicas {
   readonly #rack: string;
@@ -43,12 +42,12 @@ export class ReadReplicas {
     this.#cache = cache;
   }
 
-  /** The rack to name in a fetch; empty: no other replica than the leader. */
+  /** The rack to send in a fetch. If empty, only the leader is used. */
   rack(nowMs: number): string {
     return nowMs < this.#leaderOnlyUntilMs ? "" : this.#rack;
   }
 
-  /** The broker to fetch from; -1: not known. */
+  /** The broker to fetch from; -1 if unknown. */
   brokerFor(reader: PartitionReader, nowMs: number): number {
     const { leader, leaderEpoch } = this.#leaderOf(reader);
     // Leaders name replicas only to consumers with a rack.
@@ -60,7 +59,7 @@ export class ReadReplicas {
     return leader;
   }
 
-  /** The leader named this replica as nearer. */
+  /** Records the replica that the leader recommended. */
   prefer(reader: PartitionReader, nodeId: number, nowMs: number): void {
     const { leaderEpoch } = this.#leaderOf(reader);
     this.#preferred.set(reader, { nodeId, leaderEpoch, untilMs: nowMs + this.#maxAgeMs });
@@ -84,12 +83,12 @@ export interface FetchShare {
   /** To be fetched now. */
   readonly readers: PartitionReader[];
   bufferedBytes: number;
-  /** Some are left out until their buffered records are read. */
+  /** True if some partitions are omitted until their buffered records have been read. */
   isPartial: boolean;
 }
 
 interface ShareOptions {
-  /** The reader to begin with, so that each is the first in turn. */
+  /** Index of the first reader. It rotates so that every reader gets to be first. */
   readonly rotation: number;
   readonly partitionBytes: number;
   /** Whether to fetch more of the partition now. */
@@ -121,7 +120,7 @@ export function shareByBroker(
   return shares;
 }
 
-/** The readers to fetch for from one broker, and the bytes that its answer may have; null: no room. */
+/** Chooses the readers and the byte limit for a fetch from one broker; null if there is no buffer space. */
 export function fitToRoom(
   share: FetchShare,
   bytes: { readonly room: number; readonly partition: number },
@@ -136,7 +135,7 @@ export function fitToRoom(
 export interface FetchPlan {
   /** To be called once, when the version is known: the session then counts the request as sent. */
   readonly body: (version: number) => Input<FetchRequest>;
-  /** Undefined: the newest that both know. */
+  /** If undefined, the newest version that both sides support. */
   readonly maxVersion: number | undefined;
   readonly session: FetchSessionHandler;
   /** `version` is that of the reader, for `endFetch`. */
@@ -144,8 +143,8 @@ export interface FetchPlan {
 }
 
 /**
- * The fetch of these readers begins. A request names a partition once: where several readers want the same
- * one, the first is served now and the others later.
+ * Starts a fetch for these readers. A request can name a partition only once, so if several readers want the
+ * same one, the first is served now and the others later.
  */
 export function planFetch(
   session: FetchSessionHandler,

@@ -55,19 +55,19 @@ interface SessionRequest {
   readonly forgottenTopicsData: readonly ForgottenTopic[];
 }
 
-/** The answers for the partitions of one request. */
+/** The per-partition results of one request. */
 export interface FetchAnswers {
   /**
-   * "unchanged": fetched, and there are no new records. "missing": the answer to a full request left it out.
+   * "unchanged": there are no new records. "missing": the response to a full request omitted the partition.
    */
   of(topic: string, partition: number): FetchResponsePartitionData | "unchanged" | "missing";
 }
 
 export class FetchSessionHandler {
   #id = noSession;
-  /** Of the next request. */
+  /** Epoch of the next request. */
   #epoch = firstEpoch;
-  /** Of the last request. */
+  /** API version of the last request. */
   #version = -1;
   /** What the broker's session reads once the last request has arrived. */
   #asked: Topics = new Map();
@@ -79,8 +79,8 @@ export class FetchSessionHandler {
   }
 
   /**
-   * The request that has the broker read all wanted partitions, each named once, in this order. It counts as
-   * sent: call `answered`, `refused` or `failed` before the next one.
+   * Builds a request for all wanted partitions, each named once, in this order. It counts as sent, so call
+   * `answered`, `refused` or `failed` before building the next one.
    */
   request(wanted: readonly WantedPartition[], version: number): SessionRequest {
     const usesTopicIds = version >= topicIdsFrom;
@@ -99,7 +99,10 @@ export class FetchSessionHandler {
     };
   }
 
-  /** Null: the answer does not match the request and is void; the next request is a full one. */
+  /**
+   * Returns null if the response does not match the request. It must then be ignored, and the next request is
+   * a full one.
+   */
   answered(response: Pick<FetchResponse, "sessionId" | "responses">): FetchAnswers | null {
     const wasFull = this.#epoch === firstEpoch;
     const answers = this.#read(response.responses);
@@ -119,7 +122,8 @@ export class FetchSessionHandler {
   }
 
   /**
-   * The broker refused the whole request. True: only because of its session; a full request helps at once.
+   * Call when the broker rejects the whole request. Returns true for a session error, which an immediate full
+   * request fixes.
    */
   refused(code: number): boolean {
     const wasFull = this.#epoch === firstEpoch;
@@ -147,7 +151,7 @@ export class FetchSessionHandler {
     this.#nameById = new Map();
   }
 
-  /** Null when the answer has partitions that were not requested. A topic may come in several pieces. */
+  /** Null when the response has partitions that were not requested. A topic may come in several pieces. */
   #read(responses: FetchResponse["responses"]): Map<string, Map<number, FetchResponsePartitionData>> | null {
     const answers = new Map<string, Map<number, FetchResponsePartitionData>>();
     for (const { topic, topicId, partitions } of responses) {
@@ -178,7 +182,7 @@ const sessionErrors: ReadonlySet<number> = new Set([
   ErrorCode.FETCH_SESSION_TOPIC_ID_ERROR,
 ]);
 
-/** After the last epoch comes 1: 0 opens a session. */
+/** The epoch wraps around to 1, because 0 opens a session. */
 export function epochAfter(epoch: number): number {
   return epoch === lastEpoch ? 1 : epoch + 1;
 }
@@ -196,7 +200,7 @@ function byTopic(wanted: readonly WantedPartition[]): Topics {
   return topics;
 }
 
-/** A topic that was deleted and created again has another id, and nothing in common with the old one. */
+/** A topic that was deleted and recreated has another id, and nothing in common with the old one. */
 function isSame(one: Topic | undefined, other: Topic | undefined, usesTopicIds: boolean): boolean {
   if (one === undefined || other === undefined) return false;
   return !usesTopicIds || one.topicId === other.topicId;

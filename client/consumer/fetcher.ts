@@ -1,6 +1,6 @@
-// shell: fetches records ahead of the program: at most one request at a time to each broker that is read
-// from, within the bounds of the prefetch, each with one fetch session. After errors it refreshes the
-// metadata and tries again; what cannot be retried stops its partition.
+// shell: prefetches records. Each broker has one fetch session and at most one request in flight, and
+// buffered data stays within `prefetchBytes`. After an error it refreshes the metadata and retries; a
+// non-retriable error stops the partition.
 import type { ClientEnv } from "../../base/ports/env.ts";
 import { withTimeout } from "../../base/with-timeout.ts";
 import { ErrorCode, errorInfo } from "../../proto/errors.ts";
@@ -25,11 +25,13 @@ import type { PositionCheck } from "./position-check.ts";
 
 /** When a response is late by this time, the client refreshes the metadata: the leaders may have changed. */
 const overdueMs = 1_000;
-/** How long a fetch may wait at the broker while some of its partitions are left out for want of room. */
+/**
+ * How long a fetch may wait at the broker while some of its partitions are left out for lack of buffer space.
+ */
 const partialWaitMs = 50;
 /** How long a closing consumer tries to close its fetch sessions. Brokers drop the others by themselves. */
 const closeSessionsMs = 250;
-/** After so many failures in a row the log says that a partition cannot be read. */
+/** Log a warning after this many consecutive failures of a partition. */
 const failuresToLog = 10;
 
 interface FetchInFlight {
@@ -81,7 +83,7 @@ export class RecordFetcher {
     this.wake();
   }
 
-  /** Fetches what may be fetched at the end of this turn of the event loop. */
+  /** Schedules fetches for the end of this turn of the event loop. */
   wake(): void {
     if (this.#isWoken || this.#isClosed) return;
     this.#isWoken = true;
@@ -219,7 +221,7 @@ export class RecordFetcher {
     }
     const answers = plan.session.answered(response);
     if (answers === null)
-      this.#env.log.debug({ broker: id }, "the answer to a fetch has partitions that were not requested");
+      this.#env.log.debug({ broker: id }, "a fetch response has partitions that were not requested");
     const isEmptyAnswer = isEmpty(response);
     for (const { reader, version } of plan.fetches) {
       if (!reader.endFetch(version)) continue;
@@ -256,7 +258,7 @@ export class RecordFetcher {
     const error = brokerError(`read ${topic}-${partition} at offset ${reader.fetchOffset}`, code);
     if (this.#leaveReplica(reader, id)) {
       // The leader may have what this replica lacks, whatever the error is.
-      this.#env.log.debug({ topic, partition, broker: id, reason: error.message }, "back to the leader");
+      this.#env.log.debug({ topic, partition, broker: id, reason: error.message }, "fetching from the leader again");
       this.#cluster.requestRefresh();
       return;
     }
@@ -290,7 +292,7 @@ export class RecordFetcher {
       this.#endWithError(id, plan, error);
       return;
     }
-    this.#env.log.debug({ broker: id, reason: error.message }, "the fetch session is opened again");
+    this.#env.log.debug({ broker: id, reason: error.message }, "reopening the fetch session");
     for (const { reader, version } of plan.fetches) reader.endFetch(version);
     this.wake();
   }
@@ -343,7 +345,7 @@ export class RecordFetcher {
     this.#timer.atLatest(untilMs);
     if (reader.failures !== failuresToLog) return;
     const { topic, partition, fetchOffset: offset } = reader;
-    this.#env.log.warn({ topic, partition, offset }, "the partition cannot be read, still trying");
+    this.#env.log.warn({ topic, partition, offset }, "cannot read the partition; retrying");
   }
 
   #watchOverdue(nowMs: number): void {
@@ -356,7 +358,7 @@ export class RecordFetcher {
     }
   }
 
-  /** Gives up overdue fetches from brokers that are gone, or whose partitions are read from another one. */
+  /** Abandons overdue fetches if their broker is gone or their partitions have moved to another one. */
   #dropLostBrokers(): void {
     const nowMs = this.#env.clock.monotonicMs();
     const { cache, connections } = this.#cluster;
@@ -371,7 +373,7 @@ export class RecordFetcher {
       });
       const isGone = cache.broker(id) === null;
       if (isGone || hasMoved)
-        connections.drop(fetch.broker, "it does not answer, and its partitions have another leader");
+        connections.drop(fetch.broker, "it is not responding, and its partitions have a new leader");
     }
   }
 }

@@ -1,5 +1,5 @@
 // shell: one iteration over what a consumer reads, a record or a batch at a time. It moves the position as it
-// hands out records. However it ends, what it took and did not hand out is read again by the next one.
+// hands out records. However it ends, the next iteration rereads any records that it took but did not return.
 import type { ReadRecord } from "../../proto/batch/read.ts";
 import { asError } from "../errors.ts";
 import type { PartitionReader } from "./partition-reader.ts";
@@ -12,21 +12,24 @@ export interface FetchedBatch {
   readonly leaderEpoch: number;
   readonly nextOffset: number;
   readonly records: readonly ReadRecord[];
-  /** The reader has given more records than these. The rest must be fetched again. */
+  /** True if the reader supplied more records than these. The rest must be fetched again. */
   readonly isCut: boolean;
   readonly highWatermark: number;
-  /** Null: the record is skipped. */
+  /** Null if the record is skipped. */
   decode(index: number): unknown;
 }
 
 export interface BatchSource {
   begin(): Promise<void>;
   finish(): void;
-  /** Null: the iteration is over. */
+  /** Null if the iteration is over. */
   next(): Promise<FetchedBatch | null>;
   /** True if the iteration must end at once. */
   isStopped(): boolean;
-  /** The program asks for more. `processed`: the partition whose record it has processed; null: none. */
+  /**
+   * The application asks for more. `processed` is the partition of the record that it has just processed, if
+   * any.
+   */
   asked(processed: PartitionReader | null): void;
 }
 
@@ -44,7 +47,7 @@ abstract class Iteration<Item> implements AsyncIterableIterator<Item> {
     return this;
   }
 
-  /** The loop ended by `break` or an error. JavaScript does not say by which. */
+  /** The loop ended with `break` or an error. JavaScript does not reveal which. */
   async return(): Promise<IteratorResult<Item>> {
     this.#lastReader?.leaveLoop();
     this.#lastReader = null;
@@ -90,7 +93,7 @@ abstract class Iteration<Item> implements AsyncIterableIterator<Item> {
       }
       const batch = this.isOver ? null : await this.source.next();
       if (!this.isOver && batch !== null) return batch;
-      // The program may have ended the iteration while the batch was on its way.
+      // The application may have ended the iteration while the batch was on its way.
       if (batch !== null) giveBack(batch);
       this.end();
       return null;
@@ -109,8 +112,8 @@ function giveBack({ reader, version }: FetchedBatch): void {
 }
 
 /**
- * The next batch that may still be handed out. After a batch was taken, the program may seek or pause, and
- * the group may revoke the partition.
+ * The next batch that may still be handed out. After a batch was taken, the application may seek or pause,
+ * and the group may revoke the partition.
  */
 export async function nextValidBatch(next: () => Promise<FetchedBatch | null>): Promise<FetchedBatch | null> {
   for (;;) {
@@ -155,7 +158,7 @@ export class RecordIteration<Item> extends Iteration<Item> {
     }
   }
 
-  /** The next record of the batch; null: there is none left, or no more may be handed out. */
+  /** The next record of the batch; null if there is none left, or no more may be handed out. */
   #take(): IteratorResult<Item> | null {
     for (;;) {
       const batch = this.#batch;

@@ -1,5 +1,5 @@
-// shell: the partitions that a program assigns to a consumer itself: finds where each begins and ends, and
-// adds new partitions of topics that are assigned as a whole.
+// shell: manual assignment: resolves each partition's start and end offsets, and picks up new partitions of
+// topics that were assigned as a whole.
 import type { ClientEnv } from "../../base/ports/env.ts";
 import type { Cluster } from "../cluster/cluster.ts";
 import { listOffsetsAt, type OffsetAnswer, type OffsetQuery } from "../cluster/list-offsets.ts";
@@ -22,7 +22,7 @@ import type { PositionCheck } from "./position-check.ts";
 /** Topics that are assigned as a whole are checked for new partitions at least this often. */
 const topicCheckMs = 5_000;
 
-interface ManualAssignmentParts<T extends AnyTopic> {
+interface ManualAssignmentDeps<T extends AnyTopic> {
   readonly env: ClientEnv;
   readonly cluster: Cluster;
   readonly settings: ConsumerSettings;
@@ -40,25 +40,25 @@ interface PartitionRange {
   readonly to: To | undefined;
 }
 
-/** A topic of which all partitions are read, without an end. */
+/** A topic whose partitions are all read, with no end offset. */
 interface WholeTopic {
   readonly topic: AnyTopic;
   partitions: number;
 }
 
 export class ManualAssignment<T extends AnyTopic> {
-  readonly #parts: ManualAssignmentParts<T>;
+  readonly #deps: ManualAssignmentDeps<T>;
   #assignmentIds = 0;
   #wholeTopics: readonly WholeTopic[] = [];
   #isWatching = false;
 
-  constructor(parts: ManualAssignmentParts<T>) {
-    this.#parts = parts;
+  constructor(deps: ManualAssignmentDeps<T>) {
+    this.#deps = deps;
   }
 
-  /** When it rejects, as `assign` of a consumer does, the former assignment stays. */
+  /** If it rejects, the previous assignment remains in effect. */
   async assign(assignments: readonly Assignment<T>[]): Promise<void> {
-    const { cluster, assigned, topics, isClosed } = this.#parts;
+    const { cluster, assigned, topics, isClosed } = this.#deps;
     const ranges = (await Promise.all(assignments.map((item) => this.#expand(item)))).flat();
     const located = await this.#locate(ranges);
     if (isClosed()) throw closedError();
@@ -76,7 +76,7 @@ export class ManualAssignment<T extends AnyTopic> {
   }
 
   #partitionsOf({ name }: AnyTopic): number {
-    return this.#parts.cluster.cache.topic(name)?.partitions.length ?? 0;
+    return this.#deps.cluster.cache.topic(name)?.partitions.length ?? 0;
   }
 
   async #expand({
@@ -85,7 +85,7 @@ export class ManualAssignment<T extends AnyTopic> {
     from = "earliest",
     to,
   }: Assignment<T>): Promise<PartitionRange[]> {
-    const { topics, settings, cluster } = this.#parts;
+    const { topics, settings, cluster } = this.#deps;
     const topic = topics.find(given, "assign");
     const { apiTimeoutMs: timeoutMs, unknownTopicMs } = settings;
     const info = await cluster.topic(topic.name, { timeoutMs, unknownTopicMs });
@@ -102,7 +102,7 @@ export class ManualAssignment<T extends AnyTopic> {
 
   /** Resolves times and ends of logs to offsets. */
   async #locate(ranges: readonly PartitionRange[]): Promise<AssignedPartition[]> {
-    const { check, env, settings } = this.#parts;
+    const { check, env, settings } = this.#deps;
     const queries: OffsetQuery[] = [];
     const ask = ({ topic, partition }: PartitionRange, timestamp: number): OffsetQuery => {
       const query = { topic: topic.name, partition, timestamp };
@@ -146,7 +146,7 @@ export class ManualAssignment<T extends AnyTopic> {
   }
 
   async #watch(): Promise<void> {
-    const { cluster, settings, env } = this.#parts;
+    const { cluster, settings, env } = this.#deps;
     for (;;) {
       await cluster.sleeper.sleep(Math.min(topicCheckMs, settings.metadataMaxAgeMs));
       if (this.#wholeTopics.length === 0) continue;
@@ -156,15 +156,15 @@ export class ManualAssignment<T extends AnyTopic> {
           await this.#addPartitions(topic);
         } catch (error) {
           if (cluster.isClosed) return;
-          env.log.warn({ reason: asError(error).message }, "new partitions are not read yet, still trying");
+          env.log.warn({ reason: asError(error).message }, "cannot read the new partitions yet; retrying");
         }
       }
     }
   }
 
-  /** They are read from their first record. */
+  /** New partitions are read from the beginning. */
   async #addPartitions(whole: WholeTopic): Promise<void> {
-    const { assigned, isClosed } = this.#parts;
+    const { assigned, isClosed } = this.#deps;
     const { topic, partitions: before } = whole;
     const count = this.#partitionsOf(topic);
     if (count <= before) return;
@@ -172,7 +172,7 @@ export class ManualAssignment<T extends AnyTopic> {
       return { topic, partition: before + n, from: "earliest", to: undefined };
     });
     const located = await this.#locate(added);
-    // The program may have assigned something else meanwhile.
+    // The application may have assigned something else meanwhile.
     if (!this.#wholeTopics.includes(whole) || isClosed()) return;
     whole.partitions = count;
     assigned.set([...assigned.all, ...located]);

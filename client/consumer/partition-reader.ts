@@ -5,8 +5,9 @@
 //                       ready <--> locating          startLocating, endLocating
 //                       ready <--- backing off       after backOff, until its time
 //
-// hold leads back to "held" from every state, fail to "failed", where only a seek leads on. Calls that drop
-// fetched records (seek, rewind, hold) begin a new version; responses and batches of older ones are ignored.
+// `hold` returns to "held" from any state. `fail` leads to "failed", which only a seek can leave. Calls that
+// drop fetched records (seek, rewind, hold) start a new version; responses and batches from older versions
+// are ignored.
 import type { Codecs } from "../../base/ports/codecs.ts";
 import type { FetchResponsePartitionData } from "../../proto/kafka/generated/messages.ts";
 import { asError } from "../errors.ts";
@@ -19,11 +20,11 @@ type ReaderState = "held" | "locating" | "ready" | "fetching" | "backing off" | 
 export interface ReaderStart {
   readonly topic: string;
   readonly partition: number;
-  /** -1: not known yet; the reader is located by a seek. */
+  /** -1 if not known yet; a seek then sets the position. */
   readonly offset: number;
-  /** Leader epoch of the record before; -1: not known. */
+  /** Leader epoch of the record before; -1 if unknown. */
   readonly leaderEpoch: number;
-  /** Exclusive; null: never. */
+  /** Exclusive; null if unbounded. */
   readonly end: number | null;
   /** Different for each assignment of the same partition. */
   readonly assignmentId?: number;
@@ -36,8 +37,8 @@ interface TopicEnd {
 }
 
 /**
- * So many empty responses in a row mean that there are no records before the end. One is not enough: a broker
- * with tiered storage may return nothing when it was too slow.
+ * This many consecutive empty responses mean that there are no records before the end. One is not enough: a
+ * broker with tiered storage may return nothing because it was too slow.
  */
 const emptyAnswersAtGap = 3;
 /** Leaves room in a position id for the number of seeks. */
@@ -46,7 +47,7 @@ const seeksPerAssignmentMax = 2 ** 20;
 export class PartitionReader {
   readonly topic: string;
   readonly partition: number;
-  /** Reading stops here, exclusive; null: never. */
+  /** Reading stops before this offset; null if unbounded. */
   readonly end: number | null;
   readonly #assignmentId: number;
   readonly #isCommittedOnly: boolean;
@@ -56,14 +57,14 @@ export class PartitionReader {
   #position: number;
   #positionEpoch: number;
   #failure: Error | null = null;
-  /** Failed fetches since the last good one, and the time before which there is no other; 0: at once. */
+  /** Consecutive failed fetches, and the earliest time for the next one (0 means immediately). */
   #failures = 0;
   #retryAtMs = 0;
-  /** Paused by the program, and apart from that by a run that holds enough records. */
+  /** Paused by the application, or separately by a run that has buffered enough records. */
   #isPaused = false;
   #isFull = false;
   #isAwaited = false;
-  /** Newest leader epoch whose log is known to contain the position (KIP-320); -1: none. */
+  /** Newest leader epoch whose log is known to contain the position (KIP-320); -1 if there is none. */
   #validatedEpoch = -1;
   /** The topic whose offsets these are; null until the first fetch. */
   #topicId: string | null = null;
@@ -80,19 +81,19 @@ export class PartitionReader {
   /** An iteration reads up to here, exclusive. */
   #goal = Number.POSITIVE_INFINITY;
   #emptyAnswers = 0;
-  /** Since when leaders report a log end before the position, without a successful fetch in between. */
+  /** When leaders first reported a log end before the position. A successful fetch resets it. */
   #beyondEndSinceMs: number | null = null;
   /**
-   * Who has records that are not known to be processed: a loop that will ask for more, a loop that ended with
-   * them ("left"), or a run of handlers. Then only what is before `#processed` counts as processed.
+   * Who holds records that may not be processed yet: a running loop, a loop that exited while holding them
+   * ("left"), or a run of handlers. While it is set, only offsets before `#processed` count as processed.
    */
   #inHand: "nothing" | "loop" | "left" | "run" = "nothing";
   #processed: number;
   /** End of what was handed out. */
   #handedOut: number;
-  /** Where it began after the assignment. */
+  /** The first position after the assignment. */
   #firstPosition: number;
-  /** How often it handed out records, and how much of that is covered by commits. */
+  /** How many times records were handed out, and how many of those are covered by commits. */
   #handOuts = 0;
   #committedHandOuts = 0;
   #seeks = 0;
@@ -125,12 +126,12 @@ export class PartitionReader {
     return this.#version;
   }
 
-  /** Offset of the next record to hand out; -1: not known yet. */
+  /** Offset of the next record to hand out; -1 if not known yet. */
   get position(): number {
     return this.#position;
   }
 
-  /** Leader epoch of the batch before the position; -1: not known. */
+  /** Leader epoch of the batch before the position; -1 if unknown. */
   get positionEpoch(): number {
     return this.#positionEpoch;
   }
@@ -161,7 +162,7 @@ export class PartitionReader {
     return this.end !== null && this.#position >= this.end;
   }
 
-  /** -1 before the first fetch, as `logStart`. */
+  /** -1 before the first fetch, like `logStart`. */
   get highWatermark(): number {
     return this.#highWatermark;
   }
@@ -176,7 +177,7 @@ export class PartitionReader {
     return Math.max(this.#logStart, this.#position) >= this.#readableEnd;
   }
 
-  /** What stops this partition until a seek. */
+  /** The error that stops this partition until the next seek. */
   get failure(): Error | null {
     return this.#failure;
   }
@@ -193,7 +194,10 @@ export class PartitionReader {
     return this.#isFull;
   }
 
-  /** Nothing can be handed out without a record of it: it is fetched however full the buffers are. */
+  /**
+   * True if no record can be returned until this partition has one. It is then fetched even if the buffers
+   * are full.
+   */
   get isAwaited(): boolean {
     return this.#isAwaited;
   }
@@ -219,7 +223,9 @@ export class PartitionReader {
     this.#goal = offset;
   }
 
-  /** Hands out and fetches nothing until `release`: the group is giving the partition or taking it away. */
+  /**
+   * Stops returning and fetching records until `release`, while the group assigns or revokes the partition.
+   */
   hold(): void {
     this.rewind();
     this.#state = "held";
@@ -229,7 +235,10 @@ export class PartitionReader {
     if (this.#state === "held") this.#state = this.#stateAtRest();
   }
 
-  /** Sets the position, in the topic that has the name at the next fetch. Also after a failure. */
+  /**
+   * Sets the position and clears any failure. The offset applies to whichever topic has this name at the next
+   * fetch.
+   */
   seek(offset: number, leaderEpoch: number): void {
     const position = Math.max(this.#position, this.#furthest);
     if (this.#topicId !== null) this.#beforeSeek = { topicId: this.#topicId, position };
@@ -262,7 +271,7 @@ export class PartitionReader {
     if (this.#state !== "held") this.#state = this.#stateAtRest();
   }
 
-  /** Monotonic time from which on it may be fetched; infinity: something else has to happen first. */
+  /** The earliest monotonic time for the next fetch; infinity if it is waiting for something else. */
   fetchableFromMs(): number {
     if (this.#isPaused || this.#isFull) return Number.POSITIVE_INFINITY;
     if (this.end !== null && this.fetchOffset >= this.end) return Number.POSITIVE_INFINITY;
@@ -277,7 +286,10 @@ export class PartitionReader {
     return this.#version;
   }
 
-  /** The fetch has ended. False: its answer is void. Else `fetched`, `backOff` or `fail` may follow. */
+  /**
+   * Ends a fetch. Returns false if its response must be ignored; otherwise `fetched`, `backOff` or `fail` may
+   * follow.
+   */
   endFetch(version: number): boolean {
     if (this.#state !== "fetching" || this.#version !== version) return false;
     this.#state = "ready";
@@ -285,8 +297,8 @@ export class PartitionReader {
   }
 
   /**
-   * Takes an answer without an error; null: unchanged since the last one. `isEmpty`: the whole answer, which
-   * had room for records, has none of any partition.
+   * Accepts a successful response; null means unchanged since the last one. `isEmpty` is true if the whole
+   * response had room for records but contained none.
    */
   fetched(answer: FetchResponsePartitionData | null, isEmpty: boolean): void {
     this.#failures = 0;
@@ -331,9 +343,9 @@ export class PartitionReader {
   }
 
   /**
-   * The next batch that has records due; null: none is buffered. The position moves past batches without
-   * any, and stays before the returned one until it is handed out. Throws what stops the partition, which may
-   * be a batch that cannot be read: BrokerError CORRUPT_MESSAGE or ProtocolError.
+   * Returns the next batch with readable records, or null if none is buffered. The position skips batches
+   * without any, and stays before the returned batch until it is handed out. Throws the partition's failure,
+   * including BrokerError CORRUPT_MESSAGE or ProtocolError for an unreadable batch.
    */
   take(): TakenBatch | null {
     if (this.#failure !== null) throw this.#failure;
@@ -366,22 +378,25 @@ export class PartitionReader {
     this.skipTo(nextOffset, leaderEpoch);
   }
 
-  /** Where it began after the assignment; -1: not known yet. */
+  /** The first position after the assignment; -1 if not known yet. */
   get firstPosition(): number {
     return this.#firstPosition;
   }
 
-  /** A number for `committed`: what was handed out so far; `isProcessed`: without what is in hand. */
+  /**
+   * A token for `committed` that covers everything handed out so far. `isProcessed` excludes the records
+   * still being processed.
+   */
   handOuts(isProcessed = false): number {
     return isProcessed && this.#inHand !== "nothing" ? this.#handOuts - 1 : this.#handOuts;
   }
 
-  /** Offsets after all that was handed out until then are committed. */
+  /** Records that everything covered by this token has been committed. */
   committed(handOuts: number): void {
     this.#committedHandOuts = Math.max(this.#committedHandOuts, handOuts);
   }
 
-  /** The program has got records whose offsets no transaction has committed. */
+  /** True if the application has received records whose offsets no transaction has committed. */
   get hasUncommitted(): boolean {
     return this.#handOuts > this.#committedHandOuts;
   }
@@ -429,7 +444,7 @@ export class PartitionReader {
     if (this.#inHand === "run") this.seekInSameTopic(this.#processed, -1);
   }
 
-  /** False: the topic was deleted and created again since the first fetch. */
+  /** False if the topic was recreated since the first fetch. */
   isOfTopic(topicId: string | null): boolean {
     if (this.#topicId !== null) return this.#topicId === topicId;
     this.#topicId = topicId;
@@ -448,8 +463,8 @@ export class PartitionReader {
   }
 
   /**
-   * The topic that an offset belongs to; null: not known. A program may still hold an offset of a replaced
-   * topic. That shows as long as the new one has not been read as far.
+   * The id of the topic that an offset belongs to; null if unknown. The application may still hold an offset
+   * from a replaced topic, which is detectable until the new topic has been read that far.
    */
   topicIdAt(offset: number): string | null {
     const replaced = this.#replaced;
@@ -463,9 +478,7 @@ export class PartitionReader {
     return this.#inHand !== "nothing" && offset >= this.#processed && offset < this.#handedOut;
   }
 
-  /**
-   * Whether the position is in the log of a leader of that epoch, as far as that is known without asking it.
-   */
+  /** True if the position is already known to be valid for a leader of this epoch, without asking it. */
   isValidFor(leaderEpoch: number): boolean {
     if (this.#validatedEpoch >= leaderEpoch) return true;
     if (this.fetchEpoch >= 0 && this.fetchEpoch !== leaderEpoch) return false;
@@ -474,9 +487,10 @@ export class PartitionReader {
   }
 
   /**
-   * The leader says where its log ends for the epoch of the position, or for `end.epoch`, the last one before
-   * that it has; offset -1: it does not know such old epochs, and the next fetch shows whether the position
-   * is in range. False: records that were read are gone. Buffered records are fetched again.
+   * Applies the leader's end offset for the position's epoch, or for `end.epoch`, the latest earlier epoch
+   * that it has. An offset of -1 means that it has no epoch that old; the next fetch then shows whether the
+   * position is in range. Returns false if records that were read have been truncated. Buffered records are
+   * fetched again.
    */
   validate(leaderEpoch: number, end: { readonly epoch: number; readonly offset: number }): boolean {
     this.#validatedEpoch = leaderEpoch;

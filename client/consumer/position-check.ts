@@ -1,5 +1,5 @@
 // shell: asks the cluster about positions: whether the records that were read are still in a new leader's log
-// (KIP-320), and where to go on when the position is not in the log.
+// (KIP-320), and where to continue when the position is not in the log.
 import type { ClientEnv } from "../../base/ports/env.ts";
 import { ErrorCode } from "../../proto/errors.ts";
 import { apis } from "../../proto/kafka/apis.ts";
@@ -10,7 +10,7 @@ import { brokerError, ClientError, LogTruncationError, OffsetOutOfRangeError } f
 import type { ConsumerSettings } from "./consumer-options.ts";
 import type { PartitionReader } from "./partition-reader.ts";
 
-/** For this time, a leader whose log ends before the position is taken for a deposed one. */
+/** For this long, a leader whose log ends before the position is assumed to have been deposed. */
 const deposedLeaderMs = 5_000;
 
 export class PositionCheck {
@@ -55,7 +55,7 @@ export class PositionCheck {
     throw new LogTruncationError({ topic, partition, offset: reader.position }, end);
   }
 
-  /** Offset -1: the leader does not know such an old epoch, or the broker does not support the request. */
+  /** An offset of -1 means that the leader has no epoch that old, or does not support the request. */
   async #endOfEpoch(
     leader: number,
     topic: string,
@@ -67,7 +67,7 @@ export class PositionCheck {
     try {
       const answer = await this.#cluster.toBroker(leader, "control", api, body, { versions: { min: 2 } });
       const row = answer.topics[0]?.partitions[0];
-      if (row === undefined) throw new ClientError("MALFORMED_ANSWER", `${what}: the answer is empty`);
+      if (row === undefined) throw new ClientError("MALFORMED_ANSWER", `${what}: the response is empty`);
       if (row.errorCode !== ErrorCode.NONE) throw brokerError(what, row.errorCode);
       return { epoch: row.leaderEpoch, offset: row.endOffset };
     } catch (error) {
@@ -78,8 +78,8 @@ export class PositionCheck {
   }
 
   /**
-   * The topic was deleted and created again: its offsets mean other records. Continues at the log start, as
-   * no record of the new topic was read, or throws ClientError TOPIC_REPLACED.
+   * Handles a recreated topic, whose offsets refer to different records. Continues from the log start, since
+   * none of the new topic has been read, or throws ClientError TOPIC_REPLACED.
    */
   async replaced(reader: PartitionReader): Promise<void> {
     const { topic, partition, version, position } = reader;
@@ -91,17 +91,17 @@ export class PositionCheck {
     if (reader.version !== version) return;
     this.#env.log.warn(
       { topic, partition, to: start!.offset },
-      "the topic was created again, reading it from its start",
+      "the topic was recreated; reading it from the beginning",
     );
     reader.seek(start!.offset, start!.leaderEpoch);
-    // Not only at the next fetch: the partition may be paused, and be committed meanwhile.
+    // Do not wait for the next fetch: the partition may be paused and get committed in the meantime.
     reader.isOfTopic(this.#cluster.cache.topic(topic)?.topicId ?? null);
   }
 
   /**
-   * The position is not in the log: continues where `offsetReset` says, or throws OffsetOutOfRangeError. A
-   * deposed leader that does not know of its successor has a shorter log than is committed. So a position
-   * after the log end is asked for again for a while (retriable OFFSET_NOT_AVAILABLE), with metadata of other
+   * Handles an out-of-range position: applies `offsetReset`, or throws OffsetOutOfRangeError. A deposed
+   * leader that has not heard of its successor can have a log that ends before the committed end. So a
+   * position past the log end is retried for a while (OFFSET_NOT_AVAILABLE), with metadata from other
    * brokers.
    */
   async outOfRange(reader: PartitionReader): Promise<void> {
@@ -122,7 +122,7 @@ export class PositionCheck {
     }
     const to = this.offsetResetOf(topic) === "earliest" ? start! : end!;
     const facts = { topic, partition, from: fetchOffset, to: to.offset };
-    this.#env.log.warn(facts, "the position is out of range, reading continues at another offset");
+    this.#env.log.warn(facts, "the position is out of range; resetting the offset");
     reader.seek(to.offset, to.leaderEpoch);
   }
 

@@ -1,7 +1,7 @@
 // core: which records `consumer.range` reads, and in which order partitions are merged by time.
 //
-// A range by time has the records with timestamps in [from, to). Timestamps of producers do not rise from
-// record to record, and ListOffsets only finds the first record of a time or later. So in each partition:
+// A time range contains the records with timestamps in [from, to). Producer timestamps are not monotonic, and
+// ListOffsets only finds the first record at or after a given time. So in each partition:
 //
 //   start   is the first record with timestamp >= from. It is exact: no record of the range is before it.
 //   stop    is the first record with timestamp >= to. A record of the range that was written after that one
@@ -14,40 +14,39 @@ import { quote } from "../options/read-options.ts";
 import { timeOf, timeShould } from "../options/times.ts";
 import type { AnyTopic } from "../topics/topic.ts";
 
-/** A time (a Date, ms since 1970, or an ISO 8601 string, in UTC if it has no zone), or an offset. */
+/** A time (a Date, Unix ms, or an ISO 8601 string, in UTC if it has no zone), or an offset. */
 export type RangePlace = Date | number | string | { readonly offset: number };
 
 /** The part of a topic that `consumer.range` reads. */
 export interface RangeQuery<T extends AnyTopic> {
   readonly topic: string | T;
   /**
-   * Inclusive. An offset needs `partitions` with one partition.
+   * Inclusive. An offset requires `partitions` to name exactly one partition.
    * @default the start of the log
    */
   readonly from?: RangePlace;
   /**
-   * Exclusive. Reading always ends at the log end as it is when the iteration begins.
+   * Exclusive. Reading never goes past the log end as of the start of the iteration.
    * @default that log end
    */
   readonly to?: RangePlace;
   /** @default all partitions of the topic */
   readonly partitions?: readonly number[];
   /**
-   * `"arrival"`: records are returned as they are fetched, those of each partition in the order of their
-   * offsets. `"time"`: partitions are merged by timestamp. Each partition keeps the order of its offsets, and
-   * waits for the others: one without a leader stops all.
+   * `"arrival"` returns records as they are fetched. `"time"` merges the partitions by timestamp, so a
+   * partition without a leader blocks all others. Either way, each partition's records stay in offset order.
    * @default "arrival"
    */
   readonly order?: "arrival" | "time";
   /**
-   * Reads to the log end, so that no record of the range is missed, however late it was written. Otherwise
-   * reading ends at the first record with the time `to` or a later one.
+   * Scan to the end of the log, so that records that arrived out of order are not missed. Otherwise, reading
+   * stops at the first record at or after `to`.
    * @default false
    */
   readonly exact?: boolean;
 }
 
-/** Null: the start or the end of the log. */
+/** Null stands for the start or end of the log. */
 type Bound = { readonly time: number } | { readonly offset: number } | null;
 
 export interface RangePlan {
@@ -62,7 +61,7 @@ export interface RangePlan {
 interface RangeOffsets {
   readonly logStart: number;
   readonly logEnd: number;
-  /** First record of the times `from` and `to` or later; -1: there is none. */
+  /** Offsets of the first records at or after `from` and `to`; -1 if there is none. */
   readonly atFrom: number;
   readonly atTo: number;
 }
@@ -73,7 +72,7 @@ const optionNames = new Set(["topic", "from", "to", "partitions", "order", "exac
 export function planRange<T extends AnyTopic>(query: RangeQuery<T>): RangePlan {
   for (const name of Object.keys(query))
     if (!optionNames.has(name))
-      throw invalid(`there is no option ${quote(name)}; known are ${[...optionNames].join(", ")}`);
+      throw invalid(`there is no option ${quote(name)}; valid options are ${[...optionNames].join(", ")}`);
   const { partitions = null, order = "arrival", exact = false } = query;
   if (order !== "arrival" && order !== "time")
     throw invalid(`order is ${quote(order)}; it should be "arrival" or "time"`);
@@ -112,7 +111,7 @@ function readBound(name: string, given: RangePlace | undefined, partitions: read
     if (!Number.isSafeInteger(offset) || offset < 0)
       throw invalid(`the offset in ${name} is ${quote(offset)}; it should be a whole number of 0 or more`);
     if (partitions?.length !== 1)
-      throw invalid(`${name} is an offset, which one partition has: name it, partitions: [N]`);
+      throw invalid(`${name} is an offset, so it needs exactly one partition; set partitions: [N]`);
     return { offset };
   }
   const time = timeOf(given);
@@ -139,7 +138,7 @@ function invalid(text: string): ClientError {
 /** The items of one source that are not returned yet, from `index` on. */
 interface SourceItems<Source, Item> {
   readonly source: Source;
-  /** Decides at equal times. */
+  /** Breaks ties between equal timestamps. */
   readonly rank: number;
   readonly items: readonly Item[];
   index: number;
@@ -149,7 +148,7 @@ interface SourceItems<Source, Item> {
 interface MergedRun<Source, Item> {
   readonly source: Source;
   readonly items: readonly Item[];
-  /** Nothing else of the source is here. */
+  /** True if no more items from this source are buffered. */
   readonly isLast: boolean;
 }
 
@@ -166,7 +165,7 @@ export class TimeMerge<Source, Item extends { readonly timestamp: number }> {
     this.#ranks = new Map(sources.map((source, rank) => [source, rank]));
   }
 
-  /** At least one item, of a source of which nothing is left here. */
+  /** Adds at least one item from a source that has none buffered. */
   add(source: Source, items: readonly Item[]): void {
     this.#insert({ source, rank: this.#ranks.get(source)!, items, index: 0 });
   }
@@ -176,7 +175,7 @@ export class TimeMerge<Source, Item extends { readonly timestamp: number }> {
     if (index >= 0) this.#sources.splice(index, 1);
   }
 
-  /** To be called when every source that may have more has items here. Null: none has. */
+  /** Call only when every unfinished source has items buffered. Returns null if none has. */
   next(): MergedRun<Source, Item> | null {
     const first = this.#sources.shift();
     if (first === undefined) return null;

@@ -1,6 +1,5 @@
-// shell: `consumer.range(...)`: a piece of a topic to iterate over, as often as the program likes. Each
-// iteration has connections and readers of its own, so that it does not disturb what the consumer reads
-// otherwise. It opens them when it begins and closes them when it ends.
+// shell: `consumer.range(...)`, a part of a topic that can be iterated any number of times. Each iteration
+// opens and closes its own connections and readers, so it does not interfere with the consumer's other reads.
 import { limits } from "../../base/limits.ts";
 import type { ClientEnv } from "../../base/ports/env.ts";
 import type { ReadRecord } from "../../proto/batch/read.ts";
@@ -24,8 +23,8 @@ interface RangeReadOptions {
 }
 
 /**
- * A part of a topic, from `consumer.range`. Each iteration reads it from its start, up to the log end as it
- * is when the iteration begins.
+ * Part of a topic, returned by `consumer.range`. Each iteration starts from the beginning of the range, and
+ * goes no further than the log end at that moment.
  *
  * Throws `OffsetOutOfRangeError` if retention deletes records before they are read. If `offsetReset` of the
  * consumer is "earliest" or "latest", such records are skipped instead. Also throws `LogTruncationError`,
@@ -64,20 +63,20 @@ export class RecordRange<T extends AnyTopic> implements AsyncIterable<RecordOf<T
 
 /** The ranges of one consumer that are being read. */
 export class OpenRanges {
-  readonly #parts: RangeParts;
+  readonly #deps: RangeDeps;
   readonly #open = new Set<RangeSource>();
   #isClosed = false;
 
-  constructor(parts: RangeParts) {
-    this.#parts = parts;
+  constructor(deps: RangeDeps) {
+    this.#deps = deps;
   }
 
   /** Throws ClientError CLOSED, and ALREADY_READING when too many are being read. */
   open(topic: AnyTopic, plan: RangePlan, signal: AbortSignal | null): RangeSource {
     if (this.#isClosed) throw closedError();
     if (this.#open.size >= limits.rangesPerConsumerMax)
-      throw new ClientError("ALREADY_READING", `range: ${this.#open.size} ranges are being read already`);
-    const source = new RangeSource(this.#parts, { topic, plan, signal }, () => this.#open.delete(source));
+      throw new ClientError("ALREADY_READING", `range: ${this.#open.size} ranges are already being read`);
+    const source = new RangeSource(this.#deps, { topic, plan, signal }, () => this.#open.delete(source));
     this.#open.add(source);
     return source;
   }
@@ -89,7 +88,7 @@ export class OpenRanges {
   }
 }
 
-/** Opens its source when the iteration begins: one that never begins needs no connections. */
+/** Opens its source lazily, so that an iteration that never starts needs no connections. */
 class LazySource implements BatchSource {
   readonly #open: () => RangeSource;
   #source: RangeSource | null = null;
@@ -119,7 +118,7 @@ class LazySource implements BatchSource {
   asked(): void {}
 }
 
-interface RangeParts {
+interface RangeDeps {
   readonly env: ClientEnv;
   readonly settings: ConsumerSettings;
   readonly onInvalid: ((error: RecordFormatError) => void) | null;
@@ -136,7 +135,7 @@ interface TakenTo {
 type TakenRecords = TakenTo & { readonly records: readonly ReadRecord[] };
 
 class RangeSource {
-  readonly #parts: RangeParts;
+  readonly #deps: RangeDeps;
   readonly #topic: AnyTopic;
   readonly #plan: RangePlan;
   readonly #signal: AbortSignal | null;
@@ -155,19 +154,20 @@ class RangeSource {
   #closing: Promise<void> | null = null;
 
   constructor(
-    parts: RangeParts,
+    deps: RangeDeps,
     range: { topic: AnyTopic; plan: RangePlan; signal: AbortSignal | null },
     onClosed: () => void,
   ) {
-    const { env, settings } = parts;
-    this.#parts = parts;
+    const { env, settings } = deps;
+    this.#deps = deps;
     this.#topic = range.topic;
     this.#plan = range.plan;
     this.#signal = range.signal;
     this.#onClosed = onClosed;
     this.#cluster = new Cluster(env, settings);
     this.#check = new PositionCheck(env, this.#cluster, settings);
-    // Records that retention deletes meanwhile are passed over or an error, but never the rest of the range.
+    // Records that retention deletes in the meantime are skipped or cause an error. The rest of the range is
+    // never skipped.
     const offsetReset = settings.offsetReset === "latest" ? "earliest" : settings.offsetReset;
     const own = { ...settings, offsetReset };
     this.#fetcher = new RecordFetcher(env, this.#cluster, own, this.#check, () => this.#changed.wake());
@@ -193,7 +193,7 @@ class RangeSource {
     this.#fetcher.setReaders(this.#readers);
   }
 
-  /** Null: all is read, or the range is closed. */
+  /** Returns null once everything has been read or the range is closed. */
   async next(): Promise<FetchedBatch | null> {
     for (;;) {
       if (this.isClosed) return null;
@@ -220,7 +220,7 @@ class RangeSource {
   }
 
   async #openReaders(): Promise<PartitionReader[]> {
-    const { env, settings } = this.#parts;
+    const { env, settings } = this.#deps;
     const { apiTimeoutMs: timeoutMs, unknownTopicMs } = settings;
     const topic = this.#topic.name;
     const info = await this.#cluster.topic(topic, { timeoutMs, unknownTopicMs });
@@ -255,7 +255,7 @@ class RangeSource {
       from !== null && "time" in from ? lookUp(from.time) : none,
       to !== null && "time" in to ? lookUp(to.time) : none,
     ]);
-    // The log ends come last, so that no record that was found by its time is after them.
+    // Look up the log ends last, so that they are not before any record found by timestamp.
     const ends = await Promise.all([lookUp(listOffsetsAt.earliest), lookUp(listOffsetsAt.latest)]);
     return partitions.map((partition, index) => {
       const first = atTimes[0][index];
@@ -270,7 +270,10 @@ class RangeSource {
     });
   }
 
-  /** From the partition whose turn it is. Null: all are read. Throws what stops a partition. */
+  /**
+   * Takes from the next partition in turn; null once all are finished. Throws the error of a failed
+   * partition.
+   */
   #take(): FetchedBatch | "wait" | null {
     const count = this.#readers.length;
     for (let n = 0; n < count; n++) {
@@ -284,7 +287,10 @@ class RangeSource {
     return this.#readers.every((reader) => reader.isAtEnd) ? null : "wait";
   }
 
-  /** From the partition with the smallest timestamp, once each has records in the merge or is read. */
+  /**
+   * Takes from the partition with the smallest timestamp, once every partition has records in the merge or is
+   * finished.
+   */
   #takeInTime(): FetchedBatch | "wait" | null {
     for (;;) {
       this.#fillMerge();
@@ -320,7 +326,7 @@ class RangeSource {
     }
   }
 
-  /** The next fetched records of a partition that belong to the range; null: there are none now. */
+  /** The next fetched records of a partition that belong to the range; null if there are none now. */
   #takeFrom(reader: PartitionReader): TakenRecords | null {
     const hadBytes = reader.bufferedBytes > 0;
     try {
@@ -338,7 +344,7 @@ class RangeSource {
   }
 
   #toBatch(reader: PartitionReader, records: readonly ReadRecord[], taken: TakenTo): FetchedBatch {
-    const { onInvalid } = this.#parts;
+    const { onInvalid } = this.#deps;
     return {
       reader,
       version: taken.version,

@@ -75,7 +75,7 @@ export class ClassicMemberState {
     return this.#memberId;
   }
 
-  /** -1: not a member. */
+  /** -1 if not a member. */
   get generationId(): number {
     return this.#generationId;
   }
@@ -197,7 +197,7 @@ export class ClassicMemberState {
     return { kind: "assigned", partitions };
   }
 
-  /** `asksForInterval`: asks an Ottla broker how often it wants heartbeats. */
+  /** With `asksForInterval`, the request asks an Ottla broker for its preferred heartbeat interval. */
   heartbeatRequest(version: number, asksForInterval: boolean) {
     const { groupId, groupInstanceId } = this.#settings;
     const plain = { groupId, generationId: this.#generationId, memberId: this.#memberId };
@@ -205,7 +205,9 @@ export class ClassicMemberState {
     return version >= 4 ? { ...plain, groupInstanceId, asksForInterval } : { ...plain, groupInstanceId };
   }
 
-  /** The group keeps the partitions of a static member for its session timeout, unless it leaves for good. */
+  /**
+   * The group keeps the partitions of a static member for its session timeout, unless it leaves permanently.
+   */
   sendsLeave(isForGood: boolean): boolean {
     const { groupInstanceId, isInstanceIdGenerated } = this.#settings;
     if (isInstanceIdGenerated) return true;
@@ -220,7 +222,7 @@ export class ClassicMemberState {
     return { groupId, members: [version >= 5 ? { ...member, reason } : member] };
   }
 
-  /** To be called with the action for every answer. Returns what to do. */
+  /** Call with the action for every response. Returns what to do next. */
   apply(action: ErrorAction): ErrorAction {
     // Only a join of this member that arrived late can have taken over a generated instance id.
     const isFenced = action.kind === "fail" && hasBrokerCode(action.error, "FENCED_INSTANCE_ID");
@@ -249,7 +251,10 @@ export function assignmentChange(
   return { revoked: withoutPartitions(owned, assigned), added: withoutPartitions(assigned, owned) };
 }
 
-/** What is wrong with an assignment. Null: it names only members of the group, and no partition twice. */
+/**
+ * Describes what is wrong with an assignment. Returns null if it names only group members, and no partition
+ * twice.
+ */
 export function assignmentFault(
   members: readonly AssignorMember[],
   assignment: GroupAssignment,

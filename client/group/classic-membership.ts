@@ -1,5 +1,5 @@
 // shell: a member of a classic group: joins, syncs, changes its partitions and sends heartbeats, while the
-// program processes records. Partitions are revoked before a join (eager) or after a sync (cooperative).
+// application processes records. Partitions are revoked before a join (eager) or after a sync (cooperative).
 import type { ClientEnv } from "../../base/ports/env.ts";
 import { apis } from "../../proto/kafka/apis.ts";
 import type { Cluster } from "../cluster/cluster.ts";
@@ -31,12 +31,12 @@ import type { TopicLookup } from "./topic-lookup.ts";
 
 /** Time to the first heartbeat, which asks the broker for the interval. */
 const firstHeartbeatMs = 250;
-/** How much longer than the rebalance timeout the answer to a join may take. */
+/** How much longer than the rebalance timeout the response to a join may take. */
 const joinGraceMs = 5_000;
-/** A topic counts as deleted after so many looks: a broker that lags behind may not know it yet. */
+/** A topic counts as deleted after this many checks, because a lagging broker may not know it yet. */
 const missesUntilDeleted = 3;
 
-interface ClassicMembershipParts {
+interface ClassicMembershipDeps {
   readonly env: ClientEnv;
   readonly cluster: Cluster;
   readonly coordinator: CoordinatorConnection;
@@ -52,17 +52,17 @@ interface ClassicMembershipTimes {
   readonly sessionTimeoutMs: number;
   readonly rebalanceTimeoutMs: number;
   readonly heartbeatIntervalMs: number;
-  /** The program has set the interval: brokers are not asked for another. */
+  /** True if the application set the interval, so the broker's preference is ignored. */
   readonly isIntervalGiven: boolean;
   readonly requestTimeoutMs: number;
-  /** Time between two looks at the topics. */
+  /** Time between topic checks. */
   readonly topicCheckMs: number;
-  /** What the revocation of partitions, and listeners for new ones, may take. */
+  /** Time limit for revoking partitions and for the listeners of new ones. */
   readonly revokeTimeoutMs: number;
 }
 
 export class ClassicMembership implements Membership {
-  readonly #parts: ClassicMembershipParts;
+  readonly #deps: ClassicMembershipDeps;
   readonly #times: ClassicMembershipTimes;
   readonly #state: ClassicMemberState;
   /**
@@ -77,25 +77,23 @@ export class ClassicMembership implements Membership {
   #isSuspended = false;
   /** Before a join is sent, partitions are revoked; then it waits for the other members. */
   #phase: "idle" | "preparing" | "joining" = "idle";
-  /** Null: there is no reason to join again. */
+  /** Null if there is no reason to rejoin. */
   #joinReason: string | null = "first join";
   #isLost = false;
   /** Resolves when the partitions are lost, or the member is stopped. */
   #lost: PromiseWithResolvers<void> = Promise.withResolvers();
   #failure: Error | null = null;
-  /**
-   * What the assignment was made for: the topics of this member, and for the leader the size of all topics.
-   */
+  /** The inputs of the current assignment: this member's topics and, for the leader, all partition counts. */
   #topics: readonly string[] = [];
   #partitionCounts: ReadonlyMap<string, number> | null = null;
-  /** Looks in a row at which a topic was missing or had fewer partitions. */
+  /** Consecutive checks in which a topic was missing or had fewer partitions. */
   #misses = 0;
 
-  constructor(parts: ClassicMembershipParts, times: ClassicMembershipTimes) {
-    this.#parts = parts;
+  constructor(deps: ClassicMembershipDeps, times: ClassicMembershipTimes) {
+    this.#deps = deps;
     this.#times = times;
-    this.#state = parts.state;
-    this.#fullCoordinator = new FullCoordinator(parts.env.log, times.requestTimeoutMs);
+    this.#state = deps.state;
+    this.#fullCoordinator = new FullCoordinator(deps.env.log, times.requestTimeoutMs);
   }
 
   identity(): MemberIdentity {
@@ -136,7 +134,7 @@ export class ClassicMembership implements Membership {
   resume(): void {
     if (!this.#isSuspended) return;
     this.#isSuspended = false;
-    this.#joinAgain("records are asked for again");
+    this.#joinAgain("the consumer is polling again");
   }
 
   stop(): void {
@@ -146,14 +144,14 @@ export class ClassicMembership implements Membership {
   }
 
   async leave({ isForGood, reason, timeoutMs }: { isForGood: boolean; reason: string; timeoutMs: number }) {
-    const { coordinator, env } = this.#parts;
+    const { coordinator, env } = this.#deps;
     if (!this.#state.sendsLeave(isForGood)) return;
     try {
       const body = (version: number) => this.#state.leaveRequest(version, reason);
-      // Not on the connection for joins: a join that waits there would delay it.
+      // Avoid the join connection, where a pending join would delay this request.
       await coordinator.request("control", apis.LeaveGroup, body, { timeoutMs });
     } catch (error) {
-      env.log.debug({ reason: asError(error).message }, "the group did not hear that the member left");
+      env.log.debug({ reason: asError(error).message }, "could not notify the group that the member left");
     }
     this.#state.left();
   }
@@ -178,9 +176,9 @@ export class ClassicMembership implements Membership {
 
   /** A heartbeat or a commit was refused. */
   #memberRefused(action: ErrorAction): void {
-    // A join is under way already. After another one, all members would have to join a second time.
+    // A join is in progress already. After another one, all members would have to join a second time.
     if (action.kind === "rejoin" && this.#phase !== "idle") return;
-    // The answer to the join shows whether the member still exists.
+    // The response to the join shows whether the member still exists.
     if (action.kind === "lost" && this.#phase === "joining") return;
     this.#apply(this.#state.apply(action));
   }
@@ -191,12 +189,12 @@ export class ClassicMembership implements Membership {
       this.#joinAgain(action.error.message);
       this.#lose();
     }
-    if (action.kind === "findCoordinator") this.#parts.coordinator.forget();
+    if (action.kind === "findCoordinator") this.#deps.coordinator.forget();
     if (action.kind === "fail") this.#fail(action.error);
   }
 
   async #joinWhenDue(): Promise<void> {
-    const { partitions, coordinator, events, env } = this.#parts;
+    const { partitions, coordinator, events, env } = this.#deps;
     const { revokeTimeoutMs, requestTimeoutMs } = this.#times;
     const backoff = coordinator.backoff();
     while (!this.#isStopped) {
@@ -228,14 +226,14 @@ export class ClassicMembership implements Membership {
 
   /** Revokes what it must, joins, syncs, and changes the partitions to the new assignment. */
   async #rebalance(reason: string): Promise<ErrorAction> {
-    const { partitions, topics, subscription, env } = this.#parts;
+    const { partitions, topics, subscription, env } = this.#deps;
     this.#joinReason = null;
     this.#phase = "preparing";
     const outcome = await catchAction(async () => {
       this.#topics = await topics.topicsOf(subscription());
       const revoked = this.#state.partitionsToRevoke(partitions.all, this.#topics);
       await partitions.revoke(revoked, this.#times.revokeTimeoutMs, this.#lost.promise);
-      return this.#canGoOn ? await this.#joinAndSync(reason) : noAction;
+      return this.#canContinue ? await this.#joinAndSync(reason) : noAction;
     });
     this.#phase = "idle";
     const action = this.#fullCoordinator.review(outcome, env.clock.monotonicMs());
@@ -245,12 +243,12 @@ export class ClassicMembership implements Membership {
     return action;
   }
 
-  get #canGoOn(): boolean {
+  get #canContinue(): boolean {
     return !this.#isStopped && !this.#isLost && !this.#isSuspended && this.#failure === null;
   }
 
   async #joinAndSync(reason: string): Promise<ErrorAction> {
-    const { partitions, events } = this.#parts;
+    const { partitions, events } = this.#deps;
     const { revokeTimeoutMs } = this.#times;
     let assigned: readonly TopicPartition[];
     this.#phase = "joining";
@@ -267,15 +265,15 @@ export class ClassicMembership implements Membership {
     events.joined({ assignor: this.#state.assignorName, isLeader: this.#state.isLeader });
     const { revoked, added } = assignmentChange(partitions.all, assigned);
     await partitions.revoke(revoked, revokeTimeoutMs, this.#lost.promise);
-    if (!this.#canGoOn) return noAction;
-    await partitions.assign(added, revokeTimeoutMs, () => this.#canGoOn);
+    if (!this.#canContinue) return noAction;
+    await partitions.assign(added, revokeTimeoutMs, () => this.#canContinue);
     // Other members get the revoked partitions only in the next generation (KIP-429).
     if (revoked.length > 0) this.#joinAgain("partitions were revoked");
     return noAction;
   }
 
   async #join(reason: string): Promise<JoinOutcome> {
-    const { coordinator, partitions } = this.#parts;
+    const { coordinator, partitions } = this.#deps;
     const options = {
       timeoutMs: this.#joinTimeoutMs,
       versions: this.#times.groupInstanceId === null ? {} : { min: 5 },
@@ -303,21 +301,21 @@ export class ClassicMembership implements Membership {
     }
     const body = (version: number) => this.#state.syncRequest(version, assignment);
     const options = { timeoutMs: this.#joinTimeoutMs };
-    return this.#state.synced(await this.#parts.coordinator.waitingRequest(apis.SyncGroup, body, options));
+    return this.#state.synced(await this.#deps.coordinator.waitingRequest(apis.SyncGroup, body, options));
   }
 
   async #countPartitions(subscribed: readonly string[]): Promise<ReadonlyMap<string, number>> {
-    const shapes = await this.#parts.topics.shapes([...new Set(subscribed)]);
+    const shapes = await this.#deps.topics.shapes([...new Set(subscribed)]);
     return new Map([...shapes].map(([topic, { partitions }]) => [topic, partitions]));
   }
 
-  /** The coordinator has it as a member, and expects heartbeats. */
+  /** True if the coordinator considers it a member and expects heartbeats. */
   get #isMember(): boolean {
     return this.#state.generationId >= 0 && this.#phase !== "joining" && !this.#isSuspended;
   }
 
   async #sendHeartbeats(): Promise<void> {
-    const { coordinator, env } = this.#parts;
+    const { coordinator, env } = this.#deps;
     const { heartbeatIntervalMs, isIntervalGiven, sessionTimeoutMs, requestTimeoutMs } = this.#times;
     const timeoutMs = Math.min(requestTimeoutMs, Math.max(1_000, sessionTimeoutMs / 3));
     const backoff = coordinator.backoff();
@@ -346,9 +344,11 @@ export class ClassicMembership implements Membership {
     }
   }
 
-  /** Joins again when a pattern matches other topics, or the topics of the group have other partitions. */
+  /**
+   * Rejoins when a pattern matches different topics, or the partition counts of the group's topics change.
+   */
   async #watchTopics(): Promise<void> {
-    const { topics, cluster, subscription, env } = this.#parts;
+    const { topics, cluster, subscription, env } = this.#deps;
     while (!this.#isStopped && !cluster.isClosed) {
       await this.#topicCheckDue.waitAtMost(env.clock, this.#times.topicCheckMs);
       if (this.#isStopped || !this.#isMember || this.#joinReason !== null) continue;
@@ -380,7 +380,9 @@ export class ClassicMembership implements Membership {
   }
 }
 
-/** Throws ClientError when an assignor of the program makes an invalid assignment, and what it throws. */
+/**
+ * Throws ClientError if a custom assignor returns an invalid assignment, and rethrows the assignor's errors.
+ */
 function assignPartitions(
   { members, assignor }: Extract<JoinOutcome, { kind: "leader" }>,
   partitionCounts: ReadonlyMap<string, number>,

@@ -1,5 +1,5 @@
-// shell: fetches and commits the offsets of a group, again and again as long as that may help. One commit is
-// sent at a time, so that an older one never arrives after a newer one.
+// shell: fetches and commits a group's offsets, retrying transient errors. Only one commit is in flight at a
+// time, so an older one never arrives after a newer one.
 import { limits } from "../../base/limits.ts";
 import { Mailbox } from "../../base/mailbox.ts";
 import type { ClientEnv } from "../../base/ports/env.ts";
@@ -21,7 +21,7 @@ import { type CommitEntry, type CommittedOffset, commitTopics } from "./offset-c
 /** First version of OffsetFetch that returns all offsets of a group. */
 const allOffsetsFrom = 2;
 
-interface CommittedOffsetsParts {
+interface CommittedOffsetsDeps {
   readonly env: ClientEnv;
   readonly coordinator: CoordinatorConnection;
   readonly sleeper: Sleeper;
@@ -32,8 +32,8 @@ interface CommittedOffsetsParts {
 
 interface RetryOptions {
   readonly timeoutMs: number;
-  /** Asked before each further attempt. */
-  readonly goesOn?: () => boolean;
+  /** Checked before each retry. */
+  readonly shouldContinue?: () => boolean;
 }
 
 export interface CommitOptions extends RetryOptions {
@@ -53,14 +53,14 @@ export interface CommitOptions extends RetryOptions {
   readonly onRefused: (action: ErrorAction) => void;
 }
 
-/** The last commits of a partition, by their numbers. */
+/** The sequence numbers of a partition's latest commits. */
 interface LastCommits {
   readonly fixed?: number;
   readonly automatic?: { readonly number: number; readonly offset: number };
 }
 
 export class CommittedOffsets {
-  readonly #parts: CommittedOffsetsParts;
+  readonly #deps: CommittedOffsetsDeps;
   readonly #queue = new Mailbox({ name: "offset commits", sizeMax: limits.commitsWaitingMax });
   #commits = 0;
   /** Number of commits with `isFixed` that are not done yet. */
@@ -68,13 +68,14 @@ export class CommittedOffsets {
   /** While there are such commits: the last commits of each partition. */
   readonly #lastCommits = new Map<string, LastCommits>();
 
-  constructor(parts: CommittedOffsetsParts) {
-    this.#parts = parts;
+  constructor(deps: CommittedOffsetsDeps) {
+    this.#deps = deps;
   }
 
   /**
-   * By the key of the partition; null where none is committed. `partitions` null: all that the group has.
-   * Rejects with BrokerError, or ClientError TIMED_OUT with the last error as its cause.
+   * Returns offsets keyed by partition, with null where none is committed. If `partitions` is null, returns
+   * all of the group's offsets. Rejects with BrokerError, or with ClientError TIMED_OUT whose cause is the
+   * last error.
    */
   async fetch(
     partitions: readonly TopicPartition[] | null,
@@ -147,11 +148,11 @@ export class CommittedOffsets {
   }
 
   async #commitAsMember(entries: readonly CommitEntry[]): Promise<ErrorAction> {
-    const { identity, groupId } = this.#parts;
+    const { identity, groupId } = this.#deps;
     const what = `commit offsets of group ${groupId}`;
     const before = identity();
     if (isBetweenGenerations(before)) {
-      // A group without members would accept the commit, and could go back behind a newer one.
+      // An empty group would accept the commit, which could overwrite a newer one.
       return { kind: "retry", error: brokerError(what, ErrorCode.ILLEGAL_GENERATION) };
     }
     const action = await this.#commitOnce(what, entries);
@@ -159,7 +160,7 @@ export class CommittedOffsets {
     const isSameMember =
       now.memberId === before.memberId && now.generationOrMemberEpoch === before.generationOrMemberEpoch;
     if (isSameMember) return action;
-    // A static member that joins again gets another id, and so fences its former one.
+    // A static member that rejoins gets another id, and so fences its former one.
     const isFenced = action.kind === "fail" && hasBrokerCode(action.error, "FENCED_INSTANCE_ID");
     const outcome = isFenced ? actionFor(what, ErrorCode.UNKNOWN_MEMBER_ID) : action;
     // Only the former member was refused. What this one owns may still be committed.
@@ -168,7 +169,7 @@ export class CommittedOffsets {
   }
 
   async #commitOnce(what: string, entries: readonly CommitEntry[]): Promise<ErrorAction> {
-    const { coordinator, identity, groupId } = this.#parts;
+    const { coordinator, identity, groupId } = this.#deps;
     const { memberId, generationOrMemberEpoch, groupInstanceId } = identity();
     const body = (version: number) => ({
       groupId,
@@ -184,8 +185,8 @@ export class CommittedOffsets {
         for (const { partitionIndex, errorCode } of partitions) {
           const action = actionFor(`${what}: ${name}-${partitionIndex}`, errorCode);
           // The topic was replaced, and a later attempt leaves it out; or the coordinator lags behind.
-          if (errorCode === ErrorCode.UNKNOWN_TOPIC_ID) this.#parts.refreshMetadata();
-          // To retry the commit for a deleted topic would delay a rebalance.
+          if (errorCode === ErrorCode.UNKNOWN_TOPIC_ID) this.#deps.refreshMetadata();
+          // Retrying the commit for a deleted topic would delay a rebalance.
           const isDeleted = errorCode === ErrorCode.UNKNOWN_TOPIC_OR_PARTITION && action.kind === "retry";
           worst = worse(worst, isDeleted ? { kind: "fail", error: action.error } : action);
         }
@@ -200,7 +201,7 @@ export class CommittedOffsets {
     partitions: readonly TopicPartition[] | null,
     found: Map<string, CommittedOffset | null>,
   ): Promise<ErrorAction> {
-    const { coordinator, identity, groupId } = this.#parts;
+    const { coordinator, identity, groupId } = this.#deps;
     // Waits for open transactions that commit offsets: their records must not be read twice (KIP-447).
     const requireStable = true;
     const { memberId, generationOrMemberEpoch: memberEpoch, protocol } = identity();
@@ -237,14 +238,14 @@ export class CommittedOffsets {
       }
       const isLacking = partitions?.some((partition) => !found.has(topicPartitionKey(partition))) === true;
       if (worst.kind !== "none" || !isLacking) return worst;
-      return actionFor(`${what}: the answer lacks partitions`, ErrorCode.UNKNOWN_TOPIC_OR_PARTITION);
+      return actionFor(`${what}: the response omits partitions`, ErrorCode.UNKNOWN_TOPIC_OR_PARTITION);
     } catch (error) {
       return actionForFailure(error);
     }
   }
 
   async #retry(what: string, options: RetryOptions, attempt: () => Promise<ErrorAction>): Promise<void> {
-    const { env, coordinator, sleeper, groupId } = this.#parts;
+    const { env, coordinator, sleeper, groupId } = this.#deps;
     const backoff = coordinator.backoff();
     const deadlineMs = env.clock.monotonicMs() + options.timeoutMs;
     for (;;) {
@@ -253,7 +254,7 @@ export class CommittedOffsets {
       if (action.kind === "fail" || action.kind === "lost") throw action.error;
       if (action.kind === "findCoordinator") coordinator.forget();
       const leftMs = deadlineMs - env.clock.monotonicMs();
-      if (leftMs <= 0 || options.goesOn?.() === false) {
+      if (leftMs <= 0 || options.shouldContinue?.() === false) {
         const text = `${what} of group ${groupId}: not done within ${options.timeoutMs} ms`;
         throw new ClientError("TIMED_OUT", `${text}: ${action.error.message}`, { cause: action.error });
       }

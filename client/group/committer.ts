@@ -1,5 +1,5 @@
-// shell: the offset commits of one consumer: of processed records, in intervals, and those that the program
-// requests. It commits no partition that another member owns, and no offset of a replaced topic.
+// shell: one consumer's offset commits, both periodic and explicit. It never commits for a partition that
+// another member owns, or an offset from a replaced topic.
 import type { ClientEnv } from "../../base/ports/env.ts";
 import type { Uuid } from "../../base/uuid.ts";
 import { ErrorCode } from "../../proto/errors.ts";
@@ -22,7 +22,7 @@ import {
   readCommit,
 } from "./offset-commit.ts";
 
-interface CommitterParts {
+interface CommitterDeps {
   readonly env: ClientEnv;
   readonly settings: ConsumerSettings;
   readonly groupId: string;
@@ -32,23 +32,23 @@ interface CommitterParts {
   readonly identity: () => MemberIdentity;
   /** As of the last metadata. */
   readonly topicIdOf: (topic: string) => Uuid | undefined;
-  /** False: the program assigned the partitions, and may commit any offset. */
+  /** False with manual assignment, where the application may commit any offset. */
   readonly isMember: () => boolean;
   readonly onRefused: (action: ErrorAction) => void;
 }
 
 export class OffsetCommitter {
   readonly positions = new CommitPositions();
-  readonly #parts: CommitterParts;
+  readonly #deps: CommitterDeps;
   #isRunning = false;
 
-  constructor(parts: CommitterParts) {
-    this.#parts = parts;
+  constructor(deps: CommitterDeps) {
+    this.#deps = deps;
   }
 
-  /** Commits in intervals from now on, unless `autoCommit` is off. */
+  /** Starts periodic commits, unless `autoCommit` is off. */
   start(): void {
-    if (this.#isRunning || !this.#parts.settings.autoCommit) return;
+    if (this.#isRunning || !this.#deps.settings.autoCommit) return;
     this.#isRunning = true;
     // It rejects only when the client is closed.
     this.#commitInIntervals().catch(() => {});
@@ -59,9 +59,9 @@ export class OffsetCommitter {
    * Rejects with ClientError COMMIT_FENCED, TIMED_OUT or with BrokerError.
    */
   async commitHandedOut(): Promise<void> {
-    const { assigned, settings } = this.#parts;
+    const { assigned, settings } = this.#deps;
     const asked = new Map(assigned.all.map(({ reader }) => [reader, reader.committableOffset]));
-    // More records may be handed out before a second attempt. The program did not ask to commit those.
+    // More records may be handed out before a second attempt. The application did not ask to commit those.
     const due = (): CommitEntry[] =>
       this.#due((reader) => Math.min(asked.get(reader) ?? -1, reader.committableOffset), null);
     const ownership = this.#ownershipOf(due());
@@ -73,14 +73,14 @@ export class OffsetCommitter {
     ownership.check();
   }
 
-  /** Commits all records processed so far, of these partitions or (null) of all. */
+  /** Commits all records processed so far in these partitions, or in all partitions if null. */
   async commitProcessed(partitions: readonly TopicPartition[] | null, timeoutMs: number): Promise<void> {
     const only = partitions === null ? null : topicPartitionKeys(partitions);
     const due = (): CommitEntry[] => this.#due((reader) => reader.processedOffset, only);
     await this.#commit(due, { timeoutMs, isFixed: false });
   }
 
-  /** Commits these offsets. Rejects as `commitHandedOut` does, and with ClientError INVALID_OPTION. */
+  /** Commits these offsets. Rejects like `commitHandedOut`, and with ClientError INVALID_OPTION. */
   async commitOffsets(commits: readonly OffsetCommit[]): Promise<void> {
     const entries = this.withTopicIds(commits, "commit");
     const ownership = this.#ownershipOf(entries);
@@ -89,7 +89,7 @@ export class OffsetCommitter {
       this.#withoutReplaced(entries)
         .filter(ownership.isOwned)
         .map((entry) => this.#withLeaderEpoch(entry));
-    const { assigned, settings } = this.#parts;
+    const { assigned, settings } = this.#deps;
     const positionIdOf = this.#positionIds(entries);
     // After a seek back, the records before the offset are to be processed again.
     const isSoughtBack = (entry: CommitEntry): boolean =>
@@ -102,11 +102,11 @@ export class OffsetCommitter {
     ownership.check();
   }
 
-  /** As `ConsumerClient.withTopicIds`. */
+  /** See `ConsumerClient.withTopicIds`. */
   withTopicIds(commits: readonly OffsetCommit[], call: string): CommitEntry[] {
     const entries = commits.map((one) => {
       const entry = readCommit(one, call);
-      const topicId = entry.topicId ?? this.#parts.assigned.find(entry)?.topicIdAt(entry.offset) ?? undefined;
+      const topicId = entry.topicId ?? this.#deps.assigned.find(entry)?.topicIdAt(entry.offset) ?? undefined;
       return { ...entry, topicId };
     });
     return this.#withoutReplaced(entries);
@@ -114,14 +114,14 @@ export class OffsetCommitter {
 
   /** The offsets of a deleted topic are deleted with it. In its successor they would skip records. */
   #withoutReplaced(entries: readonly CommitEntry[]): CommitEntry[] {
-    return entries.filter((entry) => !isOfReplacedTopic(entry, this.#parts.topicIdOf(entry.topic)));
+    return entries.filter((entry) => !isOfReplacedTopic(entry, this.#deps.topicIdOf(entry.topic)));
   }
 
   // ---- With transactions ----
 
-  /** As `ConsumerClient.offsetsToCommit`. */
+  /** See `ConsumerClient.offsetsToCommit`. */
   offsetsToCommit(of: "returned" | "processed"): GroupOffsets {
-    const { assigned, settings, identity, groupId, isMember } = this.#parts;
+    const { assigned, settings, identity, groupId, isMember } = this.#deps;
     if (settings.autoCommit) {
       const text = "sendOffsets: autoCommit is true; it should be false if transactions commit the offsets";
       throw new ClientError("INVALID_OPTION", text);
@@ -148,7 +148,7 @@ export class OffsetCommitter {
         if (assigned.isOfGroup && !isMember())
           throw new ClientError("COMMIT_FENCED", `${what}: the consumer has left the group`);
         const member = identity();
-        // A group without members would accept them, and could go back behind newer ones.
+        // An empty group would accept them, which could overwrite newer ones.
         if (isBetweenGenerations(member)) throw brokerError(what, ErrorCode.ILLEGAL_GENERATION);
         const { memberId, generationOrMemberEpoch, groupInstanceId } = member;
         return { groupId, memberId, generationOrMemberEpoch, groupInstanceId };
@@ -160,9 +160,9 @@ export class OffsetCommitter {
     };
   }
 
-  /** As `ConsumerClient.seekToCommitted`. */
+  /** See `ConsumerClient.seekToCommitted`. */
   async seekToCommitted(): Promise<void> {
-    const { assigned } = this.#parts;
+    const { assigned } = this.#deps;
     const readers = assigned.all.map(({ reader }) => reader).filter((reader) => reader.hasUncommitted);
     const committed = await this.committed(readers);
     for (const [index, reader] of readers.entries()) {
@@ -176,10 +176,11 @@ export class OffsetCommitter {
   }
 
   /**
-   * In the order of the list; null: nothing is committed. Rejects with BrokerError or ClientError TIMED_OUT.
+   * In the order of the list; null if nothing is committed. Rejects with BrokerError or ClientError
+   * TIMED_OUT.
    */
   async committed(partitions: readonly TopicPartition[]): Promise<(CommittedOffset | null)[]> {
-    const { offsets, settings } = this.#parts;
+    const { offsets, settings } = this.#deps;
     const found = await offsets.fetch(partitions, { timeoutMs: settings.apiTimeoutMs });
     return partitions.map((partition) => found.get(topicPartitionKey(partition)) ?? null);
   }
@@ -189,7 +190,7 @@ export class OffsetCommitter {
    * lost and came back does not count: its owner in between may have committed a later offset.
    */
   #ownershipOf(entries: readonly CommitEntry[]) {
-    const { assigned, isMember } = this.#parts;
+    const { assigned, isMember } = this.#deps;
     const readers = new Map(entries.map((entry) => [topicPartitionKey(entry), assigned.find(entry)]));
     const isOwned = (entry: CommitEntry): boolean => {
       const reader = assigned.find(entry);
@@ -206,7 +207,7 @@ export class OffsetCommitter {
   }
 
   #due(offsetOf: (reader: PartitionReader) => number, only: ReadonlySet<string> | null): CommitEntry[] {
-    const readers = this.#parts.assigned.all.map(({ reader }) => reader);
+    const readers = this.#deps.assigned.all.map(({ reader }) => reader);
     const chosen = only === null ? readers : readers.filter((reader) => only.has(topicPartitionKey(reader)));
     const due = this.positions.due(
       chosen.map((reader) => {
@@ -220,7 +221,7 @@ export class OffsetCommitter {
   }
 
   #withLeaderEpoch(entry: CommitEntry): CommitEntry {
-    const reader = this.#parts.assigned.find(entry);
+    const reader = this.#deps.assigned.find(entry);
     if (reader === null || entry.offset > reader.position) return entry;
     return { ...entry, leaderEpoch: reader.positionEpoch };
   }
@@ -229,8 +230,8 @@ export class OffsetCommitter {
     entries: () => readonly CommitEntry[],
     options: Omit<CommitOptions, "onRefused" | "onCommitted">,
   ): Promise<void> {
-    const { offsets, groupId, settings, onRefused, isMember } = this.#parts;
-    // The membership may be over when the answer comes.
+    const { offsets, groupId, settings, onRefused, isMember } = this.#deps;
+    // The membership may be over when the response comes.
     const wasMember = isMember();
     let positionIdOf = this.#positionIds([]);
     const remembered = (): readonly CommitEntry[] => {
@@ -252,7 +253,7 @@ export class OffsetCommitter {
 
   /** Remembers the position ids. The function returns null for partitions that were sought or lost since. */
   #positionIds(entries: readonly CommitEntry[]): (partition: TopicPartition) => number | null {
-    const { assigned } = this.#parts;
+    const { assigned } = this.#deps;
     const idOf = (partition: TopicPartition): number | null => assigned.find(partition)?.positionId ?? null;
     const before = new Map(entries.map((entry) => [topicPartitionKey(entry), idOf(entry)]));
     return (partition) => {
@@ -262,14 +263,14 @@ export class OffsetCommitter {
   }
 
   async #commitInIntervals(): Promise<void> {
-    const { sleeper, settings, env, groupId } = this.#parts;
+    const { sleeper, settings, env, groupId } = this.#deps;
     for (;;) {
       await sleeper.sleep(settings.autoCommitIntervalMs);
       try {
         await this.commitProcessed(null, Math.max(1_000, settings.autoCommitIntervalMs));
       } catch (error) {
         if (sleeper.isClosed) return;
-        env.log.debug({ group: groupId, reason: asError(error).message }, "offsets are committed later");
+        env.log.debug({ group: groupId, reason: asError(error).message }, "the commit failed; will commit later");
       }
     }
   }

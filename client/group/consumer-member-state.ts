@@ -5,8 +5,9 @@
 //          ^                  |
 //          +----- removed: all partitions are lost
 //
-// Owned partitions are reported only after others were really revoked, so that no other member gets them
-// before. After a failed heartbeat the next one repeats everything, as the broker may not have it.
+// Owned partitions are reported only after revocation has finished, so that no other member gets a revoked
+// partition early. After a failed heartbeat, the next one repeats all fields, because the broker may not have
+// received them.
 import type { Uuid } from "../../base/uuid.ts";
 import { ErrorCode } from "../../proto/errors.ts";
 import type { ConsumerGroupHeartbeatResponse } from "../../proto/kafka/generated/messages.ts";
@@ -23,7 +24,7 @@ interface ConsumerMemberSettings {
   readonly remoteAssignor: string | null;
 }
 
-/** Topics by name, and a regular expression for the broker; null: none. */
+/** Topic names, and an optional regular expression for the broker to evaluate. */
 interface SubscribedTopics {
   readonly topics: readonly string[];
   readonly regex: string | null;
@@ -62,12 +63,12 @@ export class ConsumerMemberState {
   readonly #settings: ConsumerMemberSettings;
   #epoch = 0;
   #subscription: SubscribedTopics = { topics: [], regex: null };
-  /** Null: the broker has not sent one since the member joined. */
+  /** Null if the broker has not sent one since the member joined. */
   #target: readonly IdPartition[] | null = null;
   #owned: readonly IdPartition[] = [];
-  /** Null: the next heartbeat has to report everything. */
+  /** Null if the next heartbeat has to report everything. */
   #reported: Reported | null = null;
-  /** By the heartbeat that is not answered yet. */
+  /** What the pending heartbeat reported. */
   #sent: Reported | null = null;
   #isReconciling = false;
   /** The partitions that the reconciliation in progress adds. */
@@ -86,7 +87,7 @@ export class ConsumerMemberState {
     return this.#owned;
   }
 
-  /** False: the subscription is the same as before. */
+  /** False if the subscription is the same as before. */
   subscribe(topics: readonly string[], regex: string | null): boolean {
     const subscription = { topics, regex };
     if (isSameSubscription(this.#subscription, subscription)) return false;
@@ -106,7 +107,7 @@ export class ConsumerMemberState {
     const reported = this.#reported;
     const isFull = reported === null || this.#epoch === 0;
     const isNewSubscription = isFull || !isSameSubscription(reported.subscription, this.#subscription);
-    // While it reconciles, it neither owns what it had nor what it will have.
+    // While it reconciles, it owns neither its old assignment nor its new one.
     const isNewOwned = isFull || (!this.#isReconciling && !isSamePartitions(reported.owned, this.#owned));
     // Partitions that are being added count as owned, or the broker could give them to another member.
     const held = this.#isReconciling ? [...this.#owned, ...this.#adding] : this.#owned;
@@ -132,7 +133,9 @@ export class ConsumerMemberState {
     return this.#subscription.regex ?? (hadRegex ? "" : null);
   }
 
-  /** The group keeps the partitions of a static member for its session timeout, unless it leaves for good. */
+  /**
+   * The group keeps the partitions of a static member for its session timeout, unless it leaves permanently.
+   */
   leaveHeartbeat(isForGood: boolean): HeartbeatBody {
     const { groupId, groupInstanceId, isInstanceIdGenerated } = this.#settings;
     const comesBack = groupInstanceId !== null && !isForGood && !isInstanceIdGenerated;
@@ -176,7 +179,7 @@ export class ConsumerMemberState {
     this.#reported = null;
   }
 
-  /** The member was removed from the group, or left it: the next heartbeat joins again, with the same id. */
+  /** The member was removed from the group, or left it: the next heartbeat rejoins, with the same id. */
   removed(): void {
     this.#epoch = 0;
     this.#owned = [];
@@ -185,7 +188,9 @@ export class ConsumerMemberState {
     this.#isReconciling = false;
   }
 
-  /** What to revoke and to add now, to be followed by `reconciled`; null: nothing. */
+  /**
+   * Returns the partitions to revoke and add now, or null if there are none. Call `reconciled` afterwards.
+   */
   reconcile(): { revoked: readonly IdPartition[]; added: readonly IdPartition[] } | null {
     const target = this.#target;
     if (target === null || this.#isReconciling || isSamePartitions(target, this.#owned)) return null;

@@ -1,6 +1,6 @@
-// shell: a member of a group whose broker assigns the partitions (KIP-848): sends heartbeats, and beside them
-// revokes and adds partitions, one change of the assignment at a time. Heartbeats go on while a change waits
-// for the program; it is reported when it is done.
+// shell: a member of a group whose broker assigns the partitions (KIP-848). It sends heartbeats and,
+// concurrently, applies one assignment change at a time. Heartbeats continue while a change waits for the
+// application; the change is reported once it is complete.
 import type { ClientEnv } from "../../base/ports/env.ts";
 import type { Uuid } from "../../base/uuid.ts";
 import { withTimeout } from "../../base/with-timeout.ts";
@@ -28,7 +28,7 @@ const firstIntervalMs = 3_000;
 /** Time between two attempts to look up the names of new topics by id. */
 const nameRetryMs = 250;
 
-interface ConsumerMembershipParts {
+interface ConsumerMembershipDeps {
   readonly env: ClientEnv;
   readonly coordinator: CoordinatorConnection;
   readonly partitions: OwnedPartitions;
@@ -41,9 +41,9 @@ interface ConsumerMembershipParts {
 interface ConsumerMembershipTimes {
   readonly groupInstanceId: string | null;
   readonly requestTimeoutMs: number;
-  /** Time between two looks at the topics of a pattern. */
+  /** Time between checks for topics that match a pattern. */
   readonly topicCheckMs: number;
-  /** What the revocation of partitions, and listeners for new ones, may take. */
+  /** Time limit for revoking partitions and for the listeners of new ones. */
   readonly revokeTimeoutMs: number;
 }
 
@@ -65,7 +65,7 @@ const refusals: readonly number[] = [
 ];
 
 export class ConsumerMembership implements Membership {
-  readonly #parts: ConsumerMembershipParts;
+  readonly #deps: ConsumerMembershipDeps;
   readonly #times: ConsumerMembershipTimes;
   readonly #state: ConsumerMemberState;
   /** Ends the wait for the next heartbeat, a pause after a failure, and the wait for the next topic check. */
@@ -75,7 +75,7 @@ export class ConsumerMembership implements Membership {
   readonly #fullCoordinator: FullCoordinator;
   #isStopped = false;
   #isSuspended = false;
-  /** Suspended, if only for a moment: the member leaves the group and joins again. */
+  /** Suspended, if only for a moment: the member leaves the group and rejoins. */
   #mustLeave = false;
   #wasMember = false;
   #intervalMs = firstIntervalMs;
@@ -85,11 +85,11 @@ export class ConsumerMembership implements Membership {
   #failure: Error | null = null;
   #lastHeartbeat: Promise<unknown> = Promise.resolve();
 
-  constructor(parts: ConsumerMembershipParts, times: ConsumerMembershipTimes) {
-    this.#parts = parts;
+  constructor(deps: ConsumerMembershipDeps, times: ConsumerMembershipTimes) {
+    this.#deps = deps;
     this.#times = times;
-    this.#state = parts.state;
-    this.#fullCoordinator = new FullCoordinator(parts.env.log, times.requestTimeoutMs);
+    this.#state = deps.state;
+    this.#fullCoordinator = new FullCoordinator(deps.env.log, times.requestTimeoutMs);
   }
 
   identity(): MemberIdentity {
@@ -113,7 +113,7 @@ export class ConsumerMembership implements Membership {
   }
 
   /** The next heartbeat shows what has become of the membership. */
-  /** With this protocol the broker assigns by itself. */
+  /** Does nothing: with this protocol, the broker decides when to reassign. */
   rejoin(): void {}
 
   commitRefused(): void {
@@ -140,7 +140,7 @@ export class ConsumerMembership implements Membership {
   }
 
   async leave({ isForGood, timeoutMs }: { isForGood: boolean; reason: string; timeoutMs: number }) {
-    const { coordinator, env } = this.#parts;
+    const { coordinator, env } = this.#deps;
     // If a heartbeat arrived after the request to leave, the group would have a member that does not exist.
     await withTimeout(env.clock, timeoutMs / 2, this.#lastHeartbeat);
     if (this.#state.epoch <= 0) return;
@@ -148,7 +148,7 @@ export class ConsumerMembership implements Membership {
       const body = this.#state.leaveHeartbeat(isForGood);
       await coordinator.request("control", apis.ConsumerGroupHeartbeat, body, { timeoutMs });
     } catch (error) {
-      env.log.debug({ reason: asError(error).message }, "the group did not hear that the member left");
+      env.log.debug({ reason: asError(error).message }, "could not notify the group that the member left");
     }
   }
 
@@ -160,7 +160,7 @@ export class ConsumerMembership implements Membership {
   }
 
   async #sendHeartbeats(): Promise<void> {
-    const { coordinator, env } = this.#parts;
+    const { coordinator, env } = this.#deps;
     const backoff = coordinator.backoff();
     await this.#updateSubscription();
     while (!this.#isStopped) {
@@ -196,14 +196,14 @@ export class ConsumerMembership implements Membership {
     const reason = "not polled";
     await this.leave({ isForGood: false, reason, timeoutMs });
     this.#state.removed();
-    this.#parts.events.left(reason);
+    this.#deps.events.left(reason);
     await this.#loseAll();
     this.#mustLeave = false;
     while (this.#isSuspended && !this.#isStopped) await this.#heartbeatDue.wait();
   }
 
   async #sendHeartbeat(): Promise<ErrorAction> {
-    const { coordinator, events, subscription } = this.#parts;
+    const { coordinator, events, subscription } = this.#deps;
     const timeoutMs = Math.min(this.#times.requestTimeoutMs, Math.max(1_000, 2 * this.#intervalMs));
     const versions = subscription().kind === "brokerPattern" ? { min: 1 } : {};
     const before = this.#state.epoch;
@@ -228,9 +228,9 @@ export class ConsumerMembership implements Membership {
     }
   }
 
-  /** A change of the assignment that is under way ends first. */
+  /** A change of the assignment that is in progress ends first. */
   async #loseAll(): Promise<void> {
-    const { partitions } = this.#parts;
+    const { partitions } = this.#deps;
     this.#lost.resolve();
     await this.#reconciling;
     await partitions.lose(partitions.all, this.#times.revokeTimeoutMs);
@@ -238,7 +238,7 @@ export class ConsumerMembership implements Membership {
     if (this.#isStopped || this.#failure !== null) this.#lost.resolve();
   }
 
-  /** Begins to change the partitions to what the broker assigned, unless a change is under way. */
+  /** Begins to change the partitions to what the broker assigned, unless a change is in progress. */
   #reconcile(): void {
     if (this.#reconciling !== null) return;
     const change = this.#state.reconcile();
@@ -256,7 +256,7 @@ export class ConsumerMembership implements Membership {
     added: readonly IdPartition[],
     lost: Promise<void>,
   ): Promise<void> {
-    const { partitions, topics, env } = this.#parts;
+    const { partitions, topics, env } = this.#deps;
     const { revokeTimeoutMs } = this.#times;
     let isLost = false;
     void lost.then(() => {
@@ -282,7 +282,7 @@ export class ConsumerMembership implements Membership {
 
   /** If no broker responds, returns the known names: owned partitions must not seem to be gone. */
   async #namesOf(partitions: readonly IdPartition[]): Promise<ReadonlyMap<Uuid, string>> {
-    const { topics, env } = this.#parts;
+    const { topics, env } = this.#deps;
     const topicIds = [...new Set(partitions.map(({ topicId }) => topicId))];
     try {
       await topics.learnNames(topicIds);
@@ -292,9 +292,9 @@ export class ConsumerMembership implements Membership {
     return topics.names(topicIds);
   }
 
-  /** A RegExp is matched by this client again and again; the broker gets the names. */
+  /** The client re-evaluates a RegExp periodically and sends the matching names to the broker. */
   async #watchTopics(): Promise<void> {
-    const { subscription, env } = this.#parts;
+    const { subscription, env } = this.#deps;
     while (!this.#isStopped) {
       if (subscription().kind !== "pattern") await this.#topicCheckDue.wait();
       else await this.#topicCheckDue.waitAtMost(env.clock, this.#times.topicCheckMs);
@@ -302,9 +302,9 @@ export class ConsumerMembership implements Membership {
     }
   }
 
-  /** True: the topics have changed. */
+  /** Returns true if the topics have changed. */
   async #updateSubscription(): Promise<boolean> {
-    const { topics, subscription, env } = this.#parts;
+    const { topics, subscription, env } = this.#deps;
     const current = subscription();
     const regex = current.kind === "brokerPattern" ? current.re2 : null;
     try {

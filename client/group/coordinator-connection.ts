@@ -24,7 +24,7 @@ export class CoordinatorConnection {
   readonly #options: ConnectionOptions;
   readonly #key: string;
   readonly #kind: CoordinatorKind;
-  /** Null: the next request looks for it. */
+  /** If null, the next request looks it up. */
   #coordinator: Promise<Coordinator> | null = null;
 
   /** `key`: the group id, or the transactional id. */
@@ -47,12 +47,12 @@ export class CoordinatorConnection {
     return new Backoff({ baseMs, maxMs }, this.#env.random);
   }
 
-  /** The next request looks for the coordinator again. */
+  /** Makes the next request look up the coordinator again. */
   forget(): void {
     this.#coordinator = null;
   }
 
-  /** Rejects as `request` does. */
+  /** Rejects like `request`. */
   find(): Promise<Coordinator> {
     if (this.#coordinator !== null) return this.#coordinator;
     const found = lookUpCoordinator(this.#cluster, this.#key, this.#kind);
@@ -63,7 +63,7 @@ export class CoordinatorConnection {
     return found;
   }
 
-  /** Whether the coordinator has this feature on at least this level (KIP-584). */
+  /** Whether the coordinator has at least this level of the feature (KIP-584). */
   async hasFeature(name: string, level: number): Promise<boolean> {
     const { host, port } = await this.find();
     const connection = await this.#cluster.connections.connect({ host, port }, "group");
@@ -86,8 +86,8 @@ export class CoordinatorConnection {
   }
 
   /**
-   * The same for a request that may wait for long: it fails when another broker becomes the coordinator,
-   * which is checked every `checkMs`.
+   * Like `request`, for a request that may wait a long time. It fails when another broker becomes the
+   * coordinator, which is checked every `checkMs`.
    */
   async waitingRequest<Req, Res>(
     api: ApiDefinition<Req, Res>,

@@ -1,5 +1,5 @@
-// core: what a member does while its coordinator refuses it because of a full disk. That may pass within
-// seconds, so it retries, but it must not wait in silence.
+// core: what a member does while its coordinator rejects it because of a full disk. The condition may clear
+// within seconds, so the member retries, but it must report the problem.
 import type { Log } from "../../base/ports/log.ts";
 import { hasBrokerCode } from "../errors.ts";
 import type { ErrorAction } from "./membership.ts";
@@ -16,7 +16,7 @@ export class FullCoordinator {
   }
 
   /**
-   * Takes the outcome of an attempt to join or heartbeat. A consumer that has never joined fails after the
+   * Records the outcome of an attempt to join or heartbeat. A consumer that has never joined fails after the
    * timeout. One that has joined keeps retrying, so that a running application outlasts the full disk.
    */
   review(action: ErrorAction, nowMs: number): ErrorAction {

@@ -30,16 +30,16 @@ export interface GroupSettings {
    */
   readonly groupInstanceId: string | null;
   /**
-   * Who assigns the partitions (`group.protocol`). `"consumer"`: the broker (KIP-848). `"classic"`: a member
-   * of the group, with one of the `assignors`. `"auto"`: the broker if the cluster and the group support that
-   * and no `assignors` are given, otherwise a member.
+   * Who assigns the partitions (`group.protocol`). With `"consumer"`, the broker does (KIP-848). With
+   * `"classic"`, a group member does, using one of the `assignors`. `"auto"` chooses the consumer protocol if
+   * the cluster and the group support it and `assignors` is not set.
    * @default "auto"
    */
   readonly groupProtocol: "auto" | "classic" | "consumer";
   /**
    * Classic protocol: the assignors that this member supports, the preferred one first
    * (`partition.assignment.strategy`). All members of a group need one in common.
-   * @default null: "range", then "cooperativeSticky", as Kafka's clients
+   * @default null: "range", then "cooperativeSticky", as in Kafka's clients
    */
   readonly assignors: readonly (AssignorName | Assignor)[] | null;
   /**
@@ -62,19 +62,19 @@ export interface GroupSettings {
   /**
    * Classic protocol: time between heartbeats, in ms (`heartbeat.interval.ms`). In the consumer protocol, the
    * broker sets it.
-   * @default null: what an Ottla broker asks for; otherwise 3 s, or a third of `sessionTimeoutMs` if that is
-   * less
+   * @default null: the interval that an Ottla broker requests; otherwise 3 s, or a third of
+   * `sessionTimeoutMs` if that is less
    */
   readonly heartbeatIntervalMs: number | null;
   /**
-   * A program that asks for no record for this time, in ms, leaves the group and loses its partitions
-   * (`max.poll.interval.ms`). It joins again when it asks for the next record.
+   * If the application does not ask for a record within this time, in ms, the consumer leaves the group and
+   * loses its partitions (`max.poll.interval.ms`). It rejoins at the next request for a record.
    * @default 300_000
    */
   readonly maxPollIntervalMs: number;
   /**
-   * Commits processed records: every `autoCommitIntervalMs`, before partitions are given up, and at `close`
-   * (`enable.auto.commit`).
+   * Commit processed records automatically: every `autoCommitIntervalMs`, before partitions are revoked, and
+   * on `close` (`enable.auto.commit`).
    * @default true
    */
   readonly autoCommit: boolean;
@@ -89,12 +89,12 @@ export interface GroupSettings {
    */
   readonly onAssigned: OnPartitions | null;
   /**
-   * Called before partitions are given up. No other member reads them until it is done.
+   * Called before partitions are revoked. No other member reads them until it has finished.
    * @default null
    */
   readonly onRevoked: OnPartitions | null;
   /**
-   * Called when partitions are lost. Other members may read them already.
+   * Called when partitions are lost. Other members may already be reading them.
    * @default null
    */
   readonly onLost: OnPartitions | null;
@@ -105,7 +105,7 @@ function nullOr<T>(problem: (value: unknown) => string | null): OptionRule<T | n
 }
 
 const name = nullOr<string>((value) =>
-  typeof value === "string" && value !== "" ? null : "a text that is not empty, or null",
+  typeof value === "string" && value !== "" ? null : "a non-empty string, or null",
 );
 
 const listener = nullOr<OnPartitions>((value) =>
@@ -121,7 +121,7 @@ export const groupRules: OptionRules<GroupSettings> = {
   assignors: nullOr((value) => {
     const isList = Array.isArray(value) && value.length > 0;
     if (isList && value.every((item) => isAssignorName(item) || isAssignor(item))) return null;
-    return `a list of names (${assignorNames}) or assignors, not empty, or null`;
+    return `a non-empty list of names (${assignorNames}) or assignors, or null`;
   }),
   remoteAssignor: name,
   sessionTimeoutMs: whole(10, 86_400_000, 45_000),
@@ -135,7 +135,7 @@ export const groupRules: OptionRules<GroupSettings> = {
   onLost: listener,
 };
 
-/** Checks options against each other. Throws ClientError INVALID_OPTION. */
+/** Checks that the options are consistent with each other. Throws ClientError INVALID_OPTION. */
 export function checkGroupOptions(settings: GroupSettings): void {
   const refuse = (text: string): never => {
     throw new ClientError("INVALID_OPTION", `new Consumer: ${text}`);
@@ -144,21 +144,21 @@ export function checkGroupOptions(settings: GroupSettings): void {
   if (settings.groupId === null && settings.groupInstanceId !== null)
     refuse("groupInstanceId needs a groupId");
   if (groupProtocol === "consumer" && assignors !== null) {
-    refuse("assignors are for the classic protocol; with groupProtocol consumer give remoteAssignor");
+    refuse("assignors are for the classic protocol; with groupProtocol consumer, use remoteAssignor");
   }
   if (groupProtocol === "classic" && remoteAssignor !== null) {
-    refuse("remoteAssignor is for the consumer protocol; with groupProtocol classic give assignors");
+    refuse("remoteAssignor is for the consumer protocol; with groupProtocol classic, use assignors");
   }
   if (assignors !== null && remoteAssignor !== null) {
-    refuse("assignors (classic protocol) and remoteAssignor (consumer protocol) exclude each other");
+    refuse("assignors (classic protocol) and remoteAssignor (consumer protocol) cannot be combined");
   }
   if (heartbeatIntervalMs !== null && heartbeatIntervalMs >= sessionTimeoutMs) {
     const pair = `heartbeatIntervalMs is ${heartbeatIntervalMs}, sessionTimeoutMs ${sessionTimeoutMs}`;
-    refuse(`${pair}; the first should be less, best at most a third`);
+    refuse(`${pair}; the first should be less, ideally at most a third`);
   }
 }
 
-/** In the classic protocol, until a broker asks for another. */
+/** The classic protocol's heartbeat interval, until a broker requests a different one. */
 export function classicHeartbeatIntervalOf({ heartbeatIntervalMs, sessionTimeoutMs }: GroupSettings): number {
   return heartbeatIntervalMs ?? Math.min(3_000, Math.ceil(sessionTimeoutMs / 3));
 }
@@ -167,7 +167,7 @@ export function rebalanceTimeoutOf(settings: GroupSettings): number {
   return settings.rebalanceTimeoutMs ?? settings.maxPollIntervalMs;
 }
 
-/** A regular expression in RE2 syntax that the broker matches with topic names (KIP-848). */
+/** A regular expression in RE2 syntax that the broker matches against topic names (KIP-848). */
 export interface BrokerPattern {
   readonly re2: string;
 }

@@ -1,6 +1,5 @@
-// shell: a consumer in its group: its membership by one of the two protocols, its commits, and whether the
-// program still asks for records. A program that does not leaves the group, so that others get its
-// partitions.
+// shell: a consumer's participation in its group: membership under either protocol, commits, and the poll
+// timeout. A consumer that stops asking for records leaves the group, so that others get its partitions.
 import type { ClientEnv } from "../../base/ports/env.ts";
 import { randomUuid } from "../../base/uuid.ts";
 import { withTimeout } from "../../base/with-timeout.ts";
@@ -28,24 +27,24 @@ import { StartOffsets } from "./start-offsets.ts";
 import { TopicLookup } from "./topic-lookup.ts";
 
 /**
- * Time between two looks at the topics, by the leader of a classic group and by members with a pattern. New
- * partitions are found within it, and read once the other members have heard of them in a heartbeat.
+ * How often a classic group's leader, and members with a pattern, check the topics. New partitions are found
+ * within this time, and read once the other members learn of them through a heartbeat.
  */
 const topicCheckMs = 1_500;
-/** What closing may take at most, step by step. */
+/** Time limits for each step of closing. */
 const closeTimes = {
   /** The request or rebalance that the membership has started. */
   membershipMs: 250,
-  /** The record that a loop processes. */
+  /** For the record that a loop is processing. */
   loopMs: 500,
-  /** Handlers of runs. */
+  /** For running handlers. */
   runsMs: 10_000,
   commitMs: 2_000,
   listenerMs: 2_000,
   leaveMs: 1_000,
 } as const;
 
-interface GroupSessionParts {
+interface GroupSessionDeps {
   readonly env: ClientEnv;
   readonly cluster: Cluster;
   readonly settings: ConsumerSettings;
@@ -53,7 +52,7 @@ interface GroupSessionParts {
   readonly assigned: AssignedPartitions;
   readonly check: PositionCheck;
   readonly topicOf: (name: string) => AnyTopic;
-  /** No other consumer has its `groupInstanceId`, now or later: it always leaves for good. */
+  /** True if no other consumer will ever use its `groupInstanceId`, so it always leaves permanently. */
   readonly isInstanceIdGenerated: boolean;
 }
 
@@ -67,7 +66,7 @@ const noMember = {
 export class GroupSession {
   readonly partitions: OwnedPartitions;
   readonly committer: OffsetCommitter;
-  readonly #parts: GroupSessionParts;
+  readonly #deps: GroupSessionDeps;
   readonly #coordinator: CoordinatorConnection;
   readonly #topics: TopicLookup;
   readonly #starts: StartOffsets;
@@ -82,10 +81,10 @@ export class GroupSession {
   #isWatchingPolls = false;
   #isClosed = false;
 
-  constructor(parts: GroupSessionParts) {
-    const { env, cluster, settings, groupId, assigned, check } = parts;
+  constructor(deps: GroupSessionDeps) {
+    const { env, cluster, settings, groupId, assigned, check } = deps;
     const { sleeper } = cluster;
-    this.#parts = parts;
+    this.#deps = deps;
     const coordinator = new CoordinatorConnection(env, cluster, settings, groupId);
     const topics = new TopicLookup(cluster, {
       timeoutMs: settings.requestTimeoutMs,
@@ -143,7 +142,7 @@ export class GroupSession {
 
   get metadata(): GroupMetadata {
     const { memberId, generationOrMemberEpoch, groupInstanceId } = this.identity;
-    return { groupId: this.#parts.groupId, generationOrMemberEpoch, memberId, groupInstanceId };
+    return { groupId: this.#deps.groupId, generationOrMemberEpoch, memberId, groupInstanceId };
   }
 
   /** The topics that are subscribed to by name. */
@@ -153,8 +152,8 @@ export class GroupSession {
 
   #topicOf(name: string): AnyTopic {
     const original = this.#retryTopics.get(name);
-    if (original === undefined) return this.#parts.topicOf(name);
-    return { ...this.#parts.topicOf(original), name };
+    if (original === undefined) return this.#deps.topicOf(name);
+    return { ...this.#deps.topicOf(original), name };
   }
 
   rejoin(reason: string): void {
@@ -164,12 +163,12 @@ export class GroupSession {
   /** Joins the group, or changes the subscription. Throws ClientError INVALID_OPTION. */
   subscribe(subscription: Subscription): void {
     if (subscription.kind === "brokerPattern" && this.#isClassic) {
-      const text = "subscribe: { re2 } needs the consumer protocol; give a RegExp to match in the client";
+      const text = "subscribe: { re2 } needs the consumer protocol; pass a RegExp to match in the client";
       throw new ClientError("INVALID_OPTION", text);
     }
     this.#subscription = subscription;
     this.#starts.subscribed(subscription);
-    // While the member leaves, `unsubscribe` joins again when that is done.
+    // If the member is still leaving, `unsubscribe` rejoins once it has left.
     if (this.#leaving !== null) return;
     if (this.#membership === null) this.#enter();
     else this.#membership.member.subscriptionChanged();
@@ -189,8 +188,8 @@ export class GroupSession {
   }
 
   /**
-   * Gives up all partitions and leaves the group. It takes a bounded time, as the loop whose record it waits
-   * for may be the caller, and the member sends no heartbeats meanwhile. Never rejects.
+   * Gives up all partitions and leaves the group. The wait is bounded, because the caller may be the very
+   * loop that it waits for, and because the member sends no heartbeats meanwhile. Never rejects.
    */
   async unsubscribe(): Promise<void> {
     const wasSubscribed = this.#subscription !== null;
@@ -205,7 +204,7 @@ export class GroupSession {
   }
 
   async #leaveForGood(): Promise<void> {
-    const { assigned, settings } = this.#parts;
+    const { assigned, settings } = this.#deps;
     const membership = this.#membership;
     if (membership !== null) {
       membership.member.stop();
@@ -214,7 +213,7 @@ export class GroupSession {
       await this.partitions.revoke(this.partitions.all, timeoutMs, new Promise(() => {}));
       await this.#leave(membership.member, true, "unsubscribed");
     }
-    // The program has subscribed again meanwhile, and an iteration continues with that.
+    // The application has subscribed again meanwhile, and an iteration continues with that.
     if (this.#subscription !== null) return;
     assigned.isOfGroup = false;
     assigned.clearFailure();
@@ -225,7 +224,7 @@ export class GroupSession {
   async close(isForGood: boolean): Promise<void> {
     if (this.#isClosed) return;
     this.#isClosed = true;
-    const { assigned, settings } = this.#parts;
+    const { assigned, settings } = this.#deps;
     const { partitions, committer } = this;
     const membership = this.#membership;
     membership?.member.stop();
@@ -250,12 +249,12 @@ export class GroupSession {
 
   async #wait(work: Promise<void>, timeoutMs: number): Promise<void> {
     const settled = work.catch(() => {});
-    await withTimeout(this.#parts.env.clock, timeoutMs, settled);
+    await withTimeout(this.#deps.env.clock, timeoutMs, settled);
   }
 
   #enter(): void {
-    this.#parts.assigned.isOfGroup = true;
-    this.#parts.assigned.clearFailure();
+    this.#deps.assigned.isOfGroup = true;
+    this.#deps.assigned.clearFailure();
     this.#join();
     if (this.#isWatchingPolls) return;
     this.#isWatchingPolls = true;
@@ -268,7 +267,7 @@ export class GroupSession {
   }
 
   get #isClassic(): boolean {
-    const { groupProtocol, assignors } = this.#parts.settings;
+    const { groupProtocol, assignors } = this.#deps.settings;
     if (groupProtocol === "classic" || this.#isClassicOnly) return true;
     return groupProtocol === "auto" && assignors !== null;
   }
@@ -284,10 +283,10 @@ export class GroupSession {
     if (this.#membership?.member !== member) return;
     this.#membership = null;
     if (this.#isClosed || this.#subscription === null) return;
-    const { settings, assigned, groupId, env } = this.#parts;
+    const { settings, assigned, groupId, env } = this.#deps;
     const isRefused = error instanceof ProtocolRefusedError;
     if (isRefused && settings.groupProtocol === "auto" && this.#subscription.kind !== "brokerPattern") {
-      env.log.info({ group: groupId, reason: error.message }, "the classic protocol is used");
+      env.log.info({ group: groupId, reason: error.message }, "using the classic protocol");
       this.#isClassicOnly = true;
       this.#join();
       return;
@@ -295,18 +294,18 @@ export class GroupSession {
     const reason = isRefused ? error.reason : error;
     assigned.fail(reason, false);
     emitEvent(settings.onEvent, { kind: "groupFailed", groupId, error: reason });
-    env.log.error({ group: groupId, reason: reason.message }, "the membership in the group has ended");
+    env.log.error({ group: groupId, reason: reason.message }, "the group membership has ended");
   }
 
   #classicMembership(): Membership {
-    const { env, cluster, settings, groupId } = this.#parts;
+    const { env, cluster, settings, groupId } = this.#deps;
     const { groupInstanceId, sessionTimeoutMs, requestTimeoutMs } = settings;
     const heartbeatIntervalMs = classicHeartbeatIntervalOf(settings);
     const rebalanceTimeoutMs = rebalanceTimeoutOf(settings);
     const state = new ClassicMemberState({
       groupId,
       groupInstanceId,
-      isInstanceIdGenerated: this.#parts.isInstanceIdGenerated,
+      isInstanceIdGenerated: this.#deps.isInstanceIdGenerated,
       assignors: assignorsOf(settings.assignors ?? ["range", "cooperativeSticky"]),
       sessionTimeoutMs,
       rebalanceTimeoutMs,
@@ -339,7 +338,7 @@ export class GroupSession {
   }
 
   #consumerMembership(): Membership {
-    const { env, settings, groupId, isInstanceIdGenerated } = this.#parts;
+    const { env, settings, groupId, isInstanceIdGenerated } = this.#deps;
     const { groupInstanceId, remoteAssignor, requestTimeoutMs } = settings;
     const rebalanceTimeoutMs = rebalanceTimeoutOf(settings);
     const own = { groupId, groupInstanceId, rackId: this.#rackId, rebalanceTimeoutMs, remoteAssignor };
@@ -363,7 +362,7 @@ export class GroupSession {
   }
 
   get #rackId(): string | null {
-    const { rack } = this.#parts.settings;
+    const { rack } = this.#deps.settings;
     return rack === "" ? null : rack;
   }
 
@@ -372,12 +371,12 @@ export class GroupSession {
   }
 
   get #topicCheckMs(): number {
-    return Math.min(topicCheckMs, this.#parts.settings.metadataMaxAgeMs);
+    return Math.min(topicCheckMs, this.#deps.settings.metadataMaxAgeMs);
   }
 
   readonly #events: MembershipEvents = {
     joined: (how) => {
-      const { groupId, settings, env } = this.#parts;
+      const { groupId, settings, env } = this.#deps;
       const { memberId, generationOrMemberEpoch, protocol } = this.identity;
       if (protocol === null) return;
       const facts = { groupId, memberId, generationOrMemberEpoch, protocol, ...how };
@@ -385,15 +384,15 @@ export class GroupSession {
       env.log.info(facts, "joined the group");
     },
     left: (reason) => {
-      const { groupId, settings, env } = this.#parts;
+      const { groupId, settings, env } = this.#deps;
       emitEvent(settings.onEvent, { kind: "groupLeft", groupId, reason });
       env.log.info({ group: groupId, reason }, "left the group");
     },
   };
 
-  /** Suspends the member when the program has not polled for `maxPollIntervalMs`, until it does. */
+  /** Suspends the member when the application has not polled for `maxPollIntervalMs`, until it does. */
   async #watchPolls(): Promise<void> {
-    const { env, assigned, cluster, settings } = this.#parts;
+    const { env, assigned, cluster, settings } = this.#deps;
     const { maxPollIntervalMs } = settings;
     const stepMs = Math.max(5, Math.min(1_000, maxPollIntervalMs / 4));
     let polls = -1;
@@ -409,7 +408,7 @@ export class GroupSession {
       } else if (!isSuspended && nowMs - polledMs >= maxPollIntervalMs) {
         isSuspended = true;
         this.#membership?.member.suspend();
-        env.log.warn({ maxPollIntervalMs }, "no record was asked for; the member leaves until one is");
+        env.log.warn({ maxPollIntervalMs }, "maxPollIntervalMs exceeded; leaving the group until the next poll");
       }
       await cluster.sleeper.sleep(stepMs);
     }

@@ -1,13 +1,13 @@
-// core: what the members of both group protocols have in common: how a group session drives them, as whom
-// they send requests, and what they do about errors.
+// core: what both group protocols share: the interface that a group session drives, the member's identity in
+// requests, and how errors are handled.
 import { ErrorCode } from "../../proto/errors.ts";
 import { asError, brokerError, ClientError, isRetriable } from "../errors.ts";
 
-/** As whom a member sends requests. */
+/** The identity that a member sends in its requests. */
 export interface MemberIdentity {
-  /** Empty: not a member. */
+  /** Empty if not a member. */
   readonly memberId: string;
-  /** -1: not a member. */
+  /** -1 if not a member. */
   readonly generationOrMemberEpoch: number;
   readonly groupInstanceId: string | null;
   readonly protocol: "classic" | "consumer" | null;
@@ -15,14 +15,14 @@ export interface MemberIdentity {
 
 export interface Membership {
   identity(): MemberIdentity;
-  /** Joins, and stays a member until `stop`. Rejects with what ends the membership for good. */
+  /** Joins, and stays a member until `stop`. Rejects with the error that permanently ends the membership. */
   run(): Promise<void>;
   subscriptionChanged(): void;
-  /** The program asks for another assignment. */
+  /** The application has requested a rebalance. */
   rejoin(reason: string): void;
   /** A commit was refused. */
   commitRefused(action: ErrorAction): void;
-  /** The program asks for no records: leaves the group until `resume`. All partitions are lost. */
+  /** The application has stopped polling. Leaves the group until `resume`, losing all partitions. */
   suspend(): void;
   resume(): void;
   /** Ends the membership without a request to the group; `run` resolves soon. */
@@ -32,22 +32,22 @@ export interface Membership {
 }
 
 export interface MembershipEvents {
-  /** In a new generation, or with a new member epoch. */
+  /** Called for each new generation or member epoch. */
   joined(how: { assignor: string | null; isLeader: boolean }): void;
-  /** The member left by itself. */
+  /** The member left voluntarily. */
   left(reason: string): void;
 }
 
-/** What a member does after an answer or a failed request. */
+/** What a member does after a response or a failed request. */
 export type ErrorAction =
   | { readonly kind: "none" }
   /** Send the request again after a while. */
   | { readonly kind: "retry"; readonly error: Error }
   /** The broker is not the coordinator, or cannot be reached: find the coordinator, then retry. */
   | { readonly kind: "findCoordinator"; readonly error: Error }
-  /** The group rebalances: join again. */
+  /** The group is rebalancing: rejoin. */
   | { readonly kind: "rejoin"; readonly error: Error }
-  /** The member was removed and lost all its partitions: join as a new one, with another id if it must. */
+  /** The member was removed and lost all its partitions: join as a new member, with a new id if necessary. */
   | { readonly kind: "lost"; readonly error: Error; readonly needsNewId: boolean }
   /** The request had an older epoch of this member; the next heartbeat returns the current one. */
   | { readonly kind: "staleEpoch"; readonly error: Error }
@@ -55,7 +55,7 @@ export type ErrorAction =
 
 export const noAction: ErrorAction = { kind: "none" };
 
-/** The same for heartbeats, joins, syncs, commits and offset fetches. */
+/** Maps an error code to an action, for heartbeats, joins, syncs, commits and offset fetches alike. */
 export function actionFor(what: string, code: number, message: string | null = null): ErrorAction {
   if (code === ErrorCode.NONE) return noAction;
   const error = brokerError(what, code, message);
@@ -80,7 +80,7 @@ export function actionFor(what: string, code: number, message: string | null = n
   }
 }
 
-/** For a request without an answer. */
+/** The action for a request that got no response. */
 export function actionForFailure(failure: unknown): ErrorAction {
   const error = asError(failure);
   const isClosed = error instanceof ClientError && error.code === "CLOSED";

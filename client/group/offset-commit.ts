@@ -1,20 +1,20 @@
-// core: offsets that a group commits, and which offsets of a member are due. An automatic commit never goes
-// back behind an acknowledged one, unless the position was set by a seek since.
+// core: committed offsets, and which of a member's offsets need committing. An automatic commit never moves
+// an acknowledged offset backwards, unless there has been a seek since.
 import { type Uuid, zeroUuid } from "../../base/uuid.ts";
 import { ClientError } from "../errors.ts";
 import { quote } from "../options/read-options.ts";
 import { type TopicPartition, topicPartitionKey } from "../topic-partition.ts";
 
 export interface OffsetCommit extends TopicPartition {
-  /** Of the next record to read. */
+  /** Offset of the next record to read. */
   readonly offset: number;
-  /** A text that is kept with the offset; at most 4096 bytes by default (offset.metadata.max.bytes). */
+  /** A string stored with the offset; at most 4096 bytes by default (offset.metadata.max.bytes). */
   readonly metadata?: string | null;
 }
 
 export interface CommittedOffset extends TopicPartition {
   readonly offset: number;
-  /** Leader epoch of the record before; -1: not known. */
+  /** Leader epoch of the previous record; -1 if unknown. */
   readonly leaderEpoch: number;
   readonly metadata: string;
 }
@@ -26,10 +26,12 @@ export interface CommitEntry extends OffsetCommit {
   readonly topicId?: Uuid | undefined;
 }
 
-/** The consumer as a member of its group. */
+/** A consumer's identity within its group. */
 export interface GroupMetadata {
   readonly groupId: string;
-  /** The generation in the classic protocol, the member epoch in the consumer protocol; -1: not a member. */
+  /**
+   * The generation in the classic protocol, the member epoch in the consumer protocol; -1 if not a member.
+   */
   readonly generationOrMemberEpoch: number;
   readonly memberId: string;
   readonly groupInstanceId: string | null;
@@ -39,9 +41,9 @@ export interface GroupMetadata {
 export interface GroupOffsets {
   readonly offsets: readonly OffsetCommit[];
   /**
-   * The member that has read up to them: `consumer.groupMetadata()`. A function is called before each
-   * attempt, so that a rebalance in which the member keeps its partitions does no harm. It should throw if
-   * they were taken away meanwhile.
+   * The member that read these offsets: `consumer.groupMetadata()`. If you pass a function, it is called
+   * before each attempt, so the commit survives a rebalance in which the member keeps its partitions. The
+   * function should throw if they have been reassigned.
    */
   readonly group: GroupMetadata | (() => GroupMetadata);
   /** Called once they are committed. */
@@ -58,7 +60,7 @@ interface CommitPosition extends TopicPartition {
   /** Every record before it is processed. */
   readonly offset: number;
   readonly leaderEpoch: number;
-  /** Of the reader: changes with each seek. */
+  /** The reader's position id, which changes with each seek. */
   readonly positionId: number;
   readonly topicId?: Uuid | undefined;
   /** The reader has moved on to a new topic of the same name. */
@@ -70,10 +72,10 @@ export class CommitPositions {
     string,
     { offset: number; positionId: number; topicId: Uuid | undefined }
   >();
-  /** Partitions that were given up while the program had records of them that were not committed. */
+  /** Partitions that were given up while the application still held uncommitted records from them. */
   readonly #cutOff = new Map<string, TopicPartition>();
 
-  /** The committed offset of a partition when it is assigned; -1: none. */
+  /** The committed offset of a partition when it is assigned; -1 if there is none. */
   add(partition: TopicPartition, offset: number, positionId: number, topicId?: Uuid): void {
     this.#acknowledged.set(topicPartitionKey(partition), { offset, positionId, topicId });
   }
@@ -94,7 +96,7 @@ export class CommitPositions {
     return cutOff;
   }
 
-  /** Those of the positions that have to be committed. */
+  /** The positions that need committing. */
   due(positions: readonly CommitPosition[]): CommitEntry[] {
     const entries: CommitEntry[] = [];
     for (const position of positions) {
@@ -110,7 +112,10 @@ export class CommitPositions {
     return entries;
   }
 
-  /** The brokers have these. `positionIdOf` returns null for partitions that were sought or lost since. */
+  /**
+   * Records that the brokers have stored these offsets. `positionIdOf` returns null for partitions that were
+   * sought or lost since.
+   */
   acknowledge(
     entries: readonly CommitEntry[],
     positionIdOf: (partition: TopicPartition) => number | null,
@@ -154,7 +159,7 @@ export function commitTopics(entries: readonly CommitEntry[]): CommitTopic[] {
   }));
 }
 
-/** Checks an offset of the program. Throws ClientError INVALID_OPTION. */
+/** Checks an offset passed by the application. Throws ClientError INVALID_OPTION. */
 export function readCommit(given: OffsetCommit, call: string): CommitEntry {
   const { topic, partition, offset, metadata } = given;
   const isTopic = typeof topic === "string" && topic !== "";

@@ -1,7 +1,7 @@
-// shell: assigns partitions to a member of a group and revokes them, for both protocols. A revoked partition
-// hands out no more records, running handlers end, processed records are committed, and listeners are called.
-// Only then may another member own it. An assigned one begins at the committed offset, or where `offsetReset`
-// says, and hands out records after the listeners are done.
+// shell: adds and revokes a group member's partitions, for both protocols. On revocation, the partition stops
+// returning records, running handlers finish, processed records are committed, and listeners are called. Only
+// then may another member own it. A new partition starts at the committed offset, or according to
+// `offsetReset`, and returns records once the listeners have finished.
 import type { ClientEnv } from "../../base/ports/env.ts";
 import { withTimeout } from "../../base/with-timeout.ts";
 import type { Cluster } from "../cluster/cluster.ts";
@@ -20,10 +20,10 @@ import type { StartOffsets } from "./start-offsets.ts";
 
 /** After this time, partitions whose start offset is known begin without the others. */
 const startWaitMs = 3_000;
-/** One attempt to look up offsets or to commit them. */
+/** Time limit for one attempt to look up or commit offsets. */
 const attemptMs = 30_000;
 
-interface OwnedPartitionsParts {
+interface OwnedPartitionsDeps {
   readonly env: ClientEnv;
   readonly cluster: Cluster;
   readonly settings: ConsumerSettings;
@@ -40,17 +40,17 @@ interface OwnedPartitionsParts {
 }
 
 export class OwnedPartitions {
-  readonly #parts: OwnedPartitionsParts;
+  readonly #deps: OwnedPartitionsDeps;
   /** Runs of handlers. */
   readonly #runs = new Set<RevokedListener>();
   #assignmentIds = 0;
 
-  constructor(parts: OwnedPartitionsParts) {
-    this.#parts = parts;
+  constructor(deps: OwnedPartitionsDeps) {
+    this.#deps = deps;
   }
 
   get all(): TopicPartition[] {
-    return this.#parts.assigned.all.map(({ reader: { topic, partition } }) => ({ topic, partition }));
+    return this.#deps.assigned.all.map(({ reader: { topic, partition } }) => ({ topic, partition }));
   }
 
   onRevoked(listener: RevokedListener): () => void {
@@ -59,12 +59,12 @@ export class OwnedPartitions {
   }
 
   /**
-   * Gives partitions up, after `timeoutMs` at the latest. `lost` resolves when the member is removed from the
-   * group meanwhile: then nothing is committed.
+   * Gives up partitions within `timeoutMs`. `lost` resolves if the member is removed from the group in the
+   * meantime, in which case nothing is committed.
    */
   async revoke(partitions: readonly TopicPartition[], timeoutMs: number, lost: Promise<void>): Promise<void> {
     if (partitions.length === 0) return;
-    const { env, settings, assigned } = this.#parts;
+    const { env, settings, assigned } = this.#deps;
     const deadlineMs = env.clock.monotonicMs() + timeoutMs;
     const leftMs = (): number => Math.max(0, deadlineMs - env.clock.monotonicMs());
     for (const partition of partitions) assigned.find(partition)?.hold();
@@ -78,9 +78,9 @@ export class OwnedPartitions {
     await this.#wait(Promise.race([workEnded, gone]), leftMs() * 0.8);
     if (!isLost && settings.autoCommit) {
       const commitMs = Math.max(1, leftMs() * 0.7);
-      const committed = this.#parts.commit(partitions, commitMs).catch((error: Error) => {
-        const facts = { group: this.#parts.groupId, reason: error.message };
-        env.log.warn(facts, "offsets of revoked partitions were not committed; their records are read again");
+      const committed = this.#deps.commit(partitions, commitMs).catch((error: Error) => {
+        const facts = { group: this.#deps.groupId, reason: error.message };
+        env.log.warn(facts, "offsets of revoked partitions were not committed; their records will be reread");
       });
       await this.#wait(Promise.race([committed, gone]), commitMs);
     }
@@ -97,22 +97,22 @@ export class OwnedPartitions {
     this.#emit("partitionsLost", partitions);
     const calls = [
       this.#callRuns(partitions, "lost"),
-      this.#callListener(this.#parts.settings.onLost, partitions),
+      this.#callListener(this.#deps.settings.onLost, partitions),
     ];
     await this.#wait(Promise.all(calls), timeoutMs);
   }
 
   /**
-   * Resolves with true when records of the partitions may be handed out. With false when `isMember` was false
-   * meanwhile; the partitions may then be among the owned ones, to be lost with them. Rejects with
-   * BrokerError when the committed offsets cannot be fetched.
+   * Resolves with true once the partitions may return records. Resolves with false if `isMember` became false
+   * in the meantime; the partitions may then already count as owned, and are lost with the others. Rejects
+   * with BrokerError if the committed offsets cannot be fetched.
    */
   async assign(
     partitions: readonly TopicPartition[],
     timeoutMs: number,
     isMember: () => boolean,
   ): Promise<boolean> {
-    const { settings, assigned, cluster, topicOf } = this.#parts;
+    const { settings, assigned, cluster, topicOf } = this.#deps;
     for (const { topic } of partitions) cluster.track(topic);
     const committed = await this.#fetchCommitted(partitions, isMember);
     if (committed === null || !isMember()) return false;
@@ -134,22 +134,22 @@ export class OwnedPartitions {
     return true;
   }
 
-  /** The consumer is being closed: lets runs end their work. */
+  /** Lets runs finish their work while the consumer closes. */
   async endRuns(timeoutMs: number): Promise<void> {
     const partitions = this.all;
     if (partitions.length > 0) await this.#wait(this.#callRuns(partitions, "revoked"), timeoutMs);
   }
 
-  /** The consumer is being closed, and its last commit is done. */
+  /** Call while the consumer closes, after its last commit. */
   async callRevokedAtClose(timeoutMs: number): Promise<void> {
     const partitions = this.all;
     if (partitions.length === 0) return;
-    await this.#wait(this.#callListener(this.#parts.settings.onRevoked, partitions), timeoutMs);
+    await this.#wait(this.#callListener(this.#deps.settings.onRevoked, partitions), timeoutMs);
     this.#emit("partitionsRevoked", partitions);
   }
 
   #readerFrom({ topic, partition }: TopicPartition, start: CommittedOffset | null): PartitionReader {
-    const { env, settings, positions } = this.#parts;
+    const { env, settings, positions } = this.#deps;
     const offset = start?.offset ?? -1;
     const leaderEpoch = start?.leaderEpoch ?? -1;
     const assignmentId = ++this.#assignmentIds;
@@ -167,14 +167,14 @@ export class OwnedPartitions {
     partitions: readonly TopicPartition[],
     isMember: () => boolean,
   ): Promise<ReadonlyMap<string, CommittedOffset | null> | null> {
-    const { env, offsets, cluster } = this.#parts;
+    const { env, offsets, cluster } = this.#deps;
     while (isMember()) {
       try {
-        return await offsets.fetch(partitions, { timeoutMs: attemptMs, goesOn: isMember });
+        return await offsets.fetch(partitions, { timeoutMs: attemptMs, shouldContinue: isMember });
       } catch (error) {
         if (!isRetriable(error) || cluster.isClosed) throw error;
         const facts = { reason: asError(error).message };
-        env.log.warn(facts, "committed offsets cannot be fetched, still trying");
+        env.log.warn(facts, "cannot fetch the committed offsets; retrying");
       }
     }
     return null;
@@ -182,7 +182,7 @@ export class OwnedPartitions {
 
   /** Looks up where partitions without a committed offset begin. Slow leaders do not delay the others. */
   async #findStarts(readers: readonly PartitionReader[]): Promise<void> {
-    const { isRetryTopic, settings, cluster, groupId } = this.#parts;
+    const { isRetryTopic, settings, cluster, groupId } = this.#deps;
     const searched: PartitionReader[] = [];
     for (const reader of readers) {
       const { topic, partition } = reader;
@@ -200,9 +200,9 @@ export class OwnedPartitions {
   }
 
   async #findStartsOf(readers: readonly PartitionReader[]): Promise<void> {
-    const { env, cluster, settings, starts, assigned } = this.#parts;
+    const { env, cluster, settings, starts, assigned } = this.#deps;
     const versions = new Map(readers.map((reader) => [reader, reader.version]));
-    // A seek by the program, or the loss of the partition, makes the search pointless.
+    // A seek by the application, or the loss of the partition, makes the search pointless.
     const isOpen = (reader: PartitionReader): boolean => reader.version === versions.get(reader);
     for (;;) {
       const open = readers.filter(isOpen);
@@ -223,7 +223,7 @@ export class OwnedPartitions {
           return;
         }
         const facts = { reason: asError(error).message };
-        env.log.warn(facts, "the start offsets of new partitions cannot be looked up, still trying");
+        env.log.warn(facts, "cannot look up the start offsets of new partitions; retrying");
         await cluster.sleeper.sleep(settings.retryBackoffMaxMs).catch(() => {});
       }
     }
@@ -231,15 +231,15 @@ export class OwnedPartitions {
 
   /** So that a member that takes over before the next commit does not begin at a later log end. */
   #commitStarts(partitions: readonly TopicPartition[]): void {
-    const { settings, commit, env } = this.#parts;
+    const { settings, commit, env } = this.#deps;
     if (!settings.autoCommit || settings.offsetReset !== "latest") return;
     commit(partitions, attemptMs).catch((error: Error) => {
-      env.log.debug({ reason: error.message }, "the start offsets of new partitions are committed later");
+      env.log.debug({ reason: error.message }, "will commit the start offsets of new partitions later");
     });
   }
 
   #remove(partitions: readonly TopicPartition[]): void {
-    const { assigned, cluster, positions } = this.#parts;
+    const { assigned, cluster, positions } = this.#deps;
     const removed = topicPartitionKeys(partitions);
     const left = assigned.all.filter(({ reader }) => !removed.has(topicPartitionKey(reader)));
     positions.remove(partitions.map((one) => assigned.find(one)).filter((reader) => reader !== null));
@@ -254,8 +254,8 @@ export class OwnedPartitions {
       await listener?.(partitions);
     } catch (error) {
       const { message } = asError(error);
-      const text = `a listener for partitions of group ${this.#parts.groupId} failed: ${message}`;
-      this.#parts.assigned.fail(new ClientError("LISTENER_FAILED", text, { cause: error }), true);
+      const text = `a listener for partitions of group ${this.#deps.groupId} failed: ${message}`;
+      this.#deps.assigned.fail(new ClientError("LISTENER_FAILED", text, { cause: error }), true);
     }
   }
 
@@ -265,7 +265,7 @@ export class OwnedPartitions {
         await listener(partitions, why);
       } catch (error) {
         const facts = { reason: asError(error).message };
-        this.#parts.env.log.error(facts, "a run failed while its partitions were given up");
+        this.#deps.env.log.error(facts, "a run failed while its partitions were being revoked");
       }
     };
     await Promise.all([...this.#runs].map(callRun));
@@ -274,16 +274,16 @@ export class OwnedPartitions {
   /** Never rejects. */
   async #wait(work: Promise<unknown>, timeoutMs: number): Promise<void> {
     const settled = work.catch(() => {});
-    await withTimeout(this.#parts.env.clock, timeoutMs, settled);
+    await withTimeout(this.#deps.env.clock, timeoutMs, settled);
   }
 
   #emit(
     kind: "partitionsAssigned" | "partitionsRevoked" | "partitionsLost",
     partitions: readonly TopicPartition[],
   ): void {
-    const { settings, groupId, env } = this.#parts;
+    const { settings, groupId, env } = this.#deps;
     const facts = { group: groupId, kind, partitions: partitions.length };
-    env.log.info(facts, "the partitions of the group member changed");
+    env.log.info(facts, "the member's assignment changed");
     const event: GroupEvent = { kind, groupId, partitions };
     emitEvent(settings.onEvent, event);
   }

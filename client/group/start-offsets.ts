@@ -1,6 +1,6 @@
-// shell: where a member begins to read partitions without a committed offset: as `offsetReset` says. With
-// "latest", partitions that existed when the group began are read from their end, and partitions that were
-// added later from their first record, so that the group misses nothing of them.
+// shell: chooses the start offset of partitions without a committed offset, according to `offsetReset`. With
+// "latest", partitions that existed when the group started are read from the end, and later ones from the
+// beginning, so that the group misses none of their records.
 import type { ClientEnv } from "../../base/ports/env.ts";
 import type { Cluster } from "../cluster/cluster.ts";
 import { listOffsetsAt, type OffsetAnswer, type OffsetQuery } from "../cluster/list-offsets.ts";
@@ -13,15 +13,16 @@ import type { CommittedOffset } from "./offset-commit.ts";
 import type { TopicLookup, TopicShape } from "./topic-lookup.ts";
 
 /**
- * A partition whose first record is younger is new to every group that has committed something. Members may
- * take that long to find new partitions: Kafka's clients refresh their metadata every five minutes.
+ * A partition whose first record is younger than this counts as new to every group that has committed
+ * something. Members may take that long to find new partitions: Kafka's clients refresh their metadata every
+ * five minutes.
  */
 const youngMs = 600_000;
-/** Committed offsets of a topic that are compared with the times of records. */
+/** How many of a topic's committed offsets are compared with record timestamps. */
 const comparedOffsetsMax = 8;
 const attemptMs = 30_000;
 
-interface StartOffsetsParts {
+interface StartOffsetsDeps {
   readonly env: ClientEnv;
   readonly cluster: Cluster;
   readonly settings: ConsumerSettings;
@@ -34,7 +35,7 @@ interface StartOffsetsParts {
 }
 
 export class StartOffsets {
-  readonly #parts: StartOffsetsParts;
+  readonly #deps: StartOffsetsDeps;
   /** The topics that existed when this member subscribed to them, as they were then. */
   #subscribedShapes: ReadonlyMap<string, TopicShape> = new Map();
   #subscription: Subscription | null = null;
@@ -44,13 +45,13 @@ export class StartOffsets {
   /** Added partitions that this member has begun to read, by topic id and partition. */
   readonly #begun = new Set<string>();
 
-  constructor(parts: StartOffsetsParts) {
-    this.#parts = parts;
+  constructor(deps: StartOffsetsDeps) {
+    this.#deps = deps;
   }
 
   /** The member subscribes or changes its subscription: what exists now was not added later. */
   subscribed(subscription: Subscription): void {
-    const { settings, offsetResetOf } = this.#parts;
+    const { settings, offsetResetOf } = this.#deps;
     const resets = subscription.kind === "names" ? subscription.topics.map(offsetResetOf) : [];
     if (![settings.offsetReset, ...resets].includes("latest")) return;
     this.#looking = this.#looking.then(() => this.#rememberShapes(subscription)).catch(() => {});
@@ -65,9 +66,9 @@ export class StartOffsets {
     });
   }
 
-  /** One answer for each partition, in the same order. Rejects as `lookUp` does. */
+  /** Returns one result per partition, in the same order. Rejects like `lookUp`. */
   async find(partitions: readonly TopicPartition[]): Promise<OffsetAnswer[]> {
-    const { offsetResetOf, isRetryTopic, lookUp } = this.#parts;
+    const { offsetResetOf, isRetryTopic, lookUp } = this.#deps;
     const { earliest, latest } = listOffsetsAt;
     const found = await lookUp(
       partitions.map(({ topic, partition }) => {
@@ -88,7 +89,7 @@ export class StartOffsets {
   }
 
   async #rememberShapes(subscription: Subscription): Promise<void> {
-    const { topics, cluster, settings } = this.#parts;
+    const { topics, cluster, settings } = this.#deps;
     const before = this.#subscription;
     while (!cluster.isClosed) {
       try {
@@ -105,19 +106,19 @@ export class StartOffsets {
   }
 
   #idOf({ topic, partition }: TopicPartition): string {
-    return `${this.#parts.cluster.cache.topic(topic)?.topicId ?? topic} ${partition}`;
+    return `${this.#deps.cluster.cache.topic(topic)?.topicId ?? topic} ${partition}`;
   }
 
   /** Which of these partitions, none of them empty, were added after the group began. */
   async #addedOf(partitions: readonly TopicPartition[]): Promise<readonly TopicPartition[]> {
-    const { env, lookUp } = this.#parts;
+    const { env, lookUp } = this.#deps;
     const added = partitions.filter((partition) => this.#isNewToMember(partition));
     const others = partitions.filter((partition) => !this.#isNewToMember(partition));
     // Only a member that is newer than its group may have missed that a partition was added.
     if (others.length === 0 || !this.#isGroupOlder) return added;
     const committed = await this.#allCommitted();
     const firstRecords = (await lookUp(others.map((partition) => queryFor(partition, 0))))
-      // Without offset 0 a partition is old, or compacted.
+      // A partition that no longer has offset 0 is old or compacted.
       .filter((first) => first.offset === 0)
       .sort((one, other) => one.foundTimestamp - other.foundTimestamp);
     const youngFromMs = env.clock.wallMs() - youngMs;
@@ -138,16 +139,16 @@ export class StartOffsets {
     if (this.#begun.has(this.#idOf(partition))) return false;
     const before = this.#subscribedShapes.get(topic);
     if (before === undefined || partition.partition >= before.partitions) return true;
-    const now = this.#parts.cluster.cache.topic(topic);
+    const now = this.#deps.cluster.cache.topic(topic);
     return now !== null && before.topicId !== now.topicId;
   }
 
   /** All offsets that the group has committed; empty when the brokers are too old to list them. */
   async #allCommitted(): Promise<readonly CommittedOffset[]> {
-    const { offsets, cluster, env } = this.#parts;
+    const { offsets, cluster, env } = this.#deps;
     try {
-      const goesOn = (): boolean => !cluster.isClosed;
-      const found = await offsets.fetch(null, { timeoutMs: attemptMs, goesOn });
+      const shouldContinue = (): boolean => !cluster.isClosed;
+      const found = await offsets.fetch(null, { timeoutMs: attemptMs, shouldContinue });
       return [...found.values()].filter((committed) => committed !== null);
     } catch (error) {
       if (isRetriable(error)) throw error;
@@ -160,15 +161,14 @@ export class StartOffsets {
   }
 
   /**
-   * Those partitions of one topic that had their first record after every record that the group has committed
-   * in other partitions. `firstRecords` is sorted by time: if one partition was added since then, all younger
-   * ones were too.
+   * The partitions of one topic whose first record is newer than every record that the group has committed in
+   * other partitions. `firstRecords` is sorted by time, so once one partition qualifies, all later ones do.
    */
   async #addedSinceCommits(
     firstRecords: readonly OffsetAnswer[],
     committed: readonly CommittedOffset[],
   ): Promise<readonly OffsetAnswer[]> {
-    const { cluster, lookUp } = this.#parts;
+    const { cluster, lookUp } = this.#deps;
     const compared = committed
       // With offset 0 no record was read, and a partition without a leader would delay the others.
       .filter(({ topic, offset }) => topic === firstRecords[0]!.topic && offset > 0)
@@ -192,9 +192,7 @@ function queryFor({ topic, partition }: TopicPartition, timestamp: number): Offs
   return { topic, partition, timestamp };
 }
 
-/**
- * Whether the subscription includes the topic. With a pattern that only the broker can match, true for all.
- */
+/** Whether the subscription includes the topic. Always true for a pattern that only the broker evaluates. */
 function isIn(subscription: Subscription, name: string): boolean {
   if (subscription.kind === "names") return subscription.topics.includes(name);
   if (subscription.kind === "brokerPattern") return true;

@@ -8,7 +8,7 @@ import type { Cluster } from "../cluster/cluster.ts";
 import { compareText } from "../topic-partition.ts";
 import { matchTopics, type Subscription } from "./group-options.ts";
 
-/** A topic as it was at some time. */
+/** A snapshot of a topic. */
 export interface TopicShape {
   readonly topicId: Uuid;
   readonly partitions: number;
@@ -23,7 +23,7 @@ export class TopicLookup {
   readonly #retryTopics: () => Iterable<string>;
   readonly #nameById = new Map<Uuid, string>();
 
-  /** `retryTopics`: topics that are subscribed to besides, for runs. */
+  /** `retryTopics` are the additional topics that runs subscribe to. */
   constructor(cluster: Cluster, options: { timeoutMs: number; retryTopics: () => Iterable<string> }) {
     this.#cluster = cluster;
     this.#timeoutMs = options.timeoutMs;
@@ -53,8 +53,8 @@ export class TopicLookup {
   }
 
   /**
-   * The topics that exist, of these or (null) of all. Asks a second time for missing ones, since the first
-   * broker may not know a new topic yet. Rejects with ClientError.
+   * Returns those of the given topics that exist, or all topics if null. Asks a second time for missing ones,
+   * since the first broker may not know a new topic yet. Rejects with ClientError.
    */
   async shapes(names: readonly string[] | null): Promise<ReadonlyMap<string, TopicShape>> {
     const shapes = new Map<string, TopicShape>();
@@ -73,7 +73,7 @@ export class TopicLookup {
     }
   }
 
-  /** The names of these ids, as far as they are known. */
+  /** The names of these topic ids, where known. */
   names(topicIds: readonly Uuid[]): ReadonlyMap<Uuid, string> {
     const names = new Map<Uuid, string>();
     for (const id of topicIds) {

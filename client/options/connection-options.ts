@@ -7,7 +7,7 @@ import { type OptionRules, readOptions, text, whole } from "./read-options.ts";
 export interface ConnectionOptions {
   /**
    * Addresses of one or more brokers: `"host:port,host:port"` or a list (Kafka: `bootstrap.servers`). The
-   * client learns the other brokers from them. The port is 9092 if not given.
+   * client discovers the other brokers through them. The port defaults to 9092.
    */
   readonly bootstrap: string | readonly string[];
   /**
@@ -26,23 +26,23 @@ export interface ConnectionOptions {
    */
   readonly connectTimeoutMs: number;
   /**
-   * Wait before the first retry, in ms; it doubles with each further one (`retry.backoff.ms`; 100 in Kafka).
+   * Delay before the first retry, in ms; it doubles with each retry (`retry.backoff.ms`; 100 in Kafka).
    * @default 50
    */
   readonly retryBackoffMs: number;
   /**
-   * Longest wait before a retry, in ms (`retry.backoff.max.ms`; 1000 in Kafka).
+   * Maximum delay between retries, in ms (`retry.backoff.max.ms`; 1000 in Kafka).
    * @default 500
    */
   readonly retryBackoffMaxMs: number;
   /**
-   * Metadata of the cluster is refreshed at least this often, in ms (`metadata.max.age.ms`).
+   * Maximum time between metadata refreshes, in ms (`metadata.max.age.ms`).
    * @default 300_000
    */
   readonly metadataMaxAgeMs: number;
   /**
-   * Called with what happens in the client: connections, changes of leaders, batches that are retried or
-   * fail, rebalances. Errors that it throws are ignored.
+   * Receives the client's events: connections, leader changes, retried and failed batches, and rebalances.
+   * Errors that it throws are ignored.
    * @default null
    */
   readonly onEvent: OnClientEvent | null;
@@ -62,7 +62,7 @@ export const connectionRules: OptionRules<ConnectionOptions> = {
     problem: (value) =>
       typeof value === "string" || (Array.isArray(value) && value.every((item) => typeof item === "string"))
         ? null
-        : 'a text like "host:port,host:port", or a list of such texts',
+        : 'a string like "host:port,host:port", or an array of such strings',
   },
   clientId: text("ottla"),
   requestTimeoutMs: whole(10, 3_600_000, 30_000),

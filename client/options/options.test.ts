@@ -34,7 +34,7 @@ describe("options", () => {
     expect(producer({ lingerMS: 5 })).toThrow('there is no option "lingerMS"; did you mean "lingerMs"?');
     expect(producer({ "linger.ms": 5 })).toThrow('did you mean "lingerMs"?');
     expect(producer({ compresion: "gzip" })).toThrow('did you mean "compression"?');
-    expect(producer({ xyzzy: 1 })).toThrow("known are bootstrap,");
+    expect(producer({ xyzzy: 1 })).toThrow("valid options are bootstrap,");
   });
 
   it("that are wrong quote the value and say what it should be", () => {
@@ -71,9 +71,9 @@ describe("options", () => {
     );
     expect(consumer({ groupProtocol: "consumer", assignors: ["range"] })).toThrow("give remoteAssignor");
     expect(consumer({ groupProtocol: "classic", remoteAssignor: "uniform" })).toThrow("give assignors");
-    expect(consumer({ assignors: ["range"], remoteAssignor: "uniform" })).toThrow("exclude each other");
+    expect(consumer({ assignors: ["range"], remoteAssignor: "uniform" })).toThrow("cannot be combined");
     const pair = { heartbeatIntervalMs: 3_000, sessionTimeoutMs: 3_000 };
-    expect(consumer(pair)).toThrow("the first should be less, best at most a third");
+    expect(consumer(pair)).toThrow("the first should be less, ideally at most a third");
     // Not given, the interval fits the session.
     expect(consumer({ sessionTimeoutMs: 3_000 })().heartbeatIntervalMs).toBeNull();
   });

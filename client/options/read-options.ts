@@ -4,7 +4,7 @@ import { nearestName } from "../../base/nearest-name.ts";
 import { ClientError } from "../errors.ts";
 
 export interface OptionRule<T> {
-  /** Undefined: the option is required. */
+  /** Undefined for a required option. */
   readonly defaultValue: T | undefined;
   /** Returns what the value should be, or null if it is valid. */
   readonly problem: (value: unknown) => string | null;
@@ -21,7 +21,7 @@ export function readOptions<T extends object>(caller: string, rules: OptionRules
   for (const name of Object.keys(given)) {
     if (Object.hasOwn(rules, name)) continue;
     const near = nearestOption(name, names);
-    const advice = near === null ? `known are ${names.join(", ")}` : `did you mean "${near}"?`;
+    const advice = near === null ? `valid options are ${names.join(", ")}` : `did you mean "${near}"?`;
     throw new ClientError("INVALID_OPTION", `${caller}: there is no option "${name}"; ${advice}`);
   }
   const read: Record<string, unknown> = {};
@@ -54,7 +54,7 @@ function nearestOption(wrong: string, names: readonly string[]): string | null {
   return names.find((name) => normalize(name) === near) ?? null;
 }
 
-/** A value as messages show it. */
+/** Formats a value for an error message. */
 export function quote(value: unknown): string {
   if (typeof value === "string") return JSON.stringify(value);
   if (typeof value === "function") return "a function";
@@ -79,13 +79,13 @@ export function flag(defaultValue: boolean): OptionRule<boolean> {
 export function text(defaultValue: string | undefined): OptionRule<string> {
   return {
     defaultValue,
-    problem: (value) => (typeof value === "string" && value !== "" ? null : "a text that is not empty"),
+    problem: (value) => (typeof value === "string" && value !== "" ? null : "a non-empty string"),
   };
 }
 
 /** A string that may be empty. */
 export function anyText(defaultValue: string): OptionRule<string> {
-  return { defaultValue, problem: (value) => (typeof value === "string" ? null : "a text") };
+  return { defaultValue, problem: (value) => (typeof value === "string" ? null : "a string") };
 }
 
 export function oneOf<const T>(values: readonly T[], defaultValue: T): OptionRule<T> {

@@ -1,5 +1,5 @@
-// core: reads points in time from users: a Date, milliseconds since 1970, or ISO 8601. A time without a zone
-// is in UTC, so that a command does the same on every machine.
+// core: parses times given by users: a Date, Unix milliseconds, or ISO 8601. A time without a zone is in UTC,
+// so that a command behaves the same on every machine.
 
 /** For messages: what `timeOf` accepts. */
 export const timeShould = "a Date, milliseconds since 1970, or an ISO 8601 time like 2026-01-31T12:00:00Z";
@@ -7,7 +7,7 @@ export const timeShould = "a Date, milliseconds since 1970, or an ISO 8601 time 
 const iso =
   /^(\d{4}-\d{2}-\d{2})(?:[T ](\d{2}:\d{2}(?::\d{2}(?:[.,]\d{1,9})?)?)(Z|[+-]\d{2}(?::?\d{2})?)?)?$/i;
 
-/** Returns milliseconds since 1970, or null if the value is not a time or is before 1970. */
+/** Returns Unix milliseconds, or null if the value is not a time or is before 1970. */
 export function timeOf(given: unknown): number | null {
   const time = given instanceof Date ? given.getTime() : typeof given === "string" ? parseIso(given) : given;
   return typeof time === "number" && Number.isSafeInteger(time) && time >= 0 ? time : null;

@@ -1,5 +1,5 @@
-// core: collects records in one queue for each partition, and chooses the partition of a record that names
-// none.
+// core: collects records in one queue per partition, and chooses a partition for records that do not specify
+// one.
 import type { Random } from "../../base/ports/random.ts";
 import type { TopicInfo } from "../cluster/metadata-cache.ts";
 import { ClientError } from "../errors.ts";
@@ -58,9 +58,9 @@ class PartitionChooser {
   readonly #partitioner: Partitioner;
   readonly #random: Random;
   readonly #batchBytes: number;
-  /** The partition of records without a key, with "sticky"; -1: choose one. */
+  /** The current "sticky" partition for keyless records; -1 if one has to be chosen. */
   #sticky = -1;
-  /** Bytes that it was given. */
+  /** Bytes sent to the sticky partition so far. */
   #stickyBytes = 0;
   /** Counts records without a key, with "roundRobin". */
   #turn: number;

@@ -17,14 +17,14 @@ export interface ProducerIdentity {
   readonly epoch: number;
 }
 
-/** Who is told what became of a record, or of several that follow each other and belong together. */
+/** Receives the outcome of a record, or of consecutive records that belong together. */
 interface Report {
   readonly timestamp: number;
   readonly onDelivered: OnDelivered | RecordGroup;
   records: number;
 }
 
-/** A batch begins with this much memory, and takes more when it needs it. */
+/** Initial size of a batch's buffer, which grows as needed. */
 const firstBytes = 1_024;
 
 export class Batch {
@@ -72,7 +72,7 @@ export class Batch {
     return this.#writer.count;
   }
 
-  /** False: the batch would have more than `bytesMax` bytes. */
+  /** Returns false if the batch would exceed `bytesMax`. */
   add(record: PendingRecord, bytesMax = Number.POSITIVE_INFINITY): boolean {
     if (!this.#writer.add(record, bytesMax)) return false;
     this.reservedBytes += record.bytes;
@@ -152,7 +152,7 @@ export class Batch {
     return copy;
   }
 
-  /** `baseOffset` -1: unknown. `appendTimeMs` -1: the topic keeps the timestamps of the producer. */
+  /** `baseOffset` is -1 if unknown. `appendTimeMs` is -1 if the topic keeps the producer's timestamps. */
   reportSuccess(baseOffset: number, appendTimeMs: number, onThrow: (error: Error) => void): void {
     const { topic, partition } = this;
     let before = 0;
@@ -184,7 +184,7 @@ export class Batch {
   }
 }
 
-/** An error in one of the user's functions must not keep the results of other records back. */
+/** An error in one user callback must not prevent the other records from being reported. */
 function callReport(report: () => void, onThrow: (error: Error) => void): void {
   try {
     report();

@@ -1,5 +1,4 @@
-// shell: the memory for records that are not delivered yet, up to `bufferBytes`. Those for which there is no
-// space wait, in order.
+// shell: limits the memory of undelivered records to `bufferBytes`. Records that do not fit wait in order.
 import { limits } from "../../base/limits.ts";
 import type { Clock, Timer } from "../../base/ports/clock.ts";
 import { ClientError } from "../errors.ts";
@@ -32,8 +31,8 @@ export class BufferPool {
   }
 
   /**
-   * Reserves memory and calls `onReserved` synchronously with that, which keeps the order of the records.
-   * Returns undefined if there was space, otherwise a promise for it. The promise rejects with ClientError
+   * Reserves memory and calls `onReserved` synchronously as it does so, which preserves record order. Returns
+   * undefined if there was space, otherwise a promise for it. The promise rejects with ClientError
    * BUFFER_FULL or CLOSED, and then nothing is reserved.
    */
   reserve(bytes: number, onReserved: () => void): Promise<void> | undefined {
@@ -44,7 +43,7 @@ export class BufferPool {
       return undefined;
     }
     if (this.#waiters.size >= limits.producerWaitingSendsMax) {
-      const text = `send: ${this.#waiters.size} records already wait for space in the buffer`;
+      const text = `send: ${this.#waiters.size} records are already waiting for space in the buffer`;
       return Promise.reject(
         new ClientError("BUFFER_FULL", `${text}; await the promise that enqueue returns`),
       );
@@ -74,7 +73,7 @@ export class BufferPool {
     this.refuseWaiters(closedError());
   }
 
-  /** The promises of all who wait for space reject with this error. */
+  /** Rejects every caller that is waiting for space. */
   refuseWaiters(error: Error): void {
     const waiters = [...this.#waiters];
     this.#waiters.clear();

@@ -1,5 +1,5 @@
-// core: decides when a topic that the producer knows counts as deleted. One answer does not show that: a
-// broker that lags behind may not know a new topic yet.
+// core: decides when a topic that the producer knows counts as deleted. One response is not proof: a broker
+// that lags behind may not know a new topic yet.
 
 export class DeletedTopics {
   readonly #unknownTopicMs: number;

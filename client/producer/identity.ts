@@ -19,9 +19,7 @@ export class Identity {
   /** Why the last request failed. */
   lastProblem: Error | null = null;
 
-  /**
-   * `onChange` is called with null when there is a new identity, or with an error that a retry cannot solve.
-   */
+  /** `onChange` is called with null when there is a new identity, or with a non-retriable error. */
   constructor(
     env: ClientEnv,
     cluster: Cluster,

@@ -1,4 +1,4 @@
-// shell: the Produce requests of a producer that wait for a response.
+// shell: a producer's Produce requests that are awaiting a response.
 import type { Cluster } from "../cluster/cluster.ts";
 import type { BrokerInfo } from "../cluster/metadata-cache.ts";
 import type { Connection } from "../connection/connection.ts";

@@ -29,7 +29,7 @@ export interface QueueSettings {
   readonly deliveryTimeoutMs: number;
   readonly maxInFlight: number;
   readonly idempotent: boolean;
-  /** Not null: the queue belongs to a transactional producer. */
+  /** Set if the queue belongs to a transactional producer. */
   readonly transactionalId?: string | null;
 }
 
@@ -78,7 +78,7 @@ export class PartitionQueue {
     return this.#batches;
   }
 
-  /** True if it has more than what is in flight. */
+  /** True if it has batches that are not in flight. */
   get hasWaiting(): boolean {
     return this.#batches.some((batch) => batch.connection === null);
   }
@@ -88,7 +88,10 @@ export class PartitionQueue {
     return this.#settings.idempotent && this.#identity === null;
   }
 
-  /** The producer id whose last epoch was used up here; the next identity must have another id. -1: none. */
+  /**
+   * The producer id whose last epoch was used up here; the next identity must have another id. -1 if there is
+   * none.
+   */
   get usedUpProducerId(): number {
     return this.#usedUpProducerId;
   }
@@ -100,8 +103,8 @@ export class PartitionQueue {
   }
 
   /**
-   * For the first batch of a transaction: another identity, if nothing of the one before is left. Returns
-   * false while a batch of an aborted transaction is still in flight.
+   * Switches identity for the first batch of a transaction. Returns false while a batch from an aborted
+   * transaction is still in flight.
    */
   restart(identity: ProducerIdentity): boolean {
     if (this.#batches.some(({ sequence }) => sequence >= 0)) return false;
@@ -211,8 +214,8 @@ export class PartitionQueue {
   }
 
   /**
-   * The broker misses an earlier batch, or does not know the producer. Returns "ambiguous" if the batch was
-   * removed because it may be in the log: then it must be reported as failed.
+   * The broker is missing an earlier batch, or does not know the producer. Returns "ambiguous" if the batch
+   * was removed because it may be in the log: then it must be reported as failed.
    */
   onSequenceError(batch: Batch, retryAtMs: number): "retry" | "ambiguous" {
     batch.connection = null;
@@ -263,7 +266,7 @@ export class PartitionQueue {
     return expired;
   }
 
-  /** When the queue must be looked at again, if nothing else happens before. Infinity: never. */
+  /** When to check the queue again if nothing else happens first; Infinity for never. */
   nextDueMs(nowMs: number): number {
     let dueMs = Number.POSITIVE_INFINITY;
     for (const batch of this.#batches) {

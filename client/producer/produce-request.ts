@@ -44,7 +44,7 @@ export function partitionResponses(response: ProduceResponse): PartitionResponse
   );
 }
 
-/** The new leader, which a refusal names from Produce 10 on (KIP-951). */
+/** The new leader, which error responses include since Produce version 10 (KIP-951). */
 export function leaderHint(
   batch: Batch,
   partitionResponse: ProduceResponsePartitionProduceResponse,
@@ -56,7 +56,7 @@ export function leaderHint(
 }
 
 export type ProduceOutcome =
-  /** `baseOffset` -1: an earlier attempt wrote the batch, and the broker does not know its offset. */
+  /** `baseOffset` is -1 if an earlier attempt wrote the batch, and the broker does not know its offset. */
   | { readonly kind: "written"; readonly baseOffset: number; readonly appendTimeMs: number }
   /** `wroteNothing`: this attempt certainly did not write the batch. */
   | { readonly kind: "retry"; readonly wroteNothing: boolean; readonly leaderMayHaveChanged: boolean }

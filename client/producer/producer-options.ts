@@ -1,10 +1,10 @@
-// core: the options of a producer: meaning, defaults, and the rules between them.
+// core: producer options: their meanings, defaults and constraints.
 import type { CompressionName } from "../../base/ports/codecs.ts";
 import { ClientError } from "../errors.ts";
 import { type ConnectionOptions, connectionRules } from "../options/connection-options.ts";
 import { flag, type OptionRules, oneOf, readOptions, whole } from "../options/read-options.ts";
 
-/** What a partitioner function is given: a record without a partition, and the partitions of its topic. */
+/** The input of a custom partitioner: a record without a partition, and its topic's partitions. */
 export interface PartitionQuestion {
   readonly topic: string;
   /** The encoded key; null for a record without one. */
@@ -16,10 +16,10 @@ export interface PartitionQuestion {
 }
 
 /**
- * Chooses the partition of a record that names none. Records with a key go to the partition of the key's
- * hash, as with Kafka's clients. Without a key, `"sticky"` fills a batch for one partition and then takes
- * another, `"roundRobin"` changes the partition with each record. A function returns the partition's number
- * itself, for records with and without a key.
+ * Chooses a partition for records that do not specify one. The built-in partitioners hash the key as Kafka's
+ * Java client does. For keyless records, `"sticky"` fills a batch for one partition before it moves on, and
+ * `"roundRobin"` switches partition with every record. A function returns the partition number for every
+ * record, with or without a key.
  */
 export type Partitioner = "sticky" | "roundRobin" | ((question: PartitionQuestion) => number);
 
@@ -32,7 +32,7 @@ export interface ProducerSettings extends ConnectionOptions {
    */
   readonly acks: "all" | -1 | 0 | 1;
   /**
-   * Retries write no record twice and keep the order (`enable.idempotence`). Needs `acks: "all"`.
+   * Retries neither duplicate nor reorder records (`enable.idempotence`). Requires `acks: "all"`.
    * @default true with `acks: "all"`, otherwise false
    */
   readonly idempotent: boolean;
@@ -53,15 +53,15 @@ export interface ProducerSettings extends ConnectionOptions {
    */
   readonly compression: CompressionName;
   /**
-   * How long the delivery of a record may take, with all retries, in ms (`delivery.timeout.ms`). After that
-   * it fails with DELIVERY_TIMED_OUT. The time that `send` waits for space in the buffer or for metadata
+   * Time limit for delivering a record, including retries, in ms (`delivery.timeout.ms`). After that it fails
+   * with DELIVERY_TIMED_OUT. The time that `send` waits for space in the buffer or for metadata
    * (`maxBlockMs`) does not count.
    * @default 120_000
    */
   readonly deliveryTimeoutMs: number;
   /**
-   * Produce requests that may wait for a response from one broker (`max.in.flight.requests.per.connection`).
-   * At most 5 with `idempotent`.
+   * Maximum Produce requests in flight per broker (`max.in.flight.requests.per.connection`). At most 5 with
+   * `idempotent`.
    * @default 5
    */
   readonly maxInFlight: number;
@@ -76,32 +76,31 @@ export interface ProducerSettings extends ConnectionOptions {
    */
   readonly maxBlockMs: number;
   /**
-   * How long the brokers may not know a topic before its records fail with UNKNOWN_TOPIC, in ms. A topic that
-   * was just created takes a moment to reach all brokers. With 0, the first response decides.
+   * How long to wait for an unknown topic before its records fail with UNKNOWN_TOPIC, in ms. A new topic
+   * takes a moment to reach all brokers. With 0, the first response decides.
    * @default 5_000
    */
   readonly unknownTopicMs: number;
   /**
-   * Largest Produce request, and so the largest record (`max.request.size`). The topic's `max.message.bytes`
-   * also applies.
+   * Maximum size of a Produce request, and therefore of a record (`max.request.size`). The topic's
+   * `max.message.bytes` also applies.
    * @default 1_048_576 (1 MiB)
    */
   readonly maxRequestBytes: number;
   /**
-   * Chooses the partition of records that name none.
+   * Chooses a partition for records that do not specify one.
    * @default "sticky"
    */
   readonly partitioner: Partitioner;
   /**
-   * The name of a producer that writes in transactions (`transactional.id`). It stays the same when the
-   * program starts again: a new producer ends what the one before has left open, and fences it. Two producers
-   * that work at the same time need different ids.
+   * Enables transactions (`transactional.id`). Keep the id the same across restarts: a new producer finishes
+   * its predecessor's open transaction and fences it. Producers that run at the same time need different ids.
    * @default null (no transactions)
    */
   readonly transactionalId: string | null;
   /**
-   * A transaction that takes longer is aborted, in ms (`transaction.timeout.ms`). Until then, readers of
-   * committed records wait for a producer that has crashed.
+   * Time after which the brokers abort a transaction, in ms (`transaction.timeout.ms`). If the producer
+   * crashes, `readCommitted` consumers are blocked until then.
    * @default 60_000
    */
   readonly transactionTimeoutMs: number;
@@ -113,7 +112,7 @@ export interface ProducerSettings extends ConnectionOptions {
   readonly transactionalIdRenewalMs: number;
 }
 
-/** Options of `new Producer(...)`. Only `bootstrap` is required. */
+/** Options for `new Producer(...)`. Only `bootstrap` is required. */
 export type ProducerOptions = Partial<Omit<ProducerSettings, "bootstrap">> &
   Pick<ProducerSettings, "bootstrap">;
 
@@ -144,7 +143,7 @@ const rules: OptionRules<Omit<ProducerSettings, keyof ConnectionOptions>> = {
     problem: (value) =>
       value === null || (typeof value === "string" && value !== "")
         ? null
-        : "a text that is not empty, or null",
+        : "a non-empty string, or null",
   },
   transactionTimeoutMs: whole(1, int32Max, 60_000),
   transactionalIdRenewalMs: whole(1, int32Max, 3_600_000),

@@ -1,4 +1,4 @@
-// shell: the transactions of a producer, one at a time. Calls of `run` wait for each other.
+// shell: runs a producer's transactions one at a time. Concurrent calls to `run` are queued.
 import type { Clock } from "../../base/ports/clock.ts";
 import { withTimeout } from "../../base/with-timeout.ts";
 import { ClientError } from "../errors.ts";
@@ -7,48 +7,50 @@ import type { SenderTransaction } from "./sender.ts";
 import { Transaction, type TransactionHost } from "./transaction.ts";
 import type { TransactionSession } from "./transaction-session.ts";
 
-interface TransactionsParts extends Omit<TransactionHost, "isClosed" | "begin" | "end"> {
+interface TransactionsDeps extends Omit<TransactionHost, "isClosed" | "begin" | "end"> {
   readonly clock: Clock;
   readonly maxBlockMs: number;
 }
 
-/** A call of `run`. */
+/** A call to `run`. */
 interface Turn {
   readonly begun: PromiseWithResolvers<void>;
   readonly over: PromiseWithResolvers<void>;
 }
 
-/** Closing keeps this part of its time, but no more than `abortMsMax`, to abort an open transaction. */
+/**
+ * The share of the close timeout, capped at `abortMsMax`, that is reserved for aborting an open transaction.
+ */
 const abortShare = 0.2;
 const abortMsMax = 2_000;
 
 export class ProducerTransactions {
-  readonly #parts: TransactionsParts;
+  readonly #deps: TransactionsDeps;
   readonly #session: TransactionSession;
-  /** Resolves when the open transaction has ended; null: none is open. */
+  /** Resolves when the open transaction has ended; null if none is open. */
   #ended: PromiseWithResolvers<void> | null = null;
   #last: Transaction | null = null;
   #lastTurn: Turn | null = null;
   #isClosing = false;
   #isClosed = false;
 
-  constructor(parts: TransactionsParts) {
-    this.#parts = parts;
-    this.#session = parts.session;
+  constructor(deps: TransactionsDeps) {
+    this.#deps = deps;
+    this.#session = deps.session;
   }
 
   get sender(): SenderTransaction {
     return this.#session;
   }
 
-  /** As `ProducerClient.initTransactions`. */
+  /** See `ProducerClient.initTransactions`. */
   async init(): Promise<void> {
     if (this.#isClosing) throw closedError();
     // An open transaction has done it, or its first record will.
     if (this.#ended === null) await this.#session.start();
   }
 
-  /** As `ProducerClient.beginTransaction`. */
+  /** See `ProducerClient.beginTransaction`. */
   begin(): Transaction {
     if (this.#isClosing) throw closedError();
     return this.#begin();
@@ -56,9 +58,9 @@ export class ProducerTransactions {
 
   #begin(): Transaction {
     if (this.#isClosed) throw closedError();
-    const { clock: _clock, maxBlockMs: _maxBlockMs, ...parts } = this.#parts;
+    const { clock: _clock, maxBlockMs: _maxBlockMs, ...deps } = this.#deps;
     this.#last = new Transaction({
-      ...parts,
+      ...deps,
       isClosed: () => this.#isClosed,
       begin: (call) => {
         if (this.#ended !== null) {
@@ -75,7 +77,7 @@ export class ProducerTransactions {
     return this.#last;
   }
 
-  /** As `ProducerClient.transaction`. */
+  /** See `ProducerClient.transaction`. */
   async run<Result>(work: (transaction: Transaction) => Result | Promise<Result>): Promise<Result> {
     if (this.#isClosing) throw closedError();
     const before = this.#lastTurn;
@@ -91,19 +93,21 @@ export class ProducerTransactions {
       return await this.#runNow(work);
     } finally {
       turn.begun.resolve();
-      // After a timeout the call before may still go on.
+      // After a timeout, the previous call may still be running.
       if (before === null) end();
       else void before.over.promise.then(end);
     }
   }
 
-  /** Rejects with ClientError TIMED_OUT: a call within the function of another one would wait for ever. */
+  /**
+   * Rejects with ClientError TIMED_OUT, because a call nested in another one would otherwise wait forever.
+   */
   async #waitFor({ begun, over }: Turn): Promise<void> {
     await begun.promise;
-    const { clock, maxBlockMs } = this.#parts;
+    const { clock, maxBlockMs } = this.#deps;
     await withTimeout(clock, maxBlockMs, over.promise, (): never => {
-      const text = `transaction: the one before has not ended within ${maxBlockMs} ms`;
-      throw new ClientError("TIMED_OUT", `${text}; a transaction cannot contain another`);
+      const text = `transaction: the previous transaction has not ended within ${maxBlockMs} ms`;
+      throw new ClientError("TIMED_OUT", `${text}; transactions cannot be nested`);
     });
   }
 
@@ -127,12 +131,12 @@ export class ProducerTransactions {
   }
 
   /**
-   * Waits for calls of `run`, then aborts what the program has left open: readers of committed records would
-   * wait for its timeout. Takes `timeoutMs` at most. Never rejects.
+   * Waits for pending `run` calls, then aborts any open transaction, which would otherwise block consumers
+   * until its timeout. Takes at most `timeoutMs`. Never rejects.
    */
   async close(timeoutMs: number): Promise<void> {
     this.#isClosing = true;
-    const { clock } = this.#parts;
+    const { clock } = this.#deps;
     const untilMs = clock.monotonicMs() + timeoutMs;
     const reservedMs = Math.min(abortMsMax, timeoutMs * abortShare);
     const turn = this.#lastTurn;
@@ -145,7 +149,7 @@ export class ProducerTransactions {
   }
 }
 
-/** Whether the function threw what the transaction, or one of its records, has failed with. */
+/** Whether the function rethrew the error of the transaction or of one of its records. */
 function isCausedBy(error: unknown, failure: ClientError | null): boolean {
   return failure !== null && (error === failure || error === failure.cause);
 }

@@ -31,11 +31,11 @@ import { Sender } from "./sender.ts";
 import type { Transaction } from "./transaction.ts";
 import { TransactionSession } from "./transaction-session.ts";
 
-/** The records that were given to the producer between two calls of `flush`. */
+/** The records that were given to the producer between two calls to `flush`. */
 interface FlushWindow {
   /** Records without a result. */
   pending: number;
-  /** Of the records without `onDelivered`. */
+  /** First error among the records without `onDelivered`. */
   firstError: Error | null;
 }
 
@@ -46,7 +46,7 @@ export class ProducerClient implements AsyncDisposable {
   readonly #accumulator: Accumulator;
   readonly #memory: BufferPool;
   readonly #sender: Sender;
-  /** Null: the producer has no transactions. */
+  /** Null if the producer has no transactions. */
   readonly #transactions: ProducerTransactions | null;
   /** By topic: records that wait for its metadata, in order. */
   readonly #awaitingTopic = new Map<string, PendingRecord[]>();
@@ -88,9 +88,9 @@ export class ProducerClient implements AsyncDisposable {
   }
 
   /**
-   * Runs a function whose records and offsets become visible all at once, or not at all. Commits when the
-   * function returns, aborts when it throws. Calls on one producer run one after the other. Needs the option
-   * `transactionalId`.
+   * Runs a function in a transaction, so that its records and offsets take effect atomically. Commits when
+   * the function returns and aborts if it throws. Concurrent calls on one producer are queued. Requires the
+   * `transactionalId` option.
    *
    * Rejects with what the function throws, or with the `ClientError` of `Transaction.commit`: if that is
    * `retriable`, the same call can succeed later.
@@ -106,17 +106,18 @@ export class ProducerClient implements AsyncDisposable {
   }
 
   /**
-   * Begins a transaction that you end yourself with `commit` or `abort`, perhaps after many reads. Nothing is
-   * sent before its first record or offset. Throws `ClientError` WRONG_TRANSACTION_STATE if one is open, or
-   * without the option `transactionalId`; PRODUCER_FENCED; CLOSED.
+   * Begins a transaction that you end yourself with `commit` or `abort`. No request is sent until its first
+   * record or offset. Throws `ClientError` PRODUCER_FENCED, CLOSED, or WRONG_TRANSACTION_STATE if a
+   * transaction is already open or `transactionalId` is not set.
    */
   beginTransaction(): Transaction {
     return this.#needTransactions("beginTransaction").begin();
   }
 
   /**
-   * Aborts what an earlier producer with the same `transactionalId` has left open, and fences it. The first
-   * transaction does so, too. Call this before if you first read: consumers wait for what is open.
+   * Fences any earlier producer with the same `transactionalId` and aborts its open transaction. The first
+   * transaction does this automatically. Call it explicitly if you consume first, because an open transaction
+   * blocks the consumer.
    *
    * Rejects with `ClientError` PRODUCER_FENCED, TIMED_OUT, CLOSED, or WRONG_TRANSACTION_STATE without the
    * option `transactionalId`, and with a `BrokerError` that names what was refused.
@@ -127,11 +128,11 @@ export class ProducerClient implements AsyncDisposable {
 
   #needTransactions(call: string): ProducerTransactions {
     if (this.#transactions !== null) return this.#transactions;
-    const text = `${call}: the producer was made without a transactionalId`;
+    const text = `${call}: the producer was created without a transactionalId`;
     throw new ClientError("WRONG_TRANSACTION_STATE", text);
   }
 
-  /** Also those that still wait for space, or for the metadata of their topic. */
+  /** Includes records that are still waiting for buffer space or topic metadata. */
   #failRecords(error: Error): void {
     this.#memory.refuseWaiters(error);
     const waiting = [...this.#awaitingTopic.values()].flat();
@@ -142,7 +143,7 @@ export class ProducerClient implements AsyncDisposable {
 
   /**
    * Writes one record. Resolves when the brokers have acknowledged it, with the partition and offset at which
-   * it was written. The producer itself retries what can be retried.
+   * it was written. Transient errors are retried automatically.
    *
    * Rejects with a `ClientError`: INVALID_RECORD or RECORD_TOO_LARGE if the record cannot be sent as it is;
    * UNKNOWN_TOPIC, CLUSTER_UNREACHABLE or TIMED_OUT if there is no metadata of the topic; BUFFER_FULL,
@@ -160,9 +161,9 @@ export class ProducerClient implements AsyncDisposable {
   }
 
   /**
-   * Writes several records, those of one partition in the given order. Resolves with one result for each
-   * record, in the same order. If some fail, it waits for the others and then rejects with the first error.
-   * This is no transaction: the other records stay in the log.
+   * Writes several records, preserving their order within each partition. Resolves with one result per
+   * record, in the same order. If any fail, it waits for the rest and then rejects with the first error. This
+   * is not a transaction: the other records stay in the log.
    */
   async sendBatch<Key = RawPart, Value = RawPart>(
     records: readonly ProducerRecord<Key, Value>[],
@@ -175,9 +176,9 @@ export class ProducerClient implements AsyncDisposable {
   }
 
   /**
-   * Gives a record to the producer without waiting for its result: for high rates, where a promise for each
-   * record costs too much. Returns undefined if there was space in the buffer. Otherwise it returns a
-   * promise: await it before the next call. Then call `flush` to wait for the results.
+   * Buffers a record without waiting for its result. Use it at high rates, where a promise per record is too
+   * expensive. Returns undefined if the buffer had space, and otherwise a promise that you must await before
+   * the next call. Call `flush` to wait for the results.
    *
    * `onDelivered` is called once with the result. Without it, `flush` rejects with the first error. Throws,
    * or rejects with, a `ClientError` if the producer does not accept the record: INVALID_RECORD,
@@ -196,8 +197,9 @@ export class ProducerClient implements AsyncDisposable {
   }
 
   /**
-   * As `enqueue`, for many records of one topic: with one check, one promise if the buffer is full, and one
-   * report. This costs much less for each record. If one record is invalid, it throws and takes none.
+   * Like `enqueue`, for many records of one topic. It is much cheaper per record, because all of them share
+   * one check, one promise if the buffer is full, and one callback. If any record is invalid, it throws and
+   * accepts none.
    *
    * @example
    * await producer.enqueueAll("flights", rows.map((row) => ({ key: row.flight, value: row.status })));
@@ -214,7 +216,7 @@ export class ProducerClient implements AsyncDisposable {
   #refuseOutsideTransaction(): void {
     if (this.#closing !== null) throw new ClientError("CLOSED", "send: the producer is closed");
     if (this.#transactions === null) return;
-    const text = "send: the producer has a transactionalId, and the record is in no transaction";
+    const text = "send: the producer has a transactionalId, so records must be sent in a transaction";
     throw new ClientError("WRONG_TRANSACTION_STATE", text);
   }
 
@@ -299,10 +301,9 @@ export class ProducerClient implements AsyncDisposable {
   }
 
   /**
-   * Delivers the records given so far, then closes the connections. Waits for calls of `transaction`, and
-   * aborts a transaction of `beginTransaction` that is open. Records that are not delivered within
-   * `timeoutMs` fail with CLOSED; the default is `deliveryTimeoutMs`. Never rejects. Can be called several
-   * times.
+   * Delivers the remaining records, then closes the connections. Waits for pending `transaction` calls, and
+   * aborts a transaction left open by `beginTransaction`. Records that are not delivered within `timeoutMs`
+   * (default: `deliveryTimeoutMs`) fail with CLOSED. Never rejects, and is safe to call more than once.
    */
   close(options: { readonly timeoutMs?: number } = {}): Promise<void> {
     this.#closing ??= this.#close(options.timeoutMs ?? this.#settings.deliveryTimeoutMs);
@@ -318,7 +319,7 @@ export class ProducerClient implements AsyncDisposable {
     const untilMs = clock.monotonicMs() + timeoutMs;
     await this.#transactions?.close(timeoutMs);
     const flushed = this.flush().catch((error: Error) => {
-      this.#env.log.warn({ reason: error.message }, "records without a report were not delivered");
+      this.#env.log.warn({ reason: error.message }, "records without a delivery callback were not delivered");
     });
     const leftMs = untilMs - clock.monotonicMs();
     if (leftMs > 0) await withTimeout(clock, leftMs, flushed);
@@ -378,7 +379,7 @@ export class ProducerClient implements AsyncDisposable {
         if (onDelivered instanceof RecordGroup) onDelivered.failed(1, error);
         else onDelivered(error, null);
       } catch (thrown) {
-        this.#env.log.error({ reason: asError(thrown).message }, "a delivery report threw");
+        this.#env.log.error({ reason: asError(thrown).message }, "a delivery callback threw an error");
       }
       this.#memory.release(record.bytes);
     }

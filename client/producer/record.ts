@@ -5,7 +5,7 @@ import { ClientError } from "../errors.ts";
 import { type RawPart, rawBytes } from "../topics/codecs.ts";
 import { type AnyTopic, encodePart, rawTopic, type Topic } from "../topics/topic.ts";
 
-/** An object, or a list of `{ key, value }` where a key can occur twice. Strings are written as UTF-8. */
+/** An object, or an array of `{ key, value }`, which allows repeated keys. Strings are written as UTF-8. */
 export type HeadersInput =
   | readonly { readonly key: string; readonly value: RawPart }[]
   | Readonly<Record<string, RawPart>>;
@@ -25,7 +25,7 @@ export type ProducerRecord<Key = RawPart, Value = RawPart> = {
   readonly value: NoInfer<Value>;
   readonly headers?: HeadersInput | undefined;
   /**
-   * A Date, or milliseconds since 1970.
+   * A Date, or Unix milliseconds.
    * @default the current time
    */
   readonly timestamp?: number | Date | undefined;
@@ -43,8 +43,7 @@ export interface Delivery {
   /** -1 if the broker did not return it: with `acks: 0`, or when a retry found the record already written. */
   readonly offset: number;
   /**
-   * In ms since 1970. The record's own, or the broker's if the topic has
-   * `message.timestamp.type=LogAppendTime`.
+   * In Unix ms. The record's own, or the broker's if the topic has `message.timestamp.type=LogAppendTime`.
    */
   readonly timestamp: number;
 }
@@ -54,7 +53,7 @@ export interface Delivery {
  */
 export type OnDelivered = (error: Error | null, delivery: Delivery | null) => void;
 
-/** Records that one call has written to a partition. Others may be between them. */
+/** The records that one call wrote to a partition. Other records may be interleaved with them. */
 export interface PartitionDelivery {
   readonly partition: number;
   readonly records: number;
@@ -66,7 +65,7 @@ export interface PartitionDelivery {
 /** Called once, with the first error or null, and with what was written. */
 export type OnAllDelivered = (error: Error | null, deliveries: readonly PartitionDelivery[]) => void;
 
-/** The records of one call, which get one report together. */
+/** The records of one call, which share one delivery report. */
 export class RecordGroup {
   readonly #onDelivered: OnAllDelivered;
   readonly #deliveries = new Map<number, PartitionDelivery>();
@@ -78,7 +77,7 @@ export class RecordGroup {
     this.#onDelivered = onDelivered;
   }
 
-  /** `firstOffset` -1: not known. */
+  /** `firstOffset` is -1 if unknown. */
   written(partition: number, records: number, firstOffset: number): void {
     const before = this.#deliveries.get(partition);
     const lastOffset = firstOffset < 0 ? -1 : firstOffset + records - 1;
@@ -105,17 +104,17 @@ export class RecordGroup {
 /** A checked and encoded record. */
 export interface PendingRecord extends RecordToWrite {
   readonly topic: string;
-  /** Null: the partitioner chooses. */
+  /** If null, the partitioner chooses. */
   readonly partition: number | null;
   readonly onDelivered: OnDelivered | RecordGroup;
   /** Its share of `bufferBytes`. */
   readonly bytes: number;
 }
 
-/** A record for `enqueueAll`, which is told the topic once. */
+/** A record for `enqueueAll`, which takes the topic separately. */
 export type TopicRecord<Key = RawPart, Value = RawPart> = Omit<ProducerRecord<Key, Value>, "topic">;
 
-/** Memory that a record needs besides its bytes, roughly. With it, many empty records fill the buffer too. */
+/** Approximate memory overhead per record, so that many empty records also fill the buffer. */
 const recordOverheadBytes = 64;
 
 const noHeaders: readonly { key: string; value: Uint8Array | null }[] = [];
@@ -161,7 +160,7 @@ export function encodeTopicRecord<Key, Value>(
   return { topic: topic.name, ...plain, partition, onDelivered, bytes };
 }
 
-/** For a record that has to wait: its bytes may be in buffers that the caller reuses. */
+/** Copies the bytes of a record that has to wait, because the caller may reuse its buffers. */
 export function withOwnBytes(record: PendingRecord): PendingRecord {
   const headers = record.headers?.map(({ key, value }) => ({ key, value: copyOf(value) })) ?? noHeaders;
   return { ...record, key: copyOf(record.key), value: copyOf(record.value), headers };

@@ -47,7 +47,7 @@ export interface SenderTransaction {
   readonly transactionalId: string;
   /** The versions of Produce that fit its protocol. */
   readonly produceVersions: Partial<VersionRange>;
-  /** Null: a batch of the open transaction cannot be sent yet. The sender is woken when it can. */
+  /** Returns null if the open transaction's batches cannot be sent yet. The sender is woken when they can. */
   identityFor(partition: TopicPartition): ProducerIdentity | null;
 }
 
@@ -66,7 +66,7 @@ export class Sender {
   readonly #connectProblems = new Map<number, Error>();
   readonly #timer: DueTimer;
   readonly #transaction: SenderTransaction | null;
-  /** They wait until no request is in flight. */
+  /** Callers waiting until no request is in flight. */
   #waitingForIdle: (() => void)[] = [];
   #isWoken = false;
   #isClosed = false;
@@ -103,7 +103,7 @@ export class Sender {
     });
   }
 
-  /** Looks at the queues at the end of this turn of the event loop. */
+  /** Schedules a pass over the queues for the end of this turn of the event loop. */
   wake(): void {
     if (this.#isWoken || this.#isClosed) return;
     this.#isWoken = true;
@@ -211,7 +211,7 @@ export class Sender {
     return identity !== null;
   }
 
-  /** Returns when to try again, if nothing else happens before. Infinity: never. */
+  /** Returns when to try again if nothing else happens first; Infinity for never. */
   #sendTo(broker: BrokerInfo, queues: readonly PartitionQueue[], nowMs: number): number {
     const skipsLinger = this.#events.skipsLinger();
     const connection = this.#cluster.connections.open(broker, "produce");
@@ -351,7 +351,7 @@ export class Sender {
       if (!this.#split(item)) this.#fail(item, batch.lastError);
       return;
     }
-    // In a transaction nothing is repaired: the next one has another epoch.
+    // Sequence gaps in a transaction need no repair, because the next transaction has a new epoch.
     if (outcome.kind === "sequenceError" && this.#transaction !== null && queue.batches[0] === batch) {
       this.#fail(item, batch.lastError);
       return;
@@ -382,7 +382,7 @@ export class Sender {
     const { topic, partition, recordCount: records, byteLength: bytes } = batch;
     this.#env.log.debug(
       { topic, partition, records, bytes },
-      "a batch was too large and is sent in two parts",
+      "splitting a batch that was too large",
     );
     this.#reportRetry(batch);
     return true;
@@ -447,7 +447,7 @@ export class Sender {
   }
 
   readonly #onReportThrew = (error: Error): void => {
-    this.#env.log.error({ reason: error.message }, "a delivery report threw");
+    this.#env.log.error({ reason: error.message }, "a delivery callback threw an error");
   };
 
   #expireBatches(queue: PartitionQueue, nowMs: number): void {

@@ -1,5 +1,5 @@
-// shell: the requests of a transactional producer: to its coordinator, and to those of consumer groups. Each
-// is sent again until it succeeds, is refused for good, or `maxBlockMs` have passed.
+// shell: a transactional producer's requests to its own coordinator and to group coordinators. Each is
+// retried until it succeeds, fails permanently, or `maxBlockMs` has passed.
 //
 // There are two protocols. In the newer one (`transaction.version` 2) brokers add partitions to a transaction
 // when they are written to, and its end returns the epoch of the next one. In the older one the client adds
@@ -36,18 +36,21 @@ import type { ProducerSettings } from "./producer-options.ts";
 
 const versionFeature = "transaction.version";
 const newProtocolLevel = 2;
-/** InitProducerId has the present id and epoch from here on. Without them, a fenced producer could go on. */
+/**
+ * From this version on, InitProducerId carries the current id and epoch. Without them, a fenced producer
+ * could resume.
+ */
 const firstInitVersion = 3;
-/** Before, the group cannot fence the member. */
+/** With earlier versions, the group cannot fence the member. */
 const firstOffsetVersion = 3;
 const firstNewOffsetVersion = 5;
 const firstNewEndVersion = 5;
 /** Later versions are for brokers. */
 const lastAddVersion = 3;
 
-/** The coordinator of a broker that died is looked for after this time. */
+/** How often a waiting request checks whether the coordinator has moved, as it does when a broker dies. */
 const checkCoordinatorMs = 1_000;
-/** Wait before the second attempt. The coordinator may still write the end of the transaction before. */
+/** Delay before the second attempt. The coordinator may still be completing the previous transaction. */
 const retryMinMs = 10;
 
 export interface Started {
@@ -55,10 +58,10 @@ export interface Started {
   readonly isNewProtocol: boolean;
 }
 
-/** What a transaction has to do with its requests. */
+/** How a transaction controls its requests. */
 export interface RequestScope {
-  /** False: the transaction is over, and there are no more attempts. */
-  readonly goesOn: () => boolean;
+  /** Returns false once the transaction is over, which stops the retries. */
+  readonly shouldContinue: () => boolean;
   /** Called when an attempt has failed, but may have been carried out, or may still be. */
   readonly onDoubt: () => void;
 }
@@ -92,7 +95,7 @@ export class TransactionRequests {
     this.#coordinator = new CoordinatorConnection(env, cluster, settings, key, "transaction");
   }
 
-  /** `present` null: this is a new producer, which fences others with the same id. */
+  /** If `present` is null, this is a new producer, which fences others with the same id. */
   async init(present: ProducerIdentity | null): Promise<Started> {
     const transactionalId = this.#transactionalId;
     const { transactionTimeoutMs } = this.#settings;
@@ -156,20 +159,20 @@ export class TransactionRequests {
         const member = typeof group === "function" ? group() : group;
         if (!isAdded) await this.#addGroup(identity, member.groupId, scope);
         isAdded = true;
-        const goesOn = (): boolean => {
+        const shouldContinue = (): boolean => {
           // Throws if the partitions were lost since: they may be assigned again at an older offset.
           if (typeof group === "function") group();
-          return scope.goesOn();
+          return scope.shouldContinue();
         };
         return await this.#commitOffsetsAs(member, { identity, isNewProtocol }, offsets, {
           ...scope,
-          goesOn,
+          shouldContinue,
         });
       } catch (error) {
         if (!isOf(error, refusalsOfMembers)) throw error;
         // A member that keeps its partitions in a rebalance soon has its new generation or epoch.
-        const mayPass = isOf(error, refusalsInRebalances) && typeof group === "function";
-        if (!mayPass || !scope.goesOn() || clock.monotonicMs() >= untilMs)
+        const isTransient = isOf(error, refusalsInRebalances) && typeof group === "function";
+        if (!isTransient || !scope.shouldContinue() || clock.monotonicMs() >= untilMs)
           throw new ClientError("COMMIT_FENCED", asError(error).message, { cause: error });
         await this.#cluster.sleeper.sleep(backoff.nextMs());
       }
@@ -235,8 +238,8 @@ export class TransactionRequests {
   }
 
   /**
-   * Resolves with the identity for the next transaction; null: the same one can be used. After a failure,
-   * `onDoubt` was called if the transaction may have been ended nevertheless.
+   * Resolves with the identity for the next transaction; null if the current one can be reused. After a
+   * failure, `onDoubt` was called if the transaction may have been ended nevertheless.
    */
   async end(
     { identity, isNewProtocol }: Started,
@@ -283,7 +286,7 @@ export class TransactionRequests {
    * Rejects with BrokerError, or ClientError TIMED_OUT, CLOSED, TRANSACTION_ABORTED or UNSUPPORTED_BY_BROKER.
    */
   async #repeat<T>(attempts: Attempts, attempt: () => Promise<T>): Promise<T> {
-    const { what, coordinator, goesOn, onDoubt } = attempts;
+    const { what, coordinator, shouldContinue, onDoubt } = attempts;
     const { clock } = this.#env;
     const backoff = this.#backoff();
     const startMs = clock.monotonicMs();
@@ -301,7 +304,7 @@ export class TransactionRequests {
       const waitedMs = clock.monotonicMs() - startMs;
       if (!this.#canRetry(problem, waitedMs)) throw problem;
       if (!isOf(problem, answersOfCoordinators)) coordinator.forget();
-      if (goesOn?.() === false)
+      if (shouldContinue?.() === false)
         throw new ClientError("TRANSACTION_ABORTED", `${what}: the transaction was aborted`);
       const { maxBlockMs } = this.#settings;
       if (waitedMs >= maxBlockMs) {
@@ -353,7 +356,7 @@ function isOf(error: unknown, names: readonly ErrorName[]): boolean {
   return names.some((name) => hasBrokerCode(error, name));
 }
 
-/** The request may have been carried out. Closing the client ends requests that are under way. */
+/** The request may have been carried out. Closing the client ends requests that are in progress. */
 function isDoubtful(problem: Error): boolean {
   if (problem instanceof ClientError && problem.code === "CLOSED") return true;
   return isRetriable(problem) && mayHaveBeenWritten(problem);
@@ -363,7 +366,7 @@ function ownFault({ errorCode: code }: { readonly errorCode: number }): Fault | 
   return code === ErrorCode.NONE ? null : { code, at: "" };
 }
 
-/** Rather one that no retry can solve. OPERATION_NOT_ATTEMPTED has its cause in another partition. */
+/** Prefers a non-retriable error. OPERATION_NOT_ATTEMPTED only reflects an error in another partition. */
 function mainFault(results: readonly Fault[]): Fault | null {
   const faults = results.filter(({ code }) => code !== ErrorCode.NONE);
   const causes = faults.filter(({ code }) => code !== ErrorCode.OPERATION_NOT_ATTEMPTED);

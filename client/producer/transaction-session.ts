@@ -31,20 +31,20 @@ interface OpenTransaction {
   readonly onFailed: (error: Error) => void;
   /** It is being aborted: no more requests for it. */
   isOver: boolean;
-  /** Monotonic; null: the coordinator knows nothing of it. */
+  /** Monotonic; null until the coordinator knows about it. */
   startedMs: number | null;
   /** The coordinator could not be reached. */
   isUnreachable: boolean;
   /** A request to commit it may have been carried out. */
   isInDoubt: boolean;
-  /** A request had no answer, and may still arrive. */
+  /** A request had no response, and may still arrive. */
   hasLateRequest: boolean;
   isWaitingForIdentity: boolean;
   /** Older protocol: by key, the partitions that it has, and those that are to be added. */
   readonly added: Set<string>;
   readonly missing: Map<string, TopicPartition>;
   adding: Promise<void> | null;
-  /** Offsets are sent one after the other, so that older ones never arrive last. */
+  /** Offsets are sent one at a time, so that older ones never arrive last. */
   lastOffsets: Promise<void>;
 }
 
@@ -55,19 +55,19 @@ export class TransactionSession implements SenderTransaction {
   readonly #requests: TransactionRequests;
   readonly #onReady: () => void;
   #state: "needs an identity" | "ready" | "unsettled" = "needs an identity";
-  /** The last one. Null: the producer is new. */
+  /** The latest identity; null for a new producer. */
   #started: Started | null = null;
   #starting: Promise<void> | null = null;
   #open: OpenTransaction | null = null;
   /** The last transaction, if it is not known whether it was committed. */
   #uncertain: OpenTransaction | null = null;
-  /** Not null: a newer producer has taken over, or may have. */
+  /** Set if a newer producer has taken over, or may have. */
   #fenced: ClientError | null = null;
   /** Monotonic: when the coordinator last noted that the id is in use. */
   #usedAtMs = 0;
   readonly #sleeper: Sleeper;
 
-  /** `onReady`: batches that had to wait can be sent. */
+  /** `onReady` is called when waiting batches can be sent. */
   constructor(env: ClientEnv, cluster: Cluster, settings: ProducerSettings, onReady: () => void) {
     this.#env = env;
     this.#settings = settings;
@@ -132,12 +132,12 @@ export class TransactionSession implements SenderTransaction {
 
   /**
    * All records must be delivered. Rejects with ClientError COMMIT_UNCERTAIN, after which it can be called
-   * again until the next transaction begins; and with others, after which `abort` must follow.
+   * again until the next transaction begins; any other error must be followed by `abort`.
    */
   async commit(): Promise<void> {
     const open = this.#open ?? this.#uncertain;
     if (open === null) {
-      const text = "commit: the producer has gone on since, and cannot ask whether it was committed";
+      const text = "commit: the producer has moved on and can no longer check whether it was committed";
       throw new ClientError("COMMIT_UNCERTAIN", text, { mayHaveBeenWritten: true });
     }
     this.#open = open;
@@ -150,7 +150,7 @@ export class TransactionSession implements SenderTransaction {
     open.isUnreachable = false;
     try {
       await this.#endWithCommit(open);
-      // With the older protocol, it could count for the next transaction. Another epoch shuts it out.
+      // With the older protocol, it could count for the next transaction. A new epoch fences it.
       if (!this.isNewProtocol && (open.isInDoubt || open.hasLateRequest)) this.#state = "needs an identity";
     } catch (error) {
       if (error instanceof BrokerError || hasClientCode(error, "PRODUCER_FENCED")) throw error;
@@ -159,7 +159,7 @@ export class TransactionSession implements SenderTransaction {
       this.#open = null;
       this.#uncertain = open;
       this.#state = "unsettled";
-      const text = `no broker said whether the transaction was committed: ${asError(error).message}`;
+      const text = `no broker confirmed whether the transaction was committed: ${asError(error).message}`;
       throw new ClientError("COMMIT_UNCERTAIN", text, { cause: error, mayHaveBeenWritten: true });
     }
   }
@@ -202,7 +202,7 @@ export class TransactionSession implements SenderTransaction {
     }
   }
 
-  /** How long the open transaction has taken, if that is longer than its timeout; else null. */
+  /** How long the open transaction has taken, if that is longer than its timeout; otherwise null. */
   get overdueMs(): number | null {
     const startedMs = this.#open?.startedMs ?? null;
     if (startedMs === null) return null;
@@ -218,14 +218,14 @@ export class TransactionSession implements SenderTransaction {
     this.#usedAtMs = this.#env.clock.monotonicMs();
     // Without an identity, the next InitProducerId would pass for that of a new producer.
     if (next !== null && next.producerId >= 0) this.#started = { identity: next, isNewProtocol };
-    // With the older protocol, another epoch shuts out late batches of an aborted transaction.
+    // With the older protocol, a new epoch fences late batches of an aborted transaction.
     const isReady = next === null ? isCommit : next.producerId >= 0;
     this.#state = isReady ? "ready" : "needs an identity";
   }
 
   // ---- The identity ----
 
-  /** Aborts what an earlier producer with the same id has left open. Rejects as `commit` does. */
+  /** Aborts what an earlier producer with the same id has left open. Rejects like `commit`. */
   async start(): Promise<void> {
     if (this.#fenced !== null) throw this.#fenced;
     if (this.#state === "ready") return;
@@ -257,13 +257,13 @@ export class TransactionSession implements SenderTransaction {
       await this.#end(false);
     } catch (error) {
       if (!(error instanceof BrokerError)) throw error;
-      // It is over, or another producer has taken over. Which of them, only this request tells.
+      // Either it is over, or another producer has taken over. Only this request can tell which.
       this.#state = "needs an identity";
       await this.#init({ mayHaveExpired: false });
     }
   }
 
-  /** `mayHaveExpired`: false if the coordinator has just shown that it knows the id. */
+  /** `mayHaveExpired` is false if the coordinator has just shown that it knows the id. */
   async #init({ mayHaveExpired }: { readonly mayHaveExpired: boolean }): Promise<void> {
     const present = this.#started?.identity ?? null;
     const started = await this.#requests.init(present).catch((error: unknown) => {
@@ -313,7 +313,7 @@ export class TransactionSession implements SenderTransaction {
     }
   }
 
-  /** No transaction needs the present epoch: none has sent anything, and no commit can be repeated. */
+  /** No transaction needs the current epoch: none has sent anything, and no commit can be repeated. */
   get #isIdle(): boolean {
     const open = this.#open;
     return open === null ? this.#uncertain === null : open.startedMs === null && open.adding === null;
@@ -384,7 +384,7 @@ function isFencing(error: unknown): boolean {
 
 function scopeOf(open: OpenTransaction): RequestScope {
   return {
-    goesOn: () => !open.isOver,
+    shouldContinue: () => !open.isOver,
     onDoubt: () => {
       open.hasLateRequest = true;
     },

@@ -367,7 +367,7 @@ describe("a producer with transactions", () => {
       expect(await Promise.all(values.map(run))).toEqual(values);
       const nested = await failure(producer.transaction(() => run("nested")));
       expect(nested).toMatchObject({ code: "TIMED_OUT" });
-      expect(nested.message).toContain("a transaction cannot contain another");
+      expect(nested.message).toContain("transactions cannot be nested");
       expect(await run("after")).toBe("after");
       await producer.close();
     });

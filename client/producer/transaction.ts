@@ -1,5 +1,5 @@
-// shell: one transaction of a producer: its records, its offsets, and its end. If anything fails in between,
-// it can only be aborted.
+// shell: one transaction: its records, its offsets and its outcome. Once any part fails, it can only be
+// aborted.
 import { BrokerError, type ErrorName } from "../../proto/errors.ts";
 import { asError, ClientError, hasClientCode, isRetriable } from "../errors.ts";
 import { type GroupOffsets, readCommit } from "../group/offset-commit.ts";
@@ -75,17 +75,20 @@ export class Transaction {
     return this.#state === "open";
   }
 
-  /** Why the transaction can only be aborted: what `commit` will reject with. Null: nothing has failed. */
+  /**
+   * The error that `commit` will reject with, or null if nothing has failed. Once it is set, the transaction
+   * can only be aborted.
+   */
   get error(): ClientError | null {
     return this.#error;
   }
 
   /**
-   * Writes a record in the transaction. You need not await it: `commit` does. If it fails, the transaction
-   * can only be aborted. Rejects as `producer.send` does.
+   * Writes a record in the transaction. You need not await it, because `commit` does. If it fails, the
+   * transaction can only be aborted. Rejects like `producer.send`.
    */
   send<Key = RawPart, Value = RawPart>(record: ProducerRecord<Key, Value>): Promise<Delivery> {
-    // Nobody may wait for this promise, so it must not stay unnoticed that the record comes too late.
+    // The caller may never await this promise, so make sure that a late record does not go unnoticed.
     if (this.#state !== "open") return Promise.reject(this.#stateError("send"));
     const sent = new Promise<Delivery>((resolve, reject) => {
       const accepted = this.enqueue(record, (error, delivery) => {
@@ -100,8 +103,8 @@ export class Transaction {
   }
 
   /**
-   * As `producer.enqueue`: for high rates. Await what it returns, if anything, before the next call. Throws
-   * `error` if the transaction can only be aborted.
+   * Like `producer.enqueue`. If it returns a promise, await it before the next call. Throws `error` if the
+   * transaction can only be aborted.
    */
   enqueue<Key = RawPart, Value = RawPart>(
     record: ProducerRecord<Key, Value>,
@@ -115,7 +118,7 @@ export class Transaction {
     );
   }
 
-  /** As `producer.enqueueAll`. Await what it returns, if anything, before the next call. */
+  /** Like `producer.enqueueAll`. If it returns a promise, await it before the next call. */
   enqueueAll<Key = RawPart, Value = RawPart>(
     topic: ProducerRecord<Key, Value>["topic"],
     records: readonly TopicRecord<Key, Value>[],
@@ -140,7 +143,7 @@ export class Transaction {
     }
   }
 
-  /** The same promise for the program, which need not wait for it: `commit` reports what fails. */
+  /** Returns the same promise, but lets the application ignore it: `commit` reports any failure. */
   #noted(work: Promise<void>): Promise<void> {
     const noted = work.catch((error: unknown) => {
       throw this.#fail(asError(error));
@@ -150,12 +153,12 @@ export class Transaction {
   }
 
   /**
-   * Commits offsets of a group with the transaction: those after the records that the consumer has returned
-   * so far, or a list. In a handler of `run`, pass a list: the consumer's offsets leave out records whose
-   * handlers have not returned.
+   * Commits a group's offsets with the transaction. Pass a consumer to commit every record that it has
+   * returned so far, or pass explicit offsets. In a `run` handler, pass explicit offsets: the consumer's
+   * exclude records whose handlers have not returned yet.
    *
-   * You need not await it: `commit` does. Rejects with `ClientError` COMMIT_FENCED if another member reads
-   * the partitions now, INVALID_OPTION, or with what the brokers refuse.
+   * You need not await it, because `commit` does. Rejects with `ClientError` COMMIT_FENCED if another member
+   * now owns the partitions, with INVALID_OPTION, or with the broker's error.
    */
   sendOffsets(from: OffsetSource | GroupOffsets): Promise<void> {
     if (this.#state !== "open") return Promise.reject(this.#stateError("sendOffsets"));
@@ -173,7 +176,7 @@ export class Transaction {
   }
 
   /**
-   * Makes all records and offsets visible at once. If anything has failed, it aborts the transaction, and
+   * Commits all records and offsets atomically. If anything has failed, it aborts the transaction, and
    * rejects with a `ClientError`:
    *
    * - PRODUCER_FENCED: a newer producer has taken over, or the transactional id has expired. If
@@ -207,13 +210,13 @@ export class Transaction {
   }
 
   /**
-   * Drops all records and offsets. Has no effect if `commit` has failed. Rejects with `ClientError`
+   * Discards all records and offsets. Has no effect if `commit` has failed. Rejects with `ClientError`
    * PRODUCER_FENCED or CLOSED, and with WRONG_TRANSACTION_STATE if the transaction is committed.
    */
   async abort(): Promise<void> {
     if (this.#state === "aborted" || this.#state === "uncertain") return;
     if (this.#state === "open") {
-      const reason = new ClientError("TRANSACTION_ABORTED", "the program aborted the transaction");
+      const reason = new ClientError("TRANSACTION_ABORTED", "the application aborted the transaction");
       this.#aborting = this.#abort(reason);
     }
     if (this.#aborting === null) throw this.#stateError("abort");
@@ -240,13 +243,17 @@ export class Transaction {
     this.#host.end();
   }
 
-  /** Returns what the program is told: the first cause as it is, later why the transaction has failed. */
+  /**
+   * Returns the error to report: the original one for the first failure, and the transaction's failure after
+   * that.
+   */
   #fail(cause: Error): Error {
     const isRunning = this.#state === "open" || this.#state === "committing";
     if (this.#error !== null || !isRunning) return this.#error ?? cause;
     const error = this.#errorFor(cause);
     this.#error = error;
-    // The other records need not be sent. Not at once: this may be in the middle of the producer's work.
+    // The other records need not be sent. Fail them later, because this may run in the middle of the
+    // producer's work.
     void Promise.resolve().then(() => this.#host.failRecords(error));
     return cause;
   }
@@ -257,7 +264,7 @@ export class Transaction {
     const { overdueMs } = this.#host.session;
     const how = overdueMs === null ? "" : ` after ${overdueMs} ms, which is longer than transactionTimeoutMs`;
     const text = `the transaction was aborted${how}: ${cause.message}`;
-    return new ClientError("TRANSACTION_ABORTED", text, { cause, retriable: mayPass(cause) });
+    return new ClientError("TRANSACTION_ABORTED", text, { cause, retriable: isTransient(cause) });
   }
 
   #checkOpen(call: string): void {
@@ -272,7 +279,7 @@ export class Transaction {
 }
 
 /** Whether the same transaction can succeed when it is run again. */
-function mayPass(cause: Error): boolean {
+function isTransient(cause: Error): boolean {
   if (hasClientCode(cause, "DELIVERY_TIMED_OUT", "SEQUENCE_BROKEN")) return true;
   if (cause instanceof BrokerError && passing.includes(cause.errorName)) return true;
   return isRetriable(cause);

@@ -1,5 +1,5 @@
-// shell: the runs of one consumer: connects a runner with the records of the consumer, and with a producer
-// and topics for records whose handlers fail.
+// shell: one consumer's runs. Connects a runner to the consumer's records, and to the producer and topics
+// that it needs for failed records.
 import type { ClientEnv } from "../../base/ports/env.ts";
 import { AdminClient } from "../admin/admin.ts";
 import { ensureTopic } from "../admin/ensure-topic.ts";
@@ -24,28 +24,28 @@ import { Runner } from "./runner.ts";
 /** How long a run that has ended waits for records on their way to other topics. */
 const closeProducerMs = 5_000;
 
-interface ConsumerRunsParts {
+interface ConsumerRunsDeps {
   readonly env: ClientEnv;
   readonly settings: ConsumerSettings;
   readonly assigned: AssignedPartitions;
-  /** Null: the consumer has no group, and commits nothing. */
+  /** Null if the consumer has no group, and so commits nothing. */
   readonly group: GroupSession | null;
 }
 
 export class ConsumerRuns<R> {
-  readonly #parts: ConsumerRunsParts;
+  readonly #deps: ConsumerRunsDeps;
   #running: Runner<R> | null = null;
 
-  constructor(parts: ConsumerRunsParts) {
-    this.#parts = parts;
+  constructor(deps: ConsumerRunsDeps) {
+    this.#deps = deps;
   }
 
-  /** As `run` of a consumer. */
+  /** See `ConsumerClient.run`. */
   async run(options: RunOptions<R>): Promise<void> {
-    if (this.#running !== null) throw new ClientError("ALREADY_READING", "run: another run is under way");
-    const { env, settings } = this.#parts;
+    if (this.#running !== null) throw new ClientError("ALREADY_READING", "run: another run is in progress");
+    const { env, settings } = this.#deps;
     const clients = new RunClients(env, settings);
-    const source = new ConsumerRunSource<R>(this.#parts);
+    const source = new ConsumerRunSource<R>(this.#deps);
     const topics: RunTopics = {
       ensureTopic: clients.ensureTopic,
       addRetryTopics: (retryTopics) => this.#addRetryTopics(retryTopics),
@@ -62,36 +62,36 @@ export class ConsumerRuns<R> {
     }
   }
 
-  /** Resolves once handlers in work have ended, within the limits of the run. Never rejects. */
+  /** Resolves once running handlers have ended, within the limits of the run. Never rejects. */
   async stop(): Promise<void> {
     await this.#running?.stop();
   }
 
-  /** As far as they are known: a pattern may match others later. */
+  /** The topics known so far; a pattern may match more later. */
   #topicNames(): readonly string[] {
-    const { assigned, group } = this.#parts;
+    const { assigned, group } = this.#deps;
     const names = assigned.all.map(({ reader }) => reader.topic);
     return [...new Set([...(group?.topicNames ?? []), ...names])];
   }
 
   #addRetryTopics(topics: readonly RetryTopic[]): void {
-    const { group } = this.#parts;
+    const { group } = this.#deps;
     if (group === null)
-      throw new ClientError("NO_GROUP", "run: retryTopics: this consumer was made without a groupId");
+      throw new ClientError("NO_GROUP", "run: retryTopics: this consumer was created without a groupId");
     group.addRetryTopics(topics);
   }
 }
 
 /** The records of a consumer. Only what the runner reports as processed is committed. */
 class ConsumerRunSource<R> implements RunSource<R> {
-  readonly #parts: ConsumerRunsParts;
+  readonly #deps: ConsumerRunsDeps;
 
-  constructor(parts: ConsumerRunsParts) {
-    this.#parts = parts;
+  constructor(deps: ConsumerRunsDeps) {
+    this.#deps = deps;
   }
 
   async next({ signal }: { readonly signal?: AbortSignal | undefined }): Promise<RunBatch<R> | null> {
-    const { assigned } = this.#parts;
+    const { assigned } = this.#deps;
     const batch = await assigned.takeBatch(signal);
     if (batch === null) return null;
     const { reader, records, nextOffset, highWatermark } = batch;
@@ -109,39 +109,39 @@ class ConsumerRunSource<R> implements RunSource<R> {
   }
 
   processed(partition: TopicPartition, positionId: number, nextOffset: number): void {
-    const reader = this.#parts.assigned.find(partition);
+    const reader = this.#deps.assigned.find(partition);
     if (reader?.positionId === positionId) reader.processedInRun(nextOffset);
   }
 
   pause(partitions: readonly TopicPartition[]): void {
-    for (const partition of partitions) this.#parts.assigned.find(partition)?.setFull(true);
+    for (const partition of partitions) this.#deps.assigned.find(partition)?.setFull(true);
   }
 
   resume(partitions: readonly TopicPartition[]): void {
-    for (const partition of partitions) this.#parts.assigned.find(partition)?.setFull(false);
-    this.#parts.assigned.notifyAndFetch();
+    for (const partition of partitions) this.#deps.assigned.find(partition)?.setFull(false);
+    this.#deps.assigned.notifyAndFetch();
   }
 
   polled(): void {
-    this.#parts.assigned.polled();
+    this.#deps.assigned.polled();
   }
 
   onRevoked(listener: RevokedListener): () => void {
-    return this.#parts.group?.partitions.onRevoked(listener) ?? (() => {});
+    return this.#deps.group?.partitions.onRevoked(listener) ?? (() => {});
   }
 
   async commit(): Promise<void> {
-    await this.#parts.group?.committer.commitProcessed(null, this.#parts.settings.apiTimeoutMs);
+    await this.#deps.group?.committer.commitProcessed(null, this.#deps.settings.apiTimeoutMs);
   }
 
   async commitAtEnd(): Promise<void> {
-    if (this.#parts.settings.autoCommit) await this.commit();
+    if (this.#deps.settings.autoCommit) await this.commit();
   }
 
   /** What the run has not processed is read again by the next iteration or run. */
   close(): void {
-    for (const { reader } of this.#parts.assigned.all) reader.endRun();
-    this.#parts.assigned.notifyAndFetch();
+    for (const { reader } of this.#deps.assigned.all) reader.endRun();
+    this.#deps.assigned.notifyAndFetch();
   }
 }
 
@@ -176,7 +176,7 @@ export class RunClients {
     return this.#admin;
   }
 
-  /** Rejects with ClientError UNKNOWN_TOPIC when `like` does not exist, and with what the cluster refuses. */
+  /** Rejects with ClientError UNKNOWN_TOPIC when `like` does not exist, or with the broker's error. */
   readonly ensureTopic: RunTopics["ensureTopic"] = async ({ name, like }) => {
     const admin = this.admin();
     try {

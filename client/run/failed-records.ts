@@ -3,6 +3,7 @@
 // only when its new topic has it on all in-sync replicas, or when it was skipped.
 import { Backoff } from "../../base/backoff.ts";
 import type { ClientEnv } from "../../base/ports/env.ts";
+import { sleep } from "../../base/with-timeout.ts";
 import { asError, ClientError, HandlerError, hasBrokerCode, isRetriable } from "../errors.ts";
 import { emitEvent, type FailedRecordTold, type OnClientEvent } from "../events.ts";
 import { type FailureStep, nextStep } from "./failure-policy.ts";
@@ -20,7 +21,7 @@ import type { RunProducer, RunRecord, RunTopics } from "./run-source.ts";
 /** What happens to a job whose handler failed. */
 type FailureOutcome =
   | { readonly kind: "retry"; readonly delayMs: number }
-  /** This many of its records count as processed, from the first unprocessed one on. */
+  /** This many of its records count as processed, starting from the first unprocessed one. */
   | { readonly kind: "processed"; readonly count: number }
   /** The partition was given up meanwhile: its next owner reads the records again. */
   | { readonly kind: "abandoned" }
@@ -48,8 +49,8 @@ export class FailureHandler<R> {
   }
 
   /**
-   * `isSingle`: only the first unprocessed record of the job failed, not all that are left. Aborting `signal`
-   * ends attempts to write records. Never rejects.
+   * `isSingle` means that only the first unprocessed record of the job failed, not all that are left.
+   * Aborting `signal` ends attempts to write records. Never rejects.
    */
   async handle(
     job: Job<R>,
@@ -168,7 +169,7 @@ class AbandonedError extends Error {
   }
 }
 
-interface FailedRecordWriterParts {
+interface FailedRecordWriterDeps {
   readonly env: Pick<ClientEnv, "clock" | "random">;
   readonly producer: RunProducer;
   readonly topics: RunTopics;
@@ -181,30 +182,30 @@ interface MovedRecord {
   readonly original: string;
   readonly partition: number;
   readonly origin: RecordOrigin;
-  /** How often handlers were called for it, in all topics. */
+  /** How many times handlers were called for it, in all topics. */
   readonly attempts: number;
   readonly failed: FailedRecordTold;
 }
 
 const backoffTimes = { baseMs: 100, maxMs: 10_000 };
-/** How often a deleted topic is created again for one record. */
+/** How many times a deleted topic is recreated for one record. */
 const recreationsMax = 5;
 
 /**
- * Writes records to retry and dead-letter topics, and creates these. Retries errors that may pass until the
- * partition is given up.
+ * Writes records to retry and dead-letter topics, creating them if necessary. Retries transient errors until
+ * the partition is given up.
  */
 export class FailedRecordWriter {
-  readonly #parts: FailedRecordWriterParts;
+  readonly #deps: FailedRecordWriterDeps;
   readonly #failureTopics: FailureTopics;
   readonly #ensured = new Map<string, Promise<{ readonly partitions: number }>>();
 
-  constructor(parts: FailedRecordWriterParts, failureTopics: FailureTopics) {
-    this.#parts = parts;
+  constructor(deps: FailedRecordWriterDeps, failureTopics: FailureTopics) {
+    this.#deps = deps;
     this.#failureTopics = failureTopics;
   }
 
-  /** These topics are read: creates their retry and dead-letter topics, and has the retry topics read too. */
+  /** Creates the retry and dead-letter topics for these source topics, and subscribes to the retry topics. */
   async prepare(names: readonly string[]): Promise<void> {
     const retryTopics = this.#failureTopics.add(names);
     const ensured = retryTopics.map(({ name, original }) => this.#ensureTopic(name, original));
@@ -215,12 +216,12 @@ export class FailedRecordWriter {
     }
     await Promise.all(ensured);
     if (retryTopics.length === 0) return;
-    await this.#parts.topics.addRetryTopics(retryTopics.map(({ name, original }) => ({ name, original })));
+    await this.#deps.topics.addRetryTopics(retryTopics.map(({ name, original }) => ({ name, original })));
   }
 
   /**
-   * Resolves with the name of the topic once it has the record. Rejects with AbandonedError when the signal
-   * is aborted before, and with errors that do not pass.
+   * Resolves with the name of the topic once it has the record. Rejects with AbandonedError if the signal is
+   * aborted first, or with a permanent error.
    */
   async toRetryTopic(
     moved: MovedRecord,
@@ -230,7 +231,7 @@ export class FailedRecordWriter {
     const { record, original, origin, attempts, failed } = moved;
     const name = this.#failureTopics.retryTopic(original, to.level);
     const headers = (): RawHeader[] => {
-      const dueMs = this.#parts.env.clock.wallMs() + to.delayMs;
+      const dueMs = this.#deps.env.clock.wallMs() + to.delayMs;
       return retryHeaders(record.headers, { origin, attempts, dueMs }, failed.error);
     };
     await this.#write(moved, name, headers, signal);
@@ -251,7 +252,7 @@ export class FailedRecordWriter {
     headersOf: (isShort: boolean) => RawHeader[],
     signal: AbortSignal,
   ): Promise<void> {
-    const { producer, onEvent, env } = this.#parts;
+    const { producer, onEvent, env } = this.#deps;
     const { key, value } = moved.record;
     const backoff = new Backoff(backoffTimes, env.random);
     let isShort = false;
@@ -270,9 +271,9 @@ export class FailedRecordWriter {
         }
         const isDeleted = isUnknownTopic(error) && recreations++ < recreationsMax;
         if (isDeleted) this.#ensured.delete(topic);
-        if (!isDeleted && !mayPass(error)) throw error;
+        if (!isDeleted && !isTransient(error)) throw error;
         emitEvent(onEvent, { kind: "recordNotMoved", ...moved.failed, to: topic, reason: asError(error) });
-        await this.#sleep(backoff.nextMs(), signal);
+        await sleep(this.#deps.env.clock, backoff.nextMs(), signal);
       }
     }
   }
@@ -281,30 +282,17 @@ export class FailedRecordWriter {
   #ensureTopic(name: string, like: string): Promise<{ readonly partitions: number }> {
     const known = this.#ensured.get(name);
     if (known !== undefined) return known;
-    const ensured = this.#parts.topics.ensureTopic({ name, like });
+    const ensured = this.#deps.topics.ensureTopic({ name, like });
     this.#ensured.set(name, ensured);
     ensured.catch(() => {
       if (this.#ensured.get(name) === ensured) this.#ensured.delete(name);
     });
     return ensured;
   }
-
-  #sleep(delayMs: number, signal: AbortSignal): Promise<void> {
-    return new Promise((resolve) => {
-      const end = (): void => {
-        timer.cancel();
-        signal.removeEventListener("abort", end);
-        resolve();
-      };
-      const timer = this.#parts.env.clock.after(delayMs, end);
-      signal.addEventListener("abort", end);
-      if (signal.aborted) end();
-    });
-  }
 }
 
-/** After a timeout the record may be written twice, as retries may do. */
-function mayPass(error: unknown): boolean {
+/** After a timeout the record may be written twice, which at-least-once processing allows. */
+function isTransient(error: unknown): boolean {
   if (isRetriable(error)) return true;
   return error instanceof ClientError && ["DELIVERY_TIMED_OUT", "SEQUENCE_BROKEN"].includes(error.code);
 }

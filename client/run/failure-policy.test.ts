@@ -108,6 +108,6 @@ describe("a failure policy", () => {
   it("is no promise: awaiting it is an error", async () => {
     // @ts-expect-error the compiler says so too
     const make = async (): Promise<unknown> => retry({ attempts: 2 });
-    await expect(make()).rejects.toThrow("a failure policy is no promise");
+    await expect(make()).rejects.toThrow("a failure policy is not a promise");
   });
 });

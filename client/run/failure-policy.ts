@@ -1,30 +1,29 @@
-// core: what happens to a record whose handler failed: stages that follow each other, which a program writes
-// as `retry({ attempts: 5 }).then(retryTopics({ delaysMs: [10_000] })).then(deadLetter())`. Decides the next
-// step.
+// core: failure policies, which decide what happens to a record whose handler failed. A policy is a chain of
+// stages, such as `retry({ attempts: 5 }).then(retryTopics({ delaysMs: [10_000] })).then(deadLetter())`.
 import { limits } from "../../base/limits.ts";
 import { ClientError } from "../errors.ts";
 import { type OptionRule, type OptionRules, readOptions, whole } from "../options/read-options.ts";
 
 export interface RetryOptions {
-  /** How often the handler is called for a record, the first call included. */
+  /** How many times the handler is called for a record, including the first call. */
   readonly attempts: number;
   /**
-   * Wait before the second attempt, in ms.
+   * Delay before the second attempt, in ms.
    * @default 100
    */
   readonly backoffMs: number;
   /**
-   * Longest wait before an attempt, in ms.
+   * Maximum delay between attempts, in ms.
    * @default 10_000
    */
   readonly maxBackoffMs: number;
   /**
-   * Growth of the wait from one attempt to the next.
+   * Multiplies the delay after each attempt.
    * @default 2
    */
   readonly factor: number;
   /**
-   * Random deviation of the wait, as a part of it (0 to 1).
+   * Random variation of the delay, as a fraction from 0 to 1.
    * @default 0.2
    */
   readonly jitter: number;
@@ -36,7 +35,7 @@ export interface RetryTopicsOptions {
    */
   readonly delaysMs: readonly number[];
   /**
-   * Returns the name of the n-th retry topic (from 1) of a topic.
+   * Returns the name of a topic's nth retry topic, counting from 1.
    * @default `${topic}-retry-${n}`
    */
   readonly name: (topic: string, n: number) => string;
@@ -44,7 +43,7 @@ export interface RetryTopicsOptions {
 
 export interface DeadLetterOptions {
   /**
-   * Returns the name of the dead-letter topic of a topic.
+   * Returns the name of a topic's dead-letter topic.
    * @default `${name}-dlq`
    */
   readonly topic: (name: string) => string;
@@ -71,16 +70,15 @@ export class FailurePolicy {
   }
 
   /**
-   * Adds what happens to records for which this policy did not help. The order is `retry`, `retryTopics`,
-   * then one of `deadLetter`, `stop` and `skip`; each at most once. Throws `ClientError` INVALID_OPTION for
-   * another order.
+   * Appends a stage for records that still fail. The order must be `retry`, `retryTopics`, then one of
+   * `deadLetter`, `stop` and `skip`, each at most once. Throws `ClientError` INVALID_OPTION otherwise.
    *
    * Because of this method an async function cannot return a policy: JavaScript would take it for a promise.
    */
   // biome-ignore lint/suspicious/noThenProperty: the natural word; an await throws an error that explains it.
   then(next: FailurePolicy): FailurePolicy {
     if (!(next instanceof FailurePolicy)) {
-      const text = "a failure policy is no promise: it cannot be awaited or returned by an async function";
+      const text = "a failure policy is not a promise: it cannot be awaited or returned by an async function";
       throw new ClientError("INVALID_OPTION", `onError: ${text}`);
     }
     const stages = [...this.stages, ...next.stages];
@@ -109,8 +107,8 @@ const retryRules: OptionRules<RetryOptions> = {
 };
 
 /**
- * Calls the handler again, `attempts` times in all, with growing waits. Records that must follow this one
- * (see `order`) wait meanwhile. In each retry topic, the handler is called only once. Throws `ClientError`
+ * Calls the handler up to `attempts` times in total, with exponential backoff. Records that are ordered after
+ * this one (see `order`) wait. In each retry topic, the handler is called only once. Throws `ClientError`
  * INVALID_OPTION.
  */
 export function retry(options: Partial<RetryOptions> & Pick<RetryOptions, "attempts">): FailurePolicy {
@@ -139,17 +137,17 @@ function naming<F extends (...given: never[]) => string>(defaultValue: F) {
 }
 
 /**
- * Writes the record to a retry topic and continues. `run` reads the retry topics too, and calls the handler
- * again after the delay: first that of the first topic, and so on. Later records do not wait for this one, so
- * it loses its order by key or partition. Needs a group.
+ * Writes the record to a retry topic and continues. `run` also reads the retry topics, and calls the handler
+ * again after each topic's delay. Later records do not wait, so the record loses its place in key or
+ * partition order. Requires a group.
  *
  * Missing retry topics are created, with as many partitions as the original topic. Every run with the same
  * names reads them, so groups that read the same topic each need a `name` of their own.
  *
  * The record keeps its partition, key, value and headers. It also gets headers with the topic, partition,
  * offset and timestamp of the original record (`ottla-retry-topic`, `-partition`, `-offset`, `-timestamp`),
- * the number of attempts (`-attempt`), the time of the next one in ms since 1970 (`-due`), and the error
- * (`-error`, `-message`).
+ * the number of attempts (`-attempt`), the time of the next one in Unix ms (`-due`), and the error (`-error`,
+ * `-message`).
  *
  * Throws `ClientError` INVALID_OPTION.
  */
@@ -181,17 +179,17 @@ export function stop(): FailurePolicy {
   return new FailurePolicy([{ kind: "stop" }]);
 }
 
-/** Skips the record and continues. The event `recordSkipped` and a line in the log report it. */
+/** Skips the record and continues. It is logged and reported as a `recordSkipped` event. */
 export function skip(): FailurePolicy {
   return new FailurePolicy([{ kind: "skip" }]);
 }
 
 export interface Failure {
-  /** How often the handler was called for the record in this topic. */
+  /** How many times the handler was called for the record in this topic. */
   readonly attempt: number;
-  /** 0: it was read from the topic itself; n: from its n-th retry topic. */
+  /** 0 for the original topic; n for its nth retry topic. */
   readonly level: number;
-  /** False: another attempt would not help. */
+  /** False if another attempt would not help. */
   readonly canRetry: boolean;
   /** Uniform in [0, 1), for the jitter. */
   readonly draw: number;
@@ -204,7 +202,7 @@ export type FailureStep =
   | { readonly kind: "skip" }
   | { readonly kind: "stop" };
 
-/** "stop" after the last stage, and without any. */
+/** Returns "stop" after the last stage, or if there are no stages. */
 export function nextStep(policy: FailurePolicy, failure: Failure): FailureStep {
   const { attempt, level, canRetry } = failure;
   for (const stage of policy.stages) {
@@ -223,7 +221,7 @@ export function nextStep(policy: FailurePolicy, failure: Failure): FailureStep {
 }
 
 function backoffMs(stage: RetryOptions, attempt: number, draw: number): number {
-  // The power may be infinite, and 0 times infinity is no number.
+  // The power may be infinite, and 0 times infinity is NaN.
   if (stage.backoffMs === 0) return 0;
   const plain = Math.min(stage.maxBackoffMs, stage.backoffMs * stage.factor ** (attempt - 1));
   return Math.min(stage.maxBackoffMs, plain * (1 + stage.jitter * (2 * draw - 1)));

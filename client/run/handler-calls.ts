@@ -1,6 +1,6 @@
-// shell: calls of handlers, and the partitions whose records they get. What a handler reports after it has
-// settled, or after its partition was lost, is ignored. The end of a partition takes a bounded time, whatever
-// its handlers do.
+// shell: handler calls and the partitions that they belong to. Whatever a handler reports after it has
+// settled, or after its partition was lost, is ignored. Shutting down a partition takes a bounded time,
+// regardless of its handlers.
 import type { Clock } from "../../base/ports/clock.ts";
 import { withTimeout } from "../../base/with-timeout.ts";
 import { asError, ClientError } from "../errors.ts";
@@ -11,13 +11,13 @@ import type { BatchContext, HandedBatch, RecordContext, RunSettings } from "./ru
 import type { RunBatch } from "./run-source.ts";
 import type { Work, WorkQueue } from "./work-queue.ts";
 
-/** The partitions of a run. Each is there once, for the position id that was read last. */
+/** The partitions of a run. Each appears once, with the position id that was read last. */
 export class HandledPartitions<R> {
   readonly #clock: Clock;
   readonly #queue: WorkQueue<Job<R>>;
   readonly #times: Pick<RunSettings<R>, "graceMs" | "closeTimeoutMs">;
   readonly #partitions = new Map<string, HandledPartition<R>>();
-  /** The last position id of each partition that is retired. It does not come back. */
+  /** The last retired position id of each partition. A retired id is never used again. */
   readonly #retiredIds = new Map<string, number>();
 
   constructor(
@@ -31,7 +31,7 @@ export class HandledPartitions<R> {
   }
 
   /**
-   * The partition that the batch belongs to; null: its position id is retired or about to be. A partition
+   * The partition that the batch belongs to; null if its position id is retired or about to be. A partition
    * with another position id has to be retired before.
    */
   open(batch: RunBatch<R>, runTopic: RunTopic): HandledPartition<R> | null {
@@ -52,7 +52,9 @@ export class HandledPartitions<R> {
     return [...this.#partitions.values()];
   }
 
-  /** Without partitions that only wait for the time of a retry: they do not keep others from being read. */
+  /**
+   * Excludes partitions that are only waiting for a retry, so that they do not keep others from being read.
+   */
   heldBytes(nowMs: number): number {
     let bytes = 0;
     for (const partition of this.#partitions.values()) {
@@ -69,7 +71,10 @@ export class HandledPartitions<R> {
     return false;
   }
 
-  /** Begins no more work of these, and resolves once their handlers have ended, or after `closeTimeoutMs`. */
+  /**
+   * Starts no more work for these partitions, and resolves once their handlers have ended, or after
+   * `closeTimeoutMs`.
+   */
   async drain(partitions: readonly HandledPartition<R>[]): Promise<void> {
     for (const partition of partitions) this.#queue.close(partition);
     const busy = partitions.filter((partition) => partition.running > 0);
@@ -168,7 +173,7 @@ export class BatchHandlerCall<R> extends HandlerCall<R> implements BatchContext 
   readonly isStale = (): boolean => this.isOver || this.job.partition.isClosed;
 }
 
-/** Adds small batches that wait for this one, so that the handler gets them with it. */
+/** Merges in small batches that are queued behind this one, so that the handler gets them together. */
 export function joinSmallBatches<R>(
   queue: WorkQueue<Job<R>>,
   work: Work<Job<R>>,
@@ -187,7 +192,7 @@ export function joinSmallBatches<R>(
   }
 }
 
-/** "none": there is no record for a handler. An error: the record cannot be decoded. */
+/** Returns "none" if there is no record for a handler, or an error if the record cannot be decoded. */
 export function decodeNext<R>(job: Job<R>): "value" | "none" | Error {
   if (job.decodeError !== null) return job.decodeError;
   const record = job.records[job.processed];
@@ -203,7 +208,7 @@ export function decodeNext<R>(job: Job<R>): "value" | "none" | Error {
   return record.value === null ? "none" : "value";
 }
 
-/** Null: the handler succeeded. */
+/** Null if the handler succeeded. */
 export async function callHandler<R>(
   settings: RunSettings<R>,
   job: Job<R>,

@@ -12,7 +12,7 @@ export interface JobRecord<R> {
   readonly batch: RunBatch<R>;
   /** Within the batch. */
   readonly index: number;
-  /** Undefined: not decoded yet. Null: the consumer skips it. */
+  /** Undefined until it is decoded; null if the consumer skips it. */
   value: R | null | undefined;
 }
 
@@ -21,9 +21,9 @@ export interface Job<R> {
   readonly records: JobRecord<R>[];
   /** Why its only record cannot be decoded. */
   decodeError: Error | null;
-  /** Records that are processed; the next one is the first that a handler gets. */
+  /** Number of processed records. A handler starts with the next one. */
   processed: number;
-  /** How often a handler was called with that record as the first. */
+  /** How many times a handler was called starting with that record. */
   attempts: number;
 }
 
@@ -33,7 +33,7 @@ export class HandledPartition<R> extends PartitionWork<Job<R>> implements TopicP
   readonly partition: number;
   readonly positionId: number;
   readonly runTopic: RunTopic;
-  /** Calls of handlers that have not ended, with what follows them. */
+  /** Handler calls that are still running, including their follow-up work. */
   readonly calls = new Set<{ readonly isOver: boolean; abort(): void }>();
   /** Called once each, when no work is running. */
   readonly onIdle = new Set<() => void>();
@@ -69,13 +69,13 @@ export class HandledPartition<R> extends PartitionWork<Job<R>> implements TopicP
 
 interface JobOptions {
   readonly order: RunOrder;
-  /** Records of one call of `eachBatch`; null: handlers get single records. */
+  /** Records per `eachBatch` call; null if handlers get single records. */
   readonly batchRecords: number | null;
   readonly wallMs: number;
   readonly nowMs: number;
 }
 
-/** Memory of a record beside its bytes, roughly. */
+/** Approximate memory overhead per record. */
 const recordOverheadBytes = 64;
 
 export function jobsOf<R>(

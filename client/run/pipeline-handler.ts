@@ -1,5 +1,5 @@
-// shell: calls the handler of a pipeline for one record, and does what the failure policy says if that fails.
-// Returns what is to be written; nothing of a failed call is.
+// shell: calls a pipeline's handler for one record and applies the failure policy if it fails. Returns the
+// records to write; the output of a failed call is discarded.
 import type { ClientEnv } from "../../base/ports/env.ts";
 import type { ConsumerOptions } from "../consumer/consumer-options.ts";
 import { type ConsumerRecord, decodeConsumerRecord, type TopicTable } from "../consumer/consumer-record.ts";
@@ -24,7 +24,7 @@ export type Handled =
   | { readonly kind: "processed"; readonly results: readonly ProducerRecord[] }
   | { readonly kind: "retry"; readonly delayMs: number };
 
-interface HandlerParts<T extends AnyTopic> {
+interface HandlerDeps<T extends AnyTopic> {
   readonly env: Pick<ClientEnv, "clock" | "random" | "log">;
   readonly settings: PipelineSettings<T>;
   readonly topics: TopicTable<T>;
@@ -33,19 +33,19 @@ interface HandlerParts<T extends AnyTopic> {
 }
 
 export class PipelineHandler<T extends AnyTopic> {
-  readonly #parts: HandlerParts<T>;
+  readonly #deps: HandlerDeps<T>;
   readonly #failureTopics: FailureTopics;
   /** By partition: the record that is to be tried again. */
   readonly #failed = new Map<string, { readonly offset: number; readonly attempts: number }>();
   /** Number of partitions by the name of a dead-letter topic. */
   readonly #deadLetterTopics = new Map<string, number>();
 
-  constructor(parts: HandlerParts<T>) {
-    this.#parts = parts;
-    this.#failureTopics = new FailureTopics(parts.settings.onError);
+  constructor(deps: HandlerDeps<T>) {
+    this.#deps = deps;
+    this.#failureTopics = new FailureTopics(deps.settings.onError);
   }
 
-  /** Other members try the records of these partitions. */
+  /** Forgets the attempts in these partitions, which other members now own. */
   forget(partitions: readonly TopicPartition[]): void {
     for (const partition of partitions) this.#failed.delete(topicPartitionKey(partition));
   }
@@ -62,7 +62,7 @@ export class PipelineHandler<T extends AnyTopic> {
       if (record === null) return { kind: "processed", results: [] };
       canRetry = true;
       attempts++;
-      await this.#parts.settings.each(record as never, output);
+      await this.#deps.settings.each(record as never, output);
     } catch (thrown) {
       const handled = await this.#decide(raw, thrown, { attempts, canRetry });
       if (handled.kind === "retry") this.#failed.set(key, { offset: raw.offset, attempts });
@@ -76,12 +76,12 @@ export class PipelineHandler<T extends AnyTopic> {
   }
 
   #createOutput(): Output {
-    const { env, maxRequestBytes } = this.#parts;
+    const { env, maxRequestBytes } = this.#deps;
     return new Output(() => env.clock.wallMs(), maxRequestBytes);
   }
 
   #decode(raw: ConsumerRecord): unknown {
-    const { settings, topics } = this.#parts;
+    const { settings, topics } = this.#deps;
     const { onInvalid = null } = settings.consumer as Pick<ConsumerOptions<T>, "onInvalid">;
     return decodeConsumerRecord(
       topics.known(raw.topic) ?? rawTopic(raw.topic),
@@ -96,7 +96,7 @@ export class PipelineHandler<T extends AnyTopic> {
     thrown: unknown,
     how: { readonly attempts: number; readonly canRetry: boolean },
   ): Promise<Handled> {
-    const { env, settings } = this.#parts;
+    const { env, settings } = this.#deps;
     const { onEvent = null } = settings.consumer;
     const { topic, partition, offset } = raw;
     const { attempts } = how;
@@ -141,7 +141,7 @@ export class PipelineHandler<T extends AnyTopic> {
     const topic = this.#failureTopics.deadLetterTopic(raw.topic)!;
     let partitions = this.#deadLetterTopics.get(topic);
     if (partitions === undefined) {
-      partitions = (await this.#parts.ensureTopic({ name: topic, like: raw.topic })).partitions;
+      partitions = (await this.#deps.ensureTopic({ name: topic, like: raw.topic })).partitions;
       this.#deadLetterTopics.set(topic, partitions);
     }
     const { key, value, partition } = raw;
@@ -179,7 +179,7 @@ class Output implements PipelineOutput {
 
   send<Key = RawPart, Value = RawPart>(record: ProducerRecord<Key, Value>): void {
     if (this.#isClosed) {
-      const text = "send: the handler of this record has ended; it should await all that writes results";
+      const text = "send: the handler of this record has ended; it should await all work that writes results";
       throw new ClientError("WRONG_TRANSACTION_STATE", text);
     }
     const encoded = encodeProducerRecord(record, this.#wallMs(), () => {});

@@ -11,7 +11,7 @@ import type { RawPart } from "../topics/codecs.ts";
 import type { AnyTopic, RawTopic } from "../topics/topic.ts";
 import { type FailurePolicy, policyRule } from "./failure-policy.ts";
 
-/** Takes the results of one record. They are written when its handler has succeeded. */
+/** Collects the results of one record. They are written once its handler has succeeded. */
 export interface PipelineOutput {
   /**
    * Writes a record in the transaction. There is nothing to await. Throws `ClientError` INVALID_RECORD or
@@ -27,8 +27,8 @@ export interface PipelineOptions<T extends AnyTopic = RawTopic> extends Connecti
   /** The topics to read, as for `consumer.subscribe`. */
   readonly from: SubscriptionInput<T>;
   /**
-   * Called for each record, for one after the other. Write the results with `output`. If it throws or its
-   * promise rejects, nothing of them is written, and `onError` decides.
+   * Called for one record at a time. Write results with `output`. If it throws or rejects, none of its
+   * results are written, and `onError` applies.
    */
   readonly each: (record: RecordOf<T>, output: PipelineOutput) => unknown;
   /**
@@ -38,18 +38,18 @@ export interface PipelineOptions<T extends AnyTopic = RawTopic> extends Connecti
    */
   readonly onError?: FailurePolicy | undefined;
   /**
-   * Returns false for an error that another attempt cannot solve. The record then skips the stage `retry`.
+   * Return false for an error that retrying cannot fix. The record then skips the `retry` stage.
    * @default all errors are retried, except for records that do not match the types of their topic
    */
   readonly shouldRetry?: ((error: unknown) => boolean) | undefined;
   /**
-   * Give each instance a name of its own that stays the same when it starts again. The records that a crashed
-   * instance was working on are then read again at once, instead of after the group's session timeout.
+   * A fixed id for this instance, unique among instances and stable across restarts. After a crash, its
+   * records are then reprocessed immediately instead of after the group's session timeout.
    * @default a new name for each start
    */
   readonly transactionalId?: string | undefined;
   /**
-   * A transaction that takes longer is aborted, and its records are read again, in ms.
+   * Time after which a transaction is aborted and its records are read again, in ms.
    * @default 10_000
    */
   readonly transactionTimeoutMs?: number | undefined;
@@ -59,15 +59,15 @@ export interface PipelineOptions<T extends AnyTopic = RawTopic> extends Connecti
    */
   readonly commitIntervalMs?: number | undefined;
   /**
-   * Aborting it ends the pipeline after the present record, with a commit. If that takes longer than ten
-   * seconds, the record is left to the next start.
+   * Aborting it makes the pipeline finish the current record, commit and stop. If that takes more than ten
+   * seconds, the record is left for the next start.
    */
   readonly signal?: AbortSignal | undefined;
-  /** Further options of the consumer. By default it begins at the first record. */
+  /** Additional consumer options. `offsetReset` defaults to "earliest". */
   readonly consumer?:
     | Partial<Omit<ConsumerOptions<T>, "bootstrap" | "groupId" | "autoCommit" | "isolation" | "signal">>
     | undefined;
-  /** Further options of the producer. */
+  /** Additional producer options. */
   readonly producer?: Partial<Omit<ProducerOptions, "bootstrap" | "transactionalId">> | undefined;
 }
 
@@ -117,7 +117,7 @@ export function readPipelineOptions<T extends AnyTopic>(options: PipelineOptions
   const settings = readOptions(caller, allRules, options);
   const { onError, commitIntervalMs, transactionTimeoutMs } = settings;
   if (onError.stages.some(({ kind }) => kind === "retryTopics"))
-    fail("onError has retryTopics, which only consumer.run can read; it should have retry or deadLetter");
+    fail("onError has retryTopics, which only consumer.run supports; use retry or deadLetter");
   if (commitIntervalMs >= transactionTimeoutMs) {
     const pair = `commitIntervalMs is ${commitIntervalMs}, transactionTimeoutMs ${transactionTimeoutMs}`;
     fail(`${pair}; the first should be much less`);

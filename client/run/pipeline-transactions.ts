@@ -1,6 +1,6 @@
-// shell: the transactions of a pipeline, one after the other. Each has the results of some records and the
-// offsets after them. A transaction is committed while the next record is processed: it never has a part of
-// the results of a record, and a slow handler does not keep it open.
+// shell: a pipeline's sequence of transactions. Each contains the results of some records and the offsets
+// that follow them. A transaction commits while the next record is being processed: it never contains only
+// part of a record's results, and a slow handler does not keep it open.
 import type { Clock, Timer } from "../../base/ports/clock.ts";
 import { asError } from "../errors.ts";
 import type { GroupOffsets } from "../group/offset-commit.ts";
@@ -11,7 +11,7 @@ import type { OffsetSource, Transaction } from "../producer/transaction.ts";
 /** An idle pipeline checks its offsets at the commit interval, but not more often than this. */
 const idleIntervalMinMs = 100;
 
-interface TransactionsParts {
+interface TransactionsDeps {
   readonly clock: Clock;
   readonly producer: () => ProducerClient;
   /** The offsets after the records that are processed. */
@@ -23,23 +23,23 @@ interface TransactionsParts {
 }
 
 export class PipelineTransactions {
-  readonly #parts: TransactionsParts;
+  readonly #deps: TransactionsDeps;
   #open: Transaction | null = null;
   #timer: Timer | null = null;
   /** The results of a record are being written, and its offset does not count yet. */
   #isWriting = false;
-  /** Not null: to be committed as soon as that is over. */
+  /** Set if a commit is due as soon as that write has finished. */
   #due: PromiseWithResolvers<void> | null = null;
   #committing: Promise<void> = Promise.resolve();
   #isCommitting = false;
   #failure: Error | null = null;
   #idleTimer: Timer | null = null;
 
-  constructor(parts: TransactionsParts) {
-    this.#parts = parts;
+  constructor(deps: TransactionsDeps) {
+    this.#deps = deps;
   }
 
-  /** Nothing is committed before `processed` is called. Rejects with why the transaction has failed. */
+  /** Nothing is committed before `processed` is called. Rejects with the transaction's error. */
   async write(results: readonly ProducerRecord[]): Promise<void> {
     this.#isWriting = true;
     await this.#committing;
@@ -52,7 +52,7 @@ export class PipelineTransactions {
   }
 
   #begin(): Transaction {
-    const { clock, producer, commitIntervalMs } = this.#parts;
+    const { clock, producer, commitIntervalMs } = this.#deps;
     this.#timer = clock.after(commitIntervalMs, () => void this.commit());
     return producer().beginTransaction();
   }
@@ -77,7 +77,7 @@ export class PipelineTransactions {
     if (open === null) return this.#committing;
     this.#open = null;
     this.#timer?.cancel();
-    return this.#commitWith(open, this.#parts.offsets);
+    return this.#commitWith(open, this.#deps.offsets);
   }
 
   #commitWith(open: Transaction, offsets: OffsetSource | GroupOffsets): Promise<void> {
@@ -86,7 +86,7 @@ export class PipelineTransactions {
     this.#isCommitting = true;
     this.#committing = open
       .commit()
-      .then(this.#parts.onCommitted, (error: unknown) => this.#fail(error))
+      .then(this.#deps.onCommitted, (error: unknown) => this.#fail(error))
       .finally(() => {
         this.#isCommitting = false;
       });
@@ -95,7 +95,7 @@ export class PipelineTransactions {
 
   #fail(error: unknown): void {
     this.#failure ??= asError(error);
-    this.#parts.onFailed();
+    this.#deps.onFailed();
   }
 
   /**
@@ -104,7 +104,7 @@ export class PipelineTransactions {
    * its offsets cover records whose results were aborted.
    */
   startIdleCommits(): void {
-    const { clock, commitIntervalMs } = this.#parts;
+    const { clock, commitIntervalMs } = this.#deps;
     this.#idleTimer = clock.after(Math.max(commitIntervalMs, idleIntervalMinMs), () => {
       this.startIdleCommits();
       this.#commitIfIdle();
@@ -118,14 +118,14 @@ export class PipelineTransactions {
   #commitIfIdle(): void {
     if (this.#open !== null || this.#isWriting || this.#isCommitting || this.#failure !== null) return;
     try {
-      const due = this.#parts.offsets.offsetsToCommit();
-      if (due.offsets.length > 0) void this.#commitWith(this.#parts.producer().beginTransaction(), due);
+      const due = this.#deps.offsets.offsetsToCommit();
+      if (due.offsets.length > 0) void this.#commitWith(this.#deps.producer().beginTransaction(), due);
     } catch (error) {
       this.#fail(error);
     }
   }
 
-  /** Why records have to be read again; null: no transaction has failed since the last call. */
+  /** Why records have to be read again; null if no transaction has failed since the last call. */
   takeFailure(): Error | null {
     const failure = this.#failure;
     this.#failure = null;

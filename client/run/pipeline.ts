@@ -48,15 +48,15 @@ class Pipeline<T extends AnyTopic> {
   readonly #env: ClientEnv;
   readonly #settings: PipelineSettings<T>;
   readonly #topics: TopicTable<T>;
-  /** Its records have keys and values of bytes, as a dead letter needs them. */
+  /** Yields raw bytes, because dead letters need the original key and value. */
   readonly #consumer: ConsumerClient;
-  /** Of a pipeline with a fixed transactional id, if the program has chosen none. */
+  /** Generated if the transactional id is fixed and the application has not chosen a group instance id. */
   readonly #ownInstanceId: string | null;
   #producer: ProducerClient;
   readonly #clients: RunClients;
   readonly #handler: PipelineHandler<T>;
   readonly #transactions: PipelineTransactions;
-  /** Ends the present iteration. */
+  /** Ends the current iteration. */
   #reading = new AbortController();
   /** A transaction has failed, and its records have to be read again. */
   #mustSeek = false;
@@ -68,7 +68,7 @@ class Pipeline<T extends AnyTopic> {
   readonly #backoff: Backoff;
   /** By partition: ends its wait for another attempt. */
   readonly #retries = new Map<string, Timer>();
-  /** Why the consumer cannot go on. */
+  /** Why the consumer cannot continue. */
   #readingError: unknown = null;
 
   constructor(env: ClientEnv, settings: PipelineSettings<T>) {
@@ -155,13 +155,13 @@ class Pipeline<T extends AnyTopic> {
         await this.#prepare();
         await this.#readRecords();
       } catch (error) {
-        if (!this.#canGoOn(error)) throw error;
+        if (!this.#canContinue(error)) throw error;
         this.#mustSeek = true;
         const isUsual = hasClientCode(error, "COMMIT_FENCED");
         const facts = { group: this.#settings.groupId, reason: asError(error).message };
         this.#env.log[isUsual ? "debug" : "warn"](
           facts,
-          "a transaction failed, and its records are read again",
+          "a transaction failed; its records will be read again",
         );
         if (!this.#isStopping) await this.#stopped.waitAtMost(this.#env.clock, this.#backoff.nextMs());
       }
@@ -206,7 +206,7 @@ class Pipeline<T extends AnyTopic> {
   }
 
   /** Whether the same records may succeed in another transaction. */
-  #canGoOn(error: unknown): boolean {
+  #canContinue(error: unknown): boolean {
     if (error === this.#readingError) return false;
     if (hasClientCode(error, "PRODUCER_FENCED")) {
       // Older Kafka brokers fence a producer whose transaction took too long, and ids expire. Nobody else
@@ -221,7 +221,7 @@ class Pipeline<T extends AnyTopic> {
   }
 
   async #prepare(): Promise<void> {
-    // Else the consumer waits for the timeout of what a crashed instance has left open.
+    // Otherwise the consumer would wait for a crashed instance's open transaction to time out.
     await this.#producer.initTransactions();
     if (!this.#mustSeek) return;
     await this.#consumer.seekToCommitted();
@@ -230,7 +230,7 @@ class Pipeline<T extends AnyTopic> {
 
   // ---- Records ----
 
-  /** Until the pipeline should end. Rejects if records have to be read again, or it cannot go on. */
+  /** Reads until the pipeline is stopped. Rejects if records have to be read again, or on a fatal error. */
   async #readRecords(): Promise<void> {
     this.#reading = new AbortController();
     if (this.#isStopping) return;

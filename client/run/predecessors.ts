@@ -1,8 +1,8 @@
-// shell: removes from its group what a crashed pipeline with the same transactional id has left there. The
-// group would keep the partitions of that member until its session times out.
+// shell: removes from the group the member left behind by a crashed pipeline with the same transactional id.
+// The group would otherwise reserve that member's partitions until its session times out.
 //
 // Each start has a group instance id of its own, which begins with the transactional id. With one id for all
-// starts, a predecessor that is still alive would join again and fence its successor.
+// starts, a predecessor that is still alive would rejoin and fence its successor.
 import type { ClientEnv } from "../../base/ports/env.ts";
 import { randomUuid } from "../../base/uuid.ts";
 import type { AdminClient } from "../admin/admin.ts";
@@ -50,6 +50,6 @@ function isPredecessor({ instanceId, memberId, type, epoch }: GroupMember, succe
     const at = instanceId.lastIndexOf(separator);
     return at >= 0 && instanceId.slice(0, at) === successor.transactionalId;
   }
-  // The program has chosen the instance id. A join replaces a classic member, and one that has left.
+  // The application has chosen the instance id. A join replaces a classic member, and one that has left.
   return type === "consumer" && epoch >= 0 && memberId !== successor.membership().memberId;
 }

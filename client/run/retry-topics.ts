@@ -22,7 +22,7 @@ export interface RunTopic {
   readonly original: string;
   /** 0: an original topic; n: the n-th retry topic. */
   readonly level: number;
-  /** How long a record waits in it at most. */
+  /** The longest that a record waits in it. */
   readonly delayMs: number;
 }
 
@@ -33,7 +33,7 @@ const validName = /^[a-zA-Z0-9._-]+$/;
 export class FailureTopics {
   readonly #policy: FailurePolicy;
   readonly #topics = new Map<string, RunTopic>();
-  /** By the original; null: the policy has none. */
+  /** Keyed by original topic; null if the policy has none. */
   readonly #deadLetterTopics = new Map<string, string | null>();
 
   constructor(policy: FailurePolicy) {
@@ -42,8 +42,8 @@ export class FailureTopics {
 
   /**
    * Adds topics that are read, and returns their retry topics, which have to be read too. A name that is the
-   * retry topic of another topic is no original. Throws ClientError INVALID_OPTION for invalid names, and for
-   * names that two topics would have.
+   * retry topic of another topic does not count as an original. Throws ClientError INVALID_OPTION for invalid
+   * names, and for names that collide.
    */
   add(names: readonly string[]): RunTopic[] {
     const retryNames = new Set(names.flatMap((name) => this.#retryTopicsOf(name).map((topic) => topic.name)));
@@ -72,7 +72,7 @@ export class FailureTopics {
     return this.#retryTopicsOf(original)[level - 1]!.name;
   }
 
-  /** Null: the policy has no dead-letter topics. */
+  /** Null if the policy has no dead-letter topics. */
   deadLetterTopic(original: string): string | null {
     const known = this.#deadLetterTopics.get(original);
     return known === undefined ? this.#deadLetterTopicOf(original) : known;
@@ -119,12 +119,12 @@ export interface RawHeader {
   readonly value: Uint8Array | null;
 }
 
-/** Where a record was first read. */
+/** The original location of a record. */
 export interface RecordOrigin {
   readonly topic: string;
   readonly partition: number;
   readonly offset: number;
-  /** Milliseconds since 1970. */
+  /** Unix time in milliseconds. */
   readonly timestamp: number;
 }
 
@@ -152,7 +152,7 @@ export function retryHeaders(given: readonly RawHeader[], state: RetryState, err
   ];
 }
 
-/** `isShort`: without message and stack, for a record that would be too large with them. */
+/** `isShort` omits the message and stack, for a record that would otherwise be too large. */
 export function errorHeaders(
   given: readonly RawHeader[],
   facts: { readonly origin: RecordOrigin; readonly attempts: number },
@@ -173,7 +173,7 @@ export function errorHeaders(
   return headers;
 }
 
-/** Null: a header is missing or invalid, so another program has written the record. */
+/** Null if a header is missing or invalid, so another program has written the record. */
 export function readRetryHeaders(headers: readonly RawHeader[]): RetryState | null {
   const texts = new Map<string, string>();
   for (const { key, value } of headers) {
@@ -198,7 +198,7 @@ export function readRetryHeaders(headers: readonly RawHeader[]): RetryState | nu
 
 /**
  * How long a record of a retry topic still waits. Never longer than the delay of its topic, so that a wrong
- * clock on the machine that wrote it cannot delay it for ever.
+ * clock on the machine that wrote it cannot delay it forever.
  */
 export function remainingDelayMs(dueMs: number, nowMs: number, delayMs: number): number {
   return Math.min(Math.max(0, dueMs - nowMs), delayMs);
@@ -221,7 +221,7 @@ function textHeader(prefix: string, name: string, value: string | number): RawHe
   return { key: prefix + name, value: Buffer.from(String(value), "utf8") };
 }
 
-/** The class, where the program has not set `name` of its own errors. */
+/** Uses the class name for custom errors that do not set `name`. */
 function nameOf(error: Error): string {
   if (typeof error.name === "string" && error.name !== "" && error.name !== "Error") return error.name;
   return error.constructor?.name || "Error";
@@ -231,7 +231,7 @@ function messageOf(error: Error): string {
   return typeof error.message === "string" ? error.message : String(error.message);
 }
 
-/** At most so many bytes of UTF-8, without half a character. */
+/** Truncates to this many bytes of UTF-8 without splitting a character. */
 function shorten(text: string, bytesMax: number): string {
   // Each character takes at least a byte, so the rest need not be encoded.
   const bytes = Buffer.from(text.slice(0, bytesMax), "utf8");

@@ -29,9 +29,7 @@ export interface BatchContext extends HandlerContext {
    * INVALID_OPTION if the offset is not in the batch.
    */
   processed(offset: number): void;
-  /**
-   * True once the partition is being given up: leave records that are not processed yet to its next owner.
-   */
+  /** True once the partition is being revoked. Leave any unprocessed records to its next owner. */
   isStale(): boolean;
 }
 
@@ -43,7 +41,7 @@ export interface HandedBatch<R> {
   readonly records: readonly R[];
   /** The offset at which reading continues after these records. */
   readonly nextOffset: number;
-  /** End of the committed records when the last of these was fetched, exclusive. */
+  /** The partition's high watermark when the last of these records was fetched. */
   readonly highWatermark: number;
 }
 
@@ -54,7 +52,8 @@ export type EachBatch<R> = (batch: HandedBatch<R>, context: BatchContext) => unk
 
 interface CommonOptions {
   /**
-   * How many handlers may run at the same time, over all partitions. Waits for retries do not count.
+   * Maximum number of handlers running at once, across all partitions. Records waiting for a retry do not
+   * count.
    * @default 16
    */
   readonly concurrency?: number | undefined;
@@ -65,8 +64,8 @@ interface CommonOptions {
    */
   readonly onError?: FailurePolicy | undefined;
   /**
-   * Returns false for an error that another attempt cannot solve. The record then skips the stages `retry`
-   * and `retryTopics`.
+   * Return false for an error that retrying cannot fix. The record then skips the `retry` and `retryTopics`
+   * stages.
    * @default all errors are retried, except for records that do not match the types of their topic
    */
   readonly shouldRetry?: ((error: unknown) => boolean) | undefined;
@@ -79,7 +78,7 @@ interface CommonOptions {
    */
   readonly graceMs?: number | undefined;
   /**
-   * How long the run waits for these handlers in all, in ms. After that it ignores their results, and their
+   * How long the run waits for these handlers in total, in ms. After that it ignores their results, and their
    * records are read again.
    * @default 30_000
    */
@@ -91,9 +90,9 @@ export interface EachRecordOptions<R> extends CommonOptions {
   readonly eachRecord: EachRecord<R>;
   readonly eachBatch?: undefined;
   /**
-   * Which records of a partition wait for each other. `"partition"`: all. `"key"`: those with the same key,
-   * and those without a key. `"none"`: none. This also applies to retries: the next record begins when the
-   * one before it is processed or was written to another topic.
+   * Which records of a partition are handled in order: all of them (`"partition"`), those with the same key
+   * (`"key"`; keyless records count as one key), or `"none"`. This also applies to retries: the next record
+   * starts once the previous one is processed or has been written to another topic.
    * @default "partition"
    */
   readonly order?: RunOrder | undefined;
@@ -110,13 +109,13 @@ export interface EachBatchOptions<R> extends CommonOptions {
   readonly eachBatch: EachBatch<R>;
   readonly order?: "partition" | undefined;
   /**
-   * Most records of one call.
+   * Maximum number of records per call.
    * @default 1_000
    */
   readonly batchRecords?: number | undefined;
 }
 
-/** Options of `consumer.run`, which needs either `eachRecord` or `eachBatch`. */
+/** Options for `consumer.run`, which needs either `eachRecord` or `eachBatch`. */
 export type RunOptions<R> = EachRecordOptions<R> | EachBatchOptions<R>;
 
 export interface RunSettings<R> {
@@ -133,8 +132,8 @@ export interface RunSettings<R> {
 }
 
 /**
- * Thrown by an `eachBatch` handler if one record failed and all before it are processed. Only this record
- * goes through `onError`. The handler is called again with the records after it.
+ * Throw this from an `eachBatch` handler if one record failed and all earlier ones are processed. Only this
+ * record goes through `onError`. The handler is called again with the records after it.
  */
 export class FailedRecordError extends Error {
   readonly offset: number;
@@ -170,7 +169,7 @@ const rules: OptionRules<RunSettings<never>> = {
 export function readRunOptions<R>(given: RunOptions<R>): RunSettings<R> {
   const settings = readOptions("run", rules as unknown as OptionRules<RunSettings<R>>, given);
   if ((settings.eachRecord === null) === (settings.eachBatch === null)) {
-    fail("one of eachRecord and eachBatch should be given");
+    fail("exactly one of eachRecord and eachBatch is required");
   }
   if (settings.eachBatch !== null && settings.order !== "partition") {
     fail(`order is ${quote(settings.order)}; with eachBatch it is always "partition"`);

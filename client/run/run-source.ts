@@ -1,12 +1,12 @@
-// port: what a run of handlers needs from others: records of a consumer, a producer, and topics. Tests have
-// small implementations.
+// port: what a run of handlers depends on: a consumer's records, a producer, and topics. Tests use small
+// fakes.
 import type { TopicPartition } from "../topic-partition.ts";
 import type { RawHeader } from "./retry-topics.ts";
 
 /** A record as it is in the log. Its bytes must not change until it is processed. */
 export interface RunRecord {
   readonly offset: number;
-  /** Milliseconds since 1970. */
+  /** Unix time in milliseconds. */
   readonly timestamp: number;
   readonly key: Uint8Array | null;
   readonly value: Uint8Array | null;
@@ -20,13 +20,13 @@ export interface RunBatch<R> extends TopicPartition {
    * twice.
    */
   readonly positionId: number;
-  /** False once the position id has changed: then no record of the batch begins. */
+  /** False once the position id has changed: no more of the batch's records are started. */
   isCurrent(): boolean;
   /** May be empty: then only `nextOffset` matters. */
   readonly records: readonly RunRecord[];
   /**
    * The record for the handler; a record of a retry topic is decoded by the definition of the original topic.
-   * Null: the consumer skips it, and it counts as processed. Throws RecordFormatError.
+   * Null if the consumer skips it, and it counts as processed. Throws RecordFormatError.
    */
   decode(index: number): R | null;
   /** After the batch, including gaps of compaction and transaction markers. */
@@ -35,8 +35,8 @@ export interface RunBatch<R> extends TopicPartition {
 }
 
 /**
- * Called when partitions are about to be revoked, or are lost. The run begins no more of their records, and
- * the promise resolves once handlers in work have ended and `processed` was called for them.
+ * Called when partitions are about to be revoked, or are lost. The run starts no more of their records, and
+ * the promise resolves once running handlers have ended and `processed` was called for them.
  */
 export type RevokedListener = (
   partitions: readonly TopicPartition[],
@@ -45,7 +45,7 @@ export type RevokedListener = (
 
 export interface RunSource<R> {
   /**
-   * The next batch of any partition that is not paused. Counts as a poll. Null: the consumer was closed or
+   * The next batch of any partition that is not paused. Counts as a poll. Null if the consumer was closed or
    * the signal aborted. Rejects with what stops reading.
    */
   next(options: { readonly signal?: AbortSignal | undefined }): Promise<RunBatch<R> | null>;
@@ -63,7 +63,7 @@ export interface RunSource<R> {
   onRevoked(listener: RevokedListener): () => void;
   /** Commits what is processed. */
   commit(): Promise<void>;
-  /** The same at the end of the run, unless the program commits itself. */
+  /** The same at the end of the run, unless the application commits itself. */
   commitAtEnd(): Promise<void>;
 }
 
@@ -78,7 +78,7 @@ export interface RunProducer {
   }): Promise<unknown>;
 }
 
-/** A retry topic that has to be read besides the topics of the program. */
+/** A retry topic that has to be read besides the topics of the application. */
 export interface RetryTopic {
   readonly name: string;
   /** The topic whose definition decodes its records. */

@@ -202,7 +202,7 @@ describe("a run", () => {
     const { consumer } = setUp([]);
     const make = (options: object) => () => consumer.runner(options as never);
     const eachRecord = (): void => {};
-    expect(make({})).toThrow("one of eachRecord and eachBatch should be given");
+    expect(make({})).toThrow("exactly one of eachRecord and eachBatch is required");
     expect(make({ eachRecord, eachBatch: eachRecord })).toThrow("one of eachRecord and eachBatch");
     expect(make({ eachRecord: 5 })).toThrow("eachRecord is 5; it should be a function");
     expect(make({ eachRecord, concurrency: 0 })).toThrow("concurrency is 0; it should be a whole number");

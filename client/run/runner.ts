@@ -1,7 +1,6 @@
-// shell: runs handlers over the records of a consumer: several at the same time, in the order that the
-// program asked for, until it is stopped. A record is reported as processed when its handler succeeded or the
-// failure policy has handled it, and the same is true of all records before it. The run ends in bounded time,
-// whatever handlers do.
+// shell: runs handlers concurrently over a consumer's records, in the requested order, until it is stopped. A
+// record is reported as processed once it and all earlier records have either succeeded or been handled by
+// the failure policy. The run ends in bounded time, regardless of its handlers.
 import { limits } from "../../base/limits.ts";
 import type { Timer } from "../../base/ports/clock.ts";
 import type { ClientEnv } from "../../base/ports/env.ts";
@@ -26,7 +25,7 @@ import { FailedRecordError, type RunOptions, type RunSettings, readRunOptions } 
 import type { RunBatch, RunProducer, RunSource, RunTopics } from "./run-source.ts";
 import { type Work, WorkQueue } from "./work-queue.ts";
 
-interface RunParts<R> {
+interface RunDeps<R> {
   readonly env: Pick<ClientEnv, "clock" | "random" | "log">;
   readonly source: RunSource<R>;
   readonly producer: RunProducer;
@@ -34,9 +33,9 @@ interface RunParts<R> {
   readonly onEvent: OnClientEvent | null;
 }
 
-/** How often the run counts as a poll, while its handlers make headway. */
+/** How often the run counts as a poll while its handlers are making progress. */
 const pollMs = 3_000;
-/** How long handlers and a source that answer at once may keep the event loop from input and output. */
+/** How long handlers and a source that never block may starve the event loop of I/O. */
 const turnMs = 10;
 /** For shorter waits a partition is not paused. */
 const pauseFromMs = 1_000;
@@ -45,7 +44,7 @@ const lastCommitMinMs = 1_000;
 const lastCommitMaxMs = 2_000;
 
 export class Runner<R> {
-  readonly #parts: RunParts<R>;
+  readonly #deps: RunDeps<R>;
   readonly #settings: RunSettings<R>;
   readonly #failureTopics: FailureTopics;
   readonly #writer: FailedRecordWriter;
@@ -58,23 +57,23 @@ export class Runner<R> {
   readonly #reading = new AbortController();
   /** The run waits for handlers to end before it asks for more records. */
   readonly #room = new WakeSignal();
-  readonly #commit = async (): Promise<void> => await this.#parts.source.commit();
+  readonly #commit = async (): Promise<void> => await this.#deps.source.commit();
   #state: "new" | "running" | "ending" | "ended" = "new";
   #failure: Error | null = null;
   #removeListener: (() => void) | null = null;
   #pollTimer: Timer | null = null;
-  /** Calls of handlers that have ended, in all and at the last poll. */
+  /** Number of finished handler calls, now and at the last poll. */
   #endedCalls = 0;
   #endedCallsAtPoll = 0;
   #isBeginning = false;
   #mustBeginMore = false;
 
   /** Throws ClientError INVALID_OPTION. */
-  constructor(parts: RunParts<R>, options: RunOptions<R>) {
-    const { env } = parts;
+  constructor(deps: RunDeps<R>, options: RunOptions<R>) {
+    const { env } = deps;
     const settings = readRunOptions(options);
     const { concurrency } = settings;
-    this.#parts = parts;
+    this.#deps = deps;
     this.#settings = settings;
     this.#gapRecords = Math.max(limits.runGapRecords, concurrency);
     this.#queue = new WorkQueue({
@@ -84,15 +83,15 @@ export class Runner<R> {
     });
     this.#partitions = new HandledPartitions(env.clock, this.#queue, settings);
     this.#failureTopics = new FailureTopics(settings.onError);
-    this.#writer = new FailedRecordWriter(parts, this.#failureTopics);
-    this.#failures = new FailureHandler(env, parts.onEvent, settings, this.#writer);
+    this.#writer = new FailedRecordWriter(deps, this.#failureTopics);
+    this.#failures = new FailureHandler(env, deps.onEvent, settings, this.#writer);
     this.#timer = new DueTimer(env.clock, () => this.#beginWork());
   }
 
   /**
-   * Runs until it is stopped, the consumer is closed or the signal aborted. Resolves once handlers at work
-   * have ended, or `closeTimeoutMs` after that. Rejects, after the same, with HandlerError when a record
-   * failed for good, and with what stops the source. `topics`: what the program reads. To be called once.
+   * Runs until it is stopped, the consumer is closed or the signal is aborted. It then waits up to
+   * `closeTimeoutMs` for running handlers. Rejects, after the same wait, with HandlerError if a record failed
+   * permanently, or with the source's error. `topics` are the application's topics. Call it only once.
    */
   start(topics: readonly string[]): Promise<void> {
     if (this.#state === "new") {
@@ -114,7 +113,7 @@ export class Runner<R> {
   readonly #abort = (): void => this.#end(null);
 
   async #run(topics: readonly string[]): Promise<void> {
-    const { source } = this.#parts;
+    const { source } = this.#deps;
     try {
       await this.#writer.prepare(topics);
       if (this.#state !== "running") return;
@@ -128,7 +127,7 @@ export class Runner<R> {
   }
 
   async #readBatches(): Promise<void> {
-    const { clock } = this.#parts.env;
+    const { clock } = this.#deps.env;
     const { signal } = this.#reading;
     let turnBeganMs = clock.monotonicMs();
     while (this.#state === "running") {
@@ -136,7 +135,7 @@ export class Runner<R> {
         await this.#room.wait();
         continue;
       }
-      const batch = await this.#parts.source.next({ signal });
+      const batch = await this.#deps.source.next({ signal });
       if (batch === null) return;
       // A pattern has matched a new topic.
       if (this.#state === "running" && !this.#failureTopics.has(batch.topic))
@@ -150,7 +149,7 @@ export class Runner<R> {
   }
 
   #add(batch: RunBatch<R>): void {
-    const { clock } = this.#parts.env;
+    const { clock } = this.#deps.env;
     if (!batch.isCurrent()) return;
     const former = this.#partitions.find(batch);
     if (former !== null && former.positionId !== batch.positionId) this.#forget(former);
@@ -165,14 +164,14 @@ export class Runner<R> {
     this.#beginWork();
   }
 
-  /** Begins all work that may begin now. */
+  /** Starts all work that is ready. */
   #beginWork(): void {
     this.#mustBeginMore = true;
     if (this.#isBeginning) return;
     this.#isBeginning = true;
     while (this.#mustBeginMore) {
       this.#mustBeginMore = false;
-      const nowMs = this.#parts.env.clock.monotonicMs();
+      const nowMs = this.#deps.env.clock.monotonicMs();
       for (;;) {
         const work = this.#state === "running" ? this.#queue.take(nowMs) : null;
         if (work === null) break;
@@ -192,7 +191,7 @@ export class Runner<R> {
     const found = decodeNext(job);
     if (found === "none") return this.#finish(work);
     if (this.#settings.eachBatch !== null) {
-      const nowMs = this.#parts.env.clock.monotonicMs();
+      const nowMs = this.#deps.env.clock.monotonicMs();
       joinSmallBatches(this.#queue, work, this.#settings.batchRecords, nowMs);
     }
     // For a record that cannot be decoded no handler is called.
@@ -237,7 +236,7 @@ export class Runner<R> {
       this.#abandon(work);
       return;
     }
-    const nowMs = this.#parts.env.clock.monotonicMs();
+    const nowMs = this.#deps.env.clock.monotonicMs();
     if (outcome.kind === "processed") {
       job.processed += outcome.count;
       job.attempts = 0;
@@ -252,7 +251,7 @@ export class Runner<R> {
     this.#workEnded(partition);
   }
 
-  /** The records before that offset are processed. False: the handler did not get such a record. */
+  /** The records before that offset are processed. False if the handler did not get such a record. */
   #moveTo(work: Work<Job<R>>, offset: number): boolean {
     const { job } = work;
     const index = job.records.findIndex((record) => record.raw.offset === offset);
@@ -270,12 +269,12 @@ export class Runner<R> {
 
   #reportProcessed(partition: HandledPartition<R>, end: number | null): void {
     if (end === null || partition.isRetired) return;
-    this.#parts.source.processed(partition, partition.positionId, end);
+    this.#deps.source.processed(partition, partition.positionId, end);
   }
 
   #finish(work: Work<Job<R>>): void {
     const { partition } = work.job;
-    this.#reportProcessed(partition, this.#queue.finish(work, this.#parts.env.clock.monotonicMs()));
+    this.#reportProcessed(partition, this.#queue.finish(work, this.#deps.env.clock.monotonicMs()));
     this.#workEnded(partition);
   }
 
@@ -300,17 +299,17 @@ export class Runner<R> {
     if (held >= records || heldBytes >= bytes) partition.isFull = true;
     else if (held <= records / 2 && heldBytes <= bytes / 2) partition.isFull = false;
     const untilMs = this.#queue.delayedUntilMs(partition);
-    const isWaiting = untilMs !== null && untilMs - this.#parts.env.clock.monotonicMs() > pauseFromMs;
+    const isWaiting = untilMs !== null && untilMs - this.#deps.env.clock.monotonicMs() > pauseFromMs;
     const mustPause = partition.isFull || isWaiting;
     if (mustPause === partition.isPaused) return;
     partition.isPaused = mustPause;
-    if (mustPause) this.#parts.source.pause([partition]);
-    else this.#parts.source.resume([partition]);
+    if (mustPause) this.#deps.source.pause([partition]);
+    else this.#deps.source.resume([partition]);
   }
 
   #readMoreIfRoom(): void {
     if (!this.#room.isAwaited) return;
-    const nowMs = this.#parts.env.clock.monotonicMs();
+    const nowMs = this.#deps.env.clock.monotonicMs();
     const isFull = this.#partitions.heldBytes(nowMs) >= limits.runHeldBytes;
     if (this.#state !== "running" || !isFull) this.#room.wake();
   }
@@ -319,8 +318,8 @@ export class Runner<R> {
   readonly #poll = (): void => {
     const isStuck = this.#endedCalls === this.#endedCallsAtPoll && this.#partitions.hasRunningHandlers();
     this.#endedCallsAtPoll = this.#endedCalls;
-    if (!isStuck) this.#parts.source.polled();
-    this.#pollTimer = this.#parts.env.clock.after(pollMs, this.#poll);
+    if (!isStuck) this.#deps.source.polled();
+    this.#pollTimer = this.#deps.env.clock.after(pollMs, this.#poll);
   };
 
   async #giveUp(partitions: readonly TopicPartition[], why: "revoked" | "lost"): Promise<void> {
@@ -332,10 +331,10 @@ export class Runner<R> {
     this.#beginWork();
   }
 
-  /** The partition has another position: its records from before are void. */
+  /** Drops a partition's earlier records, because its position has changed. */
   #forget(partition: HandledPartition<R>): void {
     this.#partitions.retire(partition);
-    if (partition.isPaused) this.#parts.source.resume([partition]);
+    if (partition.isPaused) this.#deps.source.resume([partition]);
     this.#mustBeginMore = true;
   }
 
@@ -348,7 +347,7 @@ export class Runner<R> {
 
   /** Never rejects. */
   async #close(): Promise<void> {
-    const { clock, log } = this.#parts.env;
+    const { clock, log } = this.#deps.env;
     const beganMs = clock.monotonicMs();
     this.#settings.signal?.removeEventListener("abort", this.#abort);
     this.#reading.abort();
@@ -360,7 +359,7 @@ export class Runner<R> {
       if (this.#removeListener !== null) await this.#commitAtEnd(leftMs);
       this.#removeListener?.();
     } catch (error) {
-      log.warn({ reason: asError(error).message }, "the end of a run failed");
+      log.warn({ reason: asError(error).message }, "shutting down a run failed");
     }
     this.#pollTimer?.cancel();
     this.#timer.close();
@@ -374,13 +373,13 @@ export class Runner<R> {
     const partitions = this.#partitions.all();
     for (const partition of partitions) this.#partitions.retire(partition);
     const paused = partitions.filter((partition) => partition.isPaused);
-    if (paused.length > 0) this.#parts.source.resume(paused);
+    if (paused.length > 0) this.#deps.source.resume(paused);
   }
 
   async #commitAtEnd(leftMs: number): Promise<void> {
-    const { clock, log } = this.#parts.env;
+    const { clock, log } = this.#deps.env;
     const timeoutMs = Math.min(lastCommitMaxMs, Math.max(lastCommitMinMs, leftMs));
-    const committed = this.#parts.source.commitAtEnd().catch((error: unknown) => {
+    const committed = this.#deps.source.commitAtEnd().catch((error: unknown) => {
       // Records that are processed and not committed are read again: at least once, as promised.
       log.warn({ reason: asError(error).message }, "the last commit of a run failed");
     });

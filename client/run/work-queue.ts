@@ -1,24 +1,24 @@
-// core: decides which record of a run is processed next. Records of a partition that have to follow each
-// other (by key, or all) form a queue; queues are processed beside each other, at most `concurrency` records
-// over all partitions, which take turns. A record begins only when all before it in its queue are done, also
-// while one of them waits for a retry, and never too far after the first unfinished record of its partition.
+// core: decides which record of a run is processed next. Records that must stay in order (by key or by
+// partition) form a queue. Queues run concurrently, up to `concurrency` records in total, and partitions take
+// turns. A record starts only when everything before it in its queue is done, even if that is waiting for a
+// retry, and never too far ahead of its partition's first unfinished record.
 //
 //     waiting --first of its queue--> ready or delayed --take--> running --finish--> over
 //                                          ^-------- delay --------'  '--abandon--> over, but not done
 import { MinHeap } from "../../base/min-heap.ts";
 
-/** Which records of a partition wait for each other: those with the same key, all, or none. */
+/** Which records of a partition are handled in order: those with the same key, all, or none. */
 export type RunOrder = "key" | "partition" | "none";
 
 /** A record, or several that are processed together. */
 export interface NewWork<Job> {
   readonly job: Job;
-  /** Of its last record. */
+  /** Offset of its last record. */
   readonly offset: number;
   readonly bytes: number;
-  /** The queue of the partition that it waits in; null: it waits for no other record. */
+  /** The queue of the partition that it waits in; null if it waits for no other record. */
   readonly queue: string | null;
-  /** Monotonic time before which it does not begin; 0: at once. */
+  /** Earliest monotonic time at which it may start; 0 for immediately. */
   readonly notBeforeMs: number;
 }
 
@@ -30,7 +30,7 @@ export interface Work<Job> extends NewWork<Job> {
   state: "waiting" | "ready" | "delayed" | "running" | "over";
   /** The next one in its queue. */
   next: Work<Job> | null;
-  /** Works that are done together with it. */
+  /** Work items that are processed together with it. */
   readonly joined: Work<Job>[];
 }
 
@@ -38,7 +38,7 @@ export interface Work<Job> extends NewWork<Job> {
 export class PartitionWork<Job> {
   readonly prefix = new ProcessedPrefix();
   readonly ready = new MinHeap<Work<Job>>((a, b) => a.index < b.index);
-  /** The last work of each queue that has any. */
+  /** The last item of each non-empty queue. */
   readonly tails = new Map<string, Work<Job>>();
   readonly delayed = new Set<Work<Job>>();
   running = 0;
@@ -65,7 +65,7 @@ export class WorkQueue<Job> {
 
   /**
    * Adds work in the order of offsets. The partition has no other records below `nextOffset`. Returns the new
-   * processed offset if it moved: without works, everything below `nextOffset` may be processed.
+   * processed offset if it moved: with no pending work, everything below `nextOffset` may be processed.
    */
   add(
     partition: PartitionWork<Job>,
@@ -85,7 +85,7 @@ export class WorkQueue<Job> {
     return partition.prefix.extend(nextOffset);
   }
 
-  /** The work to begin now; null: none for the moment. */
+  /** The next work to start; null if none is ready. */
   take(nowMs: number): Work<Job> | null {
     this.#unlockDue(nowMs);
     if (this.#running >= this.#concurrency) return null;
@@ -159,14 +159,14 @@ export class WorkQueue<Job> {
     partition.running = 0;
   }
 
-  /** When the next delayed work may begin; infinity: there is none. */
+  /** When the next delayed work may begin; infinity if there is none. */
   nextDueMs(): number {
     return this.#delayed.peek()?.notBeforeMs ?? Number.POSITIVE_INFINITY;
   }
 
   /**
-   * The time that the partition waits for, if it has only delayed work; null otherwise. Of several delayed
-   * works the oldest counts: near enough to decide whether to fetch more.
+   * The time that the partition waits for, if it has only delayed work; null otherwise. With several delayed
+   * items the oldest counts, which is accurate enough to decide whether to fetch more.
    */
   delayedUntilMs(partition: PartitionWork<Job>): number | null {
     if (partition.running > 0 || partition.ready.size > 0) return null;
@@ -174,7 +174,7 @@ export class WorkQueue<Job> {
     return null;
   }
 
-  /** False: it is not running, or its partition was dropped. */
+  /** False if it is not running, or its partition was dropped. */
   #stopRunning(work: Work<Job>): boolean {
     if (work.state !== "running" || work.partition.running === 0) return false;
     work.state = "waiting";
@@ -233,14 +233,14 @@ interface PrefixEntry {
  */
 export class ProcessedPrefix {
   #entries: PrefixEntry[] = [];
-  /** Of the first unfinished entry: its index in `#entries`, and counted from the beginning. */
+  /** The first unfinished entry: its index in `#entries`, and its index since the start. */
   #head = 0;
   #lowest = 0;
   #bytesAdded = 0;
   #bytesFinished = 0;
   #end: number | null = null;
 
-  /** Everything below is processed; null: not known yet. */
+  /** Everything below is processed; null if not known yet. */
   get end(): number | null {
     return this.#end;
   }
@@ -250,7 +250,7 @@ export class ProcessedPrefix {
     return this.#lowest;
   }
 
-  /** Entries from the first unfinished one on, finished ones among them included. */
+  /** Number of entries from the first unfinished one onwards, including finished ones. */
   get held(): number {
     return this.#entries.length - this.#head;
   }
@@ -301,7 +301,7 @@ export class ProcessedPrefix {
     return index === this.#lowest && this.held > 0 ? this.#moveTo(end) : null;
   }
 
-  /** Whether there are fewer records and bytes from the first unfinished entry to this one. */
+  /** Whether this entry is within these record and byte limits of the first unfinished one. */
   isNear(index: number, bounds: { readonly records: number; readonly bytes: number }): boolean {
     if (index <= this.#lowest) return true;
     const entry = this.#entries[index - this.#lowest + this.#head];

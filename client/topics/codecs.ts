@@ -8,7 +8,7 @@ import type { ValidationIssue } from "../errors.ts";
  * the type that a consumer returns. `encode` and `decode` throw an error if they cannot convert a value; its
  * message becomes part of a `RecordFormatError`.
  *
- * In place of bytes, `null` means a record without a key, or a tombstone.
+ * A `null` in place of bytes means a record without a key, or a tombstone.
  */
 export interface Codec<Out, In = Out> {
   /** Names the format in error messages. Streams expects key codecs with one name to write the same bytes. */
@@ -141,8 +141,8 @@ export function int32(): Codec<number> {
 }
 
 /**
- * Signed 64-bit integers, big-endian (LongSerializer). Values beyond 2^53 - 1 are an error, as they are not
- * exact.
+ * Signed 64-bit integers, big-endian (LongSerializer). Values beyond 2^53 - 1 are an error, because a number
+ * cannot hold them exactly.
  */
 export function int64(): Codec<number> {
   return numeric(

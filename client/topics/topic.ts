@@ -2,7 +2,7 @@
 import { RecordFormatError, type ValidationIssue } from "../errors.ts";
 import { bytes, type Codec, FormatProblem, type RawPart } from "./codecs.ts";
 
-/** A topic with types. Create it with `topic()`. */
+/** A typed topic. Create it with `topic()`. */
 export interface Topic<KeyOut, ValueOut, KeyIn = KeyOut, ValueIn = ValueOut> {
   readonly name: string;
   readonly key: Codec<KeyOut, KeyIn>;
@@ -24,8 +24,8 @@ export type ValueOf<T extends AnyTopic> =
 const raw = bytes();
 
 /**
- * Defines a topic with types, to be shared by the programs that use it. Without a codec, a key or value is
- * bytes. Null is an error unless the codec is `bytes()` or `nullable(...)`. The topic is not created in the
+ * Defines a typed topic that producers and consumers can share. Without a codec, a key or value is raw bytes.
+ * Null is an error unless the codec is `bytes()` or `nullable(...)`. This does not create the topic in the
  * cluster.
  *
  * @example

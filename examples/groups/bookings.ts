@@ -1,8 +1,8 @@
 // Turns each transfer into two bookings: one account pays, another receives. Both are visible together and
 // exactly once, however often this program is killed and started again.
 //
-// - `pipeline` writes the bookings and the position in the topic in one transaction.
-// - A transfer that is not possible becomes a dead letter, in the same way.
+// - `pipeline` writes the bookings and the input offset in one transaction.
+// - An invalid transfer becomes a dead letter in the same transaction.
 // - Readers of the bookings need `isolation: "readCommitted"`, as in `readBalances`.
 //
 // Start several instances to share the work.

@@ -4,6 +4,7 @@
 //     node lag-watcher.ts --once --threshold 1000 order-workers || notify-somebody
 //
 // Exit code, from the last check: 0 if no group exceeded the threshold, 1 if one did, 2 if the check failed.
+import { setTimeout as sleep } from "node:timers/promises";
 import { parseArgs } from "node:util";
 import { Admin, type GroupLag } from "ottla";
 
@@ -40,22 +41,10 @@ export async function watchLag(watch: Watch): Promise<LagStatus> {
       onError(error as Error);
     }
     if (once) break;
-    await pause(everyMs, signal);
+    // An abort rejects the sleep and ends the loop.
+    await sleep(everyMs, undefined, { signal }).catch(() => {});
   }
   return status;
-}
-
-function pause(delayMs: number, signal: AbortSignal): Promise<void> {
-  return new Promise((resolve) => {
-    const end = (): void => {
-      clearTimeout(timer);
-      signal.removeEventListener("abort", end);
-      resolve();
-    };
-    const timer = setTimeout(end, delayMs);
-    signal.addEventListener("abort", end);
-    if (signal.aborted) end();
-  });
 }
 
 function print({ groupId, lag, partitions }: GroupLag, isTooHigh: boolean): void {

@@ -71,7 +71,7 @@ export async function analyseLog({ bootstrap, groupId = "log-analysis", signal, 
   }
 }
 
-/** Commits that all lines before this offset are counted. */
+/** Commits the offset, which marks all earlier lines as counted. */
 async function commit(consumer: Consumer<typeof accessLog>, partition: number, offset: number) {
   try {
     await consumer.commit([{ topic: accessLog.name, partition, offset }]);

@@ -1,4 +1,4 @@
-// Processes orders: 32 at the same time, those of one customer in order, and with a plan for failures.
+// Processes orders: 32 at a time, in order for each customer, with retries and dead letters.
 //
 // - The key of an order is its customer. Orders with the same key are processed one after the other.
 // - A failed order is retried twice after a short wait, in case a service was restarting.
@@ -7,7 +7,7 @@
 // - If that fails too, or a retry cannot help, it moves to the dead-letter topic, with the cause in its
 //   headers: `ottla consume orders-dlq --from-beginning --json`.
 //
-// The consumer commits processed orders by itself. Start several instances to share the work.
+// The consumer commits processed orders automatically. Start several instances to share the work.
 import { type ClientEvent, Consumer, deadLetter, json, retry, retryTopics, string, topic } from "ottla";
 
 export interface Order {
@@ -56,7 +56,7 @@ export async function workOnOrders(work: Work): Promise<void> {
   });
 }
 
-/** Prints what happens with failed orders. */
+/** Prints what happens to failed orders. */
 function printFailure(event: ClientEvent): void {
   if (event.kind === "recordRetried")
     console.log(`retry in ${Math.round(event.delayMs)} ms: ${event.error.message}`);

@@ -1,5 +1,5 @@
-// core: how the leader of a classic group assigns partitions to its members. Assignors of a program have this
-// shape too.
+// core: the interface through which a classic group's leader assigns partitions. Custom assignors implement
+// it too.
 import { compareText, type TopicPartition } from "../../topic-partition.ts";
 
 /** A member as the leader sees it. */
@@ -7,48 +7,53 @@ export interface AssignorMember {
   readonly memberId: string;
   readonly groupInstanceId: string | null;
   readonly topics: readonly string[];
-  /** What `userData` of the member's assignor returned. */
+  /** The result of `userData` on the member's assignor. */
   readonly userData: Uint8Array | null;
-  /** What a cooperative member still owns; empty for others. */
+  /** The partitions that a cooperative member still owns; empty for other members. */
   readonly ownedPartitions: readonly TopicPartition[];
-  /** The generation in which it got them; -1: not known. */
+  /** The generation in which it got them; -1 if unknown. */
   readonly generationId: number;
   readonly rackId: string | null;
 }
 
-/** What the leader assigns: the members, and the partitions of their topics. */
+/** The input of an assignor: the members and the partitions of their topics. */
 export interface AssignorQuestion {
   readonly members: readonly AssignorMember[];
   /** Partitions of each subscribed topic that exists. */
   readonly partitionCounts: ReadonlyMap<string, number>;
 }
 
-/** What `userData` is given: the member's last assignment. */
+/** The input of `userData`: the member's previous assignment. */
 export interface AssignorPast {
-  /** Whether the member still owns these partitions or not. */
+  /** The last assigned partitions, whether or not the member still owns them. */
   readonly lastAssignment: readonly TopicPartition[];
   readonly lastGenerationId: number;
 }
 
 export interface Assignor {
-  /** All members of a group must have an assignor of one name in common. */
+  /** All members of a group must share at least one assignor name. */
   readonly name: string;
   /**
-   * "eager": members give up all partitions before they join again. "cooperative": they keep them, and
-   * `assign` must not give a partition to a member while another still owns it (KIP-429).
+   * "eager": members give up all partitions before they rejoin. "cooperative": they keep them, and `assign`
+   * must not give a partition to a member while another still owns it (KIP-429).
    */
   readonly rebalance: "eager" | "cooperative";
-  /** What this member sends to the leader about itself; null: nothing. */
+  /** Returns the data that this member sends to the leader, or null. */
   userData(past: AssignorPast): Uint8Array | null;
-  /** Partitions by member id: each at most once, and only to a member that subscribes to its topic. */
+  /**
+   * Returns partitions by member id. Assign each partition at most once, and only to a subscriber of its
+   * topic.
+   */
   assign(question: AssignorQuestion): ReadonlyMap<string, readonly TopicPartition[]>;
-  /** What the leader tells a member beside its partitions; asked after `assign`. Null: nothing. */
+  /**
+   * Returns the data that the leader sends to a member with its partitions, or null. Called after `assign`.
+   */
   assignmentData?(memberId: string): Uint8Array | null;
-  /** This member has got its assignment, with what the leader tells it. Called before `onAssigned`. */
+  /** Called with this member's assignment and the leader's data, before `onAssigned`. */
   onAssignment?(partitions: readonly TopicPartition[], data: Uint8Array | null): void;
 }
 
-/** Only a member whose assignors are all cooperative keeps its partitions while it joins again. */
+/** Only a member whose assignors are all cooperative keeps its partitions while it rejoins. */
 export function isCooperative(assignors: readonly Assignor[]): boolean {
   return assignors.every((assignor) => assignor.rebalance === "cooperative");
 }

@@ -94,7 +94,10 @@ export function encodeStickyData(partitions: readonly TopicPartition[], generati
   return bytes;
 }
 
-/** Null: other bytes. As in Kafka, the member then counts as one without a former assignment. */
+/**
+ * Returns null for bytes in another format. As in Kafka, the member then counts as having no previous
+ * assignment.
+ */
 export function decodeStickyData(
   userData: Uint8Array | null,
 ): { partitions: TopicPartition[]; generationId: number } | null {
@@ -133,8 +136,8 @@ interface Claim {
 }
 
 /**
- * Who may keep which partition, by its key: the claim of the newest generation counts, and none when two
- * members claim it for the same one. Topics must exist and be subscribed to.
+ * Decides who may keep each partition. The claim from the newest generation wins; if two members claim it in
+ * the same generation, neither does. Topics must exist and be subscribed to.
  */
 function validOwners(question: AssignorQuestion, claims: readonly Claim[]): Map<string, string> {
   const topicsByMember = new Map(question.members.map(({ memberId, topics }) => [memberId, new Set(topics)]));
@@ -165,8 +168,8 @@ interface Move {
 }
 
 /**
- * Even means: no chain of moves takes a partition from a member to another that has at least two fewer. Each
- * chain that is carried out makes the highest loads smaller, so the search ends.
+ * An assignment is balanced if no chain of moves takes a partition from a member to another that has at least
+ * two fewer. Each chain that is carried out makes the highest loads smaller, so the search ends.
  */
 class StickyAssignment {
   readonly #members: readonly AssignorMember[];
@@ -219,7 +222,9 @@ class StickyAssignment {
     }
   }
 
-  /** From the highest load on, moves partitions along the shortest chain to a member that has two fewer. */
+  /**
+   * Starting with the highest load, moves partitions along the shortest chain to a member that has two fewer.
+   */
   #balance(): void {
     const balanced = new Set<string>();
     for (;;) {
@@ -238,7 +243,7 @@ class StickyAssignment {
 
   /**
    * Searches breadth first: a member that has a partition of a topic can give it to each subscriber of the
-   * topic. Null: no member with two fewer partitions can be reached.
+   * topic. Returns null if no member with two fewer partitions can be reached.
    */
   #findChain(start: string): Move[] | null {
     const loadMax = this.#loads.get(start)! - 2;
@@ -299,7 +304,7 @@ class StickyAssignment {
   }
 }
 
-/** The last move first, so that no member has to give a partition before it has one. */
+/** Apply the last move first, so that no member has to give up a partition before it has one. */
 function chainTo(end: string, reachedBy: ReadonlyMap<string, Move>): Move[] {
   const chain: Move[] = [];
   for (let move = reachedBy.get(end); move !== undefined; move = reachedBy.get(move.from)) chain.push(move);
