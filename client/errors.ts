@@ -36,7 +36,10 @@ const codes = {
     retriable: true,
     help: "The response is not valid Kafka protocol. Check that the host and port belong to a broker.",
   },
-  CLUSTER_UNREACHABLE: { retriable: true, help: "Check `bootstrap`, and that at least one broker is running." },
+  CLUSTER_UNREACHABLE: {
+    retriable: true,
+    help: "Check `bootstrap`, and that at least one broker is running.",
+  },
   UNKNOWN_TOPIC: {
     retriable: false,
     help: "Check the topic's name, or create the topic: `ottla topic create NAME`, or `admin.createTopics`.",

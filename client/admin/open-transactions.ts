@@ -246,7 +246,8 @@ export async function abortTransaction(calls: AdminCalls, transaction: OpenTrans
     await requestProducers(calls, [{ topic, partition }], found, {});
     const open = found.get(topicPartitionKey(transaction))!.filter((producer) => producer.startOffset >= 0);
     const producer = open.find((one) => one.startOffset === startOffset) ?? sent;
-    if (producer === null) throw new BrokerError("INVALID_TXN_STATE", `${what}: no open transaction starts there`);
+    if (producer === null)
+      throw new BrokerError("INVALID_TXN_STATE", `${what}: no open transaction starts there`);
     // It has ended, and another marker would abort the next transaction of the same producer.
     if (open.some((one) => one.producerId === producer.producerId && one.startOffset !== startOffset)) return;
     sent = producer;

@@ -218,7 +218,8 @@ export class Connection {
     if (version < min || version < offered.min) {
       throw new ClientError(
         "UNSUPPORTED_BY_BROKER",
-        `${api.name}: the broker supports versions ${offered.min} to ${offered.max}, but the client needs ${min} to ${max}`,
+        `${api.name}: the broker supports versions ${offered.min} to ${offered.max}, ` +
+          `but the client needs ${min} to ${max}`,
       );
     }
     return version;

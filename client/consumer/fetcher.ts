@@ -258,7 +258,10 @@ export class RecordFetcher {
     const error = brokerError(`read ${topic}-${partition} at offset ${reader.fetchOffset}`, code);
     if (this.#leaveReplica(reader, id)) {
       // The leader may have what this replica lacks, whatever the error is.
-      this.#env.log.debug({ topic, partition, broker: id, reason: error.message }, "fetching from the leader again");
+      this.#env.log.debug(
+        { topic, partition, broker: id, reason: error.message },
+        "fetching from the leader again",
+      );
       this.#cluster.requestRefresh();
       return;
     }

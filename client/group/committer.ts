@@ -270,7 +270,10 @@ export class OffsetCommitter {
         await this.commitProcessed(null, Math.max(1_000, settings.autoCommitIntervalMs));
       } catch (error) {
         if (sleeper.isClosed) return;
-        env.log.debug({ group: groupId, reason: asError(error).message }, "the commit failed; will commit later");
+        env.log.debug(
+          { group: groupId, reason: asError(error).message },
+          "the commit failed; will commit later",
+        );
       }
     }
   }

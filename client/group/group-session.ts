@@ -408,7 +408,10 @@ export class GroupSession {
       } else if (!isSuspended && nowMs - polledMs >= maxPollIntervalMs) {
         isSuspended = true;
         this.#membership?.member.suspend();
-        env.log.warn({ maxPollIntervalMs }, "maxPollIntervalMs exceeded; leaving the group until the next poll");
+        env.log.warn(
+          { maxPollIntervalMs },
+          "maxPollIntervalMs exceeded; leaving the group until the next poll",
+        );
       }
       await cluster.sleeper.sleep(stepMs);
     }

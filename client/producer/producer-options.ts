@@ -141,9 +141,7 @@ const rules: OptionRules<Omit<ProducerSettings, keyof ConnectionOptions>> = {
   transactionalId: {
     defaultValue: null,
     problem: (value) =>
-      value === null || (typeof value === "string" && value !== "")
-        ? null
-        : "a non-empty string, or null",
+      value === null || (typeof value === "string" && value !== "") ? null : "a non-empty string, or null",
   },
   transactionTimeoutMs: whole(1, int32Max, 60_000),
   transactionalIdRenewalMs: whole(1, int32Max, 3_600_000),

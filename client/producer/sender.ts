@@ -380,10 +380,7 @@ export class Sender {
   #split({ batch, queue }: QueuedBatch): boolean {
     if (!queue.split(batch, this.#env.codecs, this.#env.clock.monotonicMs())) return false;
     const { topic, partition, recordCount: records, byteLength: bytes } = batch;
-    this.#env.log.debug(
-      { topic, partition, records, bytes },
-      "splitting a batch that was too large",
-    );
+    this.#env.log.debug({ topic, partition, records, bytes }, "splitting a batch that was too large");
     this.#reportRetry(batch);
     return true;
   }
