@@ -18,7 +18,7 @@ describe("OttlaContainer", () => {
       "registry.example.com:5000/mirror/confluentinc/cp-kafka:7.9.1",
     ];
     for (const image of images)
-      expect(() => new OttlaContainer(image)).toThrow("leave the argument out, or set OTTLA_IMAGE");
+      expect(() => new OttlaContainer(image)).toThrow("omit the argument, or set OTTLA_IMAGE");
     for (const image of ["ottla:1", "example.com/ottla", "apache/kafka-ottla", "mine/kafka"])
       expect(() => new OttlaContainer(image)).not.toThrow();
     vi.stubEnv("OTTLA_IMAGE", "apache/kafka");

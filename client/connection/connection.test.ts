@@ -38,7 +38,7 @@ describe("a connection", () => {
     expect(cluster.requests.at(-1)).toMatchObject({ api: "Metadata", version: 7 });
     await expect(
       connection.request(apis.Metadata, { topics: null }, { versions: { min: 8 } }),
-    ).rejects.toThrow("Metadata: the broker supports versions 0 to 7, this needs 8 to");
+    ).rejects.toThrow("Metadata: the broker supports versions 0 to 7, but the client needs 8 to");
     await expect(connection.request(apis.JoinGroup, {})).rejects.toMatchObject({
       code: "UNSUPPORTED_BY_BROKER",
       mayHaveBeenWritten: false,

@@ -67,7 +67,7 @@ describe("options", () => {
     expect(consumer({ groupid: "g" })).toThrow('did you mean "groupId"?');
     expect(consumer({ groupInstanceId: "i" })).toThrow("groupInstanceId needs a groupId");
     expect(consumer({ assignors: ["rangy"] })).toThrow(
-      "assignors is a list; it should be a list of names (range, roundRobin, sticky, cooperativeSticky)",
+      "assignors is a list; it should be a non-empty list of names (range, roundRobin, sticky, cooperativeSticky)",
     );
     expect(consumer({ groupProtocol: "consumer", assignors: ["range"] })).toThrow("give remoteAssignor");
     expect(consumer({ groupProtocol: "classic", remoteAssignor: "uniform" })).toThrow("give assignors");

@@ -315,7 +315,7 @@ describe("a pipeline", () => {
     await stage.world.run(pipeline.ended);
 
     const wrong: [Partial<PipelineOptions<RawTopic>>, RegExp][] = [
-      [{ onError: retryTopics({ delaysMs: [1] }) }, /retryTopics, which only consumer.run can read/],
+      [{ onError: retryTopics({ delaysMs: [1] }) }, /retryTopics, which only consumer.run supports/],
       [{ each: undefined as never }, /the option "each" must be given/],
       [{ commitIntervalMs: 20_000 }, /the first should be much less/],
       [{ consumer: { autoCommit: true } as never }, /consumer.autoCommit is true; pipeline sets it itself/],
