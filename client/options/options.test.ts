@@ -67,10 +67,10 @@ describe("options", () => {
     expect(consumer({ groupid: "g" })).toThrow('did you mean "groupId"?');
     expect(consumer({ groupInstanceId: "i" })).toThrow("groupInstanceId needs a groupId");
     expect(consumer({ assignors: ["rangy"] })).toThrow(
-      "assignors is a list; it should be a non-empty list of names (range, roundRobin, sticky, cooperativeSticky)",
+      "it should be a non-empty list of names (range, roundRobin, sticky, cooperativeSticky)",
     );
-    expect(consumer({ groupProtocol: "consumer", assignors: ["range"] })).toThrow("give remoteAssignor");
-    expect(consumer({ groupProtocol: "classic", remoteAssignor: "uniform" })).toThrow("give assignors");
+    expect(consumer({ groupProtocol: "consumer", assignors: ["range"] })).toThrow("use remoteAssignor");
+    expect(consumer({ groupProtocol: "classic", remoteAssignor: "uniform" })).toThrow("use assignors");
     expect(consumer({ assignors: ["range"], remoteAssignor: "uniform" })).toThrow("cannot be combined");
     const pair = { heartbeatIntervalMs: 3_000, sessionTimeoutMs: 3_000 };
     expect(consumer(pair)).toThrow("the first should be less, ideally at most a third");
