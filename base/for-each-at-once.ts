@@ -1,6 +1,6 @@
 // shell: runs an asynchronous function for each of many items, a few at a time.
 
-/** After an error no other item is begun, and this rejects once all that had begun have ended. */
+/** After an error it starts no further items, and rejects once those in progress have finished. */
 export async function forEachAtOnce<T>(
   items: readonly T[],
   atOnce: number,

@@ -1,5 +1,5 @@
-// core: the bounds of all queues, maps, buffers and loops. Over a bound the answer is an error or
-// back-pressure, never growth.
+// core: shared limits for queues, maps, buffers and loops. Reaching one causes an error or back-pressure,
+// never further growth. A limit that only one module needs is defined in that module.
 
 const KiB = 1024;
 const MiB = 1024 * KiB;
@@ -13,9 +13,9 @@ export const limits = {
   /** Buffers for the records of responses: their size, and how many are kept. */
   responseBufferBytes: 1 * MiB,
   responseBuffersKept: 8,
-  /** Requests of one connection without a response. With this many, reading stops. */
+  /** Unanswered requests on one connection. At this limit the broker stops reading from it. */
   requestsInFlightPerConnectionMax: 64,
-  /** Bytes of such requests. With this many, reading stops. */
+  /** The same limit in bytes. */
   requestBytesInFlightPerConnectionMax: 64 * MiB,
   /** Bytes queued on a socket above which `write` returns false. */
   socketHighWaterBytes: 256 * KiB,
@@ -29,7 +29,7 @@ export const limits = {
   /** Records of one batch that a Produce response can name as invalid. */
   recordErrorsMax: 10_000,
   headersPerRecordMax: 10_000,
-  /** A message between brokers without records of partitions, in bytes. */
+  /** A message between brokers that carries no partition records, in bytes. */
   peerMessageBytesMax: 64 * MiB,
   /** A message with records: it holds whole batches, and the length of a batch is an int32. */
   peerRecordsBytesMax: 2_049 * MiB,
@@ -49,18 +49,18 @@ export const limits = {
   pullPartsPerMessageMax: 5_000,
   /** Bytes of one partition in a message while other partitions have records too. */
   pullPartBytesShare: 256 * KiB,
-  /** What one leader sends to replicas outside the ISR while clients write: at the start, and at least. */
+  /** The initial and the minimum rate at which a leader sends to out-of-sync replicas while clients write. */
   catchUpBytesPerSecondStart: 40 * MiB,
   catchUpBytesPerSecondMin: 16 * MiB,
   /** Records for such replicas in one message. */
   catchUpMessageBytes: 256 * KiB,
-  /** Topics with labels of their own in metrics. */
+  /** Topics that get their own label in metrics. */
   topicLabelsMax: 500,
   /** The latest appended bytes of a log directory, kept in memory for readers at the end of a log. */
   hotBytesPerDirectory: 4 * MiB,
   /** ISR changes in one request to the controller. */
   alterPartitionItemsMax: 2_000,
-  /** Raft: entries on their way to one follower, in messages and bytes. */
+  /** Raft: entries in flight to one follower, in messages and bytes. */
   raftInflightMessagesMax: 64,
   raftMessageBytesMax: 1 * MiB,
   raftSnapshotPieceBytes: 512 * KiB,
@@ -68,7 +68,7 @@ export const limits = {
   raftInflightBytesMax: 16 * MiB,
   /** Records of one proposal, in bytes. They are sent in one message. */
   raftProposalBytesMax: 16 * MiB,
-  /** Messages that wait for the next turn. Over it the newest is dropped, as on a network. */
+  /** Messages that wait for the next turn. Beyond this the newest is dropped, as a network would. */
   raftInboxMessagesMax: 4_096,
   /** Messages that wait until term and vote are on disk. */
   raftMessagesHeldMax: 4_096,
@@ -103,15 +103,15 @@ export const limits = {
   /** Ranges that one consumer reads at once. Each has its own connections. */
   rangesPerConsumerMax: 64,
   waitingProducesMax: 100_000,
-  /** Changes of groups that wait for their commit, on one shard. */
+  /** Uncommitted group changes on one shard. */
   groupChangesPendingMax: 20_000,
   /** Members of one shard that wait for the end of a rebalance. */
   groupRequestsWaitingMax: 100_000,
-  /** Partitions of groups with a lag in the metrics of a broker. */
+  /** Series of consumer lag that a broker exports. */
   groupLagSeriesMax: 10_000,
   /** Length of a group id in UTF-8. */
   groupIdBytesMax: 1_024,
-  /** Changes of transactions that wait for their commit, on one shard. */
+  /** Uncommitted transaction changes on one shard. */
   transactionChangesPendingMax: 20_000,
   /** Length of a transactional id in UTF-8. */
   transactionalIdBytesMax: 1_024,
@@ -119,7 +119,7 @@ export const limits = {
   consumerPrefetchBytes: 64 * MiB,
   /** Commits of one consumer that wait for an earlier one. */
   commitsWaitingMax: 1_000,
-  /** Calls of the handler of one run at the same time. */
+  /** Concurrent handler calls in one `run`. */
   runConcurrencyMax: 10_000,
   /** How far a run may be ahead of the first unfinished record of a partition, in records and bytes. */
   runGapRecords: 1_000,

@@ -1,5 +1,5 @@
-// adapter: Node's timers and monotonic time, without the fake timers of a test. When a program under test
-// stops its clock, brokers and clients in the same process go on.
+// adapter: Node's timers and monotonic time, bypassing a test's fake timers. When a program under test
+// freezes its clock, brokers and clients in the same process keep running.
 import { type Performance, performance } from "node:perf_hooks";
 
 type TimerName = "setTimeout" | "clearTimeout" | "setInterval" | "clearInterval" | "setImmediate";

@@ -21,7 +21,7 @@ export function uuidFromBytes(bytes: Uint8Array): Uuid {
   return Buffer.from(bytes.buffer, bytes.byteOffset, 16).toString("base64url");
 }
 
-/** The 16 bytes; null when the text is no such id. */
+/** The 16 bytes; null if the text is not a valid id. */
 export function uuidToBytes(text: Uuid): Uint8Array | null {
   const bytes = Buffer.from(text, "base64url");
   return bytes.length === 16 ? bytes : null;

@@ -1,5 +1,5 @@
-// core: the error codes of the Kafka protocol, each with its name, whether a retry can help, and a sentence
-// for people.
+// core: the error codes of the Kafka protocol, each with its name, whether a retry can help, and a
+// human-readable explanation.
 //
 // Source: https://kafka.apache.org/protocol#protocol_error_codes
 
@@ -351,7 +351,7 @@ const infoByCode: ReadonlyMap<number, ErrorInfo> = new Map(
   }),
 );
 
-/** Codes that are not in the table, of newer brokers, count as UNKNOWN_SERVER_ERROR. */
+/** Unknown codes, which newer brokers may send, count as UNKNOWN_SERVER_ERROR. */
 export function errorInfo(code: number): ErrorInfo {
   return infoByCode.get(code) ?? infoByCode.get(ErrorCode.UNKNOWN_SERVER_ERROR)!;
 }
@@ -360,15 +360,15 @@ export function errorName(code: number): ErrorName {
   return errorInfo(code).name;
 }
 
-/** An error that a broker returned, with its name and code in the Kafka protocol. */
+/** An error returned by a broker, with its Kafka protocol name and code. */
 export class BrokerError extends Error {
   readonly code: number;
   /** As in Kafka's documentation, for example `TOPIC_ALREADY_EXISTS`. */
   readonly errorName: ErrorName;
-  /** The same call may succeed later. */
+  /** True if the same call may succeed later. */
   readonly retriable: boolean;
 
-  /** `message`: by default a sentence that explains the error. */
+  /** `message` defaults to a general explanation of the error. */
   constructor(name: ErrorName, message?: string) {
     const code = ErrorCode[name];
     const info = errorInfo(code);
@@ -379,14 +379,14 @@ export class BrokerError extends Error {
     this.retriable = info.retriable;
   }
 
-  /** `code`: any but NONE. */
+  /** `code` must not be NONE. */
   static fromCode(code: number, message?: string | null): BrokerError {
     const known = infoByCode.has(code);
     return new BrokerError(errorName(code), message ?? (known ? undefined : `unknown error code ${code}`));
   }
 }
 
-/** Bytes that do not follow the protocol. Close the connection that they came from. */
+/** Thrown for bytes that violate the protocol. The connection they came from must be closed. */
 export class ProtocolError extends Error {
   constructor(message: string) {
     super(message);

@@ -1,4 +1,4 @@
-// core: decodes short strings that come again and again. It finds a string by its bytes, without a call into
+// core: decodes short strings that recur often. It finds a string by its bytes, without a call into
 // native code, and returns the same string object each time, whose hash is already computed when a map needs
 // it. The result is always that of decoding the bytes.
 

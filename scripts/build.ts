@@ -1,4 +1,4 @@
-// entry: makes the package for npm in dist/: JavaScript and types from the sources, the peer protocol beside
+// entry: builds the npm package in dist/: JavaScript and types from the sources, the peer protocol beside
 // its loader, and bundles of the command line and of the library.
 //
 // A broker has three hundred modules, and finding and linking them takes most of its start time. dist/run/
@@ -8,10 +8,10 @@
 // module, such as Jest's. Node itself never loads it ("module-sync" in package.json), so a program that both
 // imports and requires the package has each class once.
 //
-// npm runs this by itself when it packs or installs a clone, also for `npm install git+...` (see "prepare" in
-// package.json). `npm ci` does not set npm_package_resolved, and builds nothing. `npx ottla` in a clone
-// installs a link to it: npm_package_resolved is "null" then, and nothing is built, because the sources run
-// as they are.
+// npm runs this automatically when it packs or installs a clone, also for `npm install git+...` (see
+// "prepare" in package.json). `npm ci` does not set npm_package_resolved, and builds nothing. `npx ottla` in
+// a clone installs a link to it: npm_package_resolved is "null" then, and nothing is built, because the
+// sources run as they are.
 import { spawnSync } from "node:child_process";
 import { cpSync, globSync, mkdirSync, rmSync } from "node:fs";
 import { dirname, join, relative } from "node:path";

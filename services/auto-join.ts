@@ -2,7 +2,7 @@
 // (controller.quorum.auto.join.enable). A controller that has lost its disk first removes its old entry from
 // the voters. Both are requests to the leader, which may refuse them, as it may refuse those of an operator.
 //
-// Keeps true: it asks only while the leader reaches this node under its id and directory id. So a second node
+// Invariants: it asks only while the leader reaches this node under its id and directory id. So a second node
 // that has the same id by mistake does not replace the first one while that is reachable. A voter that was
 // removed while its process runs is not added again.
 //
@@ -21,7 +21,7 @@ import type { HostPort } from "./config/listeners.ts";
 import type { NodeConfig } from "./config/node-config.ts";
 import { metadataTopic } from "./replica-logs.ts";
 
-/** Null: this node does not join by itself. */
+/** Null: this node does not join automatically. */
 export function startAutoJoin(
   config: Pick<NodeConfig, "nodeId" | "isController" | "autoJoin" | "electionTimeoutMs">,
   parts: {
@@ -61,7 +61,7 @@ interface AutoJoinOptions {
   readonly intervalMs: number;
   /** Null before Raft has started. */
   status(): RaftStatus | null;
-  /** For a node that is a broker too: the controller accepted it, so no other node runs with its id. */
+  /** For a node that is also a broker: the controller accepted it, so no other node runs with its id. */
   isRegistered(): boolean;
   forward(request: {
     apiKey: number;

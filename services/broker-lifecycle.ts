@@ -98,7 +98,7 @@ export class BrokerLifecycle {
     this.#backoff = new Backoff({ baseMs: retryMinMs, maxMs: retryMaxMs }, options.random);
   }
 
-  /** As the controller said last. */
+  /** As last reported by the controller. */
   get isFenced(): boolean {
     return this.#isFenced;
   }
@@ -136,7 +136,7 @@ export class BrokerLifecycle {
     if (this.#isFenced || this.#wantsShutdown) this.sendHeartbeatSoon();
   }
 
-  /** At the end of this turn, and not only when the interval is over. */
+  /** Sends a heartbeat at the end of this turn, without waiting for the interval. */
   sendHeartbeatSoon(): void {
     if (this.#isHeartbeatPlanned || this.#session === null) return;
     this.#isHeartbeatPlanned = true;
@@ -205,7 +205,7 @@ export class BrokerLifecycle {
     } catch (error) {
       message = String(error);
     }
-    // A newer controller may have the registration meanwhile.
+    // The registration may have gone to a newer controller in the meantime.
     if (this.#isStopped || this.#isRegistered || this.#registeringWith !== leader) return;
     if (errorCode !== ErrorCode.NONE) {
       this.#registrationFailed(leader, errorCode, message);

@@ -76,7 +76,7 @@ export class BrokerServer implements MetadataFollower {
   readonly #assignments: DirectoryAssignments;
   readonly #lifecycle: BrokerLifecycle;
   #wasComplete = false;
-  /** Why the controller refuses this broker for good. */
+  /** Why the controller permanently refuses this broker. */
   #refusal: string | null = null;
 
   constructor(options: BrokerServerOptions) {

@@ -4,7 +4,7 @@
 //   Raft log --> controller or reader --> image --(250 partitions a step)--> replicas --> published
 //
 // A request may create thousands of partitions, the loss of a broker moves as many leaders, and a broker that
-// registers opens all its logs. Applying them in steps lets this thread answer heartbeats in between.
+// registers opens all its logs. Applying such changes in steps lets this thread answer heartbeats in between.
 import type { Clock } from "../base/ports/clock.ts";
 import type { Env, Host } from "../base/ports/env.ts";
 import type { Uuid } from "../base/uuid.ts";
@@ -30,9 +30,11 @@ export interface BrokerIncarnation {
   readonly incarnationId: Uuid;
 }
 
-/** What changes with the metadata. `delta` is the difference to the image before. */
+/** What changes with the metadata. `delta` is the difference from the previous image. */
 export interface MetadataFollower {
-  /** Returns `delta`, or a larger one if more has to be applied. The image before is applied by then. */
+  /**
+   * Returns `delta`, or a larger one if more has to be applied. The previous image has been applied by then.
+   */
   deltaToApply(image: MetadataImage, delta: MetadataDelta): MetadataDelta;
   /** Called with each part of the result. */
   apply(image: MetadataImage, part: MetadataDelta): void;
@@ -71,7 +73,10 @@ export class MetadataHolder implements MetadataPort {
     return this.#isComplete && !this.#isBehind;
   }
 
-  /** What the controller says of this broker. After an isolation that arrives before the metadata do. */
+  /**
+   * This broker's state as reported by the controller. After a network partition, it arrives before the
+   * metadata does.
+   */
   noteFenced(isFenced: boolean): void {
     const isBehind = isFenced && hasOwnRegistration(this.#process, this.#image);
     if (isBehind === this.#isBehind) return;
@@ -160,7 +165,7 @@ interface ClusterMetadataOptions {
 
 export class ClusterMetadata {
   readonly holder: MetadataHolder;
-  /** Null on a node that is no controller. */
+  /** Null on a node that is not a controller. */
   readonly controller: Controller | null;
   readonly #options: ClusterMetadataOptions;
   readonly #steps: ImageSteps;
@@ -259,7 +264,10 @@ function newController(
 }
 
 const partitionsPerStep = 250;
-/** With more waiting images the next ones are applied whole, which holds up the source. */
+/**
+ * When more images than this are queued, the next ones are applied in one step, which slows their source
+ * down.
+ */
 const waitingImagesMax = 100;
 
 interface ImageStepsOptions extends MetadataFollower {

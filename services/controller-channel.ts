@@ -1,5 +1,5 @@
 // shell: sends requests to the active controller, which may be this node. Follows the controller when it
-// moves, and retries until the request's time is over. A request whose response was lost may have been
+// moves, and retries until the request times out. A request whose response was lost may have been
 // carried out.
 import { InvariantError } from "../base/assert.ts";
 import { Backoff } from "../base/backoff.ts";

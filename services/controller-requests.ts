@@ -1,4 +1,4 @@
-// shell: what this node answers to other nodes: requests to the controller, and the streams of Raft and
+// shell: this node's handlers for other nodes: requests to the controller, and the streams of Raft and
 // replication. The requests about the metadata quorum are answered here, since only Raft knows it.
 //
 // Source: KIP-595 (DescribeQuorum), KIP-853 (AddRaftVoter, RemoveRaftVoter)
@@ -37,10 +37,10 @@ interface PeersBroker {
 }
 
 export function peerApi(node: {
-  /** Null on a node that is no controller. */
+  /** Null on a node that is not a controller. */
   controller: ControllerApi | null;
   raft: RaftNode;
-  /** Null on a node that is no broker. */
+  /** Null on a node that is not a broker. */
   broker: PeersBroker | null;
 }): PeerApi {
   const { controller, raft, broker } = node;

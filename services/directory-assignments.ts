@@ -1,8 +1,8 @@
-// shell: reports to the controller in which log directory each replica of this broker is, wherever the
-// metadata does not say so yet (KIP-858).
+// shell: tells the controller which log directory holds each of this broker's replicas, unless the metadata
+// already records it (KIP-858).
 //
-// Keeps true: a directory is reported as failed only once the metadata has the directory of every replica in
-// it (`isReported`). So a replica whose directory the metadata does not know is in no directory that was
+// Invariants: a directory is reported as failed only once the metadata has the directory of every replica in
+// it (`isReported`). So a replica whose directory the metadata does not know is never in a directory that was
 // reported as failed.
 import { Backoff } from "../base/backoff.ts";
 import { limits } from "../base/limits.ts";

@@ -162,7 +162,7 @@ export class DiskSpace {
         file.close();
       }
     } catch (error) {
-      // Whether the disk has failed is for the writes of the logs to find out.
+      // It is left to the log writes to detect a failed disk.
       if (!(error instanceof DiskError)) throw error;
       log.debug({ error: error.message }, "could not write a ballast file");
     }

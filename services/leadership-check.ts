@@ -1,5 +1,5 @@
-// shell: confirms that this broker still leads partitions, before it reports their ends. A leader that was
-// cut off or paused does not know of its successor, which may have acknowledged writes since.
+// shell: confirms that this broker still leads partitions, before it reports their end offsets. A leader that
+// was cut off or paused does not know of its successor, which may have acknowledged writes since.
 //
 // As with Raft's ReadIndex, no clock is trusted: the proof is a round trip that began after the request.
 //

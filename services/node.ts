@@ -66,9 +66,9 @@ export class RunningNode {
   readonly incarnationId: Uuid;
   readonly timeline: NodeTimeline;
   readonly raft: RaftNode;
-  /** Null on a node that is no broker. */
+  /** Null on a node that is not a broker. */
   readonly brokerServer: BrokerServer | null;
-  /** The handlers for clients; null on a node that is no broker. */
+  /** The handlers for clients; null on a node that is not a broker. */
   readonly broker: BrokerApi | null;
   readonly peer: PeerApi;
   readonly #parts: NodeParts;
@@ -184,7 +184,7 @@ export class RunningNode {
     this.timeline.addOwn("started");
     const uncleanDirectoryIds = await this.recover();
     if (this.#isStopped) return;
-    // A node that is no broker has no replicas, so there is no damage to report.
+    // A node that is not a broker has no replicas, so there is no damage to report.
     if (brokerServer === null) for (const directory of directories.all) directory.noteReported();
     else brokerServer.register(addresses, uncleanDirectoryIds);
     this.#autoJoin = startAutoJoin(config, {

@@ -2,10 +2,10 @@
 // deletes logs, removes old segments, and keeps high watermarks. A new log goes to the directory with the
 // fewest logs.
 //
-// Keeps true: a replica has one log here, in the directory that the metadata names. After a start there may
+// Invariants: a replica has one log here, in the directory that the metadata names. After a start there may
 // be a second one: its directory was missing for a while, and the replica was copied to another. The old log
-// is deleted as soon as the metadata says which one counts. The logs in a failed directory stay there, and
-// their replicas start again, empty, in another directory.
+// is deleted as soon as the metadata says which one is current. The logs in a failed directory stay there,
+// and their replicas start again, empty, in another directory.
 import type { Clock, Timer } from "../base/ports/clock.ts";
 import type { Host } from "../base/ports/env.ts";
 import { type Uuid, zeroUuid } from "../base/uuid.ts";
@@ -25,7 +25,7 @@ import type {
 import { BrokerError } from "../proto/errors.ts";
 import type { RetentionConfig } from "./config/dynamic-settings.ts";
 
-/** The topic of the metadata log. Its log is in a log directory too, and is no replica. */
+/** The topic of the metadata log. Its log is also in a log directory, but is not a replica. */
 export const metadataTopic = "__cluster_metadata";
 
 export const metadataLogConfig: LogConfig = {
@@ -173,15 +173,16 @@ export class BrokerLogs implements ReplicaLogs, HighWatermarkCheckpoint {
     return { log, directoryId: directory.identity.directoryId };
   }
 
-  /** The log that counts, if there is one. Deletes the others. */
+  /** Returns the current log, if there is one, and deletes the others. */
   #choose(id: TopicIdPartition, assigned: Uuid): StoredLog | null {
     const logs = this.#logs.get(keyOf(id)) ?? [];
     const isOpen = this.#options.directories.some(({ identity }) => identity.directoryId === assigned);
-    // Without an assigned directory that is here the replica is in no ISR: any log will do.
+    // If its assigned directory is not here, the replica is not in the ISR, so any log will do.
     const chosen = isOpen
       ? logs.find(({ directory }) => directory.identity.directoryId === assigned)
       : logs[0];
-    // Someone may have moved the only copy by hand. It cannot be told from an outdated one, but it is kept.
+    // Someone may have moved the only copy by hand. It cannot be distinguished from an outdated one, but it
+    // is kept.
     const keepsFolder = chosen === undefined || chosen.directory.failure !== null;
     for (const stored of logs) if (stored !== chosen) this.#delete(stored, true, keepsFolder);
     return chosen ?? null;
@@ -219,7 +220,7 @@ export class BrokerLogs implements ReplicaLogs, HighWatermarkCheckpoint {
     }
   }
 
-  /** A topic may have thousands of logs, and to delete them all at once would hold up the main thread. */
+  /** A topic may have thousands of logs, and deleting them all at once would stall the main thread. */
   #deleteSoon(stored: StoredLog): void {
     this.#remove(stored);
     const path = `${stored.directory.path}/${folderOf(stored.id)}`;
@@ -329,7 +330,7 @@ interface RetentionRoundsOptions {
 
 /**
  * Removes old segments of the partitions that this broker leads, a few partitions a turn. Those of a topic
- * often reach their limit at the same time, and the disk should not have all deletions at once.
+ * often reach their limit at the same time, and the disk should not get all the deletions at once.
  */
 export class RetentionRounds {
   readonly #options: RetentionRoundsOptions;

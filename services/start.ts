@@ -1,5 +1,5 @@
 // entry: one node as a process: reads the configuration, starts the node and its three listeners (Kafka,
-// peers, HTTP), and stops it at a signal.
+// peers, HTTP), and stops it on a signal.
 import { existsSync, readFileSync } from "node:fs";
 import { dirname } from "node:path";
 import { DiskError, isDiskFull } from "../base/disk-error.ts";

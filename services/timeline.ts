@@ -1,5 +1,6 @@
 // shell: the events that this node has seen, kept in its timeline for programs and written to its log for
-// people. Events of many partitions in one turn become one line with their number and the first of them.
+// people. When many partitions have the same event in one turn, the log gets one line with their count and
+// the first few.
 import { limits } from "../base/limits.ts";
 import type { Clock } from "../base/ports/clock.ts";
 import type { Log } from "../base/ports/log.ts";

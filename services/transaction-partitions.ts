@@ -13,7 +13,7 @@ import type {
   TxnPartitionsResponse,
 } from "../proto/peer/peer-api.ts";
 
-/** The coordinator waits up to five seconds for the end of the transaction before. */
+/** The coordinator waits up to five seconds for the previous transaction to end. */
 const requestTimeoutMs = 12_000;
 
 interface TransactionPartitionsOptions {

@@ -262,7 +262,7 @@ describe("a cluster inside a test refuses", () => {
     await broker.kill();
     await expect(broker.kill()).rejects.toThrow("broker 1 is killed; it should be running or paused");
     await expect(broker.stop()).rejects.toThrow("restart() starts it");
-    await expect(cluster.waitForReady({ timeoutMs: 20 })).rejects.toThrow("no broker runs");
+    await expect(cluster.waitForReady({ timeoutMs: 20 })).rejects.toThrow("no reachable broker is running");
     expect(() => cluster.broker(2)).toThrow("there is no broker 2; they are numbered 1 to 1");
     expect(() => cluster.leaderOf("nothing")).toThrow("nothing-0 has no leader, or does not exist");
     await cluster.stop();

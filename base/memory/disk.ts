@@ -4,7 +4,7 @@ import type { Disk, DiskFile, DiskLock } from "../ports/disk.ts";
 import type { KeyValueStore, KeyValueStores, KvChange } from "../ports/kv.ts";
 import { type FileBytes, FileTree, Folder, fileError } from "./file-tree.ts";
 
-/** The reported size. The heap is full long before. */
+/** The reported size. The heap would run out long before it is reached. */
 const roomBytes = 2 ** 40;
 
 export class MemoryDisk implements Disk {

@@ -1,4 +1,4 @@
-// adapter: metrics in memory that a test can read, of simulated and embedded brokers.
+// adapter: in-memory metrics for simulated and embedded brokers, which tests can read.
 import type { Counter, Gauge, Histogram, Labels, Metrics, Observation } from "../ports/metrics.ts";
 
 interface Series {

@@ -66,7 +66,7 @@ export interface Disk {
   list(path: string): string[];
   exists(path: string): boolean;
   isDirectory(path: string): boolean;
-  /** Creates the folder and its missing parents. An existing folder is no error. */
+  /** Creates the folder and its missing parents. It is not an error if the folder exists. */
   makeDirectory(path: string): void;
   /** Replaces `to` if it is a file. Readers see the old or the new one. */
   rename(from: string, to: string): void;
@@ -84,13 +84,13 @@ export interface Disk {
    * file first: a crash may leave a part of it.
    */
   erase(path: string): Promise<void>;
-  /** Removes a folder and its contents. A missing one is no error. */
+  /** Removes a folder and its contents. It is not an error if the folder is missing. */
   removeTree(path: string): void;
   /** Resolves once the names in this folder are on stable storage. */
   syncDirectory(path: string): Promise<void>;
   /**
-   * Reserves a folder for this process until `release` or its end. ELOCKED when another running process has
-   * it.
+   * Reserves a folder for this process until `release` is called or the process exits. ELOCKED when another
+   * running process has it.
    */
   lock(path: string): DiskLock;
   /** When the file was last written, in Unix milliseconds. */

@@ -1,5 +1,8 @@
-// port: the environment of a node: everything outside it that it uses. Nothing reads time, randomness, files
-// or sockets in another way, so the same node runs in production, in a test, and in a seeded simulation.
+// port: the environment of a node: everything outside it that it uses. All access to time, randomness, files
+// and sockets goes through it, so the same node runs in production, in a test, and in a seeded simulation.
+//
+// The files in ports/ define its parts. real/ implements them with Node, virtual/ for the simulation,
+// and memory/ for embedded brokers in tests.
 import type { Clock } from "./clock.ts";
 import type { Codecs } from "./codecs.ts";
 import type { Disk } from "./disk.ts";

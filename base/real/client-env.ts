@@ -1,5 +1,5 @@
-// adapter: the real environment of a client. It is apart from env.ts so that importing the client loads no
-// disk, no store and no child processes.
+// adapter: the real environment of a client. It is separate from env.ts so that importing the client loads no
+// code for disks, stores or child processes.
 import type { ClientEnv } from "../ports/env.ts";
 import type { LogLevel } from "../ports/log.ts";
 import { realClock } from "./clock.ts";

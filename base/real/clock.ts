@@ -2,7 +2,7 @@
 import type { Clock, Timer } from "../ports/clock.ts";
 import { clearTimeout, monotonicMs, setImmediate, setTimeout } from "../timers.ts";
 
-/** Node runs a timer with a longer delay at once. */
+/** Node fires a timer immediately if its delay is longer than this. */
 const timerDelayMaxMs = 2 ** 31 - 1;
 /** Longer timers get an extra millisecond, so that few of them fire early and wake the process twice. */
 const slackMinMs = 20;
@@ -62,7 +62,7 @@ class TurnEnd {
         job();
       }
     } finally {
-      // After a job that threw, the others run in the next turn, if the process lives on.
+      // If a job throws and the process survives, the remaining jobs run in the next turn.
       for (const job of jobs.slice(done)) this.add(job);
     }
   };

@@ -1,7 +1,7 @@
 // adapter: keeps the open files of this thread within the limit of the process. Any number of files can be in
 // use: at the limit an idle one gives up its descriptor, and is opened again by its path at its next use.
 //
-// Keeps true:
+// Invariants:
 // - A file with unsynced writes is synced before it gives up its descriptor, because the kernel may report a
 //   failed write-back only to descriptors that were open at the time. Its next `sync` reports the failure.
 // - A file stays the same file when it is renamed, replaced or removed through the disk adapter.
@@ -19,10 +19,10 @@ const shortageMs = 10_000;
 const retryMs = 10;
 /** A worker thread needs a few files at a time. It must not ask for the limit, which takes a descriptor. */
 const workerFilesMax = 16;
-/** The part of the descriptors that files with unsynced writes should hold at most. */
+/** The maximum fraction of the descriptors that files with unsynced writes should hold. */
 const dirtyShare = 0.75;
 
-/** The system calls of a pool that tests make fail. */
+/** The pool's system calls. Tests replace them to inject failures. */
 export interface PoolCalls {
   openSync(path: string, flags: number | string, mode?: number): number;
   fsyncSync(descriptor: number): void;
@@ -207,7 +207,10 @@ export class DescriptorPool {
 
   // ---- Calls on the thread pool ----
 
-  /** Runs a call that holds one descriptor: at once if it may, else when an earlier one has ended. */
+  /**
+   * Runs a call that holds one descriptor: immediately if one is available, otherwise after an earlier call
+   * ends.
+   */
   async inTurn<T>(run: () => Promise<T>): Promise<T> {
     if (this.#waiting.size === 0 && this.#hasTurn) this.#running++;
     else await new Promise<void>((start) => this.#waiting.add(start));

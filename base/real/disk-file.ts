@@ -92,7 +92,7 @@ export class RealFile implements DiskFile {
   sync(): Promise<void> {
     const { pool, file } = this;
     return this.inTurn("sync", async () => {
-      // Of two syncs at a time, only one would learn of a failure.
+      // If two syncs ran concurrently, only one of them would see a failure.
       while (file.flushing !== null) await file.flushing;
       await this.withDescriptor((descriptor, done) => {
         const { writes } = file;
@@ -196,7 +196,7 @@ function withoutFirst(buffers: readonly Uint8Array[], bytes: number): Uint8Array
   return left;
 }
 
-/** Errors that callers handle like another one. */
+/** Error codes that callers treat as equivalent to another code. */
 const aliases: Readonly<Record<string, DiskErrorCode>> = {
   EDQUOT: "ENOSPC",
   ENXIO: "EIO",

@@ -113,7 +113,7 @@ export async function syncDirectory(path: string, pool: DescriptorPool = descrip
   }
 }
 
-/** To create or truncate a file may wait for the journal of the file system, for seconds on a slow disk. */
+/** Creating or truncating a file may wait for the journal of the file system, for seconds on a slow disk. */
 async function writeSmallFile(pool: DescriptorPool, path: string, content: Uint8Array): Promise<void> {
   try {
     await pool.borrow({ path, flags: "w", open: () => openInPool(path, "w", 0o644) }, async (descriptor) => {
@@ -176,15 +176,14 @@ export function renaming(
 }
 
 const stepBytes = 64 * 2 ** 20;
-/** Larger files of a file system are erased one after the other, smaller ones side by side. */
+/** Files above this size are erased one at a time per file system; smaller ones concurrently. */
 const smallFileBytes = 8 * 2 ** 20;
 /** By device: a disk that hangs must not hold up the others. */
 const largeErased = new Map<number, Promise<void>>();
 
 /**
  * In steps, because the file system frees the space of a file in one go, and syncs of other files wait for
- * that: 0.2 s for 1 GiB on a disk mounted with `discard`, 0.04 s for 64 MiB. All steps together take as long
- * as one.
+ * that: 0.2 s for 1 GiB on a disk mounted with `discard`, 0.04 s for 64 MiB. The total time is the same.
  */
 export async function erase(path: string): Promise<void> {
   try {

@@ -46,7 +46,7 @@ function readBootId(): string {
       // An old macOS.
     }
   }
-  // A changed system clock looks like another boot, which is the safe mistake.
+  // A changed system clock looks like another boot, which errs on the safe side.
   return `up-since-${Math.round((Date.now() / 1000 - uptime()) / 60)}`;
 }
 

@@ -1,6 +1,6 @@
 // adapter: LevelDB, loaded when the first store is opened. Writes are on disk before they resolve. After a
-// write without disk space LevelDB's own log may end with half a record, and later records would not be
-// found. So the store is reopened before the next write.
+// write to a full disk, LevelDB's own log may end with half a record, and later records would not be found.
+// So the store is reopened before the next write.
 import { dirname } from "node:path";
 import type { Level } from "level";
 import { DiskError } from "../disk-error.ts";
@@ -80,7 +80,7 @@ class LevelStore implements KeyValueStore {
   }
 }
 
-/** Rejects with DiskError ENOSPC on a full disk, and repeats the call while descriptors are lacking. */
+/** Rejects with DiskError ENOSPC on a full disk, and retries while no file descriptor is available. */
 function withDiskErrors<T>(about: { path: string; doing: string }, call: () => Promise<T>): Promise<T> {
   return untilDescriptorFree(() =>
     call().catch((error: unknown) => {

@@ -1,5 +1,6 @@
 // adapter: metrics in the Prometheus text format, through prom-client, which is loaded when they are first
-// exposed. Counting is one addition, since it happens with every request; texts are made when exposed.
+// exposed. Counting is one addition, since it happens with every request; the text is only built for a
+// scrape.
 import { createRequire } from "node:module";
 import type * as Prom from "prom-client";
 import type { Counter, Gauge, Histogram, Labels, Metrics, Observation } from "../ports/metrics.ts";

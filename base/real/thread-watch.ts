@@ -6,7 +6,7 @@ import type { Histogram, Metrics } from "../ports/metrics.ts";
 import { monotonicMs, setTimeout } from "../timers.ts";
 import { type ThreadWork, takeThreadWork } from "./host.ts";
 
-/** While the thread is busy. Blocks shorter than this may be missed in part. */
+/** While the thread is busy. Shorter stalls may be underestimated. */
 const intervalMs = 20;
 /**
  * While the thread is idle, since each check wakes the process. The active time of the thread then shows how
@@ -93,7 +93,7 @@ export interface ThreadStall {
   readonly work: ThreadWork;
 }
 
-/** Shorter blocks are normal on a busy thread. */
+/** Shorter stalls are normal on a busy thread. */
 const countedMinMs = 10;
 const loggedMinMs = 200;
 const logIntervalMs = 10_000;
@@ -124,7 +124,7 @@ export class StallLog {
   /** The longest of each ten seconds in the last minute. */
   readonly #longest = new Float64Array(slots);
   #slot = 0;
-  /** The longest that was not logged yet, and the number of all such. */
+  /** The longest stall that has not been logged yet, and how many there were. */
   #worst: ThreadStall | null = null;
   #unlogged = 0;
   #loggedMs = Number.NEGATIVE_INFINITY;
@@ -158,7 +158,7 @@ export class StallLog {
     this.look(endMs);
   }
 
-  /** Moves the last minute on, and logs what is due: one line in ten seconds at most. */
+  /** Advances the one-minute window and logs pending stalls, at most one line every ten seconds. */
   look(nowMs: number): void {
     const slot = Math.floor(nowMs / slotMs);
     for (let gone = Math.max(this.#slot + 1, slot - slots + 1); gone <= slot; gone++)

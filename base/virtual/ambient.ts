@@ -18,7 +18,7 @@ export class AmbientError extends Error {
   }
 }
 
-/** Returns a function that puts everything back. */
+/** Returns a function that restores the originals. */
 export function forbidAmbient(): Restore {
   const restores: Restore[] = [forbidDate()];
   const forbid = (owner: object, ownerName: string, names: readonly string[]): void => {

@@ -82,7 +82,7 @@ export class VirtualConnection implements DirectionOwner, ConnectionHandle {
     this.directionFrom(end).pushFinish();
   }
 
-  /** Closes at once. Bytes on their way all arrive, or are cut off by a reset. */
+  /** Closes at once. Bytes in flight either all arrive or are cut off by a reset. */
   destroy(end: End): void {
     if (end.isClosed || end.isDead) return;
     this.abandon(end);
@@ -249,7 +249,7 @@ export class VirtualConnection implements DirectionOwner, ConnectionHandle {
       const run = (): void => events.onClose(error);
       this.fabric.scheduler.after(0, { label: "net.close", life: end.life, run });
     }
-    // Bytes that still arrive meet a closed end.
+    // Bytes that arrive later find this end closed.
     this.directionTo(end).schedule();
     this.forgetIfOver();
   }

@@ -25,7 +25,7 @@ export interface DirectionOwner {
   heardReset(end: End, error: Error): void;
   /** Bytes arrived at an end that is closed or dead. */
   reachedClosedEnd(direction: Direction): void;
-  /** Everything pushed at `end` is on its way. */
+  /** Everything pushed at `end` is in flight. */
   flushed(end: End): void;
   /** The network is blocked, and something waits for delivery. */
   stalled(direction: Direction): void;
@@ -35,7 +35,7 @@ export class Direction {
   readonly from: End;
   readonly to: End;
   isStalled = false;
-  /** A reset is on its way, and nothing arrives after it. */
+  /** A reset is in flight, and nothing arrives after it. */
   isCut = false;
   /** How often it was stalled. */
   stalls = 0;
@@ -91,7 +91,7 @@ export class Direction {
     this.pump();
   }
 
-  /** Drops what waits and a suffix of what moves. Then the reset arrives. */
+  /** Drops the queued data and a suffix of the data in flight. Then the reset arrives. */
   pushReset(error: Error): void {
     this.isCut = true;
     this.dropWaiting();
@@ -107,7 +107,7 @@ export class Direction {
     this.waitingBytes = 0;
   }
 
-  /** Loses a suffix, perhaps all or none, of what is on its way. */
+  /** Loses a suffix, perhaps all or none, of the data in flight. */
   cutMoving(): void {
     const kept = this.fabric.random.below(this.moving.length + 1);
     for (const item of this.moving.splice(kept)) {
@@ -133,7 +133,7 @@ export class Direction {
     this.schedule();
   }
 
-  /** Plans the next delivery. Called again when the receiver has started, resumed or died. */
+  /** Schedules the next delivery. Called again when the receiver has started, resumed or died. */
   schedule(): void {
     const head = this.moving[0];
     if (head === undefined || this.isScheduled || this.isStalled || !this.isOpen) return;
@@ -148,7 +148,9 @@ export class Direction {
     this.fabric.scheduler.at(head.readyMs, { label: "net.arrive", life, run });
   }
 
-  /** The receiver's process died, and the scheduler dropped the planned delivery with it: plans another. */
+  /**
+   * The receiver's process died, and the scheduler dropped the pending delivery with it. Schedules a new one.
+   */
   receiverDied(): void {
     this.isScheduled = false;
     this.schedule();
@@ -225,7 +227,7 @@ export class Direction {
     return part;
   }
 
-  /** Moves what waits into the window, all at one moment as one system call would. */
+  /** Moves queued data into the window in one step, as a single system call would. */
   private pump(): void {
     if (!this.isOpen) return;
     const { windowBytes } = this.fabric.settings;

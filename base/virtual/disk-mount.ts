@@ -9,7 +9,7 @@ import type { VirtualScheduler } from "./scheduler.ts";
 import type { SeededRandom } from "./seeded-random.ts";
 import type { WorldStats } from "./stats.ts";
 
-/** What is wrong with a disk; change the values at any time. */
+/** The faults of a disk. The values can be changed at any time. */
 export interface DiskFaults {
   /** How long a sync takes, in milliseconds: from, to. */
   syncMs: readonly [number, number];
@@ -22,8 +22,8 @@ export interface DiskFaults {
   /** Bytes that fit; beyond them writes fail with ENOSPC. */
   capacityBytes: number;
   /**
-   * Probability that one synchronous call holds up the whole process, as a write does that finds the page
-   * cache full; and for how long, in milliseconds: from, to.
+   * Probability that one synchronous call stalls the whole process, like a write to a full page cache, and
+   * the range of such stalls in milliseconds.
    */
   holdUpRate: number;
   holdUpMs: readonly [number, number];
@@ -356,7 +356,7 @@ class MountedFile implements DiskFile {
 
 /** The call returns at once, and the process does nothing more for a while. */
 function mayHoldUp({ faults, random, scheduler, stats }: MountedOn, life: Life): void {
-  // Without the fault nothing is drawn, so that known seeds stay as they are.
+  // No random number is drawn unless the fault is enabled, so that known seeds replay unchanged.
   if (faults.holdUpRate === 0 || faults.holdUpsLeft === 0 || !random.chance(faults.holdUpRate)) return;
   faults.holdUpsLeft--;
   stats.holdUps++;

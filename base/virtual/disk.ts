@@ -81,14 +81,14 @@ export class VirtualDisk {
     this.recount();
   }
 
-  /** The disk was replaced by an empty one. Only while no process has it. */
+  /** The disk was replaced by an empty one. No process may have it mounted. */
   lose(): void {
     this.names.clear();
     this.stats.lostDisks++;
     this.recount();
   }
 
-  /** The disk mounted at that folder was replaced by an empty one. Only while no process has it. */
+  /** The disk mounted at that folder was replaced by an empty one. No process may have it mounted. */
   losePath(path: string): void {
     this.names.drop(path);
     this.stats.lostDisks++;
@@ -117,8 +117,8 @@ export class VirtualDisk {
   }
 
   /**
-   * For checkers: the files right in a folder by name, as readers see them; empty when it is not there. The
-   * same array as long as it is the same folder and none of its names changes.
+   * For checkers: the files directly in a folder, by name, as readers see them; empty when it is not there.
+   * The same array as long as it is the same folder and none of its names changes.
    */
   filesIn(path: string): readonly FileHere[] {
     const entry = this.names.find(path);

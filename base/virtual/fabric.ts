@@ -1,5 +1,5 @@
-// adapter: the simulated network between machines: which way is open, how long bytes take, who listens where,
-// and every connection that lives. Faults are its methods. Nothing is lost, repeated or reordered within a
+// adapter: the simulated network between machines: which routes are open, their latency, the listeners and
+// the open connections. Its methods inject faults. Nothing is lost, repeated or reordered within a
 // connection; a connection ends early, and then a suffix of what was sent is gone.
 import { assert } from "../assert.ts";
 import { VirtualConnection } from "./connection.ts";
@@ -78,7 +78,7 @@ export class Fabric implements NetworkView {
     this.partition(name, "*");
   }
 
-  /** Opens both ways again; what stood still is delivered. */
+  /** Reopens both directions and delivers the data that was held back. */
   heal(a: string, b: string): void {
     this.blackHoles.delete(way(a, b));
     this.blackHoles.delete(way(b, a));
@@ -86,7 +86,7 @@ export class Fabric implements NetworkView {
     this.release();
   }
 
-  /** Ends every black hole, refusal and slow way. */
+  /** Clears all black holes, refusals and slow routes. */
   healAll(): void {
     this.blackHoles.clear();
     this.slowWays.clear();
@@ -96,8 +96,8 @@ export class Fabric implements NetworkView {
   }
 
   /**
-   * Cuts every connection between two machines ("*": any): what is on its way is lost from some point on,
-   * then both ends hear a reset.
+   * Cuts every connection between two machines ("*": any): a suffix of the data in flight is lost, then both
+   * ends receive a reset.
    */
   reset(a: string, b: string): void {
     for (const connection of [...this.connections]) {

@@ -1,6 +1,6 @@
-// core: the bytes of one simulated file, twice: as every reader sees them (page cache) and as they are on
-// stable storage, with the changes in between. A power cut keeps the stable bytes, and a part of the changes
-// that depends on its mode.
+// core: two views of one simulated file: what readers see (the page cache) and what is on stable storage,
+// plus the changes between them. A power cut keeps the stable bytes, and a part of the changes that depends
+// on its mode.
 //
 //     write, truncate --> current
 //                     \-> pending --settle (sync)--> durable
@@ -56,7 +56,7 @@ export class FileContent {
     this.pending.push({ kind: "truncate", size, sequence: ++this.sequence });
   }
 
-  /** Names all changes so far, for `settle` and `forget`. */
+  /** A mark that covers all changes so far, for `settle` and `forget`. */
   mark(): number {
     return this.sequence;
   }
@@ -182,7 +182,7 @@ function keepPart(changes: Change[], durable: Bytes, mode: CutMode, random: Seed
   return { droppedBytes: droppedBytes - part, torn: part > 0 };
 }
 
-/** How much of a torn write is there: any number of bytes, or up to a sector's border. */
+/** How much of a torn write is there: any number of bytes, or up to a sector boundary. */
 function tornLength(position: number, length: number, random: SeededRandom): number {
   const cut = random.below(length);
   if (random.chance(0.5)) return cut;

@@ -1,6 +1,6 @@
 // adapter: the simulated key-value stores of one machine. A store is in a folder of the simulated disk, and
-// is removed with it. A write that resolved is durable. A crash keeps the first few of the writes under way,
-// and loses the others.
+// is removed with it. A write that resolved is durable. A crash keeps the first few writes in progress and
+// loses the others.
 import type { KeyValueStore, KeyValueStores, KvChange } from "../ports/kv.ts";
 import type { VirtualDisk } from "./disk.ts";
 import { type Life, never } from "./life.ts";
@@ -112,7 +112,7 @@ class VirtualStore implements KeyValueStore {
     });
   }
 
-  /** Waits for the writes under way. */
+  /** Waits for the writes in progress. */
   close(): Promise<void> {
     if (this.life.revoked) return never();
     this.closed = true;
@@ -154,7 +154,7 @@ class VirtualStore implements KeyValueStore {
   }
 }
 
-/** Bytes that changes need on the disk, about. */
+/** Roughly how much disk space the changes need. */
 function roomFor(changes: readonly KvChange[]): number {
   return changes.reduce((sum, { key, value }) => sum + key.length + (value?.length ?? 0), 0);
 }

@@ -28,7 +28,7 @@ export class LogRing {
 
   add(line: Omit<VirtualLogLine, "timeMs">): void {
     if (levels.indexOf(line.level) < this.lowest) return;
-    // Cut in blocks: taking one line off the front of a long array each time would cost more than the line.
+    // Trimmed in blocks, because removing one line at a time from the front of a long array is slow.
     if (this.lines.length >= this.linesMax * 2) this.lines.splice(0, this.linesMax);
     this.lines.push({ timeMs: this.scheduler.nowMs, ...line });
     this.scheduler.trace.addText(

@@ -1,4 +1,4 @@
-// core: the folders of one simulated disk, twice: as readers see them and as they are on stable storage. An
+// core: two views of a simulated disk's folders: what readers see and what is on stable storage. An
 // operation on names (create, rename, remove) is one unit: it is durable once each folder that it changes was
 // synced, and a power cut keeps all or nothing of it.
 import { DiskError, nameBytesMax } from "../disk-error.ts";
@@ -20,7 +20,7 @@ export class VirtualFolder {
   /** The result of `files`. Null after a change of names. */
   private listed: readonly FileHere[] | null = null;
 
-  /** The files right in this folder, in order of name: the same array as long as no name changes. */
+  /** The files directly in this folder, in order of name: the same array as long as no name changes. */
   get files(): readonly FileHere[] {
     if (this.listed !== null) return this.listed;
     const found: FileHere[] = [];
@@ -91,7 +91,7 @@ export class NameTree {
     return entry;
   }
 
-  /** The file that the path would name after a power cut that loses all it may. */
+  /** The file that the path would name after a power cut that loses every unsynced change. */
   findDurable(path: string): FileContent | null {
     let entry: Entry = this.root;
     for (const name of parts(path)) {

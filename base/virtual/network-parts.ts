@@ -46,13 +46,13 @@ export type Range = readonly [from: number, to: number];
 export interface NetworkSettings {
   /** One way, in milliseconds. */
   delayMs: Range;
-  /** Bytes of one direction that are on their way at once. */
+  /** The maximum number of bytes in flight in one direction. */
   windowBytes: number;
-  /** With more bytes than these not yet sent, `write` returns false. */
+  /** `write` returns false when more than this many bytes are queued. */
   highWaterBytes: number;
   /** How long bytes may stay undelivered before their sender gives up the connection. */
   stallTimeoutMs: Range;
-  /** How long a connection to a machine without power seems to live. */
+  /** How long a connection to a machine without power appears to stay open. */
   silenceTimeoutMs: Range;
 }
 

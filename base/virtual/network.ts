@@ -130,7 +130,10 @@ class VirtualSocket extends VirtualEnd implements Socket {
     );
   }
 
-  /** Buffers that the caller wants back are copied at once, as by an operating system with room. */
+  /**
+   * Buffers that the caller wants back are copied at once, as an operating system with free buffer space
+   * would.
+   */
   write(chunks: readonly Uint8Array[], sent?: () => void): boolean {
     if (sent === undefined) return this.connection.send(this.end_, chunks);
     const isBelow = this.connection.send(

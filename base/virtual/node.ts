@@ -65,12 +65,12 @@ export class VirtualNode {
     return this.current !== null;
   }
 
-  /** The env of the present life; begins the first one. After a crash, `start` begins the next. */
+  /** The env of the current life. The first life starts on demand; after a crash, `start` begins the next. */
   get env(): Env {
     return this.living().env;
   }
 
-  /** Links to other machines, for the present life. */
+  /** Links to other machines, for the current life. */
   get links(): VirtualLinks {
     return this.living().links;
   }
@@ -116,7 +116,7 @@ export class VirtualNode {
     return env;
   }
 
-  /** Kills the present life, if there is one. A cut mode fixes what becomes of unsynced changes. */
+  /** Kills the current life, if there is one. A cut mode fixes what becomes of unsynced changes. */
   crash(options: { kind: CrashKind; cutMode?: CutMode }): void {
     const { scheduler, stats, fabric } = this.parts;
     scheduler.trace.add("node.crash", `${this.name} ${options.kind}`, this.starts, 0);

@@ -148,14 +148,14 @@ export class VirtualScheduler {
 }
 
 /**
- * Immediates set at a time. Node runs all promise callbacks between two of them, so one turn of the event
- * loop is enough for as many events.
+ * How many immediates are set at once. Node drains the microtask queue between them, so one event-loop turn
+ * can run that many events.
  */
 const immediatesAtATime = 64;
 const draining: (() => void)[] = [];
 let immediatesDue = 0;
 
-/** Lets every promise that can settle now settle, and all that follows from it. */
+/** Drains the microtask queue. */
 function drain(): Promise<void> {
   return new Promise((resolve) => {
     draining.push(resolve);

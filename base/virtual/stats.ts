@@ -1,5 +1,5 @@
-// core: what a simulation really did to its nodes. A run that injected nothing proves nothing, so tests look
-// at these numbers too.
+// core: counts of the faults that a simulation injected. A run without faults proves nothing, so tests check
+// these too.
 
 export interface WorldStats {
   processCrashes: number;

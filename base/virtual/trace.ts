@@ -15,7 +15,7 @@ export class Trace {
     this.onLine = onLine;
   }
 
-  /** Takes in one event; the numbers may be fractions (virtual times). */
+  /** Records one event; the numbers may be fractions (virtual times). */
   add(kind: string, subject: string, first: number, second: number): void {
     this.count++;
     this.mix(this.nameHash(kind));

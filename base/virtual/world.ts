@@ -22,7 +22,7 @@ export interface WorldOptions {
   logLinesMax?: number;
   /** Largest deviation of a monotonic clock, in parts per million. */
   driftPpm?: number;
-  /** Gets every line of the trace. If two runs of a seed differ, the first other line shows where. */
+  /** Gets every line of the trace. If two runs of a seed differ, the first differing line shows where. */
   onTrace?: TraceLine;
 }
 
@@ -72,7 +72,7 @@ export class VirtualWorld {
     return node;
   }
 
-  /** Runs until the promise settles, and returns its value. Throws when it never can settle. */
+  /** Runs until the promise settles, and returns its value. Throws if it can never settle. */
   run<T>(promise: Promise<T>, options: { withinMs?: number } = {}): Promise<T> {
     return this.scheduler.run(promise, options);
   }

@@ -1,9 +1,9 @@
-// core: the checks of a leader on a produced batch, before it is appended. They guarantee that any Kafka
+// core: the leader's validation of a produced batch before it is appended. It guarantees that any Kafka
 // client can read every batch in a log: it is complete, its checksum is right, it has as many records as its
 // header says, at consecutive offsets, and it is within the limits of its topic.
 //
-// The leader also sets the largest timestamp, and with log append time the flag for it, and then renews the
-// checksum. The offsets and the leader epoch are set when the batch is appended.
+// The leader also sets the largest timestamp, and with log append time the flag for it, and then recomputes
+// the checksum. The offsets and the leader epoch are set when the batch is appended.
 //
 // Source: Kafka's ProduceRequest.validateRecords, UnifiedLog.analyzeAndValidateRecords and LogValidator
 import { limits } from "../../base/limits.ts";
@@ -209,7 +209,9 @@ function checkRecordsSafely(bytes: Uint8Array, rules: ProducedRules): Largest {
   }
 }
 
-/** Sets the largest timestamp and the flag for log append time. Renews the checksum only after a change. */
+/**
+ * Sets the largest timestamp and the flag for log append time. Recomputes the checksum only after a change.
+ */
 function stampTimestamps(bytes: Uint8Array, rules: ProducedRules, maxTimestamp: number): void {
   const isAppendTime = rules.timestampType === "logAppendTime";
   if (!isAppendTime && batch.maxTimestamp(bytes, 0) === maxTimestamp) return;

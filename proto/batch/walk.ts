@@ -1,5 +1,5 @@
-// core: finds the batches in a byte string by their lengths, and checks or renews their checksums. It does
-// not read their records.
+// core: finds the batches in a byte string by their lengths, and checks or recomputes their checksums. It
+// does not read their records.
 import type { Codecs } from "../../base/ports/codecs.ts";
 import { ProtocolError } from "../errors.ts";
 import { batch, batchHeaderBytes, batchOverheadBytes, crcCoversFrom } from "./header.ts";

@@ -23,7 +23,7 @@ export function encodeSubscription(
   return encode(recordSchemas.ConsumerProtocolSubscription, version, value);
 }
 
-/** Null: the bytes are no subscription. `userData` is a view into them. */
+/** Null if the bytes are not a subscription. `userData` is a view into them. */
 export function decodeSubscription(bytes: Uint8Array): ConsumerProtocolSubscription | null {
   return decode(recordSchemas.ConsumerProtocolSubscription, bytes);
 }
@@ -36,8 +36,8 @@ export function encodeAssignment(
 }
 
 /**
- * Null: the bytes are no assignment. `userData` is a view into them. No bytes at all are an assignment
- * without partitions: a member gets them when the leader assigned nothing to it.
+ * Null if the bytes are not an assignment. `userData` is a view into them. Zero bytes mean an empty
+ * assignment, which a member gets when the leader assigned nothing to it.
  */
 export function decodeAssignment(bytes: Uint8Array): ConsumerProtocolAssignment | null {
   if (bytes.length === 0) return { assignedPartitions: [], userData: null };

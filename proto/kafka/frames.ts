@@ -1,6 +1,6 @@
 // core: whole requests and responses as they are on a connection: four bytes of length, a header, a body.
-// Encoders return the length bytes too; decoders take a frame without them, as FrameSplitter yields it. Which
-// API and version has which header is decided here alone.
+// Encoders return the length bytes too; decoders take a frame without them, as FrameSplitter yields it. Only
+// this file knows which header goes with which API version.
 //
 // Source: https://kafka.apache.org/protocol#protocol_messages, KIP-482, KIP-511
 import { ErrorCode } from "../errors.ts";
@@ -126,7 +126,7 @@ export function decodeRequestHeader(frame: Uint8Array): RequestHead {
   const api = apiByKey(apiKey);
   const known = api !== null && inVersions(api.request.versions, apiVersion);
   const correlationId = reader.int32();
-  // The client id is compact in no version: a broker reads it before it has checked the version.
+  // The client id never uses the compact encoding: a broker reads it before it has checked the version.
   const length = reader.length16();
   const clientId = length < 0 ? null : reader.text(length);
   if (known && requestHeaderVersion(api, apiVersion) === 2) skipTagged(reader);

@@ -1,6 +1,6 @@
-// core: reads Produce requests and writes Produce responses without lookups by field name, since both pass
-// with every batch. Responses with errors or leader hints go to the compiled codec. Tests compare the two
-// codecs in both directions.
+// core: reads Produce requests and writes Produce responses without lookups by field name, since every batch
+// needs both. Responses with errors or leader hints go to the compiled codec. Tests compare the two codecs in
+// both directions.
 import { ProtocolError } from "../errors.ts";
 import { type Read, skipTagged, type Write } from "./compile.ts";
 import type {

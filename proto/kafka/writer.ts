@@ -20,7 +20,7 @@ function textBytes(value: string): number {
 
 export class Writer {
   #buffer: Buffer;
-  /** Index of the first byte that is in no chunk. */
+  /** Index of the first byte that is not yet part of a chunk. */
   #start = 0;
   #at = 0;
   #chunks: Uint8Array[] = [];

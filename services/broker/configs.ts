@@ -13,7 +13,7 @@ import type { BrokerPorts } from "./ports.ts";
 
 const timeoutMs = 10_000;
 /**
- * A broker that is further behind answers without having applied the change; it is committed all the same.
+ * A broker that is further behind answers without having applied the change; it is still committed.
  */
 const appliedTimeoutMs = 2_000;
 const setOperation = 0;
@@ -121,7 +121,7 @@ function describe(ports: BrokerPorts, resource: Resource, request: Request): Res
 interface Described {
   readonly definition: ConfigDefinition;
   readonly readOnly: boolean;
-  /** The value in force first. Empty: the setting is not set and has no default. */
+  /** The effective value comes first. Empty: the setting is not set and has no default. */
   readonly synonyms: readonly SettingSynonym[];
 }
 

@@ -1,7 +1,7 @@
 // core: incremental fetch sessions (KIP-227). A session remembers what its client requests and what the last
 // responses said, so that requests and responses carry only changes.
 //
-// Keeps true: a session's epoch counts its requests; a partition with an error is in every response until the
+// Invariants: a session's epoch counts its requests; a partition with an error is in every response until the
 // error is gone, and in one more after that; the number of sessions and of their partitions is limited. A
 // session does not belong to a connection: its id alone finds it.
 //

@@ -103,7 +103,7 @@ export class FetchHandler {
 
 /**
  * For readers of committed records. While a transaction is open, the high watermark may move a thousand times
- * a second, and brings them nothing.
+ * a second, without making any record visible to them.
  */
 function stableOffsetOf(replica: ClientPartition): Pick<ClientPartition, "watch"> {
   const { lastStableOffset, leaderEpoch, role } = replica;
@@ -358,7 +358,7 @@ export class ResponseSpace {
 }
 
 /**
- * Returns null when the client is to go on with this broker. A follower never sends clients to another
+ * Returns null if the client should stay with this broker. A follower never sends clients to another
  * broker.
  */
 function preferredReplica(

@@ -197,7 +197,7 @@ async function createTopic(
 
 /**
  * While a cluster starts, brokers that are voters too may not be registered yet. They count, or the first
- * request would leave the topic with one replica for good.
+ * request would leave the topic with a single replica permanently.
  */
 function expectedBrokers({ metadata, config }: BrokerPorts): number {
   return Math.max(1, metadata.image.brokers.size, config.isController ? config.voters.length : 0);

@@ -11,7 +11,7 @@ import { decodeMessage, encodeMessage } from "../../proto/kafka/codec.ts";
 import type { Input } from "../../proto/kafka/schema.ts";
 import type { BrokerPorts } from "./ports.ts";
 
-/** The least time for a request: the controller may have to be found first. */
+/** The minimum timeout of a request, because the controller may have to be found first. */
 const timeoutMinMs = 500;
 const describeQuorumTimeoutMs = 5_000;
 const removeVoterTimeoutMs = 20_000;

@@ -149,7 +149,7 @@ function lookUpOffset(
 type RequestedEpoch = RequestOf<"OffsetForLeaderEpoch">["topics"][number]["partitions"][number];
 type EpochEnd = ResponseOf<"OffsetForLeaderEpoch">["topics"][number]["partitions"][number];
 
-/** Consumers find out with this whether their log was truncated below their position. */
+/** Consumers use this to find out whether their log was truncated below their position. */
 export async function handleOffsetForLeaderEpoch(
   ports: BrokerPorts,
   request: RequestOf<"OffsetForLeaderEpoch">,

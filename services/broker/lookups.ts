@@ -1,4 +1,4 @@
-// core: looks up in the metadata image the topics, partitions and brokers that requests name.
+// core: resolves the topics, partitions and brokers named in requests against the metadata image.
 import type { Uuid } from "../../base/uuid.ts";
 import type { BrokerImage, MetadataImage, PartitionImage, TopicImage } from "../../cluster/metadata/image.ts";
 import { BrokerError, ErrorCode } from "../../proto/errors.ts";
@@ -57,7 +57,7 @@ export function needReplica(ports: BrokerPorts, partition: PartitionImage): Clie
   throw new BrokerError("NOT_LEADER_OR_FOLLOWER", text);
 }
 
-/** Returns expected failures, and throws anything else again. */
+/** Returns an expected failure and rethrows anything else. */
 export function expectedError(error: unknown): BrokerError {
   if (error instanceof BrokerError) return error;
   throw error;
@@ -142,7 +142,7 @@ function addressesOf(brokers: readonly BrokerImage[], listenerName: string): Nod
 }
 
 /**
- * The broker that responses name as the controller. Any living broker will do, since all forward requests to
+ * The broker that responses name as the controller. Any live broker will do, since all forward requests to
  * the real one. It is this broker when it is alive, so that responses stay the same; -1 when none is alive.
  */
 export function controllerForClients(alive: readonly NodeAddress[], nodeId: number): number {

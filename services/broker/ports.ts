@@ -22,7 +22,7 @@ export interface MetadataPort {
   readonly image: MetadataImage;
   /**
    * False after a start until the image has everything that was committed before it. Until then, something
-   * that is missing in the image may exist all the same.
+   * that is missing in the image may still exist.
    */
   readonly isComplete: boolean;
   /** False also while this broker knows that it was cut off, and that others may lead its partitions. */

@@ -30,7 +30,7 @@ type Acks = -1 | 0 | 1;
 type Appended = ReturnType<ClientPartition["append"]>;
 
 const firstVersionWithZstd = 7;
-/** Before, the client adds the partitions to its transaction (KIP-890). */
+/** In earlier versions, the client adds the partitions to its transaction (KIP-890). */
 const firstVersionThatAddsPartitions = 12;
 const adminClientId = "__admin_client";
 
@@ -166,7 +166,7 @@ interface Item {
   readonly name: string;
   readonly index: number;
   readonly records: Uint8Array | null;
-  /** With the first write of a transaction to the partition. */
+  /** Set for a transaction's first write to the partition. */
   readonly guard?: TransactionGuard;
   /** Why the coordinator of the transaction refuses the write. */
   readonly refusal?: BrokerError | null;

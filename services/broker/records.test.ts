@@ -84,7 +84,7 @@ describe("produce", () => {
       ["UNKNOWN_TOPIC_OR_PARTITION", "CORRUPT_MESSAGE", "INVALID_RECORD", "NONE"],
       ["UNKNOWN_TOPIC_OR_PARTITION"],
     ]);
-    expect(responses[1]!.partitionResponses[0]!.errorMessage).toContain("none of number 9");
+    expect(responses[1]!.partitionResponses[0]!.errorMessage).toContain("no partition 9");
   });
 
   it("names the records for which a batch is refused", async () => {

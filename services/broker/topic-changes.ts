@@ -197,7 +197,7 @@ export async function handleUnregisterBroker(
 
 const creationTimeoutMs = 5_000;
 const appliedTimeoutMs = 1_000;
-/** More missing topics than this are created by the next requests. */
+/** Missing topics beyond this number are left for later requests. */
 const topicsPerRequestMax = 100;
 const createTopicsVersion = 7;
 

@@ -30,7 +30,7 @@ export type ToCleanerThread =
 export type FromCleanerThread =
   | { readonly call: number; readonly value: GatheredKeys | Rewritten }
   | { readonly call: number; readonly error: CleaningErrorFields }
-  /** An error that should not happen. The thread is given up. */
+  /** An unexpected error. The thread is abandoned. */
   | { readonly call: number; readonly failure: string };
 
 interface PendingCall {

@@ -19,7 +19,7 @@ import { dynamicText, type TopicConfigs } from "../config/dynamic-settings.ts";
 import type { NodeConfig } from "../config/node-config.ts";
 import type { BrokerLogs } from "../replica-logs.ts";
 
-/** After looking at this many logs, the cleaner pauses, so that other work gets a turn. */
+/** After checking this many logs, the cleaner pauses, so that other work gets a turn. */
 const logsPerTurn = 20;
 const turnPauseMs = 1;
 

@@ -8,7 +8,7 @@ import { LocalCleaningPass } from "../../cluster/log/cleaning/cleaning-pass.ts";
 import { CleaningError } from "../../cluster/log/cleaning/segment-copy.ts";
 import type { FromCleanerThread, ToCleanerThread } from "./cleaner-thread.ts";
 
-/** After so many bytes the thread reads its messages, and so learns that a pass was ended. */
+/** The thread checks its messages at this interval in bytes, so that it notices when a pass is cancelled. */
 const stepBytes = 256 * 1024;
 
 const port = parentPort!;

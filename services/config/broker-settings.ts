@@ -34,7 +34,7 @@ export const brokerSettings = [
     string,
     null,
     "The cluster's id: 22 characters of URL-safe base64. Defaults to the id stored in the log " +
-      "directories. A directory that belongs to another cluster is refused.",
+      "directories, or to a random one in new directories. A directory of another cluster is refused.",
   ),
   setting(
     "broker.rack",

@@ -150,7 +150,7 @@ function defaultsFor(
   const isBroker = roles.includes("broker");
   const isController = roles.includes("controller");
   const isAlone = isController && textOf("controller.quorum.voters") === null;
-  // A node that is one of several needs to be given its id.
+  // A node in a multi-node cluster must be given its id explicitly.
   if (isAlone && textOf("broker.id") === null) give("node.id", "1");
   give("process.roles", roles);
   give("ottla.listener.default.host", "0.0.0.0");

@@ -1,5 +1,5 @@
-// core: the settings that can be changed while the cluster runs, and the values in force: a value for this
-// broker comes before one for all brokers, and that before the one from the broker's start.
+// core: the settings that can be changed while the cluster runs, and their effective values. A value for this
+// broker overrides one for all brokers, which overrides the static configuration.
 //
 // The settings that elections depend on are the same for all brokers, since any broker may become the
 // controller.
@@ -80,7 +80,7 @@ export function brokerSettingProblem(name: string, value: string): string | null
   }
 }
 
-/** Returns the value in force for this broker; null when it is not set and has no default. */
+/** Returns the effective value for this broker; null when it is not set and has no default. */
 export function dynamicText(
   { nodeId, values }: Pick<NodeConfig, "nodeId" | "values">,
   image: MetadataImage,
@@ -107,7 +107,7 @@ export interface SettingSynonym {
 }
 
 export interface RetentionConfig {
-  /** -1: kept for ever. */
+  /** -1 keeps records forever. */
   readonly retentionMs: number;
   /** -1: no limit. */
   readonly retentionBytes: number;
@@ -120,7 +120,7 @@ type TopicConfigsBasis = Pick<
 >;
 
 /**
- * The settings of topics that are in force on this broker. The first of these that is set counts: the topic's
+ * The effective topic settings on this broker. The first of these that is set applies: the topic's
  * own value, the dynamic value of this broker, that of all brokers, the value from the broker's start, the
  * default.
  */
@@ -222,7 +222,7 @@ export class TopicConfigs {
     return topicSettings.get(name)!.type.parse(name, first!.text) as TopicValueOf<Name>;
   }
 
-  /** All sources of the value, the one in force first and the built-in default last. */
+  /** All sources of the value, the effective one first and the built-in default last. */
   synonyms(topicName: string, name: string): SettingSynonym[] {
     const { configs } = this.#image();
     const found: SettingSynonym[] = [];

@@ -1,5 +1,5 @@
-// core: collects the settings of one node from all sources. Overrides win over the environment, that over the
-// properties file, and that over the defaults. Unknown names and values of the wrong type cause a
+// core: collects the settings of one node from all sources. In order of precedence: overrides, the
+// environment, the properties file, the defaults. Unknown names and values of the wrong type cause a
 // ConfigError. node-config.ts derives the configuration from them.
 import { FormatError } from "../../base/formats/format-error.ts";
 import { type Property, parseProperties as propertiesIn } from "../../base/formats/properties.ts";

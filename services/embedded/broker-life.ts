@@ -1,11 +1,11 @@
-// shell: one life of an embedded broker, from its start to its end, as a process of its own would be. All
+// shell: one life of an embedded broker: the equivalent of a process, from start to exit. All
 // events for the broker (timers, sockets, finished syncs, messages of other brokers) go through its life,
 // which holds them back while it is paused and drops them once it is over.
 //
 //     running <--pause, resume--> paused
 //        \------------end--------/----> over
 //
-// Keeps true: events run in the order in which they came, and none runs after the end. An uncaught error ends
+// Invariants: events run in the order in which they came, and none runs after the end. An uncaught error ends
 // the life, as it would end a process.
 import { limits } from "../../base/limits.ts";
 import type { Clock, Timer } from "../../base/ports/clock.ts";
@@ -20,7 +20,7 @@ export class LifeOverError extends Error {
 
 export interface LifeEnd {
   readonly kind: "killed" | "stopped" | "halted";
-  /** Why the broker stopped itself; otherwise the kind in other words. */
+  /** Why the broker stopped itself; otherwise a description of `kind`. */
   readonly reason: string;
 }
 
@@ -177,7 +177,7 @@ export function settled<T>(life: BrokerLife, promise: Promise<T>): Promise<T> {
 
 /**
  * The clock of one life. Timers that fire while the broker is paused run when it resumes, and no timer is
- * left after the end. Time itself goes on.
+ * left after the end. Time keeps advancing.
  */
 export class GatedClock implements Clock {
   readonly #inner: Clock;

@@ -6,14 +6,14 @@ import type { Uuid } from "../../base/uuid.ts";
 import { type NodeConfig, resolveConfig } from "../config/node-config.ts";
 import { ConfigError } from "../config/setting-types.ts";
 
-/** Settings by Kafka's names, as in the properties file of a broker. */
+/** Broker settings under their Kafka names, as in a properties file. */
 export type Settings = Readonly<Record<string, string | number | boolean>>;
 
 export interface ClusterOptions {
   /** The number of brokers; default 3. */
   readonly brokers?: number;
   /**
-   * The number of brokers, from the first one on, that are controllers. By default the largest odd number
+   * How many brokers are also controllers, counting from the first. Defaults to the largest odd number
    * that is at most 5 and at most `brokers`.
    */
   readonly controllers?: number;
@@ -23,13 +23,13 @@ export interface ClusterOptions {
   readonly data?: "memory" | "disk";
   /** The number of log directories of each broker; default 1. */
   readonly logDirs?: number;
-  /** Settings of all brokers. */
+  /** Settings for all brokers. */
   readonly settings?: Settings;
-  /** Settings of single brokers by id. They win over `settings`. */
+  /** Settings for individual brokers, by id. They override `settings`. */
   readonly brokerSettings?: Readonly<Record<number, Settings>>;
   /** How long `start`, `restart`, `waitForReady` and `createTopic` wait, in milliseconds; default 15,000. */
   readonly timeoutMs?: number;
-  /** Called with each line that a broker logs, from `ottla.log.level` up. */
+  /** Called with each line that a broker logs at `ottla.log.level` or above. */
   readonly onLog?: (line: LogLine) => void;
 }
 
@@ -189,9 +189,9 @@ function fail(text: string): never {
 }
 
 /**
- * INVALID_OPTION: an option or setting is wrong. WRONG_STATE: the broker or cluster is not in a state that
- * allows the caller. NOT_READY: it took too long. HALTED: a broker stopped itself, because of a bug or a
- * lost disk.
+ * INVALID_OPTION: an option or setting is wrong. WRONG_STATE: the call is not allowed in the broker's or
+ * cluster's current state. NOT_READY: the wait timed out. HALTED: a broker stopped itself, because of a bug
+ * or a lost disk.
  */
 export type ClusterErrorCode = "INVALID_OPTION" | "WRONG_STATE" | "NOT_READY" | "HALTED";
 

@@ -3,7 +3,8 @@
 //     running --kill, stop, or it stops itself--> down --start, restart--> starting --> running
 //     running <--pause, resume--> paused --kill--> down
 //
-// Isolation is independent of these states: it belongs to the network, and lasts over a kill and a restart.
+// Isolation is independent of these states: it belongs to the network, and persists across a kill and a
+// restart.
 import type { Labels } from "../../base/ports/metrics.ts";
 import type { BrokerMachine } from "./broker-machine.ts";
 import { ClusterError } from "./cluster-options.ts";
@@ -12,7 +13,7 @@ import type { LocalNetwork } from "./local-links.ts";
 /** "halted": the broker stopped itself; `EmbeddedCluster.failures` has the reason. */
 export type BrokerState = "starting" | "running" | "paused" | "stopping" | "killed" | "stopped" | "halted";
 
-/** With whom an isolated broker cannot communicate. */
+/** Whom an isolated broker is cut off from. */
 export type IsolatedFrom = "brokers" | "clients" | "everyone";
 
 interface BrokerParts {
@@ -41,7 +42,7 @@ export class EmbeddedBroker {
     return this.#busy ?? (this.#isPaused ? "paused" : "running");
   }
 
-  /** host:port for clients. Stays the same over a restart. */
+  /** The host:port for clients. It stays the same across restarts. */
   get address(): string {
     return `${this.#parts.host}:${this.#parts.machine.port}`;
   }
@@ -56,8 +57,8 @@ export class EmbeddedBroker {
   }
 
   /**
-   * Stops the broker at once, as `kill -9` does: its connections are reset and its port is closed. What it
-   * wrote stays, synced or not (the machine did not lose power).
+   * Stops the broker immediately, like `kill -9`: its connections are reset and its port is closed.
+   * Everything it wrote is kept, synced or not, because the machine did not lose power.
    */
   async kill(): Promise<void> {
     this.#need("kill", ["running", "paused", "starting", "stopping"]);
@@ -65,7 +66,7 @@ export class EmbeddedBroker {
   }
 
   /**
-   * Stops the broker in order, as SIGTERM does: other brokers first take over its leaderships, where they
+   * Shuts the broker down gracefully, like SIGTERM. Other brokers first take over its partitions where they
    * can.
    */
   async stop(): Promise<void> {
@@ -87,7 +88,7 @@ export class EmbeddedBroker {
   }
 
   /**
-   * Stops the broker's code until `resume`, like SIGSTOP or a long garbage collection: connections stay open,
+   * Freezes the broker until `resume`, like SIGSTOP or a long garbage collection: connections stay open,
    * data sent to it waits, and its timers fire late.
    */
   async pause(): Promise<void> {
@@ -118,7 +119,9 @@ export class EmbeddedBroker {
     machine.clientCut.set(from !== "brokers");
   }
 
-  /** Ends `isolate`. Data that waited arrives, unless its connection was closed meanwhile. */
+  /**
+   * Undoes `isolate`. Data that was held back is delivered, unless its connection has closed in the meantime.
+   */
   async heal(): Promise<void> {
     const { links, machine } = this.#parts;
     links.setCutOff(machine.name, false);

@@ -1,4 +1,4 @@
-// adapter: a cluster of whole brokers in this process, for tests. The brokers are those of production, and
+// adapter: a cluster of complete brokers in this process, for tests. They run the production code, and
 // Kafka clients connect to them through loopback; among each other they use an in-process network instead of
 // gRPC. Uses the real clock, random numbers, network and codecs; the data is in memory or in a temporary
 // folder.
@@ -92,7 +92,7 @@ export class EmbeddedCluster {
     return cluster;
   }
 
-  /** host:port of all brokers, separated by commas: `bootstrap.servers` for any Kafka client. */
+  /** The brokers' addresses, separated by commas. Use it as `bootstrap.servers` for any Kafka client. */
   get bootstrap(): string {
     return this.brokers.map(({ address }) => address).join(",");
   }
@@ -102,7 +102,7 @@ export class EmbeddedCluster {
     return this.#log.lines;
   }
 
-  /** The reasons of brokers that stopped themselves, because of a bug or a lost disk. */
+  /** Why brokers have halted, for example because of a bug or a lost disk. */
   get failures(): readonly string[] {
     return this.#machines.flatMap(({ id, life }) =>
       life?.ended?.kind === "halted" ? [`broker ${id} stopped itself: ${life.ended.reason}`] : [],
@@ -178,7 +178,7 @@ export class EmbeddedCluster {
     await this.waitForReady(options);
   }
 
-  /** Ends all brokers at once and removes all data. No timer, socket, port or file is left. */
+  /** Stops all brokers immediately and deletes their data. No timers, sockets or files are left behind. */
   stop(): Promise<void> {
     this.#stopping ??= this.#stop();
     return this.#stopping;

@@ -241,7 +241,7 @@ class GatedSocket implements Socket {
   }
 }
 
-/** Whether a broker's machine is cut off from clients. This lasts over restarts of the broker. */
+/** Whether a broker's machine is cut off from clients. This persists across restarts of the broker. */
 export class ClientCut {
   readonly #listeners = new Set<() => void>();
   #isCut = false;

@@ -16,7 +16,7 @@ export interface HttpServerOptions {
   readonly ownHosts?: readonly string[];
   /** The reasons why the node is not ready to serve; empty when it is. */
   readonly notReady: () => readonly string[];
-  /** Trouble that needs an operator although the node serves, such as a full disk. */
+  /** Problems that need an operator's attention although the node is serving, such as a full disk. */
   readonly warnings?: () => readonly string[];
   /** Default: limits.httpConnectionsMax. */
   readonly connectionsMax?: number;

@@ -1,7 +1,7 @@
 // adapter: streams a node's timeline as server-sent events: first the past events, then each new one.
 // Source: https://html.spec.whatwg.org/multipage/server-sent-events.html
 //
-// Keeps true: only the timeline itself buffers events. A client that does not read gets no further writes,
+// Invariants: only the timeline itself buffers events. A client that does not read gets no further writes,
 // and is disconnected after a while. One that has fallen behind the oldest event gets the numbers of the
 // events that it missed.
 import type { IncomingMessage, ServerResponse } from "node:http";

@@ -5,7 +5,7 @@
 // The margins take the bytes before and after the records: writing one buffer to a socket takes a tenth less
 // time than writing three.
 //
-// Keeps true: a buffer returns to the pool once, after its last reader. A buffer that is never given back is
+// Invariants: a buffer returns to the pool once, after its last reader. A buffer that is never given back is
 // garbage collected.
 import { limits } from "../../base/limits.ts";
 import type { ResponseBuffers } from "../../proto/broker-api.ts";

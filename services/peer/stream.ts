@@ -43,7 +43,7 @@ export function serverStream<Out, In>(
   const cancel = (reason: string): void => void call.emit("error", { code: status.ABORTED, details: reason });
   const stream = new GrpcStream(call, { cancel }, codecs);
   // Until the client has received something from the server, grpc-js keeps all sent messages for a retry,
-  // even when retries are disabled. On a stream in one direction that would be for ever.
+  // even when retries are disabled. On a stream in one direction that would be forever.
   call.sendMetadata(new Metadata());
   call.on("cancelled", () => stream.over(new Error("the connection or the stream was aborted")));
   call.on("error", (error) => stream.over(error));

@@ -36,7 +36,7 @@ export async function handleJoinGroup(
     clientId,
     clientHost,
     protocolType: request.protocolType,
-    // The group outlives the request and its buffer. (A slice of a Buffer is no copy.)
+    // The group outlives the request and its buffer. (Slicing a Buffer does not copy it.)
     protocols: request.protocols.map(({ name, metadata }) => ({ name, metadata: new Uint8Array(metadata) })),
     sessionTimeoutMs,
     // Version 0 has no rebalance timeout.

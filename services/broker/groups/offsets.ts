@@ -66,7 +66,7 @@ export async function handleTxnOffsetCommit(
       const code = result?.errorCode ?? ErrorCode.COORDINATOR_NOT_AVAILABLE;
       if (code !== ErrorCode.NONE) throw transactionError(errorName(code), result?.errorMessage);
     }
-    // Only now: a topic may have been replaced while the transaction's coordinator was asked.
+    // Checked only now, because a topic may have been replaced while the transaction's coordinator was asked.
     const { present, refused } = checkTopics(ports, topics);
     const results = await offsets.commitInTransaction(
       groupId,

@@ -10,7 +10,7 @@ import { BrokerError, ErrorCode, type ErrorName, errorName } from "../../../prot
 import type { TxnPartition, TxnPartitionResult } from "../../../proto/peer/peer-api.ts";
 import type { BrokerPorts, ClientPartition } from "../ports.ts";
 
-/** Resolves with null when the write can go on, else with the reason. */
+/** Resolves with null if the write may proceed, else with the reason. */
 type Confirmation = Promise<BrokerError | null>;
 
 interface KnownConfirmation {
@@ -19,8 +19,8 @@ interface KnownConfirmation {
 }
 
 /**
- * Further writes to the same partition wait for the same answer, and go on in their order. A guard without an
- * entry has to be confirmed, or was refused.
+ * Further writes to the same partition wait for the same answer, and then proceed in order. A guard without
+ * an entry has to be confirmed, or was refused.
  */
 const confirmations = new WeakMap<TransactionGuard, KnownConfirmation>();
 
