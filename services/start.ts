@@ -229,7 +229,7 @@ export function startError(error: unknown): unknown {
     return error;
   const { address, port } = error as { address?: string; port?: number };
   return new ConfigError(
-    `port ${port ?? "?"} on ${address ?? "?"} is in use; stop the process that uses it or choose another port`,
+    `port ${port ?? "?"} on ${address ?? "?"} is in use; stop its process or choose another port`,
   );
 }
 

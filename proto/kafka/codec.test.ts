@@ -180,7 +180,9 @@ describe("decoding invalid bytes", () => {
     const nothing = Buffer.from(encodeMessage(fetchRequest, 12, {}));
     const withTags = (hex: string) => Buffer.concat([nothing.subarray(0, -1), Buffer.from(hex, "hex")]);
     expect(decodeMessage(fetchRequest, 12, withTags("02" + "00020263" + "0501ff")).clusterId).toBe("c");
-    expect(() => decodeMessage(fetchRequest, 12, withTags("02" + "0501ff" + "00020263"))).toThrow(/ascending/);
+    expect(() => decodeMessage(fetchRequest, 12, withTags("02" + "0501ff" + "00020263"))).toThrow(
+      /ascending/,
+    );
     expect(() => decodeMessage(fetchRequest, 12, withTags("02" + "0501ff" + "0501ff"))).toThrow(/ascending/);
     expect(() => decodeMessage(fetchRequest, 12, withTags("01" + "00030263ff"))).toThrow(/takes 2 bytes/);
     expect(() => decodeMessage(fetchRequest, 12, withTags("ffffffff0f"))).toThrow(ProtocolError);

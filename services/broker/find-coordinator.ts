@@ -98,7 +98,7 @@ export async function handleFindCoordinator(
   for (const key of keys) {
     try {
       if (kind === undefined) {
-        const text = `key type ${request.keyType} has no coordinator; only groups (0) and transactions (1) do`;
+        const text = `key type ${request.keyType} is unknown; use 0 for groups or 1 for transactions`;
         throw new BrokerError("INVALID_REQUEST", text);
       }
       kind.validate(key);

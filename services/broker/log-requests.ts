@@ -214,7 +214,7 @@ async function deleteRecords(
     const expectedStart = offset === -1 ? start : offset;
     const isDeleted = (): boolean => replica.lowWatermark() >= expectedStart;
     if (!isDeleted() && !(await waitForChange(ports.clock, timeoutMs, [replica], isDeleted))) {
-      const text = `delete records before ${expectedStart}: some replicas did not finish within ${timeoutMs} ms`;
+      const text = `delete records before ${expectedStart}: some replicas took more than ${timeoutMs} ms`;
       throw new BrokerError("REQUEST_TIMED_OUT", text);
     }
     return { partitionIndex, lowWatermark: replica.lowWatermark(), errorCode: ErrorCode.NONE };

@@ -32,7 +32,7 @@ export function needTopicById(image: MetadataImage, topicId: Uuid): TopicImage {
 export function needPartition(topic: TopicImage, index: number): PartitionImage {
   const partition = topic.partitions[index];
   if (partition !== undefined) return partition;
-  const text = `topic "${topic.name}" has ${topic.partitions.length} partitions, so there is no partition ${index}`;
+  const text = `topic "${topic.name}" has ${topic.partitions.length} partitions and no partition ${index}`;
   throw new BrokerError("UNKNOWN_TOPIC_OR_PARTITION", text);
 }
 

@@ -1,4 +1,5 @@
 // entry: the worker thread of the cleaner. It runs passes on the real disk, as fast as the rate limit allows.
+import { setImmediate as nextTurn, setTimeout as sleep } from "node:timers/promises";
 import { parentPort } from "node:worker_threads";
 import { realCodecs } from "../../base/real/codecs.ts";
 import { realDisk } from "../../base/real/disk.ts";
@@ -18,10 +19,7 @@ const passes = new Map<number, LocalCleaningPass>();
 
 function pause(bytes: number): Promise<void> {
   const delayMs = limit.delayMs(bytes, performance.now());
-  return new Promise((resolve) => {
-    if (delayMs < 1) setImmediate(resolve);
-    else setTimeout(resolve, delayMs);
-  });
+  return delayMs < 1 ? nextTurn() : sleep(delayMs);
 }
 
 async function answer(call: number, run: () => Promise<GatheredKeys | Rewritten>): Promise<void> {

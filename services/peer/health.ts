@@ -1,4 +1,5 @@
 // adapter: the standard gRPC health service. All services of the node have the same status.
+// docs/internals/dependencies.md explains why this is not a library.
 import type {
   ServerUnaryCall,
   ServerWritableStream,

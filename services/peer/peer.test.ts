@@ -287,6 +287,29 @@ describe("the server for other nodes", () => {
     expect(await check("ottla.peer.v1.Consensus")).toEqual({ status: "NOT_SERVING" });
     expect(await check("nothing")).toBe(status.NOT_FOUND);
   });
+
+  it("streams changes of health to a limited number of watchers", async () => {
+    const server = await serve({});
+    const client = new Client(`127.0.0.1:${server.address.port}`, credentials.createInsecure());
+    closers.push(() => client.close());
+    const { path, requestSerialize, responseDeserialize } = methodOf(peerDefinitions().health, "Watch");
+    const watch = (): unknown[] => {
+      const seen: unknown[] = [];
+      client
+        .makeServerStreamRequest(path, requestSerialize, responseDeserialize, { service: "" })
+        .on("data", (answer: { status: string }) => seen.push(answer.status))
+        .on("error", (error: { code?: number }) => seen.push(error.code));
+      return seen;
+    };
+    const watchers = Array.from({ length: limits.healthWatchersMax }, watch);
+    await expect.poll(() => watchers, patient).toEqual(watchers.map(() => ["SERVING"]));
+    const oneTooMany = watch();
+    await expect.poll(() => oneTooMany, patient).toEqual([status.RESOURCE_EXHAUSTED]);
+    server.healthChanged();
+    server.serving.now = false;
+    server.healthChanged();
+    await expect.poll(() => watchers[0], patient).toEqual(["SERVING", "NOT_SERVING"]);
+  });
 });
 
 /** A port that forwards to another one, which can be changed. Existing connections stay. */
