@@ -53,6 +53,19 @@ describe("the tree", () => {
     expect(wrong).toEqual([]);
   });
 
+  it("imports the client into Streams and Connect only through its entry files", () => {
+    const wrong = Object.entries(rules.clientEntries).flatMap(([folder, entries]) =>
+      tree
+        .filter((file) => file.path.startsWith(`${folder}/`) && !isTestFile(file))
+        .flatMap((file) =>
+          file.imports
+            .filter((to) => to.startsWith("client/") && !entries.includes(to))
+            .map((to) => `${file.path} -> ${to}`),
+        ),
+    );
+    expect(wrong).toEqual([]);
+  });
+
   it("imports only files that exist", () => {
     const wrong = tree.flatMap((file) =>
       file.imports

@@ -105,7 +105,7 @@ describe("a failure policy", () => {
     expect(policyRule.problem(skip())).toBe(null);
   });
 
-  it("is no promise: awaiting it is an error", async () => {
+  it("is not a promise: awaiting it is an error", async () => {
     // @ts-expect-error the compiler says so too
     const make = async (): Promise<unknown> => retry({ attempts: 2 });
     await expect(make()).rejects.toThrow("a failure policy is not a promise");

@@ -43,6 +43,13 @@ export const mayImport: Readonly<Record<string, readonly string[]>> = {
   ],
 };
 
+/** The only files through which these folders, apart from their tests, import the client. */
+export const clientEntries: Readonly<Record<string, readonly string[]>> = {
+  streams: ["client/core.ts", "client/shells.ts"],
+  // The contract checks for connector authors run real clients.
+  connect: ["client/core.ts", "client/shells.ts", "client/index.ts"],
+};
+
 /** Files that may use the real environment. */
 export const bindsRealEnv = [
   "cli/",
