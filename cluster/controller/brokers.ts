@@ -107,7 +107,7 @@ function registrationProblem(
   if (versionProblem !== null) return { error: "UNSUPPORTED_VERSION", text: versionProblem };
   if (!Number.isInteger(request.nodeId) || request.nodeId < 0) return invalid("a node id must be 0 or more");
   if (!image.brokers.has(request.nodeId) && image.brokers.size >= limits.brokersMax)
-    return invalid(`the cluster has ${image.brokers.size} brokers, the most that it can have`);
+    return invalid(`the cluster has ${image.brokers.size} brokers, which is the maximum`);
   if (uuidToBytes(request.incarnationId) === null || request.incarnationId === zeroUuid)
     return invalid(`"${request.incarnationId}" is not an incarnation id`);
   const names = request.listeners.map(({ name }) => name);
@@ -123,7 +123,7 @@ function directoryProblem(
   const invalid = (text: string): ApiError => ({ error: "INVALID_REGISTRATION", text });
   if (directoryIds.length === 0) return invalid("none of its log directories works");
   if (new Set(directoryIds).size < directoryIds.length || directoryIds.includes(zeroUuid))
-    return invalid(`its directory ids must be different and not zero: ${directoryIds.join(", ")}`);
+    return invalid(`its directory ids must be distinct and non-zero: ${directoryIds.join(", ")}`);
   for (const other of image.brokers.values()) {
     if (other.id === nodeId) continue;
     const shared = other.directoryIds.find((id) => directoryIds.includes(id));

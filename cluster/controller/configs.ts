@@ -211,12 +211,12 @@ class ConfigChanges {
       return { scope: "topic", key: `topic:${resourceName}`, resourceName };
     }
     if (resourceType !== resourceTypes.broker) {
-      const text = `resource type ${resourceType} has no settings; topics (2) and brokers (4) have`;
+      const text = `resource type ${resourceType} has no settings; only topics (2) and brokers (4) do`;
       throw new BrokerError("INVALID_REQUEST", text);
     }
     if (resourceName === "") return { scope: "allBrokers", key: allBrokers, resourceName };
     if (!/^\d{1,10}$/.test(resourceName)) {
-      const text = "the resource name of a broker is its id, that of all brokers is empty";
+      const text = "the resource name must be a broker id, or empty for all brokers";
       throw new BrokerError("INVALID_REQUEST", text);
     }
     const id = Number(resourceName);

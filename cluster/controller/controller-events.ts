@@ -173,14 +173,11 @@ export class ControllerMetrics {
       `${statsPrefix}uncleanleaderelections_total`,
       "Leaders elected that may lack committed records",
     );
-    this.#elections = metrics.counter(
-      `${statsPrefix}leaderelections_total`,
-      "Partitions that got another leader",
-    );
+    this.#elections = metrics.counter(`${statsPrefix}leaderelections_total`, "Partition leader changes");
     this.#brokers = gauge("activebrokercount", "Registered brokers that are not fenced");
     this.#fenced = gauge("fencedbrokercount", "Registered brokers that are fenced");
-    this.#topics = gauge("globaltopiccount", "Topics of the cluster");
-    this.#partitions = gauge("globalpartitioncount", "Partitions of the cluster");
+    this.#topics = gauge("globaltopiccount", "Topics in the cluster");
+    this.#partitions = gauge("globalpartitioncount", "Partitions in the cluster");
     this.#offline = gauge("offlinepartitionscount", "Partitions without a leader");
   }
 

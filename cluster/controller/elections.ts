@@ -202,7 +202,7 @@ function electPreferred(image: MetadataImage, partition: PartitionImage | undefi
   if (partition === undefined) return unknownPartition;
   const preferred = partition.replicas[0]!;
   if (partition.leader === preferred)
-    return { error: "ELECTION_NOT_NEEDED", text: `broker ${preferred} leads the partition already` };
+    return { error: "ELECTION_NOT_NEEDED", text: `broker ${preferred} already leads the partition` };
   if (canPreferredLead(image, partition)) return preferredLeaderRecord(partition);
   const text = `broker ${preferred} is offline or not in the in-sync set [${partition.isr}]`;
   return { error: "PREFERRED_LEADER_NOT_AVAILABLE", text };

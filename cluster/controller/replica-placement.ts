@@ -42,7 +42,7 @@ export function assignAddedPartitions(
   const replicationFactor = topic.partitions[0]?.replicas.length ?? 1;
   if (assignments === null) return placeOnBrokers(image, { partitions: count, replicationFactor, seed });
   if (assignments.length !== count) {
-    const text = `the request adds ${count} partitions and assigns replicas to ${assignments.length}`;
+    const text = `the request adds ${count} partitions but assigns replicas for ${assignments.length}`;
     return { error: "INVALID_REPLICA_ASSIGNMENT", text };
   }
   const assignment = assignments.map(({ brokerIds }) => brokerIds);
@@ -81,7 +81,7 @@ function placeOnBrokers(
   const brokers = [...image.brokers.values()];
   if (brokers.length === 0) return fail("no broker is registered");
   if (brokers.length < replicationFactor)
-    return fail(`the replication factor is ${replicationFactor}, and there are ${brokers.length} brokers`);
+    return fail(`the replication factor is ${replicationFactor}, but there are ${brokers.length} brokers`);
   if (!brokers.some(isActive)) return fail("all brokers are fenced or shutting down, so none could lead");
   const candidates = brokers.map((broker) => ({
     id: broker.id,

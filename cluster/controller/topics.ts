@@ -150,7 +150,7 @@ class TopicCreation {
 
   #limitProblem(assignment: ReplicaAssignment): ApiError | null {
     if (this.#names.size >= limits.topicsMax)
-      return { error: "POLICY_VIOLATION", text: `the cluster has ${limits.topicsMax} topics already` };
+      return { error: "POLICY_VIOLATION", text: `the cluster already has ${limits.topicsMax} topics` };
     return this.#partitions + assignment.length > limits.partitionsPerRequestMax ? tooManyPartitions : null;
   }
 

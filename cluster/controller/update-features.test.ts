@@ -82,7 +82,7 @@ describe("metadata.version", () => {
   it("can be lowered by a downgrade, if the metadata has nothing that the lower level cannot express", () => {
     const harness = clusterOn(2);
     harness.createTopic("t", [[1, 2]]);
-    expect(update(harness, 1)).toMatch(/would be lower/);
+    expect(update(harness, 1)).toMatch(/is lower, but the request allows no downgrade/);
     expect(harness.reassign("t", [1, 3])).toBe(ErrorCode.NONE);
     expect(update(harness, 1, { upgradeType: safeDowngrade })).toMatch(/1 partitions are being reassigned/);
     expect(harness.reassign("t", null)).toBe(ErrorCode.NONE);

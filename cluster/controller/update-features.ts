@@ -88,7 +88,7 @@ function updateProblem(
   if (level === present) return null;
   if (level > present) return raiseProblem(image, level, quorum);
   if (upgradeType === upgrade && !allowDowngrade)
-    return fail(`${feature} is ${present}; ${level} would be lower, and the request is no downgrade`);
+    return fail(`${feature} is ${present}; ${level} is lower, but the request allows no downgrade`);
   if (upgradeType === unsafeDowngrade)
     return fail("an unsafe downgrade is not supported: it would lose metadata that was acknowledged");
   return lowerProblem(image, level);

@@ -85,7 +85,7 @@ describe("a shard", () => {
     await settle();
     expect(stage.committed()).toBe(5);
     expect(stage.halts).toEqual([]);
-    expect(stage.logged.some(({ text }) => text === "a record of groups cannot be read")).toBe(true);
+    expect(stage.logged.some(({ text }) => text === "could not read a group record")).toBe(true);
   });
 });
 

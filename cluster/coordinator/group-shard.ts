@@ -132,7 +132,7 @@ export class GroupShard implements Shard {
     if (classic === null && this.store.group(groupId) === null)
       throw new BrokerError("GROUP_ID_NOT_FOUND", `there is no group "${groupId}"`);
     if (classic !== null && classic.members.size > 0) {
-      const text = `group "${groupId}" has ${classic.members.size} members; they have to leave first`;
+      const text = `group "${groupId}" has ${classic.members.size} members; they must leave first`;
       throw new BrokerError("NON_EMPTY_GROUP", text);
     }
     const deleted = this.store.proposeWithin(this.#context.settings.offsetsCommitTimeoutMs, (groups) => ({

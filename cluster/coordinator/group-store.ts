@@ -105,7 +105,7 @@ class CommitBatch {
   add(records: readonly WrittenRecord[]): Promise<void> {
     const { groupChangesPendingMax } = limits;
     if (this.#unanswered >= groupChangesPendingMax) {
-      const text = `${groupChangesPendingMax} offset commits are waiting already; try again later`;
+      const text = `${groupChangesPendingMax} offset commits are already waiting; try again later`;
       return Promise.reject(new BrokerError("COORDINATOR_NOT_AVAILABLE", text));
     }
     const bytes = records.reduce((sum, record) => sum + approximateBytes(record), 0);

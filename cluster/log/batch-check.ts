@@ -43,7 +43,7 @@ export function findFollowerAppendProblem(
   let { epoch } = log;
   for (const { at, byteLength } of walkBatches(batches)) {
     const base = batch.baseOffset(batches, at);
-    if (base < next || (log.isGapless && base > next)) return `a batch at offset ${base}, ${next} is next`;
+    if (base < next || (log.isGapless && base > next)) return `a batch at offset ${base} instead of ${next}`;
     const leaderEpoch = batch.leaderEpoch(batches, at);
     if (leaderEpoch < epoch) return `a batch of epoch ${leaderEpoch} after ${epoch}`;
     const crc = log.codecs.crc32c(batches.subarray(at + crcCoversFrom, at + byteLength));
@@ -68,7 +68,7 @@ export function findHeaderProblem(
   if (batch.magic(bytes, at) !== 2 || length < batchHeaderBytes) return "there is no batch header";
   if (length > room) return "the segment ends within a batch";
   const base = batch.baseOffset(bytes, at);
-  if (base < next) return `its base offset is ${base}, ${next} or more should come next`;
+  if (base < next) return `its base offset is ${base}, but must be at least ${next}`;
   if (batch.lastOffsetDelta(bytes, at) < 0) return `its last offset is ${batch.lastOffset(bytes, at)}`;
   return null;
 }

@@ -91,7 +91,7 @@ export class DirectoryHealth {
     const text = `the disk of log directory ${path} is full, nothing was written: ${what}`;
     if (nowMs() - this.#loggedMs > logEveryMs) {
       this.#loggedMs = nowMs();
-      log.error({ directory: path }, `${text}. Writes continue when there is room again`);
+      log.error({ directory: path }, `${text}. Writes resume once there is space`);
     }
     return new DiskFullError(text);
   }

@@ -28,7 +28,7 @@ const shutdownFile = ".clean-shutdown";
  * will find the damage again.
  */
 const damagedFile = "damaged";
-/** Short enough that no file system requires shortening it. */
+/** Folder names up to this length are never shortened, on any file system. */
 const wholeNameLengthMax = 100;
 
 interface IntegrityOptions {
@@ -146,7 +146,7 @@ export class DirectoryIntegrity {
     this.#orFail(() => {
       const keptAs = renameAway(env, `${path}/${name}`, damagedSuffix);
       this.#unreported.push(keptAs);
-      env.log.error({ log: name, keptAs }, "set a damaged log aside; its replica is copied again");
+      env.log.error({ log: name, keptAs }, "set a damaged log aside; its replica will be copied again");
     });
   }
 

@@ -23,9 +23,7 @@ const gatheredBytesMinOfSlowDisk = 4 * MiB;
  * for groups and transactions.
  */
 const smallRoundBytes = 4 * MiB;
-/**
- * Limits the fixed cost of syncs, excluding their bytes, to the reciprocal of this as a share of the time.
- */
+/** Small rounds are this many times further apart than the fixed cost of their syncs. */
 const timesOfSyncs = 10;
 /** The duration of a smaller round does not show how fast the disk is. */
 const measuredBytesMin = 2 * MiB;

@@ -231,7 +231,7 @@ describe("a log whose name is too long for the file system", () => {
       return new Proxy(disk, { get: get as ProxyHandler<Disk>["get"] & {} });
     };
     const { directory, append } = await stageTopic("f".repeat(200), short);
-    expect(append).toThrow("use a topic with a shorter name");
+    expect(append).toThrow("use a shorter topic name");
     expect(directory.failure).toBeNull();
   });
 });

@@ -237,7 +237,7 @@ export function readTransactionIndex(
 ): TransactionIndex | string {
   const found = readIndexFile(access, stem, "txnindex", true);
   const index = found === null ? null : TransactionIndex.of(found.entries);
-  if (found === null || index === null) return "the index of transactions is missing or damaged";
+  if (found === null || index === null) return "the transaction index is missing or damaged";
   return findRangeProblem(found.footer, segment) ?? index;
 }
 

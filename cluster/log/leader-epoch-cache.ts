@@ -161,7 +161,7 @@ export class LeaderEpochFile {
     if (bytes === null) return null;
     const text = verifiedText(bytes, (part) => codecs.crc32c(part));
     const epochs = text === null ? null : LeaderEpochCache.fromText(text);
-    if (epochs === null) log.warn({ log: this.#name, file }, "a damaged file of leader epochs is not used");
+    if (epochs === null) log.warn({ log: this.#name, file }, "ignoring a damaged leader epoch file");
     // A clean shutdown has synced the file.
     if (this.#isClean && epochs !== null) this.#durableText = epochs.toText();
     // A file without epochs may come from a log that was emptied for a restart, which a crash then undid.

@@ -93,7 +93,7 @@ describe("topics whose names differ by case alone", () => {
     const directory = await directoryOn(caseBlind);
     const log = directory.openLog(small, topicId, logConfig);
     expect(() => directory.openLog(large, otherId, logConfig)).toThrow(
-      'the file system of /data does not tell "Flights-0" from "flights-0"',
+      'the file system of /data cannot tell "Flights-0" from "flights-0"',
     );
     expect(directory.failure).toBeNull();
     expect(directory.openLog(small, topicId, logConfig)).toBe(log);

@@ -299,7 +299,7 @@ export class LogDirectory implements ParentDirectory {
     this.#logs.get(similar)?.folder.create();
     if (!disk.exists(`${this.path}/${name}`) || disk.list(this.path).includes(name)) return;
     const text =
-      `the file system of ${this.path} does not tell "${name}" from "${similar}", a log of another topic: ` +
+      `the file system of ${this.path} cannot tell "${name}" from "${similar}", a log of another topic: ` +
       "give the topic another name, or use a case-sensitive file system";
     throw new BrokerError("KAFKA_STORAGE_ERROR", text);
   }

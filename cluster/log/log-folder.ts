@@ -181,12 +181,14 @@ export class LogFolder {
 
   #reportTornTail(tail: TornTail): void {
     const { metrics, log } = this.env;
-    metrics.counter("ottla_log_torn_tails_total", "Torn tails cut at recovery").add(1);
-    metrics.counter("ottla_log_torn_bytes_total", "Bytes of torn tails cut at recovery").add(tail.cutBytes);
+    metrics.counter("ottla_log_torn_tails_total", "Torn tails truncated at recovery").add(1);
     metrics
-      .counter("ottla_log_torn_batches_total", "Batches of torn tails cut at recovery, as far as seen")
+      .counter("ottla_log_torn_bytes_total", "Bytes of torn tails truncated at recovery")
+      .add(tail.cutBytes);
+    metrics
+      .counter("ottla_log_torn_batches_total", "Batches in truncated torn tails, if readable")
       .add(tail.cutBatches);
-    log.warn({ log: this.name, ...tail }, "cut a torn tail at recovery");
+    log.warn({ log: this.name, ...tail }, "truncated a torn tail at recovery");
   }
 
   /** True if any part of the log is on disk. */
@@ -230,8 +232,8 @@ export class LogFolder {
    */
   damaged({ path: file, position, what }: BrokenBatchError): BrokerError {
     const { log, metrics } = this.env;
-    metrics.counter("ottla_log_broken_reads_total", "Reads that met a damaged batch").add(1);
-    log.error({ log: this.name, file, position, what }, "a batch of a log is damaged; it is not served");
+    metrics.counter("ottla_log_broken_reads_total", "Reads that found a damaged batch").add(1);
+    log.error({ log: this.name, file, position, what }, "a record batch is damaged and will not be served");
     const text = `log ${this.name}: ${file} at position ${position}: ${what}`;
     this.directory.damageRead(this, text);
     return new BrokerError("CORRUPT_MESSAGE", text);
@@ -251,7 +253,7 @@ export class LogFolder {
       pace: backlog,
       folder: this.path,
       indexIntervalBytes,
-      onIndexRebuilt: (file, what) => log.warn({ log: this.name, file, what }, "made an index again"),
+      onIndexRebuilt: (file, what) => log.warn({ log: this.name, file, what }, "rebuilt an index"),
       beforeOpen: () => this.create(),
     };
   }

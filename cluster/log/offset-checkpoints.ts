@@ -175,7 +175,7 @@ export class OffsetCheckpoints {
     const bytes = readWholeFile(disk, file);
     const text = bytes === null ? null : verifiedText(bytes, (part) => codecs.crc32c(part));
     const entries = text === null ? null : parseCheckpoint(text);
-    if (entries === null && bytes !== null) log.warn({ file }, "a damaged checkpoint is not used");
+    if (entries === null && bytes !== null) log.warn({ file }, "ignoring a damaged checkpoint");
     if (entries === null && kind === "start") this.#lacksStarts = true;
     return entries ?? new Map();
   }

@@ -86,7 +86,7 @@ export class NewFolders {
       this.#disk.makeDirectory(path);
     } catch (error) {
       if (!(error instanceof DiskError) || error.code !== "ENAMETOOLONG") throw error;
-      const text = "the file system takes no name of this length; use a topic with a shorter name";
+      const text = "the name is too long for the file system; use a shorter topic name";
       throw new BrokerError("KAFKA_STORAGE_ERROR", `${path}: ${text}`);
     }
   }

@@ -138,11 +138,11 @@ describe("a log", () => {
     const good = make(["a"], { baseOffset: 0, leaderEpoch: 1 });
     expect(log.appendAsFollower(good).end).toBe(1);
     expect(() => log.appendAsFollower(make(["b"], { baseOffset: 0, leaderEpoch: 1 }))).toThrow(
-      /offset 0, 1 is next/,
+      /offset 0 instead of 1/,
     );
     log.setConfig({ ...logConfig, isGapless: true });
     expect(() => log.appendAsFollower(make(["b"], { baseOffset: 2, leaderEpoch: 1 }))).toThrow(
-      /offset 2, 1 is next/,
+      /offset 2 instead of 1/,
     );
     const bad = make(["c"], { baseOffset: 1, leaderEpoch: 1 });
     bad[bad.length - 1]! ^= 1;

@@ -301,7 +301,7 @@ export class PartitionLog implements ReplicaLog {
     if (from < this.#start || from > this.end) {
       throw new BrokerError(
         "OFFSET_OUT_OF_RANGE",
-        this.#describe(`offset ${from} was requested, it has [${this.#start}, ${this.end})`),
+        this.#describe(`offset ${from} is outside [${this.#start}, ${this.end})`),
       );
     }
     if (from >= Math.min(upTo, this.end)) return new Uint8Array(0);

@@ -79,7 +79,7 @@ describe("the index of a segment", () => {
         expect(findEntryProblem(offsets, times, segment)).toBe(null);
         if (offsets.length > 0)
           expect(findEntryProblem(offsets, times, { ...segment, bytes: 0 })).toMatch(
-            /behind the segment's end/,
+            /past the end of the segment/,
           );
         index.seal();
         index = SegmentIndex.of({
@@ -111,7 +111,7 @@ describe("the index of a segment", () => {
     const segment = { bytes: 210, offsets: 3 };
     const { offsets, times } = index;
     expect(findEntryProblem(offsets, times, segment)).toBe(null);
-    expect(findEntryProblem(offsets, times, { ...segment, offsets: 2 })).toMatch(/behind/);
+    expect(findEntryProblem(offsets, times, { ...segment, offsets: 2 })).toMatch(/past the end/);
     const twice = offsets.slice();
     twice.copyWithin(8, 0, 8);
     expect(findEntryProblem(twice, times, segment)).toMatch(/offset entry at 8 does not grow/);

@@ -202,7 +202,7 @@ export function findEntryProblem(
     timeOffset = nextOffset;
   }
   if (position >= segment.bytes || offset >= segment.offsets || timeOffset >= segment.offsets)
-    return "entries point behind the segment's end";
+    return "entries point past the end of the segment";
   return null;
 }
 

@@ -223,7 +223,7 @@ class SlowSyncLog {
       this.#isLogged = true;
       this.#log.warn(
         { directory: this.#path, logs, slowMs },
-        "the disk is slow: fsync has not answered yet, and what is written there waits for it",
+        "the disk is slow: an fsync has not finished, and writes are waiting for it",
       );
     });
   }
@@ -232,6 +232,6 @@ class SlowSyncLog {
     this.#timer?.cancel();
     if (!this.#isLogged) return;
     this.#isLogged = false;
-    this.#log.info({ directory: this.#path, ms: Math.round(ms) }, "the disk answered: fsync took so long");
+    this.#log.info({ directory: this.#path, ms: Math.round(ms) }, "the slow fsync has finished");
   }
 }

@@ -156,7 +156,7 @@ export class MachineRuntime<State, Rec, Change, Written = Rec> implements Journa
   /** Called when the node shuts down. Stops the ticks, and refuses all waiting requests. */
   close(): void {
     this.#closed = true;
-    this.#endLeadership("it is being stopped");
+    this.#endLeadership("it is shutting down");
   }
 
   // ---- Events of the journal ----
@@ -255,7 +255,7 @@ export class MachineRuntime<State, Rec, Change, Written = Rec> implements Journa
 
   #overloaded(): BrokerError {
     const { pendingMax } = this.#options;
-    const text = `${this.#machine.name}: ${pendingMax} changes wait for their commit already; try later`;
+    const text = `${this.#machine.name}: ${pendingMax} changes are already waiting to commit; retry later`;
     return new BrokerError("THROTTLING_QUOTA_EXCEEDED", text);
   }
 
@@ -279,7 +279,7 @@ export class MachineRuntime<State, Rec, Change, Written = Rec> implements Journa
   }
 
   #halt(what: string, error: unknown): never {
-    const text = `${this.#machine.name}: ${what} failed, this process cannot go on: ${String(error)}`;
+    const text = `${this.#machine.name}: ${what} failed, so this process must stop: ${String(error)}`;
     this.#closed = true;
     this.#options.log.error({ machine: this.#machine.name, error: String(error) }, text);
     this.#options.halt(text);

@@ -70,7 +70,7 @@ export class MetadataPublisher {
   }
 
   onLeading(): void {
-    this.#options.halt("this node became leader of the metadata log, and it is no controller");
+    this.#options.halt("this node became leader of the metadata log, but it is not a controller");
   }
 
   onNotLeading(): void {}

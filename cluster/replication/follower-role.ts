@@ -135,7 +135,7 @@ export class FollowerRole {
       if (!(error instanceof DiskFullError))
         this.#warn(
           { error: error.message, readOffset: part.readOffset },
-          "could not append records of the leader",
+          "could not append the leader's records",
         );
       return "retryLater";
     }
@@ -155,7 +155,10 @@ export class FollowerRole {
       return "newRound";
     }
     if (part.readOffset !== log.end) {
-      this.#warn({ readOffset: part.readOffset, end: log.end }, "the leader sent records of another offset");
+      this.#warn(
+        { readOffset: part.readOffset, end: log.end },
+        "the leader sent records at an unexpected offset",
+      );
       return "newRound";
     }
     if (log.end === part.logStartOffset && log.startOffset < log.end) {

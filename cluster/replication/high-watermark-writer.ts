@@ -62,7 +62,7 @@ export class HighWatermarkWriter {
       (error: unknown) => {
         this.#writing = null;
         const fields = { error: String(error), at: this.#clock.wallMs() };
-        this.#log.warn(fields, "could not write the checkpoint of high watermarks");
+        this.#log.warn(fields, "could not write the high watermark checkpoint");
         for (const partition of changed) this.#changed.add(partition);
         this.#removed.push(...removed);
       },

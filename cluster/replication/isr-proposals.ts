@@ -107,10 +107,7 @@ export class IsrProposals {
       if (response.errorCode !== ErrorCode.NONE) {
         // After STALE_BROKER_EPOCH this broker registers again, which ends all leader epochs of these
         // proposals.
-        log.debug(
-          { error: errorName(response.errorCode) },
-          "the controller refused a request for in-sync sets",
-        );
+        log.debug({ error: errorName(response.errorCode) }, "the controller refused to change in-sync sets");
         return batch.map(() => "unknown");
       }
       const codes = new PartitionMap<number>();
@@ -120,7 +117,7 @@ export class IsrProposals {
         return code === undefined ? "unknown" : outcomeOf(code);
       });
     } catch (error) {
-      log.debug({ error: String(error) }, "a request for in-sync sets failed");
+      log.debug({ error: String(error) }, "a request to change in-sync sets failed");
       return batch.map(() => "unknown");
     }
   }

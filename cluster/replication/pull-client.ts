@@ -336,10 +336,7 @@ export class PullClient {
     if (this.#warnAtMs !== null && nowMs >= this.#warnAtMs) this.#warnUnreachable(nowMs);
     if (this.#stream === null) return;
     if (this.#isDead(nowMs - this.#lastReceivedMs)) {
-      this.#host.log.info(
-        { leaderId: this.leaderId },
-        "a pull stream was silent for too long: opening it again",
-      );
+      this.#host.log.info({ leaderId: this.leaderId }, "a pull stream was silent for too long: reopening it");
       this.#closeStream();
       this.#openLater();
       return;

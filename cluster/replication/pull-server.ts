@@ -141,7 +141,7 @@ export class PullServer {
     const registered = this.#host.brokerStatus(this.#nodeId).epoch;
     if (this.#nodeId < 0 || this.#brokerEpoch >= registered) return false;
     const fields = { nodeId: this.#nodeId, brokerEpoch: this.#brokerEpoch, registered };
-    this.#host.log.info(fields, "closing a pull stream of an older registration");
+    this.#host.log.info(fields, "closing a pull stream from a stale registration");
     return true;
   }
 

@@ -122,10 +122,10 @@ export function replicationMetrics(metrics: Metrics): ReplicationMetrics {
   return {
     inSyncShrinks: counter(`${manager}isrshrinks`, "In-sync sets led here that lost a member"),
     inSyncExpands: counter(`${manager}isrexpands`, "In-sync sets led here that gained a member"),
-    truncations: counter(`${own}truncations`, "Times a follower cut its log to agree with its leader"),
+    truncations: counter(`${own}truncations`, "Times a follower truncated its log to match its leader"),
     truncatedRecords: counter(
       `${own}truncated_records`,
-      "Offsets that followers cut to agree with their leaders",
+      "Offsets that followers truncated to match their leaders",
     ),
     recordsProduced: perTopic("messagesin", "Records appended as leader"),
     bytesProduced: perTopic("bytesin", "Bytes of record batches appended as leader"),
@@ -137,10 +137,7 @@ export function replicationMetrics(metrics: Metrics): ReplicationMetrics {
       "Time from an append that waits for all in-sync replicas to its commit, ms",
       [1, 2, 5, 10, 20, 50, 100, 200, 500, 1_000, 5_000],
     ),
-    underReplicated: gauge(
-      "underreplicatedpartitions",
-      "Partitions led here with fewer in sync than replicas",
-    ),
+    underReplicated: gauge("underreplicatedpartitions", "Under-replicated partitions led by this broker"),
     underMinIsr: gauge("underminisrpartitioncount", "Partitions led here that refuse acks=all"),
     reassigning: gauge("reassigningpartitions", "Partitions led here to which replicas are being added"),
     leaders: gauge("leadercount", "Partitions led here"),
@@ -148,7 +145,7 @@ export function replicationMetrics(metrics: Metrics): ReplicationMetrics {
     offline: gauge("offlinereplicacount", "Replicas on this broker whose log directory failed"),
     lagMax: metrics.gauge(
       "kafka_server_replicafetchermanager_maxlag",
-      "Most records that a replica here lacks of what its leader has committed",
+      "Largest lag of a replica on this broker, in committed records",
     ),
   };
 }

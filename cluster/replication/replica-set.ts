@@ -270,7 +270,7 @@ export class ReplicaSet implements PartitionOwner {
     const { partition: index } = image;
     if (this.#partitions.size >= limits.partitionsPerBrokerMax) {
       const fields = { topic: topicName, partition: index, most: limits.partitionsPerBrokerMax };
-      this.#env.log.error(fields, "a replica was not created: this broker has as many as it can have");
+      this.#env.log.error(fields, "a replica was not created: this broker has reached its replica limit");
       return undefined;
     }
     const id: TopicIdPartition = { topicId, topicName, partition: index };
@@ -341,7 +341,7 @@ export class ReplicaSet implements PartitionOwner {
       if (this.#brokerEpoch < 0 || !canRecreateReplica(image, partitionImage, this.#options.nodeId)) continue;
       this.#env.log.info(
         { ...partition.id },
-        "a replica of a failed log directory starts again in another one",
+        "recreating a replica from a failed log directory in another one",
       );
       this.#remove(partition);
       this.#options.logs.leave(partition.id, partition.directoryId);

@@ -74,13 +74,13 @@ export class TransactionGuards {
   ): void {
     const hasEnded = guard === null ? !isOpen : this.#ended.has(guard);
     if (hasEnded) {
-      const text = `the transaction of producer ${producerId} has ended; this write came too late for it`;
+      const text = `the transaction of producer ${producerId} has ended; this write arrived too late`;
       throw new BrokerError("TRANSACTION_ABORTABLE", text);
     }
     if (isOpen) return;
     const present = this.#guards.get(producerId);
     if (present === undefined || present !== guard) {
-      const text = `producer ${producerId}: the transaction has to be verified again; send the write again`;
+      const text = `producer ${producerId}: the transaction must be verified again; retry the write`;
       throw new BrokerError("NOT_ENOUGH_REPLICAS", text);
     }
     if (sequence !== present.firstSequence) {

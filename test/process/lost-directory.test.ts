@@ -46,7 +46,7 @@ it("a lost log directory: its replicas move to the other one", { timeout: 180_00
   // early.
   const log = (): string => readFileSync(cluster.folder.logPath(2), "utf8");
   const deadline = performance.now() + 30_000;
-  while (!log().includes("starts again in another one")) {
+  while (!log().includes("recreating a replica from a failed")) {
     if (performance.now() > deadline) throw new Error("no replica was created again within 30 s");
     await load.progress(20);
   }

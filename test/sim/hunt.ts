@@ -4,11 +4,11 @@ import { parseArgs } from "node:util";
 import { type Hunt, type Mutant, MutantTree, readMutants } from "./mutants.ts";
 
 const usage = `npm run mutants -- [NAME...] [options]
-  NAME         only bugs whose name contains one of these
-  --minutes N  end after this time
-  --first N    begin with bug number N, and go on with the first ones after the last
-  --count N    only this many bugs
-  --jobs N     processes at a time (default 2)
+  NAME         run only the bugs whose name contains one of these
+  --minutes N  stop after this time
+  --first N    start with bug number N, and wrap around after the last
+  --count N    run only this many bugs
+  --jobs N     number of parallel processes (default 2)
 The seeds are the same in every run. Set OTTLA_SEED=fresh for new ones.`;
 const outOfTime = 75;
 
@@ -26,7 +26,7 @@ function options() {
   const number = (name: string, text: string, least: number): number => {
     const value = Number(text);
     if (text.trim() !== "" && value >= least) return value;
-    throw new Error(`--${name} ${text}: it must be a number from ${least} on`);
+    throw new Error(`--${name} ${text}: it must be a number of at least ${least}`);
   };
   const all = readMutants();
   const unknown = positionals.filter((part) => !all.some(({ name }) => name.includes(part)));

@@ -7,14 +7,15 @@ import { runSeeds, traceSeed } from "./runner.ts";
 import { freshName, numberedSeeds } from "./seed-names.ts";
 
 const usage = `npm run sim -- [options]
-  --seeds N       number of new seeds (default 100)
-  --from TEXT     run seeds TEXT-0, TEXT-1, ... instead of new ones; if TEXT begins with groups-,
-                  compaction-, disks-, elections-, voters-, moves-, liveness- or transactions-, they
-                  concentrate on that
-  --seed S        repeat this one; with --trace print every event
-  --jobs N        processes at a time (default 2)
-  --minutes N     end after this time, even if seeds are left
-  --json          one line of JSON for each seed, instead of tables`;
+  --seeds N       number of seeds to run (default 100)
+  --from TEXT     run the seeds TEXT-0, TEXT-1, ... instead of fresh ones. To focus on one subject, start
+                  TEXT with groups-, compaction-, disks-, elections-, voters-, moves-, liveness-,
+                  transactions-, absences-, streams- or connect-
+  --seed S        replay this seed
+  --trace         with --seed, print every event
+  --jobs N        number of parallel processes (default 2)
+  --minutes N     stop after this time, even if seeds are left
+  --json          print one line of JSON per seed instead of tables`;
 
 function options() {
   const { values } = parseArgs({

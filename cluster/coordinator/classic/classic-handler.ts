@@ -269,7 +269,7 @@ export class ClassicHandler {
 
   #requireRoom(): void {
     if (this.#waiting.size < limits.groupRequestsWaitingMax) return;
-    const text = `${this.#waiting.size} requests are waiting for rebalances already; try again later`;
+    const text = `${this.#waiting.size} requests are already waiting for rebalances; try again later`;
     throw new BrokerError("COORDINATOR_NOT_AVAILABLE", text);
   }
 
@@ -333,6 +333,6 @@ export class ClassicHandler {
 }
 
 function unknownGroup(groupId: string, memberId: string): BrokerError {
-  const text = `there is no group "${groupId}" with a member "${memberId}"; the member has to join again`;
+  const text = `there is no group "${groupId}" with a member "${memberId}"; the member must rejoin`;
   return new BrokerError("UNKNOWN_MEMBER_ID", text);
 }

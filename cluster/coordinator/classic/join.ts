@@ -84,7 +84,7 @@ function checkGroupSize(group: ClassicGroup, { memberId, groupInstanceId }: Join
   const isPending = group.pendingMembers.has(memberId);
   const others = group.members.size + group.pendingMembers.size - (isPending ? 1 : 0);
   if (others < groupSizeMax) return;
-  const text = `group "${group.groupId}" has ${groupSizeMax} members, as many as group.max.size allows`;
+  const text = `group "${group.groupId}" has ${groupSizeMax} members, the most that group.max.size allows`;
   throw new BrokerError("GROUP_MAX_SIZE_REACHED", text);
 }
 

@@ -134,8 +134,8 @@ export function acceptHeartbeat(group: ClassicGroup, sender: ClassicSender, { no
 function checkGeneration(group: ClassicGroup, generation: number): void {
   if (generation === group.generation) return;
   const text =
-    `the request is of generation ${generation}, and group "${group.groupId}" is in generation ` +
-    `${group.generation}; the member has to join again`;
+    `the request has generation ${generation}, but group "${group.groupId}" is in generation ` +
+    `${group.generation}; the member must rejoin`;
   throw new BrokerError("ILLEGAL_GENERATION", text);
 }
 
@@ -151,7 +151,7 @@ function checkProtocol(group: ClassicGroup, { protocolType, protocolName }: Sync
 }
 
 function rebalanceInProgress({ groupId }: ClassicGroup): BrokerError {
-  const text = `group "${groupId}" is in a rebalance; the member has to join again`;
+  const text = `group "${groupId}" is rebalancing; the member must rejoin`;
   return new BrokerError("REBALANCE_IN_PROGRESS", text);
 }
 

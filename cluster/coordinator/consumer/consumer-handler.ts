@@ -163,7 +163,7 @@ export class ConsumerHandler {
   ): Promise<Reply> {
     return this.#decide(groupId, sender, (group, context) => {
       if (group?.consumer == null) {
-        const text = `group "${groupId}" has changed to the classic protocol; the member has to join again`;
+        const text = `group "${groupId}" has changed to the classic protocol; the member must rejoin`;
         throw new BrokerError("UNKNOWN_MEMBER_ID", text);
       }
       return decide(group as ConsumerGroup, context);

@@ -102,7 +102,7 @@ function describePartitions(
 export function deleteConsumerGroup({ groupId, consumer }: GroupImage): readonly WrittenRecord[] {
   if (consumer === null) return [];
   if (consumer.members.size > 0) {
-    const text = `group '${groupId}' has ${consumer.members.size} members; they have to leave first`;
+    const text = `group '${groupId}' has ${consumer.members.size} members; they must leave first`;
     throw new BrokerError("NON_EMPTY_GROUP", text);
   }
   return tombstonesFor(groupId, consumer);

@@ -97,7 +97,7 @@ function openGroup(
     return { draft: upgradeGroup(groupId, classic, context), conversion: { to: "consumer" } };
   }
   if (context.classicProtocols !== undefined && context.classicProtocols.size > 0) {
-    const text = `group '${groupId}' uses the classic protocol, and its first rebalance is not over`;
+    const text = `group '${groupId}' uses the classic protocol, and its first rebalance is still in progress`;
     throw new BrokerError("GROUP_ID_NOT_FOUND", text);
   }
   const draft = new ConsumerDraft(groupId, null);
@@ -171,8 +171,8 @@ function checkRequest(request: Request, { settings, apiVersion }: ConsumerContex
   const needsMemberId = apiVersion >= firstVersionWithOwnMemberId || memberEpoch !== joiningEpoch;
   if (needsMemberId && isBlank(memberId)) throw invalidRequest("the member id is empty");
   if (isBlank(groupId)) throw invalidRequest("the group id is empty");
-  if (isBlank(instanceId)) throw invalidRequest("the instance id is empty; it may be null");
-  if (isBlank(rackId)) throw invalidRequest("the rack id is empty; it may be null");
+  if (isBlank(instanceId)) throw invalidRequest("the instance id is empty; use null to omit it");
+  if (isBlank(rackId)) throw invalidRequest("the rack id is empty; use null to omit it");
   checkLengths({ groupId, memberId, instanceId, rackId }, request.subscribedTopicNames ?? []);
   if (memberEpoch < staticLeavingEpoch) {
     const text = `the member epoch is ${memberEpoch}; it must be 0 to join, -1 or -2 to leave, or greater`;

@@ -70,7 +70,7 @@ export function findJoining(
   if (!hasLeft && !isClassic && holder.classic === null) {
     const text =
       `member ${memberId} cannot join with instance id '${instanceId}': member ${holder.memberId} has it. ` +
-      "That member has to leave, or its session has to time out";
+      "Wait until that member leaves or its session times out";
     throw new BrokerError("UNRELEASED_INSTANCE_ID", text);
   }
   return { known: null, replaced: holder };
@@ -90,8 +90,8 @@ export function checkMemberEpoch(
   const hasLostResponse = epoch < memberEpoch && epoch === previousMemberEpoch;
   if (hasLostResponse && owned !== null && isSubset(owned, assigned)) return;
   const text =
-    `member ${memberId} sent epoch ${epoch}, and its epoch is ${memberEpoch}; ` +
-    "it has to give up all its partitions and join again";
+    `member ${memberId} sent epoch ${epoch}, but its epoch is ${memberEpoch}; ` +
+    "it must give up all its partitions and rejoin";
   throw new BrokerError("FENCED_MEMBER_EPOCH", text);
 }
 
@@ -186,11 +186,11 @@ export function checkFetchSender(
 function checkOffsetEpoch({ memberId, memberEpoch, classic }: ConsumerMember, epoch: number): void {
   if (epoch === memberEpoch) return;
   if (classic !== null) throw illegalGeneration(memberId, epoch, memberEpoch);
-  const text = `member ${memberId} sent epoch ${epoch}, and its epoch is ${memberEpoch}`;
+  const text = `member ${memberId} sent epoch ${epoch}, but its epoch is ${memberEpoch}`;
   throw new BrokerError("STALE_MEMBER_EPOCH", text);
 }
 
 export function illegalGeneration(memberId: string, sent: number, generation: number): BrokerError {
-  const text = `member ${memberId} sent generation ${sent}, and its generation is ${generation}`;
+  const text = `member ${memberId} sent generation ${sent}, but its generation is ${generation}`;
   return new BrokerError("ILLEGAL_GENERATION", text);
 }

@@ -45,7 +45,7 @@ export function reconcile(
         throw new BrokerError(
           "FENCED_MEMBER_EPOCH",
           `member ${member.memberId} is in state ${member.state}, which this broker does not know; ` +
-            "it has to give up all its partitions and join again",
+            "it must give up all its partitions and rejoin",
         );
       }
       return nextAssignment(group, member, report);

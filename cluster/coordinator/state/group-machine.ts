@@ -39,7 +39,7 @@ export function createGroupMachine(name: string, log: Log, isLoading: () => bool
       } catch (error) {
         if (!(error instanceof BrokerError || error instanceof ProtocolError)) throw error;
         // Another program or a newer release wrote it. One such record must not stop all groups of the shard.
-        log.error({ shard: name, error: error.message }, "a record of groups cannot be read");
+        log.error({ shard: name, error: error.message }, "could not read a group record");
         return { kind: "other" };
       }
     },

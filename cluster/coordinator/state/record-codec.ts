@@ -228,7 +228,7 @@ class RecordReader {
     const version = this.#reader.int16();
     if (version > schema.versions.max) {
       const text =
-        `a record of groups has version ${version} of ${schema.name}, and this release reads up to version ` +
+        `a group record has version ${version} of ${schema.name}, and this release reads up to version ` +
         `${schema.versions.max}; a newer release wrote it and is needed to read it`;
       throw new BrokerError("UNSUPPORTED_VERSION", text);
     }

@@ -245,7 +245,7 @@ export class MarkerSender {
     }
     const { transactionalId } = pending.transaction;
     const fields = { transactionalId, topic, partition, error: errorName(errorCode) };
-    const text = "a marker of a transaction was refused and will be sent again";
+    const text = "a transaction marker was refused and will be retried";
     // If another broker now coordinates the transaction, this one will soon find out and stop.
     const isFenced = errorCode === ErrorCode.TRANSACTION_COORDINATOR_FENCED;
     if (isFenced && pending.failures === 0) this.#options.log.warn(fields, text);

@@ -41,7 +41,7 @@ export function createTransactionMachine(
       } catch (error) {
         if (!(error instanceof BrokerError || error instanceof ProtocolError)) throw error;
         // Another program or a newer release wrote it. One such record must not stop all ids of the shard.
-        log.error({ shard: name, error: error.message }, "a record of transactions cannot be read");
+        log.error({ shard: name, error: error.message }, "could not read a transaction record");
         return null;
       }
     },

@@ -32,7 +32,7 @@ export class TransactionMetrics {
     });
     one(
       "ottla_transactions_oldest_open_seconds",
-      "Age of the oldest open transaction; 0: none is open",
+      "Age of the oldest open transaction; 0 if none is open",
       () => {
         let oldestMs = observed.wallMs();
         const nowMs = oldestMs;

@@ -206,7 +206,7 @@ export class TransactionShard implements Shard {
     waiting.add(resolve);
     await withTimeout(this.#context.clock, timeoutMs, promise, (): never => {
       waiting.delete(resolve);
-      const text = `the transaction of "${transactionalId}" before this one is still being ended`;
+      const text = `the previous transaction of "${transactionalId}" is still ending`;
       throw new BrokerError("CONCURRENT_TRANSACTIONS", text);
     });
   }

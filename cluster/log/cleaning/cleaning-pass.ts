@@ -1,9 +1,11 @@
 // shell: one pass of the cleaner over one log. It gathers the last offset of each key in the dirty part, and
 // then rewrites each group of segments without the records that have a later one for their key.
+
 import { DiskError, isDiskFull } from "../../../base/disk-error.ts";
 import type { Clock } from "../../../base/ports/clock.ts";
 import type { Codecs } from "../../../base/ports/codecs.ts";
 import type { Disk } from "../../../base/ports/disk.ts";
+import { sleep } from "../../../base/with-timeout.ts";
 import { BatchFilter } from "../../../proto/batch/filter.ts";
 import { batch } from "../../../proto/batch/header.ts";
 import { BrokerError, ProtocolError } from "../../../proto/errors.ts";
@@ -180,7 +182,7 @@ export class LocalCleaningPass implements CleaningPass {
   }
 
   #ended(path: string): CleaningError {
-    return new CleaningError({ kind: "ended", path, position: 0, what: "the pass was ended" });
+    return new CleaningError({ kind: "ended", path, position: 0, what: "the pass was aborted" });
   }
 
   /**
@@ -231,10 +233,7 @@ export class StepwiseExecutor implements CleaningExecutor {
   begin(job: CleaningJob): CleaningPass {
     const { clock, disk, codecs } = this.#env;
     const pause = (bytes: number): Promise<void> =>
-      new Promise((resolve) => {
-        const delayMs = this.#limit.delayMs(bytes, clock.monotonicMs());
-        clock.after(Math.max(pauseMs, delayMs), resolve);
-      });
+      sleep(clock, Math.max(pauseMs, this.#limit.delayMs(bytes, clock.monotonicMs())));
     const pass = new LocalCleaningPass(job, { disk, codecs, stepBytes, pause });
     this.#passes.add(pass);
     return {

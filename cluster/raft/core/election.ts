@@ -278,7 +278,7 @@ function abortVoterChange(state: RaftState): void {
       ? { error: "NOT_CONTROLLER", text: "leadership was lost before the change began" }
       : {
           error: "REQUEST_TIMED_OUT",
-          text: "leadership was lost before the change was committed; it may have been made or not",
+          text: "leadership was lost before the change was committed; it may or may not have been made",
         };
   state.emit({ kind: "voterChangeEnded", number, refusal });
 }
@@ -311,7 +311,7 @@ export function onNoRoom(state: RaftState): void {
   if (state.role !== "leader") return;
   const successor = mostCaughtUp(state);
   const to = successor?.id ?? -1;
-  state.note("warn", "the disk has no room for the metadata log: stepping aside as its leader", { to });
+  state.note("warn", "the disk has no room for the metadata log: stepping down as its leader", { to });
   if (successor !== undefined) state.send({ kind: "timeoutNow", toId: successor.id, term: state.term });
   becomeFollower(state, state.term, -1);
 }

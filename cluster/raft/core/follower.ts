@@ -21,7 +21,7 @@ import type { RaftState, SnapshotReceiving } from "./state.ts";
 export function onAppend(state: RaftState, message: RaftMessage): void {
   const spans = spansOf(message.payload, message.previousEnd);
   if (spans === null || spans.some(({ epoch }) => epoch > message.term)) {
-    state.note("warn", "ignoring an append whose batches do not follow each other", { from: message.fromId });
+    state.note("warn", "ignoring an append whose batches are not contiguous", { from: message.fromId });
     return;
   }
   state.lastRound = Math.max(state.lastRound, message.round);

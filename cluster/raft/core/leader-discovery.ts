@@ -27,7 +27,7 @@ export function onVoters(state: RaftState, message: RaftMessage): void {
     const voters = decodeVoters(payload);
     if (voters.length <= limits.raftVotersMax) state.hint = { commitEnd, voters };
   } catch (error) {
-    state.note("warn", "ignoring what a node says of the voters", { from: fromId, error: String(error) });
+    state.note("warn", "ignoring the voters that a node reported", { from: fromId, error: String(error) });
   }
 }
 

@@ -30,7 +30,7 @@ export function tickLeader(state: RaftState): void {
   if (state.electionElapsed >= state.ticks.election) {
     state.electionElapsed = 0;
     if (!hasQuorum(state)) {
-      state.note("warn", "no majority of voters was heard for an election timeout: stepping down");
+      state.note("warn", "no contact with a majority of the voters for an election timeout: stepping down");
       becomeFollower(state, state.term, -1);
       return;
     }

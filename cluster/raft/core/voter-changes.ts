@@ -47,11 +47,11 @@ function refuseChange(state: RaftState): VoterRefusal | null {
       ({ id, directoryId }) => directoryId === null && (state.progress.get(id)?.directoryId ?? null) === null,
     );
     const ids = unknown.map(({ id }) => id).join(", ");
-    const text = `the directories of the configured voters are not recorded yet; not heard so far: ${ids}`;
+    const text = `the directories of the configured voters are not recorded yet; still waiting for: ${ids}`;
     return { error: "REQUEST_TIMED_OUT", text };
   }
   if (state.voterChange !== null || !state.voters.isCommitted(state.commitEnd)) {
-    const text = "another change of the voters is under way; only one is made at a time";
+    const text = "another voter change is in progress; only one can run at a time";
     return { error: "REQUEST_TIMED_OUT", text };
   }
   return null;
@@ -63,13 +63,13 @@ function refuseAdding(state: RaftState, change: VoterChange & { kind: "add" }): 
   const { id, directoryId } = change.voter;
   const present = state.voterSet.get(id);
   if (present !== null) {
-    const text = `node ${id} is a voter already, with directory ${present.directoryId}`;
+    const text = `node ${id} is already a voter, with directory ${present.directoryId}`;
     const isSame = present.directoryId === directoryId;
     const remedy = isSame ? "" : "; remove that voter first, then add the node with its new directory";
     return { error: "DUPLICATE_VOTER", text: text + remedy };
   }
   if (state.voterSet.voters.length >= limits.raftVotersMax) {
-    const text = `there are ${limits.raftVotersMax} voters already, and more are not allowed`;
+    const text = `there are already ${limits.raftVotersMax} voters, which is the maximum`;
     return { error: "INVALID_REQUEST", text };
   }
   return null;
@@ -102,7 +102,7 @@ function endRound(state: RaftState, pending: PendingVoterChange, id: number): vo
     return;
   }
   if (pending.round >= roundsMax) {
-    const text = `node ${id} does not catch up with the metadata log: ${roundsMax} rounds were all too slow`;
+    const text = `node ${id} cannot catch up with the metadata log: ${roundsMax} rounds were all too slow`;
     endChange(state, { error: "REQUEST_TIMED_OUT", text });
     return;
   }
@@ -123,7 +123,7 @@ function tickCatchUp(state: RaftState): void {
   const progress = state.progress.get(voter.id);
   const isFollowing = progress !== undefined && state.isReachable(progress);
   const detail = isFollowing
-    ? `it holds the log up to ${progress.match}, and should up to ${pending.roundEnd}`
+    ? `it holds the log up to ${progress.match}, but needs it up to ${pending.roundEnd}`
     : "it does not follow the metadata log; start it, with these voters in controller.quorum.voters";
   const text = `node ${voter.id} (directory ${voter.directoryId}) did not catch up in time: ${detail}`;
   endChange(state, { error: "REQUEST_TIMED_OUT", text });
@@ -158,8 +158,8 @@ function appendVoters(state: RaftState, set: VoterSet): void {
   });
   if (heard.length < set.majority) {
     // Neither this record nor any later entry could be committed.
-    const text = `of the voters ${set.ids.join(", ")} that this would leave, only ${heard.length} are heard`;
-    endChange(state, { error: "INVALID_REQUEST", text: `${text}; a majority must be` });
+    const text = `only ${heard.length} of the resulting voters ${set.ids.join(", ")} are reachable`;
+    endChange(state, { error: "INVALID_REQUEST", text: `${text}; a majority is required` });
     return;
   }
   state.emit({ kind: "appendAsLeader", term: state.term, content: { kind: "voters", voters: set.voters } });
@@ -192,7 +192,7 @@ export function tickVoters(state: RaftState): void {
   if (state.transfer !== null) return;
   if (!state.isRetiring) {
     state.isRetiring = true;
-    state.note("info", "this node was removed from the voters, and transfers its leadership");
+    state.note("info", "this node was removed from the voters, and is transferring its leadership");
     startTransfer(state);
   }
   if (state.transfer === null) becomeFollower(state, state.term, -1);

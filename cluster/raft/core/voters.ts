@@ -23,7 +23,7 @@ export class VoterSet {
 
   constructor(voters: readonly Voter[]) {
     const ids = new Set(voters.map((voter) => voter.id));
-    assert(ids.size === voters.length, `voters ${voters.map((voter) => voter.id)} should have unlike ids`);
+    assert(ids.size === voters.length, `voters ${voters.map((voter) => voter.id)} should have distinct ids`);
     this.voters = [...voters].sort((a, b) => a.id - b.id);
   }
 

@@ -39,7 +39,7 @@ export class Proposals {
   ): AppendResult {
     const { term, timestamp, logEnd } = options;
     if (this.waiting.length >= limits.raftProposalsPendingMax) {
-      const text = `${this.waiting.length} changes of metadata wait for their commit already`;
+      const text = `${this.waiting.length} metadata changes are already waiting to commit`;
       throw new BrokerError("THROTTLING_QUOTA_EXCEEDED", `${text}; try again later`);
     }
     const bytes = buildBatch({
@@ -47,7 +47,7 @@ export class Proposals {
       records: records.map((value) => ({ key: null, value, timestamp })),
     });
     if (bytes.length > limits.raftProposalBytesMax) {
-      const text = `a change of metadata takes ${bytes.length} bytes`;
+      const text = `a metadata change takes ${bytes.length} bytes`;
       const bound = `at most ${limits.raftProposalBytesMax} are allowed`;
       throw new BrokerError("RECORD_LIST_TOO_LARGE", `${text}; ${bound}`);
     }
@@ -121,7 +121,7 @@ export class VoterRequests {
 
   /** The node is stopping, so the results will never be known. */
   lose(): void {
-    const text = "this node is being stopped; the change of the voters may have been made or not";
+    const text = "this node is shutting down; the voter change may or may not have been made";
     for (const number of [...this.waiters.keys()]) this.ended(number, { error: "REQUEST_TIMED_OUT", text });
   }
 }

@@ -326,7 +326,7 @@ describe("a consensus node", () => {
     const add = { kind: "add", voter, ticksMax: 100 } as const;
     await group.world.run(leader.node!.changeVoters(add));
     expect(leader.node!.status()!.voters.map(({ id }) => id)).toEqual([1, 2, 3, 4]);
-    await expect(group.world.run(leader.node!.changeVoters(add))).rejects.toThrow("is a voter already");
+    await expect(group.world.run(leader.node!.changeVoters(add))).rejects.toThrow("is already a voter");
     const own = leader.node!.status()!.voters.find(({ id }) => id === leader.id)!;
     const remove = { kind: "remove", id: leader.id, directoryId: own.directoryId! } as const;
     await group.world.run(leader.node!.changeVoters(remove));

@@ -99,7 +99,10 @@ export class RaftNode {
     log.requestSync();
     this.connect();
     if (!running.core.state.isVoter) {
-      env.log.info({ directoryId }, "this node is no voter of the metadata log: it follows as observer");
+      env.log.info(
+        { directoryId },
+        "this node is not a voter, so it follows the metadata log as an observer",
+      );
     }
     // Without a delay, because a single voter becomes the leader with its first tick.
     this.ticked();
@@ -271,7 +274,7 @@ export class RaftNode {
     if (this.isStopped) return;
     this.isStopped = true;
     this.timer?.cancel();
-    this.proposals.lose("this node is being stopped");
+    this.proposals.lose("this node is shutting down");
     this.voterRequests.lose();
     this.transferWaiters.settle(true);
     const { running } = this;
@@ -313,7 +316,7 @@ export class RaftNode {
     this.isTurnScheduled = true;
     this.clock.endOfTurn(() => {
       this.isTurnScheduled = false;
-      if (!this.isStopped) this.guarded("taking part in the consensus on metadata", () => this.turn());
+      if (!this.isStopped) this.guarded("running Raft for the metadata log", () => this.turn());
     });
   }
 
@@ -402,7 +405,7 @@ export class RaftNode {
   private fail(what: string, error: unknown): never {
     this.isStopped = true;
     this.timer?.cancel();
-    return this.env.host.halt(`${what} failed, this process cannot go on: ${String(error)}`);
+    return this.env.host.halt(`${what} failed, so this process must stop: ${String(error)}`);
   }
 
   // ---- Snapshots ----

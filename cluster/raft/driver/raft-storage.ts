@@ -55,7 +55,7 @@ function alignLog(log: ReplicaLog, snapshot: Snapshot | null, folder: string): v
   if (log.startOffset > end) {
     throw new Error(
       `the metadata log in "${folder}" begins at ${log.startOffset}, but the latest snapshot ends ` +
-        `at ${end}: what lies between is missing`,
+        `at ${end}: the entries in between are missing`,
     );
   }
   if (snapshot === null || end === log.startOffset) return;

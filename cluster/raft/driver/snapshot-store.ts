@@ -198,18 +198,19 @@ export function encodeSnapshot(snapshot: Snapshot, codecs: Codecs): Uint8Array {
 /** Throws ProtocolError when the bytes are damaged or have a newer format. The state is a view of them. */
 export function decodeSnapshot(bytes: Uint8Array, codecs: Codecs): Snapshot {
   if (bytes.length < headerBytes || readInt32(bytes, 0) !== magic) {
-    throw new ProtocolError("these bytes are no snapshot");
+    throw new ProtocolError("these bytes are not a snapshot");
   }
   const found = readInt16(bytes, 4);
   if (found !== version) {
     throw new ProtocolError(`the snapshot's format has version ${found}; this release reads ${version}`);
   }
   if (readInt32(bytes, 6) >>> 0 !== codecs.crc32c(bytes.subarray(checkedFrom))) {
-    throw new ProtocolError("the snapshot's checksum does not fit: it is damaged");
+    throw new ProtocolError("the snapshot's checksum does not match: it is damaged");
   }
   const voterBytes = readInt32(bytes, 22);
   const stateAt = headerBytes + Math.max(0, voterBytes);
-  if (voterBytes < -1 || stateAt > bytes.length) throw new ProtocolError("the snapshot's lengths do not fit");
+  if (voterBytes < -1 || stateAt > bytes.length)
+    throw new ProtocolError("the snapshot's lengths are inconsistent");
   return {
     end: readInt64(bytes, 10),
     epoch: readInt32(bytes, 18),
@@ -324,7 +325,7 @@ export class SnapshotExchange {
 
   private refuse(mark: SnapshotMark, why: string): void {
     this.forget();
-    this.options.log.warn({ ...mark }, `throwing away a metadata snapshot that came in: ${why}`);
+    this.options.log.warn({ ...mark }, `discarding a received metadata snapshot: ${why}`);
     this.options.post({ kind: "snapshotDamaged", ...mark });
   }
 

@@ -82,14 +82,14 @@ export class VoteFile {
 
   private decode(bytes: Uint8Array): HardState {
     const { codecs, nodeId, directoryId } = this.options;
-    if (bytes.length < 6 || readInt32(bytes, 0) !== magic) throw this.refusal("it is no vote file");
+    if (bytes.length < 6 || readInt32(bytes, 0) !== magic) throw this.refusal("it is not a vote file");
     const found = readInt16(bytes, 4);
     if (found !== version) {
       throw this.refusal(`its format has version ${found}; this release reads version ${version}`);
     }
     if (bytes.length !== fileBytes) throw this.refusal(`it has ${bytes.length} bytes, not ${fileBytes}`);
     if (readInt32(bytes, 6) >>> 0 !== codecs.crc32c(bytes.subarray(checkedFrom))) {
-      throw this.refusal("it is damaged, its checksum is wrong");
+      throw this.refusal("it is damaged: its checksum is wrong");
     }
     const owner = `${readInt32(bytes, 38)}/${uuidFromBytes(bytes.subarray(42))}`;
     if (owner !== `${nodeId}/${directoryId}`) {
