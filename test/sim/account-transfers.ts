@@ -1,6 +1,6 @@
-// test: one life of a program that transfers money between accounts. It takes over from the life before,
-// reads the balances, and then writes two new ones in each transaction. Only transactions keep their sum
-// constant.
+// test: one incarnation of a program that transfers money between accounts. It takes over from its
+// predecessor, reads the balances, and then writes two new balances per transaction. Only transactions keep
+// the sum constant.
 import type { ClientEnv } from "../../base/ports/env.ts";
 import type { SeededRandom } from "../../base/virtual/seeded-random.ts";
 import { sleep } from "../../base/with-timeout.ts";
@@ -15,7 +15,7 @@ export const accountsTopic = "accounts";
 const startBalance = 100;
 
 export interface TransferOptions extends WriterOptions {
-  /** Of this producer; others may use the same transactional id. */
+  /** This producer's name. Other producers may use the same transactional id. */
   readonly name: string;
   readonly accounts: number;
   readonly partitions: number;
@@ -91,7 +91,7 @@ function transfer(balances: Balances, random: SeededRandom): Balances {
   ]);
 }
 
-/** False: the transaction was aborted, and the balances are as before. Rejects if it may be committed. */
+/** False if the transaction was aborted, and the balances are as before. Rejects if it may be committed. */
 async function write(
   producer: ProducerClient,
   balances: Balances,
@@ -119,7 +119,7 @@ async function write(
   }
 }
 
-/** `found`: sorted by partition and offset, or as it was read. */
+/** `found` is sorted by partition and offset, or is in the order in which it was read. */
 export function balancesIn(found: readonly ReadRecord[]): Balances {
   return new Map(found.map(({ key, value }) => [key, Number(value.slice(value.indexOf(" ") + 1))]));
 }
@@ -142,8 +142,8 @@ export function checkSum(
 }
 
 /**
- * When producers with the same id take over from each other. One knows the balances only if no other can have
- * written since.
+ * Tracks takeovers between producers with the same id. A producer knows the balances only if no other can
+ * have written since its takeover.
  */
 export class Turns {
   #begun = 0;

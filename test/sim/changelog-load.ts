@@ -1,5 +1,5 @@
-// test: the load that fills compacted topics with what compaction purges: transactions that commit and abort
-// on a changelog, and groups that are deleted, which leaves tombstones in __consumer_offsets.
+// test: a load that fills compacted topics with records for compaction to purge: transactions that commit and
+// abort on a changelog, and groups that are deleted, which leaves tombstones in __consumer_offsets.
 import { SeededRandom } from "../../base/virtual/seeded-random.ts";
 import { sleep } from "../../base/with-timeout.ts";
 import { AdminClient } from "../../client/admin/admin.ts";
@@ -11,7 +11,7 @@ import { outcomeOfError, producerOptionsOf } from "./transaction-writer.ts";
 
 const timeoutMs = 3_000;
 
-/** CompactedStateCheck compares what the replicas make of it. */
+/** CompactedStateCheck compares the resulting replicas. */
 export class ChangelogLoad {
   readonly #options: CompactionLoadOptions;
   readonly #random: SeededRandom;
@@ -90,7 +90,7 @@ export class ChangelogLoad {
       try {
         await (random.chance(0.3) ? admin.deleteGroups([group]) : admin.alterGroupOffsets(group, [offset]));
       } catch (error) {
-        // The group may not exist, or its coordinator may be away. Only the logs are judged.
+        // The group may not exist, or its coordinator may be down. Only the logs are checked.
         if (!(error instanceof BrokerError || error instanceof ClientError)) throw error;
       }
     }

@@ -47,7 +47,7 @@ export class Checkers {
     this.compactedStates = new CompactedStateCheck(this.view);
     this.transactions = new TransactionCheck(this.view);
     const messages = new MessageCheck(this.view);
-    // The product sends the message: it must not catch what a checker throws.
+    // This runs inside the product's send, which must not catch a checker's error.
     this.tap = (message) => {
       try {
         messages.tap(message);
@@ -77,7 +77,7 @@ export class Checkers {
     this.liveness.changed(before);
   }
 
-  /** Call it when a producer gets an acknowledgement. */
+  /** Call this when a producer gets an acknowledgement. */
   acknowledged(topic: string, partition: number, offset: number): void {
     try {
       const topicId = this.view.latest.topicIdsByName.get(topic);
@@ -98,7 +98,7 @@ export class Checkers {
     this.compaction.final();
     this.compactedStates.final();
     for (const topic of this.view.latest.topics.values()) {
-      // Each replica compacts by itself: CompactionCheck compares these.
+      // Each replica compacts independently, so CompactionCheck compares these.
       for (const { topicId, partition, replicas } of isCompacted(topic.name) ? [] : topic.partitions) {
         const committed = this.view.committedOf(topicId, partition);
         for (const id of replicas) {

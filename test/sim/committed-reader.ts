@@ -1,5 +1,5 @@
-// test: reads a topic as a consumer of committed records does: along with its writers, and then to its end.
-// It goes on where it stopped, with one consumer after another, from the leader or from a follower.
+// test: reads a topic's committed records, first while it is being written and then to its end. Each new
+// consumer resumes where the last one stopped, and reads from the leader or a follower.
 import type { ClientEnv } from "../../base/ports/env.ts";
 import type { SeededRandom } from "../../base/virtual/seeded-random.ts";
 import { sleep } from "../../base/with-timeout.ts";

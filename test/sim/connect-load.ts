@@ -1,6 +1,6 @@
-// test: workers of Connect on machines that crash, stall and start again. A source reads numbers from outside
-// of the cluster, and a sink stores them outside. Nothing may be missing in between, and with exactly once
-// nothing may be there twice.
+// test: Connect workers on machines that crash, stall and restart. A source reads numbers from outside the
+// cluster, and a sink stores them outside. No number may be lost, and in exactly-once mode none may be
+// duplicated.
 import type { ClientEnv } from "../../base/ports/env.ts";
 import { SeededRandom } from "../../base/virtual/seeded-random.ts";
 import type { VirtualWorld } from "../../base/virtual/world.ts";
@@ -30,7 +30,7 @@ export interface ConnectLoadOptions {
   readonly seed: string;
   readonly plan: ConnectPlan;
   readonly world: VirtualWorld;
-  /** Of a machine that never crashes. */
+  /** The environment of a machine that never crashes. */
   readonly env: ClientEnv;
   readonly bootstrap: string;
   readonly checks: CheckCounts;

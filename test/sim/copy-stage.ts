@@ -1,5 +1,5 @@
-// test: copies a topic to another one exactly once, with the `pipeline` of the client: a group of programs
-// that crash, stall, throw errors and start again.
+// test: copies one topic to another exactly once with the client's `pipeline`, using a group of programs that
+// crash, stall, throw errors and restart.
 import type { ClientEnv } from "../../base/ports/env.ts";
 import type { VirtualNode } from "../../base/virtual/node.ts";
 import { SeededRandom } from "../../base/virtual/seeded-random.ts";
@@ -19,7 +19,7 @@ export interface CopyStageOptions extends Pick<ProgramOptions, "clock" | "onErro
   readonly addMachine: (name: string) => VirtualNode;
 }
 
-/** The program itself fails, so that its transaction is aborted. */
+/** A deliberate failure of the program, which aborts its transaction. */
 class ProgramError extends Error {}
 
 export class CopyStage {
@@ -59,7 +59,8 @@ export class CopyStage {
   ): Promise<void> {
     const { bootstrap, from, to, plan } = this.#options;
     const { commitIntervalMs, groupProtocol } = plan;
-    // With the longer one, a stalled program finds that the group has removed it, not that it took too long.
+    // With the longer timeout, a stalled program finds that the group has removed it before its transaction
+    // times out.
     const transactionTimeoutMs = random.pick([plan.timeoutMs, 8_000]);
     try {
       await runPipeline(env, {
@@ -71,7 +72,7 @@ export class CopyStage {
           output.send({ topic: to, key, value });
           if (!this.isDone && random.chance(0.003)) throw new ProgramError("it fails now and then");
         },
-        // The others get a new id for each life, so that nobody ends what a crashed life has left open.
+        // The others get a new id for each incarnation, so that no successor ends what a crash has left open.
         ...(random.chance(0.5) ? { transactionalId: name } : {}),
         transactionTimeoutMs,
         commitIntervalMs,

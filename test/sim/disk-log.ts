@@ -122,8 +122,8 @@ export class DiskLog {
   }
 
   /**
-   * After a power cut now there would be a batch with this offset, though perhaps another one than in the
-   * page cache: the rename that replaces old segments with a compacted one may not be on disk yet.
+   * True if a batch with this offset would exist after a power cut now. It may differ from the one in the
+   * page cache, because the rename that replaces old segments with a compacted one may not be on disk yet.
    */
   wouldSurviveCompacted(offset: number): boolean {
     return this.#segments.some(({ name }) => {
@@ -132,7 +132,7 @@ export class DiskLog {
     });
   }
 
-  /** The whole batch would survive a power cut now. */
+  /** True if the whole batch would survive a power cut now. */
   wouldSurvive(one: DiskBatch): boolean {
     const lasting = this.#disk.lastingBytes(`${this.#folder}/${one.file.name}`);
     if (lasting === null || lasting.length < one.endPosition) return false;

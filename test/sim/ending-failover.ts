@@ -1,5 +1,5 @@
-// test: the fault "endingFailover": while a transaction is being ended, its coordinator or the leader of a
-// partition that it has written to fails. The end takes a few milliseconds, so other faults hardly ever hit
+// test: the fault "endingFailover": while a transaction is ending, its coordinator or the leader of a
+// partition that it has written to fails. Ending takes a few milliseconds, so other faults hardly ever hit
 // each of its steps.
 import { realCodecs } from "../../base/real/codecs.ts";
 import type { SeededRandom } from "../../base/virtual/seeded-random.ts";
@@ -29,7 +29,7 @@ export interface EndingFailoverOptions {
   readonly latest: () => MetadataImage;
   readonly logOf: (node: SimNode, folder: string) => DiskLog;
   readonly after: (delayMs: number, run: () => void) => void;
-  /** Makes the node fail, in one way or another. */
+  /** Makes the node fail in one of several ways. */
   readonly fail: (node: SimNode) => void;
 }
 
@@ -44,7 +44,7 @@ export class EndingFailover {
     this.#options = options;
   }
 
-  /** Waits for the next time that a transaction reaches a step. False: it waits already. */
+  /** Waits until a transaction next reaches a step. Returns false if it is already waiting. */
   begin(): boolean {
     if (this.#step !== null) return false;
     this.#step = this.#options.random.pick(steps);
@@ -59,7 +59,7 @@ export class EndingFailover {
     else this.#reached("answered", [from, to]);
   };
 
-  /** Call it after each event of the node. */
+  /** Call this after each event of the node. */
   afterEvent(node: SimNode): void {
     if (this.#step === null || this.#step === "asked" || this.#step === "answered") return;
     for (const partition of node.running?.brokerServer?.replicas?.partitions() ?? []) {

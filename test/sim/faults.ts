@@ -1,5 +1,5 @@
-// test: carries out the faults of the plan, one after another. It keeps to what the design promises to
-// survive: it never destroys all copies of a record, on disks or, under flush policy `os`, in page caches.
+// test: injects the plan's faults in sequence. It stays within what the design promises to survive: it never
+// destroys all copies of a record, whether on disks or, under flush policy `os`, in page caches.
 import type { Timer } from "../../base/ports/clock.ts";
 import type { SeededRandom } from "../../base/virtual/seeded-random.ts";
 import type { MetadataImage } from "../../cluster/metadata/image.ts";
@@ -14,7 +14,7 @@ import type { SimCluster } from "./sim-cluster.ts";
 import { type SimNode, secondPath } from "./sim-node.ts";
 import { type Aim, aimOf, type FaultKind, holdUpKinds } from "./subjects.ts";
 
-/** The leaders of this topic get faults more often than other nodes; null: the Raft leader. */
+/** The leaders of this topic get faults more often than other nodes; null if the Raft leader. */
 const aimedTopics: Readonly<Record<Aim, string | null>> = {
   groups: offsetsTopic,
   compaction: compactedTopic,
@@ -55,7 +55,7 @@ export class Faults {
   readonly #random: SeededRandom;
   /** Timers that end faults or restart nodes. */
   readonly #timers = new Set<Timer>();
-  /** Nodes with a disk fault: their process may end by itself. */
+  /** Nodes with a disk fault, whose process is allowed to exit. */
   readonly faultyDisks = new Set<number>();
   /** Nodes whose second log directory failed: they run without it until the next start. */
   readonly brokenDirectories = new Set<number>();
@@ -63,9 +63,9 @@ export class Faults {
   readonly endings: EndingFailover;
   #next: Timer | null = null;
   #votersLost = 0;
-  /** The node that is away for long. Nothing restarts it meanwhile. */
+  /** The node that is in a long absence. Nothing restarts it meanwhile. */
   #absent: SimNode | null = null;
-  /** Until then faults may silence a node for long. */
+  /** Until this time, faults may silence a node for a long while. */
   #troubledUntilMs = Number.NEGATIVE_INFINITY;
   #isOver = false;
 
@@ -195,7 +195,9 @@ export class Faults {
     }
   }
 
-  /** Returns false if no node fits, or if it would be more than the design promises to survive. */
+  /**
+   * Returns false if no node is suitable, or if the fault would exceed what the design promises to survive.
+   */
   #carryOut(kind: FaultKind): boolean {
     const { nodes } = this.#options.cluster;
     const up = nodes.filter((node) => node.isUp);
@@ -226,7 +228,7 @@ export class Faults {
     return this.#network(kind, node);
   }
 
-  /** Prefers leaders, because faults do more to them. */
+  /** Prefers leaders, because faults affect them more. */
   #choose(up: readonly SimNode[]): SimNode | null {
     if (up.length === 0) return null;
     const aimed = this.#aimedAt(up);
@@ -260,7 +262,7 @@ export class Faults {
     return true;
   }
 
-  /** Another broker takes over what this one leads. */
+  /** Makes another broker take over this one's leaderships. */
   #failOver(node: SimNode): void {
     const kind = this.#random.pick(["process", "process", "power", "isolation", "pause"] as const);
     if (kind === "isolation") this.#network(kind, node);
@@ -279,14 +281,17 @@ export class Faults {
     };
   }
 
-  /** For longer than tombstones and markers stay. Afterwards the node often has to take over. */
+  /**
+   * Keeps the node down for longer than tombstones and markers are retained. Afterwards, it often has to take
+   * over.
+   */
   #stayAway(node: SimNode): boolean {
     if (this.#absent !== null) return false;
     const bringBack = this.takeAway(node);
     this.#after(this.#random.between(3_000, 8_000), () => {
       bringBack();
       const other = this.#random.pick(this.#options.cluster.nodes.filter((one) => one !== node));
-      // Also while the node is still copying, so that it has to continue from another leader.
+      // This can happen while the node is still copying, so that it has to continue from another leader.
       if (this.#random.chance(0.7)) this.#after(this.#random.between(100, 2_000), () => this.#stop(other));
     });
     return true;
@@ -330,7 +335,7 @@ export class Faults {
     return true;
   }
 
-  /** All nodes are ready, and all replicas are in sync. */
+  /** True if all nodes are ready and all replicas are in sync. */
   #isWhole(): boolean {
     const { nodes } = this.#options.cluster;
     if (nodes.some((node) => node.running?.notReady().length !== 0 || node.isLeaving)) return false;
@@ -412,7 +417,7 @@ export class Faults {
     if (kind === "reset") {
       fabric.reset(node.name, this.#random.chance(0.3) ? "*" : other);
     } else if (kind === "isolation") {
-      // Clients that still reach the node meet a leader that does not know of its successor.
+      // Clients that still reach the node meet a leader that does not know about its successor.
       for (const peer of this.#random.chance(0.5) ? ["*"] : others) {
         fabric.partition(node.name, peer);
         this.#after(durationMs, () => fabric.heal(node.name, peer));

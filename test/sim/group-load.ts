@@ -19,7 +19,7 @@ import { isCausedByFaults, readRecordOf } from "./workload.ts";
 
 export const groupTopic = "grouped";
 const outstandingMax = 100;
-/** A member that takes longer to close is taken to hang. */
+/** A member that takes longer than this to close counts as hanging. */
 const closeWithinMs = 40_000;
 
 export interface GroupLoadOptions {

@@ -1,13 +1,15 @@
 // test: what the members of groups did: which records they processed, and which offsets they committed and
-// fetched. It knows what a member can conclude from responses, and nothing of coordinators.
+// fetched. It knows only what a member can conclude from responses.
 import type { CheckCounts } from "./invariants.ts";
 
 interface Attempt {
   readonly offset: number;
   readonly begunAt: number;
-  /** Infinity without an acknowledgement: it may be committed, or may be later. */
+  /** Infinity if the commit was not acknowledged. It may have taken effect, or may do so later. */
   acknowledgedAt: number;
-  /** When a commit was acknowledged that began after the acknowledgement of this one; else infinity. */
+  /**
+   * When a commit that began after this one's acknowledgement was itself acknowledged; otherwise Infinity.
+   */
   overwrittenAt: number;
 }
 
@@ -78,7 +80,7 @@ export class GroupModel {
       if (one.acknowledgedAt < attempt.begunAt) one.overwrittenAt = Math.min(one.overwrittenAt, this.#clock);
   }
 
-  /** Call it before a member fetches committed offsets. Returns the value for `begunAt` in `fetched`. */
+  /** Call this before a member fetches committed offsets. Returns the value for `begunAt` in `fetched`. */
   beginFetch(): number {
     return ++this.#clock;
   }

@@ -138,7 +138,7 @@ export class CheckCounts {
     this.counts.set(invariant, (this.counts.get(invariant) ?? 0) + by);
   }
 
-  /** Counts a check, and throws a Violation if `holds` is false. Only then `message` is called. */
+  /** Counts a check, and throws a Violation if `holds` is false. `message` is called only in that case. */
   hold(invariant: Invariant, holds: boolean, message: () => string): void {
     this.add(invariant);
     if (!holds) throw new Violation("wrong", invariant, message());

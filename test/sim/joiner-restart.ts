@@ -24,7 +24,7 @@ export class JoinerRestart {
     this.#options = options;
   }
 
-  /** It dies, so that it has to join again; with its next joining it dies once more. */
+  /** The replica dies so that it has to rejoin, and dies again while it is rejoining. */
   begin(node: SimNode): boolean {
     if (this.#joiner !== null) return false;
     const number = ++this.#number;
@@ -46,7 +46,8 @@ export class JoinerRestart {
     this.#joiner = null;
     const { cluster, sessionMs, after } = this.#options;
     const { fabric } = cluster.world;
-    // Less than its session: the leader that asks must be one still when the controller reads it.
+    // Shorter than a session, because the sender must still be the leader when the controller reads the
+    // request.
     const delayMs = 0.85 * sessionMs;
     fabric.setDelay(from, to, [delayMs, delayMs]);
     after(1, () => {

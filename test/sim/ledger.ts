@@ -1,5 +1,5 @@
-// test: what clients sent, what became of each record, and what consumers read. It knows what a client can
-// conclude from responses, and nothing of brokers.
+// test: what clients sent, the outcome of each record, and what consumers read. It knows only what a client
+// can conclude from responses.
 import type { CheckCounts } from "./invariants.ts";
 
 export interface SentRecord {

@@ -24,8 +24,8 @@ const copied = [
   "package.json",
 ];
 /**
- * A bug counts as not found after this many times the seeds that it usually takes. By chance that happens
- * once in 20,000 hunts.
+ * A bug counts as missed after this many times the seeds that it usually takes. By chance alone, that happens
+ * once in 20,000 runs.
  */
 const patience = 10;
 const leastSeeds = 40;

@@ -1,5 +1,5 @@
-// test: a broker as clients see it that knows only the older protocol of transactions (before KIP-890): they
-// add partitions themselves, and the epoch of a producer stays the same from transaction to transaction.
+// test: presents a broker to clients as one that supports only the transaction protocol before KIP-890.
+// Clients then add partitions themselves, and a producer keeps its epoch across transactions.
 import type { BrokerApi } from "../../proto/broker-api.ts";
 import { apis } from "../../proto/kafka/apis.ts";
 

@@ -2,8 +2,8 @@
 // kinds of faults. Each run leaves out most kinds (swarm testing), because some bugs need the absence of a
 // fault, or one fault at a high rate.
 //
-// The random numbers depend on the names that are given to `fork`: these stay, so that known seeds stay the
-// same.
+// The random numbers depend on the names that are passed to `fork`. Do not change them, or known seeds will
+// behave differently.
 import type { DiskFaults } from "../../base/virtual/disk-mount.ts";
 import type { NetworkSettings } from "../../base/virtual/network-parts.ts";
 import { SeededRandom } from "../../base/virtual/seeded-random.ts";
@@ -34,17 +34,17 @@ export interface Plan {
   topicSettings: Readonly<Record<string, string>>;
   network: Partial<NetworkSettings>;
   disk: Partial<DiskFaults>;
-  /** The topic with retention; null: there is none. */
+  /** The topic with retention; null if there is none. */
   retention: RetentionPlan | null;
-  /** The consumer groups; null: there are none. */
+  /** The consumer groups; null if there are none. */
   groupLoad: GroupLoadPlan | null;
-  /** The compacted topic; null: there is none. */
+  /** The compacted topic; null if there is none. */
   compaction: CompactionPlan | null;
-  /** The programs that write in transactions; null: there are none. */
+  /** The programs that write in transactions; null if there are none. */
   transactions: TransactionPlan | null;
-  /** The application of Streams; null: there is none. */
+  /** The Streams application; null if there is none. */
   streams: StreamsPlan | null;
-  /** Workers of Connect; null: there are none. */
+  /** The Connect workers; null if there are none. */
   connect: ConnectPlan | null;
   /** The kinds of faults in this run, with their weights. */
   faults: readonly { kind: FaultKind; weight: number }[];
@@ -52,7 +52,7 @@ export interface Plan {
   faultEveryMs: number;
   /** The longest time for which a disk call blocks the process, ms. */
   holdUpMsMax: number;
-  /** How long there are faults, ms. */
+  /** How long faults are injected, in ms. */
   faultsForMs: number;
   load: { producers: number; acksOneProducers: number; everyMs: number; keys: number; valueBytes: number };
 }
@@ -145,7 +145,7 @@ export function planOf(seed: string): Plan {
 }
 
 function loadOf(aim: Aim | null, random: SeededRandom): Plan["load"] {
-  // These have a load of their own.
+  // These subjects have their own load.
   const hasOwnLoad =
     aim === "groups" ||
     aim === "compaction" ||
@@ -311,7 +311,7 @@ export interface GroupLoadPlan {
 function groupLoadPlanOf(seed: string): GroupLoadPlan | null {
   const random = new SeededRandom(seed).fork("grouping");
   if (!takesPart(seed, "groups", random.chance(0.4))) return null;
-  // A group with one member is empty at times, which needs tests too.
+  // A group with one member is sometimes empty, which needs testing too.
   const membersMin = aimOf(seed) === null ? 2 : 1;
   const groups = Array.from({ length: 1 + random.below(2) }, (_, index): GroupPlan => {
     return {
@@ -341,7 +341,7 @@ function groupSettingsOf(groupLoad: GroupLoadPlan | null): Readonly<Record<strin
 }
 
 export interface TransactionPlan {
-  /** Of each topic that is written in transactions. */
+  /** Partitions per topic that is written in transactions. */
   readonly partitions: number;
   /** Transactional ids of programs that write records: how many producers use each at the same time. */
   readonly writers: readonly number[];
@@ -351,7 +351,7 @@ export interface TransactionPlan {
   readonly copiers: number;
   readonly groupProtocol: "classic" | "consumer";
   readonly commitIntervalMs: number;
-  /** Accounts between which money is transferred; 0: there are none. */
+  /** Accounts between which money is transferred; 0 if there are none. */
   readonly accounts: number;
   /** A transaction that takes longer is aborted. */
   readonly timeoutMs: number;
@@ -376,7 +376,7 @@ function transactionPlanOf(seed: string): TransactionPlan | null {
     "transactional.id.expiration.ms": String(expirationMs),
     "transaction.remove.expired.transaction.cleanup.interval.ms": "200",
   };
-  // These runs are long, and have the transactions on the changelog besides.
+  // These runs are long, and already have the transactions on the changelog.
   const light = { partitions: 1, copies: random.fork("light").pick([0, 0, 1]), accounts: 0 };
   return {
     partitions: 1 + random.below(3),
@@ -407,14 +407,14 @@ function transactionPlanOf(seed: string): TransactionPlan | null {
 }
 
 export interface StreamsPlan {
-  /** Of each topic of the application. */
+  /** Partitions per topic of the application. */
   readonly partitions: number;
   readonly keys: number;
   readonly instances: number;
-  /** Instances that keep the rows of each task, beside its own. */
+  /** Standby replicas per task. */
   readonly copies: number;
   readonly commitIntervalMs: number;
-  /** 0: rows are read from disk each time. */
+  /** With 0, entries are read from disk every time. */
   readonly cacheRows: number;
   /** Broker settings. */
   readonly settings: Readonly<Record<string, string>>;
@@ -442,12 +442,12 @@ function streamsPlanOf(seed: string): StreamsPlan | null {
 
 export interface ConnectPlan {
   readonly workers: number;
-  /** Of the source. */
+  /** The number of source partitions. */
   readonly parts: number;
   readonly partitions: number;
   readonly tasks: number;
   readonly isExactlyOnce: boolean;
-  /** How often the other side fails. */
+  /** How often the external system fails. */
   readonly failures: number;
   /** How often a user changes the configuration. */
   readonly changes: number;

@@ -1,5 +1,5 @@
-// test: a program on a machine of its own that uses a client. It crashes, stalls, ends in order and starts
-// again, until the test stops it.
+// test: a program that uses a client on its own machine. It crashes, stalls, shuts down and restarts until
+// the test stops it.
 import type { Clock } from "../../base/ports/clock.ts";
 import type { ClientEnv } from "../../base/ports/env.ts";
 import { RevokedError } from "../../base/virtual/life.ts";
@@ -7,16 +7,16 @@ import type { VirtualNode } from "../../base/virtual/node.ts";
 import type { SeededRandom } from "../../base/virtual/seeded-random.ts";
 import { sleep } from "../../base/with-timeout.ts";
 
-/** A program that takes longer to end in order is taken to hang. */
+/** A program that takes longer than this to shut down counts as hanging. */
 const endWithinMs = 60_000;
 const lookEveryMs = 50;
 
 export interface ProgramOptions {
   readonly machine: VirtualNode;
-  /** Of a machine that never crashes. */
+  /** The clock of a machine that never crashes. */
   readonly clock: Clock;
   readonly random: SeededRandom;
-  /** One life of the program. It must end soon after `stop` is aborted. */
+  /** Runs one incarnation of the program, which must end soon after `stop` is aborted. */
   readonly run: (env: ClientEnv, stop: AbortSignal) => Promise<void>;
   /** The program ended with an error. */
   readonly onError: (error: unknown) => void;
@@ -32,7 +32,7 @@ export class Program {
     this.#options = options;
   }
 
-  /** Runs one life after another until `isOver`, and does not disturb them while `isCalm`. */
+  /** Runs one incarnation after another until `isOver`, without disturbing them while `isCalm`. */
   async keepRunning(until: {
     readonly isCalm: () => boolean;
     readonly isOver: () => boolean;
@@ -51,7 +51,7 @@ export class Program {
     }
   }
 
-  /** Resolves when it is time to end the life, or when it has ended by itself. */
+  /** Resolves when it is time to end this incarnation, or when it has ended on its own. */
   async #live(life: Life, { isCalm, isOver }: Parameters<Program["keepRunning"]>[0]): Promise<void> {
     const { machine, random } = this.#options;
     for (;;) {

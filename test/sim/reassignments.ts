@@ -1,5 +1,5 @@
 // test: moves partitions between brokers during faults: to other replicas, to more or fewer of them, and
-// with moves that are cancelled. Two loops do this without knowing of each other.
+// with moves that are cancelled. Two independent loops do this.
 import type { ClientEnv } from "../../base/ports/env.ts";
 import { SeededRandom } from "../../base/virtual/seeded-random.ts";
 import { sleep } from "../../base/with-timeout.ts";

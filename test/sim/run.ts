@@ -222,7 +222,7 @@ class Run {
     await this.#until("all replicas stay in sync", isHealthy, recoveredWithinMs);
     this.checkers.final();
     if (aimOf(this.plan.seed) === "absences") await this.#outlastExpiry(this.changelog!);
-    // These are checked all the time: a violation has ended the run already.
+    // These are checked continuously, so a violation would already have ended the run.
     this.checks.add("node: no promise rejection is unhandled");
     this.checks.add("client: calls fail only because of faults", workload.adminCalls);
     await this.#checkConnections();

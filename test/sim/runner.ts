@@ -11,8 +11,8 @@ import type { Outcome } from "./outcome.ts";
 
 const chunkSeeds = 10;
 /**
- * Limit for one second of virtual time, in real ms: some thousand times what it takes. There is none for a
- * whole seed, because that depends on the machine and its load.
+ * The real time, in ms, that one second of virtual time may take: thousands of times more than it needs. A
+ * whole seed has no limit, because its duration depends on the machine and its load.
  */
 const secondTimeoutMs = 120_000;
 

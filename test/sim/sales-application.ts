@@ -1,5 +1,5 @@
-// test: an application of Streams whose results do not depend on how its work is divided, and what one
-// program makes of the same records.
+// test: a Streams application whose results do not depend on task assignment, and the sequential program that
+// computes the expected results.
 import { json, string } from "../../client/topics/codecs.ts";
 import { topic } from "../../client/topics/topic.ts";
 import type { StreamsDefinition } from "../../streams/dsl/definition.ts";
@@ -14,7 +14,7 @@ const windowMs = 300;
 export interface Sale {
   readonly group: string;
   readonly amount: number;
-  /** Its time, too: readers in this test get values only. */
+  /** Also its timestamp, because readers in this test get only values. */
   readonly at: number;
 }
 
@@ -55,7 +55,7 @@ export function defineApplication(app: StreamsDefinition): void {
     .aggregate("amounts-of-last", {
       initial: (): LastAmount => ({ rows: 0, amount: 0 }),
       add: ({ rows }, { amount }) => ({ rows: rows + 1, amount }),
-      // The former row of the customer goes first, so its successor's amount stays.
+      // The customer's previous entry is subtracted first, so that the new amount remains.
       subtract: ({ rows }) => ({ rows: rows - 1, amount: -1 }),
     })
     .to(lastAmounts);

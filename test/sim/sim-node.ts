@@ -1,6 +1,5 @@
 // test: one broker of the simulation: the real node with its real Kafka listeners, on a simulated machine,
-// started again and again. Does what services/start.ts does for a process: if the start fails, the process
-// ends.
+// restarted many times. Does what services/start.ts does for a process: if the start fails, the process ends.
 import type { Env } from "../../base/ports/env.ts";
 import type { CutMode } from "../../base/virtual/file-content.ts";
 import { RevokedError } from "../../base/virtual/life.ts";
@@ -36,7 +35,7 @@ export class SimNode {
   running: RunningNode | null = null;
   /** Rises with each start, so that checkers can tell processes apart. */
   lives = 0;
-  /** A controlled shutdown is under way. */
+  /** True during a controlled shutdown. */
   isLeaving = false;
   /** The node whose disk this process was started with; it must refuse that disk. */
   foreignDiskOf: SimNode | null = null;

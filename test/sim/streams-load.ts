@@ -36,7 +36,7 @@ export interface StreamsLoadOptions {
   readonly seed: string;
   readonly plan: StreamsPlan;
   readonly world: VirtualWorld;
-  /** Of a machine that never crashes. */
+  /** The environment of a machine that never crashes. */
   readonly env: ClientEnv;
   readonly bootstrap: string;
   readonly checks: CheckCounts;

@@ -114,8 +114,8 @@ export function aimOf(seed: string): Aim | null {
 }
 
 /**
- * Whether a run includes the load of `aim` (null: a load without a subject). If the seed names a subject,
- * only that one's; else by chance.
+ * Whether a run includes the load of `aim` (null for a load without a subject). A seed that names a subject
+ * gets only that subject's load; other seeds decide randomly.
  */
 export function takesPart(seed: string, aim: Aim | null, byChance: boolean): boolean {
   const own = aimOf(seed);
@@ -153,7 +153,7 @@ export const directoryFaultKinds = ["brokenDirectory", "lostDirectory"] as const
 /** Faults that hardly ever happen by chance alone. */
 export const aimedFaultKinds = ["joinerRestart"] as const;
 
-/** For runs with transactions: a failure at a step of the end of one. */
+/** For runs with transactions: a failure at one of the steps that end a transaction. */
 export const transactionFaultKinds = ["endingFailover"] as const;
 
 /** For runs with compaction: a broker is away for longer than tombstones and markers stay. */

@@ -1,5 +1,5 @@
-// test: one life of a program whose producers share a transactional id and stay idle for about as long as it
-// takes to expire. Whichever of them was fenced before must stay fenced.
+// test: one incarnation of a program whose producers share a transactional id and stay idle for about as long
+// as it takes to expire. A producer that was fenced must stay fenced.
 import type { ClientEnv } from "../../base/ports/env.ts";
 import { sleep } from "../../base/with-timeout.ts";
 import { ProducerClient } from "../../client/producer/producer.ts";

@@ -1,5 +1,5 @@
-// test: programs that write in transactions while brokers fail, and readers of committed records that read
-// along: writers, transfers between accounts, and copies from topic to topic.
+// test: programs that write in transactions while brokers fail, and concurrent readers of committed records:
+// writers, transfers between accounts, and copies from topic to topic.
 import type { ClientEnv } from "../../base/ports/env.ts";
 import type { VirtualNode } from "../../base/virtual/node.ts";
 import { SeededRandom } from "../../base/virtual/seeded-random.ts";
@@ -34,7 +34,7 @@ export interface TransactionLoadOptions {
   readonly seed: string;
   readonly plan: TransactionPlan;
   readonly world: VirtualWorld;
-  /** Of a machine that never crashes. */
+  /** The environment of a machine that never crashes. */
   readonly env: ClientEnv;
   readonly bootstrap: string;
   readonly checks: CheckCounts;
@@ -127,7 +127,7 @@ export class TransactionLoad {
   }
 
   #write(env: ClientEnv, stop: AbortSignal, own: WriterOptions): Promise<void> {
-    // Nobody uses a new id again, so the coordinator must end by itself what a crash has left open.
+    // A new id is never reused, so the coordinator itself must end what a crash has left open.
     const isNew = own.random.chance(0.4);
     const transactionalId = isNew ? `${own.transactionalId} for ${own.newId()}` : own.transactionalId;
     return writeTransactions(env, stop, { ...own, transactionalId });

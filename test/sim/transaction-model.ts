@@ -1,5 +1,5 @@
-// test: what programs wrote in transactions, what became of each transaction, and what readers of committed
-// records saw of it. It knows what a program can conclude from responses, and nothing of brokers.
+// test: what programs wrote in transactions, the outcome of each transaction, and what readers of committed
+// records saw of it. It knows only what a program can conclude from responses.
 import type { CheckCounts } from "./invariants.ts";
 import type { ReadRecord } from "./ledger.ts";
 
@@ -19,13 +19,13 @@ interface WrittenRecord {
 /** One of the producers that have used a transactional id. */
 export interface KnownProducer {
   readonly transactionalId: string;
-  /** Acknowledged ones. */
+  /** The number of acknowledged commits. */
   commits: number;
   /** After its first commit, another producer with the same id has begun a transaction and committed it. */
   isFenced: boolean;
 }
 
-/** Who has begun a transaction, and what was known then. */
+/** The producer that began a transaction, and what was known at that time. */
 interface Origin {
   readonly producer: KnownProducer;
   readonly wasFenced: boolean;
@@ -38,7 +38,7 @@ export class WrittenTransaction {
   origin: Origin | null = null;
   readonly records: WrittenRecord[] = [];
   outcome: Outcome = "open";
-  /** Where a reader saw one of its records; null: none has. */
+  /** Where a reader saw one of its records; null if none has. */
   seenAt: string | null = null;
 }
 

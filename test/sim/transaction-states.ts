@@ -1,4 +1,4 @@
-// test: the records of __transaction_state in their order: which state may follow on which, and what must not
+// test: checks the order of records in __transaction_state: which state may follow which, and what must not
 // change in between.
 import type { Transaction, TransactionState } from "../../cluster/coordinator/transactions/transaction.ts";
 
@@ -15,7 +15,8 @@ const next: Readonly<Record<TransactionState, readonly TransactionState[]>> = {
 };
 
 /**
- * Why the record `after` must not follow on `before`; null if it may. Null for `after`: the id has expired.
+ * Returns why the record `after` must not follow `before`, or null if it may. `after` is null if the id has
+ * expired.
  */
 export function transitionProblem(before: Transaction | null, after: Transaction | null): string | null {
   if (after === null) return before === null || isOver(before) ? null : `it expired while ${before.state}`;

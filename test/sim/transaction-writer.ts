@@ -1,5 +1,5 @@
-// test: one life of a program that writes records in transactions: it commits most of them, aborts some, and
-// takes too long for others.
+// test: one incarnation of a program that writes records in transactions: it commits most of them, aborts
+// some, and lets others time out.
 import type { ClientEnv } from "../../base/ports/env.ts";
 import type { SeededRandom } from "../../base/virtual/seeded-random.ts";
 import { sleep } from "../../base/with-timeout.ts";

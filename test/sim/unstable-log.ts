@@ -23,7 +23,7 @@ export class UnstableLog {
   end = 0;
   /** By producer id, the oldest first. */
   readonly open = new Map<number, OpenTransaction>();
-  /** The first offset of the oldest open transaction from high watermark `end` on; -1: none was open. */
+  /** The first offset of the oldest open transaction from high watermark `end` on; -1 if none was open. */
   readonly #stops: { readonly end: number; readonly firstOffset: number }[] = [{ end: 0, firstOffset: -1 }];
   /** Transactions with a committed marker. */
   readonly #ended: (OpenTransaction & { readonly markerOffset: number })[] = [];

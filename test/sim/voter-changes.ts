@@ -27,9 +27,7 @@ export class VoterChanges {
   #isOver = false;
   added = 0;
   removed = 0;
-  /**
-   * Removals that are under way or unresolved, with the time at which they are over. Both loops count them.
-   */
+  /** Removals that are in progress or unresolved, with the time at which they end. Both loops count them. */
   readonly #removals = new Set<{ untilMs: number }>();
 
   constructor(options: VoterChangesOptions) {
@@ -38,7 +36,7 @@ export class VoterChanges {
   }
 
   begin(): void {
-    // Two loops that do not know of each other: the cluster makes only one change at a time.
+    // Two independent loops, to check that the cluster makes only one change at a time.
     this.#running = Promise.all([this.#work("changes voters"), this.#work("changes voters too")]);
   }
 

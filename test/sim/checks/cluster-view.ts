@@ -28,7 +28,9 @@ export class ClusterView {
   readonly lostRecords = new Map<number, number>();
   /** The AlterPartition requests that leaders sent to the controller, by topic id and partition. */
   readonly isrRequests = new Map<string, AlterPartitionItem[]>();
-  /** Nodes that were the active controller at some time. Requests to itself are not sent over the network. */
+  /**
+   * Nodes that have ever been the active controller. A node's requests to itself do not cross the network.
+   */
   readonly wereController = new Set<number>();
   readonly #logs = new Map<string, DiskLog>();
 
@@ -52,9 +54,9 @@ export class ClusterView {
   }
 
   /**
-   * The folder of a replica's log. Both log directories can have one, if one of them was away for some
-   * time, or failed and the replica was recreated in the other. Then it is the one that the process has
-   * open, else the one in the metadata.
+   * The folder of a replica's log. Both log directories can have one, if one directory was missing for a
+   * while, or failed and the replica was recreated in the other. In that case, this is the folder that the
+   * process has open, or else the one in the metadata.
    */
   folderOf(node: SimNode, folder: string): string {
     const first = `${dataPath}/${folder}`;

@@ -1,6 +1,7 @@
-// test: what a compacted log means, on all compacted topics including those of the coordinators. However a
-// replica has compacted or copied its log, a reader of committed records must find the same values and open
-// transactions in it as in the full history, and a consumer must be able to resume anywhere.
+// test: checks the state that a compacted log represents, for all compacted topics including the
+// coordinators'. However a replica has compacted or copied its log, a reader of committed records must find
+// the same values and open transactions in it as in the full history, and a consumer must be able to resume
+// anywhere.
 import { realCodecs } from "../../../base/real/codecs.ts";
 import type { Partition } from "../../../cluster/replication/partition.ts";
 import { endOfEpochForReader } from "../../../cluster/replication/partition-reads.ts";
@@ -17,7 +18,7 @@ interface Write {
   readonly isTombstone: boolean;
 }
 
-/** What a reader of committed records makes of a sequence of batches. */
+/** The state that a reader of committed records builds from a sequence of batches. */
 class LogState {
   end = 0;
   tombstones = 0;
@@ -63,7 +64,7 @@ class LogState {
 
 export class CompactedStateCheck {
   readonly #view: ClusterView;
-  /** Of all batches that were ever committed, by topic and partition. */
+  /** The history of all batches that were ever committed, by topic and partition. */
   readonly #histories = new Map<string, LogState>();
   readonly #ledEpochs = new WeakMap<Partition, number>();
 
@@ -83,7 +84,7 @@ export class CompactedStateCheck {
       if (this.#ledEpochs.get(partition) !== leaderEpoch) {
         this.#ledEpochs.set(partition, leaderEpoch);
         const current = this.#view.latest.topics.get(id.topicId)?.partitions[id.partition];
-        // A broker that learns late of its leadership may lack what its successor has committed.
+        // A broker that learns of its leadership late may lack what its successor has committed.
         if (current?.leaderEpoch === leaderEpoch) this.#compare(node, partition);
       }
       const history = this.#historyOf(partition);

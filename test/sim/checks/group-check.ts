@@ -85,7 +85,7 @@ export class GroupCheck {
       () => `partition ${key} on ${node.name} is ${text}; another coordinator had ${known}`,
     );
     this.#states.set(key, text);
-    // A deposed coordinator may learn late what was committed, or never.
+    // A deposed coordinator may learn about commits late, or never.
     const isNewest = store.committedEnd >= (this.#notedEnds.get(store.partition) ?? 0);
     if (isNewest) this.#notedEnds.set(store.partition, store.committedEnd);
     for (const group of groups) {
@@ -156,7 +156,7 @@ function* partitionsByMember({ classic, consumer }: GroupImage): Generator<[stri
   }
 }
 
-/** The text of equal states is equal, even if a compacted log has their records in another order. */
+/** Equal states produce equal text, even if a compacted log has their records in a different order. */
 function asText(_key: string, value: unknown): unknown {
   if (value instanceof Uint8Array) return Buffer.from(value).toString("base64");
   if (Array.isArray(value) || typeof value !== "object" || value === null) return value;

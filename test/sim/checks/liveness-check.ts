@@ -6,7 +6,7 @@ import type { SimNode } from "../sim-node.ts";
 import type { ClusterView } from "./cluster-view.ts";
 
 const probeEveryMs = 25;
-/** Effects of a fault, like a connection that is not given up yet, end within this time. */
+/** The effects of a fault, such as a dead connection that is still in use, end within this time. */
 const recoveryMs = 8_000;
 
 export class LivenessCheck {
@@ -49,7 +49,7 @@ export class LivenessCheck {
     if (lateMs > this.#sessionMs / 2) this.#stalledAtMs = this.#nowMs;
   }
 
-  /** Call it when there is a newer metadata image. */
+  /** Call this when there is a newer metadata image. */
   changed(before: MetadataImage): void {
     for (const node of this.#view.cluster.nodes) if (node.isUp) this.#noteLate(node);
     const { latest, checks } = this.#view;

@@ -1,5 +1,5 @@
-// test: what a node tells its peers must be on its disk: a vote, a term, the end of its log. Checks every
-// message when it is sent.
+// test: checks that whatever a node reports to its peers (a vote, a term, its log end) is on its disk when
+// the message is sent.
 
 import { readInt32, readInt64 } from "../../../proto/batch/header.ts";
 import type { AlterPartitionRequest, PullPositions, RaftMessage } from "../../../proto/peer/peer-api.ts";

@@ -154,7 +154,7 @@ export class MetadataCheck {
   }
 }
 
-/** The text of equal images is equal, whatever the order in their maps. */
+/** Equal images produce equal text, regardless of the order of their maps. */
 function textOf(image: MetadataImage): string {
   return JSON.stringify(image, (_key, value: unknown) => {
     if (!(value instanceof Map)) return value;

@@ -26,7 +26,7 @@ export class PartitionCheck {
   /** The node that led, by partition and leader epoch. */
   readonly #leaders = new Map<string, string>();
   readonly #remembered = new Map<string, Remembered>();
-  /** The same by partition object, which is faster: this is used after every event. */
+  /** The same data by partition object, for speed, because it is used after every event. */
   readonly #byPartition = new WeakMap<Partition, Remembered>();
   truncations = 0;
   /** Replicas that were recreated in another log directory after theirs was lost. */
@@ -137,7 +137,7 @@ export class PartitionCheck {
       () => `${folder} in leader epoch ${partition.leaderEpoch}: ${other} and ${who}`,
     );
     this.#leaders.set(key, who);
-    // A broker that learns late of its leadership, when there is a newer leader, cannot commit anything.
+    // A broker that learns of its leadership only after a newer leader exists cannot commit anything.
     const now = this.#view.latest.topics.get(topicId)?.partitions[index];
     if (now === undefined || now.leaderEpoch > partition.leaderEpoch) return;
     if (isCompacted(topicName)) return;
@@ -166,7 +166,7 @@ export class PartitionCheck {
       highWatermark <= log.end,
       () => `${where}: high watermark ${highWatermark}, log end ${log.end}`,
     );
-    // Each replica compacts by itself: CompactionCheck compares these.
+    // Each replica compacts independently, so CompactionCheck compares these.
     if (isCompacted(topicName)) return;
     const from = Math.min(at.from, highWatermark);
     const difference = committed.difference(log, { from, end: highWatermark });
@@ -223,8 +223,8 @@ const baseSequencePosition = 53;
 const sequences = 0x8000_0000;
 
 /**
- * For each producer, the replica must take its last batch for a duplicate, and accept the one after it.
- * This can go wrong when a log is truncated, and when a replica becomes leader.
+ * For each producer, the replica must recognize its last batch as a duplicate, and accept the next one. This
+ * can go wrong after a truncation, and when a replica becomes leader.
  */
 class ProducerCheck {
   readonly #view: ClusterView;

@@ -78,7 +78,7 @@ export class TransactionCheck {
       lastStable === expected || lastStable === this.#lastStableOnDisk(node, log, highWatermark),
       () => `${where}: it is ${lastStable}, and should be ${expected}`,
     );
-    // PartitionCheck judges a high watermark that goes back.
+    // PartitionCheck reports a high watermark that moves backwards.
     checks.hold(
       "transactions: the last stable offset never goes back",
       before?.leaderEpoch !== leaderEpoch ||
@@ -176,7 +176,7 @@ export class TransactionCheck {
     }
   }
 
-  /** `transaction`: before it was complete. */
+  /** `transaction` is the state before it completed. */
   #checkComplete({ transactionalId, producerId, partitions }: Transaction): void {
     const open = [...this.#logs.values()].filter(
       (log) => partitions.get(log.topic)?.includes(log.partition) && log.open.has(producerId),
@@ -197,7 +197,7 @@ export class TransactionCheck {
     const log = [...this.#logs.values()].find(
       (one) => one.topic === transactionsTopic && one.partition === partition,
     );
-    // A deposed coordinator may learn late what was committed, or never.
+    // A deposed coordinator may learn about commits late, or never.
     if (log?.end !== committedEnd) return;
     const expected = textOfAll(this.#statesOf(partition).values());
     const found = textOfAll(store.committed.values());
