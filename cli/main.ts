@@ -1,5 +1,7 @@
-// entry: the command line. Builds the table of commands, runs one, and turns what went wrong into an exit
-// code: 0 done, 1 the cluster refused or failed, 2 wrong usage or input. Errors go to stderr.
+// entry: the command line. Each file in commands/ defines commands and calls the other folders or
+// client/operations to do the work. This file loads and runs the requested command, prints any error to
+// stderr, and sets the exit code: 0 for success, 1 if the cluster refused or failed, 2 for wrong usage or
+// input.
 import { Command, CommanderError, Help } from "commander";
 import { examples } from "./commands/examples.ts";
 import { endWithParent } from "./launch/end-signals.ts";
@@ -35,8 +37,8 @@ const commands: Readonly<Record<string, () => Promise<AddCommand>>> = {
 /** The commands with these names; all commands if none of the names is one. Each is loaded on its own. */
 export async function commandTree(names: readonly string[] = []): Promise<Command> {
   const program = new Command("ottla")
-    .description("Kafka for TypeScript, whole: a broker cluster on Raft, a typed client, and no JVM.")
-    .version(packageVersion(), "-V, --version", "the version of Ottla")
+    .description("Kafka for TypeScript: brokers on Raft, a typed client, Streams and Connect, without a JVM.")
+    .version(packageVersion(), "-V, --version", "show the version")
     .helpOption("-h, --help", "show help")
     .helpCommand("help [command]", "show help for a command")
     .configureHelp({ formatItem: helpItem, minWidthToWrap: 10 })
@@ -61,7 +63,7 @@ function addExamples(command: Command, name: string): void {
   for (const one of command.commands) addExamples(one, `${name} ${one.name()}`);
 }
 
-/** Columns below which a description stands under its option and not beside it. */
+/** If fewer columns remain, a description is printed below its option instead of beside it. */
 const besideWidthMin = 30;
 
 /** An option, argument or command with its description, wrapped to the width of the terminal. */

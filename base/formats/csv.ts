@@ -30,7 +30,7 @@ class CsvRows {
   #cells: string[] = [];
   #emptyQuotes: number[] = [];
   #cell = "";
-  /** Line of the row's start, and line of the open quote or null. */
+  /** The line where the row starts, and the line of its unclosed quote, if any. */
   #line = 0;
   #openedIn: number | null = null;
 
@@ -79,8 +79,7 @@ class CsvRows {
 
   /** Throws InputError if the last row is incomplete. */
   end(): void {
-    if (this.#openedIn !== null)
-      throw new InputError(this.#openedIn, "a quote opens a cell and nothing ends it");
+    if (this.#openedIn !== null) throw new InputError(this.#openedIn, "a quoted cell is never closed");
   }
 
   #row(): CsvRow {
@@ -95,7 +94,7 @@ class CsvRows {
       if (quote < 0) {
         this.#cell += text.slice(from) + end;
         if (this.#cell.length <= limits.inputRecordBytesMax) return null;
-        throw new InputError(opened, "a quote opens a cell, and nothing ends it for 100 MiB");
+        throw new InputError(opened, "a quoted cell is not closed within 100 MiB");
       }
       this.#cell += text.slice(from, quote);
       from = quote + 1;
@@ -117,8 +116,8 @@ class CsvRows {
 
 function textAfterQuote(line: number, text: string, at: number): InputError {
   const found = JSON.stringify(text.slice(at, at + 20));
-  const remedy = 'a quote within a quoted cell is written twice ("")';
-  return new InputError(line, `after the quote that ends a cell comes ${found}; ${remedy}`);
+  const remedy = 'inside a quoted cell, write a quote twice ("")';
+  return new InputError(line, `unexpected ${found} after the closing quote; ${remedy}`);
 }
 
 function afterSpaces(text: string, from: number): number {
@@ -195,7 +194,7 @@ function shapeOf(text: string, delimiter: string): Pick<Shape, "columns" | "isEv
   return { columns, isEven: true };
 }
 
-/** For tables that are not as spreadsheets write them. */
+/** For tables that deviate from the usual spreadsheet layout. */
 export interface TableLayout extends Pick<Dialect, "quote"> {
   /** For a table without a header: the names of its columns, given the number of cells in the first row. */
   readonly namesOf?: (cells: number) => readonly string[];
@@ -214,7 +213,7 @@ export class CsvTable implements InputParser {
   readonly #lines = new LineSplitter();
   #rows: CsvRows | null = null;
   #header: Header | null = null;
-  /** Empty cells at the end of each row beyond the header; null before the first row. */
+  /** How many empty trailing cells each row has beyond the header; null before the first row. */
   #spare: number | null = null;
 
   constructor(options: TableOptions) {
@@ -251,13 +250,13 @@ export class CsvTable implements InputParser {
   #record({ line, cells, emptyQuotes }: CsvRow, header: Header): InputRecord {
     const { names, width } = header;
     const { namesOf, isNull } = this.#options;
-    const sizes = `it has ${cells.length} cells, the ${namesOf ? "table" : "header"} ${names.length}`;
+    const sizes = `it has ${cells.length} cells, but the ${namesOf ? "table" : "header"} has ${names.length}`;
     let last = cells.length;
     while (last > names.length && cells[last - 1]!.trim() === "") last--;
     this.#spare ??= Math.max(0, cells.length - width);
     if (last > names.length || cells.length > width + this.#spare) {
-      const title = `line ${header.line} should name all columns; a title above them has to go`;
-      const text = `a text with ${JSON.stringify(this.#options.delimiter)} in it needs quotes around it`;
+      const title = `line ${header.line} should name all columns; remove any title above the header`;
+      const text = `a cell that contains ${JSON.stringify(this.#options.delimiter)} must be quoted`;
       const remedy = names.length === 1 && namesOf === undefined ? title : text;
       throw new InputError(line, `${sizes}; ${remedy}`);
     }
@@ -290,7 +289,7 @@ function headerOf({ line, cells }: CsvRow): Header {
     const before = seen.get(name);
     if (before !== undefined) {
       const what = name === "" ? "have no name" : `are both named ${excerpt(name)}`;
-      throw new InputError(line, `columns ${before + 1} and ${at + 1} ${what}; give each a name of its own`);
+      throw new InputError(line, `columns ${before + 1} and ${at + 1} ${what}; give each a unique name`);
     }
     seen.set(name, at);
   }

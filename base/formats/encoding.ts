@@ -62,7 +62,7 @@ function strictDecoder(name: string): InstanceType<typeof TextDecoder> {
   return new TextDecoder(name, { fatal: true, ignoreBOM: true });
 }
 
-/** The bytes of LF. In all encodings but UTF-16 they are in no other character. */
+/** The bytes of LF. Except in UTF-16, they never occur inside another character. */
 function lineEndIn(name: string): Uint8Array {
   if (name === "utf-16le") return Uint8Array.of(10, 0);
   return name === "utf-16be" ? Uint8Array.of(0, 10) : Uint8Array.of(10);
@@ -73,11 +73,12 @@ export class Recoder {
   readonly #name: string;
   readonly #decoder: InstanceType<typeof TextDecoder>;
   /**
-   * Has decoded the last line of the chunks before the present one. A character can begin in one chunk and
-   * end in the next, so only a decoder with this state can tell how far a chunk with invalid bytes is valid.
+   * A second decoder that has consumed only the last line of the previous chunks. A character can begin in
+   * one chunk and end in the next, so only a decoder with this state can tell how far a chunk with invalid
+   * bytes is valid.
    */
   #follower: InstanceType<typeof TextDecoder>;
-  /** In the chunks before the present one. */
+  /** Total size of the previous chunks. */
   #bytes = 0;
   readonly #encoder = new TextEncoder();
   #line = 1;
@@ -102,7 +103,7 @@ export class Recoder {
       this.#follow(chunk);
     } catch {
       text = this.#validStartOf(chunk);
-      this.#fault = new InputError(this.#line + this.#ends(text), `bytes that are not ${this.#name}`);
+      this.#fault = new InputError(this.#line + this.#ends(text), `it is not valid ${this.#name}`);
       if (isLast) throw this.#fault;
     }
     this.#line += this.#ends(text);

@@ -1,4 +1,4 @@
-// core: the format of an input: the requested one, or the one that the file's name and its first bytes show.
+// core: detects the format of an input from its file name and first bytes, unless the user chose one.
 // Ambiguous text stays text. The result does not depend on how the input is split into chunks.
 
 import { csvRowsOf, delimiterOf, delimiters, separatorLine } from "./csv.ts";
@@ -21,7 +21,7 @@ export interface FormatOptions {
   /** Delimiter of a CSV; null to find it in the content. */
   readonly delimiter: string | null;
   /**
-   * Extension of the file in lower case, without the dot and without that of a compression; empty if there
+   * Extension of the file in lower case, without the dot and ignoring `.gz`; empty if there
    * is none.
    */
   readonly extension: string;
@@ -40,7 +40,7 @@ export interface InputHead {
   readonly text: string;
   /** The input ends here. */
   readonly isWhole: boolean;
-  /** The decision has to be made with this text. */
+  /** No more text will be read for detection, so the format must be decided now. */
   readonly isLast: boolean;
 }
 
@@ -95,7 +95,7 @@ function jsonOf(content: Content, { extension, isPiped }: FormatOptions): Format
   if (first.startsWith("{")) {
     if (isValue || isForLines || !isFirstWhole) return asLines;
     if (extension === "json") return { kind: "json" };
-    // A text can also start with a brace. In an object a quoted name follows.
+    // Plain text can also start with a brace; in an object, a quoted name follows it.
     if (first.trimEnd() !== "{") return "other";
     if (rest === "") return isLast ? "other" : "open";
     return rest.startsWith('"') ? { kind: "json" } : "other";
@@ -148,7 +148,7 @@ const amount = /^[-+]?\d[\d.,:/TZ -]*$/;
 
 /**
  * Text counts as a table if its first line has the requested key column. Without a key, the first line must
- * have only names, and the second line equally many cells with a number among them.
+ * have only names, and the second line the same number of cells, at least one of them a number.
  */
 function foundTable(
   { first, isFirstWhole, rest, isWhole, isLast }: Content,

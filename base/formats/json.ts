@@ -70,9 +70,9 @@ export class JsonValues implements InputParser {
   }
 
   end(_take: Take): void {
-    if (this.#beganIn > 0) throw new InputError(this.#beganIn, "a JSON value begins and does not end");
+    if (this.#beganIn > 0) throw new InputError(this.#beganIn, "a JSON value is incomplete");
     if (this.#state === "array")
-      throw new InputError(this.#line, "the JSON array does not end; is the file whole?");
+      throw new InputError(this.#line, "the JSON array is not closed; is the file truncated?");
   }
 
   #textByte(byte: number): void {
@@ -92,8 +92,7 @@ export class JsonValues implements InputParser {
       this.#state = byte === openList ? "array" : "objects";
       if (byte === openList) return true;
     }
-    if (this.#state === "after")
-      throw new InputError(this.#line, "something follows the end of the JSON array");
+    if (this.#state === "after") throw new InputError(this.#line, "unexpected text after the JSON array");
     if (this.#state === "objects") {
       if (byte === openObject) return false;
       throw new InputError(this.#line, "expected a JSON object", asText);
@@ -188,10 +187,10 @@ class JsonRecord implements InputRecord {
     const value = content[name];
     if (value === null) return null;
     if (typeof value === "object") {
-      const kind = Array.isArray(value) ? "a list" : "an object";
+      const kind = Array.isArray(value) ? "an array" : "an object";
       throw new InputError(
         this.line,
-        `the field ${excerpt(name)} is ${kind}; it should be a text or a number`,
+        `the field ${excerpt(name)} is ${kind}; it should be a string or a number`,
       );
     }
     const isLong = typeof value === "number" && Number.isInteger(value) && !Number.isSafeInteger(value);

@@ -1,5 +1,5 @@
-// core: lines of a stream of bytes, errors that name a line, and the records that all formats produce. LF, CR
-// LF and CR end a line, also mixed; nothing else does. Text records keep the bytes of their line.
+// core: splits a byte stream into lines, and defines the records that all formats produce. Only LF, CR LF and
+// CR end a line, in any combination. Text records keep the bytes of their line.
 
 import { limits } from "../limits.ts";
 import { InputError } from "./format-error.ts";
@@ -95,7 +95,7 @@ export function excerpt(text: string): string {
 export interface InputRecord {
   /** First line of the record, from 1. */
   readonly line: number;
-  /** The bytes of a text line, or a text in other formats. */
+  /** The bytes of a text line, or a string in other formats. */
   readonly value: Uint8Array | string;
   /** Names of columns or fields; empty for a text line. Throws InputError. */
   names(): readonly string[];

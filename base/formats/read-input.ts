@@ -1,5 +1,6 @@
-// adapter: reads files and standard input as records: decompresses, converts to UTF-8 and parses them. It
-// reads only as fast as records are taken, and keeps one chunk in memory.
+// adapter: reads files and standard input as records, for the command line and Connect. Each chunk is
+// decompressed, converted to UTF-8 (encoding.ts) and passed to the parser (csv.ts, json.ts or lines.ts) that
+// format.ts selects. It reads only as fast as the caller consumes records, and keeps one chunk in memory.
 import { createReadStream } from "node:fs";
 import { readFile, stat } from "node:fs/promises";
 import { basename, extname } from "node:path";
@@ -42,7 +43,7 @@ export interface OpenInput {
    * before the error.
    */
   readonly records: AsyncGenerator<readonly InputRecord[]>;
-  /** Stops reading, also while a reader waits for records. */
+  /** Stops reading, even while a reader waits for records. */
   close(): void;
 }
 

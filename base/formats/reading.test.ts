@@ -75,7 +75,7 @@ describe("a file in pieces", () => {
     const recoder = new Recoder("shift_jis");
     recoder.push(bytesOf("a\r"));
     expect(recoder.push(Uint8Array.of(10, 65, 10, 0xff, 10))).toEqual(Uint8Array.of(10, 65, 10));
-    expect(() => recoder.push(bytesOf("b"))).toThrow("line 3: bytes that are not shift_jis");
+    expect(() => recoder.push(bytesOf("b"))).toThrow("line 3: it is not valid shift_jis");
   });
 
   it("has all text before invalid bytes, and nothing else", () => {
@@ -91,7 +91,7 @@ describe("a file in pieces", () => {
           for (const piece of pieces(bytes, at)) found.push(recoder.push(piece));
           recoder.push(new Uint8Array(0), true);
         };
-        expect(push).toThrow(`line ${content.split("\n").length}: bytes that are not utf-16le`);
+        expect(push).toThrow(`line ${content.split("\n").length}: it is not valid utf-16le`);
         expect(Buffer.concat(found).toString()).toBe(content);
       }),
     );

@@ -13,7 +13,7 @@ import { type ConnectionFlags, configSetting, wholeNumber, withAdmin, withCluste
 import { type MoveOptions, runPlan, showPlan, withMoves } from "./rebalance.ts";
 
 /**
- * A broker can answer from old metadata: a drained broker may seem to hold replicas for 25 checks of 200 ms.
+ * Brokers can answer from stale metadata, so a drain is verified up to this many times.
  */
 const checksMax = 25;
 const checkIntervalMs = 200;
@@ -23,16 +23,16 @@ interface DrainOptions extends MoveOptions {
 }
 
 export function addBrokerCommands(program: Command): void {
-  const broker = program.command("broker").description("brokers that come to a cluster, and that leave it");
+  const broker = program.command("broker").description("add brokers to a cluster and remove them");
   addJoinCommand(broker);
   withMoves(withCluster(broker.command("drain")))
-    .description("move everything that a broker holds to others; a dead one too")
-    .argument("<id>", "its node id", wholeNumber(0))
-    .option("--dry-run", "only show what would be moved")
+    .description("move all replicas off a broker, even if it is down")
+    .argument("<id>", "node id of the broker", wholeNumber(0))
+    .option("--dry-run", "show the plan without moving anything")
     .action(drain);
   withCluster(broker.command("remove"))
-    .description("take a stopped broker that holds nothing off the cluster, and out of the voters")
-    .argument("<id>", "its node id", wholeNumber(0))
+    .description("unregister a drained, stopped broker and remove it from the voters")
+    .argument("<id>", "node id of the broker", wholeNumber(0))
     .action(remove);
 }
 
@@ -46,14 +46,17 @@ async function drain(id: number, options: DrainOptions): Promise<void> {
     const { atOnce, json = false } = options;
     await runPlan(admin, plan, picture, { atOnce, throttle: options.throttle ?? null, json });
     await drained(admin, id, plan);
-    if (!json) print(`broker ${id} holds nothing; stop it, then: ${ottlaCommand(`broker remove ${id}`)}`);
+    if (!json)
+      print(`broker ${id} has no replicas left; stop it, then run: ${ottlaCommand(`broker remove ${id}`)}`);
   });
 }
 
 function emptied({ brokers, partitions, away }: ClusterPicture, id: number): BalancePlan {
   if (!brokers.some((one) => one.id === id) && !away.includes(id)) {
     const known = brokers.map((one) => one.id).join(", ");
-    throw new ClusterFailure(`there is no broker ${id}, and nothing is on it; brokers are ${known}`);
+    throw new ClusterFailure(
+      `there is no broker ${id}, and no replica is assigned to it; the brokers are ${known}`,
+    );
   }
   const standing = (one: number): "takes" | "gives" => (one === id ? "gives" : "takes");
   return planBalance({
@@ -73,8 +76,8 @@ async function drained(admin: Admin, id: number, { stuck }: BalancePlan): Promis
   if (first !== undefined) {
     const command = ottlaCommand(`topic describe ${first.topic}`);
     const remedy = first.why.startsWith("nobody")
-      ? `bring back a broker that has it (\`${command}\`), or delete the topic`
-      : "add a broker, or make the replication factor smaller";
+      ? `restart a broker that has a replica (\`${command}\`), or delete the topic`
+      : "add a broker, or reduce the replication factor";
     throw new ClusterFailure(
       `broker ${id} still holds ${first.topic}-${first.partition}: ${first.why}; ${remedy}`,
     );
@@ -89,7 +92,7 @@ async function drained(admin: Admin, id: number, { stuck }: BalancePlan): Promis
   }
   if (left === undefined) return;
   throw new ClusterFailure(
-    `broker ${id} holds ${left.topic}-${left.partition}, which came to it meanwhile; drain it once more`,
+    `broker ${id} holds ${left.topic}-${left.partition}, which was assigned to it during the drain; drain it again`,
   );
 }
 
@@ -99,7 +102,7 @@ async function remove(id: number, options: ConnectionFlags): Promise<void> {
     await admin.unregisterBroker(id);
     for (const voter of voters) await admin.removeVoter(voter);
     if (options.json) return printJson({ removed: id, wasVoter: voters.length > 0 });
-    print(`broker ${id} is off the cluster${voters.length > 0 ? ", and votes no more" : ""}`);
+    print(`broker ${id} was removed from the cluster${voters.length > 0 ? " and from the voters" : ""}`);
   });
 }
 
@@ -115,12 +118,17 @@ interface JoinOptions extends ConnectionFlags {
 function addJoinCommand(broker: Command): void {
   withCluster(broker.command("join"))
     .description("start a broker that joins a running cluster, in the foreground")
-    .argument("<id>", "its node id, that no other node has", wholeNumber(0))
-    .requiredOption("--data <dir>", "folder for its data; the same folder carries on")
-    .option("--host <host>", "where it listens, and what others are told", "127.0.0.1")
-    .option("--port <port>", "for clients; peers and HTTP take the next two", wholeNumber(1, 65_533), 9092)
-    .option("--rack <name>", "where it stands")
-    .option("--controller", "follows the metadata quorum as one that may be made a voter of it")
+    .argument("<id>", "an unused node id", wholeNumber(0))
+    .requiredOption("--data <dir>", "data folder; reuse it to restart the broker")
+    .option("--host <host>", "address to listen on and to advertise", "127.0.0.1")
+    .option(
+      "--port <port>",
+      "client port; the peer and HTTP listeners use the next two",
+      wholeNumber(1, 65_533),
+      9092,
+    )
+    .option("--rack <name>", "the broker's rack (broker.rack)")
+    .option("--controller", "also run a controller, which `cluster add-voter` can promote to a voter")
     .option("--set <name=value>", "a broker setting; may be repeated", configSetting)
     .action(join);
 }
@@ -154,13 +162,17 @@ async function settingsFrom(admin: Admin, id: number): Promise<Record<string, st
   const { clusterId, brokers } = await admin.describeCluster();
   if (brokers.some((one) => one.id === id)) {
     const ids = brokers.map((one) => one.id).join(", ");
-    throw new ClusterFailure(`broker ${id} is in the cluster and runs; take another id than ${ids}`);
+    throw new ClusterFailure(
+      `broker ${id} is already running in the cluster; choose an id other than ${ids}`,
+    );
   }
   const { voters, nodes } = await admin.describeQuorum();
   const named = voters.map(({ id: voter, directoryId }) => {
     const node = nodes.find((one) => one.id === voter);
     if (node === undefined)
-      throw new ClusterFailure(`the cluster does not say where controller ${voter} listens; is it Ottla?`);
+      throw new ClusterFailure(
+        `the cluster does not report the address of controller ${voter}; is it an Ottla cluster?`,
+      );
     return `${voter}@${node.host}:${node.port}:${directoryId}`;
   });
   return { "cluster.id": clusterId, "controller.quorum.voters": named.join(",") };

@@ -19,7 +19,7 @@ interface StatusOptions extends ConnectionFlags {
 export function addStatusCommand(cluster: Command): void {
   withCluster(cluster.command("status"))
     .description("check brokers, controllers, disks and partitions; exit code 1 if anything is wrong")
-    .option("--reachable", "only see whether a broker answers")
+    .option("--reachable", "only check that a broker responds")
     .action(status);
 }
 

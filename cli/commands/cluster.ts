@@ -13,28 +13,31 @@ import { addRebalanceCommand } from "./rebalance.ts";
 export function addClusterCommands(program: Command): void {
   const cluster = program
     .command("cluster")
-    .description("the state of the brokers and of the controller quorum");
+    .description("inspect and manage the brokers and the controller quorum");
   addStatusCommand(cluster);
   withCluster(cluster.command("quorum"))
-    .description("the metadata quorum: leader, term, how far each has the log")
+    .description("show the metadata quorum's leader and term, and each member's lag")
     .action(quorum);
   withCluster(cluster.command("elect-leaders"))
-    .description("give leadership back to the preferred replicas")
-    .option("--topic <name>", "of this topic only")
-    .option("--unclean", "where nobody leads, any replica may, even if records are lost (needs --topic)")
+    .description("move leadership back to the preferred replicas")
+    .option("--topic <name>", "only partitions of this topic")
+    .option(
+      "--unclean",
+      "let out-of-sync replicas lead offline partitions; may lose records (requires --topic)",
+    )
     .action(electLeaders);
   withCluster(cluster.command("add-voter"))
-    .description("make a controller that follows the quorum one of its voters")
-    .argument("<id>", "its node id", wholeNumber(0))
+    .description("promote an observing controller to a voter")
+    .argument("<id>", "node id of the controller", wholeNumber(0))
     .option("--address <host:port>", "its controller listener; needed if it is not also a broker")
     .action(addVoter);
   withCluster(cluster.command("remove-voter"))
-    .description("take a controller out of the voters, the leader too")
-    .argument("<id>", "its node id", wholeNumber(0))
+    .description("remove a controller from the voters, even if it is the leader")
+    .argument("<id>", "node id of the controller", wholeNumber(0))
     .action(removeVoter);
   addRebalanceCommand(cluster);
   addFeatureCommands(cluster);
-  withCluster(cluster.command("log-dirs")).description("the log directories of the brokers").action(logDirs);
+  withCluster(cluster.command("log-dirs")).description("show the brokers' log directories").action(logDirs);
 }
 
 interface ElectOptions extends ConnectionFlags {
@@ -45,7 +48,7 @@ interface ElectOptions extends ConnectionFlags {
 async function electLeaders(options: ElectOptions): Promise<void> {
   const { topic, unclean = false } = options;
   if (unclean && topic === undefined)
-    throw new UsageError("--unclean may lose records: say for which topic, with --topic NAME");
+    throw new UsageError("--unclean may lose records: specify the topic with --topic NAME");
   await withAdmin(options, async (admin) => {
     const election = unclean ? "unclean" : "preferred";
     const partitions = topic === undefined ? undefined : (await admin.describeTopics([topic]))[0]!.partitions;
@@ -56,7 +59,7 @@ async function electLeaders(options: ElectOptions): Promise<void> {
     const done = all.filter(({ error }) => error?.errorName !== "ELECTION_NOT_NEEDED");
     const rows = done.map((one) => ({ ...one, error: one.error?.errorName ?? null }));
     if (options.json) return printJson(rows);
-    if (rows.length === 0) return print("every partition is led as it should be");
+    if (rows.length === 0) return print("no partition needs an election");
     print(
       table(
         ["topic", "partition", "outcome"],
@@ -70,7 +73,9 @@ interface AddVoterOptions extends ConnectionFlags {
   address?: string;
 }
 
-/** A node that has just started, or was just removed as a voter, is listed once the leader has heard it. */
+/**
+ * A node that has just started, or was just removed as a voter, is listed once the leader has heard from it.
+ */
 const observerWaitMs = 3_000;
 
 function controllerEndpoints(address: string | undefined): { name: string; host: string; port: number }[] {
@@ -97,13 +102,13 @@ async function addVoter(id: number, options: AddVoterOptions): Promise<void> {
     if (found === undefined) {
       const isVoter = voters.some((one) => one.id === id);
       const so = isVoter
-        ? "it is a voter already"
+        ? "it is already a voter"
         : "start it, with controller in its process.roles, and wait";
-      throw new Error(`node ${id} does not follow the quorum as an observer: ${so}`);
+      throw new Error(`node ${id} is not an observer of the quorum: ${so}`);
     }
     await admin.addVoter({ ...found, endpoints });
     if (options.json) return printJson({ added: id, directoryId: found.directoryId });
-    print(`node ${id} votes now, with directory ${found.directoryId}`);
+    print(`node ${id} is now a voter, with directory ${found.directoryId}`);
   });
 }
 
@@ -113,11 +118,11 @@ async function removeVoter(id: number, options: ConnectionFlags): Promise<void> 
     const found = voters.find((one) => one.id === id);
     if (found === undefined) {
       const ids = voters.map((one) => one.id).join(", ");
-      throw new Error(`node ${id} is no voter; the voters are ${ids}`);
+      throw new Error(`node ${id} is not a voter; the voters are ${ids}`);
     }
     await admin.removeVoter(found);
     if (options.json) return printJson({ removed: id, directoryId: found.directoryId });
-    print(`node ${id} votes no more`);
+    print(`node ${id} is no longer a voter`);
   });
 }
 
@@ -165,30 +170,30 @@ interface LevelOptions extends ConnectionFlags {
 }
 
 const feature = "metadata.version";
-/** The protocol of transactions. In clusters of Ottla it follows from metadata.version. */
+/** The version of the transaction protocol. In Ottla it follows from metadata.version. */
 const transactionFeature = "transaction.version";
 
 function addFeatureCommands(cluster: Command): void {
   withCluster(cluster.command("features"))
-    .description("the level (metadata.version) that the cluster is on, and what its brokers know")
+    .description("show the cluster's metadata.version and the levels that each broker supports")
     .action(features);
-  withLevel(cluster.command("upgrade"), "the newest that every broker knows")
-    .description("raise the level, once every node runs the new release; a release before cannot join then")
+  withLevel(cluster.command("upgrade"), "the highest that every broker supports")
+    .description("raise metadata.version once every node is upgraded; older releases can then no longer join")
     .action((options: LevelOptions) => change("upgrade", options));
-  withLevel(cluster.command("downgrade"), "one below")
-    .description("lower the level, so that nodes can go back to a release before")
+  withLevel(cluster.command("downgrade"), "one below the current level")
+    .description("lower metadata.version, so that nodes can be rolled back to an earlier release")
     .action((options: LevelOptions) => change("downgrade", options));
 }
 
 function withLevel(command: Command, byDefault: string): Command {
   return withCluster(command)
-    .option("--to <level>", `to this level (default: ${byDefault})`, wholeNumber(1, 32_767))
-    .option("--dry-run", "only see whether it could be done");
+    .option("--to <level>", `target level (default: ${byDefault})`, wholeNumber(1, 32_767))
+    .option("--dry-run", "validate the change without applying it");
 }
 
 interface BrokerLevels extends FeatureDescription {
   broker: number;
-  /** All that the broker reports, `metadata.version` too. */
+  /** Every feature that the broker reports, including `metadata.version`. */
   features: readonly FeatureDescription[];
 }
 
@@ -223,11 +228,11 @@ async function change(kind: "upgrade" | "downgrade", options: LevelOptions): Pro
     const present = Math.max(...levels.map(({ finalized }) => finalized ?? 0));
     const newest = Math.min(...levels.map(({ supportedMax }) => supportedMax));
     const level = options.to ?? (kind === "upgrade" ? Math.max(present, newest) : present - 1);
-    if (level < 1) throw new ClusterFailure(`${feature} is ${present} already, the lowest there is`);
+    if (level < 1) throw new ClusterFailure(`${feature} is already at its lowest level, ${present}`);
     const { dryRun: validateOnly = false } = options;
     await admin.updateFeatures([{ feature, level, kind }], { validateOnly });
     if (options.json) return printJson({ feature, from: present, to: level, done: !validateOnly });
-    if (level === present) print(`${feature} is ${level} already`);
+    if (level === present) print(`${feature} is already ${level}`);
     else print(`${feature} ${validateOnly ? "could be" : "is now"} ${level}; it was ${present}`);
   });
 }

@@ -1,6 +1,6 @@
 // adapter: `ottla completion SHELL` prints a script that completes commands, options and their choices. The
-// script is generated from the definitions of the commands and asks no cluster: names of topics and groups
-// are not completed.
+// script is generated from the definitions of the commands and never contacts a cluster, so names of topics
+// and groups are not completed.
 import { Argument, type Command, type Option } from "commander";
 import { quotedWord } from "../../base/shell-command.ts";
 import { print } from "../output/print.ts";
@@ -12,7 +12,7 @@ export function addCompletionCommand(program: Command): void {
   program
     .command("completion")
     .addArgument(new Argument("<shell>", "the shell that loads the script").choices(shells))
-    .description("print a script that completes commands and options in a shell")
+    .description("print a shell completion script")
     .action((shell: Shell) => print(completionScript(shell, program)));
 }
 

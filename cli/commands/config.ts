@@ -31,18 +31,20 @@ function withSubject(command: Command): Command {
 }
 
 export function addConfigCommands(program: Command): void {
-  const config = program.command("config").description("settings of topics and brokers, while they run");
+  const config = program
+    .command("config")
+    .description("view and change topic and broker settings at run time");
   withSubject(config.command("describe"))
-    .description("values, and where they come from")
-    .option("--all", "those that have their default too")
+    .description("show settings and where their values come from")
+    .option("--all", "include settings that have their default value")
     .action(describe);
   withSubject(config.command("set <name=value...>"))
     .description("change settings")
-    .option("--validate-only", "only say whether the cluster would take them")
+    .option("--validate-only", "validate the change without applying it")
     .action(set);
   withSubject(config.command("delete <name...>"))
-    .description("take settings back to what counts without them")
-    .option("--validate-only", "only say whether the cluster would do it")
+    .description("remove settings, so that the inherited or default values apply")
+    .option("--validate-only", "validate the change without applying it")
     .action(remove);
 }
 
@@ -52,7 +54,7 @@ function subjectOf({ topic, broker, allBrokers }: SubjectOptions): ConfigSubject
   if (broker !== undefined) given.push({ type: "broker", id: broker });
   if (allBrokers) given.push({ type: "allBrokers" });
   if (given.length === 1) return given[0]!;
-  throw new UsageError("say whose settings: one of --topic NAME, --broker ID and --all-brokers");
+  throw new UsageError("specify one of --topic NAME, --broker ID or --all-brokers");
 }
 
 async function describe(options: DescribeOptions): Promise<void> {
@@ -93,7 +95,7 @@ async function set(pairs: string[], options: ChangeOptions): Promise<void> {
   await withAdmin(options, async (admin) => {
     await admin.alterConfigs([{ subject, set: values }], { validateOnly });
     if (options.json) printJson({ subject, set: values, validateOnly });
-    else print(validateOnly ? "the cluster would take it" : `set ${Object.keys(values).join(", ")}`);
+    else print(validateOnly ? "the change is valid" : `set ${Object.keys(values).join(", ")}`);
   });
 }
 
@@ -103,6 +105,6 @@ async function remove(names: string[], options: ChangeOptions): Promise<void> {
   await withAdmin(options, async (admin) => {
     await admin.alterConfigs([{ subject, delete: names }], { validateOnly });
     if (options.json) printJson({ subject, delete: names, validateOnly });
-    else print(validateOnly ? "the cluster would do it" : `took back ${names.join(", ")}`);
+    else print(validateOnly ? "the change is valid" : `removed ${names.join(", ")}`);
   });
 }

@@ -21,20 +21,20 @@ async function refusal(...args: string[]): Promise<unknown> {
 
 it("wrong usage is refused, and says what is wrong", async () => {
   const cases: [string[], string][] = [
-    [["a", "b"], "several topics are read with --group"],
-    [["a", "--protocol", "classic"], "--protocol goes with --group"],
+    [["a", "b"], "reading several topics requires --group"],
+    [["a", "--protocol", "classic"], "--protocol requires --group"],
     [["a", "--group", ""], "the group id is empty"],
     [
       ["a", "--group", "g", "--from-offset", "5", "--partition", "0"],
-      "--from-offset does not go with --group",
+      "--from-offset cannot be combined with --group",
     ],
-    [["a", "--group", "g", "--from-time", "2026-01-01"], "--from-time does not go with --group"],
-    [["a", "--group", "g", "--partition", "0"], "--partition does not go with --group"],
-    [["a", "--group", "g", "--to-end"], "(ottla group reset moves that)"],
-    [["a", "--group", "g", "--in-order"], "--in-order does not go with --group"],
+    [["a", "--group", "g", "--from-time", "2026-01-01"], "--from-time cannot be combined with --group"],
+    [["a", "--group", "g", "--partition", "0"], "--partition cannot be combined with --group"],
+    [["a", "--group", "g", "--to-end"], "(change them with ottla group reset)"],
+    [["a", "--group", "g", "--in-order"], "--in-order cannot be combined with --group"],
     [["a", "--from-offset", "5"], "--from-offset needs --partition"],
-    [["a", "--to-end", "--to-time", "5"], "give one of --to-end"],
-    [["a", "--from-time", "9", "--to-time", "5"], "it ends before it begins"],
+    [["a", "--to-end", "--to-time", "5"], "use only one of --to-end"],
+    [["a", "--from-time", "9", "--to-time", "5"], "the range ends before it begins"],
   ];
   for (const [args, text] of cases) {
     const error = await refusal(...args);

@@ -34,31 +34,31 @@ interface ConsumeOptions extends GroupConsumeOptions {
 
 export function addConsumeCommand(program: Command): void {
   withCluster(program.command("consume <topic...>"))
-    .description("print the records of a topic, or of topics (--group); new ones as they come, until Ctrl-C")
-    .option("--group <id>", "as a member of this group: goes on where it has committed, and commits")
-    .addOption(new Option("--protocol <name>", "of the group (default: auto)").choices(groupProtocols))
+    .description("print the records of a topic (or several, with --group) as they arrive, until Ctrl-C")
+    .option("--group <id>", "join this consumer group: resume from its offsets and commit new ones")
+    .addOption(new Option("--protocol <name>", "group protocol (default: auto)").choices(groupProtocols))
     .option(
       "--from-beginning",
-      "start with the oldest record (default: only new ones); with --group: where it has committed none",
+      "start with the oldest record (default: only new ones); with --group, applies if no offset is committed",
     )
     .option("--from-offset <n>", "start at this offset (with --partition)", wholeNumber(0))
-    .option("--from-time <time>", "start with the first record at or after this moment (ISO 8601 or unix ms)")
-    .option("--partition <n>", "only this partition", wholeNumber(0))
-    .option("--max <n>", "stop after so many records", wholeNumber(1))
-    .option("--to-end", "stop at what is the end now")
+    .option("--from-time <time>", "start with the first record at or after this time (ISO 8601 or Unix ms)")
+    .option("--partition <n>", "read only this partition", wholeNumber(0))
+    .option("--max <n>", "stop after this many records", wholeNumber(1))
+    .option("--to-end", "stop at the current end of the topic")
     .option("--to-offset <n>", "stop before this offset, or at the end (with --partition)", wholeNumber(0))
-    .option("--to-time <time>", "stop before this moment, or at the end; without a zone: UTC")
-    .option("--exact", "with --to-time: look through to the end for records that came late")
-    .option("--in-order", "partitions merged by timestamp (with --to-end, --to-offset or --to-time)")
-    .option("--raw", "only the values, byte for byte, each followed by a line end")
+    .option("--to-time <time>", "stop before this time (UTC unless it has a zone), or at the end")
+    .option("--exact", "with --to-time: scan to the end for out-of-order records")
+    .option("--in-order", "merge partitions by timestamp (with --to-end, --to-offset or --to-time)")
+    .option("--raw", "print only the values, byte for byte, each followed by a newline")
     .option(
       "--record-end <text>",
-      "what follows each value instead (with --raw): '' nothing, \\0 a zero byte",
+      "with --raw: text to print instead of the newline ('' for none, \\0 for a zero byte)",
     )
     .addOption(
       new Option(
         "--isolation-level <level>",
-        "read_committed: only committed records, up to the first open one",
+        "read_committed skips aborted records and stops at the first open transaction",
       )
         .choices(isolationLevels)
         .default("read_uncommitted"),
@@ -103,8 +103,8 @@ async function consume(topics: string[], options: ConsumeOptions): Promise<void>
 }
 
 function shapeOf(topics: readonly string[], { json, raw, recordEnd }: ConsumeOptions): RecordShape {
-  if (json && raw) throw new UsageError("give one of --json and --raw");
-  if (recordEnd !== undefined && !raw) throw new UsageError("--record-end goes with --raw");
+  if (json && raw) throw new UsageError("--json and --raw cannot be combined");
+  if (recordEnd !== undefined && !raw) throw new UsageError("--record-end requires --raw");
   if (json) return { kind: "json" };
   if (raw) return { kind: "raw", end: recordEnd ?? "\n" };
   return { kind: "text", hasTopic: topics.length > 1 };
@@ -113,21 +113,22 @@ function shapeOf(topics: readonly string[], { json, raw, recordEnd }: ConsumeOpt
 interface Bounds {
   /** Null for new records only. */
   readonly from: "earliest" | { readonly offset: number } | { readonly time: number } | null;
-  /** Null to read on without an end. */
+  /** Null to read indefinitely. */
   readonly to: "end" | { readonly offset: number } | { readonly time: number } | null;
 }
 
 function boundsOf(options: ConsumeOptions): Bounds {
   const { fromBeginning, fromOffset, fromTime, partition, toEnd, toOffset, toTime } = options;
   const begins = [fromBeginning, fromOffset, fromTime].filter((item) => item !== undefined);
-  if (begins.length > 1) throw new UsageError("give one of --from-beginning, --from-offset and --from-time");
+  if (begins.length > 1)
+    throw new UsageError("use only one of --from-beginning, --from-offset and --from-time");
   const ends = [toEnd, toOffset, toTime].filter((item) => item !== undefined);
-  if (ends.length > 1) throw new UsageError("give one of --to-end, --to-offset and --to-time");
+  if (ends.length > 1) throw new UsageError("use only one of --to-end, --to-offset and --to-time");
   for (const [name, offset] of [["--from-offset", fromOffset] as const, ["--to-offset", toOffset] as const]) {
     if (offset !== undefined && partition === undefined)
-      throw new UsageError(`${name} needs --partition: each has offsets of its own`);
+      throw new UsageError(`${name} needs --partition: each partition has its own offsets`);
   }
-  if (options.exact && toTime === undefined) throw new UsageError("--exact goes with --to-time");
+  if (options.exact && toTime === undefined) throw new UsageError("--exact requires --to-time");
   if (options.inOrder && ends.length === 0)
     throw new UsageError("--in-order needs an end: --to-end, --to-offset or --to-time");
   const hasFrom = begins.length > 0;
@@ -140,7 +141,7 @@ function boundsOf(options: ConsumeOptions): Bounds {
     to !== null &&
     (("offset" in from && "offset" in to && from.offset > to.offset) ||
       ("time" in from && "time" in to && from.time > to.time));
-  if (isBackward) throw new UsageError("it ends before it begins: --from-... is after --to-...");
+  if (isBackward) throw new UsageError("the range ends before it begins: --from-... is after --to-...");
   // A range with an end also needs a start.
   const isPiece = to !== null && (to !== "end" || options.inOrder === true);
   return { from: !hasFrom && isPiece ? "earliest" : from, to };
@@ -155,7 +156,7 @@ function pick(
   if (time === undefined) return null;
   const ms = timeOf(time);
   if (ms !== null) return { time: ms };
-  throw new UsageError(`${name} ${time} is neither unix milliseconds nor an ISO 8601 time`);
+  throw new UsageError(`${name} ${time} is neither Unix milliseconds nor an ISO 8601 time`);
 }
 
 async function open(
@@ -230,15 +231,15 @@ function checkGroupUse(
   options: GroupConsumeOptions & { readonly [K in keyof typeof offsetOptions]?: unknown },
 ): void {
   if (options.group === undefined) {
-    if (options.protocol !== undefined) throw new UsageError("--protocol goes with --group");
-    if (topics.length > 1) throw new UsageError("several topics are read with --group; without it, one");
+    if (options.protocol !== undefined) throw new UsageError("--protocol requires --group");
+    if (topics.length > 1) throw new UsageError("reading several topics requires --group");
     return;
   }
   if (options.group === "") throw new UsageError("--group: the group id is empty");
   for (const [name, flag] of Object.entries(offsetOptions)) {
     if (options[name as keyof typeof offsetOptions] === undefined) continue;
-    const text = "a group goes on where it has committed (ottla group reset moves that)";
-    throw new UsageError(`${flag} does not go with --group: ${text}`);
+    const text = "a group resumes from its committed offsets (change them with ottla group reset)";
+    throw new UsageError(`${flag} cannot be combined with --group: ${text}`);
   }
 }
 

@@ -28,21 +28,21 @@ export function addDevCommand(program: Command): void {
     .description("run a cluster of brokers on this machine")
     .option(
       "--brokers <n>",
-      `how many brokers (default: those of the --data folder, ${devDefaults.brokers} in a new one)`,
+      `number of brokers (default: as many as the --data folder has, or ${devDefaults.brokers})`,
       wholeNumber(1),
     )
     .option(
       "--data <dir>",
-      "folder for the cluster's data; the same folder carries on (default: one that is removed at the end)",
+      "data folder; reuse it to restart the cluster (default: a temporary folder, removed on exit)",
     )
     .option(
       "--port <port>",
-      "first broker's port; each broker takes three, the next broker 10 above",
+      "port of the first broker; each broker uses three ports, and brokers are 10 apart",
       wholeNumber(1, 65_535),
       devDefaults.firstPort,
     )
     .option("--set <name=value>", "a broker setting, for all brokers; may be repeated", configSetting)
-    .option("--restart", "start a broker again when it dies")
+    .option("--restart", "restart brokers that exit")
     .action(runDev);
 }
 
@@ -51,7 +51,7 @@ async function runDev(options: DevOptions): Promise<void> {
   const started = performance.now();
   const before = options.data === undefined ? null : new ClusterFolder(options.data).read();
   const brokers = options.brokers ?? before?.brokers.length ?? devDefaults.brokers;
-  progress(`starting ${brokers} ${brokers === 1 ? "broker" : "brokers"}, each in a process of its own`);
+  progress(`starting ${brokers} ${brokers === 1 ? "broker" : "brokers"}, each in its own process`);
   const cluster = await DevCluster.start({
     path: options.data ?? { temporary: "ottla-dev-" },
     brokers,
@@ -74,16 +74,18 @@ async function runDev(options: DevOptions): Promise<void> {
   }
 }
 
-/** Rejects when no broker has run for a while: without `ottla dev` nothing could start one again. */
+/**
+ * Rejects only after all brokers have been down for a while, because `ottla chaos start` needs this process.
+ */
 async function allGone({ running }: DevCluster, signal: AbortSignal): Promise<void> {
   let sinceMs = Number.NaN;
   while (!signal.aborted) {
     if (running.size > 0) sinceMs = Number.NaN;
     else if (Number.isNaN(sinceMs)) {
       sinceMs = performance.now();
-      progress(`no broker runs; ottla dev ends in ${aloneMs / 1_000} s unless one is started`);
+      progress(`no broker is running; ottla dev exits in ${aloneMs / 1_000} s unless one is started`);
     } else if (performance.now() - sinceMs > aloneMs) {
-      throw new ClusterFailure("every broker has ended, and none was started again");
+      throw new ClusterFailure("all brokers have exited, and none was restarted");
     }
     await setTimeout(100, undefined, { ref: false });
   }
@@ -127,21 +129,23 @@ interface ChaosOptions {
 
 const verbs = [
   { name: "kill", signal: "SIGKILL", text: "kill -9 a broker", done: "killed" },
-  { name: "pause", signal: "SIGSTOP", text: "freeze a broker, its connections stay open", done: "paused" },
-  { name: "resume", signal: "SIGCONT", text: "let a paused broker run on", done: "resumed" },
+  { name: "pause", signal: "SIGSTOP", text: "freeze a broker; its connections stay open", done: "paused" },
+  { name: "resume", signal: "SIGCONT", text: "resume a paused broker", done: "resumed" },
 ] as const;
 
 export function addChaosCommands(program: Command): void {
   const chaos = program
     .command("chaos")
-    .description("make brokers of an `ottla dev` cluster fail, and bring them back");
+    .description("kill, pause and restart the brokers of an `ottla dev` cluster");
   for (const verb of verbs) {
     addTarget(chaos.command(verb.name).description(verb.text)).action((id: number, options: ChaosOptions) => {
       const { pid } = signalBroker(options.data, id, verb.signal);
       printResult(options, { broker: id, pid, done: verb.done });
     });
   }
-  addTarget(chaos.command("start").description("start a broker that is down, on its old data")).action(start);
+  addTarget(chaos.command("start").description("restart a stopped broker with its existing data")).action(
+    start,
+  );
 }
 
 function addTarget(command: Command): Command {
@@ -171,15 +175,15 @@ interface DemoOptions {
 export function addDemoCommand(program: Command): void {
   program
     .command("demo")
-    .description("three brokers, real input, kill -9 of a leader, and a check that nothing was lost")
+    .description("start three brokers, kill a leader under load, and verify that nothing was lost")
     .addArgument(
-      new Argument("[what]", "`streams`: an application whose instance is killed")
+      new Argument("[what]", "`streams` kills an instance of a Streams application instead")
         .choices(["failover", "streams"])
         .default("failover"),
     )
     .option("--input <file>", "any CSV with a header, JSON lines or text (default: 20,000 real flights)")
     .option("--data <dir>", "keep the cluster's data here (default: a temporary folder, removed at the end)")
-    .option("--no-throughput", "leave out the table of throughput against partitions")
+    .option("--no-throughput", "skip measuring throughput by partition count")
     .option("--json", "print the result as JSON at the end")
     .action(async (what: "failover" | "streams", options: DemoOptions) => {
       const { runDemo } = await import("../demo/run-demo.ts");

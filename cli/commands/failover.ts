@@ -33,19 +33,16 @@ export function addFailoverCommand(program: Command): void {
     "with --compose: the brokers' addresses as seen from this machine",
   );
   withConnection(program.command("failover"), bootstrap)
-    .description("make brokers fail under load, tell how long each part takes, check that nothing is lost")
+    .description("fail brokers under load, time each phase, and verify that nothing is lost")
     .requiredOption("--kill <whom>", "leader, controller, follower, random, or a broker's id", choice)
-    .option("--pause", "freeze it instead of kill -9: no connection closes")
-    .option("--isolate", "cut it off from everybody instead: it runs on, alone")
-    .option("--stop", "stop it gracefully instead")
-    .option("--rounds <n>", "how many failovers", wholeNumber(1, 1_000), 5)
-    .option("--rate <n>", "records a second in the background", wholeNumber(0, rateMax), 0)
-    .option(
-      "--data <dir>",
-      "fail the brokers of the `ottla dev` on this folder (default: a cluster of its own)",
-    )
-    .option("--compose <file>", "fail the containers of this compose file")
-    .option("--svg <file>", "write a picture of all rounds")
+    .option("--pause", "freeze the broker instead of killing it; its connections stay open")
+    .option("--isolate", "cut the broker off from the network instead of killing it")
+    .option("--stop", "stop the broker gracefully instead of killing it")
+    .option("--rounds <n>", "number of failovers", wholeNumber(1, 1_000), 5)
+    .option("--rate <n>", "background load in records per second", wholeNumber(0, rateMax), 0)
+    .option("--data <dir>", "use the `ottla dev` cluster in this folder (default: start a temporary cluster)")
+    .option("--compose <file>", "use the containers of this Compose file")
+    .option("--svg <file>", "write a chart of all rounds")
     .option("--json", "print JSON instead of a table")
     .action(runCommand);
 }
@@ -90,9 +87,7 @@ function strikeOf({ pause, isolate, stop }: FailoverCommandOptions): FailureKind
     (kind) => kind,
   ) as FailureKind[];
   if (asked.length > 1)
-    throw new UsageError(
-      `--${asked.join(" and --")} were given; a broker fails in one way: give one of them`,
-    );
+    throw new UsageError(`--${asked.join(" and --")} cannot be combined; choose one kind of failure`);
   return asked[0] ?? "kill";
 }
 
@@ -103,9 +98,11 @@ async function targetOf(
 ): Promise<FailoverTarget> {
   const { data, compose, bootstrap } = options;
   if (data !== undefined && compose !== undefined)
-    throw new UsageError("--data and --compose were given; name one cluster, or none for one of its own");
+    throw new UsageError("--data and --compose cannot be combined; omit both to use a temporary cluster");
   if (bootstrap !== undefined && compose === undefined)
-    throw new UsageError("--bootstrap goes with --compose: brokers of other clusters cannot be made to fail");
+    throw new UsageError(
+      "--bootstrap requires --compose: this command cannot stop the brokers of other clusters",
+    );
   if (compose !== undefined)
     return await (await import("../failover/compose-target.ts")).composeTarget(compose, bootstrap);
   if (data !== undefined) return (await import("../failover/dev-target.ts")).devTarget(data, strike);
@@ -122,5 +119,5 @@ async function show(report: FailoverReport, { json, svg }: FailoverCommandOption
   if (svg === undefined) return;
   const { failoverPicture } = await import("../failover/picture.ts");
   writeFiles({ svg }, { svg: () => failoverPicture(report) });
-  progress(`picture in ${svg}`);
+  progress(`chart written to ${svg}`);
 }

@@ -60,7 +60,7 @@ it.each([
     "a remark in a row",
     "orders,0,300\norders,1,200,checked\n",
     "line 2:",
-    "it has 4 cells, the first line 3",
+    "it has 4 cells, but the first line has 3",
   ],
   ["a fraction", "orders,0,300.5\n", "line 1:", '"300.5" should be a whole number'],
   ["a remark in the first row", "orders,1,200,checked\n", "line 1:", '"checked" should be a whole number'],
@@ -90,7 +90,7 @@ it.each([
   ["with a byte order mark", `\ufeff${plan}`, ""],
   ["in UTF-16", Buffer.from(`\ufeff${plan}`, "utf16le"), ""],
   ["with all that kafka-reassign-partitions prints", [...generated, plan, ""].join("\n"), ""],
-  ["that names folders", elsewhere, "names folders (log_dirs), which are not taken from a plan"],
+  ["that names folders", elsewhere, "sets log_dirs, which is ignored"],
 ])("cluster rebalance reads a plan %s", async (_name, content, says) => {
   const { code, out, err } = await given(["cluster", "rebalance", "--plan"], content);
   expect(err).toContain(says);

@@ -15,13 +15,9 @@ interface LagOptions extends ConnectionFlags {
 
 export function addGroupLagCommand(group: Command): void {
   withCluster(group.command("lag"))
-    .argument(
-      "[group...]",
-      "these groups, partition by partition (default: a line for each group)",
-      groupNames,
-    )
-    .description("how far groups are behind the ends of the logs")
-    .option("--watch <seconds>", "again and again, until Ctrl-C", wholeNumber(1, 86_400))
+    .argument("[group...]", "groups to show by partition (default: one line for each group)", groupNames)
+    .description("show consumer lag")
+    .option("--watch <seconds>", "repeat at this interval until Ctrl-C", wholeNumber(1, 86_400))
     .action(lag);
 }
 
@@ -37,7 +33,7 @@ async function lag(groups: string[], options: LagOptions): Promise<void> {
         const found = await untilAborted(stop.signal, lookUpLags(admin, groups), () => null);
         if (found !== null) show(found, groups.length > 0, options);
       } catch (error) {
-        // The command goes on when the cluster has a passing problem.
+        // The command continues after a transient error.
         if (!isTransient(error)) throw error;
         progress(`ottla: ${error.message}`);
       }
@@ -96,11 +92,11 @@ interface Described {
 
 export function addGroupDescribeCommand(group: Command): void {
   withCluster(group.command("describe"))
-    .argument("<group...>", "the groups", groupNames)
-    .description("state, members and what they read, and how far behind they are")
-    .option("--state", "the state")
-    .option("--members", "the members")
-    .option("--offsets", "what is committed, and the lag")
+    .argument("<group...>", "group ids", groupNames)
+    .description("show the state, members, assignments and lag of groups")
+    .option("--state", "show the state")
+    .option("--members", "show the members")
+    .option("--offsets", "show committed offsets and lag")
     .action(describeGroups);
 }
 
@@ -179,7 +175,7 @@ export function memberTable({ members }: GroupDescription): string {
   return table(["member", "client", "host", "instance", "partitions", "reads"], rows);
 }
 
-/** Has a column "open from" while a transaction is open: readers of committed records wait there. */
+/** Has a column "open from" while a transaction is open: read_committed consumers wait there. */
 export function lagTable(partitions: readonly PartitionLag[]): string {
   const isOpen = (one: PartitionLag): boolean => one.lastStableOffset < one.logEndOffset;
   const hasOpen = partitions.some(isOpen);

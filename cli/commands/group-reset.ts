@@ -43,37 +43,44 @@ const offset = wholeNumber(0);
 
 export function addGroupResetCommands(group: Command): void {
   withExecute(group.command("reset").alias("reset-offsets"))
-    .argument("<group>", "the group; nobody may be in it", groupName)
-    .description("read again, or pass over: put a group that has no members somewhere else")
+    .argument("<group>", "group id; the group must have no members", groupName)
+    .description("reset the offsets of an inactive group, to reprocess or skip records")
     .option(
       "--topic <topic[:p,p]>",
-      "in this topic, or these partitions; may be repeated",
+      "reset this topic or these partitions; may be repeated",
       parseTopicPartitions,
     )
-    .option("--all-topics", "in all topics in which it committed")
-    .option("--to-earliest", "to the oldest record that is there")
+    .option("--all-topics", "reset all topics for which the group has offsets")
+    .option("--to-earliest", "to the oldest available record")
     .option("--to-latest", "to the end")
-    .option("--to-current", "to where it is; to the end where nothing is committed")
+    .option("--to-current", "to the committed offset, or to the end if there is none")
     .option("--to-offset <n>", "to this offset", offset)
-    .option("--shift-by <n>", "so many offsets on, or back", wholeNumber(Number.MIN_SAFE_INTEGER))
-    .option("--to-time <time>", "to the first record of this time or later (ISO 8601 or unix ms)")
-    .option("--to-datetime <time>", "the same, as Kafka's tool calls it")
-    .option("--by-duration <duration>", "to the first record of so long ago or later (1h30m, PT1H30M)")
-    .option("--from-file <csv>", "to the offsets in a file of lines topic,partition,offset")
-    .option("--export", "print the plan as such a file")
+    .option(
+      "--shift-by <n>",
+      "move forward by n offsets, or back if n is negative",
+      wholeNumber(Number.MIN_SAFE_INTEGER),
+    )
+    .option("--to-time <time>", "to the first record at or after this time (ISO 8601 or Unix ms)")
+    .option("--to-datetime <time>", "alias of --to-time, as in kafka-consumer-groups")
+    .option(
+      "--by-duration <duration>",
+      "to the first record within this duration before now (1h30m, PT1H30M)",
+    )
+    .option("--from-file <csv>", "to the offsets in a CSV file with lines of topic,partition,offset")
+    .option("--export", "print the plan in the format of --from-file")
     .action(reset);
   withExecute(group.command("seek"))
-    .argument("<group>", "the group; nobody may be in it", groupName)
+    .argument("<group>", "group id; the group must have no members", groupName)
     .argument("<topic:partition>", "one partition", parsePartition)
-    .argument("<offset>", "the next record that the group is to read", offset)
-    .description("put a group that has no members at one offset of one partition")
+    .argument("<offset>", "offset of the next record to read", offset)
+    .description("set the offset of an inactive group in one partition")
     .action(seek);
 }
 
 async function reset(group: string, options: ResetOptions): Promise<void> {
   const { toDatetime } = options;
   if (toDatetime !== undefined && options.toTime !== undefined)
-    throw new UsageError("--to-time and --to-datetime are the same; give one");
+    throw new UsageError("--to-time and --to-datetime are aliases; use only one");
   const given = toDatetime === undefined ? options : { ...options, toTime: toDatetime };
   const target = resetTarget(given, Date.now());
   const request = await resetRequest(group, target, options);
@@ -99,10 +106,11 @@ async function resetRequest(
   const { topic: named = [], allTopics = false } = options;
   if (target.kind !== "file") {
     if (named.length > 0 === allTopics)
-      throw new UsageError("say where: --topic NAME, --topic NAME:0,1, or --all-topics");
+      throw new UsageError("specify either --topic NAME, --topic NAME:0,1, or --all-topics");
     return { target, topics: allTopics ? null : named, offsets: new Map() };
   }
-  if (named.length > 0 || allTopics) throw new UsageError("--from-file names the partitions itself");
+  if (named.length > 0 || allTopics)
+    throw new UsageError("--from-file names the partitions itself; omit --topic and --all-topics");
   const rows = parseOffsetsFile(await readTextFile(target.path, "--from-file"), target.path, group);
   const topics = rows.map(({ topic, partition }) => ({ topic, partitions: [partition] }));
   return { target, topics, offsets: new Map(rows.map((row) => [partitionKey(row), row.offset])) };
@@ -112,7 +120,7 @@ async function change(group: string, request: ResetRequest, options: DoneOptions
   const execute = isExecuted(options);
   await withAdmin(options, async (admin) => {
     const isThere = await refuseLive(admin, group);
-    if (!isThere) progress(`there is no group ${group} yet; what is committed makes it`);
+    if (!isThere) progress(`there is no group ${group} yet; committing offsets creates it`);
     const rows = await lookUpReset(admin, group, request);
     const changes = rows.filter((row) => row.new !== null).map((row) => ({ ...row, offset: row.new! }));
     if (execute)

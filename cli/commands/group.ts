@@ -33,13 +33,11 @@ const states: readonly GroupState[] = [
 const types: readonly GroupType[] = ["classic", "consumer", "share", "streams"];
 
 export function addGroupCommands(program: Command): void {
-  const group = program
-    .command("group")
-    .description("consumer groups: what they read, how far behind they are");
+  const group = program.command("group").description("inspect and manage consumer groups");
   withCluster(group.command("list"))
     .description("list all groups")
-    .option("--state <state>", "those in this state only; may be repeated", oneOf(states))
-    .option("--type <type>", "those of this type only: classic, consumer, share or streams", oneOf(types))
+    .option("--state <state>", "only groups in this state; may be repeated", oneOf(states))
+    .option("--type <type>", "only groups of this type: classic, consumer, share or streams", oneOf(types))
     .action(list);
   addGroupDescribeCommand(group);
   addGroupLagCommand(group);
@@ -47,16 +45,12 @@ export function addGroupCommands(program: Command): void {
   addGroupMembersCommand(group);
   withCluster(group.command("delete"))
     .argument("<group...>", "groups without members", groupNames)
-    .description("delete groups with all that they committed")
+    .description("delete groups and their committed offsets")
     .action(deleteGroups);
   withCluster(group.command("delete-offsets"))
-    .argument("<group>", "the group", groupName)
-    .description("forget what a group committed, in topics that it does not read now")
-    .option(
-      "--topic <topic[:p,p]>",
-      "of this topic, or of these partitions; may be repeated",
-      parseTopicPartitions,
-    )
+    .argument("<group>", "group id", groupName)
+    .description("delete a group's offsets for topics that it no longer subscribes to")
+    .option("--topic <topic[:p,p]>", "the topic or partitions; may be repeated", parseTopicPartitions)
     .action(deleteOffsets);
 }
 
@@ -68,7 +62,7 @@ async function list(options: ListOptions): Promise<void> {
       ...(type === undefined ? {} : { types: type }),
     });
     if (options.json) return printJson(groups);
-    if (groups.length === 0) progress("there are no such groups");
+    if (groups.length === 0) progress("no groups found");
     const rows = groups.map((one) => [one.groupId, one.type, one.state, one.protocolType, one.coordinatorId]);
     print(table(["group", "type", "state", "protocol", "coordinator"], rows));
   });
@@ -84,7 +78,7 @@ async function deleteGroups(groups: string[], options: ConnectionFlags): Promise
 
 async function deleteOffsets(group: string, options: DeleteOffsetsOptions): Promise<void> {
   const { topic: topics = [] } = options;
-  if (topics.length === 0) throw new UsageError("say of which topic: --topic NAME, or --topic NAME:0,1");
+  if (topics.length === 0) throw new UsageError("specify --topic NAME or --topic NAME:0,1");
   await withAdmin(options, async (admin) => {
     const committed = await admin.listGroupOffsets(group);
     // A deleted topic can still have committed offsets.
@@ -97,7 +91,7 @@ async function deleteOffsets(group: string, options: DeleteOffsetsOptions): Prom
     const partitions = [...ofWhole, ...named].map(({ topic, partition }) => ({ topic, partition }));
     if (partitions.length === 0) {
       const names = whole.join(", ");
-      throw new Error(`group ${group} has committed nothing in ${names}`);
+      throw new Error(`group ${group} has no committed offsets in ${names}`);
     }
     await admin.deleteGroupOffsets(group, partitions);
     if (options.json) return printJson({ group, partitions });
@@ -121,12 +115,12 @@ const repeated = (text: string, before: string[] = []): string[] => [...before, 
 
 function addGroupMembersCommand(group: Command): void {
   withCluster(group.command("remove-members"))
-    .argument("<group>", "the group", groupName)
-    .description("take members out of a group: those that are gone, and hold partitions until they time out")
-    .option("--instance <id>", "the static member of this group.instance.id; may be repeated", repeated)
-    .option("--member <id>", "the member of this member id; may be repeated", repeated)
-    .option("--all", "all members; those that still run join again by themselves")
-    .option("--reason <text>", "why, for the broker's log")
+    .argument("<group>", "group id", groupName)
+    .description("remove dead members from a group without waiting for their session timeout")
+    .option("--instance <id>", "the static member with this group.instance.id; may be repeated", repeated)
+    .option("--member <id>", "the member with this id; may be repeated", repeated)
+    .option("--all", "all members; those that are still running will rejoin")
+    .option("--reason <text>", "reason to record in the broker's log")
     .action(removeMembers);
 }
 
@@ -136,7 +130,7 @@ async function removeMembers(group: string, options: RemoveOptions): Promise<voi
     ...instance.map((instanceId) => ({ instanceId })),
     ...member.map((memberId) => ({ memberId })),
   ];
-  if (all === named.length > 0) throw new UsageError("say who: --instance ID, --member ID, or --all");
+  if (all === named.length > 0) throw new UsageError("specify either --instance ID, --member ID, or --all");
   await withAdmin(options, async (admin) => {
     const members = all ? "all" : named;
     const removed = await admin.removeGroupMembers(group, {
@@ -144,6 +138,6 @@ async function removeMembers(group: string, options: RemoveOptions): Promise<voi
       ...(reason === undefined ? {} : { reason }),
     });
     if (options.json) return printJson({ group, removed });
-    print(`took ${removed} ${removed === 1 ? "member" : "members"} out of ${group}`);
+    print(`removed ${removed} ${removed === 1 ? "member" : "members"} from ${group}`);
   });
 }

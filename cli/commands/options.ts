@@ -24,7 +24,7 @@ export function withCluster(command: Command): Command {
     .default(defaultServer, `"${defaultServer}", or another broker of that cluster if it is down`);
   return withConnection(command, bootstrap)
     .hook("preAction", (_, action) => fillBootstrap(action))
-    .option("--wait <seconds>", "how long a cluster that is being started may take to answer", wholeNumber(1))
+    .option("--wait <seconds>", "how long to wait for a cluster that is still starting", wholeNumber(1))
     .option("--json", "print JSON instead of a table");
 }
 
@@ -36,18 +36,18 @@ export interface ExecuteOptions extends ConnectionFlags {
 /** As `withCluster`, for a command that only says what it would do unless --execute is given. */
 export function withExecute(command: Command): Command {
   return withCluster(command)
-    .option("--execute", "do it; without, only say what would be done")
-    .option("--dry-run", "only say what would be done (as without --execute)");
+    .option("--execute", "apply the changes (default: only show them)")
+    .option("--dry-run", "show the changes without applying them (the default)");
 }
 
 /** Throws UsageError if both options are given. */
 export function isExecuted({ execute = false, dryRun = false }: ExecuteOptions): boolean {
-  if (execute && dryRun) throw new UsageError("--execute and --dry-run: which of the two?");
+  if (execute && dryRun) throw new UsageError("--execute and --dry-run cannot be combined");
   return execute;
 }
 
 /** For commands that have printed only their plan. */
-export const notExecuted = "nothing was changed; --execute does it";
+export const notExecuted = "nothing was changed; add --execute to apply this";
 
 async function fillBootstrap(command: Command): Promise<void> {
   if (command.getOptionValueSource("bootstrap") !== "default") return;
@@ -94,11 +94,12 @@ export function duration(text: string): number {
   throw new InvalidArgumentError("it should be a duration like 90s, 1h30m, 2d or PT1H30M.");
 }
 
-/** Parses a number of bytes, as 500000 or 20M. */
+/** Parses a number of bytes, such as 500000 or 20M. */
 export function byteCount(least = 1, most = Number.MAX_SAFE_INTEGER): (text: string) => number {
   return (text) => {
     const bytes = parseBytes(text);
-    if (bytes === null) throw new InvalidArgumentError("it should be a number of bytes, as 500000 or 20M.");
+    if (bytes === null)
+      throw new InvalidArgumentError("it should be a number of bytes, such as 500000 or 20M.");
     if (bytes < least) throw new InvalidArgumentError(`it should be at least ${least}.`);
     if (bytes > most) throw new InvalidArgumentError(`it should be at most ${most}.`);
     return bytes;
@@ -169,7 +170,7 @@ export async function withReader<T>(
   }
 }
 
-/** An attempt to connect keeps the process alive, also after the command has failed. */
+/** Short, because a pending connection keeps the process alive even after the command has failed. */
 const connectTimeoutMs = 5_000;
 
 /** Without --wait, it gives up as soon as `work` needs a broker whose advertised address is proven wrong. */
@@ -198,7 +199,7 @@ async function connected<T>(
   }
 }
 
-/** Does `work`. If a topic is unknown, the error names similar topics and the command that creates it. */
+/** Runs `work`. If a topic is unknown, the error names similar topics and the command that creates it. */
 export async function withTopicHelp<T>(options: ConnectionFlags, work: () => Promise<T>): Promise<T> {
   try {
     return await work();

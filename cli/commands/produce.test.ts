@@ -124,7 +124,7 @@ describe("produce", () => {
     expect((await heldBy(topic)).values.map(String)).toEqual(['{"id":"1"}', '{"id":"2"}', '{"id":"3"}']);
     const beyond = await produce(topic, ["--input", path, "--skip", "4"]);
     expect(beyond).toMatchObject({ code: 2 });
-    expect(beyond.err).toContain("has 3 records only");
+    expect(beyond.err).toContain("has only 3 records");
   });
 
   it("writes a long line where the topic allows it, and says how to where it does not", async () => {
@@ -171,7 +171,7 @@ describe("produce", () => {
       keySeparator: null,
       onProgress() {},
     });
-    expect([written, fault?.message]).toEqual([2, "stopped; the rest of f.txt: --skip 2"]);
+    expect([written, fault?.message]).toEqual([2, "stopped; to write the rest of f.txt: --skip 2"]);
     expect((await heldBy(topic)).values.map(String)).toEqual(["line 1", "line 2"]);
   });
 
@@ -189,7 +189,7 @@ describe("produce", () => {
   it.each([
     [["--input", "/nowhere/f.csv"], "cannot read --input /nowhere/f.csv: ENOENT"],
     [["--input", tmpdir()], "it is a folder"],
-    [["--key", "nr"], 'line 2: no column or field "nr"; there is id, name'],
+    [["--key", "nr"], 'line 2: no column or field "nr"; available: id, name'],
     [["--encoding", "klingon"], 'unknown encoding "klingon"'],
     [["--format", "csv", "--delimiter", "ab"], "one character"],
   ])("refuses %j", async (options, says) => {

@@ -42,16 +42,19 @@ const MiB = 1024 * 1024;
 
 export function addProduceCommand(program: Command): void {
   withCluster(program.command("produce <topic>"))
-    .description("write the lines of a file, or of standard input, as records")
+    .description("write records from a file or standard input to a topic")
     .option("--input <file>", "CSV with a header, JSON lines, a JSON array or text (default: standard input)")
-    .addOption(new Option("--format <name>", "what it is (default: found out)").choices(formatNames))
-    .option("--encoding <name>", "of the file, as windows-1252 (default: UTF-8, or what its first bytes say)")
-    .option("--delimiter <character>", "what divides the columns of a CSV (default: found out)", oneCharacter)
-    .option("--short-rows", "take rows of a CSV that lack their last cells")
-    .option("--skip <n>", "pass over the first n records: goes on after a failure", wholeNumber(0), 0)
-    .option("--key <column>", "column or JSON field that is the key")
-    .option("--key-separator <text>", "each line is KEY, this text, VALUE")
-    .option("--header <name=value>", "a header on every record; may be repeated", header)
+    .addOption(new Option("--format <name>", "input format (default: detected)").choices(formatNames))
+    .option(
+      "--encoding <name>",
+      "input encoding, such as windows-1252 (default: from the byte order mark, or UTF-8)",
+    )
+    .option("--delimiter <character>", "CSV delimiter (default: detected)", oneCharacter)
+    .option("--short-rows", "accept CSV rows with fewer cells than the header")
+    .option("--skip <n>", "skip the first n records, to resume after a failure", wholeNumber(0), 0)
+    .option("--key <column>", "column or JSON field to use as the key")
+    .option("--key-separator <text>", "split each line into key and value at this text")
+    .option("--header <name=value>", "add a header to every record; may be repeated", header)
     .option("--partition <n>", "write to this partition", wholeNumber(0))
     .addOption(
       new Option("--acks <acks>", "which acknowledgement to wait for")
@@ -59,18 +62,18 @@ export function addProduceCommand(program: Command): void {
         .default("all"),
     )
     .addOption(
-      new Option("--compression <codec>", "how batches are compressed")
+      new Option("--compression <codec>", "compression codec")
         .choices(["none", "gzip", "snappy", "lz4", "zstd"])
         .default("none"),
     )
-    .option("--batch-size <bytes>", "of the batches of records, as 500k", byteCount(1, 64 * MiB), 65_536)
-    .option("--max-record-size <bytes>", "of one record, as 5M", byteCount(100, 100 * MiB), MiB)
+    .option("--batch-size <bytes>", "batch size, such as 500k", byteCount(1, 64 * MiB), 65_536)
+    .option("--max-record-size <bytes>", "maximum record size, such as 5M", byteCount(100, 100 * MiB), MiB)
     .option(
       "--transactional-id <id>",
-      "all records in one transaction of this id: readers of committed records see all of them, or none",
+      "write all records in one transaction; read_committed consumers see all or none",
     )
     .addOption(
-      new Option("--transaction-timeout <duration>", "how long it may take")
+      new Option("--transaction-timeout <duration>", "transaction timeout")
         .argParser(duration)
         .default(60_000, "60s"),
     )
@@ -79,17 +82,17 @@ export function addProduceCommand(program: Command): void {
 }
 
 const help = `
-The format is found out from the content and the file's name:
-  csv, tsv  a record for each row: a JSON object with the names of the header
-  jsonl     a record for each line, as it stands there
-  json      a record for each element of an array
-  text      a record for each line, byte for byte
-gzip is unpacked. UTF-8 and UTF-16 are recognized; name other encodings.`;
+The format is detected from the content and the file name:
+  csv, tsv  one record per row: a JSON object keyed by column name
+  jsonl     one record per line, unchanged
+  json      one record per array element
+  text      one record per line, byte for byte
+gzip, UTF-8 and UTF-16 are detected; other encodings need --encoding.`;
 
 function oneCharacter(text: string): string {
   const character = text === "\\t" ? "\t" : text;
   if (character.length === 1 && character !== '"') return character;
-  throw new InvalidArgumentError('it should be one character, as ";", or \\t for a tab.');
+  throw new InvalidArgumentError('it should be one character, such as ";", or \\t for a tab.');
 }
 
 function header(text: string, before: Record<string, string> | undefined): Record<string, string> {
@@ -109,7 +112,9 @@ async function produce(topic: string, options: ProduceOptions): Promise<void> {
   const input = await openInput(inputOptions(options));
   const { transactionalId, transactionTimeout: transactionTimeoutMs } = options;
   if (input.format.kind === "csv" && input.format.isFound)
-    progress("this looks like a table, and is read as one; to write its lines as they are: --format text");
+    progress(
+      "this looks like a table, so it is read as CSV; to write its lines unchanged, use --format text",
+    );
   const producer = new Producer({
     ...connectionOf(options),
     acks: options.acks === "all" ? "all" : options.acks === "1" ? 1 : 0,
@@ -128,7 +133,7 @@ async function produce(topic: string, options: ProduceOptions): Promise<void> {
   const { key = null, keySeparator = null, partition } = options;
   const stop = new AbortController();
   const end = (): void => stop.abort();
-  // The first signal stops in order; a second one ends the process at once.
+  // The first signal stops gracefully; a second one ends the process at once.
   for (const signal of ["SIGINT", "SIGTERM"]) process.once(signal, end);
   const { written, failed, fault } = await writeAll({
     producer,
@@ -154,7 +159,7 @@ async function produce(topic: string, options: ProduceOptions): Promise<void> {
   await withTopicHelp(options, () => Promise.reject(reason));
 }
 
-/** The coordinator has aborted the transaction. The records that came after that have another error. */
+/** The coordinator has aborted the transaction. The records sent after that fail with a different error. */
 function tooSlow(fault: Error, timeoutMs: number): Error {
   if (isUsageError(fault)) return fault;
   const limit = `the transaction took longer than ${spanText(timeoutMs)}`;
@@ -163,8 +168,8 @@ function tooSlow(fault: Error, timeoutMs: number): Error {
 
 function checkTransaction({ transactionalId, acks }: ProduceOptions): void {
   if (transactionalId === undefined) return;
-  if (transactionalId === "") throw new UsageError("--transactional-id: it is empty; name the producer");
-  if (acks !== "all") throw new UsageError("--transactional-id goes with --acks all, the default");
+  if (transactionalId === "") throw new UsageError("--transactional-id must not be empty");
+  if (acks !== "all") throw new UsageError("--transactional-id requires --acks all, the default");
 }
 
 function inputOptions(options: ProduceOptions): InputOptions {

@@ -35,11 +35,11 @@ interface RebalanceOptions extends MoveOptions {
 
 export function addRebalanceCommand(cluster: Command): void {
   withMoves(withCluster(cluster.command("rebalance")))
-    .description("show how partitions would be spread evenly over the brokers; --execute moves them")
-    .option("--execute", "carry the plan out")
-    .option("--save <file>", "write the plan there, in the format of kafka-reassign-partitions")
-    .option("--plan <file>", "take the plan from there instead of making one")
-    .option("--cancel", "call back whatever is on its way, and take off the throttle")
+    .description("plan an even distribution of partitions over the brokers; --execute applies it")
+    .option("--execute", "apply the plan")
+    .option("--save <file>", "write the plan to this file, in the format of kafka-reassign-partitions")
+    .option("--plan <file>", "read the plan from this file instead of computing one")
+    .option("--cancel", "cancel all reassignments in progress and remove the throttle")
     .action(rebalance);
 }
 
@@ -47,10 +47,10 @@ export function withMoves(command: Command): Command {
   return command
     .option(
       "--throttle <bytes>",
-      "bytes a second that each broker gives to new replicas, as 20M",
+      "limit each broker's reassignment traffic, in bytes per second, such as 20M",
       byteCount(),
     )
-    .option("--at-once <n>", "partitions on their way at a time", wholeNumber(1, 10_000), 50);
+    .option("--at-once <n>", "number of partitions to move at a time", wholeNumber(1, 10_000), 50);
 }
 
 async function rebalance(options: RebalanceOptions): Promise<void> {
@@ -63,7 +63,7 @@ async function rebalance(options: RebalanceOptions): Promise<void> {
     if (!options.execute) {
       if (options.json) return printJson(plan);
       showPlan(plan);
-      if (plan.moves.length > 0) print("nothing was moved yet: --execute does");
+      if (plan.moves.length > 0) print("nothing was moved; add --execute to apply the plan");
       return;
     }
     if (!options.json) showPlan(plan);
@@ -78,8 +78,8 @@ async function rebalance(options: RebalanceOptions): Promise<void> {
 function evened({ brokers, partitions, away }: ClusterPicture): BalancePlan {
   if (away.length > 0) {
     throw new ClusterFailure(
-      `broker ${away.join(", ")} is not up and holds replicas; bring it back first, or take what it holds ` +
-        `to others with: ${ottlaCommand(`broker drain ${away[0]}`)}`,
+      `broker ${away.join(", ")} is down and holds replicas; restart it first, or move its replicas ` +
+        `to other brokers with: ${ottlaCommand(`broker drain ${away[0]}`)}`,
     );
   }
   return planBalance({ brokers: brokers.map((one) => ({ ...one, standing: "takes" })), partitions });
@@ -88,14 +88,14 @@ function evened({ brokers, partitions, away }: ClusterPicture): BalancePlan {
 async function planFrom(file: string, { brokers, partitions }: ClusterPicture): Promise<BalancePlan> {
   const { replicas: wanted, namesFolders } = parsePlanFile(await readTextFile(file, "--plan"), file);
   if (namesFolders) {
-    const remedy = "a broker chooses the folder of a new replica, and one that it has stays where it is";
-    progress(`${file} names folders (log_dirs), which are not taken from a plan: ${remedy}`);
+    const remedy = "brokers choose the directory of a new replica, and existing replicas stay where they are";
+    progress(`${file} sets log_dirs, which is ignored: ${remedy}`);
   }
   const there = new Set(partitions.map(({ topic, partition }) => `${topic}-${partition}`));
   const unknown = [...wanted.keys()].find((name) => !there.has(name));
   if (unknown !== undefined)
     throw new ClusterFailure(
-      `${unknown}, which ${file} names, is not in the cluster; take it out of the plan`,
+      `${unknown}, which ${file} names, is not in the cluster; remove it from the plan`,
     );
   const none = planBalance({ brokers: brokers.map((one) => ({ ...one, standing: "keeps" })), partitions });
   const moves = partitions.flatMap(({ topic, partition, replicas: from, bytes }) => {
@@ -129,10 +129,12 @@ async function cancel(admin: Admin, { json }: ConnectionFlags): Promise<void> {
   await unthrottle(admin, { brokers: brokers.map(({ id }) => id), topics });
   const cancelled = outcomes.filter(({ error }) => error === null);
   if (json) printJson({ cancelled: cancelled.map(({ topic, partition }) => ({ topic, partition })) });
-  else if (moving.length === 0) print("nothing is on its way");
-  else print(`${cancelled.length} partitions go back to where they were`);
+  else if (moving.length === 0) print("no reassignment is in progress");
+  else print(`${cancelled.length} reassignments were cancelled`);
   if (refused.length > 0)
-    throw new ClusterFailure(`${refused.length} could not be called back: ${refused[0]!.error!.message}`);
+    throw new ClusterFailure(
+      `${refused.length} reassignments could not be cancelled: ${refused[0]!.error!.message}`,
+    );
 }
 
 interface RunPlanOptions {
@@ -164,13 +166,13 @@ export function showPlan({ moves, before, after, stuck }: BalancePlan): void {
   const bytes = moves.reduce((sum, move) => sum + move.bytes, 0);
   print(
     moves.length === 0
-      ? "nothing is to be moved"
+      ? "nothing needs to move"
       : `${moves.length} partitions change: ${copied.length} are copied (${bytesText(bytes)}), ` +
           `${moves.length - copied.length} only get another preferred leader`,
   );
   for (const { topic, partition, broker, why } of stuck.slice(0, shownStuckMax))
     print(`${topic}-${partition} must stay on broker ${broker}: ${why}`);
-  if (stuck.length > shownStuckMax) print(`so must ${stuck.length - shownStuckMax} others`);
+  if (stuck.length > shownStuckMax) print(`and ${stuck.length - shownStuckMax} more cannot move`);
 }
 
 /** Carries the plan out and shows progress. Throws ClusterFailure if the cluster refused a move. */
@@ -190,8 +192,8 @@ export async function runPlan(
   if (options.throttle !== null) await throttle(admin, held, options.throttle);
   // The moves continue without this process, at the same rate.
   const interrupted = (): void => {
-    const rate = options.throttle === null ? "" : " and takes off the throttle, which stays until then";
-    progress(`\nwhat is on its way goes on; \`ottla cluster rebalance --cancel\` calls it back${rate}`);
+    const rate = options.throttle === null ? "" : " and removes the throttle, which stays until then";
+    progress(`\nreassignments in progress continue; \`ottla cluster rebalance --cancel\` stops them${rate}`);
     process.exit(1);
   };
   process.once("SIGINT", interrupted);
@@ -216,8 +218,8 @@ async function unthrottleOnceThere(admin: Admin, held: Throttled): Promise<void>
   const moving = await admin.listPartitionReassignments();
   if (moving.length === 0) return unthrottle(admin, held);
   progress(
-    `${moving.length} partitions are still on their way, throttled; the throttle goes with the next ` +
-      "`ottla cluster rebalance --execute --throttle BYTES` that ends, or with --cancel",
+    `${moving.length} partitions are still moving, throttled; the throttle is removed when the next ` +
+      "`ottla cluster rebalance --execute --throttle BYTES` finishes, or by --cancel",
   );
 }
 
@@ -240,11 +242,11 @@ function reporter(isQuiet: boolean): { show: (progress: Progress) => void; end: 
 
 const barWidth = 24;
 
-export function moveProgressText({ done, of, bytes, ofBytes, underWay }: Progress): string {
+export function moveProgressText({ done, of, bytes, ofBytes, inProgress }: Progress): string {
   const filled = Math.round((barWidth * done) / of);
   const bar = `${"#".repeat(filled)}${".".repeat(barWidth - filled)}`;
   const named =
-    underWay.slice(0, 2).join(", ") + (underWay.length > 2 ? ` and ${underWay.length - 2} more` : "");
-  const rest = underWay.length === 0 ? "" : `, on the way: ${named}`;
+    inProgress.slice(0, 2).join(", ") + (inProgress.length > 2 ? ` and ${inProgress.length - 2} more` : "");
+  const rest = inProgress.length === 0 ? "" : `, moving: ${named}`;
   return `${bar} ${done} of ${of} partitions, ${bytesText(bytes)} of ${bytesText(ofBytes)}${rest}`;
 }

@@ -1,6 +1,6 @@
 // adapter: `ottla start` runs one node in the foreground. `ottla container` does the same in the container
-// image, configured as Apache Kafka's image is: by the environment, and by a mounted server.properties below
-// it.
+// image, configured as Apache Kafka's image is: by the environment, which overrides a mounted
+// server.properties.
 import { createHash } from "node:crypto";
 import { lookup } from "node:dns/promises";
 import { accessSync, constants, existsSync, readFileSync, rmSync, writeFileSync } from "node:fs";
@@ -19,10 +19,10 @@ export function addStartCommand(program: Command): void {
   program
     .command("start")
     .description("run one broker and/or controller in the foreground")
-    .option("--config <file>", "properties file, with Kafka's names")
+    .option("--config <file>", "properties file with Kafka's setting names")
     .option(
       "--set <name=value>",
-      "a setting, over the file and the environment; may be repeated",
+      "a setting that overrides the file and the environment; may be repeated",
       configSetting,
     )
     .action(async (options: StartOptions) => {
@@ -50,10 +50,14 @@ export function addContainerCommand(program: Command): void {
   program
     .command("container")
     .description("run one node as the container image does: settings from KAFKA_* and CLUSTER_ID")
-    .option("--config <file>", "properties file under the environment, if it is there", mountedFile)
+    .option(
+      "--config <file>",
+      "properties file, read if it exists; the environment overrides it",
+      mountedFile,
+    )
     .option(
       "--data <folder>",
-      "where data goes when neither log.dirs nor a mounted volume says",
+      "data folder to use if log.dirs is not set and no volume is mounted",
       "/var/lib/ottla",
     )
     .action(run);

@@ -29,17 +29,25 @@ export function addTopicCommands(program: Command): void {
   const topic = program.command("topic").description("create, list, describe, change and delete topics");
   withCluster(topic.command("create <name>"))
     .description("create a topic")
-    .option("--partitions <n>", "how many partitions (default: the cluster's num.partitions)", wholeNumber(1))
-    .option("--replication <n>", "replicas of each (default: 3, or the number of brokers)", wholeNumber(1))
+    .option(
+      "--partitions <n>",
+      "number of partitions (default: the cluster's num.partitions)",
+      wholeNumber(1),
+    )
+    .option(
+      "--replication <n>",
+      "replication factor (default: 3, or the number of brokers if fewer)",
+      wholeNumber(1),
+    )
     .option("--config <name=value>", "a topic setting; may be repeated", configSetting)
-    .option("--if-not-exists", "leave a topic that is there as it is")
+    .option("--if-not-exists", "do nothing if the topic already exists")
     .action(create);
   withCluster(topic.command("list"))
     .description("list all topics")
-    .option("--names", "names only, one a line")
+    .option("--names", "print only the names, one per line")
     .action(list);
   withCluster(topic.command("describe <name...>"))
-    .description("partitions, leaders and in-sync replicas")
+    .description("show partitions, leaders and in-sync replicas")
     .action(describe);
   withCluster(topic.command("delete <name...>"))
     .description("delete topics with all their records")
@@ -59,7 +67,7 @@ async function create(name: string, options: CreateOptions): Promise<void> {
       ? await createTopicIfMissing(admin, wanted)
       : (await admin.createTopics([wanted]))[0];
     await admin.waitForTopic(name);
-    if (made === null) return options.json ? printJson({ name }) : print(`${name} is there already`);
+    if (made === null) return options.json ? printJson({ name }) : print(`${name} already exists`);
     if (options.json) printJson(made);
     else print(`created ${name} with ${made!.partitions} partitions and ${made!.replicationFactor} replicas`);
   });
@@ -114,14 +122,14 @@ interface DeleteRecordsOptions extends ConnectionFlags {
 
 function addTopicChangeCommands(topic: Command): void {
   withCluster(topic.command("alter <name>"))
-    .description("add partitions (settings are changed by `ottla config`)")
-    .option("--partitions <n>", "how many there are to be, in all", wholeNumber(1))
-    .option("--validate-only", "only say whether the cluster would do it")
+    .description("add partitions (to change settings, use `ottla config`)")
+    .option("--partitions <n>", "new total number of partitions", wholeNumber(1))
+    .option("--validate-only", "validate the change without applying it")
     .action(alter);
   withCluster(topic.command("delete-records <name>"))
-    .description("delete the records before an offset, for good")
-    .option("--before <offset>", 'the first offset that stays, or "all"', offsetOrAll)
-    .option("--partition <n>", "of this partition only (needed with an offset)", wholeNumber(0))
+    .description("permanently delete the records before an offset")
+    .option("--before <offset>", 'the first offset to keep, or "all"', offsetOrAll)
+    .option("--partition <n>", "only this partition (required with an offset)", wholeNumber(0))
     .action(deleteRecords);
 }
 
@@ -133,20 +141,20 @@ function offsetOrAll(text: string): number | "all" {
 
 async function alter(name: string, options: AlterOptions): Promise<void> {
   const { partitions, validateOnly = false } = options;
-  if (partitions === undefined) throw new UsageError("say how many partitions: --partitions N");
+  if (partitions === undefined) throw new UsageError("specify the new total with --partitions N");
   await withAdmin(options, async (admin) => {
     await admin.createPartitions([{ topic: name, partitions }], { validateOnly });
     if (!validateOnly) await admin.waitForTopic(name);
     if (options.json) printJson({ name, partitions, validateOnly });
-    else print(validateOnly ? "the cluster would do it" : `${name} has ${partitions} partitions now`);
+    else print(validateOnly ? "the change is valid" : `${name} has ${partitions} partitions now`);
   });
 }
 
 async function deleteRecords(name: string, options: DeleteRecordsOptions): Promise<void> {
   const { before, partition } = options;
-  if (before === undefined) throw new UsageError("say what goes: --before OFFSET, or --before all");
+  if (before === undefined) throw new UsageError("specify --before OFFSET or --before all");
   if (before !== "all" && partition === undefined)
-    throw new UsageError("an offset is one of a partition: add --partition N");
+    throw new UsageError("each partition has its own offsets; add --partition N");
   await withAdmin(options, async (admin) => {
     const partitions = partition === undefined ? null : [partition];
     const found = await listPartitions(admin, [{ topic: name, partitions }]);

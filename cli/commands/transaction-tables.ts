@@ -13,7 +13,7 @@ import { visible } from "../output/visible.ts";
 /** The transaction is open, or its outcome is being written. */
 export const openStates: readonly TransactionState[] = ["Ongoing", "PrepareCommit", "PrepareAbort"];
 
-/** How long the transaction is open; null: it has ended. */
+/** How long the transaction has been open; null if it has ended. */
 export function openMsOf({ state, startedAtMs }: TransactionDescription, nowMs: number): number | null {
   return openStates.includes(state) && startedAtMs >= 0 ? Math.max(0, nowMs - startedAtMs) : null;
 }
@@ -29,7 +29,7 @@ export function transactionTable(transactions: readonly TransactionDescription[]
 
 const shortNamesMax = 24;
 
-/** The partitions, or how many they are if they do not fit into a column; null: none. */
+/** The partitions, or their count if they do not fit in a column; null if there are none. */
 function shortNames(partitions: TransactionDescription["partitions"]): string | null {
   if (partitions.length === 0) return null;
   const names = partitionNames(partitions);

@@ -1,5 +1,5 @@
-// adapter: `ottla transactions hanging | abort`: transactions that keep readers of committed records waiting.
-// `abort` only says what it would do unless --execute is given.
+// adapter: `ottla transactions hanging | abort`: transactions that block read_committed consumers.
+// `abort` only shows its plan unless --execute is given.
 import type { Command } from "commander";
 import type { Admin, HangingQuery, HangingTransaction, TransactionDescription } from "../../client/index.ts";
 import { listPartitions } from "../../client/operations/reset/look-up.ts";
@@ -33,12 +33,12 @@ interface AbortOptions extends ExecuteOptions, Search {
 
 export function addAbortCommands(transactions: Command): void {
   withSearch(withCluster(transactions.command("hanging")))
-    .description("open transactions that nobody will end: readers of committed records wait there for ever")
+    .description("find open transactions that no coordinator will end, which block read_committed consumers")
     .action(hanging);
   withSearch(withExecute(transactions.command("abort")))
-    .argument("[id...]", "transactional ids; their producers cannot go on, new ones can")
-    .description("abort what a producer has left open, or what hangs, so that readers go on")
-    .option("--hanging", "what `ottla transactions hanging` finds")
+    .argument("[id...]", "transactional ids; their current producers are fenced")
+    .description("abort open or hanging transactions to unblock consumers")
+    .option("--hanging", "abort the transactions that `ottla transactions hanging` finds")
     .action(abort);
 }
 
@@ -47,7 +47,7 @@ function withSearch(command: Command): Command {
     .option("--topic <topic[:p,p]>", "only in this topic; may be repeated", parseTopicPartitions)
     .option(
       "--idle-for <duration>",
-      "only without a record for so long (default: 15m, the longest timeout)",
+      "only transactions idle for this long (default: 15m, the maximum timeout)",
       duration,
     );
 }
@@ -56,9 +56,9 @@ async function hanging(options: HangingOptions): Promise<void> {
   await withAdmin(options, async (admin) => {
     const found = await search(admin, options);
     if (options.json) return printJson(found);
-    if (found.length === 0) return progress("no transaction hangs");
+    if (found.length === 0) return progress("no hanging transactions");
     print(hangingTable(found, Date.now()));
-    progress(`to end them: ${ottlaCommand("transactions abort --hanging --execute")}`);
+    progress(`to abort them: ${ottlaCommand("transactions abort --hanging --execute")}`);
   });
 }
 
@@ -72,10 +72,9 @@ async function search(admin: Admin, { topic, idleFor }: Search): Promise<Hanging
 
 async function abort(ids: string[], options: AbortOptions): Promise<void> {
   const isOfHanging = options.hanging === true;
-  if (ids.length > 0 === isOfHanging)
-    throw new UsageError("say which: transactional ids, or --hanging for those that nobody will end");
+  if (ids.length > 0 === isOfHanging) throw new UsageError("specify either transactional ids or --hanging");
   if (!isOfHanging && (options.topic !== undefined || options.idleFor !== undefined))
-    throw new UsageError("--topic and --idle-for go with --hanging; an id is aborted in all its partitions");
+    throw new UsageError("--topic and --idle-for require --hanging; an id is aborted in all its partitions");
   const executed = isExecuted(options);
   await withAdmin(options, async (admin) => {
     if (isOfHanging) await abortHanging(admin, options, executed);
@@ -90,14 +89,15 @@ async function abortIds(
   executed: boolean,
 ): Promise<void> {
   const described = await describeAll(admin, ids);
-  // A producer that has nothing open can go on, and one whose outcome is decided cannot change it.
+  // Only ongoing transactions are aborted: an idle producer may continue, and a decided outcome cannot
+  // change.
   const open = described.filter(({ state }) => state === "Ongoing");
   if (executed && open.length > 0)
     await admin.fenceProducers(open.map(({ transactionalId }) => transactionalId));
   if (json) return printJson({ executed, transactions: open });
   print(transactionTable(described, Date.now()));
   if (open.length === 0) progress("no transaction is open: there is nothing to abort");
-  else progress(executed ? "aborted; the producers that had them open cannot go on" : notExecuted);
+  else progress(executed ? "aborted; the producers that had them open are fenced" : notExecuted);
 }
 
 /** Rejects with ClusterFailure for ids that do not exist. */
@@ -114,7 +114,7 @@ async function abortHanging(admin: Admin, options: AbortOptions, executed: boole
   const found = await search(admin, options);
   if (executed) for (const one of found) await admin.abortTransaction(one);
   if (options.json) return printJson({ executed, transactions: found });
-  if (found.length === 0) return progress("no transaction hangs");
+  if (found.length === 0) return progress("no hanging transactions");
   print(hangingTable(found, Date.now()));
   progress(executed ? "aborted" : notExecuted);
 }

@@ -63,7 +63,7 @@ describe("transactions", () => {
     const open = await ottla(["transactions", "list", "--state", "ongoing", "--json"]);
     expect(JSON.parse(open.out)).toMatchObject([{ transactionalId: "billing-1", state: "Ongoing" }]);
     const long = await ottla(["transactions", "list", "--open-for", "1h"]);
-    expect(long).toMatchObject({ code: 0, err: "there are no such transactions\n" });
+    expect(long).toMatchObject({ code: 0, err: "no transactions found\n" });
 
     const described = linesOf(await ottla(["transactions", "describe", "billing-1"]));
     expect(described[0]).toBe("transactional id billing-1  Ongoing");
@@ -81,7 +81,7 @@ describe("transactions", () => {
 
     expect(await valuesIn(topic, "read_committed")).toEqual(["plain"]);
     const planned = await ottla(["transactions", "abort", "billing-1"]);
-    expect(planned).toMatchObject({ code: 0, err: "nothing was changed; --execute does it\n" });
+    expect(planned).toMatchObject({ code: 0, err: "nothing was changed; add --execute to apply this\n" });
     expect(await valuesIn(topic, "read_committed")).toEqual(["plain"]);
     expect(await ottla(["transactions", "abort", "billing-1", "--execute"])).toMatchObject({ code: 0 });
     expect(await valuesIn(topic, "read_committed")).toEqual(["plain", "committed"]);
@@ -98,7 +98,7 @@ describe("transactions", () => {
     expect(await ottla(["transactions", "hanging", "--idle-for", "0s"])).toMatchObject({
       code: 0,
       out: "",
-      err: "no transaction hangs\n",
+      err: "no hanging transactions\n",
     });
     // A tombstone makes the coordinator forget the id when it loads its records again.
     const key = encodeRecordPart(recordSchemas.TransactionLogKey, 0, { transactionalId: "lost" });
@@ -111,7 +111,7 @@ describe("transactions", () => {
     const found = await ottla(["transactions", "hanging", "--topic", topic, "--idle-for", "0s"]);
     expect(linesOf(found)[1]).toMatch(new RegExp(`^${topic} +0 +0 +\\d+ +\\d+ +\\d+ s$`));
     const abort = ["transactions", "abort", "--hanging", "--topic", topic, "--idle-for", "0s"];
-    expect((await ottla(abort)).err).toBe("nothing was changed; --execute does it\n");
+    expect((await ottla(abort)).err).toBe("nothing was changed; add --execute to apply this\n");
     expect(await ottla([...abort, "--execute"])).toMatchObject({ code: 0, err: "aborted\n" });
     await cluster.producer().send({ topic, value: "after" });
     expect(await valuesIn(topic, "read_committed")).toEqual(["after"]);
@@ -131,10 +131,10 @@ describe("transactions", () => {
   });
 
   it.each([
-    [["abort"], "say which: transactional ids, or --hanging"],
-    [["abort", "a", "--hanging"], "say which: transactional ids, or --hanging"],
-    [["abort", "a", "--topic", "t"], "--topic and --idle-for go with --hanging"],
-    [["abort", "a", "--execute", "--dry-run"], "which of the two?"],
+    [["abort"], "specify either transactional ids or --hanging"],
+    [["abort", "a", "--hanging"], "specify either transactional ids or --hanging"],
+    [["abort", "a", "--topic", "t"], "--topic and --idle-for require --hanging"],
+    [["abort", "a", "--execute", "--dry-run"], "cannot be combined"],
     [["list", "--state", "Sleepy"], "it should be one of Ongoing"],
     [["list", "--open-for", "long"], "it should be a duration like 90s"],
   ])("refuse %j", async (args, text) => {

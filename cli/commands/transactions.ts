@@ -1,5 +1,5 @@
-// adapter: `ottla transactions list | describe | producers`: who writes in transactions, and what is open.
-// The other subcommands are in transactions-abort.ts.
+// adapter: `ottla transactions list | describe | producers`: transactional producers and their open
+// transactions. The other subcommands are in transactions-abort.ts.
 import type { Command } from "commander";
 import type { TransactionDescription, TransactionState } from "../../client/index.ts";
 import { listPartitions } from "../../client/operations/reset/look-up.ts";
@@ -26,21 +26,23 @@ const stateNames: readonly TransactionState[] = [
 ];
 
 export function addTransactionCommands(program: Command): void {
-  const transactions = program
-    .command("transactions")
-    .description("transactions of producers: what is open, and what hangs");
+  const transactions = program.command("transactions").description("inspect and abort transactions");
   withCluster(transactions.command("list"))
-    .description("the transactional ids, with their open transactions")
-    .option("--state <state>", "those in this state only; may be repeated", oneOf(stateNames))
-    .option("--open-for <duration>", "only transactions that are open for longer (90s, 1h30m)", duration)
+    .description("list transactional ids and their open transactions")
+    .option("--state <state>", "only transactions in this state; may be repeated", oneOf(stateNames))
+    .option(
+      "--open-for <duration>",
+      "only transactions that have been open for longer than this (90s, 1h30m)",
+      duration,
+    )
     .action(list);
   withCluster(transactions.command("describe"))
     .argument("<id...>", "transactional ids")
-    .description("state, producer, timeout and partitions")
+    .description("show the state, producer, timeout and partitions")
     .action(describe);
   withCluster(transactions.command("producers"))
     .argument("<topic[:p,p]...>", "a topic, or some of its partitions", parseTopicPartitions)
-    .description("the producers that have lately written to partitions, and where their transactions begin")
+    .description("show the active producers of partitions, and where their open transactions start")
     .action(producers);
   addAbortCommands(transactions);
 }
@@ -62,7 +64,7 @@ async function list(options: ListOptions): Promise<void> {
     // An id can expire after it was listed.
     const described = (await admin.describeTransactions(ids, { skipMissing: true })).filter(isWanted);
     if (options.json) return printJson(described);
-    if (described.length === 0) progress("there are no such transactions");
+    if (described.length === 0) progress("no transactions found");
     print(transactionTable(described, nowMs));
   });
 }
@@ -79,8 +81,7 @@ async function producers(topics: TopicPartitions[], options: ConnectionFlags): P
   await withAdmin(options, async (admin) => {
     const described = await admin.describeProducers(await listPartitions(admin, topics));
     if (options.json) return printJson(described);
-    if (described.every((one) => one.producers.length === 0))
-      progress("no producer has written there lately");
+    if (described.every((one) => one.producers.length === 0)) progress("no active producers");
     print(producerTable(described, Date.now()));
   });
 }

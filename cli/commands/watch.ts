@@ -23,13 +23,17 @@ export function addWatchCommand(program: Command): void {
   ).env("KAFKA_BOOTSTRAP");
   withConnection(program.command("watch"), bootstrap)
     .description("show a live view of brokers, partitions, events and write latency")
-    .option("--data <dir>", "the folder of an `ottla dev`, which says where everything is")
-    .option("--http <host:port,...>", "the HTTP listeners of the brokers (ottla.http.listener)", addresses)
-    .option("--topic <name>", "partitions and events of this topic only")
-    .option("--no-canary", "write nothing: without it ten small records a second go to __ottla_canary")
-    .option("--once", "show one picture and end; nothing is written")
-    .option("--plain", "tell what happens line by line, as it does where there is no terminal")
-    .option("--json", "a line of JSON every second, or one with --once")
+    .option("--data <dir>", "take all addresses from the data folder of an `ottla dev` cluster")
+    .option(
+      "--http <host:port,...>",
+      "the brokers' HTTP listeners (ottla.http.listener; default: each client port + 2)",
+      addresses,
+    )
+    .option("--topic <name>", "show only this topic's partitions and events")
+    .option("--no-canary", "do not write the ten small test records per second to __ottla_canary")
+    .option("--once", "print one snapshot and exit, without writing records")
+    .option("--plain", "print events line by line (the default without a terminal)")
+    .option("--json", "print a line of JSON every second, or just one with --once")
     .action(run);
 }
 
@@ -37,7 +41,7 @@ function addresses(text: string): string[] {
   const all = text.split(",").map((address) => address.trim().replace(/^http:\/\//, ""));
   for (const address of all)
     if (!/^\S+:\d{1,5}$/.test(address))
-      throw new InvalidArgumentError(`"${address}" should be HOST:PORT, as 127.0.0.1:9094.`);
+      throw new InvalidArgumentError(`"${address}" should be HOST:PORT, such as 127.0.0.1:9094.`);
   return all;
 }
 
@@ -45,7 +49,7 @@ async function run(options: WatchCommandOptions, command: Command): Promise<void
   const { data, http, topic, canary, json = false, plain = false, once = false } = options;
   if (data !== undefined && command.getOptionValueSource("bootstrap") === "cli")
     throw new UsageError(
-      "--bootstrap and --data were given; the folder says where the brokers are: give one",
+      "--bootstrap and --data cannot be combined: the folder already has the brokers' addresses",
     );
   const file = data === undefined ? null : readCluster(data);
   const bootstrap = file?.bootstrap ?? options.bootstrap ?? (await defaultBootstrap(options));

@@ -73,7 +73,7 @@ describe("a cluster that is asked", () => {
     const { state, ask } = setUp();
     state.fenced = [3];
     expect(problemsOf(await ask())).toEqual([
-      expect.stringContaining("broker 3 (b3:9092) answers, but is fenced: it leads nothing"),
+      expect.stringContaining("broker 3 (b3:9092) answers, but is fenced: it leads no partitions"),
     ]);
   });
 

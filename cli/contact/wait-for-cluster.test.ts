@@ -71,7 +71,7 @@ describe("the first contact", () => {
     cluster.fault = () => ({ kind: "silence", carriedOut: false });
     const silent = await attempt("b1:9092");
     expect(silent.message).toContain(
-      "b1:9092: no answer within 5 s. What to do: see whether the broker runs",
+      "b1:9092: no answer within 5 s. What to do: check that the broker is running",
     );
     cluster.fault = () => ({ kind: "cutBefore" });
     const cut = await attempt("b1:9092");
@@ -94,7 +94,7 @@ describe("the first contact", () => {
     });
     const { message, tookMs } = await attempt("web:80");
     expect(tookMs).toBeLessThan(100);
-    expect(message).toContain("web:80: what answers there does not speak the Kafka protocol");
+    expect(message).toContain("web:80: the server there does not speak the Kafka protocol");
   });
 
   it("fails at once for an invalid list of servers", async () => {

@@ -1,6 +1,6 @@
 // shell: waits for bootstrap servers and for an active controller before a command starts, and chooses the
-// default bootstrap servers. A client would retry for a minute. At a terminal the usual reasons are a
-// mistyped name or a cluster that is not started, so the command fails soon and says what to do.
+// default bootstrap servers. A client would retry for a minute, but at a terminal the cause is usually a
+// mistyped name or a stopped cluster, so commands fail fast and suggest a remedy.
 import type { ClientEnv } from "../../base/ports/env.ts";
 import type { Address } from "../../base/ports/network.ts";
 import { sleep, withTimeout } from "../../base/with-timeout.ts";
@@ -112,7 +112,8 @@ export async function waitForController(env: ClientEnv, config: ConnectionConfig
 
 /**
  * Rejects with ClusterFailure if no broker can be reached at its advertised address, although one is running,
- * for longer than `waitMs`. If only some cannot, a client may not need them, and warns when it does.
+ * for longer than `waitMs`. If only some are unreachable, the client may not need them, and it warns if it
+ * does.
  */
 export async function waitForAdvertised(env: ClientEnv, config: ConnectionConfig, waitMs = 0): Promise<void> {
   const deadlineMs = env.clock.monotonicMs() + waitMs;
@@ -154,7 +155,8 @@ async function advertisedProblems(env: ClientEnv, config: ConnectionConfig): Pro
 }
 
 /**
- * The first server has this long to answer alone. A paused broker accepts connections but does not answer.
+ * How long to wait for the first server before trying the others. A paused broker accepts connections but
+ * does not answer.
  */
 const headStartMs = 400;
 const answerMs = 2_000;
@@ -165,8 +167,8 @@ const usualServers: readonly Address[] = Array.from({ length: devDefaults.broker
 }));
 
 /**
- * The first server. If it is down, the other servers that `ottla dev` uses by default and that belong to the
- * same cluster: another cluster may listen on those ports. `config.bootstrap` is ignored. Never rejects.
+ * Returns the first server or, if it is down, the other default servers of `ottla dev` that belong to the
+ * same cluster (another cluster may be using those ports). `config.bootstrap` is ignored. Never rejects.
  */
 export async function findBootstrap(
   env: ClientEnv,

@@ -1,5 +1,5 @@
 // core: the application of `ottla demo streams`: the delays of flights by airport and hour, with the name of
-// the city; and the same from one loop, to check it.
+// the city. A plain loop computes the same results as a check.
 import { json, string } from "../../client/topics/codecs.ts";
 import { topic } from "../../client/topics/topic.ts";
 import type { StreamsDefinition } from "../../streams/dsl/definition.ts";
@@ -20,7 +20,7 @@ export interface Airport {
 export interface Delays {
   readonly city: string;
   readonly flights: number;
-  /** Of all flights together. */
+  /** Total over all flights. */
   readonly minutes: number;
 }
 
@@ -30,7 +30,7 @@ export const airports = topic("airports", { key: string(), value: json<Airport>(
 export const delays = topic("delays", { key: json<Windowed<string>>(), value: json<Delays>() });
 
 const hourMs = 60 * 60 * 1_000;
-/** Tasks work off the flights of three months at their own pace, so windows wait for all of them. */
+/** Tasks process three months of flights at their own pace, so windows wait for all of them. */
 const graceMs = 100 * 24 * hourMs;
 
 const none: Delays = { city: "", flights: 0, minutes: 0 };
@@ -56,7 +56,7 @@ export function defineDelays(app: StreamsDefinition): void {
     .to(delays);
 }
 
-/** What one loop makes of the flights, by the text of the window. */
+/** The expected results, computed by a plain loop and keyed by window. */
 export function delaysOf(
   all: readonly { readonly value: Flight; readonly timestamp: number }[],
   cities: ReadonlyMap<string, string>,

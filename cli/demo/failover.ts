@@ -19,14 +19,13 @@ import type { DemoRecord } from "./source.ts";
 const demoTopic = "flights";
 const partitions = 6;
 /**
- * The flights are of 2001, older than any retention; records of other files can have timestamps of next
- * year.
+ * The flights date from 2001, older than any retention; other files may have timestamps in the future.
  */
 export const anyEventTime = {
   "retention.ms": "-1",
   "message.timestamp.after.max.ms": String(Number.MAX_SAFE_INTEGER),
 };
-/** These records wait for the kill, so that it comes in the middle on slow machines too. */
+/** These records wait for the kill, so that it happens midway even on slow machines. */
 const heldBack = 5_500;
 const recordsPerSecond = 2_500;
 const bytesPerSecond = 5_000_000;
@@ -78,7 +77,7 @@ export async function runFailover(stage: Stage): Promise<FailoverResult> {
     await producer.flush();
     return await judge(stage, { deliveries, producer, live, kill });
   } finally {
-    // After a failure too: open clients keep the process alive.
+    // Also runs after a failure, because open clients keep the process alive.
     kill?.watch.stop();
     await Promise.all([producer.close({ timeoutMs: 1_000 }), live.close()]);
   }
@@ -100,7 +99,7 @@ async function judge(
   kill.watch.stop();
   screen.line(`all sent: ${deliveries.acknowledged.size} acknowledged, ${deliveries.failed.size} failed`);
   const gap = deliveries.longestGap();
-  screen.line(`longest gap the producer felt: ${Math.round(gap.ms)} ms`);
+  screen.line(`longest gap between acknowledgements: ${Math.round(gap.ms)} ms`);
   await producer.close();
 
   const caughtUpMs = await reviveBroker(stage, kill.broker);

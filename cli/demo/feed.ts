@@ -9,7 +9,7 @@ export interface Feed {
   release(): void;
   /** Resolves when the producer has taken all records. */
   done: Promise<void>;
-  /** Resolves when the condition holds. Rejects if a record fails or the input ends before. */
+  /** Resolves when the condition holds. Rejects if a record fails or the input ends first. */
   until(condition: () => boolean): Promise<void>;
   /** The partition with the most acknowledged records. */
   busiest(): number;
@@ -74,7 +74,7 @@ export function startFeed(options: FeedOptions): Feed {
       if (condition()) return Promise.resolve();
       const held = new Promise<void>((resolve, reject) => waiting.push({ condition, resolve, reject }));
       const ended = done.then(() => {
-        throw new ClusterFailure("the input ended before the demo could go on");
+        throw new ClusterFailure("the input ended before the demo could continue");
       });
       return Promise.race([held, ended]);
     },
@@ -94,7 +94,7 @@ async function feedAll(
   for (const record of source) {
     const dueMs = began + (record.number * 1_000) / perSecond;
     const early = dueMs - performance.now();
-    // Records are sent in groups of 10 ms, because timers are not more exact under load.
+    // Records are sent in groups of 10 ms, because timers are no more precise than that under load.
     if (early > 10) await pause(early);
     if (record.number === source.length - heldBack) await released;
     await sendOne(record);

@@ -30,13 +30,11 @@ function dataFile(name: string): string {
 export async function runDemo(what: "failover" | "streams", options: DemoOptions): Promise<boolean> {
   const screen = new Screen(options.json ?? false);
   if (what === "streams" && options.input !== undefined)
-    throw new UsageError(
-      "--input is for the demo of a failover; `ottla demo streams` counts its own flights",
-    );
+    throw new UsageError("--input applies to the failover demo; `ottla demo streams` counts its own flights");
   const input = options.input ?? dataFile("flights.csv");
   const { records: source, isPart } = await readSource(input, Date.now());
   if (isPart)
-    screen.line(`${input} is long: the demo takes its first ${source.length.toLocaleString("en")} records`);
+    screen.line(`${input} is long, so the demo uses its first ${source.length.toLocaleString("en")} records`);
   const began = performance.now();
   screen.title("Three brokers form a cluster");
   using signals = new EndSignals();
@@ -65,7 +63,7 @@ export async function runDemo(what: "failover" | "streams", options: DemoOptions
   } finally {
     await cluster.stop();
   }
-  if (!options.json) print(`${((performance.now() - began) / 1_000).toFixed(0)} s in all`);
+  if (!options.json) print(`${((performance.now() - began) / 1_000).toFixed(0)} s in total`);
   return held;
 }
 
@@ -90,11 +88,7 @@ async function showFailover(stage: Stage, options: DemoOptions): Promise<boolean
   if (options.json) printJson({ ...result, throughput, seconds });
   else {
     if (throughput.length > 0) print(`\n${throughputTable(throughput)}`);
-    print(
-      result.held
-        ? "\nVerified: nothing lost, nothing twice, nothing out of order."
-        : "\nVERIFICATION FAILED",
-    );
+    print(result.held ? "\nVerified: nothing lost, duplicated or out of order." : "\nVERIFICATION FAILED");
   }
   return result.held;
 }

@@ -47,7 +47,7 @@ export async function readSource(path: string, nowMs: number): Promise<DemoSourc
       const one = { number, ...toRecord(record, nowMs + number) };
       const size = Buffer.byteLength(one.value) + Buffer.byteLength(one.key);
       if (size > recordBytesMost) {
-        const text = `the record has ${size} bytes; the demo takes ${recordBytesMost} at most`;
+        const text = `the record has ${size} bytes; the demo's limit is ${recordBytesMost}`;
         throw new UsageError(`${path}, line ${record.line}: ${text}`);
       }
       bytes += size;
@@ -91,7 +91,7 @@ function attempt<T>(look: () => T): T | undefined {
 
 /**
  * Parses an ISO 8601 time (UTC if it has no zone), or seconds or milliseconds since 1970. Returns null for
- * other texts, also for dates like 01.05.2025 that can mean two days.
+ * anything else, including ambiguous dates like 01.05.2025.
  */
 export function eventTime(text: string): number | null {
   const value = text.trim();

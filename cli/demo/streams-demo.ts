@@ -43,7 +43,7 @@ export interface StreamsResult {
   readonly records: number;
   readonly results: number;
   readonly wrong: number;
-  /** Until the other instance had worked off everything. */
+  /** Time until the surviving instance had processed everything. */
   readonly doneAfterKillMs: number;
 }
 

@@ -50,7 +50,7 @@ export function composeCluster(file: string, containers: readonly InspectedConta
   if (addresses.length === 0) {
     throw new UsageError(
       `no container of ${file} advertises a listener on localhost in KAFKA_ADVERTISED_LISTENERS; ` +
-        "clients on this machine need one, or say with --bootstrap where they connect",
+        "clients on this machine need one, or pass their addresses with --bootstrap",
     );
   }
   return { nodes, bootstrap: addresses.join(",") };

@@ -1,5 +1,5 @@
 // adapter: makes the brokers of a development cluster fail: those of a running `ottla dev`, by their process
-// ids, or three of its own in a temporary folder. To isolate brokers its own cluster runs behind proxies.
+// ids, or those of a temporary three-broker cluster, which runs behind proxies if brokers are to be isolated.
 
 import { pause } from "../../base/real/pause.ts";
 import { untilAborted } from "../../base/with-timeout.ts";
@@ -26,14 +26,14 @@ const signals = { kill: "SIGKILL", pause: "SIGSTOP", stop: "SIGTERM" } as const;
 export function devTarget(path: string, kind: FailureKind): FailoverTarget {
   if (kind === "isolate") {
     throw new UsageError(
-      "--isolate needs proxies or container networks between the brokers, which a running `ottla dev` has " +
-        "not; leave --data out for a cluster of its own, or name a --compose file",
+      "--isolate needs proxies or container networks between the brokers, which a running `ottla dev` " +
+        "lacks; omit --data to use a temporary cluster, or use --compose",
     );
   }
   const { bootstrap, brokers, launcherPid } = readCluster(path);
   if (!launcherPid) {
     const command = ottlaCommand(`dev --data ${path}`);
-    throw new ClusterFailure(`no ottla dev looks after ${path}; start it with: ${command}`);
+    throw new ClusterFailure(`ottla dev is not running in ${path}; start it with: ${command}`);
   }
   const struck = new Map<number, FailureKind>();
   const fail = async (id: number, how: FailureKind): Promise<void> => {
@@ -74,7 +74,9 @@ async function gone(pid: number, id: number): Promise<void> {
   const deadline = performance.now() + goneMs;
   while (isProcessAlive(pid)) {
     if (performance.now() > deadline)
-      throw new ClusterFailure(`broker ${id} (pid ${pid}) still runs ${goneMs / 1_000} s after the signal`);
+      throw new ClusterFailure(
+        `broker ${id} (pid ${pid}) is still running ${goneMs / 1_000} s after the signal`,
+      );
     await pause(10);
   }
 }
@@ -87,14 +89,14 @@ async function isNoted(path: string, id: number): Promise<boolean> {
     if (pid === 0) return true;
     if (isProcessAlive(pid)) return false;
     if (performance.now() > deadline)
-      throw new ClusterFailure(`ottla dev has not noted that broker ${id} (pid ${pid}) is gone`);
+      throw new ClusterFailure(`ottla dev has not noticed that broker ${id} (pid ${pid}) exited`);
     await pause(20);
   }
 }
 
 const brokers = 3;
 const readyMs = 60_000;
-/** The number by which the proxies know clients. */
+/** The id that the proxies use for clients. */
 const clients = 0;
 
 interface Running {
@@ -135,7 +137,7 @@ function targetOf(running: Running): FailoverTarget {
 
 async function start(kind: FailureKind): Promise<Running> {
   const firstPort = await freeFirstPort("127.0.0.1", brokers);
-  // Ctrl-C must not reach the brokers: the command still needs them to finish in order.
+  // Ctrl-C must not reach the brokers: the command still needs them to finish cleanly.
   const path = { temporary: "ottla-failover-" };
   const options = { path, brokers, firstPort, settings: {}, isApart: true };
   if (kind !== "isolate") {

@@ -1,6 +1,6 @@
-// adapter: Ctrl-C during `ottla failover`. The first signal ends the run in order: no further broker is made
-// to fail, the current one is restored, and finished rounds are reported. A second signal ends the process at
-// once.
+// adapter: Ctrl-C during `ottla failover`. The first signal ends the run gracefully: no further broker is
+// made to fail, the current one is restored, and finished rounds are reported. A second signal ends the
+// process at once.
 import { progress } from "../output/print.ts";
 import { ClusterFailure } from "../usage-error.ts";
 import type { FailoverTarget } from "./target.ts";
@@ -42,7 +42,7 @@ export class Interruption implements Disposable {
   #askForEnd(): void {
     this.#askedMs = performance.now();
     progress(this.struck === null ? "stopping" : `stopping, restoring broker ${this.struck}`);
-    this.#ends.abort(new ClusterFailure("the end was asked for"));
+    this.#ends.abort(new ClusterFailure("interrupted by a signal"));
   }
 
   #endNow(): void {

@@ -28,7 +28,7 @@ export function failoverPicture(report: FailoverReport): string {
     text(bars.left - 8, bars.top - 12, "ms", 'text-anchor="end"'),
     ...Array.from({ length: ticks + 1 }, (_, tick) => axis((top * tick) / ticks, y)),
     ...rounds.map((round, at) => bar(round, at, rounds.length, y)),
-    text((bars.left + bars.right) / 2, bars.bottom + 36, "round, and the broker that was struck", middle),
+    text((bars.left + bars.right) / 2, bars.bottom + 36, "round, and the broker that failed", middle),
     ...failoverPhases.map((name, at) => legend(at, colours[name], phaseTitles[name])),
     legend(failoverPhases.length, gapColour, phaseTitles.gap),
     ...distribution(report, y),

@@ -75,7 +75,7 @@ describe("the report of failovers", () => {
   it("describes a round in a line", () => {
     expect(roundLine({ ...round(4, null), wasController: true })).toBe(
       "round 4: broker 2 (leader and controller): gap 250 ms: notice ? + elect 0 + publish 10 + " +
-        "first write 5; whole again after 900 ms",
+        "first write 5; fully recovered after 900 ms",
     );
   });
 

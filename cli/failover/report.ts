@@ -54,7 +54,7 @@ export function roundLine({
   });
   return (
     `round ${number}: broker ${victim} (${roles}): gap ${Math.round(gapMs)} ms: ${parts.join(" + ")}; ` +
-    `whole again after ${Math.round(healedMs)} ms`
+    `fully recovered after ${Math.round(healedMs)} ms`
   );
 }
 
@@ -123,7 +123,7 @@ export interface FailoverReport {
   /** Records per second besides those of the steady writer. */
   readonly backgroundRate: number;
   readonly rounds: readonly FailoverRound[];
-  /** In ms; null if no round knows the phase. */
+  /** In ms; null if no round measured the phase. */
   readonly distributions: Readonly<Record<PhaseName | "gap", TimeSummary | null>>;
   readonly verdicts: readonly TopicVerdict[];
   /** Every acknowledged record is there once and in order, and there are no other records. */

@@ -120,7 +120,7 @@ describe("the victim of a round", () => {
     expect(planFailover(2, 2, [1, 2, 3], never)).toEqual({ victim: 2, replicas: [2, 1, 3] });
     expect(planFailover(3, 2, [1, 2, 3], never)).toEqual({ victim: 3, replicas: [3, 1, 2] });
     expect(() => planFailover(7, 2, [1, 2, 3], never)).toThrow(
-      "--kill 7: there is no such broker; they are 1, 2, 3",
+      "--kill 7: there is no such broker; the brokers are 1, 2, 3",
     );
   });
 

@@ -87,7 +87,7 @@ export function marksOf(struck: FailedBroker, all: readonly NodeEvent[]): Marks 
   };
 }
 
-/** `gapMs` is the writer's gap. It gives the end of the last phase if the leader did not change. */
+/** `gapMs` is the writer's gap. It marks the end of the last phase if the leader did not change. */
 export function phasesOf(struck: FailedBroker, marks: Marks, gapMs: number): Phases {
   const { published } = marks;
   const isHandedOver = published !== null && marks.elected !== null && published <= marks.elected;
@@ -155,7 +155,7 @@ export function planFailover(
   const drawn = (list: readonly number[]): number => list[Math.floor(random() * list.length)]!;
   const victim = choice === "random" ? drawn(brokers) : choice;
   if (!brokers.includes(victim))
-    throw new UsageError(`--kill ${victim}: there is no such broker; they are ${brokers.join(", ")}`);
+    throw new UsageError(`--kill ${victim}: there is no such broker; the brokers are ${brokers.join(", ")}`);
   // A broker chosen by id leads the partition. With "random" any replica can lead.
   const leader = choice === "random" ? drawn(brokers) : victim;
   const others = brokers.filter((id) => id !== leader && id !== victim);

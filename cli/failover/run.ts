@@ -122,7 +122,7 @@ async function judgeAll({ options, written, load }: Run): Promise<TopicVerdict[]
   return verdicts;
 }
 
-/** If a broker is missing, stopping another one could end the majority. */
+/** If a broker is missing, stopping another one could break the quorum. */
 async function allReady({ nodes }: FailoverTarget, signal: AbortSignal): Promise<void> {
   const deadline = performance.now() + readyMs;
   for (const { id, http } of nodes) {
@@ -132,8 +132,8 @@ async function allReady({ nodes }: FailoverTarget, signal: AbortSignal): Promise
       if (reason === null) break;
       if (performance.now() > deadline) {
         throw new ClusterFailure(
-          `broker ${id} (http://${http}) is not ready: ${reason.trim()}; every broker should be, before ` +
-            "one is made to fail",
+          `broker ${id} (http://${http}) is not ready: ${reason.trim()}; all brokers must be ready before ` +
+            "a failover starts",
         );
       }
       await pause(100);

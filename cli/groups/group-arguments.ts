@@ -18,7 +18,7 @@ export function groupName(text: string): string {
   const bytes = new TextEncoder().encode(text).length;
   if (bytes <= groupIdBytesMax) return text;
   const shown = JSON.stringify(`${text.slice(0, 40)}...`);
-  throw new UsageError(`the group id ${shown} has ${bytes} bytes; at most ${groupIdBytesMax} are possible`);
+  throw new UsageError(`the group id ${shown} has ${bytes} bytes; the limit is ${groupIdBytesMax}`);
 }
 
 /** Parser for a repeatable argument. */
@@ -33,7 +33,7 @@ export function parseTopicPartitions(
 ): readonly TopicPartitions[] {
   const [topic, list, ...rest] = text.split(":");
   if (!topicName.test(topic!) || rest.length > 0)
-    throw new UsageError(`${JSON.stringify(text)} is no topic; it should be like orders, or orders:0,2`);
+    throw new UsageError(`${JSON.stringify(text)} is not a topic; use a form like orders or orders:0,2`);
   if (list === undefined) return [...(before ?? []), { topic: topic!, partitions: null }];
   return [
     ...(before ?? []),
@@ -49,7 +49,7 @@ export function parsePartition(text: string): { readonly topic: string; readonly
   throw new UsageError(`${JSON.stringify(text)} should be a topic and one partition, like orders:0`);
 }
 
-/** As `parseTopicPartitions` reads them, like `orders:0,1 payments:3`. */
+/** Formats partitions in the syntax of `parseTopicPartitions`, such as `orders:0,1 payments:3`. */
 export function partitionNames(partitions: readonly { topic: string; partition: number }[]): string {
   const byTopic = Map.groupBy(partitions, ({ topic }) => topic);
   return [...byTopic]
@@ -61,7 +61,7 @@ function number(text: string, whole: string): number {
   const value = Number(text);
   if (/^\d{1,10}$/.test(text) && value <= partitionMax) return value;
   throw new UsageError(
-    `${JSON.stringify(whole)}: ${JSON.stringify(text)} is no partition; it should be like orders:0,2`,
+    `${JSON.stringify(whole)}: ${JSON.stringify(text)} is not a partition; use a form like orders:0,2`,
   );
 }
 
@@ -82,7 +82,7 @@ export function parseOffsetsFile(text: string, name: string, group: string): Fil
   } catch (error) {
     throw error instanceof InputError ? new UsageError(`${name}, ${error.message}`) : error;
   }
-  throw new UsageError(`${name}: no offsets of group ${group} are in it`);
+  throw new UsageError(`${name}: it has no offsets for group ${group}`);
 }
 
 function offsetsIn(text: string, group: string): FileOffset[] {
@@ -106,9 +106,10 @@ function offsetsIn(text: string, group: string): FileOffset[] {
     }
     if (width === 0) width = row.length;
     const [of, topic, partition, offset] = row.length === 4 ? row : [group, ...row];
-    if (width < 3 || width > 4 || topic === "") throw invalidRow(line, row, "a cell is missing or too many");
+    if (width < 3 || width > 4 || topic === "")
+      throw invalidRow(line, row, "it has too few or too many cells");
     if (row.length !== width)
-      throw invalidRow(line, row, `it has ${row.length} cells, the first line ${width}`);
+      throw invalidRow(line, row, `it has ${row.length} cells, but the first line has ${width}`);
     const entry = {
       topic: topic!,
       partition: wholeNumber(partition!, line, row),
@@ -116,7 +117,7 @@ function offsetsIn(text: string, group: string): FileOffset[] {
     };
     if (of !== group) continue;
     const key = `${entry.topic}:${entry.partition}`;
-    if (seen.has(key)) throw new InputError(line, `${key} stands there a second time`);
+    if (seen.has(key)) throw new InputError(line, `${key} appears twice`);
     seen.add(key);
     found.push(entry);
   }

@@ -57,7 +57,7 @@ describe("names", () => {
   it("of groups, unless they can be none", () => {
     expect(groupName("my group/ü")).toBe("my group/ü");
     expect(() => groupName("")).toThrow("the group id is empty");
-    expect(() => groupName("x".repeat(40_000))).toThrow("has 40000 bytes; at most 32767 are possible");
+    expect(() => groupName("x".repeat(40_000))).toThrow("has 40000 bytes; the limit is 32767");
   });
 });
 
@@ -74,8 +74,8 @@ describe("a file of offsets", () => {
 
   it("with something else in it is an error that names the line", () => {
     expect(() => parseOffsetsFile("t,0,5\nt,x,5", "f.csv", "g")).toThrow('f.csv, line 2: "t,x,5" should be');
-    expect(() => parseOffsetsFile("t,0,5\nt,0,6", "f.csv", "g")).toThrow("line 2: t:0 stands there a second");
-    expect(() => parseOffsetsFile("h,t,0,5", "f.csv", "g")).toThrow("no offsets of group g are in it");
+    expect(() => parseOffsetsFile("t,0,5\nt,0,6", "f.csv", "g")).toThrow("line 2: t:0 appears twice");
+    expect(() => parseOffsetsFile("h,t,0,5", "f.csv", "g")).toThrow("it has no offsets for group g");
   });
 });
 
@@ -127,8 +127,8 @@ describe("a reset", () => {
   });
 
   it("needs exactly one target, and a valid one", () => {
-    expect(() => resetTarget({}, 0)).toThrow("say where to: one of --to-earliest");
-    expect(() => resetTarget({ toEarliest: true, toOffset: 3 }, 0)).toThrow("say where to: only one of");
+    expect(() => resetTarget({}, 0)).toThrow("specify one of --to-earliest");
+    expect(() => resetTarget({ toEarliest: true, toOffset: 3 }, 0)).toThrow("specify only one of");
     expect(() => resetTarget({ toTime: "yesterday" }, 0)).toThrow('--to-time "yesterday" should be an ISO');
     expect(() => resetTarget({ byDuration: "soon" }, 0)).toThrow('--by-duration "soon" should be a duration');
     expect(() => resetTarget({ byDuration: "90000w" }, 1_000)).toThrow("is before 1970");

@@ -57,9 +57,9 @@ it("leaves alone what is committed in topics that are gone", async () => {
 it("is refused where there is nothing to reset", async () => {
   const { cluster, groups, plan } = setUp();
   await expect(plan({ toLatest: true }, "nope")).rejects.toMatchObject({ code: "UNKNOWN_TOPIC" });
-  await expect(plan({ toLatest: true }, "t:2")).rejects.toThrow("topic t has the partitions 0 to 1, not 2");
+  await expect(plan({ toLatest: true }, "t:2")).rejects.toThrow("topic t has partitions 0 to 1, not 2");
   groups.groups.get("g")!.offsets.clear();
-  await expect(plan({ toLatest: true }, null)).rejects.toThrow("group g has committed nothing");
+  await expect(plan({ toLatest: true }, null)).rejects.toThrow("group g has no committed offsets");
   expect(cluster.count("OffsetCommit")).toBe(0);
 });
 

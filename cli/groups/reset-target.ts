@@ -31,13 +31,13 @@ export function resetTarget(options: TargetOptions, nowMs: number): ResetTarget 
     targets.push({ kind: "time", timestamp: timeBefore(options.byDuration, nowMs) });
   if (options.fromFile !== undefined) targets.push({ kind: "file", path: options.fromFile });
   if (targets.length === 1) return targets[0]!;
-  throw new UsageError(`say where to: ${targets.length === 0 ? "one" : "only one"} of ${names}`);
+  throw new UsageError(`specify ${targets.length === 0 ? "one" : "only one"} of ${names}`);
 }
 
 function timeIn(text: string): number {
   const time = timeOf(text);
   if (time !== null) return time;
-  const should = "an ISO 8601 time (without a zone: UTC) or milliseconds since 1970";
+  const should = "an ISO 8601 time (UTC unless it has a zone) or milliseconds since 1970";
   throw new UsageError(`--to-time ${JSON.stringify(text)} should be ${should}`);
 }
 
@@ -60,7 +60,7 @@ const unitsMs: Readonly<Record<string, number>> = {
 const order = ["w", "d", "h", "m", "s", "ms"];
 const iso = /^P(?=.)(?:(\d+)W)?(?:(\d+)D)?(?:T(?=.)(?:(\d+)H)?(?:(\d+)M)?(?:(\d+(?:\.\d{1,3})?)S)?)?$/i;
 
-/** Parses 90s, 1h30m, 2d or PT1H30M. Returns milliseconds, or null if the text is no duration. */
+/** Parses 90s, 1h30m, 2d or PT1H30M. Returns milliseconds, or null if the text is not a duration. */
 export function parseDuration(text: string): number | null {
   const ms = /^p/i.test(text) ? ofIso(text) : ofUnits(text);
   return ms !== null && Number.isSafeInteger(ms) ? ms : null;

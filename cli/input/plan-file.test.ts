@@ -32,13 +32,13 @@ describe("plan files", () => {
   });
 
   it.each([
-    ["{", /--plan f: it is no JSON/],
+    ["{", /--plan f: it is not JSON/],
     ["null", /no list "partitions"/],
     ['{"partitions":{}}', /no list "partitions"/],
-    ['{"partitions":[null]}', /null is no partition with replicas/],
-    ['{"partitions":[{"topic":"t","partition":-1,"replicas":[1]}]}', /is no partition with replicas/],
-    ['{"partitions":[{"topic":"t","partition":0,"replicas":[]}]}', /is no partition with replicas/],
-    ['{"partitions":[{"topic":"t","partition":0,"replicas":[-2]}]}', /is no partition with replicas/],
+    ['{"partitions":[null]}', /null is not a partition with replicas/],
+    ['{"partitions":[{"topic":"t","partition":-1,"replicas":[1]}]}', /is not a partition with replicas/],
+    ['{"partitions":[{"topic":"t","partition":0,"replicas":[]}]}', /is not a partition with replicas/],
+    ['{"partitions":[{"topic":"t","partition":0,"replicas":[-2]}]}', /is not a partition with replicas/],
     [JSON.stringify({ partitions: [twice, twice] }), /names a partition twice/],
   ])("refuses %s", (text, reason) => {
     expect(() => parsePlanFile(text, "f")).toThrow(reason);

@@ -26,12 +26,12 @@ export function planFileText(moves: readonly Pick<PlannedMove, "topic" | "partit
 /** Throws UsageError. */
 export function parsePlanFile(text: string, file: string): PlanFile {
   const refuse = (what: string): UsageError =>
-    new UsageError(`--plan ${file}: ${what}; it should be what --save wrote, or kafka-reassign-partitions`);
+    new UsageError(`--plan ${file}: ${what}; expected a file written by --save or kafka-reassign-partitions`);
   let content: unknown;
   try {
     content = JSON.parse(proposedIn(text));
   } catch (error) {
-    throw refuse(`it is no JSON (${error instanceof Error ? error.message : error})`);
+    throw refuse(`it is not JSON (${error instanceof Error ? error.message : error})`);
   }
   const rows: unknown = (content as { partitions?: unknown } | null)?.partitions;
   if (!Array.isArray(rows)) throw refuse('it has no list "partitions"');
@@ -44,7 +44,7 @@ export function parsePlanFile(text: string, file: string): PlanFile {
         Array.isArray(replicas) &&
         replicas.length > 0 &&
         replicas.every(isIndex);
-      if (!isRow) throw refuse(`${JSON.stringify(row).slice(0, 80)} is no partition with replicas`);
+      if (!isRow) throw refuse(`${JSON.stringify(row).slice(0, 80)} is not a partition with replicas`);
       return [`${topic}-${partition}`, replicas as number[]];
     }),
   );
@@ -53,8 +53,8 @@ export function parsePlanFile(text: string, file: string): PlanFile {
 }
 
 /**
- * The output of `kafka-reassign-partitions --generate` holds the current assignment too. Each stands below a
- * title.
+ * The output of `kafka-reassign-partitions --generate` contains both the current and the proposed assignment,
+ * each under a heading.
  */
 function proposedIn(text: string): string {
   const [, proposed] = text.split(/^Proposed partition reassignment configuration\s*$/m);

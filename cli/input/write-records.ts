@@ -17,7 +17,7 @@ import { ClusterFailure, isUsageError, UsageError } from "../usage-error.ts";
 
 export interface Writing {
   readonly producer: Producer;
-  /** All records are written in this transaction, or none. Null: each record on its own. */
+  /** All records are written in this transaction, or none. Null if there is no transaction. */
   readonly transaction: Transaction | null;
   readonly input: OpenInput;
   /** Number of records at the start of the file that are not written. */
@@ -26,7 +26,7 @@ export interface Writing {
   readonly key: string | null;
   /** Text between key and value in each line, or null. */
   readonly keySeparator: string | null;
-  /** Properties of all records. */
+  /** Fields that all records share. */
   readonly shared: Omit<ProducerRecord, "key" | "value"> & { readonly topic: string };
   /** Stops after the records that were already sent. */
   readonly stop: AbortSignal;
@@ -70,10 +70,11 @@ function faultOf(writing: Writing, tally: RecordCounts, thrown: Error | null): E
     return new UsageError(`${thrown.message}. ${progressNote(writing, skip + sent, 0)}`);
   if (thrown !== null) return thrown;
   if (stop.aborted && !input.isStream) {
-    const rest = transaction === null ? `the rest of ${input.name}: --skip ${skip + sent}` : nothingWritten;
+    const rest =
+      transaction === null ? `to write the rest of ${input.name}: --skip ${skip + sent}` : nothingWritten;
     return new ClusterFailure(`stopped; ${rest}`);
   }
-  return seen < skip ? new UsageError(`--skip ${skip}: ${input.name} has ${seen} records only`) : null;
+  return seen < skip ? new UsageError(`--skip ${skip}: ${input.name} has only ${seen} records`) : null;
 }
 
 /** Commits if nothing failed. Resolves with the reason if the transaction was aborted, else with null. */
@@ -93,7 +94,7 @@ async function endTransaction(transaction: Transaction, fault: Error | null): Pr
   }
 }
 
-/** Ends with the input, at the first record that fails, or at `stop`. */
+/** Runs until the input ends, a record fails, or `stop` aborts. */
 async function sendAll(writing: Writing, tally: RecordCounts): Promise<void> {
   const { input, skip, stop } = writing;
   const isOver = (): boolean => tally.first !== null || stop.aborted;
@@ -178,7 +179,7 @@ function partsOf(record: InputRecord, { key, keySeparator }: Writing): Parts {
   const found = record.field(key);
   if (found !== undefined) return { key: found, value };
   const names = record.names();
-  const there = names.length === 0 ? `${shown(value)} has none` : `there is ${names.join(", ")}`;
+  const there = names.length === 0 ? `${shown(value)} has none` : `available: ${names.join(", ")}`;
   throw new Error(`line ${line}: no column or field ${excerpt(key)}; ${there}`);
 }
 
@@ -218,10 +219,10 @@ const nothingWritten = "nothing was written";
 
 function progressNote({ transaction }: Writing, before: number, later: number): string {
   if (before + later === 0 || transaction !== null) return "Nothing was written";
-  const those = `${countText(before)} before it ${before === 1 ? "is" : "are"} written`;
-  if (later === 0) return `${those}; to go on from there: --skip ${before}`;
+  const those = `${countText(before)} before it ${before === 1 ? "was" : "were"} written`;
+  if (later === 0) return `${those}; to resume from there: --skip ${before}`;
   const again = `which writes those ${later} again`;
-  return `${those}, and ${later} after it; to go on from there: --skip ${before}, ${again}`;
+  return `${those}, and ${later} after it; to resume from there: --skip ${before}, ${again}`;
 }
 
 const countText = (count: number): string => `${count} ${count === 1 ? "record" : "records"}`;

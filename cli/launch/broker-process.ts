@@ -102,7 +102,7 @@ export function notReady(http: string): Promise<string | null> {
       let text = "";
       answer.setEncoding("utf8").on("data", (part: string) => {
         text += part;
-        if (text.length > answerBytesMax) request.destroy(new Error("it says too much"));
+        if (text.length > answerBytesMax) request.destroy(new Error("the response is too large"));
       });
       answer.on("end", () => resolve(answer.statusCode === 200 ? null : text)).on("error", fail);
     });

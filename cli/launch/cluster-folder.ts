@@ -12,7 +12,7 @@ export interface BrokerEntry {
   id: number;
   /** Directory id with which the broker's folder was formatted. */
   directoryId: string;
-  /** 0 while the broker does not run. */
+  /** 0 while the broker is not running. */
   pid: number;
   /** HOST:PORT for Kafka clients, for other brokers (gRPC) and for HTTP. */
   kafka: string;
@@ -61,10 +61,12 @@ export class ClusterFolder {
     try {
       content = JSON.parse(readFileSync(file, "utf8"));
     } catch (error) {
-      throw new Error(`${file} is not readable as JSON: ${String(error)}; restore it or name another folder`);
+      throw new Error(`${file} is not valid JSON: ${String(error)}; restore it or name another folder`);
     }
     if (!Array.isArray(content?.brokers))
-      throw new Error(`${file} is not of \`ottla dev\`: it has no list of brokers; name another folder`);
+      throw new Error(
+        `${file} was not written by \`ottla dev\`: it has no list of brokers; name another folder`,
+      );
     return content as ClusterFile;
   }
 
@@ -114,7 +116,7 @@ export function findBroker(path: string, id: number): BrokerEntry {
 /** Returns the broker that got the signal. */
 export function signalBroker(path: string, id: number, name: NodeJS.Signals): BrokerEntry {
   const broker = findBroker(path, id);
-  if (broker.pid === 0) throw new ClusterFailure(`broker ${id} does not run`);
+  if (broker.pid === 0) throw new ClusterFailure(`broker ${id} is not running`);
   try {
     process.kill(broker.pid, name);
   } catch (error) {
@@ -126,18 +128,18 @@ export function signalBroker(path: string, id: number, name: NodeJS.Signals): Br
 /** Resolves when the broker is ready. */
 export async function startBroker(path: string, id: number): Promise<BrokerEntry> {
   const folder = new ClusterFolder(path);
-  if (findBroker(path, id).pid !== 0) throw new ClusterFailure(`broker ${id} runs already`);
+  if (findBroker(path, id).pid !== 0) throw new ClusterFailure(`broker ${id} is already running`);
   checkLauncher(path);
   folder.requestStart(id);
   return await readyBroker(path, id);
 }
 
-/** Throws ClusterFailure if no `ottla dev` runs that could start a broker. */
+/** Throws ClusterFailure if no `ottla dev` is running to start the broker. */
 function checkLauncher(path: string): void {
   const folder = new ClusterFolder(path);
   if (readCluster(path).launcherPid) return;
   const command = ottlaCommand(`dev --data ${folder.path}`);
-  throw new ClusterFailure(`no ottla dev looks after ${folder.path}; start the cluster with: ${command}`);
+  throw new ClusterFailure(`ottla dev is not running in ${folder.path}; start the cluster with: ${command}`);
 }
 
 /** Resolves when the broker runs and is ready. */

@@ -36,7 +36,7 @@ export interface DevClusterOptions {
   settingsOf?: (broker: BrokerEntry, all: readonly BrokerEntry[]) => Readonly<Record<string, string>>;
   /** Further environment variables of the brokers. */
   environment?: Readonly<Record<string, string>>;
-  /** bin/ottla.mjs with which the next start of a broker runs, to test another release. */
+  /** The bin/ottla.mjs to use for a broker's next start, to test another release. */
   launcherOf?: (id: number) => string | undefined;
   /** If true, Ctrl-C at the terminal does not reach the brokers. */
   isApart?: boolean;
@@ -47,7 +47,7 @@ export interface DevClusterOptions {
 export class DevCluster {
   readonly folder: ClusterFolder;
   readonly running = new Map<number, BrokerProcess>();
-  /** Called when a broker ended by itself. */
+  /** Called when a broker exits unexpectedly. */
   onBrokerDied: (id: number, text: string) => void = () => {};
   #file: ClusterFile;
   #options: DevClusterOptions;
@@ -112,7 +112,7 @@ export class DevCluster {
   }
 
   startBroker(id: number): BrokerProcess {
-    if (this.running.has(id)) throw new UsageError(`broker ${id} runs already`);
+    if (this.running.has(id)) throw new UsageError(`broker ${id} is already running`);
     const child = BrokerProcess.start({
       id,
       properties: this.folder.propertiesPath(id),
@@ -148,7 +148,7 @@ export class DevCluster {
         if (reason === null) break;
         if (!this.running.has(broker.id)) {
           throw new ClusterFailure(
-            `broker ${broker.id} ended before it was ready: ${this.lastOutput(broker.id)}`,
+            `broker ${broker.id} exited before it was ready: ${this.lastOutput(broker.id)}`,
           );
         }
         if (performance.now() > deadline) {
@@ -197,7 +197,7 @@ export class DevCluster {
     this.folder.write(this.#file);
   }
 
-  /** A temporary cluster is killed: its data are not needed. */
+  /** A temporary cluster is killed: its data is not needed. */
   readonly #remove = (): void => {
     for (const child of this.running.values()) child.signal("SIGKILL");
     // A broker that was just killed can still be writing.
@@ -215,7 +215,7 @@ export class DevCluster {
 
   #child(id: number): BrokerProcess {
     const child = this.running.get(id);
-    if (!child) throw new UsageError(`broker ${id} does not run`);
+    if (!child) throw new UsageError(`broker ${id} is not running`);
     return child;
   }
 
@@ -258,8 +258,8 @@ function checkExisting(folder: ClusterFolder, existing: ClusterFile | null, brok
   if (existing === null) return;
   if (existing.brokers.length !== brokers) {
     throw new UsageError(
-      `${folder.path} holds a cluster of ${existing.brokers.length} brokers, and ${brokers} were asked ` +
-        `for; use --brokers ${existing.brokers.length} or another --data folder`,
+      `${folder.path} holds a cluster of ${existing.brokers.length} brokers, but ${brokers} were ` +
+        `requested; use --brokers ${existing.brokers.length} or another --data folder`,
     );
   }
   if (

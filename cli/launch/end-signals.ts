@@ -1,4 +1,4 @@
-// adapter: when a command ends early: on SIGINT, SIGTERM or SIGHUP, or because its parent was killed.
+// adapter: stops a command on SIGINT, SIGTERM or SIGHUP, or when its parent is killed.
 import { existsSync, readFileSync } from "node:fs";
 
 const signals = ["SIGINT", "SIGTERM", "SIGHUP"] as const;

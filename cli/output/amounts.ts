@@ -28,7 +28,7 @@ export function bytesText(bytes: number): string {
   return `${unit === 0 ? value : value.toFixed(value < 10 ? 1 : 0)} ${units[unit]}`;
 }
 
-/** Parses "500000", "20M" or "1.5GB"; null if the text is no positive number of bytes. */
+/** Parses "500000", "20M" or "1.5GB"; null if the text is not a positive number of bytes. */
 export function parseBytes(text: string): number | null {
   const found = /^(\d+(?:\.\d+)?)\s*([kMGT]?)B?$/i.exec(text.trim());
   if (found === null) return null;

@@ -1,4 +1,4 @@
-// adapter: commands of Ottla as they can be typed on this machine, for messages that say what to do next.
+// adapter: spells an Ottla command so that it works on this machine, for messages that suggest one.
 import { existsSync } from "node:fs";
 import { delimiter, join } from "node:path";
 

@@ -1,5 +1,5 @@
-// core: makes text safe for a terminal. Control characters become visible, so that text of users
-// and other machines cannot move the cursor, change colours or set a title.
+// core: makes text safe for a terminal. Control characters become visible, so that text from users and other
+// machines cannot move the cursor, change colours or set a title.
 
 // biome-ignore lint/suspicious/noControlCharactersInRegex: they are what is looked for.
 const controls = /[\u0000-\u001f\u007f-\u009f\u202a-\u202e\u2066-\u2069]/g;

@@ -1,6 +1,6 @@
 // adapter: the canary of `ottla watch`: writes a small record with acks=all ten times a second to a topic of
 // its own, one after the other, and measures how long each one waits. It creates the topic if it does not
-// exist, also after somebody deleted it.
+// exist, and again if it is deleted.
 
 import { setTimeout as sleep } from "node:timers/promises";
 import { realCodecs } from "../../base/real/codecs.ts";
@@ -19,7 +19,7 @@ const pauseMs = 100;
 /** The records are not needed later. */
 const keptMs = 60_000;
 /**
- * Pause before a retry: a share of the time since the first refusal, which is also the possible error of the
+ * Pause before a retry: a fraction of the time since the first failure. It also bounds the error of the
  * measured wait.
  */
 const retryMs = { least: 5, most: 500, share: 0.05 };
@@ -59,7 +59,7 @@ export class Canary {
     if (errorCode === ErrorCode.UNKNOWN_TOPIC_OR_PARTITION) {
       this.#problem = await this.#createTopic();
       waitMs = this.#problem === null ? createdPauseMs : notCreatedPauseMs;
-    } else this.#problem = errorCode === 0 ? "no broker says who leads" : errorName(errorCode);
+    } else this.#problem = errorCode === 0 ? "no broker reports a leader" : errorName(errorCode);
     await sleep(waitMs, undefined, { signal: this.#ends.signal }).catch(() => undefined);
   }
 

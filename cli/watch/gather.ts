@@ -1,6 +1,6 @@
 // adapter: collects what `ottla watch` shows: timelines and metrics over HTTP, topics and the quorum by the
 // Kafka protocol. Each source is polled independently, so that a hanging one does not delay the others. Its
-// last data stay until it answers again.
+// last data is kept until it answers again.
 
 import { Admin } from "../../client/index.ts";
 import type { NodeEvent } from "../../client/operations/timeline/events.ts";
@@ -53,7 +53,7 @@ export class Gatherer {
   readonly #ends = new AbortController();
   #canary: Canary | null = null;
   /**
-   * A client of its own: a broker answers requests in order, and those that need a controller could block
+   * A separate client: a broker answers requests in order, and those that need a controller could block
    * the others.
    */
   #quorumAdmin: Admin | null = null;
@@ -226,7 +226,7 @@ export class Gatherer {
     const addresses = [...this.#listeners.keys()].join(", ");
     if (looks.length > 0 && looks.every(({ id, load }) => id === null && load === null)) {
       const guess = this.#options.http === null ? " (two above the port for Kafka clients)" : "";
-      const effect = "no timeline, no load; name them with --http HOST:PORT,...";
+      const effect = "events and load are unavailable; specify the listeners with --http HOST:PORT,...";
       notes.push(`no HTTP listener answers at ${addresses}${guess}: ${effect}`);
     }
     return [...notes, ...longTransactionNote(looks)];

@@ -56,7 +56,7 @@ it("a transaction that is open for longer than usual is a note", () => {
   });
   expect(longTransactionNote(looks.slice(0, 1))).toEqual([]);
   expect(longTransactionNote([{ id: 3, load: null }, ...looks])).toEqual([
-    expect.stringMatching(/^a transaction is open for 3 min 20 s: readers of committed records wait/),
+    expect.stringMatching(/^a transaction has been open for 3 min 20 s: it blocks read_committed/),
   ]);
 });
 

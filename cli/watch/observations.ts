@@ -19,8 +19,8 @@ const longTransactionSeconds = 60;
 export function longTransactionNote(looks: readonly HttpReading[]): string[] {
   const seconds = Math.max(0, ...looks.map(({ load }) => load?.transactionSeconds ?? 0));
   if (seconds < longTransactionSeconds) return [];
-  const effect = "readers of committed records wait for it (ottla transactions list --open-for 1m)";
-  return [`a transaction is open for ${spanText(seconds * 1_000)}: ${effect}`];
+  const effect = "it blocks read_committed consumers (ottla transactions list --open-for 1m)";
+  return [`a transaction has been open for ${spanText(seconds * 1_000)}: ${effect}`];
 }
 
 export interface ControllerNow {
@@ -49,14 +49,14 @@ export function brokerRows(known: {
 }): BrokerRow[] {
   const { upIds, voterIds, controller, looks } = known;
   const byId = new Map(looks.flatMap(({ id, load }) => (id === null ? [] : [[id, load] as const])));
-  // Without a controller the metadata still list dead brokers. A listener that never answered can belong to
+  // Without a controller the metadata still lists dead brokers. A listener that never answered can belong to
   // one of them.
   const isOutdated = controller < 0 && looks.some(({ id, load }) => id === null && load === null);
   const ids = [...new Set([...upIds, ...voterIds, ...byId.keys()])].sort((a, b) => a - b);
   return ids.map((id) => {
     const load = byId.get(id) ?? null;
     const isUp = upIds.includes(id);
-    // Without any HTTP listener only the metadata show the state.
+    // Without any HTTP listener only the metadata shows the state.
     const isSilent = byId.has(id) ? load === null : !isUp || (isOutdated && byId.size > 0);
     const state = isSilent ? "silent" : isUp ? "up" : "fenced";
     return { id, state, isController: id === controller, ...(load ?? unknown) };

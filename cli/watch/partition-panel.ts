@@ -148,6 +148,6 @@ function summary(
   }
   const rest = worstFirst.length - shown;
   if (rest > 0 && lines.length < height)
-    lines.push([span(`  and ${rest} more topics; --topic NAME shows one alone`, "dim")]);
+    lines.push([span(`  and ${rest} more topics; --topic NAME shows just one`, "dim")]);
   return lines.slice(0, height);
 }

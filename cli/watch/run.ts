@@ -24,7 +24,7 @@ const oncePatienceMs = 3_000;
 const frameMs = 200;
 const snapshotMs = 1_000;
 const plainWidth = 120;
-/** Waits of the canary from this length on get a line. */
+/** Canary waits of at least this length are printed. */
 const longWaitMs = 250;
 /** The exit code that shells use for Ctrl-C. */
 const interruptedCode = 130;
@@ -124,7 +124,7 @@ async function printLines(gatherer: Gatherer, asked: Promise<unknown>): Promise<
     notes = [];
     if (state.canary !== null && !isCanaryShown) {
       isCanaryShown = true;
-      lines.unshift(`canary: writes to ${state.canary.topic}, acks=all; --no-canary: it does not`);
+      lines.unshift(`canary: writes to ${state.canary.topic}, acks=all; disable with --no-canary`);
     }
     const wait = state.canary?.longest;
     if (wait != null && wait.ms > longest && wait.ms >= longWaitMs) {

@@ -70,7 +70,7 @@ const state: WatchState = {
   events: [
     event(-9_000, 3, "topic-created", "topic orders created (3)"),
     event(0, 3, "session-connection-lost", "noticed: the controller lost its connection to broker 1"),
-    event(204.4, 3, "session-expired", "session of broker 1 is over"),
+    event(204.4, 3, "session-expired", "session of broker 1 expired"),
     event(212, 3, "leader-moved", "leader of orders-0: broker 1 -> 2 (epoch 4)"),
     event(19_000, 1, "started", "node 1 started"),
   ],
@@ -98,16 +98,16 @@ describe("the screen of ottla watch", () => {
       "  1   broker      silent        -          -        -        -        -      -        -",
       "  2   broker      up            7        3/9   12,345      30M        0     5%     120M",
       "▸ 3   controller  up            7        3/9        0     1.5K        0     5%     120M",
-      "── partitions ──────────────────────────────────────────────── 1 led by nobody, 2 not all in sync ──",
+      "── partitions ───────────────────────────────────────────── 1 without a leader, 2 not all in sync ──",
       "  orders    0▸2,3 ✗1          1▸3,2 ✗1          2▸nobody ✗1,2,3",
       "  payments  0▸2,3,1",
-      "── canary ─────────────────────── it writes to __ottla_canary, acks=all; --no-canary: it does not ──",
+      "── canary ─────────────────────── it writes to __ottla_canary, acks=all; disable with --no-canary ──",
       "  ·▁▃▄▆█▁",
       "  last wait 3.3 ms · longest 254 ms at 13:00:10 · 10.0 records/s · 1,234 written",
       "── timeline ────────────────────────────────────────────────────────────────────────────────────────",
       "  13:00:01.000            3  topic orders created (3)",
       "  13:00:10.000     +0 ms  3  noticed: the controller lost its connection to broker 1",
-      "  13:00:10.204   +204 ms  3  session of broker 1 is over",
+      "  13:00:10.204   +204 ms  3  session of broker 1 expired",
       "  13:00:10.212   +212 ms  3  leader of orders-0: broker 1 -> 2 (epoch 4)",
       "  13:00:29.000 +19000 ms  1  node 1 started",
       ...["", "", "", ""],
@@ -192,7 +192,7 @@ describe("the screen of ottla watch", () => {
     const refused = { ...waiting, canary: { ...waiting.canary, trouble: "NOT_ENOUGH_REPLICAS" } };
     expect(text(refused, 100, 22)[11]).toContain("  WAITING for 730 ms (NOT_ENOUGH_REPLICAS) · longest");
     const troubled = { ...state, canary: { ...state.canary!, trouble: "TOPIC_AUTHORIZATION_FAILED" } };
-    expect(text(troubled, 100, 22)[11]).toBe("  it does not write: TOPIC_AUTHORIZATION_FAILED");
+    expect(text(troubled, 100, 22)[11]).toBe("  cannot write: TOPIC_AUTHORIZATION_FAILED");
   });
 
   it("has colours where there are some, and nothing that moves the cursor", () => {
@@ -240,7 +240,7 @@ describe("the map of partitions", () => {
     const rows = [...many(100, 30), partition("zebra", 0, [])];
     const lines = panel(rows);
     expect(lines[0]).toBe("  3,001 partitions of 31 topics, led by nobody: 1  1: 1020  2: 1020  3: 960");
-    expect(lines.at(-1)).toMatch(/^ {2}and \d+ more topics; --topic NAME shows one alone$/);
+    expect(lines.at(-1)).toMatch(/^ {2}and \d+ more topics; --topic NAME shows just one$/);
     expect(lines.length).toBeLessThanOrEqual(12);
   });
 });

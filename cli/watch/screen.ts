@@ -88,14 +88,14 @@ function rule(name: string, note: string, width: number): StyledLine {
   return [...begin, span("─".repeat(room), "dim"), ...end];
 }
 
-/** Without a controller the metadata do not change, whatever happens to the brokers. */
+/** Without a controller the metadata does not change, whatever happens to the brokers. */
 function partitionsNote(partitions: readonly ShownPartition[], controller: number): string {
   if (partitions.length === 0) return "";
   const leaderless = partitions.filter(({ leader }) => leader < 0).length;
   const silent = partitions.filter(({ isLeaderSilent }) => isLeaderSilent).length;
   const broken = partitions.filter((one) => !isWhole(one)).length - leaderless - silent;
   const notes = [
-    ...(leaderless > 0 ? [`${leaderless} led by nobody`] : []),
+    ...(leaderless > 0 ? [`${leaderless} without a leader`] : []),
     ...(silent > 0 ? [`${silent} led by a silent broker`] : []),
     ...(broken > 0 ? [`${broken} not all in sync`] : []),
     ...(controller < 0 ? ["as last known"] : []),
@@ -109,7 +109,7 @@ function droppedNote({ eventsDropped }: WatchState): string {
 
 function canaryLines({ canary }: WatchState, width: number, offsetMinutes: number): StyledLine[] {
   if (canary === null) return [];
-  const note = `it writes to ${canary.topic}, acks=all; --no-canary: it does not`;
+  const note = `it writes to ${canary.topic}, acks=all; disable with --no-canary`;
   return [rule("canary", note, width), ...canaryPanel(canary, width, offsetMinutes)];
 }
 
@@ -170,7 +170,7 @@ function row(broker: BrokerRow, widths: Widths): StyledLine {
 }
 
 const bars = "▁▂▃▄▅▆▇█";
-/** A column is one step higher from each of these waits on, in ms. */
+/** The waits, in ms, at which a column grows by one step. */
 const steps = [5, 20, 50, 100, 250, 500, 1_000];
 const warnFromMs = 50;
 const badFromMs = 250;
@@ -195,7 +195,7 @@ function waitStyle(waitMs: number): Style {
 
 function numbers(canary: CanaryState, offsetMinutes: number): StyledLine {
   const { trouble, acknowledged, lastWaitMs, waitingMs, longest, slots, slotMs } = canary;
-  if (trouble !== null && waitingMs === null) return [span(`  it does not write: ${trouble}`, "bad")];
+  if (trouble !== null && waitingMs === null) return [span(`  cannot write: ${trouble}`, "bad")];
   const seconds = (slots.length * slotMs) / 1_000;
   const perSecond = seconds === 0 ? 0 : slots.reduce((sum, one) => sum + one.acknowledged, 0) / seconds;
   const line: Span[] = [];
@@ -218,7 +218,7 @@ const bad = new Set([
 const good = new Set(["unfenced", "caught-up", "first-acknowledged-write", "elected", "started"]);
 /** A problem that comes this long after the previous one starts a new incident. */
 const quietMs = 5_000;
-/** Events later than this after the start show no time since it. */
+/** Events more than this long after an incident's start are shown without a relative time. */
 const storyMs = 30_000;
 
 /** At most `height` lines, the newest last. */

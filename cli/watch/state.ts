@@ -79,6 +79,6 @@ export interface WatchState {
   readonly eventsDropped: number;
   /** Null if the canary is off. */
   readonly canary: CanaryState | null;
-  /** What could not be found out, and what to do about it. */
+  /** What could not be determined, and what to do about it. */
   readonly notes: readonly string[];
 }

@@ -33,19 +33,22 @@ export const csvFiles: readonly InputFile[] = [
     name: "row-too-long.csv",
     content: "id,name,city\n1,Ann Weaver,Leeds\n2,Weaver, Bob,York\n3,Cem,Bath\n",
     values: ['{"id":"1","name":"Ann Weaver","city":"Leeds"}'],
-    says: ["line 3: it has 4 cells, the header 3", "1 record before it is written", "--skip 1"],
+    says: ["line 3: it has 4 cells, but the header has 3", "1 record before it was written", "--skip 1"],
   },
   {
     name: "title-above-the-header.csv",
     content: "Orders of May\n\nid,name\n1,Ann\n",
     values: [],
-    says: ["line 3: it has 2 cells, the header 1; line 1 should name all columns", "Nothing was written"],
+    says: [
+      "line 3: it has 2 cells, but the header has 1; line 1 should name all columns",
+      "Nothing was written",
+    ],
   },
   {
     name: "row-too-short.csv",
     content: "id,name,city\n1,Ann,Leeds\n2,Bob\n",
     values: ['{"id":"1","name":"Ann","city":"Leeds"}'],
-    says: ["line 3: it has 2 cells, the header 3", "--short-rows"],
+    says: ["line 3: it has 2 cells, but the header has 3", "--short-rows"],
   },
   {
     name: "row-too-short-but-wanted.csv",
@@ -83,7 +86,7 @@ export const csvFiles: readonly InputFile[] = [
     name: "utf16-with-half-a-character.csv",
     content: Buffer.concat([utf16("id,name\n1,Ann\n2,"), Buffer.from([0x00, 0xdc, 0x0a, 0x00])]),
     values: annAndBob.slice(0, 1),
-    says: ["line 3: bytes that are not utf-16le", "--skip 1"],
+    says: ["line 3: it is not valid utf-16le", "--skip 1"],
   },
   {
     name: "excel-unicode-text.txt",
@@ -117,11 +120,7 @@ export const csvFiles: readonly InputFile[] = [
     name: "bad-row-late.csv",
     content: `id,name\n${manyRows.join("\n")}\n`,
     values: Array.from({ length: 7_999 }, (_, at) => `{"id":"${at + 1}","name":"Ann"}`),
-    says: [
-      "line 8001: after the quote that ends a cell",
-      "7999 records before it are written",
-      "--skip 7999",
-    ],
+    says: ["line 8001: unexpected", "7999 records before it were written", "--skip 7999"],
   },
 ];
 

@@ -117,7 +117,7 @@ describe("a container", { timeout: 60_000 }, () => {
       status: 0,
       output: expect.stringContaining("created t with 2 partitions"),
     });
-    expect(container.run(topics, ...create)).toEqual({ status: 0, output: "t is there already\n" });
+    expect(container.run(topics, ...create)).toEqual({ status: 0, output: "t already exists\n" });
     expect(container.run(topics, "--list", ...bootstrap)).toEqual({ status: 0, output: "t\n" });
     const versions = container.link("kafka-broker-api-versions", toolsFile);
     expect(container.run(versions, ...bootstrap).status).toBe(0);

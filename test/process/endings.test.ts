@@ -103,7 +103,7 @@ describe("ottla dev", () => {
     const processes = dev.processes();
     process.kill(processes[1]!, "SIGKILL");
     expect(await dev.ended).toEqual([1, null]);
-    expect(dev.text).toContain("ottla: every broker has ended");
+    expect(dev.text).toContain("ottla: all brokers have exited");
     await dev.leavesNothing(processes);
   });
 

@@ -1,6 +1,6 @@
-// core: plans which replicas move, so that all brokers hold equally many replicas and lead equally many
-// partitions, and drained brokers hold none. It moves as few replicas as possible. The order of replicas
-// decides who leads, and changing it copies nothing.
+// core: plans which replicas move, so that all brokers hold the same number of replicas and lead the same
+// number of partitions, and drained brokers hold none. It moves as few replicas as possible. The order of
+// replicas decides who leads, and changing it copies nothing.
 //
 //   1. Replicas on drained brokers move to the brokers with the fewest replicas.
 //   2. Replicas move from the fullest to the emptiest broker until the counts differ by at most one.
@@ -176,7 +176,7 @@ class PlanState {
   }
 
   /**
-   * The best partition to move: of the topic that is most unevenly spread between the two, the smallest one.
+   * The best partition to move: the smallest one of the topic that is most unevenly spread between the two.
    */
   bestToMove(from: number, to: number): Index | null {
     let best: Index | null = null;

@@ -63,7 +63,7 @@ function clusterOf(looks: readonly Look[], refused: readonly number[] = []) {
 }
 
 function carry(admin: MovesAdmin, moves: PlannedMove[], atOnce = 10) {
-  return carryOut({ admin, moves, atOnce, onProgress: () => undefined, lookEveryMs: 0 });
+  return carryOut({ admin, moves, atOnce, onProgress: () => undefined, pollIntervalMs: 0 });
 }
 
 describe("carrying a plan out", () => {
@@ -96,7 +96,7 @@ describe("carrying a plan out", () => {
     const cluster = clusterOf([{ moving: [0], at: { 0: [3, 2, 1] } }, { at: { 0: [1, 2] } }]);
     const refused = await carry(cluster.admin, [move(0, [3, 2])]);
     expect(refused).toEqual([
-      { topic, partition: 0, reason: expect.stringMatching(/called back.* to \[3,2\]/) },
+      { topic, partition: 0, reason: expect.stringMatching(/to \[3,2\] was cancelled/) },
     ]);
     expect(cluster.looks()).toBe(1 + idleChecksMax);
   });

@@ -1,9 +1,9 @@
 // adapter: carries a plan out with Kafka's AlterPartitionReassignments, a limited number of partitions at a
-// time, and reads the state of the cluster that a plan starts from. The brokers do the copying: it goes on if
-// this process ends.
+// time, and reads the state of the cluster that a plan starts from. The brokers do the copying, so it
+// continues if this process exits.
 //
 // A broker can answer from metadata that is slightly old. So a partition counts as moved only when its
-// replicas are where the plan puts them, and not already when no reassignment is listed.
+// replicas are where the plan puts them, not merely when no reassignment is listed.
 import { setTimeout as sleep } from "node:timers/promises";
 import type { AdminClient } from "../../admin/admin.ts";
 import type { MovingPartition } from "../../admin/replica-calls.ts";
@@ -27,7 +27,7 @@ interface CarryOutOptions {
   readonly atOnce: number;
   onProgress(progress: Progress): void;
   /** Time between two checks. */
-  readonly lookEveryMs?: number;
+  readonly pollIntervalMs?: number;
 }
 
 export interface Progress {
@@ -37,7 +37,7 @@ export interface Progress {
   readonly bytes: number;
   readonly ofBytes: number;
   /** Partitions that are moving, as "topic-partition". */
-  readonly underWay: readonly string[];
+  readonly inProgress: readonly string[];
 }
 
 export interface Refusal {
@@ -51,7 +51,7 @@ export interface Refusal {
  */
 export const idleChecksMax = 25;
 
-interface UnderWay {
+interface ActiveMove {
   readonly move: PlannedMove;
   idleChecks: number;
 }
@@ -61,27 +61,27 @@ interface UnderWay {
  * counts as done.
  */
 export async function carryOut(options: CarryOutOptions): Promise<Refusal[]> {
-  const { admin, moves, atOnce, onProgress, lookEveryMs = 200 } = options;
+  const { admin, moves, atOnce, onProgress, pollIntervalMs = 200 } = options;
   const waiting = [...moves];
-  const underWay = new Map<string, UnderWay>();
+  const inProgress = new Map<string, ActiveMove>();
   const refused: Refusal[] = [];
   let bytes = 0;
   const ofBytes = moves.reduce((sum, move) => sum + move.bytes, 0);
   const report = (): void => {
-    const done = moves.length - waiting.length - underWay.size;
-    onProgress({ done, of: moves.length, bytes, ofBytes, underWay: [...underWay.keys()] });
+    const done = moves.length - waiting.length - inProgress.size;
+    onProgress({ done, of: moves.length, bytes, ofBytes, inProgress: [...inProgress.keys()] });
   };
-  while (waiting.length + underWay.size > 0) {
-    const next = waiting.splice(0, atOnce - underWay.size);
-    if (next.length > 0) refused.push(...(await begin(admin, next, underWay)));
-    const { arrived, cancelled } = await checkMoves(admin, underWay);
-    for (const { move } of [...arrived, ...cancelled]) underWay.delete(nameOf(move));
+  while (waiting.length + inProgress.size > 0) {
+    const next = waiting.splice(0, atOnce - inProgress.size);
+    if (next.length > 0) refused.push(...(await begin(admin, next, inProgress)));
+    const { arrived, cancelled } = await checkMoves(admin, inProgress);
+    for (const { move } of [...arrived, ...cancelled]) inProgress.delete(nameOf(move));
     for (const { move } of arrived) bytes += move.bytes;
     for (const { move } of cancelled) refused.push(cancelledMove(move));
     // Somebody who cancels one move does not want further moves to start.
     if (cancelled.length > 0) refused.push(...waiting.splice(0).map(notSent));
     report();
-    if (underWay.size > 0) await sleep(lookEveryMs);
+    if (inProgress.size > 0) await sleep(pollIntervalMs);
   }
   await leadAgain(admin, moves);
   return refused;
@@ -89,17 +89,17 @@ export async function carryOut(options: CarryOutOptions): Promise<Refusal[]> {
 
 async function checkMoves(
   admin: MovesAdmin,
-  underWay: ReadonlyMap<string, UnderWay>,
-): Promise<{ arrived: UnderWay[]; cancelled: UnderWay[] }> {
+  inProgress: ReadonlyMap<string, ActiveMove>,
+): Promise<{ arrived: ActiveMove[]; cancelled: ActiveMove[] }> {
   const moving = new Set((await admin.listPartitionReassignments()).map(nameOf));
-  const stopped: UnderWay[] = [];
-  for (const [name, one] of underWay) {
+  const stopped: ActiveMove[] = [];
+  for (const [name, one] of inProgress) {
     if (moving.has(name)) one.idleChecks = 0;
     else stopped.push(one);
   }
   const replicas = await replicasOf(admin, stopped);
-  const arrived: UnderWay[] = [];
-  const cancelled: UnderWay[] = [];
+  const arrived: ActiveMove[] = [];
+  const cancelled: ActiveMove[] = [];
   for (const one of stopped) {
     const now = replicas.get(nameOf(one.move));
     if (now === undefined || now === one.move.to.join()) arrived.push(one);
@@ -109,7 +109,7 @@ async function checkMoves(
 }
 
 /** Replicas by "topic-partition", without deleted topics. */
-async function replicasOf(admin: MovesAdmin, those: readonly UnderWay[]): Promise<Map<string, string>> {
+async function replicasOf(admin: MovesAdmin, those: readonly ActiveMove[]): Promise<Map<string, string>> {
   const topics = new Set(those.map(({ move }) => move.topic));
   if (topics.size === 0) return new Map();
   const described = await describedTopics(admin, (name) => topics.has(name));
@@ -121,25 +121,29 @@ async function replicasOf(admin: MovesAdmin, those: readonly UnderWay[]): Promis
 }
 
 function cancelledMove({ topic, partition, to }: PlannedMove): Refusal {
-  const reason = `${topic}-${partition} was called back, or sent elsewhere, on its way to [${to}]`;
+  const reason = `the move of ${topic}-${partition} to [${to}] was cancelled or redirected`;
   return { topic, partition, reason };
 }
 
 function notSent({ topic, partition }: PlannedMove): Refusal {
-  return { topic, partition, reason: `${topic}-${partition} was not sent, since others were called back` };
+  return {
+    topic,
+    partition,
+    reason: `${topic}-${partition} was not moved, because other moves were cancelled`,
+  };
 }
 
 async function begin(
   admin: MovesAdmin,
   moves: readonly PlannedMove[],
-  underWay: Map<string, UnderWay>,
+  inProgress: Map<string, ActiveMove>,
 ): Promise<Refusal[]> {
   const asked = moves.map(({ topic, partition, to }) => ({ topic, partition, replicas: to }));
   const refused: Refusal[] = [];
   const byName = new Map(moves.map((move) => [nameOf(move), move]));
   for (const { topic, partition, error } of await admin.alterPartitionReassignments(asked)) {
     const name = nameOf({ topic, partition });
-    if (error === null) underWay.set(name, { move: byName.get(name)!, idleChecks: 0 });
+    if (error === null) inProgress.set(name, { move: byName.get(name)!, idleChecks: 0 });
     else if (error.errorName !== "UNKNOWN_TOPIC_OR_PARTITION")
       refused.push({ topic, partition, reason: error.message });
   }
@@ -161,7 +165,7 @@ export interface ClusterPicture {
   /** Registered and unfenced brokers. */
   readonly brokers: readonly { readonly id: number; readonly rack: string | null }[];
   readonly partitions: readonly PlanPartition[];
-  /** Reassignments that are under way already. */
+  /** Reassignments that are already in progress. */
   readonly moving: readonly MovingPartition[];
   /** Brokers that hold replicas and are down. */
   readonly away: readonly number[];

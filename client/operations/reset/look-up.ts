@@ -27,8 +27,8 @@ export interface ResetRequest {
 export const partitionKey = ({ topic, partition }: TopicPartition): string => `${topic} ${partition}`;
 
 /**
- * Members would overwrite the new offsets with their next commit, so it rejects with ResetRefused if there
- * are any. Returns whether the group exists.
+ * Rejects with ResetRefused if the group has members, whose next commit would overwrite the new offsets.
+ * Returns whether the group exists.
  */
 export async function refuseLive(admin: GroupAdmin, group: string): Promise<boolean> {
   const found = await stateOf(admin, group);
@@ -91,7 +91,7 @@ async function committedTopics(
   committed: readonly (TopicPartition & { readonly offset: number })[],
 ): Promise<{ topics: TopicPartitions[]; gone: ResetRow[] }> {
   if (committed.length === 0)
-    throw new ResetRefused(`group ${group} has committed nothing; name topics with --topic`);
+    throw new ResetRefused(`group ${group} has no committed offsets; specify topics with --topic`);
   const known = new Set((await admin.listTopics({ internal: true })).map(({ name }) => name));
   const topics = [...new Set(committed.map(({ topic }) => topic))].filter((topic) => known.has(topic));
   const gone = committed.filter(({ topic }) => !known.has(topic));
@@ -117,7 +117,7 @@ export async function listPartitions(
     const count = counts.get(topic)!;
     for (const partition of partitions ?? Array.from({ length: count }, (_, index) => index)) {
       if (partition >= count)
-        throw new ResetRefused(`topic ${topic} has the partitions 0 to ${count - 1}, not ${partition}`);
+        throw new ResetRefused(`topic ${topic} has partitions 0 to ${count - 1}, not ${partition}`);
       found.set(`${topic} ${partition}`, { topic, partition });
     }
   }

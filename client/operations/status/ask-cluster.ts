@@ -123,7 +123,7 @@ class Inquiry {
   async #ask({ brokerId, host, port, isFenced }: RegisteredBroker): Promise<AddressFault | null> {
     try {
       const connection = await this.#open({ host, port });
-      // A fenced broker may keep the question waiting.
+      // A fenced broker may leave the request unanswered.
       const found = isFenced ? "unknown" : await identify(connection, this.#clusterId || null, brokerId);
       if (found !== "same" && found !== "unknown") return found;
       this.#controllers.push(askForController(connection, controllerMs));

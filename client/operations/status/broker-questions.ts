@@ -1,5 +1,5 @@
-// shell: the requests with which `cluster status` questions one broker. Nothing is retried or sent elsewhere,
-// as a client would do: the point is what this broker says now.
+// shell: the requests that a status check sends to one broker. Unlike a client, it never retries or redirects
+// them, because it needs this broker's current view.
 
 import { ErrorCode, errorInfo } from "../../../proto/errors.ts";
 import { apis } from "../../../proto/kafka/apis.ts";
@@ -107,7 +107,7 @@ export async function reassignmentsAt(
 
 export interface LedPartitions {
   readonly refused: BrokerReport["refused"];
-  /** Partitions with an open transaction whose last record is older than asked. */
+  /** Partitions with an open transaction whose last record is older than `idleBeforeMs`. */
   readonly idle: readonly TopicPartition[];
 }
 

@@ -27,16 +27,16 @@ export interface ClusterAnswers {
   /** Sorted by id. */
   readonly brokers: readonly BrokerAnswer[];
   readonly controller: ActiveController;
-  /** Bootstrap servers that belong to another cluster than the first one that answered. */
+  /** Bootstrap servers that belong to a different cluster from the first one that answered. */
   readonly strangers: readonly string[];
 }
 
 export const noControllerText =
-  "no controller is active: most of the controllers have to run before anything in the cluster can change";
+  "no controller is active: a majority of the controllers must be running before the cluster can change";
 
 /**
- * A sentence for each broker that does not answer. An active controller fences a broker that is down, so with
- * one, the advertised address of a broker that is not fenced is suspect.
+ * A sentence for each broker that does not answer. An active controller fences brokers that are down, so if
+ * an unfenced broker is silent, its advertised address is probably wrong.
  */
 export function silentText(
   brokers: readonly BrokerAnswer[],
@@ -62,7 +62,7 @@ export function problemsOf({ clusterId, brokers, controller, strangers }: Cluste
     ...silentText(brokers, controller),
     ...waiting.map(
       ({ id, address }) =>
-        `broker ${id} (${address}) answers, but is fenced: it leads nothing. Wait until it has caught up; ` +
+        `broker ${id} (${address}) answers, but is fenced: it leads no partitions. Wait until it has caught up; ` +
         "if this lasts, check that it can reach the controllers",
     ),
   ];
@@ -89,11 +89,11 @@ export function whyNoAnswer(address: Address, error: unknown, timeoutMs: number)
     return { reason: `nothing listens there (${code})`, remedy, isFinal: false };
   }
   if (error instanceof ClientError && error.code === "MALFORMED_ANSWER") {
-    const reason = "what answers there does not speak the Kafka protocol";
-    return { reason, remedy: "name the port for Kafka clients", isFinal: true };
+    const reason = "the server there does not speak the Kafka protocol";
+    return { reason, remedy: "use the port for Kafka clients", isFinal: true };
   }
   if (code === "ETIMEDOUT" || (error instanceof ClientError && error.code === "REQUEST_TIMED_OUT")) {
-    const remedy = "see whether the broker runs, and whether a firewall lets you through";
+    const remedy = "check that the broker is running and that no firewall blocks it";
     const seconds = Math.max(1, Math.round(timeoutMs / 1_000));
     return { reason: `no answer within ${seconds} s`, remedy, isFinal: false };
   }

@@ -38,7 +38,7 @@ export interface LogDirState {
   readonly totalBytes: number;
 }
 
-/** Two descriptions: a member that works has, in `latest`, everything that was committed in `first`. */
+/** Two snapshots: by `latest`, a healthy member has everything that was committed in `first`. */
 export interface QuorumReport {
   readonly first: QuorumDescription;
   readonly latest: QuorumDescription;

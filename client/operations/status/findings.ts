@@ -75,7 +75,7 @@ function logDirFindings(broker: BrokerReport, directory: LogDirState, command: C
   }
   if (usableBytes < 0) return [];
   const reserve = Number(settings.get("ottla.log.dir.reserve.bytes") ?? 0);
-  // A batch that does not fit is refused whole, so a disk that records have filled stays above its reserve.
+  // A batch that does not fit is rejected entirely, so even a full disk stays slightly above its reserve.
   const batchBytes = Math.min(
     batchBytesDefault,
     Number(settings.get("message.max.bytes") ?? batchBytesDefault),
@@ -120,7 +120,7 @@ function levelNotes(reports: readonly BrokerReport[], command: CommandLine): Fin
 
 // ---- Partitions ----
 
-/** The replicas that must be in sync: one that a reassignment adds need not be yet. */
+/** The replicas that must be in sync, which excludes those that a reassignment is adding. */
 function settledReplicas({ replicas, adding }: PartitionState): number[] {
   return replicas.filter((id) => !adding?.includes(id));
 }
@@ -217,7 +217,7 @@ function partitionFindings(report: ClusterReport, command: CommandLine): Finding
   return [...problems.map(problem), ...about(moving, "being reassigned", cancel).map(note)];
 }
 
-/** Topics that suffer when one broker is stopped, although all their replicas are in sync. */
+/** Topics that become unavailable when one broker is stopped, although all their replicas are in sync. */
 function durabilityNotes({ topics, brokers }: ClusterReport): Finding[] {
   if (brokers.length < 2) return [];
   const replicasOf = ({ partitions }: TopicState): number =>

@@ -1,6 +1,7 @@
-// shell: gathers what `cluster status` judges. Every broker is asked about itself, all at the same time.
-// Topics are read from the broker with the newest metadata among those that reach the controller, because a
-// broker that is cut off still describes the cluster as it last saw it.
+// shell: the entry point of the status check. It gathers a report, which findings.ts turns into problems and
+// notes. All brokers are asked about themselves in parallel (broker-questions.ts). Topics are read from the
+// broker with the newest metadata among those that reach the controller, because a broker that is cut off
+// still describes the cluster as it last saw it.
 import type { ClientEnv } from "../../../base/ports/env.ts";
 import { sleep } from "../../../base/with-timeout.ts";
 import { BrokerError } from "../../../proto/errors.ts";
@@ -117,7 +118,10 @@ class Inspection {
     return await Promise.any(opening).catch((error: AggregateError) => Promise.reject(error.errors[0]));
   }
 
-  /** Null if the check fails, which is recorded. Once a connection is lost, only the first failure is. */
+  /**
+   * Records a failure and returns null. Of the failures that a lost connection causes, only the first is
+   * recorded.
+   */
   async #check<T>(what: string, work: Promise<T>): Promise<T | null> {
     try {
       return await work;
@@ -152,7 +156,7 @@ class Inspection {
       await sleep(clock, pollMs);
       const latest = await this.#check("the controller quorum", ask.quorumAt(connection, controllerMs));
       if (latest === null) break;
-      // The times of another leader are those of another clock.
+      // A new leader reports times from a different clock, so the comparison starts again.
       report = { first: latest.leaderEpoch === report.first.leaderEpoch ? report.first : latest, latest };
     }
     return report;
@@ -203,7 +207,10 @@ class Inspection {
     return (await this.#check(`the partitions of broker ${report.id}`, asking)) ?? { refused: [], idle: [] };
   }
 
-  /** Asks the coordinators about transactions that have been idle for longer than any may last. */
+  /**
+   * Asks the coordinators about transactions that have been idle for longer than the maximum transaction
+   * timeout.
+   */
   async #hanging(partitions: readonly TopicPartition[]): Promise<TopicPartition[]> {
     if (partitions.length === 0) return [];
     const bootstrap = this.#asked.brokers.filter(isUp).map(({ address }) => address);

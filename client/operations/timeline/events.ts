@@ -48,10 +48,10 @@ const sentences: Readonly<Record<string, (d: Detail, seenBy: number) => string>>
   "session-connection-lost": (d) => `noticed: the controller lost its connection to broker ${d.broker}`,
   "peer-connection-lost": (d) => `noticed: connection to node ${d.peer} lost`,
   "heartbeat-missed": (d) => `noticed: a heartbeat of broker ${d.broker} is missing`,
-  "session-expired": (d) => `session of broker ${d.broker} is over`,
+  "session-expired": (d) => `session of broker ${d.broker} expired`,
   "session-lost": (d) => `broker ${d.broker} lost its session with controller ${d.controller} (${d.reason})`,
-  "pre-candidate": (d) => `node ${d.node} hears no controller and asks the others`,
-  candidate: (d) => `node ${d.node} stands for controller in term ${d.term}`,
+  "pre-candidate": (d) => `node ${d.node} has no controller and starts a pre-vote`,
+  candidate: (d) => `node ${d.node} is a candidate for controller in term ${d.term}`,
   elected: (d, seenBy) =>
     seenBy === d.node
       ? `node ${d.node} elected controller in term ${d.term}`
@@ -59,12 +59,12 @@ const sentences: Readonly<Record<string, (d: Detail, seenBy: number) => string>>
   registered: (d) => `broker ${d.broker} registered`,
   fenced: (d) => `broker ${d.broker} fenced`,
   unfenced: (d) => `broker ${d.broker} unfenced`,
-  "shutting-down": (d) => `broker ${d.broker} is leaving`,
+  "shutting-down": (d) => `broker ${d.broker} is shutting down`,
   unregistered: (d) => `broker ${d.broker} removed from the cluster`,
   "replicas-changed": (d) =>
     ids(d.adding) === "" && ids(d.removing) === ""
       ? `${nameOf(d)} is on brokers ${ids(d.replicas)}`
-      : `${nameOf(d)} moves: brokers ${ids(d.adding) || "none"} come, ${ids(d.removing) || "none"} go`,
+      : `${nameOf(d)} is being reassigned: adding ${ids(d.adding) || "none"}, removing ${ids(d.removing) || "none"}`,
   "leader-moved": (d) => `leader of ${nameOf(d)}: broker ${d.from} -> ${d.to} (epoch ${d.epoch})`,
   "unclean-election": (d) => `broker ${d.leader} leads ${nameOf(d)} UNCLEANLY: records may be lost`,
   "in-sync-changed": inSync,
@@ -73,7 +73,7 @@ const sentences: Readonly<Record<string, (d: Detail, seenBy: number) => string>>
   "first-acknowledged-write": (d) => `first write to ${nameOf(d)} acknowledged by broker ${d.broker}`,
   "caught-up": (d) =>
     `broker ${d.broker} has caught up with ${nameOf(d)} (${d.records} record${d.records === 1 ? "" : "s"})`,
-  truncated: (d) => `broker ${d.broker} cut ${nameOf(d)} from ${d.from} to ${d.to}`,
+  truncated: (d) => `broker ${d.broker} truncated ${nameOf(d)} from ${d.from} to ${d.to}`,
   "replica-offline": (d) => `broker ${d.broker} cannot serve ${nameOf(d)}: ${d.reason}`,
 };
 
@@ -81,7 +81,7 @@ export function eventText(event: Pick<NodeEvent, "node" | "kind" | "detail">): s
   return sentences[event.kind]?.(event.detail, event.node) ?? null;
 }
 
-/** Clocks have whole milliseconds. */
+/** Clocks have a resolution of one millisecond. */
 const slackMs = 1;
 
 /** Estimates the difference between the clock of a node and the clock of this process. */
@@ -118,8 +118,8 @@ export class ClockShift {
 const momentMs = 5_000;
 
 /**
- * After the first event of a line the others can happen again, and another controller may report them. All of
- * them name only the broker.
+ * After the event in a key, the listed events can recur, and a different controller may report them. Their
+ * details contain only the broker id.
  */
 const canHappenAgain: Readonly<Record<string, readonly string[]>> = {
   fenced: ["unfenced"],
