@@ -92,7 +92,7 @@ async function drained(admin: Admin, id: number, { stuck }: BalancePlan): Promis
   }
   if (left === undefined) return;
   throw new ClusterFailure(
-    `broker ${id} holds ${left.topic}-${left.partition}, which was assigned to it during the drain; drain it again`,
+    `broker ${id} holds ${left.topic}-${left.partition}, assigned to it meanwhile; drain it again`,
   );
 }
 

@@ -39,7 +39,7 @@ export function addConsumeCommand(program: Command): void {
     .addOption(new Option("--protocol <name>", "group protocol (default: auto)").choices(groupProtocols))
     .option(
       "--from-beginning",
-      "start with the oldest record (default: only new ones); with --group, applies if no offset is committed",
+      "start at the oldest record (default: only new ones); a committed --group offset takes precedence",
     )
     .option("--from-offset <n>", "start at this offset (with --partition)", wholeNumber(0))
     .option("--from-time <time>", "start with the first record at or after this time (ISO 8601 or Unix ms)")

@@ -62,8 +62,8 @@ export function problemsOf({ clusterId, brokers, controller, strangers }: Cluste
     ...silentText(brokers, controller),
     ...waiting.map(
       ({ id, address }) =>
-        `broker ${id} (${address}) answers, but is fenced: it leads no partitions. Wait until it has caught up; ` +
-        "if this lasts, check that it can reach the controllers",
+        `broker ${id} (${address}) answers, but is fenced: it leads no partitions. Wait until it has ` +
+        "caught up; if this lasts, check that it can reach the controllers",
     ),
   ];
 }

@@ -64,7 +64,7 @@ const sentences: Readonly<Record<string, (d: Detail, seenBy: number) => string>>
   "replicas-changed": (d) =>
     ids(d.adding) === "" && ids(d.removing) === ""
       ? `${nameOf(d)} is on brokers ${ids(d.replicas)}`
-      : `${nameOf(d)} is being reassigned: adding ${ids(d.adding) || "none"}, removing ${ids(d.removing) || "none"}`,
+      : `${nameOf(d)} is moving: adding ${ids(d.adding) || "none"}, removing ${ids(d.removing) || "none"}`,
   "leader-moved": (d) => `leader of ${nameOf(d)}: broker ${d.from} -> ${d.to} (epoch ${d.epoch})`,
   "unclean-election": (d) => `broker ${d.leader} leads ${nameOf(d)} UNCLEANLY: records may be lost`,
   "in-sync-changed": inSync,
