@@ -1,7 +1,7 @@
 // test: wrong usage of `ottla group` is refused before the command connects to a cluster.
 import { expect, it } from "vitest";
 import { commandTree } from "../main.ts";
-import { UsageError } from "../usage-error.ts";
+import { isUsageError } from "../usage-error.ts";
 
 /**
  * No broker listens at the default address of this test, so a command that tried to connect would fail
@@ -40,7 +40,7 @@ it("wrong usage is refused, and says what is wrong", async () => {
   ];
   for (const [args, text] of cases) {
     const error = await refusal(...args);
-    expect(error).toBeInstanceOf(UsageError);
+    expect(isUsageError(error), String(error)).toBe(true);
     expect((error as Error).message).toContain(text);
   }
   for (const args of [
