@@ -1,12 +1,10 @@
 // test: wrong usage of `ottla consume` is refused before the command connects to a cluster.
+
 import { expect, it } from "vitest";
+import { unusedServer } from "../../test/commands/unused-server.ts";
 import { commandTree } from "../main.ts";
 import { UsageError } from "../usage-error.ts";
 
-/**
- * No broker listens at the default address of this test, so a command that tried to connect would fail
- * differently.
- */
 async function refusal(...args: string[]): Promise<unknown> {
   const program = await commandTree(["consume"]);
   for (const one of [program, ...program.commands])
@@ -20,6 +18,7 @@ async function refusal(...args: string[]): Promise<unknown> {
 }
 
 it("wrong usage is refused, and says what is wrong", async () => {
+  await using server = await unusedServer();
   const cases: [string[], string][] = [
     [["a", "b"], "reading several topics requires --group"],
     [["a", "--protocol", "classic"], "--protocol requires --group"],
@@ -45,4 +44,5 @@ it("wrong usage is refused, and says what is wrong", async () => {
     code: "commander.invalidArgument",
   });
   expect(await refusal()).toMatchObject({ code: "commander.missingArgument" });
+  expect(server.connections()).toBe(0);
 });

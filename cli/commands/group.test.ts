@@ -1,12 +1,10 @@
 // test: wrong usage of `ottla group` is refused before the command connects to a cluster.
+
 import { expect, it } from "vitest";
+import { unusedServer } from "../../test/commands/unused-server.ts";
 import { commandTree } from "../main.ts";
 import { isUsageError } from "../usage-error.ts";
 
-/**
- * No broker listens at the default address of this test, so a command that tried to connect would fail
- * differently.
- */
 async function refusal(...args: string[]): Promise<unknown> {
   const program = await commandTree(["group"]);
   for (const one of [program, ...program.commands.flatMap((each) => [each, ...each.commands])])
@@ -20,6 +18,7 @@ async function refusal(...args: string[]): Promise<unknown> {
 }
 
 it("wrong usage is refused, and says what is wrong", async () => {
+  await using server = await unusedServer();
   const cases: [string[], string][] = [
     [["describe", ""], "the group id is empty"],
     [["delete", "a", "x".repeat(40_000)], "has 40000 bytes"],
@@ -50,4 +49,5 @@ it("wrong usage is refused, and says what is wrong", async () => {
     ["seek", "g", "t:0", "x"],
   ])
     expect(await refusal(...args)).toMatchObject({ code: "commander.invalidArgument" });
+  expect(server.connections()).toBe(0);
 });
