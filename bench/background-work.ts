@@ -5,7 +5,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { Admin, Producer } from "../client/index.ts";
 import { median } from "./measure/row.ts";
-import type { BenchCluster } from "./systems/bench-cluster.ts";
+import type { BenchCluster, BenchConnection } from "./systems/bench-cluster.ts";
 import { warmAlone } from "./warm-cluster.ts";
 import type { WarmUp } from "./warm-up.ts";
 
@@ -22,16 +22,26 @@ const everyMs = 5;
 
 class SteadyWriter {
   readonly #producer: Producer;
-  readonly #options: { bootstrap: string; topic: string; partitions: number; megabytesPerSecond: number };
+  readonly #options: {
+    connection: BenchConnection;
+    topic: string;
+    partitions: number;
+    megabytesPerSecond: number;
+  };
   readonly #value = Buffer.alloc(valueBytes, "x");
   #waits: number[] = [];
   #failed = 0;
   #next = 0;
   #timer: NodeJS.Timeout | null = null;
 
-  constructor(options: { bootstrap: string; topic: string; partitions: number; megabytesPerSecond: number }) {
+  constructor(options: {
+    connection: BenchConnection;
+    topic: string;
+    partitions: number;
+    megabytesPerSecond: number;
+  }) {
     this.#options = options;
-    this.#producer = new Producer({ bootstrap: options.bootstrap, acks: "all", lingerMs: 2 });
+    this.#producer = new Producer({ ...options.connection, acks: "all", lingerMs: 2 });
   }
 
   begin(): void {
@@ -75,8 +85,8 @@ class SteadyWriter {
 
   /** Writes as fast as possible until this many bytes are acknowledged. */
   async fill(bytes: number): Promise<void> {
-    const { bootstrap } = this.#options;
-    await using producer = new Producer({ bootstrap, acks: "all", lingerMs: 5, batchBytes: 65_536 });
+    const { connection } = this.#options;
+    await using producer = new Producer({ ...connection, acks: "all", lingerMs: 5, batchBytes: 65_536 });
     const { topic, partitions } = this.#options;
     for (let n = 0; n * valueBytes < bytes; n++) {
       const record = { topic, key: null, value: this.#value, partition: n % partitions };
@@ -125,13 +135,13 @@ export async function measureCatchUp(
     progress: (text: string) => void;
   },
 ): Promise<CatchUpResult> {
-  const { bootstrap } = cluster;
+  const { connection } = cluster;
   const { behindMiB, megabytesPerSecond, progress } = options;
   const warmUp = await warmAlone(cluster, options.warmupMs, progress);
-  await using admin = new Admin({ bootstrap });
+  await using admin = new Admin(connection);
   await admin.createTopics([{ name: topic, partitions, replicationFactor: 3 }]);
   await inSync(admin, 3);
-  const writer = new SteadyWriter({ bootstrap, topic, partitions, megabytesPerSecond });
+  const writer = new SteadyWriter({ connection, topic, partitions, megabytesPerSecond });
   try {
     writer.begin();
     await sleep(beginMs);
@@ -223,10 +233,10 @@ export async function measureCleaning(
   cluster: BenchCluster,
   options: CleaningOptions,
 ): Promise<CleaningResult> {
-  const { bootstrap } = cluster;
+  const { connection } = cluster;
   const { dirtyMiB, keys, megabytesPerSecond, measureMs, warmupMs, progress } = options;
   const warmUp = await warmAlone(cluster, warmupMs, progress);
-  await using admin = new Admin({ bootstrap });
+  await using admin = new Admin(connection);
   // Gives every partition several segments, because the last one is not cleaned.
   const segmentBytes = Math.min(16 * 2 ** 20, Math.floor((dirtyMiB * 2 ** 20) / partitions / 4));
   const configs = { "cleanup.policy": "compact", "segment.bytes": String(segmentBytes), ...allowed(false) };
@@ -235,13 +245,13 @@ export async function measureCleaning(
     { name: compacted, ...shape, configs },
     { name: steady, ...shape },
   ]);
-  const writer = new SteadyWriter({ bootstrap, topic: steady, partitions, megabytesPerSecond });
+  const writer = new SteadyWriter({ connection, topic: steady, partitions, megabytesPerSecond });
   const turns: CleaningTurn[] = [];
   try {
     writer.begin();
     await sleep(beginMs);
     for (let turn = 0; turn < options.turns; turn++) {
-      await fill(bootstrap, { dirtyMiB, keys });
+      await fill(connection, { dirtyMiB, keys });
       await sleep(2_000);
       const quiet = await writer.during(sleep(measureMs));
       const beforeMiB = await sizeOf(admin);
@@ -271,8 +281,11 @@ async function allow(admin: Admin, isAllowed: boolean): Promise<void> {
   await admin.alterConfigs([{ subject, set: allowed(isAllowed) }]);
 }
 
-async function fill(bootstrap: string, { dirtyMiB, keys }: Pick<CleaningOptions, "dirtyMiB" | "keys">) {
-  await using producer = new Producer({ bootstrap, acks: "all", lingerMs: 5, batchBytes: 65_536 });
+async function fill(
+  connection: BenchConnection,
+  { dirtyMiB, keys }: Pick<CleaningOptions, "dirtyMiB" | "keys">,
+) {
+  await using producer = new Producer({ ...connection, acks: "all", lingerMs: 5, batchBytes: 65_536 });
   const value = Buffer.alloc(valueBytes, "x");
   for (let n = 0; n * valueBytes < dirtyMiB * 2 ** 20; n++) {
     await producer.enqueue({ topic: compacted, key: `key-${n % keys}`, value });

@@ -15,8 +15,9 @@ import {
   writeFileSync,
   writeSync,
 } from "node:fs";
-import { createServer } from "node:net";
 import { join } from "node:path";
+import { freePort } from "../base/real/free-ports.ts";
+import { pause } from "../base/real/pause.ts";
 import { Admin, Consumer } from "../client/index.ts";
 import { type Bench, compareSides } from "./compare.ts";
 import type { BenchRow, Measurement } from "./measure/row.ts";
@@ -37,16 +38,6 @@ const lineBytes = 200;
 const lookMs = 10;
 const manyTasks = 10;
 const stringConverter = "org.apache.kafka.connect.storage.StringConverter";
-
-async function freePort(): Promise<number> {
-  const server = createServer();
-  await new Promise<void>((resolve) => server.listen(0, "127.0.0.1", resolve));
-  const { port } = server.address() as { port: number };
-  await new Promise((resolve) => server.close(resolve));
-  return port;
-}
-
-const pause = (ms: number): Promise<void> => new Promise((resolve) => setTimeout(resolve, ms));
 
 async function until(
   isReached: () => boolean | Promise<boolean>,
@@ -117,14 +108,14 @@ class Worker implements AsyncDisposable {
 }
 
 async function startWorker(
-  { system, bootstrap }: BenchCluster,
+  { system, connection }: BenchCluster,
   folder: string,
   { command, isBuilt }: ConnectShape,
   group: string | null = null,
 ): Promise<Worker> {
   const port = await freePort();
   const settings = {
-    "bootstrap.servers": bootstrap,
+    "bootstrap.servers": connection.bootstrap,
     "key.converter": stringConverter,
     "value.converter": stringConverter,
     listeners: `http://127.0.0.1:${port}`,
@@ -194,13 +185,13 @@ interface Pass {
 /** The lines of a file into a new topic, and from there into another file. */
 async function pass(
   worker: Worker,
-  { bootstrap }: BenchCluster,
+  { connection }: BenchCluster,
   input: string,
   lines: number,
 ): Promise<Pass> {
   const name = `pass-${passes++}`;
   const output = `${input}-${name}`;
-  await using admin = new Admin({ bootstrap });
+  await using admin = new Admin(connection);
   await admin.createTopics([{ name, partitions: 1, replicationFactor: 1 }]);
   await admin.waitForTopic(name);
   const perSecond = (startMs: number): Measurement => ({
@@ -270,7 +261,7 @@ async function takeover(cluster: BenchCluster, folder: string, shape: ConnectSha
   // Two connectors with a task each: both workers have one.
   await first.create(`${group}-a`, config);
   await first.create(`${group}-b`, { ...config, "kafka.topic": `${topic}-b` });
-  await using admin = new Admin({ bootstrap: cluster.bootstrap });
+  await using admin = new Admin(cluster.connection);
   const hasRecords = async (name: string): Promise<boolean> =>
     (await admin.listOffsets({ topic: name, at: "latest" }).catch(() => [])).some(({ offset }) => offset > 0);
   await until(
@@ -280,7 +271,7 @@ async function takeover(cluster: BenchCluster, folder: string, shape: ConnectSha
   const killedMs = Date.now();
   await second[Symbol.asyncDispose]();
   await pause(5_000);
-  await using consumer = new Consumer({ bootstrap: cluster.bootstrap });
+  await using consumer = new Consumer(cluster.connection);
   await consumer.assign(
     [topic, `${topic}-b`].map((name) => ({ topic: name, from: { timestamp: killedMs - 200 } })),
   );

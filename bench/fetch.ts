@@ -49,12 +49,12 @@ function fetchOnce(
   const { recordsPerBatch, valueBytes } = batch;
   const batchBytes = makeBatch({ records: recordsPerBatch, valueBytes }, realCodecs, 0).length;
   return withTopic(cluster, { partitions: 1, replicas: 1, flush }, async (topic) => {
-    const { bootstrap } = cluster;
+    const { connection } = cluster;
     const serverPids = [...cluster.pids().values()];
     const { warmupMs, measureMs } = times;
     const requestsMax = Math.ceil((mebibytes * 2 ** 20) / batchBytes);
     await produceTo(times, cluster, topic, { batch: "16", replicas: 1 }, { requestsMax });
-    const target = { bootstrap, topic, warmupMs, measureMs, serverPids };
+    const target = { connection, topic, warmupMs, measureMs, serverPids };
     return await runLoad({ kind: "fetch", ...target, bytesMax, batchBytes, recordsPerBatch });
   });
 }
@@ -74,10 +74,10 @@ export function measureEndToEnd(
   const head = { name, unit: "ms p99", flush, isLowerBetter: true };
   return compare(bench, clusters, head, (cluster) =>
     withTopic(cluster, shape, async (topic) => {
-      const { bootstrap } = cluster;
+      const { connection } = cluster;
       const { warmupMs, measureMs } = bench;
       const serverPids = [...cluster.pids().values()];
-      const target = { bootstrap, topic, warmupMs, measureMs, serverPids };
+      const target = { connection, topic, warmupMs, measureMs, serverPids };
       const result = await runLoad({ kind: "end-to-end", ...target, acks, valueBytes, recordsPerSecond });
       const { p99Ms, p999Ms, maxMs } = result.waits;
       return { value: p99Ms, also: { "p99.9 ms": p999Ms, "max ms": maxMs, ...costs(result) } };

@@ -7,6 +7,7 @@ import { ErrorCode, errorName } from "../proto/errors.ts";
 import { apis } from "../proto/kafka/apis.ts";
 import { type Bench, compareSides } from "./compare.ts";
 import { interruption, until } from "./interruption.ts";
+import { bootstrapAddresses } from "./load/open-socket.ts";
 import { BrokerWire } from "./load/wire.ts";
 import { cpuSecondsOfAll } from "./measure/machine.ts";
 import { type BenchRow, type Measurement, type RowHead, withShares } from "./measure/row.ts";
@@ -69,7 +70,7 @@ export function measureMany(
   const sides = clusters.map((cluster) => ({
     name: cluster.system,
     measure: async () => {
-      await using admin = new Admin({ bootstrap: cluster.bootstrap });
+      await using admin = new Admin(cluster.connection);
       return await withDeleted(cluster, admin, async (topic) => {
         const led = { value: await createdAndLed(cluster, topic, shape), also: {} };
         const more = { isEachOnce: true } as const;
@@ -83,13 +84,15 @@ export function measureMany(
 }
 
 async function createdAndLed(
-  { bootstrap, system }: BenchCluster,
+  { connection, system }: BenchCluster,
   name: string,
   shape: BenchTopic,
 ): Promise<number> {
   const { partitions: numPartitions, replicas: replicationFactor } = shape;
   const configs = Object.entries(benchTopicSettings(system, shape)).map(([name, value]) => ({ name, value }));
-  const wires = await Promise.all(bootstrap.split(",").map((address) => BrokerWire.open(address)));
+  const wires = await Promise.all(
+    bootstrapAddresses(connection).map((address) => BrokerWire.open(connection, address)),
+  );
   try {
     const began = performance.now();
     const { topics } = await wires[0]!.ask(apis.CreateTopics, 5, {

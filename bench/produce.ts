@@ -38,7 +38,7 @@ export async function produceOnce(
 /** Writes to an existing topic. */
 export function produceTo(
   bench: LoadTimes,
-  cluster: Pick<BenchCluster, "bootstrap" | "pids">,
+  cluster: Pick<BenchCluster, "connection" | "pids">,
   topic: string,
   shape: Pick<ProduceShape, "batch" | "replicas">,
   more: Partial<ProduceLoad> = {},
@@ -47,7 +47,7 @@ export function produceTo(
   const { recordsPerBatch, valueBytes } = batches[shape.batch];
   return runLoad({
     kind: "produce",
-    bootstrap: cluster.bootstrap,
+    connection: cluster.connection,
     topic,
     acks: shape.replicas === 1 ? 1 : -1,
     recordsPerBatch,

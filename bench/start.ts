@@ -9,11 +9,12 @@ import { type Systems, sidesOf } from "./both-systems.ts";
 import { type Bench, compareSides } from "./compare.ts";
 import { makeBatch, makeProduceFrame, produceVersions, readProduceAnswer } from "./load/frames.ts";
 import { PartitionWatch } from "./load/leaders.ts";
+import { bootstrapAddresses } from "./load/open-socket.ts";
 import { BrokerWire } from "./load/wire.ts";
 import { cpuSecondsOfAll, residentMiBOf } from "./measure/machine.ts";
 import type { BenchRow, Measurement } from "./measure/row.ts";
 import { costs, produceOnce } from "./produce.ts";
-import type { BenchCluster, StartBenchCluster } from "./systems/bench-cluster.ts";
+import type { BenchCluster, BenchConnection, StartBenchCluster } from "./systems/bench-cluster.ts";
 
 const topic = "first";
 const retryMs = 3;
@@ -61,9 +62,9 @@ function sinceStart({ spawnedMs, pids }: BenchCluster): Measurement {
 
 /** Waits until every broker answers and knows all others. */
 async function untilReady(cluster: BenchCluster, brokers: number): Promise<Measurement> {
-  const waits = cluster.bootstrap.split(",").map((address) =>
+  const waits = bootstrapAddresses(cluster.connection).map((address) =>
     retry(async () => {
-      const wire = await BrokerWire.open(address, connectMs);
+      const wire = await BrokerWire.open(cluster.connection, address, connectMs);
       try {
         for (;;) {
           const known = (await wire.ask(apis.Metadata, 7, { topics: [] })).brokers.length;
@@ -81,17 +82,17 @@ async function untilReady(cluster: BenchCluster, brokers: number): Promise<Measu
 
 /** Creates a topic with a replica on every broker, and writes one record to all of them. */
 async function untilWritten(cluster: BenchCluster, brokers: number): Promise<Measurement> {
-  const { bootstrap } = cluster;
-  const addresses = bootstrap.split(",");
+  const { connection } = cluster;
+  const addresses = bootstrapAddresses(connection);
   let turn = 0;
-  await retry(() => createAt(addresses[turn++ % addresses.length]!, brokers));
-  const watch = new PartitionWatch(bootstrap, topic);
+  await retry(() => createAt(connection, addresses[turn++ % addresses.length]!, brokers));
+  const watch = new PartitionWatch(connection, topic);
   const batch = makeBatch({ records: 1, valueBytes: 100 }, realCodecs, Date.now());
   const frame = makeProduceFrame({ topic, partition: 0, acks: -1, version: produceVersions.min, batch });
   await retry(async () => {
     const leader = await watch.look(() => true);
     if (leader === null) throw new Error(`nobody leads ${topic}`);
-    const wire = await BrokerWire.open(leader.leaderAddress, connectMs);
+    const wire = await BrokerWire.open(connection, leader.leaderAddress, connectMs);
     try {
       const { errorCode } = readProduceAnswer(await wire.exchange(frame));
       if (errorCode !== 0) throw new Error(`the write was refused: ${errorName(errorCode)}`);
@@ -105,8 +106,12 @@ async function untilWritten(cluster: BenchCluster, brokers: number): Promise<Mea
 }
 
 /** Uses one connection. Ends when the topic exists, or when the broker does not answer soon. */
-async function createAt(address: string, replicationFactor: number): Promise<void> {
-  const wire = await BrokerWire.open(address, connectMs);
+async function createAt(
+  connection: BenchConnection,
+  address: string,
+  replicationFactor: number,
+): Promise<void> {
+  const wire = await BrokerWire.open(connection, address, connectMs);
   try {
     for (;;) {
       const timer = setTimeout(() => wire.close(), patienceMs);

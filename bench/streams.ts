@@ -109,12 +109,12 @@ interface Program {
 }
 
 async function programFor(
-  { system, bootstrap }: BenchCluster,
+  { system, connection }: BenchCluster,
   state: string,
   folder: string,
   { isBuilt }: StreamsShape,
 ): Promise<Program> {
-  const args = [bootstrap, inputTopic, outputTopic, state];
+  const args = [connection.bootstrap, inputTopic, outputTopic, state];
   if (system === "ottla")
     return { command: process.execPath, args: [here(`ottla-passes.${extension}`), ...args], isBuilt };
   const jars = join(await kafkaLibs(), "*");
@@ -134,15 +134,18 @@ function compile(jars: string, classes: string): void {
   if (status !== 0) throw new Error(`javac ${source}: ${stderr}`);
 }
 
-async function fill({ bootstrap }: BenchCluster, { records, keys, partitions }: StreamsShape): Promise<void> {
-  await using admin = new Admin({ bootstrap });
+async function fill(
+  { connection }: BenchCluster,
+  { records, keys, partitions }: StreamsShape,
+): Promise<void> {
+  await using admin = new Admin(connection);
   const shape = { partitions, replicationFactor: 1 };
   const configs = { "retention.bytes": 50_000_000, "segment.bytes": 50_000_000 };
   await admin.createTopics([
     { name: inputTopic, ...shape },
     { name: outputTopic, ...shape, configs },
   ]);
-  await using producer = new Producer({ bootstrap, lingerMs: 5 });
+  await using producer = new Producer({ ...connection, lingerMs: 5 });
   const padding = "x".repeat(valueBytes);
   const atATime = 1_000;
   for (let at = 0; at < records; at += atATime) {
@@ -156,8 +159,8 @@ async function fill({ bootstrap }: BenchCluster, { records, keys, partitions }: 
 }
 
 /** From the start of the process until a reader has the first result. */
-async function measureStart({ bootstrap }: BenchCluster, program: Program): Promise<Measurement> {
-  await using consumer = new Consumer({ bootstrap });
+async function measureStart({ connection }: BenchCluster, program: Program): Promise<Measurement> {
+  await using consumer = new Consumer(connection);
   await consumer.assign([{ topic: outputTopic, from: "latest" }]);
   const first = consumer.records().next();
   const began = performance.now();

@@ -2,6 +2,7 @@
 // starts, and is deleted afterwards.
 import { readdirSync } from "node:fs";
 import { Admin } from "../client/index.ts";
+import { createTopicIfMissing } from "../client/shells.ts";
 import { BrokerError } from "../proto/errors.ts";
 import { toBeRemoved, until } from "./interruption.ts";
 import type { BenchCluster } from "./systems/bench-cluster.ts";
@@ -42,7 +43,7 @@ export async function withTopic<Result>(
   shape: BenchTopic,
   work: (topic: string, admin: Admin) => Promise<Result>,
 ): Promise<Result> {
-  await using admin = new Admin({ bootstrap: cluster.bootstrap });
+  await using admin = new Admin(cluster.connection);
   return await withDeleted(cluster, admin, async (topic) => {
     await createTopic(admin, cluster.system, topic, shape);
     return await work(topic, admin);
@@ -57,7 +58,9 @@ export async function withDeleted<Result>(
 ): Promise<Result> {
   const topic = `bench-${process.pid}-${++topicCount}`;
   const isLeftRunning = cluster.dataFolder === null;
-  const removed = isLeftRunning ? toBeRemoved(`topic ${topic} at ${cluster.bootstrap}`) : () => undefined;
+  const removed = isLeftRunning
+    ? toBeRemoved(`topic ${topic} at ${cluster.connection.bootstrap}`)
+    : () => undefined;
   try {
     return await work(topic);
   } finally {
@@ -92,12 +95,8 @@ export async function createTopic(
 ): Promise<void> {
   const { partitions, replicas: replicationFactor } = shape;
   const configs = benchTopicSettings(system, shape);
-  try {
-    await admin.createTopics([{ name: topic, partitions, replicationFactor, configs }]);
-  } catch (error) {
-    // The name is new. A broker has forwarded the request twice, and the first one created the topic.
-    if (!(error instanceof BrokerError && error.errorName === "TOPIC_ALREADY_EXISTS")) throw error;
-  }
+  // The name is new, but the topic may exist if a broker forwarded the request twice.
+  await createTopicIfMissing(admin, { name: topic, partitions, replicationFactor, configs });
   await inSync(admin, topic, shape);
 }
 

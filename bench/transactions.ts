@@ -232,15 +232,15 @@ function withReadTopic<Result>(
 
 // ---- For all of them ----
 
-type LoadTarget = Pick<StreamLoad, "bootstrap" | "topic" | "serverPids" | "warmupMs" | "measureMs">;
+type LoadTarget = Pick<StreamLoad, "connection" | "topic" | "serverPids" | "warmupMs" | "measureMs">;
 
 function targetOf(
   { warmupMs, measureMs }: Pick<LoadTimes, "warmupMs" | "measureMs">,
   cluster: BenchCluster,
   topic: string,
 ): LoadTarget {
-  const { bootstrap } = cluster;
-  return { bootstrap, topic, serverPids: [...cluster.pids().values()], warmupMs, measureMs };
+  const { connection } = cluster;
+  return { connection, topic, serverPids: [...cluster.pids().values()], warmupMs, measureMs };
 }
 
 function topicOf({ partitions, flush }: TransactionShape): BenchTopic {

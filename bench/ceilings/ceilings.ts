@@ -43,7 +43,7 @@ const main = fileURLToPath(
   new URL(`./bare-main.${import.meta.url.endsWith(".ts") ? "ts" : "js"}`, import.meta.url),
 );
 
-type BareCluster = Pick<BenchCluster, "bootstrap" | "pids">;
+type BareCluster = Pick<BenchCluster, "connection" | "pids">;
 
 async function withBare<Result>(
   options: { transport: BareTransport; processes: number; partitions: number; topic: string; data: string },
@@ -72,7 +72,7 @@ async function withBare<Result>(
       }),
     );
     return await work({
-      bootstrap: members.map(({ clientPort }) => `127.0.0.1:${clientPort}`).join(","),
+      connection: { bootstrap: members.map(({ clientPort }) => `127.0.0.1:${clientPort}`).join(",") },
       pids: () => new Map(children.map(({ pid }, place) => [place, pid ?? 0])),
     });
   } finally {

@@ -118,25 +118,25 @@ async function gapsOf(bench: Bench, side: Side, options: FailoverBenchOptions): 
 }
 
 async function oneLoadedRound(cluster: BenchCluster, kind: FailoverCase, warmupMs: number): Promise<number> {
-  await using admin = new Admin({ bootstrap: cluster.bootstrap });
+  await using admin = new Admin(cluster.connection);
   const { victim: broker } = placeFor(kind, await steadyController(admin, brokers.length), brokers);
   const { isGraceful } = caseDescriptions[kind];
   return await withTopic(cluster, heavyTopic, (topic) =>
     withOutage(cluster, { broker, isGraceful }, (strike) =>
-      gapUnderLoad(cluster.bootstrap, topic, warmupMs, strike),
+      gapUnderLoad(cluster.connection, topic, warmupMs, strike),
     ),
   );
 }
 
 async function oneRound(cluster: BenchCluster, kind: FailoverCase): Promise<number> {
-  await using admin = new Admin({ bootstrap: cluster.bootstrap });
+  await using admin = new Admin(cluster.connection);
   const controller = await steadyController(admin, brokers.length);
   const { victim: broker, replicas } = placeFor(kind, controller, brokers);
   const { isGraceful } = caseDescriptions[kind];
   return await withDeleted(cluster, admin, async (topic) => {
     await placeTopic(admin, cluster.system, topic, replicas);
     return await withOutage(cluster, { broker, isGraceful }, (strike) =>
-      gapWhile(cluster.bootstrap, topic, broker, strike),
+      gapWhile(cluster.connection, topic, broker, strike),
     );
   });
 }
@@ -177,13 +177,13 @@ export function measureStuck(
   const name = `longest gap, a follower in the in-sync set ${stuck.name}`;
   const head = { name, unit: "ms", flush, isLowerBetter: true };
   return compare(bench, clusters, head, async (cluster) => {
-    await using admin = new Admin({ bootstrap: cluster.bootstrap });
+    await using admin = new Admin(cluster.connection);
     const { victim, replicas } = placeFor("follower", await steadyController(admin, 3), brokers);
     return await withDeleted(cluster, admin, async (topic) => {
       await placeTopic(admin, cluster.system, topic, replicas);
       try {
         const strike = async (): Promise<void> => stuck.stick(cluster, victim);
-        return { value: await gapWhile(cluster.bootstrap, topic, victim, strike), also: {} };
+        return { value: await gapWhile(cluster.connection, topic, victim, strike), also: {} };
       } finally {
         stuck.release(cluster, victim);
         await inSync(admin, topic, { partitions: 1, replicas: 3 });

@@ -6,6 +6,7 @@ import { type PartitionNow, PartitionWatch } from "../load/leaders.ts";
 import type { ProduceLoad } from "../load/load-spec.ts";
 import { OneWriter } from "../load/one-writer.ts";
 import { startLoad } from "../load/run-load.ts";
+import type { BenchConnection } from "../systems/bench-cluster.ts";
 import { benchTopicSettings, inSync } from "../topics.ts";
 
 const writesBefore = 100;
@@ -17,13 +18,13 @@ const giveUpMs = 60_000;
  * accepts records.
  */
 export async function gapWhile(
-  bootstrap: string,
+  connection: BenchConnection,
   topic: string,
   victim: number,
   strike: () => Promise<void>,
 ): Promise<number> {
-  const writer = new OneWriter(bootstrap, topic);
-  const watch = new PartitionWatch(bootstrap, topic);
+  const writer = new OneWriter(connection, topic);
+  const watch = new PartitionWatch(connection, topic);
   try {
     return await gapOf({ writer, watch, victim, strike });
   } finally {
@@ -71,14 +72,14 @@ const measureMs = 15_000;
 
 /** The longest time in which one partition of the topic acknowledged nothing. */
 export async function gapUnderLoad(
-  bootstrap: string,
+  connection: BenchConnection,
   topic: string,
   warmupMs: number,
   strike: () => Promise<void>,
 ): Promise<number> {
   const spec: ProduceLoad = {
     kind: "produce",
-    bootstrap,
+    connection,
     topic,
     acks: -1,
     serverPids: [],

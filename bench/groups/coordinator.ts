@@ -13,12 +13,13 @@ import { steadyController } from "../failover/gaps.ts";
 import { withOutage } from "../failover/outage.ts";
 import { interruption, until } from "../interruption.ts";
 import type { CommitLoad, LoadResult } from "../load/load-spec.ts";
+import { bootstrapAddresses } from "../load/open-socket.ts";
 import { runLoad } from "../load/run-load.ts";
 import { ask } from "../load/wire.ts";
 import { systemMonotonicMs } from "../measure/machine.ts";
 import type { BenchRow, Measurement } from "../measure/row.ts";
 import { Gaps } from "../measure/waits.ts";
-import type { BenchCluster, SystemName } from "../systems/bench-cluster.ts";
+import type { BenchCluster, BenchConnection, SystemName } from "../systems/bench-cluster.ts";
 import { createTopic, withTopic } from "../topics.ts";
 
 interface CommitShape {
@@ -72,7 +73,7 @@ function commitLoad(bench: Bench, cluster: BenchCluster, topic: string): CommitL
   const { warmupMs, measureMs, connections } = bench;
   return {
     kind: "commits",
-    bootstrap: cluster.bootstrap,
+    connection: cluster.connection,
     topic,
     warmupMs,
     measureMs,
@@ -139,10 +140,10 @@ async function groupBesideController(admin: Admin, topic: string) {
 }
 
 async function gapOf(
-  { bootstrap }: BenchCluster,
+  { connection }: BenchCluster,
   { topic, group, strike }: { topic: string; group: string; strike: () => Promise<void> },
 ): Promise<number> {
-  await using admin = new Admin({ bootstrap, ...timings });
+  await using admin = new Admin({ ...connection, ...timings });
   const gaps = new Gaps(systemMonotonicMs());
   const stop = new AbortController();
   const committing = (async () => {
@@ -187,10 +188,10 @@ export async function measureIdleGroups(
   const head = { name, unit: "% of a core", flush, isLowerBetter: true };
   return await compare(bench, clusters, head, (cluster) =>
     withTopic(cluster, { partitions: 1, replicas: 3, flush }, async (topic) => {
-      const { bootstrap } = cluster;
+      const { connection } = cluster;
       const { warmupMs, measureMs } = bench;
       const serverPids = [...cluster.pids().values()];
-      const target = { bootstrap, topic, warmupMs, measureMs, serverPids };
+      const target = { connection, topic, warmupMs, measureMs, serverPids };
       const groupPrefix = `idle-of-${topic}`;
       const { serverCpuSeconds, seconds, requests, waits, loadCpuSeconds } = await runLoad({
         kind: "heartbeats",
@@ -254,7 +255,7 @@ async function fill(bench: Bench, cluster: BenchCluster, shape: LoadingShape): P
   const { groups, partitions, flush } = shape;
   const beganMs = systemMonotonicMs();
   {
-    await using admin = new Admin({ bootstrap: cluster.bootstrap });
+    await using admin = new Admin(cluster.connection);
     await createTopic(admin, cluster.system, topic, { partitions, replicas: 1, flush });
   }
   await runLoad({
@@ -277,7 +278,7 @@ async function restart(
   const before = cluster.system === "ottla" ? loadsOf(cluster).length : 0;
   const beganMs = systemMonotonicMs();
   await cluster.revive(broker);
-  await until("a commit is told", answeredMs, () => hasFirstOffset(cluster.bootstrap));
+  await until("a commit is told", answeredMs, () => hasFirstOffset(cluster.connection));
   const answeredAfterMs = systemMonotonicMs() - beganMs;
   const loaded = await lastLoad(cluster, before);
   if (loaded.records < groups * partitions) {
@@ -288,9 +289,12 @@ async function restart(
 }
 
 /** Whether the broker answers with the offset of the first group, which was committed before the restart. */
-async function hasFirstOffset(bootstrap: string): Promise<boolean> {
+async function hasFirstOffset(connection: BenchConnection): Promise<boolean> {
   const groups = [{ groupId: `commits-of-${topic}-0`, topics: [{ name: topic, partitionIndexes: [0] }] }];
-  const answer = await ask(bootstrap, apis.OffsetFetch, 8, { groups, requireStable: false });
+  const answer = await ask(connection, bootstrapAddresses(connection)[0]!, apis.OffsetFetch, 8, {
+    groups,
+    requireStable: false,
+  });
   const group = answer.groups[0];
   return group?.errorCode === 0 && (group.topics[0]?.partitions[0]?.committedOffset ?? -1) >= 0;
 }

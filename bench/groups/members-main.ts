@@ -58,12 +58,12 @@ export class Member {
   #isLeaving = false;
 
   constructor(name: string, setup: MemberSetup, report: (news: MemberNews) => void) {
-    const { bootstrap, groupId, protocol, sessionTimeoutMs } = setup;
+    const { connection, groupId, protocol, sessionTimeoutMs } = setup;
     this.#name = name;
     this.#setup = setup;
     this.#send = report;
     this.#consumer = new Consumer({
-      bootstrap,
+      ...connection,
       groupId,
       groupProtocol: protocol === "consumer" ? "consumer" : "classic",
       assignors: protocol === "cooperative" ? ["cooperativeSticky"] : null,

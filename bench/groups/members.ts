@@ -1,6 +1,7 @@
 // core: which group member reads which partition, and since when, from the reports of the members; and the
 // messages between a process with members and its parent. Reports of two members may arrive in any order, so
 // a partition counts as read only while exactly one member has it and has delivered a record of it since.
+import type { BenchConnection } from "../systems/bench-cluster.ts";
 
 export class Ownership {
   /**
@@ -73,7 +74,7 @@ export class Ownership {
 export type GroupProtocol = "classic" | "cooperative" | "consumer";
 
 export interface MemberSetup {
-  readonly bootstrap: string;
+  readonly connection: BenchConnection;
   readonly topic: string;
   readonly groupId: string;
   /** "cooperative" is the classic protocol with only the cooperative assignor. */

@@ -64,9 +64,9 @@ async function movesOnce(
   moves: readonly Move[],
 ): Promise<Measured> {
   const { partitions, replicas, flush } = shape;
-  const { bootstrap } = cluster;
+  const { connection } = cluster;
   return await withTopic(cluster, { partitions, replicas, flush }, async (topic, admin) => {
-    await writeEach(bootstrap, topic, { from: 0, to: partitions });
+    await writeEach(connection, topic, { from: 0, to: partitions });
     const one = { ...shape, topic };
     if (moves.includes("kill")) return await withGroup(cluster, one, (group) => killed(group, one));
     return await withGroup(cluster, one, async (group) => {
@@ -76,7 +76,7 @@ async function movesOnce(
       const grownMs = systemMonotonicMs();
       const total = 2 * partitions;
       await admin.createPartitions([{ topic, partitions: total }]);
-      await writeEach(bootstrap, topic, { from: partitions, to: total });
+      await writeEach(connection, topic, { from: partitions, to: total });
       return { growth: since(grownMs, await group.readByAll(total)) };
     });
   });

@@ -151,7 +151,7 @@ function readOnce(
 ): Promise<LoadResult> {
   return runLoad({
     kind: "group-read",
-    bootstrap: cluster.bootstrap,
+    connection: cluster.connection,
     groupId: `readers-${process.pid}-${++groups}`,
     warmupMs: 0,
     measureMs: 0,

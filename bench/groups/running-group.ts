@@ -35,10 +35,10 @@ export class RunningGroup {
   readonly #dropped = new Set<string>();
   #named = 0;
 
-  constructor({ bootstrap }: Pick<BenchCluster, "bootstrap">, shape: GroupShape) {
+  constructor({ connection }: Pick<BenchCluster, "connection">, shape: GroupShape) {
     const { topic, protocol, sessionTimeoutMs, isEndless = false } = shape;
     const groupId = `bench-${process.pid}-${++groupCount}`;
-    this.#setup = { bootstrap, topic, groupId, protocol, sessionTimeoutMs, isEndless };
+    this.#setup = { connection, topic, groupId, protocol, sessionTimeoutMs, isEndless };
   }
 
   get processes(): readonly MemberProcess[] {

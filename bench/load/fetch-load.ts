@@ -23,9 +23,9 @@ import { agreeOnVersion, leadersOf } from "./wire.ts";
 import { writtenOnce } from "./write-each.ts";
 
 export async function runFetchLoad(spec: FetchLoad): Promise<LoadResult> {
-  const { bootstrap, topic, batchBytes, recordsPerBatch } = spec;
-  await agreeOnVersion(bootstrap.split(",")[0]!, apis.Fetch, fetchVersions);
-  const address = (await leadersOf(bootstrap, topic))[0]!;
+  const { connection, topic, batchBytes, recordsPerBatch } = spec;
+  await agreeOnVersion(connection, apis.Fetch, fetchVersions);
+  const address = (await leadersOf(connection, topic))[0]!;
   const frame = makeFetchFrame({ topic, partition: 0, bytesMax: spec.bytesMax });
   const meter = new Meter(spec.serverPids);
   let offset = 0;
@@ -34,9 +34,10 @@ export async function runFetchLoad(spec: FetchLoad): Promise<LoadResult> {
   const ask = (): void => {
     setFetchOffset(frame, offset);
     sentMs = performance.now();
-    connection.send(frame.bytes);
+    raw.send(frame.bytes);
   };
-  const connection = await RawConnection.open({
+  const raw = await RawConnection.open({
+    connection,
     address,
     headBytes: fetchAnswerHeadBytes(topic),
     onFrame(head) {
@@ -59,7 +60,7 @@ export async function runFetchLoad(spec: FetchLoad): Promise<LoadResult> {
   await sleep(spec.measureMs);
   meter.end();
   isStopped = true;
-  connection.close();
+  raw.close();
   return meter.result();
 }
 
@@ -101,19 +102,18 @@ class EndToEndRun {
     this.#meter.end();
     this.#isStopped = true;
     await sending;
-    for (const connection of this.#connections) connection.close();
+    for (const raw of this.#connections) raw.close();
     return this.#meter.result();
   }
 
   async #prepare(): Promise<void> {
-    const { bootstrap, topic, acks, valueBytes } = this.#spec;
-    const first = bootstrap.split(",")[0]!;
-    const version = await agreeOnVersion(first, apis.Produce, produceVersions);
-    await agreeOnVersion(first, apis.Fetch, fetchVersions);
+    const { connection, topic, acks, valueBytes } = this.#spec;
+    const version = await agreeOnVersion(connection, apis.Produce, produceVersions);
+    await agreeOnVersion(connection, apis.Fetch, fetchVersions);
     const batch = makeBatch({ records: 1, valueBytes }, realCodecs, Date.now());
     this.#batchBytes = batch.length;
-    const starts = await writtenOnce(bootstrap, topic);
-    for (const [partition, address] of (await leadersOf(bootstrap, topic)).entries()) {
+    const starts = await writtenOnce(connection, topic);
+    for (const [partition, address] of (await leadersOf(connection, topic)).entries()) {
       const frame = makeProduceFrame({ topic, partition, acks, version, batch });
       const lane: RecordLane = { produce: await this.#openProducer(address), frame, dueMs: [] };
       this.#lanes.push(lane);
@@ -122,7 +122,8 @@ class EndToEndRun {
   }
 
   async #openProducer(address: string): Promise<RawConnection> {
-    const connection = await RawConnection.open({
+    const raw = await RawConnection.open({
+      connection: this.#spec.connection,
       address,
       headBytes: produceAnswerHeadBytes(this.#spec.topic),
       onFrame: (head) => {
@@ -132,8 +133,8 @@ class EndToEndRun {
       },
       onEnd: (reason) => this.#fail(`connection to ${address}: ${reason}`),
     });
-    this.#connections.push(connection);
-    return connection;
+    this.#connections.push(raw);
+    return raw;
   }
 
   async #openConsumer(
@@ -146,9 +147,10 @@ class EndToEndRun {
     let { offset } = start;
     const ask = (): void => {
       setFetchOffset(request, offset);
-      connection.send(request.bytes);
+      raw.send(request.bytes);
     };
-    const connection = await RawConnection.open({
+    const raw = await RawConnection.open({
+      connection: this.#spec.connection,
       address,
       headBytes: fetchAnswerHeadBytes(topic),
       onFrame: (head) => {
@@ -165,7 +167,7 @@ class EndToEndRun {
       },
       onEnd: (reason) => this.#fail(`connection to ${address}: ${reason}`),
     });
-    this.#connections.push(connection);
+    this.#connections.push(raw);
     ask();
   }
 

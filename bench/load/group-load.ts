@@ -78,14 +78,14 @@ class CommitRun {
   }
 
   async #prepare(): Promise<void> {
-    const { bootstrap, topic, groups, groupPrefix, partitionsPerCommit, connections } = this.#spec;
-    const version = await agreeOnVersion(bootstrap.split(",")[0]!, apis.OffsetCommit, commitVersions);
+    const { connection, topic, groups, groupPrefix, partitionsPerCommit, connections } = this.#spec;
+    const version = await agreeOnVersion(connection, apis.OffsetCommit, commitVersions);
     const names = Array.from({ length: groups }, (_, group) => `${groupPrefix}-${group}`);
     for (const [group, groupId] of names.entries()) {
       const shape = { groupId, group, topic, partitions: partitionsPerCommit, version };
       this.#frames.push(makeCommitFrame(shape));
     }
-    const coordinators = await coordinatorsOf(bootstrap, names);
+    const coordinators = await coordinatorsOf(connection, names);
     const addresses = [...new Set(coordinators)].sort();
     const each = Math.max(1, Math.floor(connections / addresses.length));
     for (const address of addresses) {
@@ -99,13 +99,14 @@ class CommitRun {
 
   async #openLane(address: string, groups: readonly number[]): Promise<Lane> {
     const lane: Omit<Lane, "connection"> = { groups, next: 0, underWay: [] };
-    const connection = await RawConnection.open({
+    const raw = await RawConnection.open({
+      connection: this.#spec.connection,
       address,
       headBytes: commitAnswerHeadBytes(this.#spec.topic),
       onFrame: (head) => this.#answer(lane as Lane, head),
       onEnd: (reason) => this.#fail(`connection to ${address}: ${reason}`),
     });
-    return Object.assign(lane, { connection });
+    return Object.assign(lane, { connection: raw });
   }
 
   #send(lane: Lane, sentMs: number): void {
@@ -193,15 +194,15 @@ interface IdleMember {
 class NotYet extends Error {}
 
 export async function runHeartbeatLoad(spec: HeartbeatLoad): Promise<LoadResult> {
-  const { bootstrap, topic, groups, groupPrefix, protocol, warmupMs, measureMs } = spec;
+  const { connection, topic, groups, groupPrefix, protocol, warmupMs, measureMs } = spec;
   const meter = new Meter(spec.serverPids);
   const names = Array.from({ length: groups }, (_, group) => `${groupPrefix}-${group}`);
-  const coordinators = await coordinatorsOf(bootstrap, names);
+  const coordinators = await coordinatorsOf(connection, names);
   const wires: BrokerWire[] = [];
   const members: IdleMember[] = [];
   let isStopped = false;
   const joinOne = async (group: number): Promise<void> => {
-    const wire = await BrokerWire.open(coordinators[group]!);
+    const wire = await BrokerWire.open(connection, coordinators[group]!);
     wires.push(wire);
     const member = await joined(wire, names[group]!, topic, protocol);
     members.push(member);

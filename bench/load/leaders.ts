@@ -2,8 +2,12 @@
 // (`PartitionWatch`). Leaders move, and a broker may not know yet that it leads a new topic, so the loads
 // look again after each refusal.
 import { setTimeout as sleep } from "node:timers/promises";
+import { realClock } from "../../base/real/clock.ts";
+import { withTimeout } from "../../base/with-timeout.ts";
 import { ErrorCode } from "../../proto/errors.ts";
 import { apis } from "../../proto/kafka/apis.ts";
+import type { BenchConnection } from "../systems/bench-cluster.ts";
+import { bootstrapAddresses } from "./open-socket.ts";
 import { BrokerWire, leadersOf } from "./wire.ts";
 
 /** Errors that end by themselves, or with another leader. */
@@ -28,7 +32,8 @@ export function isMaybeWritten(errorCode: number): boolean {
 }
 
 export class LeaderRoutes {
-  readonly #bootstrap: readonly string[];
+  readonly #connection: BenchConnection;
+  readonly #addresses: readonly string[];
   readonly #topic: string;
   readonly #retryMs: number;
   #leaders: readonly string[] = [];
@@ -36,8 +41,9 @@ export class LeaderRoutes {
   #asked = 0;
 
   /** `retryMs` is the pause before looking again. */
-  constructor(bootstrap: string, topic: string, retryMs = 5) {
-    this.#bootstrap = bootstrap.split(",");
+  constructor(connection: BenchConnection, topic: string, retryMs = 5) {
+    this.#connection = connection;
+    this.#addresses = bootstrapAddresses(connection);
     this.#topic = topic;
     this.#retryMs = retryMs;
   }
@@ -62,8 +68,8 @@ export class LeaderRoutes {
   /** Rejects when no broker answers, or a partition has no leader. */
   async look(): Promise<void> {
     // Ask another broker each time: the one before may have had old information.
-    const address = this.#bootstrap[this.#asked++ % this.#bootstrap.length]!;
-    const leaders = await leadersOf(address, this.#topic);
+    const address = this.#addresses[this.#asked++ % this.#addresses.length]!;
+    const leaders = await leadersOf({ ...this.#connection, bootstrap: address }, this.#topic);
     const partitions = [...leaders.keys()];
     this.#leaders = leaders;
     this.#led = Map.groupBy(partitions, (partition) => leaders[partition]!);
@@ -89,6 +95,7 @@ export class LeaderRoutes {
 /** A version that has leader epochs and that both systems support. */
 const metadataVersion = 7;
 const roundMs = 50;
+const clock = realClock({ keepsAlive: true });
 
 export interface PartitionNow {
   leaderId: number;
@@ -98,13 +105,15 @@ export interface PartitionNow {
 }
 
 export class PartitionWatch {
+  readonly #connection: BenchConnection;
   readonly #topic: string;
   readonly #addresses: readonly string[];
   readonly #wires = new Map<string, BrokerWire>();
   #topicError = 0;
 
-  constructor(bootstrap: string, topic: string) {
-    this.#addresses = bootstrap.split(",");
+  constructor(connection: BenchConnection, topic: string) {
+    this.#connection = connection;
+    this.#addresses = bootstrapAddresses(connection);
     this.#topic = topic;
   }
 
@@ -121,7 +130,7 @@ export class PartitionWatch {
       return now;
     });
     const first = Promise.any(asked).catch(() => null);
-    return await Promise.race([first, sleep(roundMs, null)]);
+    return await withTimeout(clock, roundMs, first, () => null);
   }
 
   close(): void {
@@ -131,7 +140,7 @@ export class PartitionWatch {
   async #ask(address: string): Promise<PartitionNow> {
     let wire = this.#wires.get(address);
     if (wire === undefined || wire.isOver) {
-      wire = await BrokerWire.open(address, roundMs);
+      wire = await BrokerWire.open(this.#connection, address, roundMs);
       this.#wires.set(address, wire);
     }
     const { brokers, topics } = await wire.ask(apis.Metadata, metadataVersion, {

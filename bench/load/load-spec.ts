@@ -2,9 +2,10 @@
 // parent.
 import type { CompressionName } from "../../base/ports/codecs.ts";
 import type { WaitCounts, WaitSummary } from "../measure/histogram.ts";
+import type { BenchConnection } from "../systems/bench-cluster.ts";
 
 interface LoadTarget {
-  bootstrap: string;
+  connection: BenchConnection;
   topic: string;
   warmupMs: number;
   measureMs: number;

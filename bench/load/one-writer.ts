@@ -4,13 +4,17 @@
 // brokers are asked for the leader every few milliseconds. `NumberedWrites` writes numbered records of an
 // idempotent producer.
 import { setTimeout as sleep } from "node:timers/promises";
+import { realClock } from "../../base/real/clock.ts";
 import { realCodecs } from "../../base/real/codecs.ts";
+import { withTimeout } from "../../base/with-timeout.ts";
 import { buildBatch } from "../../proto/batch/build.ts";
 import { ErrorCode, errorName } from "../../proto/errors.ts";
 import { apis } from "../../proto/kafka/apis.ts";
 import { Gaps } from "../measure/waits.ts";
+import type { BenchConnection } from "../systems/bench-cluster.ts";
 import { makeBatch, makeProduceFrame, produceVersions, readProduceAnswer } from "./frames.ts";
 import { type PartitionNow, PartitionWatch } from "./leaders.ts";
+import { bootstrapAddresses } from "./open-socket.ts";
 import { BrokerWire } from "./wire.ts";
 
 const retryMs = 5;
@@ -22,6 +26,7 @@ const onlyNewerMs = 1_000;
 /** After this time without an answer, check whether another broker leads. */
 const silentMs = 100;
 const valueBytes = 100;
+const clock = realClock({ keepsAlive: true });
 
 /** The records to write. */
 export interface WriterInput {
@@ -39,6 +44,7 @@ export interface WriterInput {
 
 export class OneWriter {
   readonly gaps = new Gaps(performance.now());
+  readonly #connection: BenchConnection;
   readonly #watch: PartitionWatch;
   readonly #writes: WriterInput;
   readonly #running: Promise<void>;
@@ -49,9 +55,10 @@ export class OneWriter {
   #isStopped = false;
 
   /** Writes the same record every time, unless `writes` is given. */
-  constructor(bootstrap: string, topic: string, writes: WriterInput = sameRecord(topic)) {
+  constructor(connection: BenchConnection, topic: string, writes: WriterInput = sameRecord(topic)) {
+    this.#connection = connection;
     this.#writes = writes;
-    this.#watch = new PartitionWatch(bootstrap, topic);
+    this.#watch = new PartitionWatch(connection, topic);
     this.#running = this.#run();
   }
 
@@ -99,7 +106,7 @@ export class OneWriter {
   async #exchange(wire: BrokerWire): Promise<Uint8Array> {
     const answer = wire.exchange(this.#writes.frame());
     for (let waitMs = silentMs; ; waitMs = retryMs) {
-      const first = await Promise.race([answer, sleep(waitMs, null)]);
+      const first = await withTimeout(clock, waitMs, answer, () => null);
       if (first !== null) return first;
       const newer = await this.#watch.look(({ leaderEpoch }) => leaderEpoch > this.#leader!.leaderEpoch);
       if (newer !== null) throw new Error("another broker leads");
@@ -116,7 +123,7 @@ export class OneWriter {
       return null;
     }
     this.#leader = found;
-    return await BrokerWire.open(found.leaderAddress, onlyNewerMs);
+    return await BrokerWire.open(this.#connection, found.leaderAddress, onlyNewerMs);
   }
 }
 
@@ -147,8 +154,9 @@ export class NumberedWrites implements WriterInput {
   }
 
   /** Requests a producer id; rejects if the broker has none. */
-  static async begin(address: string, topic: string): Promise<NumberedWrites> {
-    const wire = await BrokerWire.open(address);
+  static async begin(connection: BenchConnection, topic: string): Promise<NumberedWrites> {
+    const address = bootstrapAddresses(connection)[0]!;
+    const wire = await BrokerWire.open(connection, address);
     try {
       const { errorCode, producerId, producerEpoch } = await wire.ask(apis.InitProducerId, initVersion, {
         transactionalId: null,

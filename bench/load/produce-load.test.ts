@@ -84,7 +84,7 @@ class FakeBrokers {
 function specOf(bootstrap: string, more: Partial<ProduceLoad>): ProduceLoad {
   return {
     kind: "produce",
-    bootstrap,
+    connection: { bootstrap },
     topic,
     warmupMs: 0,
     measureMs: 50,

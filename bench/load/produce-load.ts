@@ -65,7 +65,7 @@ class ProduceRun {
     this.#spec = spec;
     this.#link = link;
     this.#meter = new Meter(spec.serverPids);
-    this.#routes = new LeaderRoutes(spec.bootstrap, spec.topic, spec.isRetrying ? retryMs : undefined);
+    this.#routes = new LeaderRoutes(spec.connection, spec.topic, spec.isRetrying ? retryMs : undefined);
   }
 
   async run(): Promise<LoadResult> {
@@ -103,8 +103,8 @@ class ProduceRun {
   }
 
   async #prepare(): Promise<void> {
-    const { bootstrap, acks, isEachOnce, connections, connectionsPerLeader } = this.#spec;
-    const version = await agreeOnVersion(bootstrap.split(",")[0]!, apis.Produce, produceVersions);
+    const { connection, acks, isEachOnce, connections, connectionsPerLeader } = this.#spec;
+    const version = await agreeOnVersion(connection, apis.Produce, produceVersions);
     await this.#routes.look();
     const { partitions, addresses } = this.#routes;
     this.#frames = new FrameSource(this.#spec, version, partitions);
@@ -126,13 +126,14 @@ class ProduceRun {
 
   async #openLane(address: string, own: readonly number[] | null, next: number): Promise<Lane> {
     const lane: Omit<Lane, "connection"> = { address, own, next, underWay: [] };
-    const connection = await RawConnection.open({
+    const raw = await RawConnection.open({
+      connection: this.#spec.connection,
       address,
       headBytes: produceAnswerHeadBytes(this.#spec.topic),
       onFrame: (head) => this.#answer(lane as Lane, head),
       onEnd: (reason) => this.#onLaneEnd(lane as Lane, `connection to ${address}: ${reason}`),
     });
-    this.#lanes.push(Object.assign(lane, { connection }));
+    this.#lanes.push(Object.assign(lane, { connection: raw }));
     return lane as Lane;
   }
 

@@ -2,9 +2,10 @@
 // answers. It receives into one buffer, so that large answers allocate no memory. `FrameSource` holds the
 // prepared requests for all partitions.
 import { readFileSync } from "node:fs";
-import { connect, type Socket } from "node:net";
+import type { Socket } from "node:net";
 import { realCodecs } from "../../base/real/codecs.ts";
 import { systemMonotonicMs } from "../measure/machine.ts";
+import type { BenchConnection } from "../systems/bench-cluster.ts";
 import { contentBatches } from "./batches.ts";
 import {
   FrameHeads,
@@ -15,6 +16,7 @@ import {
   stampedHead,
 } from "./frames.ts";
 import type { ProduceLoad } from "./load-spec.ts";
+import { openSocket } from "./open-socket.ts";
 
 const receiveBytes = 262_144;
 
@@ -26,38 +28,28 @@ export class RawConnection {
   }
 
   /** `onEnd` is called with the reason when the connection ends, twice after an error; not after `close`. */
-  static open(options: {
+  static async open(options: {
+    connection: BenchConnection;
     address: string;
     headBytes: number;
     onFrame: (head: Uint8Array, frameBytes: number) => void;
     onEnd: (reason: string) => void;
   }): Promise<RawConnection> {
-    const { address, onEnd } = options;
+    const { connection, address, onEnd } = options;
     const heads = new FrameHeads(options.headBytes, options.onFrame);
-    const colon = address.lastIndexOf(":");
-    return new Promise((resolve, reject) => {
-      const socket: Socket = connect({
-        host: address.slice(0, colon),
-        port: Number(address.slice(colon + 1)),
-        noDelay: true,
-        onread: {
-          buffer: Buffer.allocUnsafe(receiveBytes),
-          callback(bytes, chunk) {
-            // Requests that are sent for the answers of one chunk go out together.
-            socket.cork();
-            heads.push(chunk, bytes);
-            socket.uncork();
-            return true;
-          },
-        },
-      });
-      socket.once("connect", () => resolve(new RawConnection(socket)));
-      socket.once("error", (error) => {
-        reject(error);
-        onEnd(error.message);
-      });
-      socket.once("close", () => onEnd("closed by the other side"));
+    const socket: Socket = await openSocket(connection, address, {
+      buffer: Buffer.allocUnsafe(receiveBytes),
+      callback(bytes, chunk) {
+        // Requests triggered by the responses in one chunk go out together.
+        socket.cork();
+        heads.push(chunk, bytes);
+        socket.uncork();
+        return true;
+      },
     });
+    socket.once("error", (error) => onEnd(error.message));
+    socket.once("close", () => onEnd("closed by the broker"));
+    return new RawConnection(socket);
   }
 
   send(frame: Uint8Array): void {

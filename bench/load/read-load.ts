@@ -8,11 +8,13 @@ import { Consumer } from "../../client/index.ts";
 import { errorName } from "../../proto/errors.ts";
 import { apis } from "../../proto/kafka/apis.ts";
 import { systemMonotonicMs } from "../measure/machine.ts";
+import type { BenchConnection } from "../systems/bench-cluster.ts";
 import { eachBatchHead } from "./batches.ts";
 import { fetchVersions } from "./frames.ts";
 import { isTransient, LeaderRoutes } from "./leaders.ts";
 import type { GroupReadLoad, LoadLink, LoadResult, ReadLoad, WholeReadLoad } from "./load-spec.ts";
 import { Meter, sendSamples } from "./meter.ts";
+import { bootstrapAddresses } from "./open-socket.ts";
 import { BrokerWire } from "./wire.ts";
 
 const joinMs = 60_000;
@@ -65,8 +67,8 @@ class ReadRun {
 
   /** Reads until it is stopped. When leaders move, it continues at the same offsets. */
   async #readWhole(): Promise<void> {
-    const { bootstrap, topic, starts } = this.#spec;
-    const routes = new LeaderRoutes(bootstrap, topic);
+    const { connection, topic, starts } = this.#spec;
+    const routes = new LeaderRoutes(connection, topic);
     const positions = [...starts];
     await routes.look();
     const onBatch = (timestamp: number, bytes: number, records: number): void =>
@@ -78,7 +80,7 @@ class ReadRun {
       await Promise.all(
         routes.addresses.map(async (address) => {
           const partitions = routes.ledBy(address);
-          await readLeader({ address, topic, partitions, positions, isOver, onBatch });
+          await readLeader({ connection, address, topic, partitions, positions, isOver, onBatch });
           isMoved = true;
         }),
       );
@@ -90,7 +92,7 @@ class ReadRun {
    * promise itself.
    */
   async #readAsGroup(groupId: string): Promise<{ reading: Promise<void> }> {
-    const { bootstrap, topic, consumers, starts } = this.#spec;
+    const { connection, topic, consumers, starts } = this.#spec;
     const assigned = new Set<number>();
     const members = Array.from({ length: consumers }, () => {
       const onAssigned = (added: readonly { partition: number }[]): void => {
@@ -100,7 +102,7 @@ class ReadRun {
         for (const { partition } of removed) assigned.delete(partition);
       };
       const listeners = { onAssigned, onRevoked, onLost: onRevoked };
-      return new Consumer({ bootstrap, groupId, offsetReset: "earliest", ...listeners });
+      return new Consumer({ ...connection, groupId, offsetReset: "earliest", ...listeners });
     });
     for (const member of members) this.#close.push(() => member.close());
     const running = members.map(async (member) => {
@@ -138,6 +140,7 @@ const maxWaitMs = 100;
  * connection ends.
  */
 async function readLeader(options: {
+  connection: BenchConnection;
   address: string;
   topic: string;
   partitions: readonly number[];
@@ -145,8 +148,8 @@ async function readLeader(options: {
   isOver: () => boolean;
   onBatch: (timestamp: number, bytes: number, records: number) => void;
 }): Promise<void> {
-  const { address, topic, partitions, positions, isOver, onBatch } = options;
-  const wire = await BrokerWire.open(address);
+  const { connection, address, topic, partitions, positions, isOver, onBatch } = options;
+  const wire = await BrokerWire.open(connection, address);
   const session = new FetchSessionHandler();
   const version = fetchVersions.max;
   const wanted = (partition: number): WantedPartition => ({
@@ -229,11 +232,11 @@ export async function runGroupReadLoad(spec: GroupReadLoad): Promise<LoadResult>
 type Stop = () => Promise<void>;
 
 async function ottlaReads(
-  { bootstrap, topic, groupId, handler }: GroupReadLoad,
+  { connection, topic, groupId, handler }: GroupReadLoad,
   tally: Tally,
   fail: (error: Error) => void,
 ): Promise<Stop> {
-  const consumer = new Consumer({ bootstrap, groupId, offsetReset: "earliest" });
+  const consumer = new Consumer({ ...connection, groupId, offsetReset: "earliest" });
   await consumer.subscribe([topic]);
   const running =
     handler === "batch"
@@ -248,14 +251,14 @@ async function ottlaReads(
 }
 
 async function kafkajsReads(
-  { bootstrap, topic, groupId, handler }: GroupReadLoad,
+  { connection, topic, groupId, handler }: GroupReadLoad,
   tally: Tally,
   fail: (error: Error) => void,
 ): Promise<Stop> {
   const { Kafka, logLevel } = await import("kafkajs").catch(() => {
     throw new Error("kafkajs is not installed here; it comes with the sources (npm ci)");
   });
-  const kafka = new Kafka({ brokers: bootstrap.split(","), logLevel: logLevel.NOTHING });
+  const kafka = new Kafka({ brokers: bootstrapAddresses(connection), logLevel: logLevel.NOTHING });
   const consumer = kafka.consumer({ groupId });
   consumer.on("consumer.crash", ({ payload }) => fail(payload.error));
   await consumer.connect();
@@ -276,9 +279,9 @@ async function kafkajsReads(
 const visibleMs = 10_000;
 
 export async function runWholeReadLoad(spec: WholeReadLoad): Promise<LoadResult> {
-  const { bootstrap, topic, isolation, records: wanted, logBytes, warmupMs, measureMs } = spec;
+  const { connection, topic, isolation, records: wanted, logBytes, warmupMs, measureMs } = spec;
   const meter = new Meter(spec.serverPids);
-  await using consumer = new Consumer({ bootstrap, isolation });
+  await using consumer = new Consumer({ ...connection, isolation });
   const readOnce = async (): Promise<number> => {
     let records = 0;
     await consumer.assign([{ topic, from: "earliest", to: "end" }]);

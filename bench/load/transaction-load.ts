@@ -28,10 +28,10 @@ let producers = 0;
 
 /** Records go to all partitions in turn, so that each transaction has many. */
 function producerFor(
-  { bootstrap }: Pick<StreamLoad, "bootstrap">,
+  { connection }: Pick<StreamLoad, "connection">,
   protocol: TransactionProtocol | null,
 ): ProducerClient {
-  const options: ProducerOptions = { bootstrap, bufferBytes, partitioner: "roundRobin" };
+  const options: ProducerOptions = { ...connection, bufferBytes, partitioner: "roundRobin" };
   if (protocol === null) return new ProducerClient(realClientEnv(), options);
   const transactionalId = `bench-${process.pid}-${++producers}`;
   const env = protocol === "older" ? olderProtocolEnv() : realClientEnv();

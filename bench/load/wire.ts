@@ -1,13 +1,15 @@
 // adapter: a connection to a broker that sends requests and resolves with their answers, in order. It never
 // retries or waits, so that no pause of a client counts as time of the system. Also finds the leaders of a
 // topic and the coordinators of groups.
-import { connect, type Socket } from "node:net";
+import type { Socket } from "node:net";
 import { ErrorCode, errorName } from "../../proto/errors.ts";
 import { type ApiDefinition, apis } from "../../proto/kafka/apis.ts";
 import { FrameSplitter } from "../../proto/kafka/frame-splitter.ts";
 import { decodeResponse, encodeRequest } from "../../proto/kafka/frames.ts";
 import type { Input } from "../../proto/kafka/schema.ts";
 import { until } from "../interruption.ts";
+import type { BenchConnection } from "../systems/bench-cluster.ts";
+import { bootstrapAddresses, openSocket } from "./open-socket.ts";
 
 const frameBytesMax = 100 * 2 ** 20;
 
@@ -33,25 +35,10 @@ export class BrokerWire {
     socket.on("close", () => this.#end("the connection was closed"));
   }
 
-  /** Rejects at once when nothing listens there, and when the connection takes too long. */
-  static open(address: string, withinMs = 10_000): Promise<BrokerWire> {
-    const colon = address.lastIndexOf(":");
-    return new Promise((resolve, reject) => {
-      const socket = connect({
-        host: address.slice(0, colon),
-        port: Number(address.slice(colon + 1)),
-        noDelay: true,
-      });
-      const timer = setTimeout(() => socket.destroy(new Error(`no connection in ${withinMs} ms`)), withinMs);
-      socket.once("error", (error) => {
-        clearTimeout(timer);
-        reject(new Error(`${address}: ${error.message}`));
-      });
-      socket.once("connect", () => {
-        clearTimeout(timer);
-        resolve(new BrokerWire(address, socket));
-      });
-    });
+  /** `withinMs` overrides the connection's own connect timeout. */
+  static async open(connection: BenchConnection, address: string, withinMs?: number): Promise<BrokerWire> {
+    const timeout = withinMs === undefined ? {} : { connectTimeoutMs: withinMs };
+    return new BrokerWire(address, await openSocket({ ...connection, ...timeout }, address));
   }
 
   get isOver(): boolean {
@@ -86,12 +73,13 @@ export class BrokerWire {
 const answerMs = 10_000;
 
 export async function ask<Req, Res>(
+  connection: BenchConnection,
   address: string,
   api: ApiDefinition<Req, Res>,
   version: number,
   body: Input<Req>,
 ): Promise<Res> {
-  const wire = await BrokerWire.open(address, answerMs);
+  const wire = await BrokerWire.open(connection, address);
   const timer = setTimeout(() => wire.close(), answerMs);
   try {
     return await wire.ask(api, version, body);
@@ -103,11 +91,12 @@ export async function ask<Req, Res>(
 
 /** The highest version of an API that both sides support; throws if there is none in `range`. */
 export async function agreeOnVersion(
-  address: string,
+  connection: BenchConnection,
   api: ApiDefinition,
   range: { min: number; max: number },
 ): Promise<number> {
-  const { apiKeys } = await ask(address, apis.ApiVersions, 0, {});
+  const address = bootstrapAddresses(connection)[0]!;
+  const { apiKeys } = await ask(connection, address, apis.ApiVersions, 0, {});
   const known = apiKeys.find(({ apiKey }) => apiKey === api.key);
   const version = Math.min(range.max, known?.maxVersion ?? -1);
   if (known !== undefined && version >= Math.max(range.min, known.minVersion)) return version;
@@ -118,9 +107,9 @@ export async function agreeOnVersion(
 }
 
 /** The address of the leader of each partition, by partition number. Throws if a partition has none. */
-export async function leadersOf(bootstrap: string, topic: string): Promise<string[]> {
-  const address = bootstrap.split(",")[0]!;
-  const { brokers, topics } = await ask(address, apis.Metadata, 7, { topics: [{ name: topic }] });
+export async function leadersOf(connection: BenchConnection, topic: string): Promise<string[]> {
+  const address = bootstrapAddresses(connection)[0]!;
+  const { brokers, topics } = await ask(connection, address, apis.Metadata, 7, { topics: [{ name: topic }] });
   const addressOf = new Map(brokers.map(({ nodeId, host, port }) => [nodeId, `${host}:${port}`]));
   const found = topics[0];
   if (found === undefined || found.errorCode !== 0) {
@@ -139,12 +128,18 @@ const readyMs = 60_000;
 const keysMax = 1_000;
 
 /** The address of the coordinator of each group, in the order of `groups`. */
-export async function coordinatorsOf(bootstrap: string, groups: readonly string[]): Promise<string[]> {
+export async function coordinatorsOf(
+  connection: BenchConnection,
+  groups: readonly string[],
+): Promise<string[]> {
   const found = new Map<string, string>();
-  const address = bootstrap.split(",")[0]!;
+  const address = bootstrapAddresses(connection)[0]!;
   await until(`${groups.length} groups have a coordinator`, readyMs, async () => {
     const coordinatorKeys = groups.filter((group) => !found.has(group)).slice(0, keysMax);
-    const { coordinators } = await ask(address, apis.FindCoordinator, 4, { keyType: 0, coordinatorKeys });
+    const { coordinators } = await ask(connection, address, apis.FindCoordinator, 4, {
+      keyType: 0,
+      coordinatorKeys,
+    });
     for (const { key, host, port, errorCode } of coordinators) {
       if (errorCode === ErrorCode.NONE) found.set(key, `${host}:${port}`);
     }

@@ -4,6 +4,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { realCodecs } from "../../base/real/codecs.ts";
 import { Admin } from "../../client/index.ts";
 import { until } from "../interruption.ts";
+import type { BenchConnection } from "../systems/bench-cluster.ts";
 import { makeBatch, makeProduceFrame, produceVersions, readProduceAnswer } from "./frames.ts";
 import { BrokerWire, leadersOf } from "./wire.ts";
 
@@ -13,7 +14,7 @@ const valueBytes = 100;
 
 /** Writes to partitions `from` to `to` (exclusive), with acks=1. Rejects when it takes too long. */
 export async function writeEach(
-  bootstrap: string,
+  connection: BenchConnection,
   topic: string,
   { from, to }: { from: number; to: number },
 ): Promise<void> {
@@ -22,8 +23,8 @@ export async function writeEach(
     makeProduceFrame({ topic, partition, acks: 1, version: produceVersions.min, batch });
   const written = new Set<number>();
   await until(`partitions ${from} to ${to} of ${topic} are written`, readyMs, async () => {
-    const leaders = await leadersOf(bootstrap, topic);
-    const wires = await openAll(leaders);
+    const leaders = await leadersOf(connection, topic);
+    const wires = await openAll(connection, leaders);
     try {
       const missing = Array.from({ length: to - from }, (_, at) => from + at).filter((n) => !written.has(n));
       const write = async (partition: number): Promise<void> => {
@@ -41,19 +42,22 @@ export async function writeEach(
   });
 }
 
-async function openAll(leaders: readonly string[]): Promise<Map<string, BrokerWire>> {
+async function openAll(
+  connection: BenchConnection,
+  leaders: readonly string[],
+): Promise<Map<string, BrokerWire>> {
   const addresses = [...new Set(leaders)];
-  const wires = await Promise.all(addresses.map((address) => BrokerWire.open(address)));
+  const wires = await Promise.all(addresses.map((address) => BrokerWire.open(connection, address)));
   return new Map(addresses.map((address, at) => [address, wires[at]!]));
 }
 
 /** Writes to every partition once; resolves with the end offset of each, as the start for all readers. */
-export async function writtenOnce(bootstrap: string, topic: string): Promise<number[]> {
-  await using admin = new Admin({ bootstrap });
+export async function writtenOnce(connection: BenchConnection, topic: string): Promise<number[]> {
+  await using admin = new Admin(connection);
   // A new topic reaches the brokers one after the other.
   await admin.listOffsets({ topic, at: "latest" });
-  const partitions = (await leadersOf(bootstrap, topic)).length;
-  await writeEach(bootstrap, topic, { from: 0, to: partitions });
+  const partitions = (await leadersOf(connection, topic)).length;
+  await writeEach(connection, topic, { from: 0, to: partitions });
   let ends: number[] = [];
   await until(`what was written to ${topic} is there to be read`, readyMs, async () => {
     ends = (await admin.listOffsets({ topic, at: "latest" })).map(({ offset }) => offset);

@@ -5,6 +5,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { apis } from "../../proto/kafka/apis.ts";
 import { until } from "../interruption.ts";
+import { bootstrapAddresses } from "../load/open-socket.ts";
 import { ask } from "../load/wire.ts";
 import { cpuSecondsOf, residentMiBOf } from "../measure/machine.ts";
 import type { BenchCluster } from "../systems/bench-cluster.ts";
@@ -111,7 +112,13 @@ export class ClusterWatch {
 
   #ask(body: { topics: { name: string }[]; allowAutoTopicCreation: boolean }) {
     // Always asks the same broker, because two may learn of a change at different times.
-    return ask(this.#cluster.bootstrap.split(",")[0]!, apis.Metadata, metadataVersion, body);
+    return ask(
+      this.#cluster.connection,
+      bootstrapAddresses(this.#cluster.connection)[0]!,
+      apis.Metadata,
+      metadataVersion,
+      body,
+    );
   }
 }
 

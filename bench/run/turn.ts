@@ -58,7 +58,7 @@ class Turn {
     // With acks=0 there is no answer from the leaders, so each partition is written once before.
     const starts =
       this.#shape.acks === 0
-        ? await writtenOnce(this.#cluster.bootstrap, this.#topic)
+        ? await writtenOnce(this.#cluster.connection, this.#topic)
         : await this.#ends(admin);
     const brokers = new BrokerWatch(this.#cluster);
     const changes = this.#shape.steady && new ClusterWatch(this.#cluster, this.#topic);
@@ -103,10 +103,10 @@ class Turn {
     return `of-${this.#topic}`;
   }
 
-  #target(): Pick<ProduceLoad, "bootstrap" | "topic" | "warmupMs" | "measureMs" | "serverPids"> {
+  #target(): Pick<ProduceLoad, "connection" | "topic" | "warmupMs" | "measureMs" | "serverPids"> {
     const { warmupMs, measureMs } = this.#shape;
-    const { bootstrap, pids } = this.#cluster;
-    return { bootstrap, topic: this.#topic, warmupMs, measureMs, serverPids: [...pids().values()] };
+    const { connection, pids } = this.#cluster;
+    return { connection, topic: this.#topic, warmupMs, measureMs, serverPids: [...pids().values()] };
   }
 
   #produceLoad(): ProduceLoad {

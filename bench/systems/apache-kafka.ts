@@ -3,15 +3,15 @@
 import { execFile, spawn, spawnSync } from "node:child_process";
 import { once } from "node:events";
 import { existsSync, mkdtempSync, readFileSync, rmSync } from "node:fs";
-import { createServer } from "node:net";
 import { join, resolve } from "node:path";
 import { text } from "node:stream/consumers";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
+import { portsInUse } from "../../base/real/free-ports.ts";
 import { Admin } from "../../client/index.ts";
 import { until } from "../interruption.ts";
 import { listeningProcess } from "../measure/machine.ts";
-import type { StartBenchCluster } from "./bench-cluster.ts";
+import type { BenchConnection, StartBenchCluster } from "./bench-cluster.ts";
 
 const ownScripts = fileURLToPath(new URL("../kafka/", import.meta.url));
 
@@ -60,11 +60,11 @@ export function kafkaFrom(scripts: string | null, dataFolder: string): StartBenc
     await call("up.sh", [String(brokers), ...given], { PREPARE_ONLY: "1" });
     const spawnedMs = performance.now();
     await Promise.all(ids.map((id) => call("node.sh", ["start", String(id)])));
-    const bootstrap = ids.map((id) => `127.0.0.1:${port + id}`).join(",");
-    if (!isColdStart) await waitForNodes(bootstrap, brokers);
+    const connection = { bootstrap: ids.map((id) => `127.0.0.1:${port + id}`).join(",") };
+    if (!isColdStart) await waitForNodes(connection, brokers);
     return {
       system: "kafka",
-      bootstrap,
+      connection,
       spawnedMs,
       dataFolder: data,
       pids: () => pidsFromFiles(data, ids),
@@ -82,9 +82,9 @@ export function kafkaFrom(scripts: string | null, dataFolder: string): StartBenc
   };
 }
 
-async function waitForNodes(bootstrap: string, brokers: number): Promise<void> {
+async function waitForNodes(connection: BenchConnection, brokers: number): Promise<void> {
   await until(`${brokers} Kafka nodes are up`, readyMs, async () => {
-    await using admin = new Admin({ bootstrap });
+    await using admin = new Admin(connection);
     return (await admin.describeCluster()).brokers.length === brokers;
   });
 }
@@ -99,15 +99,7 @@ function pidsFromFiles(data: string, ids: readonly number[]): Map<number, number
 async function freeAnchorPort(brokers: number): Promise<number> {
   for (let port = 41_100; port < 60_000; port += 100) {
     const wanted = Array.from({ length: brokers }, (_, i) => [port + 1 + i, port - 9 + i]).flat();
-    if ((await Promise.all(wanted.map(isFree))).every(Boolean)) return port;
+    if ((await portsInUse("127.0.0.1", wanted)).length === 0) return port;
   }
   throw new Error("no free ports for Kafka between 41100 and 60000");
-}
-
-function isFree(port: number): Promise<boolean> {
-  return new Promise((answer) => {
-    const server = createServer();
-    server.once("error", () => answer(false));
-    server.listen({ host: "127.0.0.1", port, exclusive: true }, () => server.close(() => answer(true)));
-  });
 }

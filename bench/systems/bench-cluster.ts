@@ -1,10 +1,14 @@
 // port: a cluster for benchmarks, of Ottla or of another system, and the function that starts one.
+import type { ConnectionConfig } from "../../client/core.ts";
+
+/** Passed whole to every client and socket of a benchmark. It reaches child processes as JSON. */
+export type BenchConnection = ConnectionConfig & { readonly bootstrap: string };
 
 export type SystemName = "ottla" | "kafka";
 
 export interface BenchCluster {
   readonly system: SystemName;
-  readonly bootstrap: string;
+  readonly connection: BenchConnection;
   /** Monotonic time just before the first process was started, with its folder already formatted. */
   readonly spawnedMs: number;
   /** The folder that contains the data of all brokers; null if unknown. */

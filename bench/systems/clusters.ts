@@ -4,7 +4,7 @@ import { existsSync } from "node:fs";
 import { Admin } from "../../client/index.ts";
 import { listeningProcess } from "../measure/machine.ts";
 import { scrapeMetrics } from "../run/cluster-watch.ts";
-import type { BenchCluster } from "./bench-cluster.ts";
+import type { BenchCluster, BenchConnection } from "./bench-cluster.ts";
 
 export interface ExistingCluster {
   cluster: BenchCluster;
@@ -28,10 +28,10 @@ const loopback = new Set(["127.0.0.1", "localhost", "::1", "[::1]"]);
 const httpAbove = 2;
 
 export async function existingCluster(
-  bootstrap: string,
+  connection: BenchConnection,
   options: { known?: readonly KnownBroker[]; metrics?: readonly string[]; folder?: string } = {},
 ): Promise<ExistingCluster> {
-  await using admin = new Admin({ bootstrap, apiTimeoutMs: answerMs });
+  await using admin = new Admin({ ...connection, apiTimeoutMs: answerMs });
   const { brokers } = await admin.describeCluster();
   const configs = await admin.describeConfigs(brokers.map(({ id }) => ({ type: "broker", id })));
   const policies = new Set(
@@ -42,14 +42,16 @@ export async function existingCluster(
   const isOttla = policy !== null && policy !== undefined;
   const metrics = pids.size > 0 && !isOttla ? new Map() : await metricsOf(brokers, options);
   const refuse = async (): Promise<void> => {
-    throw new Error(`the cluster at ${bootstrap} runs by itself; it is not stopped or killed here`);
+    throw new Error(
+      `the cluster at ${connection.bootstrap} runs by itself; it is not stopped or killed here`,
+    );
   };
   return {
     brokers: brokers.length,
     flushPolicy: policies.size === 1 ? (policy ?? null) : null,
     cluster: {
       system: isOttla ? "ottla" : "kafka",
-      bootstrap,
+      connection,
       spawnedMs: Number.NaN,
       dataFolder: null,
       metrics,
@@ -96,13 +98,14 @@ async function metricsOf(
 }
 
 /** For a cluster that is already running; it is neither stopped nor killed. */
-export async function kafkaAt(bootstrap: string): Promise<BenchCluster> {
+export async function kafkaAt(connection: BenchConnection): Promise<BenchCluster> {
+  const { bootstrap } = connection;
   const notOurs = async (): Promise<void> => {
     throw new Error(`the cluster at ${bootstrap} is not ours to stop; use --kafka for this measurement`);
   };
   return {
     system: "kafka",
-    bootstrap,
+    connection,
     spawnedMs: Number.NaN,
     dataFolder: null,
     pids: () => pidsByPort(bootstrap),

@@ -114,8 +114,8 @@ async function measureAll(run: {
   return all;
 }
 
-function measuredSystem(name: string, { system, bootstrap }: BenchCluster): MeasuredSystem {
-  return { name, system, bootstrap };
+function measuredSystem(name: string, { system, connection }: BenchCluster): MeasuredSystem {
+  return { name, system, bootstrap: connection.bootstrap };
 }
 
 function sayPlan(watcher: RunWatcher, plan: PointsPlan, { names, flush, systems }: ChosenSystems): void {
@@ -233,7 +233,7 @@ async function chooseSystems(
 }
 
 function runningSystem({ cluster, flushPolicy }: ExistingCluster): RunningSystem {
-  return { system: cluster.system, bootstrap: cluster.bootstrap, flushPolicy };
+  return { system: cluster.system, bootstrap: cluster.connection.bootstrap, flushPolicy };
 }
 
 function otherName(name: string, first: string): string {
@@ -257,7 +257,7 @@ async function reached(
   options: Parameters<typeof existingCluster>[1],
 ): Promise<ExistingCluster> {
   try {
-    return await existingCluster(bootstrap, options);
+    return await existingCluster({ bootstrap }, options);
   } catch (error) {
     const reason = error instanceof Error ? error.message : String(error);
     throw new Error(`no cluster answers at ${bootstrap}: ${reason}; there should be one to measure`);

@@ -169,7 +169,8 @@ export function benchOf(options: BenchCommandOptions): Bench {
 
 export function systemsOf(options: BenchCommandOptions): Systems {
   const { against, kafka, data, quick = false } = options;
-  const startKafka = against !== undefined ? () => kafkaAt(against) : kafkaStarter(kafka, data);
+  const startKafka =
+    against !== undefined ? () => kafkaAt({ bootstrap: against }) : kafkaStarter(kafka, data);
   return {
     startOttla: ottlaFrom({ data, isBuilt: options.built ?? false }),
     startKafka,
@@ -225,7 +226,7 @@ export function ottlaFrom(options: { data: string; isBuilt: boolean }): StartBen
     }
     const handle: BenchCluster = {
       system: "ottla",
-      bootstrap: cluster.bootstrap,
+      connection: { bootstrap: cluster.bootstrap },
       spawnedMs,
       dataFolder: cluster.folder.path,
       metrics: new Map([...cluster.running.keys()].map((id) => [id, cluster.broker(id).http])),
