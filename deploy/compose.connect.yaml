@@ -1,15 +1,16 @@
-# Workers of Ottla Connect beside the nodes of compose.yaml:
+# Adds Ottla Connect workers to the cluster in compose.yaml:
 #
 #   docker compose -f deploy/compose.yaml -f deploy/compose.connect.yaml up -d --build --scale connect=2
 #
-# They are one group and share the work. Each has the REST API on the next free port from 127.0.0.1:8084 on.
+# The workers form one group and share the tasks. Each publishes its REST API on the next free port, starting at
+# 127.0.0.1:8084.
 services:
   connect:
     image: ${OTTLA_IMAGE:-ottla:latest}
     command: ["connect", "run", "--group", "connect", "--listen", "0.0.0.0:8083"]
     depends_on: [ottla-1, ottla-2, ottla-3]
     stop_grace_period: 30s
-    # Until the brokers answer, and after a crash.
+    # Restart until the brokers are up, and after a crash.
     restart: unless-stopped
     environment:
       KAFKA_BOOTSTRAP: ottla-1:19092,ottla-2:19092,ottla-3:19092

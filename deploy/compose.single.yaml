@@ -1,9 +1,9 @@
-# One node that is the whole cluster: for development, and where losing one machine may lose the data.
+# A single-node cluster, for development and for data that you can afford to lose with the machine.
 #
 #   docker compose -f deploy/compose.single.yaml up -d --build
 #
-# Clients on this machine start from 127.0.0.1:9092, clients in containers on the same network from ottla:19092.
-# docs/operate/deploy.md explains, and lists the variables.
+# Clients on the host bootstrap from 127.0.0.1:9092, and clients in containers on the same network from ottla:19092.
+# docs/operate/deploy.md lists the variables.
 services:
   ottla:
     image: ${OTTLA_IMAGE:-ottla:latest}

@@ -1,13 +1,13 @@
-# Three nodes, each broker and controller: one may fail and nothing stops.
+# Three nodes, each a broker and a controller. The cluster tolerates the failure of one.
 #
 #   docker compose -f deploy/compose.yaml up -d --build
 #
-# Clients on this machine start from 127.0.0.1:9092,127.0.0.1:9192,127.0.0.1:9292, clients in containers on the
-# same network from ottla-1:19092,ottla-2:19092,ottla-3:19092: each node has a listener for either, and tells
-# each client the addresses that it can reach. docs/operate/deploy.md explains, and lists the variables.
+# Clients on the host bootstrap from 127.0.0.1:9092,127.0.0.1:9192,127.0.0.1:9292, and clients in containers on the same
+# network from ottla-1:19092,ottla-2:19092,ottla-3:19092. Each node has a listener for both networks (see
+# docs/operate/listeners.md). docs/operate/deploy.md lists the variables.
 x-node: &node
   image: ${OTTLA_IMAGE:-ottla:latest}
-  # A node hands over what it leads before it stops.
+  # A node hands over leadership before it stops.
   stop_grace_period: 30s
   restart: unless-stopped
   logging:

@@ -1,9 +1,10 @@
-// entry: is the node in this container ready? Exit code 0 when /readyz says so, else 1 with what it said.
+// entry: the container's health check. Exits with 0 if /readyz reports ready, or prints its response and
+// exits with 1.
 import { readFileSync } from "node:fs";
 import { get } from "node:http";
 import { tmpdir } from "node:os";
 
-/** As the node wrote it down when it began to listen; where it can write nothing, as its environment says. */
+/** The address that the node recorded when it started listening, or else the one in its environment. */
 function addressOfNode() {
   try {
     return JSON.parse(readFileSync(`${tmpdir()}/ottla-http.json`, "utf8"));

@@ -1,7 +1,7 @@
 #!/usr/bin/env node
-// entry: the tools of Apache Kafka that compose files call, to ask whether a broker is there and to make topics. Called by
-// the name of such a tool, with or without ".sh", it runs the command of `ottla` that does the same. What it does not know
-// it refuses, and names that command: docs/guide/from-kafka.md has them all.
+// entry: stands in for the Kafka tools that Compose files use to check a broker and create topics. When
+// invoked under such a tool's name, with or without ".sh", it runs the equivalent `ottla` command. For
+// anything unsupported, it fails and names the command to use; docs/guide/from-kafka.md lists them all.
 import { basename } from "node:path";
 import { fileURLToPath } from "node:url";
 import { parseArgs } from "node:util";
@@ -10,10 +10,10 @@ const flag = { type: "boolean" };
 const value = { type: "string" };
 const values = { type: "string", multiple: true };
 
-/** Kafka's tools try for a minute to reach a broker, and scripts wait for one that way. */
+/** Kafka's tools retry for a minute, and scripts rely on that to wait for a broker. */
 const waitSeconds = "60";
 
-/** What `ottla` is given for the options that have a value. */
+/** The `ottla` equivalents of the options that take a value. */
 const names = {
   "bootstrap-server": "--bootstrap",
   partitions: "--partitions",
@@ -40,7 +40,7 @@ function topicCommand(given) {
   return ["topic", action, given.topic, ...ifNotExists, ...optionsFrom(given)];
 }
 
-/** By name: the command to use instead, and for those that scripts call, how theirs becomes one. */
+/** For each tool, the `ottla` command that replaces it and, if supported, how to translate its arguments. */
 export const tools = {
   "kafka-topics": {
     instead: "ottla topic",
@@ -65,7 +65,7 @@ export const tools = {
   "kafka-consumer-groups": { instead: "ottla group" },
 };
 
-/** The arguments of `ottla`. Throws with what to call instead. */
+/** Returns the arguments for `ottla`, or throws an error that names the command to use instead. */
 export function translate(tool, args) {
   const { instead, options, commandFor } = tools[tool];
   const remedy = `use \`${instead}\` (\`${instead.replace(/ [A-Z]+$/, "")} --help\`)`;
@@ -74,7 +74,7 @@ export function translate(tool, args) {
     return commandFor(parseArgs({ args, options }).values);
   } catch (error) {
     const [reason] = error.message.split(". ");
-    throw new Error(`${tool}: ${reason}. It knows little: ${remedy}`);
+    throw new Error(`${tool}: ${reason}. Only basic options are supported: ${remedy}`);
   }
 }
 

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Compose, for the tests of compose files: the plugin of the docker command if it is there, else Debian's 1.29.
+# Installs Docker Compose for the tests: Debian's 1.29, unless the docker plugin is already available.
 set -uo pipefail
 docker compose version >/dev/null 2>&1 && exit 0
 command -v docker-compose >/dev/null && exit 0

@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
-# Builds helm, and a program that reads manifests as strictly as Kubernetes' own types do, into a folder of caches, unless
-# they are there; prints that folder. Both come as Go modules, for which a Go (1.21 or newer; it gets itself the one that is
-# needed) must be on the PATH or in /usr/local/go. Takes three minutes on two cores the first time, and no longer than fifteen.
+# Builds Helm and a strict manifest checker into a cache folder, unless they are already there, and prints that folder.
+# Both are Go modules, so Go 1.21 or newer must be on the PATH or in /usr/local/go (it downloads the toolchain it
+# needs). The first build takes three minutes on two cores and times out after fifteen.
 set -euo pipefail
 helm_version=v3.22.0
 here=$(cd "$(dirname "$0")" && pwd)
@@ -13,7 +13,7 @@ if [ "$(cat "$tools/installed.txt" 2>/dev/null)" = "$wanted" ]; then
 fi
 export PATH=$PATH:/usr/local/go/bin
 if ! command -v go >/dev/null 2>&1; then
-  echo "there is no Go, on the PATH or in /usr/local/go/bin, to build helm with" >&2
+  echo "building Helm requires Go, on the PATH or in /usr/local/go/bin" >&2
   exit 1
 fi
 mkdir -p "$tools"

@@ -1,13 +1,13 @@
 #!/usr/bin/env bash
-# The image of Ottla where no public image can be pulled: a Debian made here by debootstrap, the node binary of
-# the npm package `node`, and deploy/Dockerfile on top of them, unchanged.
+# Builds Ottla's image without pulling a public one: a Debian base from debootstrap, the binary from the npm package
+# `node`, and the unchanged deploy/Dockerfile on top.
 #
 #   deploy/ci/image.sh [TAG]     default ottla:ci
 #
-# Prints, as lines for `export`, what the container tests and deploy/*.yaml read: OTTLA_IMAGE, OTTLA_BASE_IMAGE, and
-# where the package had to be built outside of the image, OTTLA_PACKAGE and OTTLA_BUILD_CONTEXT.
-# The Debian is kept as a tarball in ${OTTLA_CI_CACHE:-~/.cache/ottla-ci}: remove it there to have a newer one. Needs node_modules (npm ci), and
-# root for debootstrap. What goes wrong is said in one line on stderr, with exit code 1.
+# Prints the variables that the container tests and deploy/*.yaml read, one per line: OTTLA_IMAGE and OTTLA_BASE_IMAGE,
+# plus OTTLA_PACKAGE and OTTLA_BUILD_CONTEXT if the package had to be built outside the image. The Debian base is cached
+# as a tarball in ${OTTLA_CI_CACHE:-~/.cache/ottla-ci}; delete it to get a newer one. Requires node_modules (npm ci),
+# and root for debootstrap. On failure, prints one line to stderr and exits with 1.
 set -uo pipefail
 cd "$(dirname "$0")/../.."
 
@@ -17,7 +17,7 @@ tag=${1:-ottla:ci}
 base=ottla-ci-base:bookworm
 cache=${OTTLA_CI_CACHE:-${XDG_CACHE_HOME:-$HOME/.cache}/ottla-ci}
 rootfs=$cache/bookworm-minbase-$(dpkg --print-architecture 2>/dev/null || uname -m).tar.gz
-work=$(mktemp -d) || die "no temporary folder can be made"
+work=$(mktemp -d) || die "cannot create a temporary folder"
 trap 'rm -rf "$work"' EXIT
 log=$work/log
 
@@ -31,7 +31,7 @@ make_rootfs() {
   fi
   timeout 300 debootstrap --variant=minbase bookworm "$work/root" >"$log" 2>&1 ||
     die "debootstrap failed: $(tail -n 1 "$log")"
-  # What no container needs: a third of the size.
+  # Remove what containers do not need, which is a third of the size.
   rm -rf "$work/root"/var/cache/apt/* "$work/root"/var/lib/apt/lists/* \
     "$work/root"/usr/share/{doc,info,locale,man}/*
   mkdir -p "$cache" && tar -C "$work/root" -czf "$rootfs.$$" . && mv "$rootfs.$$" "$rootfs" ||
@@ -39,13 +39,13 @@ make_rootfs() {
   rm -rf "$work/root"
 }
 
-# Debian, node, npm, and the certificate authorities of this machine, whose registry may have one of its own.
+# Debian, Node, npm, and this machine's CA certificates, because its npm registry may use a private CA.
 make_base() {
   local node=node_modules/node/bin/node npm
-  [ -x "$node" ] || die "$node is not there; run npm ci first"
+  [ -x "$node" ] || die "$node is missing; run npm ci first"
   npm=$(dirname "$(dirname "$(readlink -f "$(command -v npm)")")")
   make_rootfs
-  # The same image again, so that what is built on it is found again.
+  # Reuse the same image, so that layers built on it stay cached.
   docker image inspect ottla-ci-debian:bookworm >/dev/null 2>&1 ||
     timeout 120 docker import "$rootfs" ottla-ci-debian:bookworm >"$log" 2>&1 ||
     die "docker import of $rootfs failed: $(tail -n 1 "$log")"
@@ -67,11 +67,11 @@ from_source() {
   timeout 420 docker build -f deploy/Dockerfile --build-arg "BASE_IMAGE=$base" -t "$tag" . >"$log" 2>&1
 }
 
-# Where a container reaches no registry: the package and its dependencies are made outside.
+# If containers cannot reach a registry, build the package and install its dependencies outside.
 from_package() {
-  # Of this clone: another one may do the same.
+  # One folder per clone, because another clone may be building at the same time.
   local context=$cache/package-$(pwd | cksum | cut -d ' ' -f 1)
-  rm -rf "$context" && mkdir -p "$context" || die "$context cannot be made"
+  rm -rf "$context" && mkdir -p "$context" || die "$context cannot be created"
   { timeout 120 npm run --silent build && cp -r bin data dist deploy package.json package-lock.json "$context/" &&
     (cd "$context" && npm pkg delete devDependencies &&
       timeout 180 npm install --silent --no-save --ignore-scripts \
@@ -86,7 +86,7 @@ from_package() {
 timeout 10 docker version >/dev/null 2>&1 || die "no Docker daemon answers"
 make_base
 if ! from_source; then
-  echo "the image could not be built from the sources, a package is built first: $(tail -n 1 "$log")" >&2
+  echo "the image could not be built from the sources, so the package is built first: $(tail -n 1 "$log")" >&2
   from_package
 fi
 echo "OTTLA_BASE_IMAGE=$base"

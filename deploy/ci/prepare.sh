@@ -1,11 +1,11 @@
 #!/usr/bin/env bash
-# Installs what some tests need, on a Debian machine as root, unless it is there.
+# Installs missing test prerequisites. Run it as root on Debian.
 #
 #   deploy/ci/prepare.sh kcat|clients|databases|servers|disk-faults|systemd|helm|containers [PID]
 #   deploy/ci/prepare.sh done [PID]      stops the Docker daemon that `containers` may have started for PID
 #
-# Prints the environment variables that the tests read, a line each. Exit code 1: it cannot be had; the last line on
-# stderr says why, and the tests that need it are skipped.
+# Prints the environment variables that the tests read, one per line. If a prerequisite cannot be installed, it exits
+# with 1 and gives the reason in the last line on stderr; the tests that need it are then skipped.
 set -uo pipefail
 cd "$(dirname "$0")/../.."
 user=${2:-$PPID}
@@ -17,7 +17,7 @@ packages() { # packages COMMAND:PACKAGE...
   local missing=() wanted log
   for wanted; do command -v "${wanted%%:*}" >/dev/null 2>&1 || missing+=("${wanted##*:}"); done
   [ ${#missing[@]} = 0 ] && return 0
-  { [ "$(id -u)" = 0 ] && command -v apt-get >/dev/null; } || die "${missing[*]} must be installed by hand: it takes root and apt-get"
+  { [ "$(id -u)" = 0 ] && command -v apt-get >/dev/null; } || die "${missing[*]} must be installed manually: this script needs root and apt-get"
   log=$(mktemp)
   local get=(timeout 300 apt-get -qq -o DPkg::Lock::Timeout=120)
   DEBIAN_FRONTEND=noninteractive "${get[@]}" install -y "${missing[@]}" >"$log" 2>&1 </dev/null ||
@@ -29,7 +29,7 @@ packages() { # packages COMMAND:PACKAGE...
 containers() {
   local host image compose
   image=ottla:ci-$(pwd | cksum | cut -d ' ' -f 1)
-  # Without an image the tests would try to build one from a base that cannot be had.
+  # Without this, the tests would try to build an image from a base that cannot be pulled.
   echo "OTTLA_IMAGE=$image"
   echo "TESTCONTAINERS_RYUK_DISABLED=true"
   host=$(timeout 600 bash deploy/ci/daemon.sh start "$cache/docker" "$user") || exit 1

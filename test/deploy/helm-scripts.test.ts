@@ -133,7 +133,7 @@ describe("before a node stops", () => {
     expect(await over).toEqual({ status: 0, stdout: "", stderr: "" });
     underReplicated = 1;
     const { status, stdout } = await runHook("1", [address]);
-    expect(stdout).toContain("not waiting any longer: 1 partitions lack a replica in sync");
+    expect(stdout).toContain("not waiting any longer: 1 partitions are under-replicated");
     expect(status).toBe(0);
     server.close();
   });

@@ -295,15 +295,15 @@ describe("the chart", skipWhen(missingHelm), () => {
     ["a wrong setting name", { config: { "Num Partitions": 1 } }, /Num Partitions/],
     ["a list as a setting", { config: { "num.partitions": [1] } }, /num.partitions/],
     ["more voters than nodes", { replicas: 1 }, /controllers is 3 and replicas is 1/],
-    ["a setting that the chart sets", { config: { "node.id": 1 } }, /node.id is what the chart gives/],
+    ["a setting that the chart sets", { config: { "node.id": 1 } }, /node.id is set by the chart/],
     ["too few hosts", { external: { enabled: true, type: "LoadBalancer" } }, /names 0 hosts for 3 brokers/],
     [
       "node ports past the last",
       { external: { enabled: true, firstNodePort: 32_766 } },
-      /the last of 3 brokers would be at 32768/,
+      /the last of 3 brokers would need port 32768/,
     ],
-    ["one port twice", { ports: { http: 9092 } }, /a number of its own/],
-    ["no time to hand over", { shutdown: { graceSeconds: 60 } }, /must leave more than 20 s/],
+    ["one port twice", { ports: { http: 9092 } }, /must be different/],
+    ["no time to hand over", { shutdown: { graceSeconds: 60 } }, /by more than 20 s/],
   ])("refuses %s", (_, values, reason) => {
     const { status, stderr } = template(values);
     expect(stderr).toMatch(reason);
@@ -325,7 +325,7 @@ describe("the chart", skipWhen(missingHelm), () => {
     const others = await installed(kubernetes, { replicas: 5, controllers: 5 });
     expect(others.stderr).toContain("controllers is 5, and this cluster was installed with 3");
     const foreign = await installed(kubernetes, { clusterId: "_w7yHnx3TrKNyqAcKXUw4A" });
-    expect(foreign.stderr).toContain("its nodes refuse another one");
+    expect(foreign.stderr).toContain("use that id, or leave clusterId empty");
     expect([others.status, foreign.status]).toEqual([1, 1]);
   });
 

@@ -40,7 +40,7 @@ describe("Kafka's tools", () => {
 
   it("name the command to use instead of an unknown option", () => {
     expect(() => translated("kafka-topics --list --zookeeper z:2181")).toThrow(
-      "kafka-topics: Unknown option '--zookeeper'. It knows little: use `ottla topic`",
+      "kafka-topics: Unknown option '--zookeeper'. Only basic options are supported: use `ottla topic`",
     );
     expect(() => translated("kafka-topics --create")).toThrow("--create needs --topic NAME");
     expect(() => translated("kafka-topics --topic t")).toThrow("give one of --create, --list");

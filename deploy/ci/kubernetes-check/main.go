@@ -1,5 +1,5 @@
-// Reads manifests from stdin, several to a stream, as Kubernetes' own types, strictly: a field that a type does not have, one
-// that comes twice, and a value of another type are errors. Kinds that are not Kubernetes' own are named, and passed over.
+// Strictly decodes the manifests on stdin into Kubernetes' own types: unknown fields, duplicate fields and values of
+// the wrong type are errors. Custom kinds are listed and skipped.
 package main
 
 import (

@@ -1,12 +1,12 @@
-# Nodes of the cluster; the id of each is the number of its pod.
+# Number of nodes. A node's id is its pod's ordinal.
 replicas: 3
 
-# The first so many nodes are controllers too, and vote on the metadata; nodes beyond them are brokers only. Fixed when the
-# cluster is installed. 3 votes outlive one dead node, 5 outlive two. It cannot be changed by an upgrade: see docs/operate/helm.md.
+# How many of the nodes are also controllers; the rest are brokers only. Three tolerate one failure, and five tolerate
+# two. An upgrade cannot change this value: see docs/operate/helm.md.
 controllers: 3
 
-# 22 characters of URL-safe base64 (16 bytes). Empty: made at the first install, and kept. Where charts are only rendered
-# (helm template, Argo CD) it must be given, since nothing can be looked up there.
+# 16 bytes as 22 characters of URL-safe base64. If empty, an id is generated at the first install and kept. You must set
+# it if you only render the chart (helm template, Argo CD), because the stored id cannot be looked up then.
 clusterId: ""
 
 nameOverride: ""
@@ -14,24 +14,24 @@ fullnameOverride: ""
 
 image:
   repository: ottla
-  # Empty: the chart's appVersion.
+  # Defaults to the chart's appVersion.
   tag: ""
   pullPolicy: IfNotPresent
   pullSecrets: []
 
-# Settings of all nodes, by Kafka's names (docs/reference/config.md); what makes a node itself (ids, listeners, folders) is the
-# chart's. They are written into the file that the image reads.
+# Settings for all nodes, by their Kafka names (docs/reference/config.md). The chart sets ids, listeners and folders
+# itself.
 config: {}
 #  num.partitions: 6
 #  log.retention.hours: 72
 
-# Further environment of the nodes, as in a pod: name and value, or name and valueFrom.
+# Extra environment variables for the nodes, as in a pod spec: name with value or valueFrom.
 extraEnv: []
 
 # Domain of the Kubernetes cluster.
 clusterDomain: cluster.local
 
-# Address that nodes listen on; "::" where pods have IPv6 addresses only.
+# The address that nodes listen on. Use "::" if pods have only IPv6 addresses.
 listenAddress: 0.0.0.0
 
 ports:
@@ -39,40 +39,40 @@ ports:
   # The controller listener: gRPC between the nodes.
   peer: 9093
   http: 8080
-  # The listener for clients outside, when external.enabled.
+  # The listener for external clients, if external.enabled is true.
   external: 9094
 
-# The service that clients inside begin with.
+# The bootstrap service for clients inside Kubernetes.
 service:
   type: ClusterIP
   annotations: {}
 
-# One service a broker, for clients outside of the Kubernetes cluster.
+# One service per broker, for clients outside Kubernetes.
 external:
   enabled: false
   # NodePort or LoadBalancer.
   type: NodePort
-  # NodePort: broker N is at firstNodePort + N.
+  # NodePort: broker N uses firstNodePort + N.
   firstNodePort: 32092
   # LoadBalancer: the port of every broker's load balancer.
   port: 9094
-  # What clients outside are told, one host a broker in the order of their numbers; or one for all with NodePort. Empty,
-  # with NodePort: the address of the machine that the pod is on.
+  # The hosts advertised to external clients: one per broker, in order of id. With NodePort, you can also give one host
+  # for all brokers, or none to advertise the address of each pod's machine.
   hosts: []
   annotations: {}
-  # One map a broker, over `annotations`: for example the name that external-dns should give its load balancer.
+  # One map per broker, merged over `annotations`: for example, a hostname for external-dns.
   annotationsOf: []
   loadBalancerSourceRanges: []
 
 rack:
-  # node: the label of the machine that the pod is on, read by an init container (needs leave to read nodes).
-  # pod: the same label of the pod itself, where Kubernetes copies it there (1.35 and newer do).
+  # node: the label of the pod's Kubernetes node, read by an init container (needs permission to get nodes).
+  # pod: the same label on the pod itself, where Kubernetes 1.35 and newer copy it.
   # none: brokers have no rack.
   source: node
   label: topology.kubernetes.io/zone
 
 persistence:
-  # false: data is gone with the pod. For trying out only.
+  # If false, data is lost when the pod is deleted. Use that only for experiments.
   enabled: true
   size: 20Gi
   storageClass: ""
@@ -86,15 +86,15 @@ resources:
   limits:
     memory: 2Gi
 
-# A pod that is asked to end first waits until no partition lacks a replica in sync, at most waitSeconds, so that a rolling
-# restart never takes the second replica away. Then the node hands over what it leads and stops (up to 15 s).
+# A terminating pod first waits up to waitSeconds for all replicas to be in sync, so that a rolling restart does not
+# stop a second replica too early. The node then hands over leadership and exits, which takes up to 15 s.
 shutdown:
   waitSeconds: 60
   graceSeconds: 120
 
 updateStrategy:
-  # Nodes are replaced one by one, the highest number first. Only pods from this number on are replaced: try a new version on
-  # one node with replicas - 1, go on with 0.
+  # Only pods with this ordinal or higher are replaced, highest first. Set it to replicas - 1 to try a new version on
+  # one node, and then to 0 to continue.
   partition: 0
   # How long a node must be ready before the next is replaced.
   minReadySeconds: 10
@@ -104,7 +104,7 @@ podDisruptionBudget:
   maxUnavailable: 1
 
 probes:
-  # A node recovers its logs before it answers; 30 minutes for that.
+  # A node recovers its logs before it responds. Allow 30 minutes for that.
   startup:
     periodSeconds: 5
     failureThreshold: 360
@@ -118,10 +118,10 @@ probes:
     failureThreshold: 2
     timeoutSeconds: 3
 
-# How strictly pods of one cluster avoid one machine: required, preferred or none. Not used when `affinity` is given.
+# How strictly to keep pods on separate machines: required, preferred or none. Ignored if `affinity` is set.
 antiAffinity: required
 affinity: {}
-# Empty: spread over zones as evenly as can be had.
+# If empty, pods are spread across zones as evenly as possible.
 topologySpreadConstraints: []
 nodeSelector: {}
 tolerations: []
@@ -147,12 +147,12 @@ securityContext:
 
 serviceAccount:
   create: true
-  # Empty: the name of the release.
+  # Defaults to the release's name.
   name: ""
   annotations: {}
 
 metrics:
-  # prometheus.io/scrape, port and path on the pods.
+  # Adds the prometheus.io/scrape, port and path annotations to the pods.
   annotations: false
   serviceMonitor:
     # Needs the Prometheus operator.
@@ -160,6 +160,6 @@ metrics:
     interval: 15s
     labels: {}
 
-# Lets only the pods of this cluster reach the port between the nodes, which knows no passwords yet.
+# Restricts the peer port, which has no authentication yet, to this cluster's pods.
 networkPolicy:
   enabled: false

@@ -1,9 +1,9 @@
-// entry: ends with 0 once every node whose address of /readyz is given is ready, with 1 if one is not within a minute.
+// entry: polls the given /readyz URLs. Exits with 0 once all nodes are ready, or with 1 after a minute.
 const lookEveryMs = 500;
 const requestTimeoutMs = 2_000;
 const deadline = performance.now() + 60_000;
 
-/** Null when the node is ready, else why not. */
+/** Returns null if the node is ready, or else the reason why it is not. */
 async function whyNot(address) {
   try {
     const answer = await fetch(address, { signal: AbortSignal.timeout(requestTimeoutMs) });

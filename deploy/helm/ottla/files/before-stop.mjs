@@ -1,8 +1,9 @@
-// entry: runs in a pod that was asked to end, before its node is told: waits until no partition lacks a replica in sync, so
-// that a rolling restart does not take away the second one while the first still catches up. Then, or when the time is over,
-// the node gets its signal; this never fails, since a pod must be able to end.
+// entry: the pod's preStop hook. Waits until all replicas are in sync, so that a rolling restart does not
+// stop a second replica while the first is still catching up. It gives up after a timeout and never fails,
+// because the pod must be able to terminate.
 //
-// Arguments: seconds to wait at most, then where the metrics of nodes are; a name that has several addresses is all of them.
+// Arguments: the timeout in seconds, then the nodes' metrics addresses. A name stands for all its IP
+// addresses.
 import { lookup } from "node:dns/promises";
 
 const [seconds, ...places] = process.argv.slice(2);
@@ -10,7 +11,7 @@ const metric = "kafka_server_replicamanager_underreplicatedpartitions";
 const lookEveryMs = 500;
 const requestTimeoutMs = 2_000;
 
-/** Of the partitions that the node leads, those that lack a replica; null when it does not say. */
+/** The number of under-replicated partitions that the node leads; null if it does not report one. */
 async function lacking(address) {
   try {
     const answer = await fetch(address, { signal: AbortSignal.timeout(requestTimeoutMs) });
@@ -36,7 +37,7 @@ async function addressesOf(place) {
 
 const deadline = performance.now() + Number(seconds) * 1_000;
 for (;;) {
-  // What a node led that is gone, others lead, and say so.
+  // If a node is gone, the new leaders of its partitions report them.
   const addresses = (await Promise.all(places.map(addressesOf))).flat();
   const found = await Promise.all(addresses.map(lacking));
   const sum = found.reduce((total, one) => total + (one ?? 0), 0);
@@ -44,7 +45,7 @@ for (;;) {
   if (anybody && sum === 0) break;
   if (performance.now() > deadline) {
     console.log(
-      `not waiting any longer: ${anybody ? `${sum} partitions lack a replica in sync` : "no node answers"}`,
+      `not waiting any longer: ${anybody ? `${sum} partitions are under-replicated` : "no node answers"}`,
     );
     break;
   }

@@ -1,7 +1,7 @@
-// entry: runs in a pod before its node does: writes the settings file that the node reads, which is that of all nodes and
-// what differs from pod to pod and cannot be had from the environment: the roles, the rack, and what clients outside are told.
+// entry: the pod's init container. Writes the node's settings file: the shared settings, plus those that
+// differ per pod and cannot come from the environment (roles, rack and external advertised address).
 //
-// A file that is there is whole: it is written beside, and renamed.
+// The file is written under a temporary name and then renamed, so it is never incomplete.
 import { readFileSync, renameSync, writeFileSync } from "node:fs";
 
 const { env } = process;
@@ -9,10 +9,10 @@ const tryForMs = 30_000;
 const retryEveryMs = 1_000;
 const requestTimeoutMs = 5_000;
 
-/** A value as Java's properties have it. */
+/** Escapes a value for a Java properties file. */
 const escaped = (value) => value.replaceAll("\\", "\\\\").replaceAll("\n", "\\n");
 
-/** The machine's label, "" when it has none. Rejects when it cannot be read. */
+/** Returns the Kubernetes node's label, or "" if it has none. Rejects if the node cannot be read. */
 async function readLabel() {
   const url = `${env.KUBERNETES_API}/api/v1/nodes/${encodeURIComponent(env.MACHINE)}`;
   const token = readFileSync(env.API_TOKEN_FILE, "utf8").trim();
@@ -25,7 +25,7 @@ async function readLabel() {
   return metadata?.labels?.[env.RACK_LABEL] ?? "";
 }
 
-/** The API may be away for a while; a machine that may not be read stays so. */
+/** Retries while the API is unavailable, but not after a permission error. */
 async function rackOfMachine() {
   const deadline = performance.now() + tryForMs;
   for (;;) {
@@ -37,7 +37,7 @@ async function rackOfMachine() {
       if (isFinal || performance.now() > deadline) {
         const remedy = "let the service account get nodes, or set rack.source to pod or none";
         throw new Error(
-          `the rack cannot be told: machine "${env.MACHINE}" cannot be read: ${text}; ${remedy}`,
+          `cannot determine the rack: machine "${env.MACHINE}" cannot be read: ${text}; ${remedy}`,
         );
       }
       console.log(`machine ${env.MACHINE} cannot be read yet, trying again: ${text}`);

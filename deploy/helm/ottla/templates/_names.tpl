@@ -28,7 +28,7 @@
 {{ .Values.image.repository }}:{{ default .Chart.AppVersion .Values.image.tag }}
 {{- end -}}
 
-{{/* What the pods of this cluster have, and nothing else has. A StatefulSet's selector never changes. */}}
+{{/* Labels that select exactly this cluster's pods. A StatefulSet's selector is immutable. */}}
 {{- define "ottla.selector" -}}
 app.kubernetes.io/name: {{ include "ottla.name" . }}
 app.kubernetes.io/instance: {{ .Release.Name }}
@@ -43,7 +43,7 @@ app.kubernetes.io/managed-by: {{ .Release.Service }}
 helm.sh/chart: {{ printf "%s-%s" .Chart.Name .Chart.Version }}
 {{- end -}}
 
-{{/* Where the other nodes find node N: its pod's name in the headless service, ready or not. */}}
+{{/* The address of node N for its peers: its name in the headless service, which resolves before it is ready. */}}
 {{- define "ottla.hostOf" -}}
 {{ include "ottla.fullname" .root }}-{{ .node }}.{{ include "ottla.headless" .root }}.{{ .root.Release.Namespace }}.svc.{{ .root.Values.clusterDomain }}
 {{- end -}}
@@ -61,7 +61,7 @@ $(POD_NAME).{{ include "ottla.headless" . }}.{{ .Release.Namespace }}.svc.{{ .Va
 {{- join "," $voters -}}
 {{- end -}}
 
-{{/* An IPv6 address stands in brackets before a port. */}}
+{{/* An IPv6 address needs brackets before a port. */}}
 {{- define "ottla.listenHost" -}}
 {{- if contains ":" .Values.listenAddress -}}[{{ .Values.listenAddress }}]{{- else -}}{{ .Values.listenAddress }}{{- end -}}
 {{- end -}}
@@ -76,7 +76,7 @@ PLAINTEXT://{{ $host }}:{{ .Values.ports.kafka }},CONTROLLER://{{ $host }}:{{ .V
 {{ include "ottla.fullname" . }}-cluster
 {{- end -}}
 
-{{/* What was fixed when the cluster was first installed; empty at that install, and where nothing can be looked up. */}}
+{{/* The values stored at the first install. Empty during that install, and when the chart is only rendered. */}}
 {{- define "ottla.fixed" -}}
 {{- $found := lookup "v1" "ConfigMap" .Release.Namespace (include "ottla.clusterConfigMap" .) -}}
 {{- if $found -}}{{ $found.data | toJson }}{{- else -}}{}{{- end -}}

@@ -14,8 +14,8 @@ automountServiceAccountToken: false
 {{- if eq .Values.rack.source "node" }}
 {{- $name := printf "%s-%s-read-nodes" .Release.Namespace (include "ottla.fullname" .) }}
 ---
-# A pod cannot read the labels of the machine that it is on by the downward API; whoever may get nodes can. Nodes belong to
-# no namespace, so this takes a cluster role; it is used by the init container only.
+# The downward API does not expose the labels of a pod's Kubernetes node, so the init container needs permission to get
+# nodes. Nodes are not namespaced, which requires a ClusterRole.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata:

@@ -1,10 +1,10 @@
 {{- include "ottla.checks" . -}}
 {{- $fixed := include "ottla.fixed" . | fromJson -}}
 {{- $made := randBytes 16 | replace "+" "-" | replace "/" "_" | trimSuffix "==" -}}
-{{- /* A name that begins with a dash would look like an option to programs. */}}
+{{- /* An id that starts with a dash would be mistaken for a command-line option. */}}
 {{- if hasPrefix "-" $made }}{{- $made = printf "A%s" (trimPrefix "-" $made) -}}{{- end }}
-# What the data on the volumes belongs to. It stays when the release goes, as the volumes do, and cannot be changed: a node
-# refuses the data of another cluster.
+# Identifies the cluster that the volumes belong to. Like them, it survives an uninstall. It is immutable, because a
+# node refuses to start on another cluster's data.
 apiVersion: v1
 kind: ConfigMap
 metadata:

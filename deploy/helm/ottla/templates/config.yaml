@@ -6,10 +6,10 @@ metadata:
     {{- include "ottla.labels" . | nindent 4 }}
 data:
   server.properties: |
-    # Settings of all nodes; what differs from node to node is in the environment, and added before a node starts.
+    # Settings shared by all nodes. Per-node settings come from the environment and the init container.
     {{- range $name := keys .Values.config | sortAlpha }}
     {{- $value := index $.Values.config $name }}
-    {{- /* Whole numbers come as floating point ones, which would be written as 1e+06. */}}
+    {{- /* Helm parses integers as floats, which would be printed as 1e+06. */}}
     {{- if kindIs "float64" $value }}{{- if eq $value (floor $value) }}{{- $value = printf "%.0f" $value }}{{- end }}{{- end }}
     {{ $name }}={{ $value | toString | replace "\\" "\\\\" | replace "\n" "\\n" }}
     {{- end }}

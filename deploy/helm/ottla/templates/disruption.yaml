@@ -1,5 +1,5 @@
 {{- if .Values.podDisruptionBudget.enabled }}
-# Machines are drained one node of the cluster at a time.
+# Evict one Ottla node at a time when machines are drained.
 apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata:
@@ -11,6 +11,6 @@ spec:
   selector:
     matchLabels:
       {{- include "ottla.selector" . | nindent 6 }}
-  # A pod that is not ready may go while enough others are; else it may hold the last copy of something.
+  # An unready pod may be evicted only if enough others are ready, because it may hold the last replica of something.
   unhealthyPodEvictionPolicy: IfHealthyBudget
 {{- end }}

@@ -9,16 +9,16 @@ metadata:
 spec:
   replicas: {{ .Values.replicas }}
   serviceName: {{ include "ottla.headless" . }}
-  # All at once: the first node is not ready before a quorum is there.
+  # Start all pods at once: none becomes ready until there is a quorum.
   podManagementPolicy: Parallel
   minReadySeconds: {{ .Values.updateStrategy.minReadySeconds }}
   updateStrategy:
-    # One by one from the highest number down, each ready before the next.
+    # Replace pods from the highest ordinal down, waiting for each to be ready.
     type: RollingUpdate
     rollingUpdate:
       partition: {{ .Values.updateStrategy.partition }}
   {{- if .Values.persistence.enabled }}
-  # Data never goes by itself.
+  # Never delete data automatically.
   persistentVolumeClaimRetentionPolicy:
     whenDeleted: Retain
     whenScaled: Retain
@@ -35,7 +35,7 @@ spec:
         {{- toYaml . | nindent 8 }}
         {{- end }}
       annotations:
-        # Changed settings reach nodes when they start: so they are replaced, in order.
+        # Nodes read their settings at startup, so a change must trigger a rolling restart.
         checksum/config: {{ include (print $.Template.BasePath "/config.yaml") . | sha256sum }}
         {{- if .Values.metrics.annotations }}
         prometheus.io/scrape: "true"
@@ -48,7 +48,7 @@ spec:
     spec:
       serviceAccountName: {{ include "ottla.serviceAccount" . }}
       automountServiceAccountToken: false
-      # A service called "kafka" would put variables like KAFKA_PORT into the environment, which looks like settings.
+      # A service called "kafka" would inject variables such as KAFKA_PORT, which look like settings.
       enableServiceLinks: false
       terminationGracePeriodSeconds: {{ .Values.shutdown.graceSeconds }}
       {{- with .Values.image.pullSecrets }}
@@ -124,7 +124,7 @@ spec:
               value: https://kubernetes.default.svc
             - name: API_TOKEN_FILE
               value: /var/run/secrets/kubernetes.io/serviceaccount/token
-            # Read by Node itself, for the certificate of the Kubernetes API.
+            # Makes Node trust the certificate of the Kubernetes API.
             - name: NODE_EXTRA_CA_CERTS
               value: /var/run/secrets/kubernetes.io/serviceaccount/ca.crt
             {{- end }}
@@ -190,7 +190,7 @@ spec:
               value: {{ include "ottla.ownHost" . }}:{{ .Values.ports.peer }}
             - name: KAFKA_OTTLA_HTTP_LISTENER
               value: {{ printf "%s:%d" (include "ottla.listenHost" .) (int .Values.ports.http) | quote }}
-            # Not the volume's root, which may hold folders of the file system's own.
+            # Avoid the volume's root, which may contain folders such as lost+found.
             - name: KAFKA_LOG_DIRS
               value: /var/lib/kafka/data/logs
             {{- if eq .Values.rack.source "pod" }}
@@ -220,7 +220,7 @@ spec:
                   - node
                   - /etc/ottla/before-stop.mjs
                   - {{ .Values.shutdown.waitSeconds | quote }}
-                  # All nodes: the name has an address for each.
+                  # This name resolves to all nodes.
                   - http://{{ include "ottla.headless" . }}.{{ .Release.Namespace }}.svc.{{ .Values.clusterDomain }}:{{ .Values.ports.http }}/metrics
           resources:
             {{- toYaml .Values.resources | nindent 12 }}
@@ -240,7 +240,7 @@ spec:
         - name: tmp
           emptyDir: { sizeLimit: 256Mi }
         {{- if eq .Values.rack.source "node" }}
-        # Only the init container has it.
+        # Mounted only in the init container.
         - name: token
           projected:
             sources:
@@ -260,7 +260,7 @@ spec:
       kind: PersistentVolumeClaim
       metadata:
         name: data
-        # No version here: claims of a StatefulSet cannot be changed.
+        # No version label here, because the claims of a StatefulSet are immutable.
         labels:
           {{- $selector | nindent 10 }}
         {{- with .Values.persistence.annotations }}

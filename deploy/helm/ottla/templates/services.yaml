@@ -1,4 +1,4 @@
-# The names of the nodes. They must resolve before any node is ready, since a quorum makes the first one ready.
+# DNS names for the nodes. They must resolve before any node is ready, because readiness requires a quorum.
 apiVersion: v1
 kind: Service
 metadata:
@@ -16,7 +16,7 @@ spec:
     - { name: peer, port: {{ .Values.ports.peer }}, targetPort: peer }
     - { name: http, port: {{ .Values.ports.http }}, targetPort: http }
 ---
-# Where clients inside begin: any node that is ready.
+# The bootstrap address for clients inside Kubernetes: any ready node.
 apiVersion: v1
 kind: Service
 metadata:
@@ -38,7 +38,7 @@ spec:
 {{- $external := .Values.external }}
 {{- range $node := until (int .Values.replicas) }}
 ---
-# Clients outside reach broker {{ $node }} by this one, and no other broker by it.
+# External clients reach broker {{ $node }}, and only that broker, through this service.
 apiVersion: v1
 kind: Service
 metadata:
@@ -54,13 +54,13 @@ metadata:
   {{- end }}
 spec:
   type: {{ $external.type }}
-  # The machine that the broker is on is the one that is asked; no other sends it on.
+  # Route only to the machine that runs the broker, without forwarding through others.
   externalTrafficPolicy: {{ if and (eq $external.type "NodePort") (eq (len $external.hosts) 1) }}Cluster{{ else }}Local{{ end }}
   {{- if and (eq $external.type "LoadBalancer") $external.loadBalancerSourceRanges }}
   loadBalancerSourceRanges:
     {{- toYaml $external.loadBalancerSourceRanges | nindent 4 }}
   {{- end }}
-  # The address stays while the broker starts: its clients ask again, and need no new name.
+  # Keep the address while the broker starts, so that clients can simply retry.
   publishNotReadyAddresses: true
   selector:
     {{- include "ottla.selector" $ | nindent 4 }}

@@ -1,4 +1,4 @@
-# `helm test`: every node says that it is registered, unfenced and knows the controller.
+# `helm test`: checks that every node is registered, unfenced and knows the controller.
 apiVersion: v1
 kind: Pod
 metadata:
