@@ -130,7 +130,7 @@ export async function measureCatchUp(
   options: {
     behindMiB: number;
     megabytesPerSecond: number;
-    /** Longest time for which load runs before the measurement, until the brokers have settled. */
+    /** Time limit for the warm-up. */
     warmupMs: number;
     progress: (text: string) => void;
   },
@@ -214,7 +214,7 @@ export interface CleaningOptions {
   readonly keys: number;
   readonly megabytesPerSecond: number;
   readonly turns: number;
-  /** Longest time for which load runs before the measurement, until the brokers have settled. */
+  /** Time limit for the warm-up. */
   readonly warmupMs: number;
   readonly measureMs: number;
   readonly progress: (text: string) => void;

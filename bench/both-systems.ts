@@ -1,6 +1,6 @@
-// adapter: the two systems of a comparison. Ottla is started anew for each number of brokers and flush
-// policy. Apache Kafka is started once for each number of brokers and runs beside it. Both are warmed before
-// the first measurement.
+// adapter: the two systems of a comparison. Ottla is restarted for each number of brokers and flush
+// policy. Apache Kafka is started once for each number of brokers and keeps running. Both are warmed up
+// before the first measurement.
 import type { Bench, BenchSide } from "./compare.ts";
 import type { Measurement } from "./measure/row.ts";
 import type { BenchCluster, StartBenchCluster } from "./systems/bench-cluster.ts";
@@ -12,8 +12,7 @@ export interface Systems {
   /** Null when only Ottla is measured. */
   startKafka: StartBenchCluster | null;
   /**
-   * Longest time for which load runs before the measurement. Both systems are slow until their virtual
-   * machines have compiled the busiest code.
+   * Time limit for the warm-up. Both systems are slow until their JIT compilers have optimized the hot code.
    */
   warmupMs: Readonly<Record<"ottla" | "kafka", number>>;
   /** Names for the reports, if they differ from the names of the systems. */

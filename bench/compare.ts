@@ -1,5 +1,7 @@
-// adapter: measures rows on all sides in alternating turns. When one side cannot finish a row, the row is
-// left out and the report says why.
+// adapter: the heart of `ottla bench`. A benchmark compares *sides* (Ottla, Kafka, a bare program) in
+// alternating *turns*, and each figure becomes a *row* of the report. If a side cannot finish a row, the row
+// is omitted and the report says why. systems/ starts the clusters, load/ generates load in a child process,
+// measure/ has the statistics, and run/ drives user-defined loads. The commands are in cli/bench/.
 import { execFile } from "node:child_process";
 import { promisify } from "node:util";
 import {
@@ -23,11 +25,11 @@ export interface Bench {
   /** Uses short times everywhere, to check that every measurement works. */
   isQuick: boolean;
   progress: (text: string) => void;
-  /** Called repeatedly while a system is warmed. */
+  /** Called repeatedly while a system is warmed up. */
   warming: (text: string) => void;
   /** Rows that could not be measured, with the reason. */
   missing: { row: string; reason: string }[];
-  /** How each system was warmed before its first turn. */
+  /** How each system was warmed up before its first turn. */
   warmUps: WarmUp[];
 }
 

@@ -1,5 +1,5 @@
-// adapter: a worker of Ottla Connect beside one of Kafka Connect, each on a broker of its own system: lines
-// of a file to a topic and back, memory, start, and the time until others go on with a killed worker's tasks.
+// adapter: a worker of Ottla Connect compared with Kafka Connect, each on its own system's broker: file to
+// topic and back, memory, startup, and the time until a killed worker's tasks resume.
 import { type ChildProcess, spawn, spawnSync } from "node:child_process";
 import { once } from "node:events";
 import {
@@ -26,11 +26,11 @@ import type { BenchCluster } from "./systems/bench-cluster.ts";
 
 export interface ConnectShape {
   readonly lines: number;
-  /** Each system repeats both directions so often before it is measured. */
+  /** Number of warm-up passes in both directions. */
   readonly warmPasses: number;
-  /** The file of the command line. */
+  /** Path of the `ottla` executable. */
   readonly command: string;
-  /** Runs the built package, and not the sources. */
+  /** Runs the built package instead of the sources. */
   readonly isBuilt: boolean;
 }
 
@@ -46,7 +46,8 @@ async function until(
 ): Promise<void> {
   const endMs = performance.now() + limitMs;
   while (!(await isReached())) {
-    if (performance.now() > endMs) throw new Error(`${what} has not happened within ${limitMs / 1_000} s`);
+    if (performance.now() > endMs)
+      throw new Error(`timed out after ${limitMs / 1_000} s waiting for ${what}`);
     await pause(lookMs);
   }
 }
@@ -71,7 +72,7 @@ class Worker implements AsyncDisposable {
     const child = spawn(command, args, { stdio: "ignore", env });
     const worker = new Worker(child, `http://127.0.0.1:${port}`);
     const isUp = async (): Promise<boolean> => {
-      if (child.exitCode !== null) throw new Error(`the worker has ended with ${child.exitCode}`);
+      if (child.exitCode !== null) throw new Error(`the worker exited with code ${child.exitCode}`);
       const answer = await fetch(`${worker.#url}/connectors`).catch(() => null);
       return answer?.ok === true;
     };
@@ -143,11 +144,11 @@ async function startWorker(
   );
 }
 
-/** Kafka's jars. That of the file connectors is not needed by a broker, and is fetched if it is missing. */
+/** Kafka's class path. A broker does not need the file connectors' jar, so it is fetched if missing. */
 function javaClasses(libs: string, folder: string): string {
   const [runtime = ""] = globSync(join(libs, "connect-runtime-*.jar"));
   const version = /connect-runtime-(.*)\.jar$/.exec(runtime)?.[1];
-  if (version === undefined) throw new Error(`${libs} has no jar of Kafka Connect`);
+  if (version === undefined) throw new Error(`${libs} contains no Kafka Connect jar`);
   const own = join(libs, `connect-file-${version}.jar`);
   const fetched = join(folder, `connect-file-${version}.jar`);
   if (!existsSync(own) && !existsSync(fetched)) {
@@ -157,7 +158,7 @@ function javaClasses(libs: string, folder: string): string {
       ["-q", "dependency:copy", artifact, `-DoutputDirectory=${folder}`],
       { encoding: "utf8" },
     );
-    if (status !== 0) throw new Error(`the jar of the file connectors cannot be had: ${stdout}`);
+    if (status !== 0) throw new Error(`Maven could not download Kafka's file connectors: ${stdout}`);
   }
   return `${existsSync(own) ? own : fetched}:${join(libs, "*")}`;
 }
@@ -182,7 +183,7 @@ interface Pass {
   readonly write: Measurement;
 }
 
-/** The lines of a file into a new topic, and from there into another file. */
+/** Copies the lines of a file to a new topic, and from there to another file. */
 async function pass(
   worker: Worker,
   { connection }: BenchCluster,
@@ -227,7 +228,7 @@ async function pass(
   return { read, write };
 }
 
-/** A new worker with one idle task, and with ten. */
+/** Measures a new worker's startup time, and its memory with one and with ten idle tasks. */
 async function memory(
   cluster: BenchCluster,
   folder: string,
@@ -249,8 +250,8 @@ async function memory(
 }
 
 /**
- * From the kill of a worker until a record of its task comes from another one. Kafka Connect waits for the
- * worker's return first, for five minutes by default, so that it is not measured.
+ * Time from killing a worker until another one produces a record for its task. Not measured for Kafka
+ * Connect, which by default waits five minutes for the worker to return.
  */
 async function takeover(cluster: BenchCluster, folder: string, shape: ConnectShape): Promise<number> {
   const group = `takeover-${passes++}`;

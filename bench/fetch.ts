@@ -1,5 +1,5 @@
 // adapter: reading from the page cache: one consumer with one connection and one request at a time reads a
-// partition that was just written, again and again.
+// partition that was just written, repeatedly.
 import { realCodecs } from "../base/real/codecs.ts";
 import { type Bench, compare } from "./compare.ts";
 import { makeBatch } from "./load/frames.ts";
@@ -12,14 +12,14 @@ import { type BenchTopic, withTopic } from "./topics.ts";
 import type { WarmLoad } from "./warm-cluster.ts";
 
 interface FetchShape {
-  /** Largest size of an answer. A batch that is cut off at its end does not count. */
+  /** Largest size of a response. A batch that is cut off at its end does not count. */
   bytesMax: number;
   /** Size of the partition. */
   mebibytes: number;
   flush: string;
 }
 
-/** Four of these batches fit into an answer of 64 KiB. */
+/** Four of these batches fit into a response of 64 KiB. */
 const batch = batches[16];
 
 export function measureFetch(

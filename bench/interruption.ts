@@ -1,9 +1,8 @@
-// adapter: what happens when a measurement is interrupted (Ctrl-C), and waiting that ends with it. Usually
-// the process ends at once, because everything that it started ends too. Topics on a cluster that somebody
-// else started are deleted first: loads and waits end, and the process ends after the deletion.
+// adapter: handles Ctrl-C during a benchmark. Usually the process exits at once, which also stops everything
+// that it started. On a cluster that it did not start, it first aborts its loads and deletes its topics.
 import { setTimeout as sleep } from "node:timers/promises";
 
-/** After this time the process ends and names what it could not delete. */
+/** Cleanup timeout. After it, the process exits and lists what it could not delete. */
 const removalMs = 5_000;
 /** One key press may send two signals: one from the terminal, and one from the parent process. */
 const sameKeyMs = 300;
@@ -24,7 +23,7 @@ export function toBeRemoved(what: string): () => void {
 }
 
 /**
- * A process that is ended by a signal runs no exit handlers, and these remove the systems that it started.
+ * Turns signals into a normal exit, so that the exit handlers run and remove the clusters.
  */
 export function endOnSignals(): void {
   let askedMs = Number.NaN;
@@ -33,13 +32,13 @@ export function endOnSignals(): void {
     if (toRemove.size === 0 || isAskedAgain) process.exit(1);
     if (interruption.aborted) return;
     askedMs = performance.now();
-    process.stderr.write(`\nstopping, and removing ${namesToRemove()}; once more ends it at once\n`);
+    process.stderr.write(`\nstopping and removing ${namesToRemove()}; press Ctrl-C again to exit now\n`);
     setTimeout(() => process.exit(1), removalMs);
-    controller.abort(new Error("it was asked to stop"));
+    controller.abort(new Error("interrupted"));
   };
   for (const signal of ["SIGINT", "SIGTERM", "SIGHUP"] as const) process.on(signal, onSignal);
   process.once("exit", () => {
-    if (toRemove.size > 0) process.stderr.write(`left behind: ${namesToRemove()}; remove it by hand\n`);
+    if (toRemove.size > 0) process.stderr.write(`left behind: ${namesToRemove()}; remove it manually\n`);
   });
 }
 
@@ -48,8 +47,8 @@ function namesToRemove(): string {
 }
 
 /**
- * A check that throws counts as "not yet". Rejects with `what` when time is up, and with the reason of
- * `signal` when that is aborted.
+ * Polls `check` until it returns true; a check that throws counts as false. Rejects on timeout, or with the
+ * reason of `signal` when it aborts.
  */
 export async function until(
   what: string,
@@ -63,11 +62,12 @@ export async function until(
     signal.throwIfAborted();
     try {
       if (await check()) return;
-      last = "not so";
+      last = "still false";
     } catch (error) {
       last = error instanceof Error ? error.message : String(error);
     }
-    if (performance.now() > deadline) throw new Error(`${what}: not within ${withinMs} ms (${last})`);
+    if (performance.now() > deadline)
+      throw new Error(`timed out after ${withinMs} ms waiting until ${what} (${last})`);
     await sleep(20);
   }
 }

@@ -19,7 +19,7 @@ const batch = "16";
 const replicas = 3;
 
 /**
- * Each turn of a side measures all numbers of partitions, so that slow changes of the machine affect them
+ * Each turn of a side measures all numbers of partitions, so that drifts in the machine's speed affect them
  * alike.
  */
 export function measurePartitions(
@@ -113,7 +113,7 @@ async function createdAndLed(
 
 /** Whether this broker knows a leader for every partition. */
 function allLed(wire: BrokerWire, name: string, partitions: number): Promise<void> {
-  return until(`${partitions} partitions are led for ${wire.address}`, readyMs, async () => {
+  return until(`${wire.address} knows the leaders of ${partitions} partitions`, readyMs, async () => {
     const { topics } = await wire.ask(apis.Metadata, 7, { topics: [{ name }] });
     const found = topics[0]?.partitions ?? [];
     return found.length === partitions && found.every(({ leaderId }) => leaderId >= 0);

@@ -8,7 +8,7 @@ const pids = new Set((process.argv[2] ?? "").split(",").filter(Boolean).map(Numb
 const samples = [...samplesOf(readFileSync(0, "latin1").split("\n"))];
 const chosen = pids.size === 0 ? samples : samples.filter(({ pid }) => pids.has(pid));
 if (chosen.length === 0) {
-  console.error("no samples: give the output of perf script, and the pids of the brokers as the argument");
+  console.error("no samples: pipe in the output of perf script, and pass the brokers' pids");
   process.exit(1);
 }
 console.log("| area | share |\n| --- | --- |");

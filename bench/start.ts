@@ -47,7 +47,8 @@ async function startOnce(
 ): Promise<Record<"ready" | "first", Measurement>> {
   const cluster = await start({ brokers, settings, isColdStart: true });
   try {
-    if (Number.isNaN(cluster.spawnedMs)) throw new Error("it runs already; use --kafka for this measurement");
+    if (Number.isNaN(cluster.spawnedMs))
+      throw new Error("the cluster is already running; use --kafka for this measurement");
     const [ready, first] = await Promise.all([untilReady(cluster, brokers), untilWritten(cluster, brokers)]);
     return { ready, first };
   } finally {
@@ -91,7 +92,7 @@ async function untilWritten(cluster: BenchCluster, brokers: number): Promise<Mea
   const frame = makeProduceFrame({ topic, partition: 0, acks: -1, version: produceVersions.min, batch });
   await retry(async () => {
     const leader = await watch.look(() => true);
-    if (leader === null) throw new Error(`nobody leads ${topic}`);
+    if (leader === null) throw new Error(`${topic} has no leader`);
     const wire = await BrokerWire.open(connection, leader.leaderAddress, connectMs);
     try {
       const { errorCode } = readProduceAnswer(await wire.exchange(frame));

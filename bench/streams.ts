@@ -1,5 +1,5 @@
-// adapter: Ottla Streams beside Kafka Streams, each on a broker of its own system: a stateless step, a count
-// by key, and the time from the start of the process to the first result.
+// adapter: Ottla Streams compared with Kafka Streams, each on its own system's broker: a stateless map, a
+// count by key, and the time from the start of the process to the first result.
 import { type ChildProcess, spawn, spawnSync } from "node:child_process";
 import { once } from "node:events";
 import { existsSync, mkdtempSync, readFileSync, rmSync } from "node:fs";
@@ -16,9 +16,9 @@ export interface StreamsShape {
   readonly records: number;
   readonly keys: number;
   readonly partitions: number;
-  /** Each system repeats both cases so often before it is measured. */
+  /** Number of warm-up passes of both cases. */
   readonly warmPasses: number;
-  /** Runs the built package, and not the sources. */
+  /** Runs the built package instead of the sources. */
   readonly isBuilt: boolean;
 }
 
@@ -43,7 +43,7 @@ class Passes implements AsyncDisposable {
   async run(kind: "map" | "count", records: number): Promise<Measurement> {
     this.#child.stdin!.write(`${kind} ${kind}-${this.#child.pid}-${this.#number++} ${records}\n`);
     const { value, done } = await this.#answers.next();
-    if (done === true) throw new Error("the program has ended; its error is above");
+    if (done === true) throw new Error("the program has exited; see its error above");
     return { value: records / (Number(value) / 1_000), also: { "memory MB": this.#megabytes() } };
   }
 
@@ -69,7 +69,7 @@ export async function measureStreams(
   try {
     const sides = [];
     for (const cluster of clusters) {
-      bench.progress(`${cluster.system}: ${shape.records.toLocaleString("en")} records are written`);
+      bench.progress(`${cluster.system}: writing ${shape.records.toLocaleString("en")} records`);
       await fill(cluster, shape);
       const passes = new Passes(await programFor(cluster, join(folder, cluster.system), folder, shape));
       open.push(passes);

@@ -112,5 +112,5 @@ export async function inSync(
     const all = found?.partitions ?? [];
     return all.length === wanted && all.every(({ leader, isr }) => leader >= 0 && isr.length === replicas);
   };
-  await until(`${topic} is led and in sync`, readyMs, isInSync, signal);
+  await until(`${topic} has leaders and all replicas in sync`, readyMs, isInSync, signal);
 }

@@ -1,7 +1,7 @@
 // adapter: what transactions cost, with Ottla's client on both systems: the rate of a producer that commits
-// again and again, small transactions one after the other, and readers of committed records. Loads that are
+// repeatedly, small transactions in sequence, and readers of committed records. Loads that are
 // compared with each other run in one process in the order A B B A, so that slow changes of the machine
-// affect them alike.
+// affect them equally.
 import { type Bench, compareSides } from "./compare.ts";
 import { joinedResult } from "./load/joined-result.ts";
 import type {
@@ -25,7 +25,7 @@ export type TransactionCase = (typeof transactionCases)[number];
 export interface TransactionShape {
   partitions: number;
   flush: string;
-  /** Between two commits of the producer that writes as much as it can. */
+  /** Commit interval of the producer that writes at full speed. */
   commitEveryMs: number;
   recordsPerTransaction: number;
   /** Size of the topic that is read. */

@@ -1,4 +1,4 @@
-// core: the warming of a system before its first measurement: when its rate has settled, how the time is
+// core: the warm-up of a system before its first measurement: when its rate has settled, how the time is
 // shared between several loads, and what the report says about it.
 
 export interface WarmedLoad {
@@ -15,9 +15,9 @@ interface Warmed {
   /** Null if the cluster has topics with every policy. */
   flush: string | null;
   limitSeconds: number;
-  /** The loads, one after the other; empty if the limit is 0. */
+  /** The loads, in sequence; empty if the limit is 0. */
   loads: readonly WarmedLoad[];
-  /** Of the disk that holds the data; null if it cannot be read. */
+  /** Read-ahead of the data disk; null if it cannot be read. */
   readAheadKiB: number | null;
 }
 
@@ -62,7 +62,7 @@ export interface RateWindow {
 export type WarmUpVerdict = "go on" | "settled" | "limit";
 
 const windowSeconds = 10;
-/** Single parts vary, so the fastest of three is compared with the fastest of the three before. */
+/** Individual windows vary, so the fastest of three is compared with the fastest of the three before. */
 const comparedWindows = 3;
 const leastSeconds = 2 * comparedWindows * windowSeconds;
 /** A system has settled when its rate grows by less than this share. */

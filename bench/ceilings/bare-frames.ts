@@ -38,7 +38,7 @@ export function* unpackFrames(packed: Buffer): Generator<Buffer> {
   }
 }
 
-/** The answer for one partition; it has the same bytes for every request. */
+/** The response for one partition; it has the same bytes for every request. */
 export function produceAnswer(topic: string, partition: number): Uint8Array {
   return encodeResponse({
     api: apis.Produce,

@@ -2,7 +2,7 @@
 // bidirectional stream of grpc-js as the product uses it (opened by the follower, with a window of 8 MB and
 // bytes instead of messages). Followers acknowledge a number of frames.
 //
-// Over gRPC at most two messages are under way to a follower. Frames that come in meanwhile go together in
+// Over gRPC at most two messages are in flight to a follower. Frames that come in meanwhile go together in
 // the next message: each message has a high cost of its own, and one message for each frame gives half the
 // rate.
 import { Client, credentials, Server, ServerCredentials, type ServerDuplexStream } from "@grpc/grpc-js";

@@ -91,7 +91,7 @@ function received<Key extends "listening" | "isReady">(
     child.on("message", (message: BareNews) => {
       if (key in message) resolve(message as NewsWith<Key>);
     });
-    child.once("exit", (code) => reject(new Error(`a process of the bare program ended with ${code}`)));
+    child.once("exit", (code) => reject(new Error(`a process of the bare program exited with ${code}`)));
   });
 }
 

@@ -21,7 +21,7 @@ export interface FailoverBenchOptions {
   flush: string;
   /** Session timeouts of Kafka's brokers in ms, with one comparison for each; null is Kafka's default. */
   kafkaSessionsMs: readonly (number | null)[];
-  /** Many producers write as much as the cluster accepts, instead of one record after the other. */
+  /** Many producers write as much as the cluster accepts, instead of one record at a time. */
   isLoaded: boolean;
 }
 

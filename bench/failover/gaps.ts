@@ -59,7 +59,7 @@ export async function gapOf(options: {
 /** Waits until this many more records are acknowledged. */
 export async function writes(writer: OneWriter, count: number, signal?: AbortSignal): Promise<void> {
   const wanted = writer.gaps.acknowledged + count;
-  await until(`${count} writes`, giveUpMs, async () => writer.gaps.acknowledged >= wanted, signal);
+  await until(`${count} writes are acknowledged`, giveUpMs, async () => writer.gaps.acknowledged >= wanted, signal);
 }
 
 /** The load of `bench steady` with its defaults. */
@@ -123,7 +123,7 @@ export async function steadyController(admin: Admin, brokers: number, signal?: A
     );
     return alive.length === brokers && voters.length === brokers && leaderId >= 0 && isUpToDate;
   };
-  await until("all brokers and controllers are there", steadyMs, isSteady, signal);
+  await until("all brokers and controllers are up", steadyMs, isSteady, signal);
   return controller;
 }
 

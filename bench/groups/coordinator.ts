@@ -1,4 +1,4 @@
-// adapter: measurements of group coordinators: commits of many small groups (how many a second, and their
+// adapter: measurements of group coordinators: commits of many small groups (how many per second, and their
 // latency at a fixed rate), the gap in commits when the coordinator is killed, how many idle groups with
 // their heartbeats a cluster can have, and how long a broker loads its groups after a restart. A commit is
 // one request with one offset. Both systems acknowledge it when all in-sync replicas have it; Ottla also
@@ -24,7 +24,7 @@ import { createTopic, withTopic } from "../topics.ts";
 
 interface CommitShape {
   groups: number;
-  /** Commits under way on each connection, in the closed loop. */
+  /** Commits in flight on each connection, in the closed loop. */
   depth: number;
   /** Rate of the open loop. */
   perSecond: number;
@@ -68,7 +68,7 @@ async function commitOnce(
   );
 }
 
-/** Commits one offset after the other. */
+/** Commits one offset at a time. */
 function commitLoad(bench: Bench, cluster: BenchCluster, topic: string): CommitLoad {
   const { warmupMs, measureMs, connections } = bench;
   return {
@@ -102,7 +102,7 @@ const brokers = 3;
 const commitsAround = 50;
 const readyMs = 120_000;
 const retryMs = 5;
-/** Short retries, so that the time is that of the brokers and not of a waiting client. */
+/** Short retries, so that the gap reflects the brokers rather than client back-off. */
 const timings = { requestTimeoutMs: 1_000, connectTimeoutMs: 500, retryBackoffMs: 10 };
 
 export function measureCoordinator(
@@ -159,7 +159,7 @@ async function gapOf(
   })();
   const furtherCommits = async (): Promise<void> => {
     const wanted = gaps.acknowledged + commitsAround;
-    await until(`${commitsAround} commits`, readyMs, async () => gaps.acknowledged >= wanted);
+    await until(`${commitsAround} commits are acknowledged`, readyMs, async () => gaps.acknowledged >= wanted);
   };
   try {
     await furtherCommits();
@@ -278,11 +278,11 @@ async function restart(
   const before = cluster.system === "ottla" ? loadsOf(cluster).length : 0;
   const beganMs = systemMonotonicMs();
   await cluster.revive(broker);
-  await until("a commit is told", answeredMs, () => hasFirstOffset(cluster.connection));
+  await until("the broker returns a committed offset", answeredMs, () => hasFirstOffset(cluster.connection));
   const answeredAfterMs = systemMonotonicMs() - beganMs;
   const loaded = await lastLoad(cluster, before);
   if (loaded.records < groups * partitions) {
-    throw new Error(`${loaded.records} records were loaded; it should be ${groups * partitions} at least`);
+    throw new Error(`${loaded.records} records were loaded; expected at least ${groups * partitions}`);
   }
   const also = { records: loaded.records };
   return { loaded: { value: loaded.tookMs, also }, answered: { value: answeredAfterMs, also } };
@@ -300,18 +300,18 @@ async function hasFirstOffset(connection: BenchConnection): Promise<boolean> {
 }
 
 async function lastLoad(cluster: BenchCluster, before: number): Promise<GroupLoading> {
-  // The line may appear in the log shortly after the answer.
+  // The line may appear in the log shortly after the response.
   for (let tries = 0; tries < 100; tries++) {
     const loadings = loadsOf(cluster).slice(before);
     if (loadings.length > 0) return loadings.at(-1)!;
     await sleep(50);
   }
-  throw new Error("the broker's log tells of no loading");
+  throw new Error("the broker's log does not report loading any groups");
 }
 
 function loadsOf({ system, dataFolder }: BenchCluster): GroupLoading[] {
   if (dataFolder === null)
-    throw new Error("the log of its broker is not known; use --kafka for this measurement");
+    throw new Error("the broker's log file is unknown; use --kafka for this measurement");
   const ottla = join(`broker-${broker}`, "broker.log");
   const kafka = join(`node${broker}`, "out.log");
   const path = join(dataFolder, system === "ottla" ? ottla : kafka);

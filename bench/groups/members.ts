@@ -38,7 +38,7 @@ export class Ownership {
   }
 
   /**
-   * When the last of partitions 0 to `count` (exclusive) was first read by its present owner, on the clock
+   * When the last of partitions 0 to `count` (exclusive) was first read by its current owner, on the clock
    * of the members. Null while one of them is not read, or has two owners.
    */
   readSinceMs(count: number): number | null {

@@ -13,7 +13,7 @@ import { type MemberProcess, RunningGroup } from "./running-group.ts";
 /** What happens to the group; each gives one row. */
 export type Move = "start" | "join" | "leave" | "kill" | "growth";
 
-/** Moves that are measured one after the other with the same group. */
+/** Moves that are measured in sequence with the same group. */
 const together: readonly (readonly Move[])[] = [["start", "join", "leave"], ["kill"], ["growth"]];
 
 export async function measureMoves(
@@ -100,7 +100,7 @@ async function started(group: RunningGroup, process: MemberProcess, shape: OneGr
   return { members, start: since(beganMs, await group.readByAll(shape.partitions)) };
 }
 
-/** A member in a process of its own joins, and leaves again. */
+/** A member in a separate process joins, and leaves again. */
 async function oneMore(group: RunningGroup, moves: readonly Move[], partitions: number): Promise<Measured> {
   if (!moves.includes("join") && !moves.includes("leave")) return {};
   const { members, beganMs } = await group.join(await group.prepare(), 1);
@@ -111,7 +111,7 @@ async function oneMore(group: RunningGroup, moves: readonly Move[], partitions: 
   return { join, leave };
 }
 
-/** The last member runs in a process of its own, which is killed. */
+/** The last member runs in a separate process, which is killed. */
 async function killed(group: RunningGroup, shape: OneGroup): Promise<Measured> {
   const { members, partitions } = shape;
   const many = await group.prepare();

@@ -22,7 +22,7 @@ export interface RateShape {
 }
 
 /**
- * Each turn of a side measures all numbers of consumers, so that slow changes of the machine affect them
+ * Each turn of a side measures all numbers of consumers, so that drifts in the machine's speed affect them
  * alike.
  */
 export function measureGroupRate(

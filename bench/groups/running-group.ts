@@ -84,7 +84,7 @@ export class RunningGroup {
   }
 
   /**
-   * Resolves with the time when the last partition was first read by its present owner, once every member
+   * Resolves with the time when the last partition was first read by its current owner, once every member
    * has its share. Rejects when a process has ended or it takes too long.
    */
   async readByAll(partitions: number): Promise<number> {
@@ -100,7 +100,7 @@ export class RunningGroup {
         const shares = members.map((member) => this.#ownership.share(member)).join(", ");
         const unread = this.#ownership.unread(partitions);
         throw new Error(
-          `${unread} partitions are read by nobody after ${giveUpMs} ms (members have ${shares})`,
+          `${unread} partitions still have no reader after ${giveUpMs} ms (members have ${shares})`,
         );
       }
       await sleep(pollMs);
@@ -160,7 +160,7 @@ export class MemberProcess {
     this.#child.once("error", (error) => this.#end(error.message));
     this.#exited = new Promise((resolve) => {
       this.#child.once("exit", (code, signal) => {
-        this.#end(`the process of members ended with ${signal ?? code}`);
+        this.#end(`the members' process exited with ${signal ?? code}`);
         resolve();
       });
     });
@@ -217,7 +217,10 @@ export class MemberProcess {
   #next<Name extends MemberNews["news"]>(news: Name): Promise<NewsOf<Name>> {
     if (this.#failure !== null) return Promise.reject(this.#failure);
     return new Promise((resolve, reject) => {
-      const timer = setTimeout(() => this.#end(`"${news}" was not told within ${answerMs} ms`), answerMs);
+      const timer = setTimeout(
+        () => this.#end(`the members' process did not report "${news}" within ${answerMs} ms`),
+        answerMs,
+      );
       this.#waiting.push({
         news,
         resolve: (found) => {

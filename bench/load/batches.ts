@@ -1,5 +1,5 @@
 // core: batches with values cut from a text, so that they compress as well as the text; the size of a batch,
-// and the number of records that fit into one; and the heads of the batches in an answer.
+// and the number of records that fit into one; and the headers of the batches in a response.
 import type { Codecs, CompressionName } from "../../base/ports/codecs.ts";
 import { buildBatch, recordBytes } from "../../proto/batch/build.ts";
 import { batch, batchHeaderBytes } from "../../proto/batch/header.ts";
@@ -12,7 +12,7 @@ interface ContentShape {
 }
 
 /**
- * Makes as many different batches as asked for. A single batch that is sent again and again would be cached
+ * Makes as many different batches as asked for. A single batch that is sent repeatedly would be cached
  * everywhere.
  */
 export function contentBatches(
@@ -20,7 +20,8 @@ export function contentBatches(
   options: { count: number; codecs: Codecs; timestamp: number },
 ): Uint8Array[] {
   const { count, codecs, timestamp } = options;
-  if (content.length === 0) throw new Error("the content is empty; it should be a byte at least");
+  if (content.length === 0)
+    throw new Error("the content is empty; --content needs a file of at least one byte");
   let at = 0;
   const nextValue = (): Uint8Array => {
     const value = new Uint8Array(valueBytes);

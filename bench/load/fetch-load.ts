@@ -1,5 +1,5 @@
 // adapter: two reading loads. One consumer with one connection fetches a partition from start to end again
-// and again, one request at a time, and reads only the heads of the answers. The end-to-end load writes
+// and again, one request at a time, and reads only the headers of the responses. The end-to-end load writes
 // records at a fixed rate and measures the time until each of them is read.
 import { setTimeout as sleep } from "node:timers/promises";
 import { realCodecs } from "../../base/real/codecs.ts";
@@ -43,7 +43,7 @@ export async function runFetchLoad(spec: FetchLoad): Promise<LoadResult> {
     onFrame(head) {
       if (isStopped) return;
       const { errorCode, highWatermark, recordsBytes } = readFetchAnswer(head);
-      // A batch that is cut off at the end of an answer is of no use to a consumer.
+      // A batch that is cut off at the end of a response is of no use to a consumer.
       const batches = Math.floor(recordsBytes / batchBytes);
       if (errorCode !== 0) meter.refused(errorCode);
       else if (batches === 0) meter.failed(`no whole batch in ${recordsBytes} bytes at offset ${offset}`);
@@ -66,7 +66,7 @@ export async function runFetchLoad(spec: FetchLoad): Promise<LoadResult> {
 
 const bytesMax = 2 ** 20;
 /**
- * Records that may be under way. With more of them the system is too slow for the rate, and the row fails.
+ * Records that may be in flight. With more of them the system is too slow for the rate, and the row fails.
  */
 const underWayMax = 50_000;
 
@@ -128,7 +128,7 @@ class EndToEndRun {
       headBytes: produceAnswerHeadBytes(this.#spec.topic),
       onFrame: (head) => {
         const { errorCode } = readProduceAnswer(head);
-        // The reader would wait for this record without end, and take the next one for it.
+        // The reader would wait for this record forever, or mistake the next one for it.
         if (errorCode !== 0) this.#fail(`a record was refused with error ${errorCode}`);
       },
       onEnd: (reason) => this.#fail(`connection to ${address}: ${reason}`),
@@ -182,7 +182,7 @@ class EndToEndRun {
         lane.produce.send(lane.frame);
       },
       check: () => {
-        if (this.#underWay > underWayMax) this.#fail("the system does not keep up with the rate");
+        if (this.#underWay > underWayMax) this.#fail("the system cannot keep up with the rate");
       },
     });
   }

@@ -1,6 +1,6 @@
 // core: prepared requests as bytes (Produce, Fetch and OffsetCommit), and the fields that the load generator
-// needs from their answers. A Produce request is made once for each partition and sent again and again. Its
-// correlation id is the partition's position in the list: answers come in order, so no request has to be
+// needs from their responses. A Produce request is made once for each partition and sent repeatedly. Its
+// correlation id is the partition's position in the list: responses come in order, so no request has to be
 // changed while the clock runs.
 import type { Codecs } from "../../base/ports/codecs.ts";
 import { buildBatch } from "../../proto/batch/build.ts";
@@ -101,7 +101,7 @@ export interface ProduceAnswer {
 }
 
 /**
- * Reads the start of an answer for one partition of a topic whose name has less than 127 bytes: correlation
+ * Reads the start of a response for one partition of a topic whose name has less than 127 bytes: correlation
  * id, tags, one topic, its name, one partition, its index, its error code.
  */
 export function readProduceAnswer(head: Uint8Array): ProduceAnswer {
@@ -165,7 +165,7 @@ interface FetchAnswer {
 }
 
 /**
- * Reads the start of an answer for one partition: correlation id and tags (5 bytes), throttle time, error
+ * Reads the start of a response for one partition: correlation id and tags (5 bytes), throttle time, error
  * code and session (10), one topic (1), its name, one partition (1), its index, its error code, three
  * offsets, no aborted transactions (1), the preferred replica (4), and the length of the records as a varint
  * plus one.
@@ -234,7 +234,7 @@ export interface CommitAnswer {
   errorCode: number;
 }
 
-/** Reads the start of an answer with one topic, whose name has less than 127 bytes, and few partitions. */
+/** Reads the start of a response with one topic, whose name has less than 127 bytes, and few partitions. */
 export function readCommitAnswer(head: Uint8Array): CommitAnswer {
   const nameEnd = nameAt + head[nameAt]!;
   // The number of partitions takes one byte, or two from 127 on.

@@ -14,7 +14,7 @@ import { RawConnection } from "./raw-connection.ts";
 import { agreeOnVersion, BrokerWire, coordinatorsOf } from "./wire.ts";
 
 /**
- * Commits that may be under way in an open loop. With more of them the system is too slow for the rate, and
+ * Commits that may be in flight in an open loop. With more of them the system is too slow for the rate, and
  * the row fails.
  */
 const openLoopMax = 50_000;
@@ -127,7 +127,7 @@ class CommitRun {
     const { group, errorCode } = readCommitAnswer(head);
     const asked = lane.underWay.shift();
     if (asked?.group !== group) {
-      this.#fail(`an answer for group ${group} came where one for ${asked?.group} was due`);
+      this.#fail(`got a response for group ${group}, but expected group ${asked?.group}`);
       return;
     }
     if (errorCode !== 0 && this.#isOnce) {
@@ -147,7 +147,7 @@ class CommitRun {
       isStopped: () => this.#isStopped,
       run: (n, dueMs) => this.#send(this.#lanes[n % this.#lanes.length]!, dueMs),
       check: () => {
-        if (this.#sent - this.#done > openLoopMax) this.#fail("the system does not keep up with the rate");
+        if (this.#sent - this.#done > openLoopMax) this.#fail("the system cannot keep up with the rate");
       },
     });
   }
@@ -155,7 +155,8 @@ class CommitRun {
   async #eachDone(): Promise<void> {
     const deadline = performance.now() + eachOnceMs;
     while (this.#done < this.#frames.length && !this.#isStopped) {
-      if (performance.now() > deadline) this.#fail(`${this.#done} commits only within ${eachOnceMs} ms`);
+      if (performance.now() > deadline)
+        this.#fail(`only ${this.#done} commits completed within ${eachOnceMs} ms`);
       await sleep(5);
     }
   }

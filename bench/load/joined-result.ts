@@ -2,7 +2,7 @@
 import { WaitHistogram } from "../measure/histogram.ts";
 import type { LoadResult } from "./load-spec.ts";
 
-/** Adds times and counts; the longest silences and the largest memory of all stay. */
+/** Sums times and counts, and takes the maximum of silences and memory. */
 export function joinedResult(results: readonly LoadResult[]): LoadResult {
   const waits = new WaitHistogram();
   for (const { waitCounts } of results) waits.addAll(waitCounts);

@@ -1,6 +1,6 @@
-// adapter: the present leader of each partition, for a whole topic (`LeaderRoutes`) and for one partition
+// adapter: the current leader of each partition, for a whole topic (`LeaderRoutes`) and for one partition
 // (`PartitionWatch`). Leaders move, and a broker may not know yet that it leads a new topic, so the loads
-// look again after each refusal.
+// refresh their metadata after each refusal.
 import { setTimeout as sleep } from "node:timers/promises";
 import { realClock } from "../../base/real/clock.ts";
 import { withTimeout } from "../../base/with-timeout.ts";
@@ -10,7 +10,7 @@ import type { BenchConnection } from "../systems/bench-cluster.ts";
 import { bootstrapAddresses } from "./open-socket.ts";
 import { BrokerWire, leadersOf } from "./wire.ts";
 
-/** Errors that end by themselves, or with another leader. */
+/** Transient errors, which a retry or a new leader resolves. */
 const transient: ReadonlySet<number> = new Set([
   ErrorCode.NOT_LEADER_OR_FOLLOWER,
   ErrorCode.UNKNOWN_TOPIC_OR_PARTITION,
@@ -40,7 +40,7 @@ export class LeaderRoutes {
   #led: ReadonlyMap<string, readonly number[]> = new Map();
   #asked = 0;
 
-  /** `retryMs` is the pause before looking again. */
+  /** `retryMs` is the polling interval. */
   constructor(connection: BenchConnection, topic: string, retryMs = 5) {
     this.#connection = connection;
     this.#addresses = bootstrapAddresses(connection);
@@ -67,7 +67,7 @@ export class LeaderRoutes {
 
   /** Rejects when no broker answers, or a partition has no leader. */
   async look(): Promise<void> {
-    // Ask another broker each time: the one before may have had old information.
+    // Ask another broker each time: the previous one may have had stale metadata.
     const address = this.#addresses[this.#asked++ % this.#addresses.length]!;
     const leaders = await leadersOf({ ...this.#connection, bootstrap: address }, this.#topic);
     const partitions = [...leaders.keys()];
@@ -76,7 +76,7 @@ export class LeaderRoutes {
   }
 
   /**
-   * Waits a moment and looks until a broker answers. Resolves with false if `isOver` was true before that.
+   * Polls until a broker returns the leaders. Resolves with false if `isOver` becomes true first.
    */
   async lookAgain(isOver: () => boolean): Promise<boolean> {
     while (!isOver()) {
@@ -117,12 +117,12 @@ export class PartitionWatch {
     this.#topic = topic;
   }
 
-  /** Error code of the topic in the last answer; 0 if there was none. */
+  /** Error code of the topic in the last response; 0 if there was none. */
   get topicError(): number {
     return this.#topicError;
   }
 
-  /** Resolves with the first answer for which `isWanted` is true; null if none came within a short time. */
+  /** Resolves with the first response for which `isWanted` is true; null if none came within a short time. */
   async look(isWanted: (now: PartitionNow) => boolean): Promise<PartitionNow | null> {
     const asked = this.#addresses.map(async (address) => {
       const now = await this.#ask(address);

@@ -16,7 +16,7 @@ interface LoadTarget {
 export interface ProduceLoad extends LoadTarget {
   kind: "produce";
   /**
-   * With 0 there are no answers and no latencies, and each connection sends as much as the broker accepts.
+   * With 0 there are no responses and no latencies, and each connection sends as much as the broker accepts.
    */
   acks: -1 | 1 | 0;
   recordsPerBatch: number;
@@ -34,14 +34,14 @@ export interface ProduceLoad extends LoadTarget {
    * of this machine plus this number of ms is Unix time.
    */
   stampOffsetMs?: number;
-  /** Waits for the answers under way at the end, so that the number of acknowledged records is exact. */
+  /** Waits for the responses in flight at the end, so that the number of acknowledged records is exact. */
   isDrained?: boolean;
   /**
-   * Requests that are refused, or under way on a connection that ends, are sent again to the new leader
+   * Requests that are refused, or in flight on a connection that ends, are sent again to the new leader
    * during the whole load, and counted. Otherwise a refusal while the clock runs is an error.
    */
   isRetrying?: boolean;
-  /** Requests under way on each connection, in a closed loop. */
+  /** Requests in flight on each connection, in a closed loop. */
   depth: number;
   /**
    * Null for a closed loop. Otherwise requests are sent at this rate, and latency counts from when each one
@@ -76,7 +76,7 @@ export interface CommitLoad extends LoadTarget {
   groupPrefix: string;
   partitionsPerCommit: number;
   connections: number;
-  /** Commits under way on each connection, in a closed loop. */
+  /** Commits in flight on each connection, in a closed loop. */
   depth: number;
   /** Null for a closed loop; otherwise commits are sent at this rate. */
   perSecond: number | null;
@@ -111,7 +111,7 @@ export interface HeartbeatLoad extends LoadTarget {
 }
 
 /**
- * Reads the topic once from its start, without warming. Requests are records, and bytes are those of their
+ * Reads the topic once from its start, without warm-up. Requests are records, and bytes are those of their
  * values.
  */
 export interface GroupReadLoad extends LoadTarget {
@@ -124,7 +124,7 @@ export interface GroupReadLoad extends LoadTarget {
 }
 
 /**
- * The protocol of transactions (KIP-890). With the older one, the client adds each partition to the
+ * The transaction protocol (KIP-890). With the older one, the client adds each partition to the
  * transaction before it writes there.
  */
 export type TransactionProtocol = "newer" | "older";
@@ -141,7 +141,7 @@ export interface StreamLoad extends LoadTarget {
   valueBytes: number;
 }
 
-/** One producer of Ottla's client commits small transactions, one after the other. Each is a request. */
+/** One producer of Ottla's client commits small transactions, in sequence. Each is a request. */
 export interface TransactionLoad extends LoadTarget {
   kind: "transactions";
   protocol: TransactionProtocol;
@@ -166,7 +166,7 @@ export interface TransactionFill extends LoadTarget {
 }
 
 /**
- * One consumer of Ottla's client reads the whole topic again and again. Each time is a request, with the
+ * One consumer of Ottla's client reads the whole topic repeatedly. Each time is a request, with the
  * bytes of all records in the log, aborted ones included.
  */
 export interface WholeReadLoad extends LoadTarget {
@@ -190,7 +190,7 @@ export type LoadSpec =
   | TransactionFill
   | WholeReadLoad;
 
-/** What was counted since the last sample, including the time of warming. */
+/** What was counted since the last sample, including the time of warm-up. */
 export interface LoadSample {
   seconds: number;
   records: number;
@@ -205,13 +205,13 @@ export type LoadNews =
   | { news: "ready" | "began" | "ended" }
   | { news: "sample"; isMeasuring: boolean; sample: LoadSample };
 
-/** Orders for a load that waits for them. */
+/** Commands from the parent process. */
 export type LoadOrder = "begin" | "end";
 
 /** Connection between a load and the parent process while the load runs. */
 export interface LoadLink {
   tell(news: LoadNews): void;
-  /** Called for each order. */
+  /** Called for each command. */
   onOrder(listener: (order: LoadOrder) => void): void;
 }
 
@@ -222,7 +222,7 @@ export interface LoadResult {
   records: number;
   bytes: number;
   waits: WaitSummary;
-  /** How often each latency occurred, so that several results can be combined. */
+  /** The latency histogram, so that several results can be combined. */
   waitCounts: WaitCounts;
   /** Number of all records, including those before and after the measured time. */
   recordsInAll: number;
@@ -230,9 +230,9 @@ export interface LoadResult {
   errors: Record<string, number>;
   /** For a load that retries: the reasons for sending requests again, with their number. */
   retries: Record<string, number>;
-  /** Longest time without a successful answer. */
+  /** Longest time without a successful response. */
   longestSilenceMs: number;
-  /** Longest time without a successful answer for a single partition; 0 for loads that do not record it. */
+  /** Longest time without a successful response for a single partition; 0 for loads that do not record it. */
   partitionSilenceMs: number;
   loadCpuSeconds: number;
   /** CPU time of all server processes together; null if their ids are not known. */

@@ -50,7 +50,7 @@ export class Meter {
     if (this.#measuring) this.#waits.add(waitMs);
   }
 
-  /** Records the partition of a successful answer, to find the longest silence of a single partition. */
+  /** Records the partition of a successful response, to find the longest silence of a single partition. */
   answeredFor(partition: number): void {
     const now = performance.now();
     const gaps = this.#answersOf.get(partition);
@@ -58,7 +58,7 @@ export class Meter {
     else gaps.acknowledge(now);
   }
 
-  /** Counts a request that has no answer (acks=0). */
+  /** Counts a request that has no response (acks=0). */
   counted(bytes: number, records: number): void {
     this.#recordsInAll += records;
     this.#sample.records += records;

@@ -1,6 +1,5 @@
-// adapter: the environment of a client that finds only the older protocol of transactions: it leaves
-// `transaction.version` out of what brokers say about their features, as a cluster does that has not raised
-// it. So the same client can be measured with both protocols, on the same brokers.
+// adapter: makes a client use the older transaction protocol, by hiding `transaction.version` from the
+// brokers' feature list. This lets us measure both protocols with the same client and brokers.
 import type { ClientEnv } from "../../base/ports/env.ts";
 import type { Socket, SocketEvents } from "../../base/ports/network.ts";
 import { realClientEnv } from "../../base/real/client-env.ts";

@@ -1,6 +1,6 @@
-// adapter: writes one record after the other with acks=all to one partition, and measures the longest time
-// without an acknowledgement. It has no back-off as clients have, so the time is that of the system. A record
-// is sent again only when the connection ends, the leader refuses it or another broker leads. Then all
+// adapter: writes one record at a time with acks=all to one partition, and measures the longest time
+// without an acknowledgement. Unlike a client, it does not back off, so the gap reflects only the cluster. A
+// record is sent again only when the connection ends, the leader refuses it or another broker leads. Then all
 // brokers are asked for the leader every few milliseconds. `NumberedWrites` writes numbered records of an
 // idempotent producer.
 import { setTimeout as sleep } from "node:timers/promises";
@@ -23,7 +23,7 @@ const retryMs = 5;
  * the connection may have ended for another reason.
  */
 const onlyNewerMs = 1_000;
-/** After this time without an answer, check whether another broker leads. */
+/** After this time without a response, check whether another broker leads. */
 const silentMs = 100;
 const valueBytes = 100;
 const clock = realClock({ keepsAlive: true });
@@ -164,7 +164,8 @@ export class NumberedWrites implements WriterInput {
         producerId: -1,
         producerEpoch: -1,
       });
-      if (errorCode !== 0) throw new Error(`${address} gives no producer id: ${errorName(errorCode)}`);
+      if (errorCode !== 0)
+        throw new Error(`${address} did not return a producer id: ${errorName(errorCode)}`);
       return new NumberedWrites(topic, { producerId: Number(producerId), producerEpoch });
     } finally {
       wire.close();

@@ -1,5 +1,5 @@
 // adapter: sends prepared Produce requests over many connections to the leaders, in a closed loop (a fixed
-// number of requests under way on each connection) or an open one (a fixed rate). Before the clock starts,
+// number of requests in flight on each connection) or an open one (a fixed rate). Before the clock starts,
 // refused requests are sent to the new leader, and the clock starts once each partition was written. A load
 // that retries does this during the whole time, and also opens ended connections again.
 import { setTimeout as sleep } from "node:timers/promises";
@@ -13,7 +13,7 @@ import { FrameSource, RawConnection } from "./raw-connection.ts";
 import { agreeOnVersion } from "./wire.ts";
 
 /**
- * Requests that may be under way in an open loop. With more of them the system is too slow for the rate, and
+ * Requests that may be in flight in an open loop. With more of them the system is too slow for the rate, and
  * the row fails.
  */
 const openLoopMax = 50_000;
@@ -31,7 +31,7 @@ interface SentRequest {
   sentMs: number;
 }
 
-/** One connection and its requests under way; answers come in the order of the requests. */
+/** One connection and its requests in flight; responses come in the order of the requests. */
 interface Lane {
   address: string;
   connection: RawConnection;
@@ -54,7 +54,7 @@ class ProduceRun {
   /** A connection has ended and has to be opened again. */
   #isLaneMissing = false;
   #frames!: FrameSource;
-  /** No new requests are sent; answers still count. */
+  /** No new requests are sent; responses still count. */
   #isStopped = false;
   /** The load has ended or failed: connections may end, and nothing is sent again. */
   #isOver = false;
@@ -108,7 +108,7 @@ class ProduceRun {
     await this.#routes.look();
     const { partitions, addresses } = this.#routes;
     this.#frames = new FrameSource(this.#spec, version, partitions);
-    // Without answers it is unknown whether a record was written, so with acks=0 the caller has written to
+    // Without responses it is unknown whether a record was written, so with acks=0 the caller has written to
     // each partition before.
     for (let n = 0; acks !== 0 && n < partitions; n++) this.#unwritten.add(n);
     const perLeader = (connectionsPerLeader ?? 0) * addresses.length;
@@ -184,7 +184,7 @@ class ProduceRun {
     const { correlationId, partition, errorCode } = readProduceAnswer(head);
     const asked = lane.underWay.shift();
     if (asked === undefined || asked.partition !== correlationId || asked.partition !== partition) {
-      this.#fail(`an answer for partition ${partition} came where ${asked?.partition} was asked for`);
+      this.#fail(`got a response for partition ${partition}, but expected partition ${asked?.partition}`);
       return;
     }
     const now = performance.now();
@@ -198,7 +198,7 @@ class ProduceRun {
     }
     const { requestsPerSecond, depth } = this.#spec;
     if (requestsPerSecond !== null || lane.underWay.length >= depth) return;
-    // The refused request still counts as under way. Otherwise the load would send without end to a broker
+    // The refused request still counts as in flight. Otherwise the load would send forever to a broker
     // that does not lead.
     if (errorCode === 0 || (this.#meter.isMeasuring && !this.#spec.isRetrying)) this.#send(lane, now);
   }
@@ -210,8 +210,7 @@ class ProduceRun {
       return;
     }
     const index = this.#lanes.indexOf(lane);
-    // After an error the end is reported twice. If the connection was never opened, the caller that opened it
-    // has the error.
+    // After an error, the end of a connection is reported twice.
     if (index < 0) return;
     this.#lanes.splice(index, 1);
     this.#meter.retried("connection ended");
@@ -239,7 +238,7 @@ class ProduceRun {
     if (!this.#isLooking) void this.#askLeaders();
   }
 
-  /** Looks for the leaders until no request is refused: a new leader may not know yet that it leads. */
+  /** Refreshes the leaders until no request is refused: a new leader may not know yet that it leads. */
   async #askLeaders(): Promise<void> {
     this.#isLooking = true;
     try {
@@ -303,13 +302,13 @@ class ProduceRun {
         const asked = Math.round(perSecond * recordsPerBatch);
         const seconds = (performance.now() - beganMs) / 1_000;
         const taken = acks === 0 ? "not all" : Math.round((this.#done * recordsPerBatch) / seconds);
-        this.#fail(`${taken} records/s were taken of the ${asked} that were asked for`);
+        this.#fail(`reached ${taken} of the requested ${asked} records/s`);
       },
     });
   }
 
   /**
-   * With acks=0: sends one more request with an answer. It proves that all requests before it on the
+   * With acks=0: sends one more request with a response. It proves that all requests before it on the
    * connection are done.
    */
   async #drain(): Promise<void> {

@@ -1,5 +1,5 @@
 // adapter: a connection of the load generator: sends prepared frames and reads only the first bytes of the
-// answers. It receives into one buffer, so that large answers allocate no memory. `FrameSource` holds the
+// responses. It receives into one buffer, so that large responses allocate no memory. `FrameSource` holds the
 // prepared requests for all partitions.
 import { readFileSync } from "node:fs";
 import type { Socket } from "node:net";

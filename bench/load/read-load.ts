@@ -1,5 +1,5 @@
 // adapter: consumers of a topic while others write to it. Either each reads the whole topic with its own
-// requests and decodes only the heads of batches, or all are members of one group with Ottla's client. They
+// requests and decodes only the headers of batches, or all are members of one group with Ottla's client. They
 // start and stop counting on request. Also reads whole topics, by a group or by a single consumer.
 import { setTimeout as sleep } from "node:timers/promises";
 import { zeroUuid } from "../../base/uuid.ts";
@@ -56,7 +56,7 @@ class ReadRun {
 
   #seen(timestamp: number, bytes: number, records: number): void {
     const waitMs = systemMonotonicMs() + this.#spec.stampOffsetMs - timestamp;
-    // The time stamps have a resolution of 1 ms.
+    // The timestamps have a resolution of 1 ms.
     this.#meter.answered(Math.max(0, waitMs), bytes, records);
   }
 
@@ -109,7 +109,7 @@ class ReadRun {
       await member.subscribe([topic]);
       await member.run({
         eachBatch: ({ records }) => {
-          // One call may contain several batches, each with its own time stamp.
+          // One call may contain several batches, each with its own timestamp.
           for (const { timestamp, value } of records) this.#seen(timestamp, value?.length ?? 0, 1);
         },
       });
@@ -256,7 +256,7 @@ async function kafkajsReads(
   fail: (error: Error) => void,
 ): Promise<Stop> {
   const { Kafka, logLevel } = await import("kafkajs").catch(() => {
-    throw new Error("kafkajs is not installed here; it comes with the sources (npm ci)");
+    throw new Error("kafkajs is not installed; run this benchmark in a clone, after npm ci");
   });
   const kafka = new Kafka({ brokers: bootstrapAddresses(connection), logLevel: logLevel.NOTHING });
   const consumer = kafka.consumer({ groupId });
@@ -294,14 +294,14 @@ export async function runWholeReadLoad(spec: WholeReadLoad): Promise<LoadResult>
     const passedMs = performance.now() - beganMs;
     if (records === wanted && passedMs >= warmupMs) break;
     if (records > wanted || passedMs > warmupMs + visibleMs)
-      throw new Error(`${records} records were read; it should be ${wanted}`);
+      throw new Error(`${records} records were read, but expected ${wanted}`);
   }
   meter.begin();
   const endMs = performance.now() + measureMs;
   do {
     const sinceMs = performance.now();
     const records = await readOnce();
-    if (records !== wanted) meter.failed(`${records} records were read; it should be ${wanted}`);
+    if (records !== wanted) meter.failed(`${records} records were read, but expected ${wanted}`);
     meter.answered(performance.now() - sinceMs, logBytes, records);
   } while (performance.now() < endMs);
   meter.end();

@@ -57,7 +57,7 @@ export function runLoad(spec: LoadSpec): Promise<LoadResult> {
 }
 
 /**
- * Runs several loads one after the other in the same process, where the later ones find their code compiled.
+ * Runs several loads in sequence in the same process, where the later ones find their code compiled.
  */
 export function runLoads(specs: readonly LoadSpec[]): Promise<LoadResult[]> {
   return startLoads(specs, () => {}).results;
@@ -75,13 +75,15 @@ async function resultsOf(
     // An interrupted process reports an error on its channel at once, although it may still write. Only its
     // exit counts.
     child.once("error", (error) => void (child.pid === undefined && reject(error)));
-    child.once("exit", (code, signal) => reject(new Error(`the load process ended with ${signal ?? code}`)));
+    child.once("exit", (code, signal) => reject(new Error(`the load process exited with ${signal ?? code}`)));
     child.send(specs);
   });
   if ("failed" in results) throw new Error(`the load did not run: ${results.failed}`);
   const errors = results.flatMap((result) => Object.entries(result.errors));
   if (errors.length > 0) {
-    throw new Error(`the load met errors: ${errors.map(([name, times]) => `${name} (${times})`).join(", ")}`);
+    throw new Error(
+      `the load failed with errors: ${errors.map(([name, times]) => `${name} (${times})`).join(", ")}`,
+    );
   }
   return results;
 }

@@ -1,5 +1,5 @@
-// adapter: loads with transactions, by Ottla's client: a producer that commits again and again while it
-// writes as much as it can, small transactions one after the other, and a topic that is filled by
+// adapter: loads with transactions, by Ottla's client: a producer that commits repeatedly while it
+// writes as much as it can, small transactions in sequence, and a topic that is filled by
 // transactions.
 import { setTimeout as sleep } from "node:timers/promises";
 import { realClientEnv } from "../../base/real/client-env.ts";
@@ -114,11 +114,11 @@ export async function runTransactionLoad(spec: TransactionLoad): Promise<LoadRes
       isStopped: () => isStopped,
       run: (_, dueMs) => {
         waiting++;
-        // The producer runs one after the other, so the last one ends last.
+        // The producer runs transactions in order, so the last one finishes last.
         last = runOne(dueMs).then(() => void waiting--);
       },
       check: () => {
-        if (waiting > waitingMax) fail(`the system does not keep up with ${rate} transactions a second`);
+        if (waiting > waitingMax) fail(`the system cannot keep up with ${rate} transactions per second`);
       },
     });
     await last;

@@ -1,5 +1,5 @@
-// adapter: a connection to a broker that sends requests and resolves with their answers, in order. It never
-// retries or waits, so that no pause of a client counts as time of the system. Also finds the leaders of a
+// adapter: a connection to a broker that sends requests and resolves with their responses, in order. It never
+// retries or waits, so that client back-off does not distort a measurement. Also finds the leaders of a
 // topic and the coordinators of groups.
 import type { Socket } from "node:net";
 import { ErrorCode, errorName } from "../../proto/errors.ts";
@@ -50,7 +50,7 @@ export class BrokerWire {
     return decodeResponse(api, version, await this.exchange(frame)).body;
   }
 
-  /** Sends a prepared request. The answer has no length field. Rejects when the connection ends. */
+  /** Sends a prepared request. The response has no length field. Rejects when the connection ends. */
   exchange(frame: Uint8Array): Promise<Uint8Array> {
     if (this.#over !== null) return Promise.reject(this.#over);
     return new Promise((resolve, reject) => {
@@ -101,8 +101,8 @@ export async function agreeOnVersion(
   const version = Math.min(range.max, known?.maxVersion ?? -1);
   if (known !== undefined && version >= Math.max(range.min, known.minVersion)) return version;
   throw new Error(
-    `${address} knows ${api.name} in versions ${known?.minVersion}-${known?.maxVersion}; ` +
-      `the load generator speaks ${range.min}-${range.max}`,
+    `${address} supports ${api.name} versions ${known?.minVersion}-${known?.maxVersion}; ` +
+      `the load generator needs ${range.min}-${range.max}`,
   );
 }
 
@@ -113,7 +113,7 @@ export async function leadersOf(connection: BenchConnection, topic: string): Pro
   const addressOf = new Map(brokers.map(({ nodeId, host, port }) => [nodeId, `${host}:${port}`]));
   const found = topics[0];
   if (found === undefined || found.errorCode !== 0) {
-    throw new Error(`topic "${topic}" is not to be had: ${errorName(found?.errorCode ?? -1)}`);
+    throw new Error(`topic "${topic}" is not available: ${errorName(found?.errorCode ?? -1)}`);
   }
   const leaders: string[] = [];
   for (const { partitionIndex, leaderId } of found.partitions) {

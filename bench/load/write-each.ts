@@ -54,12 +54,12 @@ async function openAll(
 /** Writes to every partition once; resolves with the end offset of each, as the start for all readers. */
 export async function writtenOnce(connection: BenchConnection, topic: string): Promise<number[]> {
   await using admin = new Admin(connection);
-  // A new topic reaches the brokers one after the other.
+  // A new topic reaches the brokers in sequence.
   await admin.listOffsets({ topic, at: "latest" });
   const partitions = (await leadersOf(connection, topic)).length;
   await writeEach(connection, topic, { from: 0, to: partitions });
   let ends: number[] = [];
-  await until(`what was written to ${topic} is there to be read`, readyMs, async () => {
+  await until(`the records in ${topic} are readable`, readyMs, async () => {
     ends = (await admin.listOffsets({ topic, at: "latest" })).map(({ offset }) => offset);
     return ends.every((offset) => offset > 0);
   });

@@ -72,7 +72,7 @@ export interface Spread {
 
 /** The middle value, or the mean of the two in the middle. Throws if there are no values. */
 export function median(values: readonly number[]): number {
-  if (values.length === 0) throw new Error("the median of no values was asked for; there should be one");
+  if (values.length === 0) throw new Error("cannot take the median of an empty list");
   const sorted = [...values].sort((a, b) => a - b);
   const half = sorted.length >> 1;
   return sorted.length % 2 === 1 ? sorted[half]! : (sorted[half - 1]! + sorted[half]!) / 2;
@@ -82,7 +82,7 @@ export function spread(values: readonly number[]): Spread {
   return { median: median(values), min: Math.min(...values), max: Math.max(...values) };
 }
 
-/** Alternates the sides (A B A B ...), so that slow changes of the machine affect both alike. */
+/** Alternates the sides (A B A B ...), so that drifts in the machine's speed affect both equally. */
 export function turnOrder<Name>(names: readonly Name[], pairs: number): Name[] {
   return Array.from({ length: pairs }, () => names).flat();
 }

@@ -28,13 +28,13 @@ describe("a rate", () => {
     expect(rateShortfall({ ...seen, records: 10_000 })).toBeNull();
     expect(rateShortfall({ ...seen, records: 9_500 })).toBeNull();
     expect(rateShortfall({ ...seen, records: 9_400 })).toContain(
-      "940 records/s were taken of the 1000 that were asked for",
+      "reached 940 of the requested 1000 records/s",
     );
   });
 
   it("is not missed by one batch, where there are few", () => {
     const slow = { asked: 1, seconds: 10, recordsPerBatch: 16 };
     expect(rateShortfall({ ...slow, records: 0 })).toBeNull();
-    expect(rateShortfall({ ...slow, seconds: 60, records: 16 })).toContain("0.2667 records/s");
+    expect(rateShortfall({ ...slow, seconds: 60, records: 16 })).toContain("reached 0.2667 of");
   });
 });

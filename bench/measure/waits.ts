@@ -19,7 +19,7 @@ export class Gaps {
     return this.#longestMs;
   }
 
-  /** Starts a new measurement. The present gap counts from its last acknowledgement. */
+  /** Starts a new measurement. The current gap counts from its last acknowledgement. */
   begin(): void {
     this.#longestMs = 0;
   }
@@ -43,12 +43,12 @@ interface RateSeen {
   recordsPerBatch: number;
 }
 
-/** A text with the requested and the actual rate if the load was too slow; null if it kept the rate. */
+/** A message with the requested and the actual rate if the load was too slow; null if it kept the rate. */
 export function rateShortfall({ asked, records, seconds, recordsPerBatch }: RateSeen): string | null {
   if (records + recordsPerBatch >= asked * seconds * leastShare) return null;
   const [reached, wanted] = [records / seconds, asked].map((rate) => Number(rate.toPrecision(4)));
   return (
-    `${reached} records/s were taken of the ${wanted} that were asked for; ` +
-    `a rate is kept from ${leastShare * 100} % of it on: ask for less`
+    `reached ${reached} of the requested ${wanted} records/s; ` +
+    `at least ${leastShare * 100}% is required, so lower the rate`
   );
 }

@@ -244,14 +244,14 @@ export class BrokerWatch {
   #readAll(): void {
     for (const { read, readings } of this.#brokers) {
       void read().then((reading) => {
-        // An answer may arrive after the next interval has started.
+        // A response may arrive after the next interval has started.
         if (reading !== null && this.#timer !== null) readings.push({ atMs: performance.now(), ...reading });
       });
     }
   }
 }
 
-/** Null if there is no answer, or no metrics of a process in it. */
+/** Null if there is no response, or no metrics of a process in it. */
 export async function scrapeMetrics(address: string): Promise<Omit<Reading, "atMs"> | null> {
   try {
     const answer = await fetch(`http://${address}/metrics`, { signal: AbortSignal.timeout(loadAnswerMs) });

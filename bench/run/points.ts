@@ -66,7 +66,7 @@ function sideSummary(turns: readonly TurnResult[]): SideSummary {
   };
 }
 
-/** Contains only shares with enough values: of 500 latencies, p99.9 would be the longest one. */
+/** Omits percentiles with too few samples: with 500 latencies, p99.9 would just be the maximum. */
 export function waitCurve(counts: readonly WaitCounts[]): CurvePoint[] {
   const all = new WaitHistogram();
   for (const one of counts) all.addAll(one);
@@ -193,6 +193,6 @@ export function shapeLoad(shape: RunShape): ShapeLoad {
 
 /** The same load without a rate limit: at a given rate a cold system is as fast as a warm one. */
 export function warmingLoad(shape: RunShape): ShapeLoad {
-  // Without answers the rate of the system would be unknown.
+  // Without responses the rate of the system would be unknown.
   return { ...shapeLoad(shape), acks: shape.acks === 0 ? 1 : shape.acks, requestsPerSecond: null };
 }

@@ -12,7 +12,7 @@ export interface RunShape {
   contentFile: string;
   /** Each has a connection to every leader and writes to all partitions. */
   producers: number;
-  /** Requests under way on each connection, in a closed loop. */
+  /** Requests in flight on each connection, in a closed loop. */
   depth: number;
   /** Null for as fast as possible. */
   recordsPerSecond: number | null;
@@ -92,7 +92,7 @@ export interface TurnResult {
   megabytesPerSecond: number;
   /** Bytes of whole batches, as they were sent. */
   batchMegabytesPerSecond: number;
-  /** Time from when a request was sent, or was due, until its answer; null with acks=0. */
+  /** Time from when a request was sent, or was due, until its response; null with acks=0. */
   waits: WaitSummary | null;
   waitCounts: WaitCounts;
   overTime: readonly RateSample[];
@@ -116,7 +116,7 @@ export interface SideSummary {
   /** Figures of the single turns; null with acks=0. */
   waits: WaitSpreads | null;
   readers: { recordsPerSecond: Spread; megabytesPerSecond: Spread; waits: WaitSpreads } | null;
-  /** Of all brokers together, and of the largest one; null if unknown. */
+  /** CPU of all brokers together, and memory of the largest one; null if unknown. */
   cpuPercent: Spread | null;
   mebibytesMax: Spread | null;
   loadCpuPercent: Spread;
@@ -156,12 +156,12 @@ export interface PointResult extends RunPoint {
   ratios: readonly PointRatio[];
 }
 
-type TurnPhase = "making the topic" | "warm-up" | "measuring" | "counting";
+type TurnPhase = "creating the topic" | "warm-up" | "measuring" | "counting";
 
 export interface RunWatcher {
   /** Called with the number of turns and the approximate length of each. */
   begin(turns: number, turnMs: number): void;
-  /** Called repeatedly while a system is warmed before its first turn. */
+  /** Called repeatedly while a system is warmed up before its first turn. */
   warming(text: string): void;
   /** `name` contains the system and the point. */
   turnBegins(name: string): void;

@@ -31,7 +31,7 @@ export function runTurn(
   point: RunPoint,
   watcher: RunWatcher,
 ): Promise<TurnResult> {
-  watcher.phase("making the topic");
+  watcher.phase("creating the topic");
   const { replicas, steady } = shape;
   return withTopic(cluster, { ...point, replicas, ...steady }, (topic, admin) =>
     new Turn(cluster, shape, watcher, topic).run(admin),
@@ -55,7 +55,7 @@ class Turn {
   }
 
   async run(admin: Admin): Promise<TurnResult> {
-    // With acks=0 there is no answer from the leaders, so each partition is written once before.
+    // With acks=0 there is no response from the leaders, so each partition is written once before.
     const starts =
       this.#shape.acks === 0
         ? await writtenOnce(this.#cluster.connection, this.#topic)
@@ -223,7 +223,7 @@ class Turn {
 export interface Contender {
   name: string;
   cluster: BenchCluster;
-  /** If its turns have another length than those of the load. */
+  /** Overrides the load's measured time for this system. */
   measureMs?: number;
 }
 

@@ -3,7 +3,7 @@
 import { join } from "node:path";
 import { createInterface } from "node:readline";
 
-// The package as users install it, or the sources.
+// Load the built package if asked to, and otherwise the sources.
 const isSource = import.meta.url.endsWith(".ts");
 const lib = process.env.OTTLA_BUILT === "1" || !isSource ? (isSource ? "../../dist/lib" : "../../lib") : null;
 const client = lib === null ? "../../client/index.ts" : `${lib}/client.js`;

@@ -43,7 +43,7 @@ export async function existingCluster(
   const metrics = pids.size > 0 && !isOttla ? new Map() : await metricsOf(brokers, options);
   const refuse = async (): Promise<void> => {
     throw new Error(
-      `the cluster at ${connection.bootstrap} runs by itself; it is not stopped or killed here`,
+      `the cluster at ${connection.bootstrap} was not started by this benchmark, so it cannot be stopped`,
     );
   };
   return {
@@ -71,7 +71,7 @@ interface Address {
   port: number;
 }
 
-/** Has either all brokers or none: some of them would look like the whole cluster. */
+/** Returns all brokers or none, because a partial sum would be mistaken for the whole cluster. */
 function pidsOf(brokers: readonly Address[], known: readonly KnownBroker[]): Map<number, number> {
   const found = new Map<number, number>();
   for (const { id, host, port } of brokers) {
@@ -101,7 +101,9 @@ async function metricsOf(
 export async function kafkaAt(connection: BenchConnection): Promise<BenchCluster> {
   const { bootstrap } = connection;
   const notOurs = async (): Promise<void> => {
-    throw new Error(`the cluster at ${bootstrap} is not ours to stop; use --kafka for this measurement`);
+    throw new Error(
+      `the cluster at ${bootstrap} was not started by this benchmark; use --kafka to stop brokers`,
+    );
   };
   return {
     system: "kafka",

@@ -1,4 +1,4 @@
-// adapter: `ottla bench all`: runs all measurements one after the other, each in a process of its own, so
+// adapter: `ottla bench all`: runs all measurements in sequence, each in a separate process, so
 // that a failed one does not stop the others.
 import { type ChildProcess, spawn } from "node:child_process";
 import type { Command } from "commander";
@@ -8,7 +8,7 @@ import type { BenchReport } from "./bench-report.ts";
 import { deliver, filesOf } from "./bench-run.ts";
 import { thisMachine } from "./bench-table.ts";
 
-/** Measurements that give rows, in the order in which they run. */
+/** Benchmarks that report rows, in the order in which they run. */
 const names = [
   "produce",
   "latency",
@@ -39,11 +39,11 @@ interface AllOptions {
 export function addAllCommand(bench: Command): void {
   bench
     .command("all")
-    .description("all of them that give rows, one after the other; further options go to each of them")
-    .option("--only <name,...>", `of ${names.join(", ")}`)
-    .option("--skip <name,...>", "all but these")
-    .option("--report <file>", "write the tables as markdown there")
-    .option("--save <file>", "write the JSON there")
+    .description("run the benchmarks listed under --only in sequence, passing other options on to each")
+    .option("--only <name,...>", `any of ${names.join(", ")}`)
+    .option("--skip <name,...>", "skip these benchmarks")
+    .option("--report <file>", "also write the tables to a Markdown file")
+    .option("--save <file>", "also write the results to a JSON file")
     .option("--json", "print JSON instead of tables")
     .allowUnknownOption()
     .allowExcessArguments()
@@ -71,7 +71,7 @@ async function benchAll(options: AllOptions, command: Command): Promise<void> {
     if (isStopped) break;
     reports.push(report);
   }
-  if (isStopped) progress(`stopped; measured until then: ${reports.length} of ${wanted.length}`);
+  if (isStopped) progress(`stopped after ${reports.length} of ${wanted.length} benchmarks`);
   if (isStopped || reports.some(({ rows }) => rows.length === 0)) process.exitCode = 1;
   if (reports.length > 0) deliver(reports, { reports }, options);
 }
@@ -80,7 +80,7 @@ function listed(text: string | undefined, option: string): string[] | null {
   const list = text?.split(",") ?? null;
   const unknown = list?.find((name) => !names.includes(name));
   if (unknown === undefined) return list;
-  throw new UsageError(`${option} "${unknown}" is not known; it should be one of ${names.join(", ")}`);
+  throw new UsageError(`${option} "${unknown}" is unknown; expected one of ${names.join(", ")}`);
 }
 
 async function runOne(
@@ -98,7 +98,7 @@ async function runOne(
     const report = JSON.parse(text) as BenchReport;
     return { ...report, command: ["ottla bench", name, ...further].join(" ") };
   } catch {
-    const missing = [{ row: name, reason: `the measurement ended with ${code} and told nothing` }];
+    const missing = [{ row: name, reason: `the benchmark exited with code ${code} and no report` }];
     return { machine: thisMachine(), command: `ottla bench ${name}`, warmUps: [], rows: [], missing };
   }
 }

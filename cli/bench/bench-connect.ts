@@ -1,4 +1,4 @@
-// adapter: `ottla bench connect`: how fast a worker moves records, and how much it needs for it.
+// adapter: `ottla bench connect`: how fast a worker moves records, and its memory and startup time.
 import { fileURLToPath } from "node:url";
 import type { Command } from "commander";
 import { type ConnectShape, measureConnect } from "../../bench/connect.ts";
@@ -18,9 +18,9 @@ const command = fileURLToPath(new URL(`${root}/bin/ottla.mjs`, import.meta.url))
 export function addConnectBenchCommand(bench: Command): void {
   const count = wholeNumber(1);
   withBench(bench.command("connect"))
-    .description("lines from a file to a topic and back, memory and start of a worker, beside Kafka Connect")
-    .option("--lines <n>", "lines of 200 bytes (2,000,000; with --quick 100,000)", count)
-    .option("--passes <n>", "passes before the measurement (6; with --quick 1)", count)
+    .description("Connect: file source and sink throughput, worker memory and startup time")
+    .option("--lines <n>", "number of 200-byte lines (2,000,000; with --quick 100,000)", count)
+    .option("--passes <n>", "warm-up passes (6; with --quick 1)", count)
     .action(benchConnect);
 }
 

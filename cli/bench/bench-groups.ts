@@ -48,24 +48,28 @@ interface GroupsOptions extends BenchCommandOptions {
 export function addGroupsCommand(bench: Command): void {
   const count = wholeNumber(1);
   withBench(bench.command("groups"))
-    .description("consumer groups: members that come and go, commits, loading, idle groups, rate of reading")
-    .option("--cases <name,...>", `of ${cases.join(", ")} (all)`)
-    .option("--protocols <name,...>", `of ${protocols.join(", ")}`, "classic,consumer")
-    .option("--flush <policy>", "Ottla's; Kafka has its own way", "durable")
+    .description("consumer groups: rebalances, commits, offset loading, idle groups and throughput")
+    .option("--cases <name,...>", `any of ${cases.join(", ")} (all)`)
+    .option("--protocols <name,...>", `any of ${protocols.join(", ")}`, "classic,consumer")
+    .option("--flush <policy>", "Ottla's flush policy; Kafka uses its default", "durable")
     .option("--members <n>", "members that start together (10; with --quick 3)", wholeNumber(2))
-    .option("--partitions <n>", "partitions that they read (900; with --quick 30)", count)
-    .option("--replicas <n>", "replicas of these partitions", count, 3)
-    .option("--session <n>", "seconds after which a silent member is out (10; with --quick 6)", count)
-    .option("--commit-groups <n>", "groups that commit (1000; with --quick 50)", count)
-    .option("--commit-rate <n>", "commits a second in the open loop (10000; with --quick 500)", count)
-    .option("--pipeline <n>", "commits under way on each connection in the closed loop", count, 64)
-    .option("--idle-groups <n>", "groups that only stay (1000; with --quick 20)", count)
-    .option("--load-groups <n>", "groups in the partition that is loaded (10000; with --quick 100)", count)
-    .option("--load-partitions <n>", "offsets of each of them (100; with --quick 10)", count)
-    .option("--fill <mib>", "what a topic holds that is read again and again (256; with --quick 8)", count)
-    .option("--consumers <n,...>", "consumers of a group whose rate is measured", numbers, [1, 2, 4])
-    .option("--rate-partitions <n,...>", "of its topic (1,6,24,96; with --quick 1,6)", numbers)
-    .option("--plot <file>", "draw the rates as SVG there")
+    .option("--partitions <n>", "partitions that the members share (900; with --quick 30)", count)
+    .option("--replicas <n>", "replication factor of those partitions", count, 3)
+    .option("--session <n>", "session timeout in seconds (10; with --quick 6)", count)
+    .option("--commit-groups <n>", "number of committing groups (1000; with --quick 50)", count)
+    .option("--commit-rate <n>", "commits per second when measuring latency (10000; with --quick 500)", count)
+    .option("--pipeline <n>", "commits in flight per connection at maximum load", count, 64)
+    .option("--idle-groups <n>", "number of groups that only send heartbeats (1000; with --quick 20)", count)
+    .option("--load-groups <n>", "groups to load after a restart (10000; with --quick 100)", count)
+    .option("--load-partitions <n>", "committed offsets per loaded group (100; with --quick 10)", count)
+    .option("--fill <mib>", "topic size for the rate and clients cases (256; with --quick 8)", count)
+    .option("--consumers <n,...>", "group sizes for the rate case", numbers, [1, 2, 4])
+    .option(
+      "--rate-partitions <n,...>",
+      "partition counts for the rate case (1,6,24,96; with --quick 1,6)",
+      numbers,
+    )
+    .option("--plot <file>", "write an SVG chart of the rate case")
     .action(benchGroups);
 }
 

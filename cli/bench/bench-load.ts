@@ -1,5 +1,5 @@
-// adapter: `ottla bench run | steady | partitions`: loads that options describe, on a cluster of their own or
-// on a running one, alone or in turns with another system.
+// adapter: `ottla bench run | steady | partitions`: user-defined loads, on a new or a running cluster, alone
+// or compared with another system.
 import { tmpdir } from "node:os";
 import { type Command, InvalidArgumentError, Option } from "commander";
 import { measurePartitions } from "../../bench/partitions.ts";
@@ -37,21 +37,30 @@ interface RunOptions extends PointsOptions {
 export function addRunCommand(bench: Command): void {
   const command = bench
     .command("run")
-    .description("a load of your own: throughput, waits, consumers, CPU and memory of the brokers");
+    .description("measure throughput, latency, CPU and memory under a load that you describe");
   withReport(withLoad(command))
-    .option("--partitions <n>", "of the topic", wholeNumber(1, 100_000), 6)
-    .option("--replicas <n>", "of each partition (3, or as many as there are brokers)", wholeNumber(1, 1_000))
-    .option("--depth <n>", "requests under way on each connection, without --rate", wholeNumber(1, 10_000), 1)
-    .option("--duration <seconds>", "measured time of each turn", wholeNumber(1), 10)
-    .option("--warmup <seconds>", "load before each turn's clock starts", wholeNumber(0), 5)
-    .option("--brokers <n>", "of the cluster that is started for it", wholeNumber(1, 50), 3)
+    .option("--partitions <n>", "number of partitions", wholeNumber(1, 100_000), 6)
+    .option(
+      "--replicas <n>",
+      "replication factor (3, or the number of brokers if that is less)",
+      wholeNumber(1, 1_000),
+    )
+    .option(
+      "--depth <n>",
+      "requests in flight per connection, unless --rate is given",
+      wholeNumber(1, 10_000),
+      1,
+    )
+    .option("--duration <seconds>", "measured seconds per turn", wholeNumber(1), 10)
+    .option("--warmup <seconds>", "unmeasured load before each turn", wholeNumber(0), 5)
+    .option("--brokers <n>", "number of brokers to start", wholeNumber(1, 50), 3)
     .addOption(
       new Option(
         "--flush <policy>",
-        "durable, unless the cluster runs already (Kafka: flush.messages=1)",
+        "flush policy (durable, or that of a running cluster); for Kafka, durable is flush.messages=1",
       ).choices(policies),
     )
-    .option("--pairs <n>", "turns of each system (1; beside another system 3)", wholeNumber(1))
+    .option("--pairs <n>", "turns per system (1; 3 in a comparison)", wholeNumber(1))
     .action(benchRun);
   withSystems(command);
 }
@@ -75,66 +84,74 @@ function benchRun(options: RunOptions, command: Command): Promise<void> {
 /** `presets` are the defaults of the load. */
 function withLoad(command: Command, presets = { batchBytes: 16_384, producers: 4 }): Command {
   return command
-    .option("--record-size <bytes>", "of each record's value (KiB and MiB can be given)", size, 1_000)
+    .option("--record-size <bytes>", "size of each value; accepts KiB and MiB", size, 1_000)
     .addOption(
-      new Option("--batch-size <bytes>", "as much as fits, before compression")
+      new Option("--batch-size <bytes>", "maximum batch size, before compression")
         .argParser(size)
         .default(presets.batchBytes)
         .conflicts("recordsPerBatch"),
     )
-    .option("--records-per-batch <n>", "so many instead", wholeNumber(1, 1_000_000))
-    .addOption(new Option("--codec <name>", "batches are compressed").choices(codecNames).default("none"))
-    .option("--content <file>", "values are cut from this text (a table of flights)")
+    .option(
+      "--records-per-batch <n>",
+      "batch size in records, instead of --batch-size",
+      wholeNumber(1, 1_000_000),
+    )
+    .addOption(new Option("--codec <name>", "compression codec").choices(codecNames).default("none"))
+    .option("--content <file>", "text to cut the values from (default: sample flight data)")
     .option(
       "--producers <n>",
-      "each with a connection to every leader",
+      "number of producers, each connected to every leader",
       wholeNumber(1, 10_000),
       presets.producers,
     )
-    .option("--rate <n>", "records a second of all producers, instead of as many as it takes", wholeNumber(1))
-    .option("--consumers <n>", "who read at the same time, each of them all of it", wholeNumber(0, 10_000), 0)
-    .option("--group", "the consumers are one group and share it")
-    .addOption(new Option("--acks <who>", "who has it first").choices(["all", "1", "0"]).default("all"));
+    .option("--rate <n>", "total records per second (default: as fast as possible)", wholeNumber(1))
+    .option("--consumers <n>", "number of consumers, each reading the whole topic", wholeNumber(0, 10_000), 0)
+    .option("--group", "make the consumers share the topic as one group")
+    .addOption(
+      new Option("--acks <who>", "acknowledgements that producers wait for")
+        .choices(["all", "1", "0"])
+        .default("all"),
+    );
 }
 
-/** Which systems are measured, and what becomes of the report. */
+/** Options that select the systems and the report's output. */
 function withSystems(command: Command): void {
   command
     .option(
       "--system-warmup <seconds>",
-      `load before the first turn, at most, until a system has settled (0; beside another ${warmupSeconds})`,
+      `time limit for warming up each system before its first turn (0; ${warmupSeconds} in a comparison)`,
       wholeNumber(0),
     )
     .addOption(
-      new Option("--against <host:port,...>", "the same load on this cluster, in turns").conflicts("kafka"),
+      new Option("--against <host:port,...>", "compare with this running cluster").conflicts("kafka"),
     )
     .addOption(kafkaOption())
     .option(
       "--data <folder>",
-      "of `ottla dev`: measure its cluster; else where data go for a while, on the disk to measure",
+      "where to keep temporary data; or the folder of a running `ottla dev`, to measure that cluster",
       tmpdir(),
     )
-    .option("--built", "run the built package (npm run build) and not the sources")
-    .option("--save <file>", "write the JSON there")
-    .option("--report <file>", "write the tables as markdown there")
+    .option("--built", "run the built package (npm run build) instead of the sources")
+    .option("--save <file>", "also write the results to a JSON file")
+    .option("--report <file>", "also write the tables to a Markdown file")
     .option("--json", "print JSON instead of tables");
 }
 
 function withReport(command: Command): Command {
   return command
-    .option("--bootstrap <host:port,...>", "measure this cluster, Ottla's or Kafka's, and not one of its own")
-    .option("--metrics <host:port,...>", "HTTP listeners of its brokers, by broker id, if they run elsewhere")
-    .option("--title <text>", "of the report")
-    .option("--name <text>", "what the report calls what is measured (Ottla)")
-    .option("--against-name <text>", "what it calls the other system (Apache Kafka)")
-    .option("--html <file>", "write the report as one page with charts there")
-    .option("--progress", "show progress on standard error with --json too");
+    .option("--bootstrap <host:port,...>", "measure this Ottla or Kafka cluster instead of starting one")
+    .option("--metrics <host:port,...>", "HTTP listeners of remote brokers, in order of broker id")
+    .option("--title <text>", "title of the report")
+    .option("--name <text>", "name of the measured system in the report (Ottla)")
+    .option("--against-name <text>", "name of the other system in the report (Apache Kafka)")
+    .option("--html <file>", "also write an HTML report with charts")
+    .option("--progress", "show progress on standard error even with --json");
 }
 
 function size(text: string): number {
   const bytes = byteSize(text);
   if (bytes === null) {
-    throw new InvalidArgumentError("it should be a number of bytes up to 100 MiB, like 1000, 16KiB or 1MiB.");
+    throw new InvalidArgumentError("expected a size of at most 100 MiB, such as 1000, 16KiB or 1MiB.");
   }
   return bytes;
 }
@@ -160,23 +177,36 @@ const heavy = { batchBytes: 65_536, producers: 12 };
 export function addSteadyCommand(bench: Command): void {
   const command = bench
     .command("steady")
-    .description("a heavy load for many minutes: rate over time, longest wait, leaders that moved");
+    .description("sustained heavy load: throughput over time, worst latency and leader changes");
   withReport(withLoad(command, heavy))
-    .option("--partitions <n,...>", "of the topic, each measured for itself", counts, [6, 1_000])
+    .option("--partitions <n,...>", "partition counts, each measured separately", counts, [6, 1_000])
     .option("--flush <policy,...>", "os, durable or both (Kafka: flush.messages=1 for durable)")
-    .option("--replicas <n>", "of each partition (3, or as many as there are brokers)", wholeNumber(1, 1_000))
-    .option("--depth <n>", "requests under way on each connection, without --rate", wholeNumber(1, 10_000), 5)
-    .option("--duration <seconds>", "measured time of each turn", wholeNumber(1), 600)
-    .option("--against-duration <seconds>", "of the other system's turns (as --duration)", wholeNumber(1))
-    .option("--warmup <seconds>", "load before each turn's clock starts", wholeNumber(0), 5)
-    .option("--pairs <n>", "turns of each system", wholeNumber(1), 1)
+    .option(
+      "--replicas <n>",
+      "replication factor (3, or the number of brokers if that is less)",
+      wholeNumber(1, 1_000),
+    )
+    .option(
+      "--depth <n>",
+      "requests in flight per connection, unless --rate is given",
+      wholeNumber(1, 10_000),
+      5,
+    )
+    .option("--duration <seconds>", "measured seconds per turn", wholeNumber(1), 600)
+    .option(
+      "--against-duration <seconds>",
+      "measured seconds for the other system (default: --duration)",
+      wholeNumber(1),
+    )
+    .option("--warmup <seconds>", "unmeasured load before each turn", wholeNumber(0), 5)
+    .option("--pairs <n>", "turns per system", wholeNumber(1), 1)
     .option(
       "--keep <mib>",
-      "what each broker keeps of the topic, about: older segments go while it is written",
+      "approximate amount of the topic that each broker retains",
       wholeNumber(16),
       8_192,
     )
-    .option("--brokers <n>", "of the cluster that is started for it", wholeNumber(1, 50), 3)
+    .option("--brokers <n>", "number of brokers to start", wholeNumber(1, 50), 3)
     .action(benchSteady);
   withSystems(command);
 }
@@ -213,15 +243,20 @@ const brokers = 3;
 
 export function addPartitionsCommand(bench: Command): void {
   const command = withFlush(bench.command("partitions"), "os,durable")
-    .description("throughput of three replicas, 16 KiB batches, with more and more partitions")
+    .description("throughput by partition count (three replicas, 16 KiB batches)")
     .option(
       "--list <n,...>",
-      "how many; tells waits, CPU and memory too, and all from --record-size on is for it",
+      "partition counts for a full report with latency, CPU and memory; enables --record-size and below",
       partitionCounts,
     )
-    .option("--partitions <n,...>", "how many, without --list", numbers, [10, 100, 1_000]);
+    .option(
+      "--partitions <n,...>",
+      "partition counts for a throughput table, without --list",
+      numbers,
+      [10, 100, 1_000],
+    );
   const shared = new Set(command.options);
-  withReport(withLoad(command)).option("--replicas <n>", "of each partition (3)", wholeNumber(1, 1_000));
+  withReport(withLoad(command)).option("--replicas <n>", "replication factor (3)", wholeNumber(1, 1_000));
   const ofList = command.options.filter((option) => !shared.has(option));
   const ofTable = command.options.filter(({ long }) => long === "--partitions" || long === "--connections");
   command.action((options: PartitionsOptions) => {
@@ -237,8 +272,8 @@ function refuseUnused(command: Command, unused: readonly Option[], isTable: bool
   const names = given.map(({ long }) => long).join(", ");
   throw new UsageError(
     isTable
-      ? `${names}: only with --list, which tells of loads that are described; give --list 1,6,24 too`
-      : `${names}: not with --list; it says how many partitions there are, and --producers who writes`,
+      ? `${names}: only with --list; add it, for example --list 1,6,24`
+      : `${names}: not with --list, which takes the partition counts itself and uses --producers`,
   );
 }
 
@@ -266,7 +301,7 @@ function benchPartitions(options: PartitionsOptions, command: Command): Promise<
 function partitionCounts(text: string): number[] {
   const all = numbers(text);
   if (all.some((count) => count < 1)) {
-    throw new UsageError(`--list ${text}: it should be numbers of partitions of at least 1, like 1,6,24`);
+    throw new UsageError(`--list ${text}: expected partition counts of at least 1, such as 1,6,24`);
   }
   return [...new Set(all)];
 }

@@ -45,12 +45,12 @@ interface FailoverOptions extends FreshOptions {
 
 export function addFreshCommands(bench: Command): void {
   withOwnFlush(bench.command("start"))
-    .description("from the start of the processes to ready and to the first acknowledged write")
+    .description("time from process start to ready, and to the first acknowledged write")
     .option("--brokers <n,...>", "1, 3 or both", "1,3")
     .action(benchStart);
   withOwnFlush(bench.command("memory"))
     .description("resident memory of three brokers, idle and under load")
-    .option("--settle <n>", "seconds after the start (10; with --quick 2)", wholeNumber(0))
+    .option("--settle <n>", "seconds to wait after startup (10; with --quick 2)", wholeNumber(0))
     .action((options: FreshOptions & { settle?: number }, command: Command) =>
       runBench(options, command, (one, systems) => {
         const idleMs = 1_000 * (options.settle ?? (options.quick ? 2 : 10));
@@ -58,26 +58,30 @@ export function addFreshCommands(bench: Command): void {
       }),
     );
   withOwnFlush(bench.command("failover"))
-    .description("longest gap of a producer when a broker is killed or stopped (rounds, and no pairs)")
-    .option("--cases <name,...>", `of ${failoverCases.join(", ")} (all)`)
-    .option("--rounds <n>", "rounds of each case (20; with --quick 1)", wholeNumber(1))
-    .option("--kafka-rounds <n>", "rounds of each case with Kafka (5; with --quick 1)", wholeNumber(1))
+    .description("longest producer stall when a broker is killed or stopped (uses --rounds, not --pairs)")
+    .option("--cases <name,...>", `any of ${failoverCases.join(", ")} (all)`)
+    .option("--rounds <n>", "rounds per case (20; with --quick 1)", wholeNumber(1))
+    .option("--kafka-rounds <n>", "rounds per case for Kafka (5; with --quick 1)", wholeNumber(1))
     .option(
       "--kafka-session <ms|default,...>",
-      "broker.session.timeout.ms of Kafka, each one comparison",
+      "Kafka's broker.session.timeout.ms; each value is a separate comparison",
       sessions,
       [null, 1_500],
     )
-    .option("--heavy", "under the load of `bench steady`, and not of one record after the other")
+    .option("--heavy", "use the load of `bench steady` instead of one record at a time")
     .action(benchFailover);
   withOwnFlush(bench.command("stuck"))
-    .description("longest gap of a producer when a follower is there and does nothing")
+    .description("longest producer stall when a follower or its disk hangs")
     .action(benchStuck);
 }
 
 /** The flush policy applies to Ottla only. */
 function withOwnFlush(command: Command): Command {
-  return withBench(command).option("--flush <policy>", "Ottla's; Kafka has its own way", "durable");
+  return withBench(command).option(
+    "--flush <policy>",
+    "Ottla's flush policy; Kafka uses its default",
+    "durable",
+  );
 }
 
 function benchStart(options: FreshOptions & { brokers: string }, command: Command): Promise<void> {
@@ -129,7 +133,7 @@ const isClone = import.meta.url.endsWith(".ts");
 
 export function addPackageCommands(bench: Command): void {
   withBench(bench.command("import"))
-    .description("processor time of importing the package, and its part for tests")
+    .description("CPU time to import ottla and ottla/testing")
     .action(({ kafka: _, against: __, ...options }: BenchCommandOptions, command: Command) => {
       const isBuilt = options.built ?? !isClone;
       const entries = isBuilt ? builtEntries() : sourceEntries;
@@ -137,7 +141,7 @@ export function addPackageCommands(bench: Command): void {
       return runBench(options, command, (one) => measureImport(one, entries, what), false);
     });
   withBench(bench.command("testing"))
-    .description("what a test waits for: a cluster in its own process, and groups in it")
+    .description("time to start an in-process test cluster and to form groups in it")
     .action(({ kafka: _, against: __, ...options }: BenchCommandOptions, command: Command) =>
       runBench(options, command, measureTestCluster, false),
     );
@@ -166,8 +170,8 @@ interface CatchUpOptions {
 export function addCatchUpCommand(bench: Command): void {
   bench
     .command("catch-up")
-    .description("a replica that is far behind, under load and alone")
-    .option("--behind <mib>", "how far behind, in MiB", wholeNumber(1), 1_024)
+    .description("catch-up time of a lagging replica, and its effect on produce latency")
+    .option("--behind <mib>", "the replica's lag, in MiB", wholeNumber(1), 1_024)
     .option("--rate <mb>", "load in MB/s", wholeNumber(1), 4)
     .option("--ottla-warmup <n>", warmupText, wholeNumber(0), warmupSeconds)
     .option("--json", "print JSON instead of tables")
@@ -220,14 +224,14 @@ interface CleaningCommandOptions {
 export function addCleaningCommand(bench: Command): void {
   bench
     .command("cleaning")
-    .description("waits of those who write while logs are compacted, and while they are not")
-    .option("--dirty <mib>", "what there is to clean in each turn, in MiB a replica", wholeNumber(1), 512)
-    .option("--keys <n>", "different keys in it", wholeNumber(1), 50_000)
+    .description("produce latency with and without log compaction")
+    .option("--dirty <mib>", "data to compact in each turn, in MiB per replica", wholeNumber(1), 512)
+    .option("--keys <n>", "number of distinct keys", wholeNumber(1), 50_000)
     .option("--rate <mb>", "load in MB/s", wholeNumber(1), 4)
-    .option("--turns <n>", "turns of both", wholeNumber(1), 5)
-    .option("--seconds <n>", "length of the quiet part of a turn", wholeNumber(1), 20)
-    .option("--ottla-warmup <n>", `${warmupText} (${warmupSeconds}; quick 2)`, wholeNumber(0))
-    .option("--quick", "one short turn")
+    .option("--turns <n>", "number of turns", wholeNumber(1), 5)
+    .option("--seconds <n>", "seconds to measure without compaction in each turn", wholeNumber(1), 20)
+    .option("--ottla-warmup <n>", `${warmupText} (${warmupSeconds}; with --quick 2)`, wholeNumber(0))
+    .option("--quick", "run one short turn")
     .option("--json", "print JSON instead of tables")
     .action(benchCleaning);
 }
@@ -266,5 +270,5 @@ function showCleaning(result: CleaningResult): void {
   });
   const heads = ["quiet p50 ms", "quiet p99 ms", "cleaning p50 ms", "cleaning p99 ms", "failed"];
   print(`${table([...heads, "cleaned in ms", "MiB before", "MiB after"], cells)}\n`);
-  print(`p99 while cleaning ${p99Ratio}x of quiet (the middle of ${turns.length} turns)`);
+  print(`p99 while cleaning ${p99Ratio}x of quiet (median of ${turns.length} turns)`);
 }

@@ -140,7 +140,7 @@ function wholeMs(plan: PointsPlan, { names, flush }: Pick<ChosenSystems, "names"
   return ofEach.reduce((sum, ms) => sum + ms, 0);
 }
 
-/** Of a turn of the first system (0) or of the other one. */
+/** Turn durations for the first system (0) or the other one. */
 function timesOf({ times, otherMeasureMs }: PointsPlan, index: number): PointsPlan["times"] {
   return index === 0 ? times : { ...times, measureMs: otherMeasureMs ?? times.measureMs };
 }
@@ -209,14 +209,14 @@ async function chooseSystems(
   const least = Math.min(brokers, other?.brokers ?? brokers);
   const replicas = options.replicas ?? Math.min(3, least);
   if (replicas > least) {
-    throw new UsageError(`--replicas ${replicas}: there are ${least} brokers; it should be ${least} at most`);
+    throw new UsageError(`--replicas ${replicas}: there are ${least} brokers, so the maximum is ${least}`);
   }
   const first = options.name ?? productNames[existing?.cluster.system ?? "ottla"];
   const names = [first];
   const otherSystem = other?.cluster.system ?? (kafka === undefined ? null : "kafka");
   if (otherSystem !== null) names.push(options.againstName ?? otherName(productNames[otherSystem], first));
   if (names.length > 1 && names[0] === names[1]) {
-    throw new UsageError(`--name and --against-name are both "${first}"; they should differ`);
+    throw new UsageError(`--name and --against-name are both "${first}"; use different names`);
   }
   return {
     names,
@@ -260,7 +260,7 @@ async function reached(
     return await existingCluster({ bootstrap }, options);
   } catch (error) {
     const reason = error instanceof Error ? error.message : String(error);
-    throw new Error(`no cluster answers at ${bootstrap}: ${reason}; there should be one to measure`);
+    throw new Error(`no cluster answers at ${bootstrap}: ${reason}; check the address, or start the cluster`);
   }
 }
 
@@ -272,7 +272,7 @@ interface PointsPlan {
   brokers: number;
   pairs: number;
   times: { warmupMs: number; measureMs: number };
-  /** Of the other system's turns, if it differs. */
+  /** Measured time of the other system's turns, if it differs. */
   otherMeasureMs?: number;
   systemWarmupMs: Readonly<Record<"ottla" | "kafka", number>>;
   title: string;

@@ -1,5 +1,5 @@
 // core: reports of benchmarks: their types, which are also the JSON of --json, cells for tables, and
-// markdown.
+// Markdown.
 
 import { figure } from "../../base/svg.ts";
 import type { BenchRow, Side, SideName, Spread } from "../../bench/measure/row.ts";
@@ -37,7 +37,7 @@ export interface RunReport {
   points: readonly PointResult[];
 }
 
-/** The report without the counts of all waits. The curves contain the same in short form. */
+/** The report without its latency histograms, which the curves summarize. */
 export function reportJson(report: RunReport): unknown {
   const points = report.points.map((point) => ({
     ...point,
@@ -65,7 +65,7 @@ export function loadText(load: RunShape): string {
   const acks = load.acks === -1 ? "all" : String(load.acks);
   const rate =
     load.recordsPerSecond === null
-      ? `as fast as it goes (${load.depth} under way on each connection)`
+      ? `as fast as possible (${load.depth} in flight per connection)`
       : `${figure(load.recordsPerSecond)} records/s`;
   const readers = load.isGroup ? `${load.consumers} in one group` : `${load.consumers}, each reading all`;
   return [

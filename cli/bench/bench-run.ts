@@ -1,5 +1,4 @@
-// adapter: the options that measurements of `ottla bench` share, the systems that they run on, and what
-// happens to the rows.
+// adapter: what the `ottla bench` commands share: options, starting the systems, and reporting the rows.
 import { existsSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { fileURLToPath } from "node:url";
@@ -93,7 +92,7 @@ export const policies = ["os", "durable"] as const;
 
 /** Default limit: on a slow machine three Kafka brokers need five minutes to settle. */
 export const warmupSeconds = 360;
-export const warmupText = "seconds of load, at most, until it has settled and is measured";
+export const warmupText = "time limit for the warm-up, in seconds";
 
 export interface BenchCommandOptions {
   pairs?: number;
@@ -116,29 +115,23 @@ export interface BenchCommandOptions {
 
 export function withBench(command: Command): Command {
   return command
-    .option("--pairs <n>", "turns of each system (5; with --quick 1)", wholeNumber(1))
-    .option("--seconds <n>", "measured time of each turn (8; with --quick 2)", wholeNumber(1))
-    .option(
-      "--warmup <n>",
-      "seconds of load before each turn's clock starts (3; with --quick 1)",
-      wholeNumber(0),
-    )
+    .option("--pairs <n>", "turns per system (5; with --quick 1)", wholeNumber(1))
+    .option("--seconds <n>", "measured seconds per turn (8; with --quick 2)", wholeNumber(1))
+    .option("--warmup <n>", "seconds of unmeasured load before each turn (3; with --quick 1)", wholeNumber(0))
     .option("--connections <n>", "connections of the load generator", wholeNumber(1), 12)
-    .option("--depth <n>", "requests under way on each connection in a closed loop", wholeNumber(1), 1)
+    .option("--depth <n>", "requests in flight per connection at maximum load", wholeNumber(1), 1)
     .addOption(kafkaOption())
-    .option("--kafka-warmup <n>", `${warmupText} (${warmupSeconds}; quick 4)`, wholeNumber(0))
-    .option("--ottla-warmup <n>", `the same for Ottla (${warmupSeconds}; quick 2)`, wholeNumber(0))
-    .option("--touch-memory", "use all free memory once before: a virtual machine gets it at first use")
+    .option("--kafka-warmup <n>", `Kafka: ${warmupText} (${warmupSeconds}; with --quick 4)`, wholeNumber(0))
+    .option("--ottla-warmup <n>", `the same for Ottla (${warmupSeconds}; with --quick 2)`, wholeNumber(0))
+    .option("--touch-memory", "touch all free memory first; first access is slow on a new VM")
     .addOption(
-      new Option("--against <host:port,...>", "compare with a Kafka cluster that runs already").conflicts(
-        "kafka",
-      ),
+      new Option("--against <host:port,...>", "compare with a running Kafka cluster").conflicts("kafka"),
     )
-    .option("--data <folder>", "where data of both systems go, and are removed again", tmpdir())
-    .option("--built", "run the built package (npm run build) and not the sources")
-    .option("--quick", "a short run: one turn, short times")
-    .option("--report <file>", "write the tables as markdown there")
-    .option("--save <file>", "write the JSON there")
+    .option("--data <folder>", "where to keep the temporary data of both systems", tmpdir())
+    .option("--built", "run the built package (npm run build) instead of the sources")
+    .option("--quick", "run one short turn, to check that the benchmark works")
+    .option("--report <file>", "also write the tables to a Markdown file")
+    .option("--save <file>", "also write the results to a JSON file")
     .option("--json", "print JSON instead of tables");
 }
 
@@ -191,7 +184,7 @@ export function chosen<Value extends string>(
   const names = text.split(",");
   for (const name of names) {
     if (!all.some((one) => one === name)) {
-      throw new UsageError(`${option} "${name}" is not known; it should be one of ${all.join(", ")}`);
+      throw new UsageError(`${option} "${name}" is unknown; expected one of ${all.join(", ")}`);
     }
   }
   return all.filter((one) => names.includes(one));

@@ -18,11 +18,11 @@ const settings = { "log.retention.check.interval.ms": "1000" };
 export function addStreamsBenchCommand(bench: Command): void {
   const count = wholeNumber(1);
   withBench(bench.command("streams"))
-    .description("a stateless step, a count by key, and the time to the first result, beside Kafka Streams")
-    .option("--records <n>", "records that each pass processes (2,000,000; with --quick 200,000)", count)
-    .option("--keys <n>", "different keys", count, 10_000)
-    .option("--partitions <n>", "partitions of the topic", count, 4)
-    .option("--passes <n>", "passes of each case before the measurement (12; with --quick 1)", count)
+    .description("Streams: stateless map, count by key, and time to the first result")
+    .option("--records <n>", "records per pass (2,000,000; with --quick 200,000)", count)
+    .option("--keys <n>", "number of distinct keys", count, 10_000)
+    .option("--partitions <n>", "number of partitions", count, 4)
+    .option("--passes <n>", "warm-up passes per case (12; with --quick 1)", count)
     .action(benchStreams);
 }
 

@@ -45,7 +45,7 @@ export function showBench(report: BenchReport): void {
     ];
   });
   if (cells.length > 0) {
-    const head = ["", "flush", "system", "median (min-max)", ...extra, "ottla over it (min-max)", "turns"];
+    const head = ["", "flush", "system", "median (min-max)", ...extra, "ottla / other (min-max)", "turns"];
     print(table(head, cells));
   }
   for (const { row, reason } of report.missing) print(`left out: ${row}: ${reason}`);
@@ -91,7 +91,7 @@ export function showRun(report: RunReport): void {
   for (const line of [...unsteadyLines(report.points), ...failuresOf(report.points)]) print(line);
 }
 
-/** The report as markdown. */
+/** The report as Markdown. */
 export function runMarkdown(report: RunReport): string {
   const { head, rows } = runCells(report.points);
   const lines = [

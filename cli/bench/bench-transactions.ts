@@ -23,11 +23,11 @@ interface TransactionsOptions extends BenchCommandOptions {
 export function addTransactionsCommand(bench: Command): void {
   const count = wholeNumber(1);
   withFlush(bench.command("transactions"), "os,durable")
-    .description("one producer with and without transactions, small transactions, reads of committed records")
-    .option("--cases <name,...>", `of ${transactionCases.join(", ")} (all)`)
+    .description("cost of transactions for producers and read-committed consumers")
+    .option("--cases <name,...>", `any of ${transactionCases.join(", ")} (all)`)
     .option("--partitions <n>", "partitions that each transaction writes to", count, 6)
-    .option("--interval <ms>", "time between two commits", count, 100)
-    .option("--records <n>", "records of a small transaction", count, 100)
+    .option("--interval <ms>", "commit interval", count, 100)
+    .option("--records <n>", "records per small transaction", count, 100)
     .option("--fill <mib>", "size of the topic that is read (64; with --quick 8)", count)
     .action(benchTransactions);
 }

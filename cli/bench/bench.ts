@@ -42,26 +42,28 @@ const batchNames: readonly BatchName[] = ["16", "64", "single"];
 export function addBenchCommand(program: Command): void {
   const bench = program
     .command("bench")
-    .description("measure Ottla on this machine, alone or beside Apache Kafka in turns");
+    .description("benchmark Ottla on this machine, alone or compared with Apache Kafka");
   addRunCommand(bench);
   addSteadyCommand(bench);
   withShapes(bench.command("produce"))
-    .description("throughput of producing, in a closed loop")
+    .description("maximum produce throughput")
     .action((options: ProduceOptions, command: Command) =>
       runShapes(options, command, "1,3", measureThroughput),
     );
   withShapes(bench.command("latency"))
-    .description(
-      "waits of producing at a fixed rate (half of the weaker system's most), from the intended send",
+    .description("produce latency at a fixed rate, counted from when each request was due")
+    .option(
+      "--rate <n>",
+      "requests per second (default: half of the slower system's maximum)",
+      wholeNumber(1),
     )
-    .option("--rate <n>", "requests a second, and not half of the most", wholeNumber(1))
     .action((options: ProduceOptions, command: Command) =>
       runShapes(options, command, "3", (one, clusters, shape) =>
         measureLatency(one, clusters, shape, options.rate ?? null),
       ),
     );
   withShapes(bench.command("ceilings"))
-    .description("shares of what bare programs get out of this machine: over TCP and over gRPC (flush os)")
+    .description("throughput compared with minimal TCP and gRPC programs (flush policy os)")
     .action(({ kafka: _, against: __, ...options }: ProduceOptions, command: Command) =>
       runShapes({ ...options, flush: "os" }, command, "1,3", (one, [ottla], shape) =>
         measureCeilings(one, ottla!, shape, options.data),
@@ -85,8 +87,8 @@ function withShapes(command: Command): Command {
   return withBench(command)
     .option("--replicas <n,...>", "1 (acks=1), 3 (acks=all) or both")
     .option("--flush <policy,...>", "os, durable or both (Kafka: flush.messages=1 for durable)")
-    .option("--batch <size,...>", "16, 64 (KiB of 1 KiB records) or single (one 1 KiB record a request)")
-    .option("--partitions <n>", "partitions of the topic", wholeNumber(1), 6);
+    .option("--batch <size,...>", "16, 64 (KiB of 1 KiB records) or single (one 1 KiB record per request)")
+    .option("--partitions <n>", "number of partitions", wholeNumber(1), 6);
 }
 
 async function runShapes(
@@ -123,18 +125,18 @@ interface FetchOptions extends FlushOptions {
 
 function addSteadyCommands(bench: Command): void {
   withFlush(bench.command("fetch"), "os")
-    .description("throughput of one consumer that reads what is in the page cache")
-    .option("--fill <mib>", "what the partition holds, in MiB", wholeNumber(1), 256)
+    .description("fetch throughput of one consumer, from the page cache")
+    .option("--fill <mib>", "size of the partition, in MiB", wholeNumber(1), 256)
     .action(benchFetch);
   withFlush(bench.command("end-to-end"), "os,durable")
-    .description("from the intended send of a record until a consumer has it, in an open loop")
+    .description("latency from producer to consumer at a fixed rate")
     .option("--replicas <n,...>", "1 (acks=1), 3 (acks=all) or both", "1,3")
-    .option("--partitions <n>", "partitions of the topic", wholeNumber(1), 6)
-    .option("--rate <n>", "records a second, which both systems should keep up with", wholeNumber(1), 250)
+    .option("--partitions <n>", "number of partitions", wholeNumber(1), 6)
+    .option("--rate <n>", "records per second; both systems must be able to sustain it", wholeNumber(1), 250)
     .action(benchEndToEnd);
   withFlush(bench.command("many"), "os,durable")
-    .description("many partitions at once: created and led, and one record to each")
-    .option("--partitions <n>", "how many", wholeNumber(1), 1_000)
+    .description("time to create many partitions and write one record to each")
+    .option("--partitions <n>", "number of partitions", wholeNumber(1), 1_000)
     .action((options: FlushOptions & { partitions: number }, command: Command) => {
       const wanted = { brokers: [3], flush: chosen(options.flush, policies, "--flush") };
       const { partitions } = options;
@@ -143,9 +145,9 @@ function addSteadyCommands(bench: Command): void {
       );
     });
   withFlush(bench.command("idle"), "durable")
-    .description("CPU of three brokers that have nothing to do (--seconds is 20 here)")
-    .option("--partitions <n,...>", "how many partitions they hold", numbers, [0, 100, 1_000])
-    .option("--settle <n>", "seconds of rest before the clock starts (10; with --quick 2)", wholeNumber(0))
+    .description("CPU use of three idle brokers (--seconds defaults to 20)")
+    .option("--partitions <n,...>", "partition counts to measure", numbers, [0, 100, 1_000])
+    .option("--settle <n>", "seconds to wait before measuring (10; with --quick 2)", wholeNumber(0))
     .action(benchIdle);
 }
 

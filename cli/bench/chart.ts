@@ -1,5 +1,5 @@
 // core: draws a line chart as inline SVG, with axes, a legend and the spread of each point. The page defines
-// colours and fonts, for light and dark.
+// colors and fonts, for light and dark.
 import {
   type Attributes,
   element,
@@ -24,7 +24,7 @@ export interface ChartPoint {
 
 export interface ChartSeries {
   name: string;
-  /** Index of the colour in the page's style, from 0. `dash` is the index of the line style. */
+  /** Index of the color in the page's style, from 0. `dash` is the index of the line style. */
   colour: number;
   dash: number;
   points: readonly ChartPoint[];
@@ -166,7 +166,7 @@ function dashOf({ dash }: ChartSeries): Attributes {
   return pattern === "" ? {} : { "stroke-dasharray": pattern };
 }
 
-/** In lines below the title, as many as it takes. */
+/** Lays the legend out below the title, on as many lines as it needs. */
 function legendOf(series: readonly ChartSeries[]): { parts: string[]; lines: number } {
   const parts: string[] = [];
   const left = inner.left - 44;

@@ -91,7 +91,7 @@ describe("how systems flush", () => {
     [[ottla("a:1", "durable"), ottla("b:1", "os")], null, "a:1 flushes durable and the one at b:1 os"],
     [[ottla("b:1", "os")], ["durable"], "--flush durable: the cluster at b:1 runs with os"],
     [[ottla("b:1", "os")], both, "--flush os,durable"],
-    [[ottla("a:1", null)], null, "the brokers at a:1 do not flush alike"],
+    [[ottla("a:1", null)], null, "the brokers at a:1 have different flush policies"],
   ])("is refused where it differs: %j", (running, asked, text) => {
     expect(() => flushOfAll(running, asked, both)).toThrow(UsageError);
     expect(() => flushOfAll(running, asked, both)).toThrow(text);

@@ -1,5 +1,5 @@
 // core: turns the options of a load into a load, and decides with which flush policy the systems of a
-// comparison run. Options that do not fit together are wrong usage.
+// comparison run. Conflicting options are a usage error.
 import type { CompressionName } from "../../base/ports/codecs.ts";
 import { batchBytesOf, recordsInBatch } from "../../bench/load/batches.ts";
 import type { RunShape } from "../../bench/run/run-types.ts";
@@ -54,7 +54,7 @@ export function runShapeOf(
   const { recordSize, batchSize, codec, producers, depth, consumers, replicas } = options;
   const { group: isGroup = false, rate = null } = options;
   if (isGroup && consumers === 0) {
-    throw new UsageError("--group: there are no consumers to be a group; give --consumers N too");
+    throw new UsageError("--group needs consumers; add --consumers N");
   }
   const recordsPerBatch =
     options.recordsPerBatch ?? recordsInBatch(Math.min(batchSize, batchBytesMax), recordSize);
@@ -105,12 +105,14 @@ export function flushOfAll(
   if (first === undefined) return asked ?? preset;
   for (const { bootstrap, flushPolicy } of [first, ...others]) {
     if (flushPolicy === null) {
-      throw new UsageError(`the brokers at ${bootstrap} do not flush alike; ${remedy} alike for all of them`);
+      throw new UsageError(
+        `the brokers at ${bootstrap} have different flush policies; for each broker, ${remedy}`,
+      );
     }
     if (flushPolicy !== first.flushPolicy) {
       throw new UsageError(
         `the cluster at ${first.bootstrap} flushes ${first.flushPolicy} and the one at ${bootstrap} ` +
-          `${flushPolicy}: their figures are not to be compared; to make one like the other, ${remedy}`,
+          `${flushPolicy}: their figures are not comparable; to change one, ${remedy}`,
       );
     }
   }

@@ -87,7 +87,7 @@ describe("the bar", () => {
     bar.end();
     expect(written).toHaveLength(4);
     const [starting, warming, ...measuring] = written;
-    expect(starting).toMatch(/starting what is measured {2}then 20 s\n$/);
+    expect(starting).toMatch(/starting the clusters {2}then 20 s\n$/);
     expect(warming).toMatch(/Ottla warms up {2}then 20 s\n$/);
     for (const text of measuring) expect(text).toMatch(/^\[[#-]{20}\].* left {2}Ottla: measuring\n$/);
   });

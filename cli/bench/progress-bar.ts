@@ -44,7 +44,7 @@ export class ProgressBar implements RunWatcher {
 
   begin(turns: number, turnMs: number): void {
     this.end();
-    const warming = "starting what is measured";
+    const warming = "starting the clusters";
     this.#state = { ...this.#state, warming, turns, turnsDone: 0, doneMs: 0, plannedTurnMs: turnMs };
     this.#timer = setInterval(() => this.#draw(), this.#output.isTTY ? lineMs : plainLineMs);
     this.#timer.unref();

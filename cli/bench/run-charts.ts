@@ -1,5 +1,5 @@
-// core: the charts of a run: throughput, waits, CPU and memory by number of partitions, and each point over
-// time. Each system has the same colour in all charts. The second flush policy is dashed.
+// core: the charts of a run: throughput, latency, CPU and memory by number of partitions, and each point over
+// time. Each system has the same color in all charts. The second flush policy is dashed.
 
 import { figure, type Tick } from "../../base/svg.ts";
 import { median, type Spread } from "../../bench/measure/row.ts";
@@ -36,12 +36,12 @@ export function overviewCharts(points: readonly PointResult[]): Chart[] {
   ): Chart => ({ title, x, y, series: againstPartitions(points, counts, spreadOf) });
   const all = [
     chart("Throughput", mbPerSecond, (summary) => summary.megabytesPerSecond),
-    chart("Wait for the answer, p99", waitAxis("log"), (summary) => summary.waits?.p99Ms),
+    chart("Latency, p99", waitAxis("log"), (summary) => summary.waits?.p99Ms),
     chart("Consumers: throughput", mbPerSecond, (summary) => summary.readers?.megabytesPerSecond),
     chart("End to end, p99", waitAxis("log"), (summary) => summary.readers?.waits.p99Ms),
     chart("CPU of all brokers", cpuAxis, (summary) => summary.cpuPercent),
     chart("Memory of the largest broker", memoryAxis, (summary) => summary.mebibytesMax),
-    ...ratioCharts(points, counts, x, chart("CPU for a GB", cpuCostAxis, cpuCost)),
+    ...ratioCharts(points, counts, x, chart("CPU per GB", cpuCostAxis, cpuCost)),
   ];
   return all.filter(isFilled);
 }
@@ -49,7 +49,7 @@ export function overviewCharts(points: readonly PointResult[]): Chart[] {
 const mbPerSecond: Axis = { label: "MB/s", scale: "linear" };
 const cpuAxis: Axis = { label: "% of a core", scale: "linear" };
 const memoryAxis: Axis = { label: "MiB", scale: "linear" };
-const cpuCostAxis: Axis = { label: "CPU seconds a GB", scale: "linear" };
+const cpuCostAxis: Axis = { label: "CPU seconds per GB", scale: "linear" };
 const seconds: Axis = { label: "seconds", scale: "linear" };
 const waitAxis = (scale: "log" | "linear"): Axis => ({ label: "ms (log scale)", scale });
 
@@ -84,13 +84,13 @@ function ratesOf({ turns }: SideResult): RateSample[][] {
   });
 }
 
-/** Charts of one point: rates over time, and the distribution of waits. */
+/** Charts of one point: rates over time, and the distribution of latency. */
 export function pointCharts(point: PointResult): Chart[] {
   const whole = point.sides.filter(({ turns }) => turns.length > 0);
   const all: Chart[] = [
     { title: "Throughput over time", x: seconds, y: mbPerSecond, series: whole.flatMap(rateSeries) },
     {
-      title: "Waits: what share stays within",
+      title: "Latency distribution",
       x: { label: "percent of requests", scale: "tail", ticks: ticksWithin(whole) },
       y: waitAxis("log"),
       series: whole.flatMap(curveSeries),
@@ -140,7 +140,7 @@ function againstPartitions(
   });
 }
 
-/** A log axis cannot show 0, and no wait is that short. */
+/** A log axis cannot show 0, and no latency is that short. */
 function spreadPoint(x: number, spread: Spread | null | undefined): ChartPoint {
   if (!spread || !(spread.median > 0)) return { x, y: null };
   return { x, y: spread.median, low: Math.max(spread.min, spread.median / 1_000), high: spread.max };
@@ -180,7 +180,7 @@ function ratioCharts(
           return spreadPoint(partitions, point?.ratios.find((one) => one.over === over)?.[key]);
         });
         const name = flushes.length === 1 ? key : `${key}, ${flush}`;
-        // Colours that no system has.
+        // Colors that no system has.
         return { name, colour: 2 + colour, dash, points: drawn, hasDots: true };
       }),
     );

@@ -123,8 +123,8 @@ describe("a report", () => {
   it("has both systems in every chart, against partitions and over time", () => {
     const overview = overviewCharts(report.points);
     expect(overview.map(({ title }) => title)).toEqual([
-      ...["Throughput", "Wait for the answer, p99", "Consumers: throughput", "End to end, p99"],
-      ...["CPU of all brokers", "Memory of the largest broker", "Ottla over Kafka <4>", "CPU for a GB"],
+      ...["Throughput", "Latency, p99", "Consumers: throughput", "End to end, p99"],
+      ...["CPU of all brokers", "Memory of the largest broker", "Ottla over Kafka <4>", "CPU per GB"],
     ]);
     for (const { title, series } of overview.filter(({ mark }) => mark === undefined)) {
       const drawn = series.map(({ name, points }) => [name, points.map(({ y }) => y !== null)]);
@@ -148,7 +148,7 @@ describe("a report", () => {
     expect(failuresOf(report.points)).toEqual(["failed: Kafka <4>, 24 partitions, flush os: it <went> away"]);
     expect(loadText(report.load)).toBe(
       "records of 1,000 bytes; 16 records a batch, lz4; acks=all; 3 replicas; " +
-        "4 producers, as fast as it goes (1 under way on each connection); consumers: 2, each reading all",
+        "4 producers, as fast as possible (1 in flight per connection); consumers: 2, each reading all",
     );
   });
 

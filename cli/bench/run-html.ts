@@ -42,7 +42,7 @@ export function runHtml(report: RunReport): string {
 function facts({ date, ottla, machine, systems, warmUps, load, pairs, command }: RunReport): string {
   const turns = pairs === 1 ? "one turn of each" : `${pairs} turns of each, A B A B`;
   const [measured, warmed] = [load.measureMs, load.warmupMs].map((ms) => `${figure(ms / 1_000)} s`);
-  const warm = `${measured} of each measured after ${warmed} of load`;
+  const warm = `each measured for ${measured} after ${warmed} of warm-up`;
   const all = [
     ["Date", date.replace("T", " ").replace(/\.\d+Z$/, " UTC")],
     ["Machine", machineLine(machine)],
@@ -144,30 +144,30 @@ function pointSection(point: PointResult): string {
 function notes({ load, pairs }: RunReport): string {
   const waits =
     load.recordsPerSecond === null
-      ? "A wait is from the sending of a request until its answer; as many requests are under way as there " +
-        "are connections, so it grows with the load."
-      : "A wait is from when a request was due, whether or not it could be sent then, until its answer.";
-  const middle = "A figure is the middle of its turns, with the least and the most behind it or as a bar";
-  const most = "max is the longest wait of all turns";
-  const ratio = "a ratio is the middle of the ratios of the pairs";
+      ? "Latency runs from sending a request to its response. Every connection is kept busy, " +
+        "so latency grows with the load."
+      : "Latency runs from when a request was due, even if it was sent later, to its response.";
+  const middle = "Each figure is the median of its turns, with the range in parentheses or as a bar";
+  const most = "max is the highest latency of any turn";
+  const ratio = "a ratio is the median of the pairs' ratios";
   const acknowledged = load.steady
-    ? "what was acknowledged and is not there is missing"
-    : "they are those that were acknowledged";
-  const counted = load.acks === 0 ? "all that were sent are there" : acknowledged;
+    ? "acknowledged records that were not found are reported as missing"
+    : "the count matched the acknowledged records";
+  const counted = load.acks === 0 ? "the count matched the records sent" : acknowledged;
   return [
     "<footer>",
     load.acks === 0
-      ? "<p>With acks=0 nothing is answered, and there are no waits.</p>"
+      ? "<p>With acks=0 there are no responses, so latency is not measured.</p>"
       : `<p>${waits} MB are 10<sup>6</sup> bytes of values, before compression.</p>`,
     pairs > 1
       ? `<p>${middle}; ${most}; ${ratio}.</p>`
-      : "<p>One turn: how much it varies from turn to turn is not known.</p>",
+      : "<p>There was only one turn, so the variation is unknown.</p>",
     `<p>After each turn the records in the topic were counted: ${counted}.</p>`,
     "</footer>",
   ].join("\n");
 }
 
-/** The first two colours are for systems, the others for figures that compare them. */
+/** The first two colors are for systems, the others for figures that compare them. */
 const light = ["#1f5fd1", "#d4631a", "#1f8a5f", "#9b3fb5", "#b3261e", "#6b7280"];
 const dark = ["#6ea8fe", "#ffa45c", "#5fd3a0", "#d79af0", "#ff8a80", "#a3aab5"];
 

@@ -76,7 +76,7 @@ describe("ottla bench", () => {
     const args = ["all", "--only", "start,memory", "--quick"];
     const { code, output } = await interrupted(args, (text) => text.includes("== memory"));
     expect(code, output).toBe(1);
-    expect(output).toContain("stopped; measured until then: 0 of 2");
+    expect(output).toContain("stopped after 0 of 2 benchmarks");
     expect(output).not.toContain("== start");
   });
 
@@ -96,7 +96,7 @@ describe("ottla bench", () => {
     const at = ["run", "--bootstrap", cluster.bootstrap, ...load];
     const { code, output } = await interrupted(at, isWriting);
     expect(code, output).toBe(1);
-    expect(output).toMatch(/stopping, and removing topic bench-/);
+    expect(output).toMatch(/stopping and removing topic bench-/);
     expect(output).not.toContain("left behind");
     expect(await admin.listTopics()).toEqual([]);
     expect(await admin.listGroups()).toEqual([]);
@@ -301,7 +301,7 @@ describe("ottla bench", () => {
     const behind = (await bench("run", "--bootstrap", bootstrap, ...fast)).json() as {
       points: PointResult[];
     };
-    expect(behind.points[0]!.sides[0]!.failed).toMatch(/\d records\/s were taken of the 9000000 that/);
+    expect(behind.points[0]!.sides[0]!.failed).toMatch(/\d of the requested 9000000 records\/s/);
     const wrong = await bench("run", "--bootstrap", bootstrap, "--replicas", "4");
     expect(wrong.code).toBe(2);
     expect(wrong.output).toContain("there are 3 brokers");
