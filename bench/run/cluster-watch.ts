@@ -125,7 +125,7 @@ export class ClusterWatch {
 /** Tries again until it succeeds, because a stopped broker answers late. */
 async function retried<Answer>(what: string, read: () => Promise<Answer>): Promise<Answer> {
   let answer: Answer | undefined;
-  await until(what, giveUpMs, async () => {
+  await until(`${what} can be read`, giveUpMs, async () => {
     answer = await read();
     return true;
   });

@@ -3,6 +3,7 @@
 import { tmpdir } from "node:os";
 import { type Command, InvalidArgumentError, Option } from "commander";
 import { measurePartitions } from "../../bench/partitions.ts";
+import { withConnection } from "../commands/connection.ts";
 import { wholeNumber } from "../commands/options.ts";
 import { UsageError } from "../usage-error.ts";
 import { type PointsOptions, runPoints } from "./bench-points.ts";
@@ -138,8 +139,11 @@ function withSystems(command: Command): void {
 }
 
 function withReport(command: Command): Command {
-  return command
-    .option("--bootstrap <host:port,...>", "measure this Ottla or Kafka cluster instead of starting one")
+  const bootstrap = new Option(
+    "--bootstrap <host:port,...>",
+    "measure this Ottla or Kafka cluster instead of starting one",
+  );
+  return withConnection(command, bootstrap)
     .option("--metrics <host:port,...>", "HTTP listeners of remote brokers, in order of broker id")
     .option("--title <text>", "title of the report")
     .option("--name <text>", "name of the measured system in the report (Ottla)")

@@ -16,6 +16,7 @@ import type { BenchCluster } from "../../bench/systems/bench-cluster.ts";
 import { type ExistingCluster, existingCluster } from "../../bench/systems/clusters.ts";
 import { writing } from "../../bench/warm-cluster.ts";
 import type { WarmUp } from "../../bench/warm-up.ts";
+import { type CommandConnection, connectionOf } from "../commands/connection.ts";
 import { ClusterFolder } from "../launch/cluster-folder.ts";
 import { spanText } from "../output/amounts.ts";
 import { checkFiles, printJson, type ReportFiles, writeFiles } from "../output/print.ts";
@@ -201,7 +202,8 @@ async function chooseSystems(
   }
   const startKafka = kafkaStarter(kafka, data);
   const existing = await existingOf(options);
-  const other = against === undefined ? null : await reached(against, {});
+  // The connection flags describe the measured cluster, so the other one does not get them.
+  const other = against === undefined ? null : await reached({ bootstrap: against }, {});
   const running = [existing, other].flatMap((one) => (one === null ? [] : [runningSystem(one)]));
   const preset = existing?.cluster.system === "kafka" ? ["os"] : plan.flushPreset;
   const flush = flushOfAll(running, plan.flush, preset);
@@ -241,11 +243,12 @@ function otherName(name: string, first: string): string {
 }
 
 /** Null if no cluster runs and a new one is to be started. */
-async function existingOf({ bootstrap, data, metrics }: SystemOptions): Promise<ExistingCluster | null> {
+async function existingOf(options: SystemOptions): Promise<ExistingCluster | null> {
+  const { bootstrap, data, metrics } = options;
   const file = new ClusterFolder(data).read();
   const at = bootstrap ?? file?.bootstrap;
   if (at === undefined) return null;
-  return await reached(at, {
+  return await reached(connectionOf({ ...options, bootstrap: at }), {
     known: file?.brokers ?? [],
     ...(metrics === undefined ? {} : { metrics: metrics.split(",") }),
     ...(file?.bootstrap === at ? { folder: data } : {}),
@@ -253,14 +256,14 @@ async function existingOf({ bootstrap, data, metrics }: SystemOptions): Promise<
 }
 
 async function reached(
-  bootstrap: string,
+  connection: CommandConnection,
   options: Parameters<typeof existingCluster>[1],
 ): Promise<ExistingCluster> {
   try {
-    return await existingCluster({ bootstrap }, options);
+    return await existingCluster(connection, options);
   } catch (error) {
     const reason = error instanceof Error ? error.message : String(error);
-    throw new Error(`no cluster answers at ${bootstrap}: ${reason}; check the address, or start the cluster`);
+    throw new Error(`no cluster answers at ${connection.bootstrap}: ${reason}; check the address`);
   }
 }
 

@@ -150,10 +150,10 @@ async function oneRound(run: Run, number: number, topic: string): Promise<Failov
   const { victim, replicas } = planFailover(options.choice, controller, ids, Math.random);
   run.topics.push(topic);
   await placeTopic(admin, "ottla", topic, replicas);
-  const numbered = await NumberedWrites.begin(connection.bootstrap.split(",")[0]!, topic);
+  const numbered = await NumberedWrites.begin(connection, topic);
   run.written.push({ topic, writes: numbered });
-  const writer = new OneWriter(connection.bootstrap, topic, numbered);
-  const watch = new PartitionWatch(connection.bootstrap, topic);
+  const writer = new OneWriter(connection, topic, numbered);
+  const watch = new PartitionWatch(connection, topic);
   const failure = new BrokerFailure(target, victim, options);
   try {
     const readers = nodes.filter(({ id }) => id !== victim).map((node) => new TimelineReader(node));

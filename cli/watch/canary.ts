@@ -38,7 +38,7 @@ export class Canary {
   /** `connection.bootstrap` lists every broker, because any of them may have to name the new leader. */
   constructor(admin: Admin, connection: CommandConnection) {
     this.#admin = admin;
-    this.#writer = new OneWriter(connection.bootstrap, canaryTopic, this.#writes());
+    this.#writer = new OneWriter(connection, canaryTopic, this.#writes());
   }
 
   state(nowMs: number): CanaryState {
