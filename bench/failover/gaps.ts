@@ -59,7 +59,12 @@ export async function gapOf(options: {
 /** Waits until this many more records are acknowledged. */
 export async function writes(writer: OneWriter, count: number, signal?: AbortSignal): Promise<void> {
   const wanted = writer.gaps.acknowledged + count;
-  await until(`${count} writes are acknowledged`, giveUpMs, async () => writer.gaps.acknowledged >= wanted, signal);
+  await until(
+    `${count} writes are acknowledged`,
+    giveUpMs,
+    async () => writer.gaps.acknowledged >= wanted,
+    signal,
+  );
 }
 
 /** The load of `bench steady` with its defaults. */

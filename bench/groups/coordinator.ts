@@ -159,7 +159,11 @@ async function gapOf(
   })();
   const furtherCommits = async (): Promise<void> => {
     const wanted = gaps.acknowledged + commitsAround;
-    await until(`${commitsAround} commits are acknowledged`, readyMs, async () => gaps.acknowledged >= wanted);
+    await until(
+      `${commitsAround} commits are acknowledged`,
+      readyMs,
+      async () => gaps.acknowledged >= wanted,
+    );
   };
   try {
     await furtherCommits();

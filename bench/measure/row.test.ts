@@ -79,7 +79,7 @@ describe("turns", () => {
   it("take the mean of the two in the middle", () => {
     expect(median([4, 1, 3, 2])).toBe(2.5);
     expect(spread([3, 1, 2])).toEqual({ median: 2, min: 1, max: 3 });
-    expect(() => median([])).toThrow("no values");
+    expect(() => median([])).toThrow("empty list");
   });
 });
 
