@@ -1,6 +1,7 @@
 // adapter: the public entry, `import { source, sink } from "ottla/connect"`.
 
 import { onStopSignal } from "../base/real/stop-signals.ts";
+import { untilAborted } from "../base/with-timeout.ts";
 import { pickConnection } from "../client/core.ts";
 import type { InitialState } from "./config/properties.ts";
 import type { Connector } from "./connector.ts";
@@ -94,15 +95,13 @@ export async function runConnector(connector: Connector, options: RunConnectorOp
     onError: reject,
   });
   const ignoreSignals = onStopSignal(resolve);
-  signal?.addEventListener("abort", () => resolve(), { once: true });
-  if (signal?.aborted) resolve();
   try {
     await worker.put({
       name,
       config: { ...configTexts(config), name, "connector.class": name },
       initialState,
     });
-    await promise;
+    await untilAborted(signal, promise);
   } finally {
     ignoreSignals();
     await worker.close();
