@@ -145,9 +145,12 @@ export class PageRunner implements AsyncDisposable {
   async #startBrokers(line: string): Promise<void> {
     const { ports, hasBrokers } = this.#surroundings;
     if (hasBrokers) return;
-    const port = ports.get(9092);
-    this.#start(`${line} --port ${port}`, "background");
-    await this.#execute("npx ottla cluster status --wait 30", false);
+    const dev = this.#start(`${line} --port ${ports.get(9092)}`, "background");
+    // Waiting for the port would not do: if another cluster took it first, the page would run against that.
+    await this.#expect
+      .poll(() => dev.isClosed || dev.stdout.includes("ready bootstrap="), patience)
+      .toBe(true);
+    this.#expect(dev.child.exitCode, dev.output).toBeNull();
   }
 
   async #execute(line: string, isBackground: boolean): Promise<void> {

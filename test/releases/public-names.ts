@@ -35,7 +35,7 @@ function nameOf({ name }: TypeSymbol): string {
   return name.replace(/^.*@(\w+)@\d+$/, "[Symbol.$1]");
 }
 
-/** By entry: what its bundle exports at run time. The types alone do not show that a class can be imported. */
+/** What each entry exports at run time. The types alone do not show that a class can be imported. */
 function exportedValues(project: string): Record<string, string[]> {
   const fields = entries.map((entry) => `"${entry}": Object.keys(await import("${entry}"))`);
   const script = `console.log(JSON.stringify({ ${fields.join(", ")} }))`;

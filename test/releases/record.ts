@@ -1,4 +1,4 @@
-// entry: `node test/releases/record.ts COMMIT` records a release in a folder beside this file: its examples,
+// test: `node test/releases/record.ts COMMIT` records a release in a folder beside this file: its examples,
 // its exported names, and its commands. Run it once per release, and never edit the result.
 import { cpSync, mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
