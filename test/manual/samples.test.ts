@@ -30,7 +30,7 @@ beforeAll(() => {
   packed = pack();
 }, 300_000);
 
-afterAll(() => packed?.remove());
+afterAll(() => packed?.remove(), 300_000);
 
 /** The page's TypeScript blocks as files, padded so that an error has the line number of the page. */
 function typedFiles(page: Page): Record<string, string> {

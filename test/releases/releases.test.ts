@@ -23,7 +23,7 @@ beforeAll(() => {
   packed = pack();
 }, 300_000);
 
-afterAll(() => packed?.remove());
+afterAll(() => packed?.remove(), 300_000);
 
 describe.each(releases)("the release %s", { timeout: 200_000 }, (release) => {
   const recorded = (file: string): string => readFileSync(join(import.meta.dirname, release, file), "utf8");
