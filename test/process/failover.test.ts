@@ -137,7 +137,7 @@ describe("ottla failover", () => {
     expect(await refusal("--kill", "boss")).toEqual([2, expect.stringContaining('--kill is "boss"')]);
     expect(await refusal("--kill", "leader", "--pause", "--stop")).toEqual([
       2,
-      expect.stringContaining("--pause and --stop were given"),
+      expect.stringContaining("--pause and --stop cannot be combined"),
     ]);
     expect(await refusal("--kill", "leader", "--data", "/nowhere")).toEqual([
       2,
