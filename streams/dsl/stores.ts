@@ -22,7 +22,7 @@ export interface StoreOptions<Key, Value> {
 export interface StoreDefinition<Key, Value> {
   readonly spec: StoreSpec;
   /** For the compiler only. */
-  readonly entries?: KeyValueStore<Key, Value>;
+  readonly rows?: KeyValueStore<Key, Value>;
 }
 
 /** The stores as `open` receives them. */

@@ -523,7 +523,7 @@ export interface Table<Key, Value, Lacks = Unchecked> {
 /** A table that every instance holds in full, so that a record can be joined with any of its entries. */
 export interface GlobalTable<Key, Value> {
   /** For the compiler only. */
-  readonly entry?: readonly [Key, Value];
+  readonly row?: readonly [Key, Value];
   /** The name of its topic. */
   readonly name: string;
 }

@@ -12,9 +12,6 @@ const releases = readdirSync(import.meta.dirname, { withFileTypes: true })
   .map(({ name }) => name);
 const tools = ["typescript", "@types/node", "vitest", "testcontainers"];
 
-/** Renamed since f302874. They only carry type parameters for the compiler, and never had a value. */
-const phantomMembers = ["ottla/streams GlobalTable: row", "ottla/streams StoreDefinition: rows"];
-
 const success = { status: 0, output: "" };
 
 let packed: PackageFolder;
@@ -39,7 +36,7 @@ describe.each(releases)("the release %s", { timeout: 200_000 }, (release) => {
 
   it("has no export, member or option that the package lacks", () => {
     const missing = missingNames(recorded("exports.txt"), exportedNames(project("exports").path));
-    expect(missing.filter((name) => !phantomMembers.includes(name))).toEqual([]);
+    expect(missing).toEqual([]);
   });
 
   it("has no command or flag that the package lacks", async () => {
