@@ -97,7 +97,7 @@ export class PipelineHandler<T extends AnyTopic> {
     how: { readonly attempts: number; readonly canRetry: boolean },
   ): Promise<Handled> {
     const { env, settings } = this.#deps;
-    const { onEvent = null } = settings.consumer;
+    const { onEvent = null } = { ...settings.connection, ...settings.consumer };
     const { topic, partition, offset } = raw;
     const { attempts } = how;
     const stopAt = (what: string, cause: unknown): HandlerError =>

@@ -147,6 +147,31 @@ describe("a pipeline", () => {
     });
   });
 
+  it.each([
+    { consumer: false, expected: ["pipeline"] },
+    { consumer: true, expected: ["consumer"] },
+  ])("reports a failed record to onEvent (overridden by the consumer: $consumer)", async (row) => {
+    const stage = new TransactionStage("newer");
+    stage.write("in", 0, numbers(2));
+    const heardBy: string[] = [];
+    const listener = (name: string) => (event: ClientEvent) => {
+      if (event.kind === "recordSkipped") heardBy.push(name);
+    };
+    const pipeline = start(stage, {
+      onError: skip(),
+      each: (record, output) => {
+        if (record.value === "v0") throw new Error("broken");
+        copy(record, output);
+      },
+      onEvent: listener("pipeline"),
+      consumer: row.consumer ? { onEvent: listener("consumer") } : {},
+    });
+    await stage.until(() => stage.committed().length === 1);
+    pipeline.stop();
+    expect(await stage.world.run(pipeline.ended)).toBeNull();
+    expect(heardBy).toEqual(row.expected);
+  });
+
   it("skips what does not fit its types, and says which records do not", async () => {
     const stage = new TransactionStage("newer");
     const orders = topic("in", { value: json<{ id: number }>() });
