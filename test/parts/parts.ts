@@ -202,6 +202,22 @@ const named: readonly Part[] = [
     seconds: 150,
   },
   {
+    name: "security",
+    about: "secured clusters of real processes: TLS, logins, ACLs, quotas, and securing a cluster under load",
+    files: ["test/security/**/*.process.test.ts"],
+    needs: [],
+    covers: ["services/security/", "proto/security/", "base/real/tls/", "test/security/"],
+    seconds: 200,
+  },
+  {
+    name: "security-clients",
+    about: "other clients against a secured Ottla, and Ottla's client against a secured Apache Kafka",
+    files: ["test/security/**/*.interop.test.ts"],
+    needs: ["kcat", "clients"],
+    covers: ["services/security/", "proto/security/", "client/connection/"],
+    seconds: 200,
+  },
+  {
     name: "commands",
     about: "commands against real clusters: bad input, metrics, watch, bench, and how they end",
     files: [
