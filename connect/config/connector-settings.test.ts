@@ -35,3 +35,23 @@ it.each([
   const { problems } = readConnectorSettings(knownConnectors.find(name)!, config, { config: {}, transforms });
   expect(problems.get(key)).toContain(`mean ${meant}?`);
 });
+
+it.each([
+  ["file-source", "topic"],
+  ["folder-source", "topic"],
+  ["s3-source", "topic"],
+  ["generator", "kafka.topic"],
+  ["http-source", "kafka.topic"],
+  ["http-source", "topic"],
+])("%s refuses an invalid %s, unless a transform may rename it", (name, key) => {
+  const problem = (config: Record<string, string>) =>
+    readConnectorSettings(knownConnectors.find(name)!, config, { config: {}, transforms }).problems.get(key);
+  expect(problem({ [key]: "other # comment" })).toContain("a topic name has up to 249");
+  expect(problem({ [key]: "other" })).toBeUndefined();
+  const router = {
+    "transforms.r.type": "RegexRouter",
+    "transforms.r.regex": ".*",
+    "transforms.r.replacement": "t",
+  };
+  expect(problem({ [key]: "a b", transforms: "r", ...router })).toBeUndefined();
+});

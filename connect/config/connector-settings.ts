@@ -4,7 +4,13 @@ import { ConfigError, DataError } from "../errors.ts";
 import { type Config, type Findings, readOptions } from "../options.ts";
 import type { ConnectorType } from "./connector-types.ts";
 import { frameworkTable } from "./framework-options.ts";
-import { type FrameworkSettings, isFrameworkKey, readFrameworkSettings } from "./framework-settings.ts";
+import {
+  type FrameworkSettings,
+  isFrameworkKey,
+  isTopicName,
+  readFrameworkSettings,
+  topicNameRule,
+} from "./framework-settings.ts";
 import { readRecordSteps, type WorkerContext } from "./record-steps.ts";
 import { deliverySettingFor, undeclaredOptions } from "./undeclared-options.ts";
 
@@ -55,6 +61,18 @@ function unusedConverterOptions(kind: "source" | "sink", config: Config, worker:
   });
 }
 
+/** In other sources, `topic` may name something in the external system, such as an MQTT topic. */
+const writesToTopic = new Set(["file-source", "folder-source", "generator", "http-source", "s3-source"]);
+
+function invalidTopic(type: ConnectorType, config: Config): [string, string][] {
+  // A transform or a routing rule may replace the name with a valid one.
+  if (!writesToTopic.has(type.name) || config.transforms?.trim() || config["topic.regex.list"]) return [];
+  const key = "kafka.topic" in type.connector.options && config["kafka.topic"] ? "kafka.topic" : "topic";
+  const topic = config[key]?.trim();
+  if (!topic || isTopicName(topic)) return [];
+  return [[key, `Invalid value ${config[key]} for configuration ${key}: ${topicNameRule}`]];
+}
+
 export interface SettingsAndProblems extends Findings {
   readonly settings: ConnectorSettings;
 }
@@ -68,7 +86,10 @@ export function readConnectorSettings(
   const framework = readFrameworkSettings(kind, config, worker.config);
   const own = readOptions(table, config);
   const findings = [undeclared(type, config), framework, own];
-  const problems = new Map(findings.flatMap((found) => [...found.problems]));
+  const problems = new Map([
+    ...invalidTopic(type, config),
+    ...findings.flatMap((found) => [...found.problems]),
+  ]);
   const warnings = new Map(findings.flatMap((found) => [...found.warnings]));
   for (const [key, message] of unusedConverterOptions(kind, config, worker.config))
     warnings.set(key, message);

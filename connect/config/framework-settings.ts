@@ -59,6 +59,12 @@ export interface FrameworkSettings extends SinkSettings, SourceSettings {
   readonly policy: TaskPolicy;
 }
 
+export const topicNameRule = "a topic name has up to 249 letters, digits, dots, underscores and hyphens";
+
+export function isTopicName(name: string): boolean {
+  return /^(?!\.{1,2}$)[\w.-]{1,249}$/.test(name);
+}
+
 /** Collects the findings of several readers. */
 class Report implements Findings {
   readonly problems = new Map<string, string>();
@@ -93,8 +99,8 @@ class Report implements Findings {
   }
 
   checkTopic(key: string, topic: string): void {
-    if (/^(?!\.{1,2}$)[\w.-]{1,249}$/.test(topic)) return;
-    this.invalid(key, topic, "a topic name has up to 249 letters, digits, dots, underscores and hyphens");
+    if (isTopicName(topic)) return;
+    this.invalid(key, topic, topicNameRule);
   }
 }
 

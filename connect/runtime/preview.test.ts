@@ -108,3 +108,16 @@ it("applies files.allowed to options and to the paths that a source finds", asyn
   await expect(preview(connector, { file: "/given" })).rejects.toThrow("file: /given leads outside");
   await expect(preview(connector)).rejects.toThrow("/found leads outside");
 });
+
+it("reports a record whose topic name is invalid", async () => {
+  const { records } = await preview(
+    source({
+      async *read() {
+        yield { topic: "a b", value: 1, offset: { at: 1 } };
+      },
+    }),
+    {},
+    1,
+  );
+  expect(records).toMatchObject([{ written: [], error: expect.stringContaining('cannot write to "a b"') }]);
+});

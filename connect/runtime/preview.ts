@@ -6,6 +6,7 @@ import { untilAborted, withTimeout } from "../../base/with-timeout.ts";
 import { AdminClient, ConsumerClient } from "../../client/shells.ts";
 import { connectionOf } from "../config/client-settings.ts";
 import type { ConnectorSettings } from "../config/connector-settings.ts";
+import { isTopicName, topicNameRule } from "../config/framework-settings.ts";
 import { type RecordSteps, readRecordSteps, type TransformStep } from "../config/record-steps.ts";
 import { resolveConnector } from "../config/resolve-connector.ts";
 import { type Redact, redactTree } from "../config/secrets.ts";
@@ -130,6 +131,7 @@ function bytesText(bytes: Uint8Array | null): string {
 function writtenLines(record: ConvertedRecord | null): string[] {
   if (record === null) return [];
   const { topic, key, value, headers = [] } = record;
+  if (!isTopicName(topic)) throw new Error(`cannot write to "${topic}": ${topicNameRule}`);
   return [
     `${topic}  key ${bytesText(key)}  value ${bytesText(value)}`,
     ...headers.map((header) => `header ${header.key}: ${bytesText(header.value)}`),
