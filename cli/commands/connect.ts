@@ -173,7 +173,7 @@ async function run(paths: string[], options: WorkerOptions): Promise<void> {
     });
     const target = worker.herder.state.configs.get(connector.name)?.target ?? "STARTED";
     const state = target === "STARTED" ? "running" : target.toLowerCase();
-    progress(`${name} is ${state}; see ${ottlaCommand("connect status")}`);
+    progress(`${name} is ${state}; check its tasks with ${ottlaCommand("connect status")}`);
   }
   await Promise.race([signals.asked, failed.promise]);
 }

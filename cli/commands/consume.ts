@@ -48,7 +48,7 @@ export function addConsumeCommand(program: Command): void {
     .option("--to-end", "stop at the current end of the topic")
     .option("--to-offset <n>", "stop before this offset, or at the end (with --partition)", wholeNumber(0))
     .option("--to-time <time>", "stop before this time (UTC unless it has a zone), or at the end")
-    .option("--exact", "with --to-time: scan to the end for out-of-order records")
+    .option("--exact", "with --to-time: keep reading to the end, in case earlier timestamps follow")
     .option("--in-order", "merge partitions by timestamp (with --to-end, --to-offset or --to-time)")
     .option("--raw", "print only the values, byte for byte, each followed by a newline")
     .option(

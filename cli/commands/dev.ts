@@ -37,7 +37,7 @@ export function addDevCommand(program: Command): void {
     )
     .option(
       "--port <port>",
-      "port of the first broker; each broker uses three ports, and brokers are 10 apart",
+      "first port: broker 1 uses PORT to PORT+2, broker 2 starts at PORT+10, and so on",
       wholeNumber(1, 65_535),
       devDefaults.firstPort,
     )
@@ -156,7 +156,10 @@ function addTarget(command: Command): Command {
 }
 
 async function start(id: number, options: ChaosOptions): Promise<void> {
-  const { pid } = await startBroker(options.data, id);
+  const { pid } = await startBroker(options.data, id, (reason) => {
+    progress(`waiting for broker ${id} to become ready: ${reason}`);
+    progress("it needs a majority of the brokers; if others are down, start them in another terminal");
+  });
   printResult(options, { broker: id, pid, done: "started" });
 }
 

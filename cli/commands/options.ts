@@ -21,11 +21,11 @@ const defaultServer = "127.0.0.1:9092";
 export function withCluster(command: Command): Command {
   const bootstrap = new Option("--bootstrap <host:port,...>", "brokers to connect to first")
     .env("KAFKA_BOOTSTRAP")
-    .default(defaultServer, `"${defaultServer}", or another broker of that cluster if it is down`);
+    .default(defaultServer, `"${defaultServer}"; if it is down, the other ottla dev brokers are tried`);
   return withConnection(command, bootstrap)
     .hook("preAction", (_, action) => fillBootstrap(action))
     .option("--wait <seconds>", "how long to wait for a cluster that is still starting", wholeNumber(1))
-    .option("--json", "print JSON instead of a table");
+    .option("--json", "print the output as JSON");
 }
 
 export interface ExecuteOptions extends ConnectionFlags {

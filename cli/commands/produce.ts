@@ -86,7 +86,7 @@ The format is detected from the content and the file name:
   csv, tsv  one record per row: a JSON object keyed by column name
   jsonl     one record per line, unchanged
   json      one record per array element
-  text      one record per line, byte for byte
+  text      one record per line, byte for byte, without the line ending; empty lines are skipped
 gzip, UTF-8 and UTF-16 are detected; other encodings need --encoding.`;
 
 function oneCharacter(text: string): string {
@@ -152,7 +152,10 @@ async function produce(topic: string, options: ProduceOptions): Promise<void> {
   });
   const seconds = (performance.now() - started) / 1_000;
   if (options.json) printJson({ topic, written, failed, seconds });
-  else print(`${written} records written to ${topic} in ${seconds.toFixed(2)} s`);
+  else
+    print(
+      `${written} ${written === 1 ? "record" : "records"} written to ${topic} in ${seconds.toFixed(2)} s`,
+    );
   if (fault === null) return;
   const isLate = transactionalId !== undefined && seconds * 1_000 >= transactionTimeoutMs;
   const reason = isLate ? tooSlow(fault, transactionTimeoutMs) : fault;

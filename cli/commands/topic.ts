@@ -69,7 +69,11 @@ async function create(name: string, options: CreateOptions): Promise<void> {
     await admin.waitForTopic(name);
     if (made === null) return options.json ? printJson({ name }) : print(`${name} already exists`);
     if (options.json) printJson(made);
-    else print(`created ${name} with ${made!.partitions} partitions and ${made!.replicationFactor} replicas`);
+    else {
+      const { partitions: count, replicationFactor: factor } = made!;
+      const replicas = `${factor} ${factor === 1 ? "replica" : "replicas"}`;
+      print(`created ${name} with ${count} ${count === 1 ? "partition" : "partitions"} and ${replicas}`);
+    }
   });
 }
 

@@ -126,12 +126,12 @@ export function signalBroker(path: string, id: number, name: NodeJS.Signals): Br
 }
 
 /** Resolves when the broker is ready. */
-export async function startBroker(path: string, id: number): Promise<BrokerEntry> {
+export async function startBroker(path: string, id: number, onSlow?: OnSlow): Promise<BrokerEntry> {
   const folder = new ClusterFolder(path);
   if (findBroker(path, id).pid !== 0) throw new ClusterFailure(`broker ${id} is already running`);
   checkLauncher(path);
   folder.requestStart(id);
-  return await readyBroker(path, id);
+  return await readyBroker(path, id, onSlow);
 }
 
 /** Throws ClusterFailure if no `ottla dev` is running to start the broker. */
@@ -142,13 +142,22 @@ function checkLauncher(path: string): void {
   throw new ClusterFailure(`ottla dev is not running in ${folder.path}; start the cluster with: ${command}`);
 }
 
+/** Called once, with the reason, if a broker is still not ready after `slowMs`. */
+type OnSlow = (reason: string) => void;
+const slowMs = 3_000;
+
 /** Resolves when the broker runs and is ready. */
-export async function readyBroker(path: string, id: number): Promise<BrokerEntry> {
+export async function readyBroker(path: string, id: number, onSlow?: OnSlow): Promise<BrokerEntry> {
+  let slowAt = performance.now() + slowMs;
   const deadline = performance.now() + startMs;
   for (;;) {
     const broker = findBroker(path, id);
     const reason = broker.pid === 0 ? "it has not been started" : await notReady(broker.http);
     if (reason === null) return broker;
+    if (performance.now() > slowAt) {
+      slowAt = Number.POSITIVE_INFINITY;
+      onSlow?.(reason);
+    }
     if (performance.now() > deadline)
       throw new ClusterFailure(`broker ${id} is not ready after ${startMs / 1_000} s: ${reason}`);
     await pause(50);

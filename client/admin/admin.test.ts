@@ -88,7 +88,7 @@ describe("an admin", () => {
     for (const call of calls) {
       const error = await cluster.world.run(call().catch((reason) => reason));
       expect(error).toMatchObject({ code: "UNKNOWN_TOPIC" });
-      expect(error.message).toContain("topic a: the cluster does not have this topic");
+      expect(error.message).toContain("topic a: the cluster has no such topic");
     }
     expect([cluster.count("IncrementalAlterConfigs"), cluster.count("CreatePartitions")]).toEqual([1, 1]);
   });

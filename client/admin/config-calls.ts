@@ -74,7 +74,7 @@ function resourceOf(subject: ConfigSubject): { type: number; name: string; text:
 
 /** A ClientError, because the broker's own error is retriable. */
 function unknownTopic(what: string): ClientError {
-  return new ClientError("UNKNOWN_TOPIC", `${what}: the cluster does not have this topic`);
+  return new ClientError("UNKNOWN_TOPIC", `${what}: the cluster has no such topic`);
 }
 
 export async function describeConfigs(

@@ -100,7 +100,7 @@ function throwFailures(what: string, results: readonly TopicResult[], hint = "")
 
 /** The broker's error would be retried. */
 function unknownTopic(what: string, name: string): ClientError {
-  return new ClientError("UNKNOWN_TOPIC", `${what} topic ${name}: the cluster does not have this topic`);
+  return new ClientError("UNKNOWN_TOPIC", `${what} topic ${name}: the cluster has no such topic`);
 }
 
 export async function createTopics(

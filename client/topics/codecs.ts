@@ -71,7 +71,7 @@ function requireBytes(name: string, bytes: Uint8Array | null): Uint8Array {
 
 const strictText = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
 
-/** Strings, as UTF-8 (Kafka: StringSerializer). */
+/** Strings, as UTF-8 (Kafka: StringSerializer). An unpaired surrogate is written as U+FFFD. */
 export function string(): Codec<string> {
   return primitive<string>({
     name: "string",
@@ -186,6 +186,9 @@ function kindOf(value: unknown): string {
  * a [Standard Schema](https://standardschema.dev) (zod, valibot, arktype), a producer checks each value and
  * writes it unchanged, and a consumer returns the output of the schema. The schema must validate
  * synchronously.
+ *
+ * Values are written with `JSON.stringify`, which changes some without an error: `NaN` and `Infinity` become
+ * `null`, a `Map` or `Set` becomes `{}`, a `Date` becomes a string, and `undefined` properties are dropped.
  *
  * @example
  * const flights = topic("flights", { key: string(), value: json(z.object({ status: z.string() })) });
