@@ -54,7 +54,7 @@ function optionsSection({ name, className, aliases, connector: { options } }: Co
 function tablesOf(options: OptionTable): string[] {
   return [
     optionTable(options),
-    ...unimplementedTable(options, true, "These options are refused, and prevent the start:"),
+    ...unimplementedTable(options, true, "Setting any of these options is an error:"),
     ...unimplementedTable(options, false, "These options have no effect, and cause a warning:"),
   ];
 }

@@ -47,7 +47,7 @@ export const httpSourceOptions = {
     min: 1,
     max: 86_400_000,
   }),
-  "kafka.topic": text("The topic to write to.", null, { importance: "HIGH" }),
+  "kafka.topic": text("The topic to write to. Set either this or topic.", null, { importance: "HIGH" }),
   topic: text("Another name for kafka.topic.", null),
   "http.timer.catchup.interval.millis": ignored("Pages are requested without a pause."),
   "http.client.connection.*": ignored("http.client.read.timeout.millis covers the whole request."),
