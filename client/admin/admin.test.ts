@@ -33,7 +33,7 @@ describe("an admin", () => {
     await world.run(admin.deleteTopics(["a"]));
     await expect(world.run(admin.describeTopics(["a"]))).rejects.toMatchObject({ code: "UNKNOWN_TOPIC" });
     await expect(world.run(admin.deleteTopics(["a"]))).rejects.toThrow(
-      "delete topic a: the cluster does not",
+      "delete topic a: the cluster has no such topic",
     );
   });
 
