@@ -64,7 +64,7 @@ async function check({ name, content, options = [], values, keys, says }: InputF
   if (keys !== undefined) expect(held.keys).toEqual(keys);
   for (const text of says ?? []) expect(err).toContain(text);
   expect(code).toBe(says === undefined ? 0 : 2);
-  expect(out).toContain(`${values.length} records written`);
+  expect(out).toContain(`${values.length} ${values.length === 1 ? "record" : "records"} written`);
 }
 
 describe("produce --input", () => {
