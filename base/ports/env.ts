@@ -6,6 +6,7 @@
 import type { Clock } from "./clock.ts";
 import type { Codecs } from "./codecs.ts";
 import type { Disk } from "./disk.ts";
+import type { Hashes } from "./hashes.ts";
 import type { KeyValueStores } from "./kv.ts";
 import type { Log } from "./log.ts";
 import type { Metrics } from "./metrics.ts";
@@ -34,10 +35,11 @@ export interface Env {
   readonly kv: KeyValueStores;
   readonly network: Network;
   readonly codecs: Codecs;
+  readonly hashes: Hashes;
   readonly log: Log;
   readonly metrics: Metrics;
   readonly host: Host;
 }
 
 /** What a client uses: no disk and no store. */
-export type ClientEnv = Pick<Env, "clock" | "random" | "network" | "codecs" | "log" | "metrics">;
+export type ClientEnv = Pick<Env, "clock" | "random" | "network" | "codecs" | "hashes" | "log" | "metrics">;

@@ -4,6 +4,7 @@ import type { ClientEnv } from "../ports/env.ts";
 import type { LogLevel } from "../ports/log.ts";
 import { realClock } from "./clock.ts";
 import { realCodecs } from "./codecs.ts";
+import { realHashes } from "./hashes.ts";
 import { type LogFormat, realLog } from "./log.ts";
 import { realMetrics } from "./metrics.ts";
 import { realNetwork } from "./network.ts";
@@ -31,6 +32,7 @@ export function realClientEnv(options: RealClientEnvOptions = {}): ClientEnv {
     random: realRandom(),
     network: realNetwork(),
     codecs: realCodecs,
+    hashes: realHashes,
     log,
     metrics: realMetrics({ withProcess: false }),
   };

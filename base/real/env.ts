@@ -5,6 +5,7 @@ import type { LogLevel } from "../ports/log.ts";
 import { realClock } from "./clock.ts";
 import { realCodecs } from "./codecs.ts";
 import { realDisk } from "./disk.ts";
+import { realHashes } from "./hashes.ts";
 import { realHost } from "./host.ts";
 import { realStores } from "./kv.ts";
 import { type LogControl, type LogFormat, realLog } from "./log.ts";
@@ -41,6 +42,7 @@ export function realEnv(options: RealEnvOptions = {}): RealEnv {
     kv: realStores(),
     network: realNetwork(),
     codecs: realCodecs,
+    hashes: realHashes,
     log,
     logControl: control,
     metrics: realMetrics({ withProcess: options.processMetrics ?? true }),

@@ -4,6 +4,7 @@ import { assert } from "../assert.ts";
 import { MemoryMetrics } from "../memory/metrics.ts";
 import type { Codecs } from "../ports/codecs.ts";
 import type { Env } from "../ports/env.ts";
+import type { Hashes } from "../ports/hashes.ts";
 import { VirtualClock, type WallClock } from "./clock.ts";
 import { VirtualDisk } from "./disk.ts";
 import type { Fabric } from "./fabric.ts";
@@ -23,6 +24,7 @@ export interface NodeParts {
   fabric: Fabric;
   logs: LogRing;
   codecs: Codecs;
+  hashes: Hashes;
   epochMs: number;
   driftPpm: number;
 }
@@ -103,6 +105,7 @@ export class VirtualNode {
       kv: new VirtualStores(disk, life),
       network: new VirtualNetwork(fabric, life),
       codecs: this.parts.codecs,
+      hashes: this.parts.hashes,
       log: virtualLog(logs, life),
       metrics,
       host: {

@@ -4,6 +4,7 @@ import { assert } from "../assert.ts";
 import type { Env } from "../ports/env.ts";
 import type { LogLevel } from "../ports/log.ts";
 import { realCodecs } from "../real/codecs.ts";
+import { blockingHashes } from "../real/hashes.ts";
 import { Fabric } from "./fabric.ts";
 import { LogRing } from "./log.ts";
 import { type NodeParts, VirtualNode } from "./node.ts";
@@ -51,6 +52,7 @@ export class VirtualWorld {
       scheduler,
       stats,
       codecs: realCodecs,
+      hashes: blockingHashes,
       fabric: this.fabric,
       logs: this.logs,
       random: this.random.fork("nodes"),

@@ -6,6 +6,7 @@ import type { Clock } from "../../base/ports/clock.ts";
 import type { Codecs } from "../../base/ports/codecs.ts";
 import type { Disk } from "../../base/ports/disk.ts";
 import type { Env } from "../../base/ports/env.ts";
+import type { Hashes } from "../../base/ports/hashes.ts";
 import type { KeyValueStores } from "../../base/ports/kv.ts";
 import type { Log, LogFields, LogLevel } from "../../base/ports/log.ts";
 import type { Network } from "../../base/ports/network.ts";
@@ -149,6 +150,7 @@ export class BrokerMachine {
       kv: gatedStores(storage.stores, life),
       network: gatedNetwork(environment.network, { life, cut: this.clientCut }),
       codecs: environment.codecs,
+      hashes: environment.hashes,
       log: log.logOf(this.id, config.logLevel),
       metrics,
       host: {
@@ -212,6 +214,7 @@ export interface ClusterEnvironment {
   readonly clock: Clock;
   readonly random: Random;
   readonly codecs: Codecs;
+  readonly hashes: Hashes;
   readonly network: Network;
   readonly links: LocalNetwork;
   /** The host of the client listeners. */

@@ -10,6 +10,7 @@ import { MemoryDisk } from "../../base/memory/disk.ts";
 import { realClock } from "../../base/real/clock.ts";
 import { realCodecs } from "../../base/real/codecs.ts";
 import { realDisk } from "../../base/real/disk.ts";
+import { realHashes } from "../../base/real/hashes.ts";
 import { realStores } from "../../base/real/kv.ts";
 import { realNetwork } from "../../base/real/network.ts";
 import { realRandom } from "../../base/real/random.ts";
@@ -229,6 +230,7 @@ function realEnvironment(): ClusterEnvironment {
     clock: realClock({ keepsAlive: true }),
     random: realRandom(),
     codecs: realCodecs,
+    hashes: realHashes,
     network: realNetwork(),
     links: new LocalNetwork(realClock()),
     host,

@@ -68,7 +68,7 @@ export const bindsRealEnv = [
   "streams/runtime/query-server.ts",
   // A separate thread with its own disk and codecs.
   "services/cleaning/thread-main.ts",
-  // Only the codecs: they are deterministic, so the simulation uses the real ones.
+  // Only the codecs and hashes: they are deterministic, so the simulation uses the real ones.
   "base/virtual/world.ts",
   "test/",
 ];
