@@ -7,6 +7,8 @@
 import type { ApiName, RequestOf, ResponseOf, ServedApiName } from "./kafka/apis.ts";
 
 export interface RequestContext {
+  /** Who sent the request, such as "User:alice". "User:ANONYMOUS" without a login or client certificate. */
+  readonly principal: string;
   /** The client's `client.id`, "" when it sent none. For logs and quotas only. */
   readonly clientId: string;
   /** "/" and the client's address, as brokers describe the members of a group. */

@@ -93,6 +93,7 @@ const configTypes: Readonly<Record<string, number>> = {
   long: 5,
   double: 6,
   list: 7,
+  password: 9,
 };
 
 export function handleDescribeConfigs(ports: BrokerPorts, request: Request): Response {

@@ -8,7 +8,7 @@ import { nearestName } from "../../base/nearest-name.ts";
 import { uuidFromBytes, uuidToBytes } from "../../base/uuid.ts";
 import { withoutEffectHere } from "./kafka-settings.ts";
 import { parseHostPort, parseListeners, parseVoters } from "./listeners.ts";
-import { environmentName, knownSettings, parseProperties } from "./values.ts";
+import { definitionOf, environmentName, knownSettings, parseProperties, settingName } from "./values.ts";
 
 export interface ContainerFacts {
   readonly environment: Readonly<Record<string, string | undefined>>;
@@ -83,8 +83,9 @@ function settingsIn(environment: ContainerFacts["environment"]) {
   for (const variable of inOrder) {
     const value = environment[variable];
     if (value === undefined) continue;
-    const name = settingName(variable);
-    if (knownSettings.includes(name)) given.set(name, value);
+    // Bitnami's image has KAFKA_CFG_ before the name.
+    const name = settingName(variable.replace(/^KAFKA_CFG_/, "KAFKA_"));
+    if (definitionOf(name) !== null) given.set(name, value);
     else warnings.push(...whyPassedOver(variable, name));
   }
   const { CLUSTER_ID, KAFKA_KRAFT_CLUSTER_ID, KAFKA_LOG4J_ROOT_LOGLEVEL } = environment;
@@ -93,18 +94,6 @@ function settingsIn(environment: ContainerFacts["environment"]) {
   const level = logLevels[KAFKA_LOG4J_ROOT_LOGLEVEL?.toUpperCase() ?? ""];
   if (level !== undefined && !given.has("ottla.log.level")) given.set("ottla.log.level", level);
   return { given, warnings };
-}
-
-/**
- * `_` stands for a dot, `__` for an underscore, `___` for a dash. Bitnami's image has KAFKA_CFG_ before the
- * name.
- */
-function settingName(variable: string): string {
-  const marks = [".", "_", "-"];
-  return variable
-    .replace(/^KAFKA_(CFG_)?/, "")
-    .toLowerCase()
-    .replaceAll(/_{1,3}/g, (run) => marks[run.length - 1]!);
 }
 
 /** The levels of log4j. */

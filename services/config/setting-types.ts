@@ -2,7 +2,7 @@
 
 export interface ValueType<T = unknown> {
   /** As in Kafka's DescribeConfigs and in the documentation. */
-  readonly name: "boolean" | "int" | "long" | "double" | "string" | "list";
+  readonly name: "boolean" | "int" | "long" | "double" | "string" | "list" | "password";
   /** The allowed values, for the documentation. */
   readonly allowed: string;
   /** Throws ConfigError. */
@@ -82,6 +82,9 @@ export const boolean: ValueType<boolean> = {
 
 export const string: ValueType<string> = { name: "string", allowed: "text", parse: (_, text) => text.trim() };
 
+/** A secret. Settings of this type are sensitive: no answer, log or error shows their value. */
+export const password: ValueType<string> = { name: "password", allowed: "text", parse: (_, text) => text };
+
 export function choice<const T extends string>(...values: T[]): ValueType<T> {
   const allowed = `one of ${values.join(", ")}`;
   const parse = (setting: string, text: string): T => {
@@ -136,12 +139,18 @@ export interface ConfigDefinition<T = unknown> {
   /** Kafka's default where it is different from ours, and why. */
   readonly differs: { readonly kafka: string; readonly reason: string } | null;
   readonly sensitive: boolean;
+  /**
+   * "listener": `listener.name.<listener>.` may precede the name. "mechanism": so may
+   * `listener.name.<listener>.<mechanism>.`.
+   */
+  readonly per: "node" | "listener" | "mechanism";
 }
 
 interface DefinitionOptions {
   kafka?: string;
   reason?: string;
   sensitive?: boolean;
+  per?: "listener" | "mechanism";
 }
 
 export function setting<const Name extends string, T>(
@@ -151,9 +160,9 @@ export function setting<const Name extends string, T>(
   doc: string,
   options: DefinitionOptions = {},
 ): ConfigDefinition<T> & { readonly name: Name } {
-  const { kafka, reason = "", sensitive = false } = options;
+  const { kafka, reason = "", sensitive = type.name === "password", per = "node" } = options;
   const differs = kafka === undefined ? null : { kafka, reason };
-  return { name, type, defaultText, doc, effect: true, differs, sensitive };
+  return { name, type, defaultText, doc, effect: true, differs, sensitive, per };
 }
 
 /** Defines a setting of Kafka that has no effect here (yet). */

@@ -50,6 +50,17 @@ export interface ConfigSources {
   readonly overrides?: readonly string[] | undefined;
 }
 
+/** The settings as they apply to one listener, or to one of its SASL mechanisms. */
+export interface ListenerValues {
+  /** Null when it is not set and has no default. */
+  get<Name extends SettingName>(name: Name): ValueOf<Name> | null;
+  /** For settings that have a default. */
+  need<Name extends SettingName>(name: Name): ValueOf<Name>;
+  isSet(name: SettingName): boolean;
+  /** The name under which the value was set, with its prefix if it has one. For messages. */
+  nameOf(name: SettingName): string;
+}
+
 export class ConfigValues {
   readonly #entries = new Map<string, SettingEntry>();
   /** Suspicious settings that are not errors. To be logged once. */
@@ -90,6 +101,20 @@ export class ConfigValues {
     return this.#entries.get(name)!.source !== "default";
   }
 
+  /** The most specific value wins: the mechanism's, the listener's, the node's. */
+  ofListener(listener: string, mechanism?: string): ListenerValues {
+    const scopes = mechanism === undefined ? [listener] : [`${listener}.${mechanism}`, listener];
+    const prefixes = scopes.flatMap(listenerPrefixes);
+    const nameOf = (name: SettingName): string =>
+      prefixes.map((prefix) => prefix + name).find((full) => this.#entries.has(full)) ?? name;
+    return {
+      get: (name) => this.get(nameOf(name) as typeof name),
+      need: (name) => this.need(nameOf(name) as typeof name),
+      isSet: (name) => this.isSet(nameOf(name) as typeof name),
+      nameOf,
+    };
+  }
+
   #takeFile(file: { name: string; text: string }): void {
     for (const { name, value, line } of parseProperties(file.text)) {
       this.#set(name, value, "file", `${file.name} line ${line}`);
@@ -99,8 +124,8 @@ export class ConfigValues {
   #takeEnvironment(environment: Readonly<Record<string, string | undefined>>): void {
     for (const [variable, value] of Object.entries(environment)) {
       if (!variable.startsWith("KAFKA_") || value === undefined) continue;
-      const definition = byEnvironment.get(variable);
-      if (definition !== undefined) this.#set(definition.name, value, "environment", variable);
+      const definition = byEnvironment.get(variable) ?? prefixedSetting(settingName(variable));
+      if (definition !== null) this.#set(definition.name, value, "environment", variable);
       else this.#warnIfMistyped(variable);
     }
   }
@@ -120,8 +145,8 @@ export class ConfigValues {
   }
 
   #set(name: string, text: string, source: SettingSource, origin: string): void {
-    const definition = byName.get(name);
-    if (definition === undefined) {
+    const definition = definitionOf(name);
+    if (definition === null) {
       const ignored = withoutEffectHere(name);
       if (ignored !== null) {
         this.warnings.push(`${origin}: ${ignored}`);
@@ -140,17 +165,53 @@ export class ConfigValues {
     } catch (error) {
       throw error instanceof ConfigError ? new ConfigError(`${origin}: ${error.message}`) : error;
     }
-    this.#entries.set(name, { definition, text: value, source });
+    this.#entries.set(definition.name, { definition, text: value, source });
   }
 
   #warnIfIdle({ definition, text, source }: SettingEntry): void {
     if (definition.effect || source === "default" || text === definition.defaultText) return;
-    this.warnings.push(`${definition.name}=${text} has no effect: ${definition.doc}`);
+    const shown = definition.sensitive ? "" : `=${text}`;
+    this.warnings.push(`${definition.name}${shown} has no effect: ${definition.doc}`);
   }
 }
 
+/** Also finds settings with a listener's prefix. Null: Ottla has no such setting. */
+export function definitionOf(name: string): ConfigDefinition | null {
+  return byName.get(name) ?? prefixedSetting(name);
+}
+
+function prefixedSetting(name: string): ConfigDefinition | null {
+  const lower = name.toLowerCase();
+  if (!lower.startsWith("listener.name.")) return null;
+  const rest = lower.slice("listener.name.".length);
+  const base = allSettings.find((row) => row.per !== "node" && rest.endsWith(`.${row.name}`));
+  return base === undefined ? null : { ...base, name: lower };
+}
+
+/**
+ * The prefixes of the settings of a listener, or of "LISTENER.MECHANISM". Variables are often written with
+ * one underscore where the name has an underscore or a dash, which reads as a dot. Ignoring such a security
+ * setting would be unsafe, so these spellings count too.
+ */
+export function listenerPrefixes(scope: string): string[] {
+  const [listener, mechanism] = scope.toLowerCase().split(".") as [string, string?];
+  const spellings = (text: string): string[] => [...new Set([text, text.replaceAll(/[_-]/g, ".")])];
+  const endings = mechanism === undefined ? [""] : spellings(mechanism).map((one) => `${one}.`);
+  return spellings(listener).flatMap((one) => endings.map((ending) => `listener.name.${one}.${ending}`));
+}
+
+/** In a variable, `_` stands for a dot, `__` for an underscore and `___` for a dash. */
 export function environmentName(setting: string): string {
-  return `KAFKA_${setting.toUpperCase().replaceAll(".", "_")}`;
+  return `KAFKA_${setting.toUpperCase().replaceAll("_", "__").replaceAll("-", "___").replaceAll(".", "_")}`;
+}
+
+/** The reverse of `environmentName`. */
+export function settingName(variable: string): string {
+  const marks = [".", "_", "-"];
+  return variable
+    .replace(/^KAFKA_/, "")
+    .toLowerCase()
+    .replaceAll(/_{1,3}/g, (run) => marks[run.length - 1]!);
 }
 
 const byEnvironment: ReadonlyMap<string, ConfigDefinition> = new Map(

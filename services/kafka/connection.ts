@@ -26,6 +26,7 @@ import {
   type RequestHead,
 } from "../../proto/kafka/frames.ts";
 import type { ProduceRequest, ProduceResponse } from "../../proto/kafka/generated/messages.ts";
+import { anonymousPrincipal } from "../../proto/security/acl.ts";
 import { LentBuffers } from "./lent-buffers.ts";
 import type { ListenerMetrics } from "./listener-metrics.ts";
 
@@ -223,6 +224,7 @@ export class KafkaConnection {
     const startedMs = clock.monotonicMs();
     const { api, head } = request;
     const context: RequestContext = {
+      principal: anonymousPrincipal,
       clientId: head.clientId ?? "",
       clientHost: `/${this.socket.remote.host}`,
       listenerName: this.#listenerName,

@@ -158,6 +158,7 @@ export class Stage {
       clientHost,
       listenerName: "PLAINTEXT",
       connectionId: 1,
+      principal: "User:ANONYMOUS",
       apiVersion: 11,
       signal,
       ...change,
