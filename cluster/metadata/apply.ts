@@ -22,6 +22,7 @@ import type {
   PartitionRecord,
   RegisterBrokerRecord,
 } from "./records.ts";
+import { SecurityDraft } from "./security-image.ts";
 
 /** Has the shape of the journal's envelope. */
 export interface RecordEnvelope {
@@ -88,6 +89,13 @@ export function applyRecord(draft: ImageDraft, record: MetadataRecord, offset: n
       return;
     case "BrokerRegistrationChange":
       applyRegistrationChange(draft, record);
+      return;
+    case "AccessControlEntry":
+    case "RemoveAccessControlEntry":
+    case "UserScramCredential":
+    case "RemoveUserScramCredential":
+    case "ClientQuota":
+      draft.security.apply(record);
       return;
     case "NoOp":
       return;
@@ -189,6 +197,7 @@ function configKeyOf(record: ConfigRecord): ConfigKey {
  * records copies each at most once and the base image stays as it was. It also collects the delta.
  */
 export class ImageDraft {
+  readonly security: SecurityDraft;
   readonly #base: MetadataImage;
   #brokers: Map<number, BrokerImage> | null = null;
   #topics: Map<Uuid, TopicImage> | null = null;
@@ -205,6 +214,7 @@ export class ImageDraft {
 
   constructor(base: MetadataImage) {
     this.#base = base;
+    this.security = new SecurityDraft(base);
     this.#nextProducerId = base.nextProducerId;
   }
 
@@ -292,6 +302,7 @@ export class ImageDraft {
       configs: this.#configs ?? base.configs,
       nextProducerId: this.#nextProducerId,
       features: this.#features ?? base.features,
+      ...this.security.finish(),
     };
     const delta: MetadataDelta = {
       brokers: this.#changedBrokers,

@@ -2,6 +2,9 @@
 // the difference between two images. An image is immutable; a change makes a new one that shares what stayed
 // the same. Leaders, in-sync sets and configs are read from here only.
 import { type Uuid, zeroUuid } from "../../base/uuid.ts";
+import type { Acl } from "../../proto/security/acl.ts";
+import type { Quota } from "../../proto/security/quota.ts";
+import type { ScramCredential, ScramMechanism } from "../../proto/security/scram-credential.ts";
 
 /** An inclusive range of metadata.version levels. */
 export interface MetadataVersionRange {
@@ -78,9 +81,18 @@ export interface MetadataImage {
   readonly configs: ReadonlyMap<ConfigKey, ReadonlyMap<string, string>>;
   readonly nextProducerId: number;
   readonly features: ReadonlyMap<string, number>;
+  /** By `aclKey`. */
+  readonly acls: ReadonlyMap<string, Acl>;
+  /** By user name. A user has at least one credential. */
+  readonly scramUsers: ReadonlyMap<string, ReadonlyMap<ScramMechanism, ScramCredential>>;
+  /** By `quotaEntityKey`. A quota has at least one limit. */
+  readonly quotas: ReadonlyMap<string, Quota>;
 }
 
-/** What differs between two images. */
+/**
+ * What differs between two images. ACLs, users and quotas are not listed: each of their maps keeps its
+ * identity until a record changes it or a snapshot replaces it.
+ */
 export interface MetadataDelta {
   readonly brokers: ReadonlySet<number>;
   /** Changed partition numbers by topic id. A new topic is listed even without partitions. */
@@ -98,6 +110,9 @@ export const emptyImage: MetadataImage = {
   configs: new Map(),
   nextProducerId: 0,
   features: new Map(),
+  acls: new Map(),
+  scramUsers: new Map(),
+  quotas: new Map(),
 };
 
 // ---- Queries ----

@@ -14,6 +14,7 @@ import {
   type PartitionImage,
 } from "./image.ts";
 import { decodeRecord, encodeRecord, type NewRecord } from "./records.ts";
+import { securityRecords } from "./security-image.ts";
 
 const snapshotFormat = 1;
 
@@ -102,6 +103,7 @@ function* imageRecords(image: MetadataImage): Generator<NewRecord> {
       yield { type: "Config", resourceType, resourceName, name, value };
   }
   yield { type: "ProducerIds", brokerId: -1, brokerEpoch: -1, nextProducerId: image.nextProducerId };
+  yield* securityRecords(image);
 }
 
 function recordOf(partition: PartitionImage): NewRecord {

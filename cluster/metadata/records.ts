@@ -13,6 +13,7 @@ import { readMessage, writeMessage } from "../../proto/kafka/codec.ts";
 import { Reader } from "../../proto/kafka/reader.ts";
 import { field, type Input, list, type MessageSchema, message } from "../../proto/kafka/schema.ts";
 import { joinChunks, Writer } from "../../proto/kafka/writer.ts";
+import type { AclFields, EntityPart } from "../../proto/security/admin-codes.ts";
 
 interface EndPoint {
   name: string;
@@ -124,6 +125,25 @@ export interface BrokerRegistrationChangeRecord {
   logDirs: Uuid[] | null;
 }
 
+interface RemoveUserScramCredentialRecord {
+  name: string;
+  mechanism: number;
+}
+
+interface UserScramCredentialRecord extends RemoveUserScramCredentialRecord {
+  salt: Uint8Array;
+  storedKey: Uint8Array;
+  serverKey: Uint8Array;
+  iterations: number;
+}
+
+export interface ClientQuotaRecord {
+  entity: EntityPart[];
+  key: string;
+  value: number;
+  remove: boolean;
+}
+
 type NoOpRecord = Record<never, never>;
 
 /** Record values by name. */
@@ -141,6 +161,11 @@ interface RecordValues {
   ProducerIds: ProducerIdsRecord;
   BrokerRegistrationChange: BrokerRegistrationChangeRecord;
   NoOp: NoOpRecord;
+  AccessControlEntry: AclFields;
+  RemoveAccessControlEntry: AclFields;
+  UserScramCredential: UserScramCredentialRecord;
+  RemoveUserScramCredential: RemoveUserScramCredentialRecord;
+  ClientQuota: ClientQuotaRecord;
 }
 
 type RecordName = keyof RecordValues;
@@ -261,6 +286,44 @@ const brokerRegistrationChange = message<BrokerRegistrationChangeRecord>(
 
 const noOp = message<NoOpRecord>("NoOpRecord", options, []);
 
+// Kafka gives each ACL a random id. Here its fields identify it, so both records have all of them.
+const aclFields = [
+  field("resourceType", "int8", "0+"),
+  field("resourceName", "string", "0+"),
+  field("patternType", "int8", "0+"),
+  field("principal", "string", "0+"),
+  field("host", "string", "0+"),
+  field("operation", "int8", "0+"),
+  field("permissionType", "int8", "0+"),
+];
+const acl = message<AclFields>("AccessControlEntryRecord", options, aclFields);
+const removeAcl = message<AclFields>("RemoveAccessControlEntryRecord", options, aclFields);
+
+const credential = message<UserScramCredentialRecord>("UserScramCredentialRecord", options, [
+  field("name", "string", "0+"),
+  field("mechanism", "int8", "0+"),
+  field("salt", "bytes", "0+"),
+  field("storedKey", "bytes", "0+"),
+  field("serverKey", "bytes", "0+"),
+  field("iterations", "int32", "0+"),
+]);
+
+const removeCredential = message<RemoveUserScramCredentialRecord>(
+  "RemoveUserScramCredentialRecord",
+  options,
+  [field("name", "string", "0+"), field("mechanism", "int8", "0+")],
+);
+
+const clientQuota = message<ClientQuotaRecord>("ClientQuotaRecord", options, [
+  list("entity", "EntityData", "0+", [
+    field("entityType", "string", "0+"),
+    field("entityName", "string", "0+; null 0+"),
+  ]),
+  field("key", "string", "0+"),
+  field("value", "float64", "0+"),
+  field("remove", "bool", "0+"),
+]);
+
 interface RecordType<Name extends RecordName = RecordName> {
   readonly id: number;
   readonly name: Name;
@@ -285,10 +348,15 @@ const recordTypes: { readonly [Name in RecordName]: RecordType<Name> } = {
   FenceBroker: recordType(7, "FenceBroker", fenceBroker),
   UnfenceBroker: recordType(8, "UnfenceBroker", unfenceBroker),
   RemoveTopic: recordType(9, "RemoveTopic", removeTopic),
+  UserScramCredential: recordType(11, "UserScramCredential", credential),
   FeatureLevel: recordType(12, "FeatureLevel", featureLevel),
+  ClientQuota: recordType(14, "ClientQuota", clientQuota),
   ProducerIds: recordType(15, "ProducerIds", producerIds),
   BrokerRegistrationChange: recordType(17, "BrokerRegistrationChange", brokerRegistrationChange),
+  AccessControlEntry: recordType(18, "AccessControlEntry", acl),
+  RemoveAccessControlEntry: recordType(19, "RemoveAccessControlEntry", removeAcl),
   NoOp: recordType(20, "NoOp", noOp),
+  RemoveUserScramCredential: recordType(22, "RemoveUserScramCredential", removeCredential),
 };
 
 const frameVersion = 1;

@@ -1,0 +1,55 @@
+// core: identifies ACLs, and selects them with the filters of DescribeAcls and DeleteAcls.
+import type { Acl, AclFilter } from "./acl.ts";
+
+/** The same text for equal ACLs, and a different one for all others. Sorts by resource, then principal. */
+export function aclKey(acl: Acl): string {
+  const { resourceType, resourceName, patternType, principal, host, operation, permission } = acl;
+  return JSON.stringify([resourceType, resourceName, patternType, principal, host, operation, permission]);
+}
+
+const exactFields = ["principal", "resourceType", "operation", "permission", "host"] as const;
+
+export function matchesFilter(acl: Acl, filter: AclFilter): boolean {
+  for (const name of exactFields) if (filter[name] !== undefined && filter[name] !== acl[name]) return false;
+  const { patternType, resourceName } = filter;
+  if (patternType !== "MATCH") {
+    if (patternType !== undefined && patternType !== acl.patternType) return false;
+    return resourceName === undefined || resourceName === acl.resourceName;
+  }
+  if (resourceName === undefined) return true;
+  if (acl.patternType === "PREFIXED") return resourceName.startsWith(acl.resourceName);
+  return acl.resourceName === resourceName || acl.resourceName === "*";
+}
+
+/**
+ * Returns a function that finds the ACLs matching a filter. It indexes them by name and by principal, so that
+ * thousands of filters do not each scan thousands of ACLs.
+ */
+export function aclFinder(acls: readonly Acl[]): (filter: AclFilter) => Acl[] {
+  let byName: Map<string, Acl[]> | undefined;
+  let byPrincipal: Map<string, Acl[]> | undefined;
+  return (filter) => {
+    const { resourceName, principal, patternType } = filter;
+    let candidates = acls;
+    if (resourceName !== undefined && patternType !== "MATCH") {
+      byName ??= groupBy(acls, "resourceName");
+      candidates = byName.get(resourceName) ?? [];
+    }
+    if (principal !== undefined) {
+      byPrincipal ??= groupBy(acls, "principal");
+      const ofPrincipal = byPrincipal.get(principal) ?? [];
+      if (ofPrincipal.length < candidates.length) candidates = ofPrincipal;
+    }
+    return candidates.filter((acl) => matchesFilter(acl, filter));
+  };
+}
+
+function groupBy(acls: readonly Acl[], field: "resourceName" | "principal"): Map<string, Acl[]> {
+  const groups = new Map<string, Acl[]>();
+  for (const acl of acls) {
+    const group = groups.get(acl[field]);
+    if (group === undefined) groups.set(acl[field], [acl]);
+    else group.push(acl);
+  }
+  return groups;
+}
