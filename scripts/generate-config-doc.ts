@@ -1,6 +1,7 @@
 // entry: writes docs/reference/config.md from the tables of settings. Run it after changing a setting; a test
 // fails until then.
 import { writeFileSync } from "node:fs";
+import { authorizerSettings } from "../services/config/authorizer-settings.ts";
 import { brokerSettings } from "../services/config/broker-settings.ts";
 import { dynamicNames } from "../services/config/dynamic-settings.ts";
 import { groupSettings } from "../services/config/group-settings.ts";
@@ -125,6 +126,8 @@ export function configDoc(): string {
     `${settingsTable(groupSettings)}\n`,
     "## Transactions\n",
     `${settingsTable(transactionSettings)}\n`,
+    "## ACLs and the audit log\n",
+    `${settingsTable(authorizerSettings)}\n`,
     "## Topic defaults\n",
     "These broker settings apply to topics that do not override them.\n",
     `${settingsTable(topicDefaultSettings.filter(({ effect }) => effect))}\n`,

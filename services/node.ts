@@ -25,11 +25,14 @@ import type { BrokerIdentity } from "./broker-lifecycle.ts";
 import { type AdvertisedAddresses, BrokerServer } from "./broker-server.ts";
 import { ClusterMetadata, MetadataLogEvents } from "./cluster-metadata.ts";
 import type { NodeConfig } from "./config/node-config.ts";
+import { ConfigError } from "./config/setting-types.ts";
 import { ControllerChannel } from "./controller-channel.ts";
 import { controllerApi, peerApi } from "./controller-requests.ts";
 import { LogDirectories } from "./log-directories.ts";
 import { PeerConnections, peerAddress } from "./peer-connections.ts";
 import { metadataLogConfig, metadataTopic } from "./replica-logs.ts";
+import type { Audit } from "./security/audit-event.ts";
+import { openAudit } from "./security/audit-log.ts";
 import { NodeTimeline } from "./timeline.ts";
 
 const shutdownTimeoutMs = 8_000;
@@ -44,6 +47,7 @@ interface NodeParts {
   readonly peers: Peers;
   readonly directories: LogDirectories;
   readonly executor: CleaningExecutor;
+  readonly audit: Audit & { close(): void };
 }
 
 /**
@@ -57,7 +61,12 @@ export async function startNode(
   executor: CleaningExecutor = new StepwiseExecutor(env),
 ): Promise<RunningNode> {
   const directories = await LogDirectories.open(config, env);
-  return new RunningNode({ config, env, peers, directories, executor });
+  try {
+    return new RunningNode({ config, env, peers, directories, executor, audit: openAudit(config, env) });
+  } catch (error) {
+    if (error instanceof ConfigError) await directories.close();
+    throw error;
+  }
 }
 
 export class RunningNode {
@@ -65,6 +74,7 @@ export class RunningNode {
   /** Differs for each process. */
   readonly incarnationId: Uuid;
   readonly timeline: NodeTimeline;
+  readonly audit: Audit;
   readonly raft: RaftNode;
   /** Null on a node that is not a broker. */
   readonly brokerServer: BrokerServer | null;
@@ -84,6 +94,7 @@ export class RunningNode {
     const { config, env, peers, directories, executor } = parts;
     const { nodeId } = config;
     this.#parts = parts;
+    this.audit = parts.audit;
     this.clusterId = directories.clusterId;
     this.incarnationId = randomUuid(env.random);
     this.timeline = new NodeTimeline(env, nodeId);
@@ -229,6 +240,7 @@ export class RunningNode {
     await this.raft.stop();
     this.#metadata.close();
     this.#connections.close();
+    this.#parts.audit.close();
     await this.#parts.directories.close();
   }
 

@@ -37,6 +37,7 @@ const allBrokersOnly = [
   "leader.imbalance.check.interval.seconds",
   "leader.imbalance.per.broker.percentage",
   "ottla.broker.replace.after.ms",
+  "ottla.authorizer.mode",
 ];
 const perBroker = [
   ...topicDefaultSettings.map(({ name }) => name).filter((name) => !allBrokersOnly.includes(name)),

@@ -51,7 +51,6 @@ describe("a server.properties made for Kafka", () => {
       "ssl.keystore.location=/a",
       "listener.name.internal.sasl.enabled.mechanisms=PLAIN",
       "listener.name.internal.plain.sasl.jaas.config=x",
-      "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer",
       "security.inter.broker.protocol=SSL",
       "quota.producer.default=10485760",
     ];

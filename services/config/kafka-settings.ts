@@ -75,9 +75,6 @@ export const kafkaSettings = [
     "Transactional writes are always verified.",
   ),
 
-  none("authorizer.class.name", string, "", unprotected),
-  none("super.users", string, "", unprotected),
-  none("allow.everyone.if.no.acl.found", boolean, "false", unprotected),
   none("sasl.enabled.mechanisms", list, "GSSAPI", unprotected),
   none("connections.max.reauth.ms", long(0), "0", unprotected),
   none("ssl.client.auth", choice("required", "requested", "none"), "none", unprotected),

@@ -4,6 +4,7 @@
 import { FormatError } from "../../base/formats/format-error.ts";
 import { type Property, parseProperties as propertiesIn } from "../../base/formats/properties.ts";
 import { editDistance, nearestName } from "../../base/nearest-name.ts";
+import { authorizerSettings } from "./authorizer-settings.ts";
 import { brokerSettings } from "./broker-settings.ts";
 import { groupSettings } from "./group-settings.ts";
 import { kafkaSettings, withoutEffectHere } from "./kafka-settings.ts";
@@ -16,6 +17,7 @@ type Row =
   | (typeof topicDefaultSettings)[number]
   | (typeof groupSettings)[number]
   | (typeof transactionSettings)[number]
+  | (typeof authorizerSettings)[number]
   | (typeof kafkaSettings)[number];
 export type SettingName = Row["name"];
 type ValueOf<Name extends SettingName> =
@@ -26,6 +28,7 @@ export const allSettings: readonly ConfigDefinition[] = [
   ...topicDefaultSettings,
   ...groupSettings,
   ...transactionSettings,
+  ...authorizerSettings,
   ...kafkaSettings,
 ];
 const byName: ReadonlyMap<string, ConfigDefinition> = new Map(allSettings.map((row) => [row.name, row]));
