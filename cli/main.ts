@@ -28,6 +28,7 @@ const commands: Readonly<Record<string, () => Promise<AddCommand>>> = {
   connect: async () => (await import("./commands/connect.ts")).addConnectCommands,
   cluster: async () => (await import("./commands/cluster.ts")).addClusterCommands,
   broker: async () => (await import("./commands/broker.ts")).addBrokerCommands,
+  security: async () => (await import("./commands/security.ts")).addSecurityCommands,
   watch: async () => (await import("./commands/watch.ts")).addWatchCommand,
   failover: async () => (await import("./commands/failover.ts")).addFailoverCommand,
   chaos: async () => (await import("./commands/dev.ts")).addChaosCommands,

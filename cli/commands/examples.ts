@@ -28,6 +28,8 @@ export const examples: Readonly<Record<string, readonly string[]>> = {
   "config set": ["ottla config set retention.ms=86400000 --topic orders"],
   "config delete": ["ottla config delete retention.ms --topic orders"],
 
+  "security check": ["ottla security check", "ottla security check --expiry-days 14 --json"],
+
   produce: [
     "echo hello | ottla produce orders",
     "ottla produce orders --input orders.csv --key id",

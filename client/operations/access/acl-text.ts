@@ -10,6 +10,7 @@ import {
   type ResourceType,
   resourceTypeCodes,
 } from "../../../proto/security/acl.ts";
+import { canonicalAddress } from "../../../proto/security/host-address.ts";
 
 export type ResourcePattern = Pick<Acl, "resourceType" | "resourceName" | "patternType">;
 
@@ -54,6 +55,15 @@ export function parsePrincipal(text: string): string {
     throw new FormatError(`the principal ${JSON.stringify(text)} has no name; write it like User:bob`);
   }
   return principal;
+}
+
+/** Apache Kafka compares addresses as text, so an IPv6 address must have the form that it uses. */
+export function parseHost(text: string): string {
+  const host = text === "*" ? text : canonicalAddress(text);
+  if (host !== null) return host;
+  throw new FormatError(
+    `the host ${JSON.stringify(text)} must be one IP address or *, not a name or a range`,
+  );
 }
 
 /** "orders" is one resource, "orders-*" is a prefix, and "*" is every resource of the type. */
