@@ -83,6 +83,12 @@ export const limits = {
   partitionsPerTopicMax: 10_000,
   /** Leaderships that move back to preferred replicas in one batch. */
   leadersMovedPerRoundMax: 1_000,
+  /** ACLs of a cluster; also its users, and its quota entities. */
+  securityEntriesMax: 100_000,
+  /** ACLs, users or quota entities that one request can change. */
+  securityChangesPerRequestMax: 10_000,
+  /** Length of the names in them. Responses of older versions have an int16 for the length in bytes. */
+  securityNameCharactersMax: 8_192,
   topicsMax: 20_000,
   partitionsPerBrokerMax: 100_000,
   producersPerPartitionMax: 100_000,

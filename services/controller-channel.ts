@@ -5,6 +5,7 @@ import { InvariantError } from "../base/assert.ts";
 import { Backoff } from "../base/backoff.ts";
 import type { Clock } from "../base/ports/clock.ts";
 import type { Random } from "../base/ports/random.ts";
+import type { CancelSignal } from "../proto/broker-api.ts";
 import { BrokerError, ErrorCode } from "../proto/errors.ts";
 import type {
   AllocateProducerIdsResponse,
@@ -13,7 +14,7 @@ import type {
   PeerApi,
   PeerCaller,
 } from "../proto/peer/peer-api.ts";
-import type { ControllerPort } from "./broker/ports.ts";
+import type { ControllerPort, ForwardedChange } from "./broker/ports.ts";
 
 type ControllerCalls = Pick<PeerCaller, "forward" | "alterPartition" | "allocateProducerIds">;
 
@@ -51,12 +52,23 @@ export class ControllerChannel implements ControllerPort {
   }
 
   async forward(request: Parameters<ControllerPort["forward"]>[0]): Promise<Uint8Array> {
+    return (await this.forwardChange(request, { cancelled: false })).body;
+  }
+
+  async forwardChange(
+    request: Parameters<ControllerPort["forward"]>[0],
+    signal: Pick<CancelSignal, "cancelled">,
+  ): Promise<ForwardedChange> {
     const { timeoutMs, ...call } = request;
-    const response = await this.#retry(`API ${call.apiKey}`, timeoutMs, (controller, leftMs) =>
-      controller.forward(call, { timeoutMs: leftMs }),
-    );
-    if (response.errorCode !== ErrorCode.NONE) throw BrokerError.fromCode(response.errorCode);
-    return response.body;
+    const name = `API ${call.apiKey}`;
+    let attempts = 0;
+    const { errorCode, body, metadataEnd } = await this.#retry(name, timeoutMs, (controller, leftMs) => {
+      if (signal.cancelled) throw new BrokerError("REQUEST_TIMED_OUT", `${name}: the client no longer waits`);
+      attempts++;
+      return controller.forward(call, { timeoutMs: leftMs });
+    });
+    if (errorCode !== ErrorCode.NONE) throw BrokerError.fromCode(errorCode);
+    return { body, metadataEnd, wasResent: attempts > 1 };
   }
 
   allocateProducerIds({ timeoutMs }: { timeoutMs: number }): Promise<AllocateProducerIdsResponse> {

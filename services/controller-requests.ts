@@ -115,7 +115,11 @@ interface QuorumRequestsOptions {
   image(): MetadataImage;
 }
 
-const notController: ForwardResponse = { errorCode: ErrorCode.NOT_CONTROLLER, body: new Uint8Array(0) };
+const notController: ForwardResponse = {
+  errorCode: ErrorCode.NOT_CONTROLLER,
+  body: new Uint8Array(0),
+  metadataEnd: 0,
+};
 
 class QuorumRequests {
   readonly #options: QuorumRequestsOptions;
@@ -132,7 +136,7 @@ class QuorumRequests {
         const response = this.#describe(decodeMessage(DescribeQuorum.request, apiVersion, body));
         if (response === null) return notController;
         const encoded = encodeMessage(DescribeQuorum.response, apiVersion, response);
-        return { errorCode: ErrorCode.NONE, body: encoded };
+        return { errorCode: ErrorCode.NONE, body: encoded, metadataEnd: 0 };
       }
       case AddRaftVoter.key: {
         const request = decodeMessage(AddRaftVoter.request, apiVersion, body);
@@ -190,7 +194,7 @@ class QuorumRequests {
       result.errorCode = error.code;
       result.errorMessage = error.message;
     }
-    return { errorCode: ErrorCode.NONE, body: encode(result) };
+    return { errorCode: ErrorCode.NONE, body: encode(result), metadataEnd: 0 };
   }
 
   async #add(request: RequestOf<"AddRaftVoter">): Promise<void> {

@@ -23,6 +23,7 @@ import { MachineRuntime } from "../machine/runtime.ts";
 import type { Journal, JournalEvents, MachineSnapshot } from "../machine/state-machine.ts";
 import type { MetadataDelta, MetadataImage } from "../metadata/image.ts";
 import { metadataMachine } from "../metadata/metadata-machine.ts";
+import { knownVersions, metadataVersionOf } from "../metadata/metadata-version.ts";
 import type { MetadataRecord, NewRecord } from "../metadata/records.ts";
 import { decideAllocateProducerIds, decideAlterPartition } from "./broker-requests.ts";
 import { decideRegisterBroker } from "./brokers.ts";
@@ -41,9 +42,10 @@ import { BrokerSessions, fenceRecords, heartbeatAnswer, heartbeatRecords, sender
 import { DeadBrokers, replacementRecords } from "./reassignments.ts";
 import type { ControllerDecision, ControllerSettings } from "./settings.ts";
 import type { QuorumVersion } from "./update-features.ts";
+import { type BootstrapUser, bootstrapRecords } from "./users.ts";
 
 interface ControllerOptions {
-  readonly env: Pick<Env, "clock" | "random" | "log" | "metrics" | "host">;
+  readonly env: Pick<Env, "clock" | "random" | "hashes" | "log" | "metrics" | "host">;
   readonly settings: ControllerSettings;
   /** broker.session.timeout.ms. */
   readonly sessionTimeoutMs: number;
@@ -55,6 +57,8 @@ interface ControllerOptions {
   readonly isCutOff: (nodeId: number) => boolean;
   /** The nodes that follow the metadata log, as its leader knows them. */
   readonly quorum: () => readonly QuorumVersion[];
+  /** The user to create if the cluster has never had a bootstrap user. */
+  readonly bootstrapUser?: BootstrapUser | null;
   /** `store` is called after every `everyBytes` of committed records, on every controller. */
   readonly snapshots?: { readonly everyBytes: number; store(snapshot: MachineSnapshot): void };
   readonly onEvent: (event: ControllerEvent) => void;
@@ -182,13 +186,13 @@ export class Controller {
   async forward(request: ForwardRequest): Promise<ForwardResponse> {
     const { settings, env, quorum } = this.#options;
     try {
-      const decide = prepareForwarded(request, { settings, random: env.random, quorum });
-      if (decide === null) return { errorCode: ErrorCode.UNSUPPORTED_VERSION, body: new Uint8Array(0) };
-      return { errorCode: ErrorCode.NONE, body: await this.#propose(decide) };
+      const decide = prepareForwarded(request, { settings, random: env.random, hashes: env.hashes, quorum });
+      if (decide === null) return refusedForward(ErrorCode.UNSUPPORTED_VERSION);
+      const body = await this.#propose(decide);
+      return { errorCode: ErrorCode.NONE, body, metadataEnd: this.image.end };
     } catch (error) {
       const isMalformed = error instanceof ProtocolError;
-      const errorCode = isMalformed ? ErrorCode.INVALID_REQUEST : asBrokerError(error).code;
-      return { errorCode, body: new Uint8Array(0) };
+      return refusedForward(isMalformed ? ErrorCode.INVALID_REQUEST : asBrokerError(error).code);
     }
   }
 
@@ -237,11 +241,21 @@ export class Controller {
     env.log.info({ epoch }, "this node is the active controller");
     void this.#proposeRecords("activation", (image) => {
       try {
-        return activationRecords(image, settings);
+        // In the first batch of a new cluster, so that no broker is ready before the user can log in.
+        const level = metadataVersionOf(image) || knownVersions.max;
+        return [...activationRecords(image, settings), ...this.#bootstrapRecords(image, level)];
       } catch (error) {
         return env.host.halt(`this node cannot be the active controller: ${String(error)}`);
       }
     });
+  }
+
+  #bootstrapRecords(image: MetadataImage, level: number): NewRecord[] {
+    const { bootstrapUser = null, env } = this.#options;
+    const records = bootstrapRecords(image, bootstrapUser, level);
+    if (records.some(({ type }) => type === "UserScramCredential"))
+      env.log.info({ user: bootstrapUser?.name }, "creating the bootstrap user");
+    return records;
   }
 
   #resign(): void {
@@ -261,6 +275,9 @@ export class Controller {
     for (const broker of missed)
       if (image.brokers.get(broker)?.fenced === false)
         onEvent({ kind: "heartbeat-missed", detail: { broker } });
+    // An upgraded cluster gets the user once its metadata.version has been raised.
+    const bootstrap = this.#bootstrapRecords(image, metadataVersionOf(image));
+    if (bootstrap.length > 0) void this.#proposeRecords("creating the bootstrap user", () => bootstrap);
     this.#rebalanceLeaders(image);
     this.#replaceDeadBrokers(image);
     const expired = this.#sessions.expired(image);
@@ -336,6 +353,10 @@ export class Controller {
       this.#options.onEvent(event);
     }
   }
+}
+
+function refusedForward(errorCode: number): ForwardResponse {
+  return { errorCode, body: new Uint8Array(0), metadataEnd: 0 };
 }
 
 /** Rethrows other errors, because they are bugs and not responses. */

@@ -1,5 +1,6 @@
 // core: the client requests that brokers forward to the controller, and the decision for each. Requests and
 // responses are in the Kafka encoding.
+import type { Hashes } from "../../base/ports/hashes.ts";
 import type { Random } from "../../base/ports/random.ts";
 import { randomUuid } from "../../base/uuid.ts";
 import { type ApiDefinition, apis } from "../../proto/kafka/apis.ts";
@@ -7,18 +8,22 @@ import { decodeMessage, encodeMessage } from "../../proto/kafka/codec.ts";
 import type { Input } from "../../proto/kafka/schema.ts";
 import type { ForwardRequest } from "../../proto/peer/peer-api.ts";
 import type { MetadataImage } from "../metadata/image.ts";
+import { decideCreateAcls, decideDeleteAcls } from "./acls.ts";
 import { decideAssignReplicasToDirs } from "./broker-requests.ts";
 import { decideUnregisterBroker } from "./brokers.ts";
 import { decideAlterConfigs, decideIncrementalAlterConfigs } from "./configs.ts";
 import { decideElectLeaders } from "./elections.ts";
+import { decideAlterQuotas } from "./quotas.ts";
 import { decideAlterPartitionReassignments } from "./reassignments.ts";
 import type { ControllerDecision, ControllerSettings } from "./settings.ts";
 import { decideCreatePartitions, decideCreateTopics, decideDeleteTopics } from "./topics.ts";
 import { decideUpdateFeatures, type QuorumVersion } from "./update-features.ts";
+import { decideAlterUsers } from "./users.ts";
 
 interface ForwardContext {
   readonly settings: ControllerSettings;
   readonly random: Random;
+  readonly hashes: Hashes;
   quorum(): readonly QuorumVersion[];
 }
 
@@ -67,6 +72,12 @@ const byApiKey: ReadonlyMap<number, Prepare> = new Map([
     const nodes = quorum();
     return (image) => decideUpdateFeatures(image, request, nodes);
   }),
+  prepareWith(apis.AlterUserScramCredentials, (request, { hashes }) => {
+    return (image) => decideAlterUsers(image, request, hashes);
+  }),
+  decideWith(apis.CreateAcls, decideCreateAcls),
+  decideWith(apis.DeleteAcls, decideDeleteAcls),
+  decideWith(apis.AlterClientQuotas, decideAlterQuotas),
   decideWith(apis.DeleteTopics, decideDeleteTopics),
   decideWith(apis.IncrementalAlterConfigs, decideIncrementalAlterConfigs),
   decideWith(apis.AlterConfigs, decideAlterConfigs),

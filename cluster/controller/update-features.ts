@@ -132,6 +132,12 @@ function raiseProblem(
 
 function lowerProblem(image: MetadataImage, level: number): ApiError | null {
   const fail = (text: string): ApiError => ({ error: "FEATURE_UPDATE_FAILED", text });
+  const counts = { ACLs: image.acls.size, users: image.scramUsers.size, quotas: image.quotas.size };
+  const existing = Object.entries(counts).filter(([, count]) => count > 0);
+  if (level < requiredVersion.security && existing.length > 0) {
+    const list = existing.map(([kind, count]) => `${kind} (${count})`).join(", ");
+    return fail(`${metadataVersionFeature} ${level} cannot store this cluster's ${list}: delete them first`);
+  }
   if (level < requiredVersion.transactions && findTopic(image, transactionsTopic) !== undefined) {
     const text =
       `${metadataVersionFeature} ${level} has no transactions: stop the producers that use them, and ` +

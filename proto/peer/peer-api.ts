@@ -45,6 +45,8 @@ export interface ForwardResponse {
   errorCode: number;
   /** The Kafka response without its header, in the version of the request. */
   body: Uint8Array;
+  /** An image with at least this `end` has the request's changes. 0 from releases that do not send it. */
+  metadataEnd: number;
 }
 
 export interface RegisteredListener {

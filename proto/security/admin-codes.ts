@@ -123,6 +123,9 @@ export const entityFields: ReadonlyMap<string, keyof QuotaEntity> = new Map([
   ["ip", "ip"],
 ] as const);
 
+/** How DescribeClientQuotas selects one entity type: by name, the default entity, or any of the type. */
+export const quotaMatchTypes = { exact: 0, default: 1, any: 2 } as const;
+
 export function entityToParts(entity: QuotaEntity): EntityPart[] {
   return [...entityFields].flatMap(([entityType, field]) => {
     const entityName = entity[field];

@@ -45,6 +45,9 @@ import {
 } from "./metadata.ts";
 import type { BrokerPorts } from "./ports.ts";
 import { handleProduce } from "./produce.ts";
+import { handleCreateAcls, handleDeleteAcls, handleDescribeAcls } from "./security/acls.ts";
+import { handleAlterQuotas, handleDescribeQuotas } from "./security/quotas.ts";
+import { handleAlterUsers, handleDescribeUsers } from "./security/users.ts";
 import {
   createMissingTopics,
   handleAlterPartitionReassignments,
@@ -136,6 +139,14 @@ export function createBroker(ports: BrokerPorts): BrokerApi {
     describeQuorum: bind(handleDescribeQuorum),
     addRaftVoter: bind(handleAddRaftVoter),
     removeRaftVoter: bind(handleRemoveRaftVoter),
+
+    describeAcls: bindWhenCurrent(handleDescribeAcls),
+    createAcls: bindWhenCurrent(handleCreateAcls),
+    deleteAcls: bindWhenCurrent(handleDeleteAcls),
+    describeUserScramCredentials: bindWhenCurrent(handleDescribeUsers),
+    alterUserScramCredentials: bindWhenCurrent(handleAlterUsers),
+    describeClientQuotas: bindWhenCurrent(handleDescribeQuotas),
+    alterClientQuotas: bindWhenCurrent(handleAlterQuotas),
 
     findCoordinator: bindWhenCurrent(handleFindCoordinator),
     joinGroup: bind(handleJoinGroup),

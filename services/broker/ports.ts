@@ -9,7 +9,7 @@ import type { GroupCoordinator } from "../../cluster/coordinator/group-coordinat
 import type * as transactions from "../../cluster/coordinator/transactions/transaction-coordinator.ts";
 import type { MetadataImage } from "../../cluster/metadata/image.ts";
 import type { Partition } from "../../cluster/replication/partition.ts";
-import type { RecordIntake } from "../../proto/broker-api.ts";
+import type { CancelSignal, RecordIntake } from "../../proto/broker-api.ts";
 import type { AllocateProducerIdsResponse } from "../../proto/peer/peer-api.ts";
 import type { TopicConfigs } from "../config/dynamic-settings.ts";
 import type { NodeConfig } from "../config/node-config.ts";
@@ -62,6 +62,14 @@ interface ReplicasPort {
   partition(topicId: Uuid, partition: number): ClientPartition | undefined;
 }
 
+export interface ForwardedChange {
+  readonly body: Uint8Array;
+  /** An image with at least this `end` has the change. */
+  readonly metadataEnd: number;
+  /** True if an earlier attempt was sent, which the controller may have carried out. */
+  readonly wasResent: boolean;
+}
+
 /** The active controller, on whichever node it is. */
 export interface ControllerPort {
   /**
@@ -76,6 +84,14 @@ export interface ControllerPort {
     body: Uint8Array;
     timeoutMs: number;
   }): Promise<Uint8Array>;
+  /**
+   * Like `forward`, for changes that must not be made late: there is no further attempt once `signal` is
+   * cancelled, because the client may have repeated the change elsewhere and then undone it.
+   */
+  forwardChange(
+    request: Parameters<ControllerPort["forward"]>[0],
+    signal: Pick<CancelSignal, "cancelled">,
+  ): Promise<ForwardedChange>;
   /** Resolves with a block of producer ids that no other broker gets. */
   allocateProducerIds(options: { timeoutMs: number }): Promise<AllocateProducerIdsResponse>;
 }

@@ -85,6 +85,11 @@ export class Stage {
         this.forwarded.push(request);
         return this.answer(request);
       },
+      forwardChange: async (request) => ({
+        body: await controller.forward(request),
+        metadataEnd: 0,
+        wasResent: false,
+      }),
       allocateProducerIds: async () => ({
         errorCode: 0,
         firstProducerId: 1000 * ++this.allocations,

@@ -117,6 +117,7 @@ export const describeClientQuotasApi = defineApi("DescribeClientQuotas", {
   key: 48,
   versions: "0-1",
   flexible: "1+",
+  offered: "0-1",
   request: [
     list("components", "ComponentData", "0+", [
       field("entityType", "string", "0+"),
@@ -137,12 +138,14 @@ export const describeClientQuotasApi = defineApi("DescribeClientQuotas", {
       list("values", "ValueData", "0+", [field("key", "string", "0+"), field("value", "float64", "0+")]),
     ]),
   ],
+  errorResponse: (_, { code, message }) => ({ errorCode: code, errorMessage: message, entries: null }),
 });
 
 export const alterClientQuotasApi = defineApi("AlterClientQuotas", {
   key: 49,
   versions: "0-1",
   flexible: "1+",
+  offered: "0-1",
   request: [
     list("entries", "EntryData", "0+", [
       list("entity", "EntityData", "0+", [
@@ -168,6 +171,9 @@ export const alterClientQuotasApi = defineApi("AlterClientQuotas", {
       ]),
     ]),
   ],
+  errorResponse: ({ entries }, { code, message }) => ({
+    entries: entries.map(({ entity }) => ({ entity, errorCode: code, errorMessage: message })),
+  }),
 });
 
 function resourcesWithError(

@@ -27,6 +27,7 @@ export const describeUserScramCredentialsApi = defineApi("DescribeUserScramCrede
   key: 50,
   versions: "0",
   flexible: "0+",
+  offered: "0",
   request: [list("users", "UserName", "0+; null 0+", [field("name", "string", "0+")])],
   response: [
     field("throttleTimeMs", "int32", "0+"),
@@ -42,12 +43,14 @@ export const describeUserScramCredentialsApi = defineApi("DescribeUserScramCrede
       ]),
     ]),
   ],
+  errorResponse: (_, { code, message }) => ({ errorCode: code, errorMessage: message }),
 });
 
 export const alterUserScramCredentialsApi = defineApi("AlterUserScramCredentials", {
   key: 51,
   versions: "0",
   flexible: "0+",
+  offered: "0",
   request: [
     list("deletions", "ScramCredentialDeletion", "0+", [
       field("name", "string", "0+"),
@@ -69,6 +72,10 @@ export const alterUserScramCredentialsApi = defineApi("AlterUserScramCredentials
       field("errorMessage", "string", "0+; null 0+"),
     ]),
   ],
+  errorResponse: ({ deletions, upsertions }, { code, message }) => {
+    const users = new Set([...deletions, ...upsertions].map(({ name }) => name));
+    return { results: [...users].map((user) => ({ user, errorCode: code, errorMessage: message })) };
+  },
 });
 
 export const createDelegationTokenApi = defineApi("CreateDelegationToken", {
@@ -158,6 +165,7 @@ export const describeAclsApi = defineApi("DescribeAcls", {
   key: 29,
   versions: "0-3",
   flexible: "2+",
+  offered: "1-3",
   request: [
     field("resourceTypeFilter", "int8", "0+"),
     field("resourceNameFilter", "string", "0+; null 0+"),
@@ -183,12 +191,14 @@ export const describeAclsApi = defineApi("DescribeAcls", {
       ]),
     ]),
   ],
+  errorResponse: (_, { code, message }) => ({ errorCode: code, errorMessage: message }),
 });
 
 export const createAclsApi = defineApi("CreateAcls", {
   key: 30,
   versions: "0-3",
   flexible: "2+",
+  offered: "1-3",
   request: [
     list("creations", "AclCreation", "0+", [
       field("resourceType", "int8", "0+"),
@@ -207,12 +217,16 @@ export const createAclsApi = defineApi("CreateAcls", {
       field("errorMessage", "string", "0+; null 0+"),
     ]),
   ],
+  errorResponse: ({ creations }, { code, message }) => ({
+    results: creations.map(() => ({ errorCode: code, errorMessage: message })),
+  }),
 });
 
 export const deleteAclsApi = defineApi("DeleteAcls", {
   key: 31,
   versions: "0-3",
   flexible: "2+",
+  offered: "1-3",
   request: [
     list("filters", "DeleteAclsFilter", "0+", [
       field("resourceTypeFilter", "int8", "0+"),
@@ -242,4 +256,7 @@ export const deleteAclsApi = defineApi("DeleteAcls", {
       ]),
     ]),
   ],
+  errorResponse: ({ filters }, { code, message }) => ({
+    filterResults: filters.map(() => ({ errorCode: code, errorMessage: message })),
+  }),
 });

@@ -25,6 +25,7 @@ export const forwardRequestTable: MessageTable<ForwardRequest> = {
 export interface ForwardResponse {
   errorCode: number;
   body: Uint8Array;
+  metadataEnd: number;
 }
 
 export const forwardResponseTable: MessageTable<ForwardResponse> = {
@@ -32,6 +33,7 @@ export const forwardResponseTable: MessageTable<ForwardResponse> = {
   fields: [
     { id: 1, name: "errorCode", type: "sint32" },
     { id: 2, name: "body", type: "bytes" },
+    { id: 3, name: "metadataEnd", type: "sint64" },
   ],
 };
 

@@ -1,0 +1,41 @@
+// shell: has the controller commit a change of ACLs, users or quotas, and waits until this broker has applied
+// it. A successful response therefore means that this broker already enforces the change.
+import type { RequestContext } from "../../../proto/broker-api.ts";
+import { BrokerError } from "../../../proto/errors.ts";
+import type { ApiDefinition } from "../../../proto/kafka/apis.ts";
+import { decodeMessage, encodeMessage } from "../../../proto/kafka/codec.ts";
+import type { Input } from "../../../proto/kafka/schema.ts";
+import { deadline, waitForImage } from "../forwarding.ts";
+import type { BrokerPorts } from "../ports.ts";
+
+/** These requests have no field for a timeout. This one ends before the 30 s that clients wait by default. */
+const changeTimeoutMs = 20_000;
+
+/**
+ * `wasResent` is true if an earlier attempt may have made the change already. Throws BrokerError
+ * REQUEST_TIMED_OUT, after which the change may or may not be made.
+ */
+export async function commitChange<Req, Res>(
+  ports: BrokerPorts,
+  api: ApiDefinition<Req, Res>,
+  request: Input<Req>,
+  { apiVersion, clientId, signal }: RequestContext,
+): Promise<{ response: Res; wasResent: boolean }> {
+  const until = deadline(ports, changeTimeoutMs);
+  const call = {
+    apiKey: api.key,
+    apiVersion,
+    clientId,
+    body: encodeMessage(api.request, apiVersion, request),
+  };
+  const { body, metadataEnd, wasResent } = await ports.controller.forwardChange(
+    { ...call, timeoutMs: until.leftMs() },
+    signal,
+  );
+  await waitForImage(ports, ({ end }) => end >= metadataEnd, until.leftMs());
+  if (ports.metadata.image.end < metadataEnd) {
+    const text = `${api.name}: the change is committed, but broker ${ports.nodeId} has not applied it yet`;
+    throw new BrokerError("REQUEST_TIMED_OUT", text);
+  }
+  return { response: decodeMessage(api.response, apiVersion, body), wasResent };
+}
