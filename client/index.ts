@@ -18,6 +18,9 @@ import type { PipelineOptions as PipelineClientOptions } from "./run/pipeline-op
 import type { AnyTopic, RawTopic } from "./topics/topic.ts";
 
 export { BrokerError, ErrorCode, type ErrorName } from "../proto/errors.ts";
+export type { Acl, AclFilter } from "../proto/security/acl.ts";
+export type { Quota, QuotaEntity, QuotaKey } from "../proto/security/quota.ts";
+export type { ScramMechanism } from "../proto/security/scram-credential.ts";
 export type { OffsetListing, OffsetPlace } from "./admin/admin.ts";
 export type {
   ClusterDescription,
@@ -50,6 +53,7 @@ export type {
   ProducerDescription,
 } from "./admin/open-transactions.ts";
 export type { QuorumDescription, QuorumMember } from "./admin/quorum.ts";
+export type { QuotaChange } from "./admin/quota-calls.ts";
 export type {
   LeaderElection,
   LogDirDescription,
@@ -73,6 +77,7 @@ export type {
   TransactionListing,
   TransactionState,
 } from "./admin/transaction-calls.ts";
+export type { UserChange, UserDescription } from "./admin/user-calls.ts";
 export type { BrokerInfo } from "./cluster/metadata-cache.ts";
 export type { CloseOptions, PositionLag, ReadOptions } from "./consumer/consumer.ts";
 export type { Assignment, From, To } from "./consumer/consumer-options.ts";

@@ -2,6 +2,7 @@
 // permanently or time out.
 import { Backoff } from "../../base/backoff.ts";
 import type { ClientEnv } from "../../base/ports/env.ts";
+import { BrokerError } from "../../proto/errors.ts";
 import { type ApiDefinition, apis } from "../../proto/kafka/apis.ts";
 import { Cluster } from "../cluster/cluster.ts";
 import { type CoordinatorKind, Coordinators } from "../cluster/coordinators.ts";
@@ -32,15 +33,30 @@ export function readAdminOptions(given: AdminOptions): AdminSettings {
 /** How often a waiting request to the controller checks whether its broker is still listed. */
 const slowAfterMs = 1_000;
 
+/** Makes `AdminCalls.retry` wait for the broker's throttle time. */
+export class ThrottledError extends BrokerError {
+  readonly throttleMs: number;
+
+  constructor(what: string, throttleMs: number) {
+    const text = `${what}: THROTTLING_QUOTA_EXCEEDED: controller_mutation_rate allows it in ${throttleMs} ms`;
+    super("THROTTLING_QUOTA_EXCEEDED", text);
+    this.throttleMs = throttleMs;
+  }
+}
+
 export class AdminCalls {
   readonly cluster: Cluster;
   readonly coordinators: Readonly<Record<CoordinatorKind, Coordinators>>;
   readonly settings: AdminSettings;
+  readonly hashes: ClientEnv["hashes"];
+  readonly random: ClientEnv["random"];
   readonly #env: ClientEnv;
 
   constructor(env: ClientEnv, settings: AdminSettings) {
     this.#env = env;
     this.settings = settings;
+    this.hashes = env.hashes;
+    this.random = env.random;
     this.cluster = new Cluster(env, settings);
     this.coordinators = {
       group: new Coordinators(this.cluster, "group"),
@@ -77,7 +93,7 @@ export class AdminCalls {
       } catch (error) {
         if (this.cluster.isClosed) throw closedError();
         if (!isRetriable(error)) throw error;
-        const waitMs = backoff.nextMs();
+        const waitMs = Math.max(backoff.nextMs(), error instanceof ThrottledError ? error.throttleMs : 0);
         if (this.#env.clock.monotonicMs() + waitMs >= deadlineMs) {
           const reason = this.cluster.addresses.withFindings(asError(error).message);
           const text = `${what}: not done within ${timeoutMs} ms: ${reason}`;

@@ -1,10 +1,13 @@
 // shell: the admin client's public methods. Each delegates to a *-calls.ts file, which builds the requests;
 // admin-calls.ts routes and retries them.
 import type { ClientEnv } from "../../base/ports/env.ts";
+import type { Acl, AclFilter } from "../../proto/security/acl.ts";
+import type { Quota, QuotaEntity } from "../../proto/security/quota.ts";
 import { listOffsetsAt } from "../cluster/list-offsets.ts";
 import { ClientError } from "../errors.ts";
 import { quote } from "../options/read-options.ts";
 import type { TopicPartition } from "../topic-partition.ts";
+import { createAcls, deleteAcls, describeAcls } from "./acl-calls.ts";
 import { AdminCalls, type AdminOptions, readAdminOptions } from "./admin-calls.ts";
 import {
   addVoter,
@@ -57,6 +60,7 @@ import {
   type PartitionProducers,
 } from "./open-transactions.ts";
 import type { QuorumDescription } from "./quorum.ts";
+import { alterQuotas, describeQuotas, type QuotaChange } from "./quota-calls.ts";
 import {
   alterPartitionReassignments,
   describeLogDirs,
@@ -92,6 +96,7 @@ import {
   type TransactionFilter,
   type TransactionListing,
 } from "./transaction-calls.ts";
+import { alterUsers, describeUsers, type UserChange, type UserDescription } from "./user-calls.ts";
 
 /**
  * Which offset to look up: the start or end of the log, the first record at or after a timestamp (a Date or
@@ -478,6 +483,62 @@ export class AdminClient implements AsyncDisposable {
    */
   abortTransaction(transaction: OpenTransaction): Promise<void> {
     return abortTransaction(this.#calls, transaction);
+  }
+
+  /**
+   * Creates ACLs; those that exist already are not an error. Rejects with a `BrokerError` for the first one
+   * that is refused, while the others may be created: INVALID_REQUEST, or SECURITY_DISABLED if the cluster
+   * has no authorizer.
+   */
+  createAcls(acls: readonly Acl[]): Promise<void> {
+    return createAcls(this.#calls, acls);
+  }
+
+  /** Lists the ACLs that match the filter, sorted by resource and principal. */
+  describeAcls(filter: AclFilter = {}): Promise<Acl[]> {
+    return describeAcls(this.#calls, filter);
+  }
+
+  /**
+   * Deletes the ACLs that match any of the filters, and returns them. An empty filter matches all ACLs. After
+   * a lost connection, the result may omit ACLs that the first attempt deleted.
+   */
+  deleteAcls(filters: readonly AclFilter[]): Promise<Acl[]> {
+    return deleteAcls(this.#calls, filters);
+  }
+
+  /** Lists SCRAM users, sorted by name: all of them, or those of `names` that exist. */
+  describeUsers(names?: readonly string[]): Promise<UserDescription[]> {
+    return describeUsers(this.#calls, names);
+  }
+
+  /**
+   * Creates SCRAM users, sets their passwords or deletes them. Each mechanism takes one request, so repeat a
+   * call that timed out. Rejects with `BrokerError` RESOURCE_NOT_FOUND if a user to delete does not exist.
+   *
+   * @example
+   * await admin.alterUsers([{ name: "orders", password }, { name: "legacy", delete: true }]);
+   */
+  alterUsers(changes: readonly UserChange[]): Promise<void> {
+    return alterUsers(this.#calls, changes);
+  }
+
+  /** Lists the quotas of the entities that have at least the parts of `filter`. */
+  describeQuotas(filter: QuotaEntity = {}): Promise<Quota[]> {
+    return describeQuotas(this.#calls, filter);
+  }
+
+  /**
+   * Sets and removes quotas. The changes to each entity are atomic. Rejects with `BrokerError`
+   * INVALID_REQUEST for the first entity that is refused.
+   *
+   * @param options `validateOnly`: check the changes and make none.
+   */
+  alterQuotas(
+    changes: readonly QuotaChange[],
+    options: { readonly validateOnly?: boolean } = {},
+  ): Promise<void> {
+    return alterQuotas(this.#calls, changes, options);
   }
 
   /** Closes all connections; pending calls reject with `ClientError` CLOSED. Never rejects. */

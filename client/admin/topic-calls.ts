@@ -6,7 +6,7 @@ import { apis } from "../../proto/kafka/apis.ts";
 import type { MetadataResponseMetadataResponseTopic } from "../../proto/kafka/generated/messages.ts";
 import { brokerError, ClientError } from "../errors.ts";
 import { compareText, type TopicPartition } from "../topic-partition.ts";
-import type { AdminCalls } from "./admin-calls.ts";
+import { type AdminCalls, ThrottledError } from "./admin-calls.ts";
 
 /** A topic to create. */
 export interface NewTopic {
@@ -103,6 +103,42 @@ function unknownTopic(what: string, name: string): ClientError {
   return new ClientError("UNKNOWN_TOPIC", `${what} topic ${name}: the cluster has no such topic`);
 }
 
+interface TopicChange<Item, Row> {
+  readonly what: string;
+  readonly items: readonly Item[];
+  send(items: readonly Item[]): Promise<{ readonly throttleTimeMs: number; readonly rows: readonly Row[] }>;
+  /** Throws for failed topics. `isRepeated`: an earlier attempt, whose outcome is unknown, may have worked. */
+  check(rows: readonly Row[], isRepeated: boolean): void;
+}
+
+/**
+ * A mutation quota (KIP-599) may admit some topics of a request and throttle the others. Only those are sent
+ * again, after the throttle time, and failures are reported once no topic is throttled.
+ */
+async function changeTopics<Item extends { readonly name: string }, Row extends TopicResult>(
+  calls: AdminCalls,
+  { what, items, send, check }: TopicChange<Item, Row>,
+): Promise<Row[]> {
+  const results = new Map<string | null, Row>();
+  const isPending = ({ name }: Item): boolean => results.get(name)?.errorCode !== ErrorCode.NONE;
+  const isThrottled = ({ errorCode }: Row): boolean => errorCode === ErrorCode.THROTTLING_QUOTA_EXCEEDED;
+  let pending = items;
+  let throttledAttempts = 0;
+  return await calls.retry(what, async (retries) => {
+    const { throttleTimeMs, rows } = await send(pending);
+    for (const row of rows) results.set(row.name, row);
+    const throttled = new Set(rows.filter(isThrottled).map(({ name }) => name));
+    if (throttled.size > 0) {
+      throttledAttempts++;
+      pending = items.filter(({ name }) => throttled.has(name));
+      throw new ThrottledError(`topic ${[...throttled][0]}`, throttleTimeMs);
+    }
+    pending = items.filter(isPending);
+    check([...results.values()], retries > throttledAttempts);
+    return [...results.values()];
+  });
+}
+
 export async function createTopics(
   calls: AdminCalls,
   topics: readonly NewTopic[],
@@ -112,8 +148,10 @@ export async function createTopics(
     ({ partitions = -1, replicationFactor = -1, replicaAssignments }) =>
       replicaAssignments === undefined && (partitions === -1 || replicationFactor === -1),
   );
-  const body = {
-    topics: topics.map(({ name, partitions, replicationFactor, replicaAssignments, configs }) => ({
+  const rest = { timeoutMs: calls.brokerTimeoutMs, validateOnly: options.validateOnly ?? false };
+  const created = await changeTopics(calls, {
+    what: "create topics",
+    items: topics.map(({ name, partitions, replicationFactor, replicaAssignments, configs }) => ({
       name,
       numPartitions: replicaAssignments === undefined ? (partitions ?? -1) : -1,
       replicationFactor: replicaAssignments === undefined ? (replicationFactor ?? -1) : -1,
@@ -123,39 +161,46 @@ export async function createTopics(
       })),
       configs: Object.entries(configs ?? {}).map(([key, value]) => ({ name: key, value: String(value) })),
     })),
-    timeoutMs: calls.brokerTimeoutMs,
-    validateOnly: options.validateOnly ?? false,
-  };
-  return await calls.retry("create topics", async (retries) => {
-    const versions = { min: usesDefaults ? 4 : 2 };
-    const response = await calls.toController(apis.CreateTopics, body, { versions });
-    const isRepeated =
-      retries > 0 && response.topics.some(({ errorCode }) => errorCode === ErrorCode.TOPIC_ALREADY_EXISTS);
-    const hint = isRepeated ? " (an earlier attempt, whose response was lost, may have created it)" : "";
-    throwFailures("create topic", response.topics, hint);
-    return response.topics.map(({ name, topicId, numPartitions: partitions, replicationFactor }) => ({
-      name,
-      topicId,
-      partitions,
-      replicationFactor,
-    }));
+    async send(items) {
+      const versions = { min: usesDefaults ? 4 : 2 };
+      const response = await calls.toController(apis.CreateTopics, { topics: items, ...rest }, { versions });
+      return { throttleTimeMs: response.throttleTimeMs, rows: response.topics };
+    },
+    check(rows, isRepeated) {
+      const exists = rows.some(({ errorCode }) => errorCode === ErrorCode.TOPIC_ALREADY_EXISTS);
+      const hint = " (an earlier attempt, whose response was lost, may have created it)";
+      throwFailures("create topic", rows, isRepeated && exists ? hint : "");
+    },
   });
+  return created.map(({ name, topicId, numPartitions: partitions, replicationFactor }) => ({
+    name,
+    topicId,
+    partitions,
+    replicationFactor,
+  }));
 }
 
 export async function deleteTopics(calls: AdminCalls, names: readonly string[]): Promise<void> {
   const timeoutMs = calls.brokerTimeoutMs;
-  const body = (version: number) =>
-    version >= 6
-      ? { topics: names.map((name) => ({ name, topicId: zeroUuid })), timeoutMs }
-      : { topicNames: names, timeoutMs };
-  await calls.retry("delete topics", async (retries) => {
-    const { responses } = await calls.toController(apis.DeleteTopics, body);
-    const unknown = responses.find(({ errorCode }) => errorCode === ErrorCode.UNKNOWN_TOPIC_OR_PARTITION);
-    if (unknown === undefined) return throwFailures("delete topic", responses);
-    // In a retry, the earlier attempt deleted it and its response was lost.
-    if (retries === 0) throw unknownTopic("delete", unknown.name ?? "");
-    const others = responses.filter(({ errorCode }) => errorCode !== ErrorCode.UNKNOWN_TOPIC_OR_PARTITION);
-    throwFailures("delete topic", others);
+  const isUnknown = ({ errorCode }: TopicResult): boolean =>
+    errorCode === ErrorCode.UNKNOWN_TOPIC_OR_PARTITION;
+  await changeTopics(calls, {
+    what: "delete topics",
+    items: names.map((name) => ({ name, topicId: zeroUuid })),
+    async send(topics) {
+      const body = (version: number) =>
+        version >= 6 ? { topics, timeoutMs } : { topicNames: topics.map(({ name }) => name), timeoutMs };
+      const { throttleTimeMs, responses } = await calls.toController(apis.DeleteTopics, body);
+      return { throttleTimeMs, rows: responses };
+    },
+    check(rows, isRepeated) {
+      const unknown = rows.find(isUnknown);
+      if (unknown !== undefined && !isRepeated) throw unknownTopic("delete", unknown.name ?? "");
+      throwFailures(
+        "delete topic",
+        rows.filter((row) => !isUnknown(row)),
+      );
+    },
   });
 }
 
@@ -259,20 +304,26 @@ export async function createPartitions(
   growths: readonly PartitionGrowth[],
   options: { readonly validateOnly?: boolean },
 ): Promise<void> {
-  const body = {
-    topics: growths.map(({ topic, partitions, replicaAssignments }) => ({
+  const rest = { timeoutMs: calls.brokerTimeoutMs, validateOnly: options.validateOnly ?? false };
+  await changeTopics(calls, {
+    what: "create partitions",
+    items: growths.map(({ topic, partitions, replicaAssignments }) => ({
       name: topic,
       count: partitions,
       assignments: replicaAssignments?.map((brokerIds) => ({ brokerIds })) ?? null,
     })),
-    timeoutMs: calls.brokerTimeoutMs,
-    validateOnly: options.validateOnly ?? false,
-  };
-  await calls.retry("create partitions", async () => {
-    const { results } = await calls.toController(apis.CreatePartitions, body);
-    const unknown = results.find(({ errorCode }) => errorCode === ErrorCode.UNKNOWN_TOPIC_OR_PARTITION);
-    if (unknown !== undefined) throw unknownTopic("create partitions of", unknown.name);
-    throwFailures("create partitions of topic", results);
+    async send(topics) {
+      const { throttleTimeMs, results } = await calls.toController(apis.CreatePartitions, {
+        topics,
+        ...rest,
+      });
+      return { throttleTimeMs, rows: results };
+    },
+    check(rows) {
+      const unknown = rows.find(({ errorCode }) => errorCode === ErrorCode.UNKNOWN_TOPIC_OR_PARTITION);
+      if (unknown !== undefined) throw unknownTopic("create partitions of", unknown.name);
+      throwFailures("create partitions of topic", rows);
+    },
   });
 }
 

@@ -4,6 +4,7 @@
 import { duplicatesOf } from "../../base/duplicates.ts";
 import type { RequestOf, ResponseOf } from "../../proto/kafka/apis.ts";
 import { entityFromParts, entityToParts, isQuotaKey } from "../../proto/security/admin-codes.ts";
+import { canonicalAddress } from "../../proto/security/host-address.ts";
 import { type QuotaEntity, type QuotaKey, quotaEntityKey, quotaKeys } from "../../proto/security/quota.ts";
 import type { MetadataImage } from "../metadata/image.ts";
 import type { NewRecord } from "../metadata/records.ts";
@@ -58,7 +59,8 @@ function validEntity({ entity: parts }: Entry): QuotaEntity | ApiError {
   const { ip } = entity;
   if (ip === undefined) return entity;
   if (parts.length > 1) return invalid("an IP address cannot be combined with a user or a client id");
-  return entity;
+  if (ip === null || canonicalAddress(ip) !== null) return entity;
+  return invalid(`${JSON.stringify(ip.slice(0, 80))} is not an IP address`);
 }
 
 function opsProblem(entity: QuotaEntity, ops: Entry["ops"]): ApiError | null {
