@@ -2,6 +2,7 @@
 // fails until then.
 import { writeFileSync } from "node:fs";
 import { authorizerSettings } from "../services/config/authorizer-settings.ts";
+import { bootstrapUserSettings } from "../services/config/bootstrap-user-settings.ts";
 import { brokerSettings } from "../services/config/broker-settings.ts";
 import { dynamicNames } from "../services/config/dynamic-settings.ts";
 import { groupSettings } from "../services/config/group-settings.ts";
@@ -128,6 +129,8 @@ export function configDoc(): string {
     `${settingsTable(transactionSettings)}\n`,
     "## ACLs and the audit log\n",
     `${settingsTable(authorizerSettings)}\n`,
+    "## The first user\n",
+    `${settingsTable(bootstrapUserSettings)}\n`,
     "## Topic defaults\n",
     "These broker settings apply to topics that do not override them.\n",
     `${settingsTable(topicDefaultSettings.filter(({ effect }) => effect))}\n`,

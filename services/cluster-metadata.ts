@@ -9,6 +9,7 @@ import type { Clock } from "../base/ports/clock.ts";
 import type { Env, Host } from "../base/ports/env.ts";
 import type { Uuid } from "../base/uuid.ts";
 import { Controller } from "../cluster/controller/controller.ts";
+import type { BootstrapUser } from "../cluster/controller/users.ts";
 import type { JournalEntry, JournalEvents } from "../cluster/machine/state-machine.ts";
 import { emptyImage, type MetadataDelta, type MetadataImage } from "../cluster/metadata/image.ts";
 import {
@@ -161,6 +162,7 @@ interface ClusterMetadataOptions {
   readonly raft: RaftNode;
   readonly events: MetadataLogEvents;
   readonly timeline: NodeTimeline;
+  readonly bootstrapUser: BootstrapUser | null;
 }
 
 export class ClusterMetadata {
@@ -247,7 +249,7 @@ interface Snapshot {
 }
 
 function newController(
-  { config, env, clusterId, raft, timeline }: ClusterMetadataOptions,
+  { config, env, clusterId, raft, timeline, bootstrapUser }: ClusterMetadataOptions,
   snapshots: { readonly everyBytes: number; store(snapshot: Snapshot): void },
 ): Controller {
   return new Controller({
@@ -258,6 +260,7 @@ function newController(
     disconnectGraceMs: config.disconnectGraceMs,
     isCutOff: (id) => raft.isDisconnected(id),
     quorum: () => quorumVersions(raft.status()),
+    bootstrapUser,
     snapshots,
     onEvent: ({ kind, detail }) => timeline.add(kind, { ...detail }),
   });

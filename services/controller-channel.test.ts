@@ -8,10 +8,15 @@ import { ControllerChannel } from "./controller-channel.ts";
 
 type Forward = (request: ForwardRequest) => Promise<ForwardResponse>;
 
-const ok = async (): Promise<ForwardResponse> => ({ errorCode: ErrorCode.NONE, body: Uint8Array.of(7) });
+const ok = async (): Promise<ForwardResponse> => ({
+  errorCode: ErrorCode.NONE,
+  body: Uint8Array.of(7),
+  metadataEnd: 12,
+});
 const not = async (): Promise<ForwardResponse> => ({
   errorCode: ErrorCode.NOT_CONTROLLER,
   body: new Uint8Array(0),
+  metadataEnd: 0,
 });
 const never: Forward = () => new Promise(() => {});
 const request = { apiKey: 19, apiVersion: 7, clientId: "c", body: new Uint8Array(0), timeoutMs: 2000 };
@@ -107,6 +112,7 @@ describe("the channel to the controller", () => {
     const refuse = async (): Promise<ForwardResponse> => ({
       errorCode: ErrorCode.INVALID_REQUEST,
       body: new Uint8Array(0),
+      metadataEnd: 0,
     });
     const { world, channel, asked } = stage({ 2: refuse });
     await world.run(expect(channel.forward(request)).rejects.toMatchObject({ errorName: "INVALID_REQUEST" }));

@@ -5,9 +5,11 @@
 //
 // The caller then opens the listeners for `peer` and `broker`, and calls `begin` with their addresses.
 
+import { DiskError } from "../base/disk-error.ts";
 import type { Env } from "../base/ports/env.ts";
 import { randomUuid, type Uuid, zeroUuid } from "../base/uuid.ts";
 import { sleep } from "../base/with-timeout.ts";
+import type { BootstrapUser } from "../cluster/controller/users.ts";
 import { retryWhileDiskFull } from "../cluster/log/atomic-file.ts";
 import type { CleaningExecutor } from "../cluster/log/cleaning/cleaning-executor.ts";
 import { StepwiseExecutor } from "../cluster/log/cleaning/cleaning-pass.ts";
@@ -33,6 +35,7 @@ import { PeerConnections, peerAddress } from "./peer-connections.ts";
 import { metadataLogConfig, metadataTopic } from "./replica-logs.ts";
 import type { Audit } from "./security/audit-event.ts";
 import { openAudit } from "./security/audit-log.ts";
+import { loadBootstrapUser } from "./security/bootstrap-user.ts";
 import { NodeTimeline } from "./timeline.ts";
 
 const shutdownTimeoutMs = 8_000;
@@ -47,6 +50,7 @@ interface NodeParts {
   readonly peers: Peers;
   readonly directories: LogDirectories;
   readonly executor: CleaningExecutor;
+  readonly bootstrapUser: BootstrapUser | null;
   readonly audit: Audit & { close(): void };
 }
 
@@ -60,9 +64,18 @@ export async function startNode(
   peers: Peers,
   executor: CleaningExecutor = new StepwiseExecutor(env),
 ): Promise<RunningNode> {
+  const bootstrapUser = await loadBootstrapUser(config, env);
   const directories = await LogDirectories.open(config, env);
   try {
-    return new RunningNode({ config, env, peers, directories, executor, audit: openAudit(config, env) });
+    return new RunningNode({
+      config,
+      env,
+      peers,
+      directories,
+      executor,
+      bootstrapUser,
+      audit: openAudit(config, env),
+    });
   } catch (error) {
     if (error instanceof ConfigError) await directories.close();
     throw error;
@@ -105,7 +118,16 @@ export class RunningNode {
     this.raft = raft;
 
     const { clusterId, timeline } = this;
-    const metadata = new ClusterMetadata({ config, env, clusterId, process: broker, raft, events, timeline });
+    const metadata = new ClusterMetadata({
+      config,
+      env,
+      clusterId,
+      process: broker,
+      raft,
+      events,
+      timeline,
+      bootstrapUser: parts.bootstrapUser,
+    });
     this.#metadata = metadata;
     const { tickMs } = raftTiming(config.electionTimeoutMs);
     const localController =
@@ -260,6 +282,9 @@ function createRaft(
   const { metadata } = directories;
   // The store of snapshots writes when it is opened. On a full disk the node waits for room.
   const kv: Env["kv"] = { open: (path) => retryWhileDiskFull(env.clock, () => env.kv.open(path)) };
+  const log = openMetadataLog(metadata);
+  const folder = `${metadata.path}/${metadataTopic}-0`;
+  restrictMetadataFolder(env, folder);
   return new RaftNode({
     env: { ...env, kv },
     clusterId: directories.clusterId,
@@ -268,8 +293,8 @@ function createRaft(
     voters: config.voters.map(({ directoryId, ...voter }) =>
       directoryId === null ? voter : { ...voter, directoryId },
     ),
-    log: openMetadataLog(metadata),
-    folder: `${metadata.path}/${metadataTopic}-0`,
+    log,
+    folder,
     peers,
     events,
     timing: raftTiming(config.electionTimeoutMs),
@@ -278,6 +303,17 @@ function createRaft(
     versionMax: knownVersions.max,
     onTimelineEvent: ({ kind, ...detail }) => timeline.addOwn(kind, detail),
   });
+}
+
+/** The log and its snapshots hold the keys of SCRAM users. Some volumes do not allow a change of mode. */
+function restrictMetadataFolder({ disk, log }: Env, folder: string): void {
+  try {
+    disk.restrictToOwner?.(folder);
+  } catch (error) {
+    if (!(error instanceof DiskError)) throw error;
+    const text = "cannot give the metadata folder mode 0700; make sure that other accounts cannot read it";
+    log.warn({ folder, error: error.message }, text);
+  }
 }
 
 function openMetadataLog(directory: LogDirectory): ReplicaLog {

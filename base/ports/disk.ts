@@ -75,6 +75,10 @@ export interface Disk {
    * resolves. Absent: callers write it with `open`.
    */
   writeSmallFile?(path: string, content: Uint8Array): Promise<void>;
+  /** Reads a file that this process may not be allowed to write. Absent: the disk has no such files. */
+  readSmallFile?(path: string): Uint8Array;
+  /** Gives a folder mode 0700. Absent: the disk has no other users. */
+  restrictToOwner?(path: string): void;
   /** Renames a file without blocking this thread. */
   replace(from: string, to: string): Promise<void>;
   /** Removes one file. A missing one is an ENOENT. */

@@ -1,5 +1,6 @@
 // adapter: the file system of the machine.
 import {
+  chmodSync,
   constants,
   existsSync,
   fsync,
@@ -45,6 +46,8 @@ export function realDisk(pool: DescriptorPool = descriptorPool()): Disk {
       attempt(path, "look at", () => statSync(path, { throwIfNoEntry: false })?.isDirectory() ?? false),
     makeDirectory: (path) => attempt(path, "make folder", () => makeDirectory(path)),
     writeSmallFile: (path, content) => writeSmallFile(pool, path, content),
+    readSmallFile: (path) => attempt(path, "read", () => pool.briefly(() => readFileSync(path))),
+    restrictToOwner: (path) => attempt(path, "change the mode of", () => chmodSync(path, 0o700)),
     rename: (from, to) => {
       unlinking(to);
       names.rename(from, to);

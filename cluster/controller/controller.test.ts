@@ -3,6 +3,7 @@
 import { describe, expect, it } from "vitest";
 import type { Log } from "../../base/ports/log.ts";
 import type { Metrics } from "../../base/ports/metrics.ts";
+import { blockingHashes } from "../../base/real/hashes.ts";
 import { zeroUuid } from "../../base/uuid.ts";
 import { SeededRandom } from "../../base/virtual/seeded-random.ts";
 import { errorName } from "../../proto/errors.ts";
@@ -103,7 +104,7 @@ function setUp(nodes = 1) {
   };
   const controllers = Array.from({ length: nodes }, (_, index) => {
     return new Controller({
-      env: { clock, random: new SeededRandom(index), log: silent, metrics, host },
+      env: { clock, random: new SeededRandom(index), hashes: blockingHashes, log: silent, metrics, host },
       settings: testSettings,
       sessionTimeoutMs: 1_000,
       heartbeatIntervalMs: 100,

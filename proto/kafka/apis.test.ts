@@ -34,7 +34,7 @@ describe("the list of APIs", () => {
     expect(apis.InitProducerId.offered.min).toBe(0);
     expect(isVersionServed(apis.Produce, 2)).toBe(false);
     expect(isVersionServed(apis.Produce, 3)).toBe(true);
-    expect(isVersionServed(apis.DescribeAcls, 1)).toBe(false);
+    expect(isVersionServed(apis.CreateDelegationToken, 1)).toBe(false);
     // Kafka's replica verification tool sends its newest version whatever the broker offers.
     expect(isVersionServed(apis.Fetch, apis.Fetch.request.versions.max)).toBe(true);
   });

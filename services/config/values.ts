@@ -5,6 +5,7 @@ import { FormatError } from "../../base/formats/format-error.ts";
 import { type Property, parseProperties as propertiesIn } from "../../base/formats/properties.ts";
 import { editDistance, nearestName } from "../../base/nearest-name.ts";
 import { authorizerSettings } from "./authorizer-settings.ts";
+import { bootstrapUserSettings } from "./bootstrap-user-settings.ts";
 import { brokerSettings } from "./broker-settings.ts";
 import { groupSettings } from "./group-settings.ts";
 import { kafkaSettings, withoutEffectHere } from "./kafka-settings.ts";
@@ -16,6 +17,7 @@ type Row =
   | (typeof brokerSettings)[number]
   | (typeof topicDefaultSettings)[number]
   | (typeof groupSettings)[number]
+  | (typeof bootstrapUserSettings)[number]
   | (typeof transactionSettings)[number]
   | (typeof authorizerSettings)[number]
   | (typeof kafkaSettings)[number];
@@ -29,6 +31,7 @@ export const allSettings: readonly ConfigDefinition[] = [
   ...groupSettings,
   ...transactionSettings,
   ...authorizerSettings,
+  ...bootstrapUserSettings,
   ...kafkaSettings,
 ];
 const byName: ReadonlyMap<string, ConfigDefinition> = new Map(allSettings.map((row) => [row.name, row]));

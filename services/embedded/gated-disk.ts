@@ -28,6 +28,8 @@ export function gatedDisk(inner: Disk, life: BrokerLife): Disk {
     modifiedMs: checked((path) => inner.modifiedMs(path)),
     freeBytes: checked((path) => inner.freeBytes(path)),
     totalBytes: checked((path) => inner.totalBytes(path)),
+    ...(inner.readSmallFile && { readSmallFile: checked(inner.readSmallFile.bind(inner)) }),
+    ...(inner.restrictToOwner && { restrictToOwner: checked(inner.restrictToOwner.bind(inner)) }),
   };
 }
 

@@ -109,7 +109,11 @@ const part = (records: Uint8Array, readOffset: number) => ({
 describe("calls between nodes", () => {
   it("carry requests and responses", async () => {
     const server = await serve({
-      forward: async ({ apiKey, body }) => ({ errorCode: 0, body: Buffer.from([apiKey, ...body]) }),
+      forward: async ({ apiKey, body }) => ({
+        errorCode: 0,
+        body: Buffer.from([apiKey, ...body]),
+        metadataEnd: 0,
+      }),
       registerBroker: async ({ rack }) => ({ errorCode: 0, errorMessage: String(rack), brokerEpoch: 9 }),
     });
     const caller = connect(server.address.port);
@@ -329,7 +333,7 @@ async function movingAddress(): Promise<{ port: number; leadsTo: { port: number 
 
 describe("an address that leads to another node", () => {
   const forward = { apiKey: 1, apiVersion: 0, clientId: "", body: new Uint8Array(0) };
-  const answered = async () => ({ errorCode: 0, body: new Uint8Array(0) });
+  const answered = async () => ({ errorCode: 0, body: new Uint8Array(0), metadataEnd: 0 });
 
   it("is resolved again after calls and streams", async () => {
     const misplaced = await serve({ forward: answered }, 0, 2);
