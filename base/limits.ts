@@ -141,6 +141,10 @@ export const limits = {
   runErrorStackBytesMax: 8 * KiB,
   /** `send` calls on one producer that wait for free space in its buffer. */
   producerWaitingSendsMax: 100_000,
+  /** Users, client ids or addresses whose usage is counted separately, for each kind of quota. */
+  quotaAccountsMax: 20_000,
+  /** New connections that wait because of a limit on their rate. */
+  connectionsDelayedMax: 1_000,
   timelineEventsMax: 10_000,
   /** Older events that are kept beyond `timelineEventsMax`: those without a topic. */
   timelineOutlastingMax: 1_000,

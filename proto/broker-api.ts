@@ -23,6 +23,28 @@ export interface RequestContext {
   readonly signal: CancelSignal;
   /** For byte strings of the response: allocating a buffer for each costs more than filling it. */
   readonly responseBuffers?: ResponseBuffers;
+  /** Absent if no quota applies to the client. */
+  readonly quota?: QuotaMeter;
+}
+
+/** Counts what one request uses against its client's quotas. */
+export interface QuotaMeter {
+  /** The longest delay that the counts so far call for. */
+  readonly throttleTimeMs: number;
+  /** The most that a Fetch should return at once. */
+  readonly fetchBytesMax: number;
+  produced(bytes: number): void;
+  /** Time on the broker's thread, without waiting. */
+  worked(ms: number): void;
+  /** Counts the records of a Fetch. False: they exceed the quota and are not counted, so send none. */
+  admitFetch(bytes: number): boolean;
+}
+
+export interface BrokerQuotas {
+  /** Null if no quota applies. `connection` is only a key for caching. */
+  meter(connection: object, principal: string, clientId: string): QuotaMeter | null;
+  /** Decides on a new connection, before TLS and login. False: close it. */
+  admit(listenerName: string, host: string): boolean | Promise<boolean>;
 }
 
 export interface ResponseBuffers {
@@ -62,4 +84,6 @@ type Operations = { [Name in ServedApiName as Uncapitalize<Name>]: Operation<Nam
 export interface BrokerApi extends Operations {
   /** While it is closed, no Produce may be started. Absent: it is always open. */
   readonly intake?: RecordIntake;
+  /** Absent: clients are not limited. */
+  readonly quotas?: BrokerQuotas | undefined;
 }

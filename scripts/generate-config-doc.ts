@@ -6,6 +6,7 @@ import { bootstrapUserSettings } from "../services/config/bootstrap-user-setting
 import { brokerSettings } from "../services/config/broker-settings.ts";
 import { dynamicNames } from "../services/config/dynamic-settings.ts";
 import { groupSettings } from "../services/config/group-settings.ts";
+import { quotaSettings } from "../services/config/quota-settings.ts";
 import type { ConfigDefinition } from "../services/config/setting-types.ts";
 import { topicDefaultSettings, topicSettings, topicSynonyms } from "../services/config/topic-settings.ts";
 import { transactionSettings } from "../services/config/transaction-settings.ts";
@@ -131,6 +132,9 @@ export function configDoc(): string {
     `${settingsTable(authorizerSettings)}\n`,
     "## The first user\n",
     `${settingsTable(bootstrapUserSettings)}\n`,
+    "## Quotas\n",
+    "These settings tune how [quotas](../operate/security/quotas.md) are measured.\n",
+    `${settingsTable(quotaSettings)}\n`,
     "## Topic defaults\n",
     "These broker settings apply to topics that do not override them.\n",
     `${settingsTable(topicDefaultSettings.filter(({ effect }) => effect))}\n`,

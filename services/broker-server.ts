@@ -34,6 +34,7 @@ import { type LogDirectories, logDirStates } from "./log-directories.ts";
 import { MarkerWriter } from "./marker-writer.ts";
 import type { PeerConnections } from "./peer-connections.ts";
 import { BrokerLogs, RetentionRounds } from "./replica-logs.ts";
+import { brokerQuotas } from "./security/quotas/broker-quotas.ts";
 import type { NodeTimeline } from "./timeline.ts";
 import { TransactionPartitions } from "./transaction-partitions.ts";
 
@@ -153,6 +154,7 @@ export class BrokerServer implements MetadataFollower {
       config,
       topicConfigs,
       intake: directories.intake,
+      quotas: brokerQuotas(config, env, () => metadata.image.quotas),
       groups: this.groups,
       groupSettings: () => settings,
       producerIds,

@@ -59,7 +59,8 @@ export class ControllerChannel implements ControllerPort {
     request: Parameters<ControllerPort["forward"]>[0],
     signal: Pick<CancelSignal, "cancelled">,
   ): Promise<ForwardedChange> {
-    const { timeoutMs, ...call } = request;
+    const { timeoutMs, principal = null, ...forwarded } = request;
+    const call = { ...forwarded, principal };
     const name = `API ${call.apiKey}`;
     let attempts = 0;
     const { errorCode, body, metadataEnd } = await this.#retry(name, timeoutMs, (controller, leftMs) => {

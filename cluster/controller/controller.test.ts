@@ -86,7 +86,13 @@ interface NewTopic {
 async function createTopic(controller: Controller, topic: NewTopic): Promise<string> {
   const { request, response, key } = apis.CreateTopics;
   const body = encodeMessage(request, 7, { topics: [topic] });
-  const answer = await controller.forward({ apiKey: key, apiVersion: 7, clientId: "", body });
+  const answer = await controller.forward({
+    apiKey: key,
+    apiVersion: 7,
+    clientId: "",
+    principal: null,
+    body,
+  });
   if (answer.errorCode !== 0) return errorName(answer.errorCode);
   return errorName(decodeMessage(response, 7, answer.body).topics[0]!.errorCode);
 }
@@ -210,7 +216,7 @@ describe("the active controller", () => {
     ];
     for (const apiVersion of [2, 7]) {
       const body = encodeMessage(request, apiVersion, { topics });
-      const answer = await first.forward({ apiKey: key, apiVersion, clientId: "", body });
+      const answer = await first.forward({ apiKey: key, apiVersion, clientId: "", principal: null, body });
       expect(answer.errorCode).toBe(0);
       const decoded = decodeMessage(response, apiVersion, answer.body);
       expect(decoded.topics.map(({ errorCode }) => errorName(errorCode))).toEqual([
@@ -220,11 +226,17 @@ describe("the active controller", () => {
     }
     const deletion = apis.DeleteTopics;
     const body = encodeMessage(deletion.request, 6, { topics: [{ name: "t", topicId: zeroUuid }] });
-    const answer = await first.forward({ apiKey: deletion.key, apiVersion: 6, clientId: "", body });
+    const answer = await first.forward({
+      apiKey: deletion.key,
+      apiVersion: 6,
+      clientId: "",
+      principal: null,
+      body,
+    });
     expect(decodeMessage(deletion.response, 6, answer.body).responses[0]!.errorCode).toBe(0);
     expect(first.image.topics.size).toBe(0);
     const forwardMalformed = async (apiKey: number, apiVersion: number): Promise<string> => {
-      const call = { apiKey, apiVersion, clientId: "", body: Uint8Array.of(255, 255, 255) };
+      const call = { apiKey, apiVersion, clientId: "", principal: null, body: Uint8Array.of(255, 255, 255) };
       return errorName((await first.forward(call)).errorCode);
     };
     expect(await forwardMalformed(key, 7)).toBe("INVALID_REQUEST");

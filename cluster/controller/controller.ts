@@ -39,6 +39,7 @@ import { rebalanceRecords } from "./elections.ts";
 import { prepareForwarded } from "./forwarded-requests.ts";
 import { type HeartbeatStream, HeartbeatStreams } from "./heartbeat-streams.ts";
 import { BrokerSessions, fenceRecords, heartbeatAnswer, heartbeatRecords, senderOf } from "./heartbeats.ts";
+import { type MutationQuota, MutationQuotas } from "./mutation-quotas.ts";
 import { DeadBrokers, replacementRecords } from "./reassignments.ts";
 import type { ControllerDecision, ControllerSettings } from "./settings.ts";
 import type { QuorumVersion } from "./update-features.ts";
@@ -75,6 +76,7 @@ export class Controller {
   readonly #sessions: BrokerSessions;
   readonly #streams: HeartbeatStreams;
   readonly #metrics: ControllerMetrics;
+  readonly #mutations: MutationQuotas;
   readonly #dead = new DeadBrokers();
   readonly #tickMs: number;
   /** The last image whose events were reported. */
@@ -95,6 +97,7 @@ export class Controller {
       graceTicks: ticksFor(disconnectGraceMs),
       missedTicks: ticksFor(2 * heartbeatIntervalMs),
     });
+    this.#mutations = new MutationQuotas(options.settings.mutationBurstMs);
     this.#metrics = new ControllerMetrics(env.metrics);
     this.#runtime = new MachineRuntime<MetadataImage, MetadataRecord, MetadataDelta, NewRecord>({
       machine: metadataMachine,
@@ -185,8 +188,11 @@ export class Controller {
   /** A client's request that a broker forwarded. */
   async forward(request: ForwardRequest): Promise<ForwardResponse> {
     const { settings, env, quorum } = this.#options;
+    const mutationQuota = (image: MetadataImage): MutationQuota =>
+      this.#mutations.forRequest(image.quotas, request, env.clock.monotonicMs());
     try {
-      const decide = prepareForwarded(request, { settings, random: env.random, hashes: env.hashes, quorum });
+      const { random, hashes } = env;
+      const decide = prepareForwarded(request, { settings, random, hashes, quorum, mutationQuota });
       if (decide === null) return refusedForward(ErrorCode.UNSUPPORTED_VERSION);
       const body = await this.#propose(decide);
       return { errorCode: ErrorCode.NONE, body, metadataEnd: this.image.end };

@@ -13,6 +13,7 @@ import { decideAssignReplicasToDirs } from "./broker-requests.ts";
 import { decideUnregisterBroker } from "./brokers.ts";
 import { decideAlterConfigs, decideIncrementalAlterConfigs } from "./configs.ts";
 import { decideElectLeaders } from "./elections.ts";
+import type { MutationQuota } from "./mutation-quotas.ts";
 import { decideAlterQuotas } from "./quotas.ts";
 import { decideAlterPartitionReassignments } from "./reassignments.ts";
 import type { ControllerDecision, ControllerSettings } from "./settings.ts";
@@ -25,6 +26,8 @@ interface ForwardContext {
   readonly random: Random;
   readonly hashes: Hashes;
   quorum(): readonly QuorumVersion[];
+  /** The quota of the request's client. */
+  mutationQuota(image: MetadataImage): MutationQuota;
 }
 
 type Decide<Res> = (image: MetadataImage) => ControllerDecision<Res>;
@@ -59,14 +62,16 @@ function decideWith<Req, Res>(
 }
 
 const byApiKey: ReadonlyMap<number, Prepare> = new Map([
-  prepareWith(apis.CreateTopics, (request, { settings, random }) => {
+  prepareWith(apis.CreateTopics, (request, { settings, random, mutationQuota }) => {
     const topicIds = request.topics.map(() => randomUuid(random));
     const seed = random.uint32();
-    return (image) => decideCreateTopics(image, request, { settings, topicIds, seed });
+    return (image) =>
+      decideCreateTopics(image, request, { settings, topicIds, seed, mutations: mutationQuota(image) });
   }),
-  prepareWith(apis.CreatePartitions, (request, { settings, random }) => {
+  prepareWith(apis.CreatePartitions, (request, { settings, random, mutationQuota }) => {
     const seed = random.uint32();
-    return (image) => decideCreatePartitions(image, request, { settings, seed });
+    return (image) =>
+      decideCreatePartitions(image, request, { settings, seed, mutations: mutationQuota(image) });
   }),
   prepareWith(apis.UpdateFeatures, (request, { quorum }) => {
     const nodes = quorum();
@@ -78,7 +83,9 @@ const byApiKey: ReadonlyMap<number, Prepare> = new Map([
   decideWith(apis.CreateAcls, decideCreateAcls),
   decideWith(apis.DeleteAcls, decideDeleteAcls),
   decideWith(apis.AlterClientQuotas, decideAlterQuotas),
-  decideWith(apis.DeleteTopics, decideDeleteTopics),
+  prepareWith(apis.DeleteTopics, (request, { settings, mutationQuota }) => {
+    return (image) => decideDeleteTopics(image, request, settings, mutationQuota(image));
+  }),
   decideWith(apis.IncrementalAlterConfigs, decideIncrementalAlterConfigs),
   decideWith(apis.AlterConfigs, decideAlterConfigs),
   decideWith(apis.ElectLeaders, decideElectLeaders),

@@ -73,6 +73,8 @@ export interface ControllerSettings {
   readonly replicationFactorDefault: number;
   /** delete.topic.enable. */
   readonly topicDeletionEnabled: boolean;
+  /** controller.quota.window.num times controller.quota.window.size.seconds. */
+  readonly mutationBurstMs: number;
   /**
    * min.insync.replicas that this node was started with, and whether its configuration sets it. The metadata
    * holds it as a setting of all brokers, since leaders and controller must agree on it at every offset.

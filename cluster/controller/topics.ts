@@ -21,6 +21,7 @@ import type {
 import { resourceTypes } from "../metadata/apply.ts";
 import { findTopic, type MetadataImage, type TopicImage } from "../metadata/image.ts";
 import type { NewRecord } from "../metadata/records.ts";
+import { type MutationQuota, unlimitedMutations } from "./mutation-quotas.ts";
 import {
   assignAddedPartitions,
   assignNewTopic,
@@ -46,6 +47,19 @@ const tooManyPartitions: ApiError = {
     "create the rest with another request",
 };
 
+const overQuota: ApiError = {
+  error: "THROTTLING_QUOTA_EXCEEDED",
+  text: "the client has used up its controller_mutation_rate; try again after the throttle time",
+};
+
+/** A request that only validates changes nothing, so it uses no quota. */
+function quotaOf(
+  request: { validateOnly: boolean },
+  { mutations }: { mutations?: MutationQuota },
+): MutationQuota {
+  return request.validateOnly ? unlimitedMutations : (mutations ?? unlimitedMutations);
+}
+
 // ---- CreateTopics ----
 
 type NewTopic = CreateTopicsRequestCreatableTopic;
@@ -57,6 +71,8 @@ interface CreateTopicsContext {
   readonly topicIds: readonly Uuid[];
   /** A random integer in [0, 2^32). */
   readonly seed: number;
+  /** Default: unlimited. */
+  readonly mutations?: MutationQuota;
 }
 
 export function decideCreateTopics(
@@ -64,7 +80,8 @@ export function decideCreateTopics(
   request: CreateTopicsRequest,
   context: CreateTopicsContext,
 ): ControllerDecision<CreateTopicsResponse> {
-  const creation = new TopicCreation(image, context);
+  const mutations = quotaOf(request, context);
+  const creation = new TopicCreation(image, { ...context, mutations });
   const duplicates = duplicatesOf(request.topics.map(({ name }) => name));
   const refused = new Set<string>();
   const topics: NewTopicResult[] = [];
@@ -76,7 +93,7 @@ export function decideCreateTopics(
   }
   if (request.validateOnly) for (const result of topics) result.topicId = zeroUuid;
   const records = request.validateOnly ? [] : creation.records;
-  return { records, reply: { throttleTimeMs: 0, topics } };
+  return { records, reply: { throttleTimeMs: mutations.throttleTimeMs, topics } };
 }
 
 function failedTopic(name: string, { error, text }: ApiError): NewTopicResult {
@@ -96,12 +113,12 @@ function failedTopic(name: string, { error, text }: ApiError): NewTopicResult {
 class TopicCreation {
   readonly records: NewRecord[] = [];
   readonly #image: MetadataImage;
-  readonly #context: CreateTopicsContext;
+  readonly #context: Required<CreateTopicsContext>;
   readonly #names: TopicNames;
   readonly #replicas: ReplicaCounts;
   #partitions = 0;
 
-  constructor(image: MetadataImage, context: CreateTopicsContext) {
+  constructor(image: MetadataImage, context: Required<CreateTopicsContext>) {
     this.#image = image;
     this.#context = context;
     this.#names = new TopicNames(image.topicIdsByName.keys());
@@ -109,7 +126,7 @@ class TopicCreation {
   }
 
   create(requested: NewTopic, index: number): NewTopicResult {
-    const { settings, topicIds, seed } = this.#context;
+    const { settings, topicIds, seed, mutations } = this.#context;
     const problem = this.#nameProblem(requested.name) ?? configProblem(requested, settings.topics);
     if (problem !== null) return failedTopic(requested.name, problem);
     const topic = { ...requested, configs: plainConfigs(requested, settings.topics) };
@@ -117,6 +134,7 @@ class TopicCreation {
     if (isApiError(assignment)) return failedTopic(topic.name, assignment);
     const excess = this.#limitProblem(assignment) ?? this.#replicas.addAll(assignment);
     if (excess !== null) return failedTopic(topic.name, excess);
+    if (!mutations.admit(assignment.length)) return failedTopic(topic.name, overQuota);
     const topicId = topicIds[index]!;
     this.#names.add(topic.name);
     this.#partitions += assignment.length;
@@ -266,8 +284,10 @@ function metricName(topic: string): string {
 export function decideCreatePartitions(
   image: MetadataImage,
   request: CreatePartitionsRequest,
-  { settings, seed }: Pick<CreateTopicsContext, "settings" | "seed">,
+  context: Omit<CreateTopicsContext, "topicIds">,
 ): ControllerDecision<CreatePartitionsResponse> {
+  const { settings, seed } = context;
+  const mutations = quotaOf(request, context);
   const duplicates = duplicatesOf(request.topics.map(({ name }) => name));
   const records: NewRecord[] = [];
   const replicas = new ReplicaCounts(image);
@@ -281,11 +301,13 @@ export function decideCreatePartitions(
       return failedGrowth(name, tooManyPartitions);
     const overload = replicas.addAll(assignment);
     if (overload !== null) return failedGrowth(name, overload);
+    if (!mutations.admit(assignment.length)) return failedGrowth(name, overQuota);
     partitions += assignment.length;
     records.push(...growthRecords(image, name, assignment, settings.topics));
     return { name, errorCode: ErrorCode.NONE, errorMessage: null };
   });
-  return { records: request.validateOnly ? [] : records, reply: { throttleTimeMs: 0, results } };
+  const { throttleTimeMs } = mutations;
+  return { records: request.validateOnly ? [] : records, reply: { throttleTimeMs, results } };
 }
 
 function failedGrowth(name: string, { error, text }: ApiError): CreatePartitionsResponse["results"][number] {
@@ -337,6 +359,7 @@ export function decideDeleteTopics(
   image: MetadataImage,
   request: DeleteTopicsRequest,
   settings: ControllerSettings,
+  mutations: MutationQuota = unlimitedMutations,
 ): ControllerDecision<DeleteTopicsResponse> {
   if (!settings.topicDeletionEnabled)
     throw new BrokerError("TOPIC_DELETION_DISABLED", "deleting topics: delete.topic.enable is false");
@@ -348,11 +371,12 @@ export function decideDeleteTopics(
     if (isApiError(topic)) return failedDeletion(key, topic);
     const { name, topicId } = topic;
     if (removed.has(topicId)) return failedDeletion(key, duplicateTopic);
+    if (!mutations.admit(topic.partitions.length)) return failedDeletion(key, overQuota);
     removed.add(topicId);
     records.push({ type: "RemoveTopic", topicId });
     return { name, topicId, errorCode: ErrorCode.NONE, errorMessage: null };
   });
-  return { records, reply: { throttleTimeMs: 0, responses } };
+  return { records, reply: { throttleTimeMs: mutations.throttleTimeMs, responses } };
 }
 
 function topicByKey(image: MetadataImage, { name, topicId }: TopicKey): TopicImage | ApiError {

@@ -38,6 +38,8 @@ export interface ForwardRequest {
   clientId: string;
   /** The Kafka request without its header. */
   body: Uint8Array;
+  /** Whose mutation quota applies. Null in a node's own requests, and while the cluster has no quotas. */
+  principal: string | null;
 }
 
 export interface ForwardResponse {

@@ -98,6 +98,7 @@ export function createBroker(ports: BrokerPorts): BrokerApi {
     };
   return {
     intake: ports.intake,
+    quotas: ports.quotas,
     apiVersions: async (request, { apiVersion }) =>
       handleApiVersions(request, { apiVersion, image: metadata.isComplete ? metadata.image : emptyImage }),
 

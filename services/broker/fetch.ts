@@ -73,6 +73,12 @@ export class FetchHandler {
       room.clear();
       fetched = read(false, await this.#unconfirmedLeaders(fetched.replicas));
     }
+    if (context.quota?.admitFetch(recordBytesOf(fetched.responses)) === false) {
+      room.clear();
+      // An existing session continues and has noted nothing of these results. A new one is not created.
+      const sessionId = received.sessionEpoch > 0 ? received.sessionId : 0;
+      return { throttleTimeMs: 0, errorCode: ErrorCode.NONE, sessionId, responses: [], nodeEndpoints: [] };
+    }
     const { sessionId, responses } = scope.respond(fetched.responses, clock.monotonicMs());
     const { endpoints: nodeEndpoints } = fetched.hints;
     return { throttleTimeMs: 0, errorCode: ErrorCode.NONE, sessionId, responses, nodeEndpoints };
@@ -114,6 +120,12 @@ function stableOffsetOf(replica: ClientPartition): Pick<ClientPartition, "watch"
         if (!isSameRole || replica.lastStableOffset !== lastStableOffset) listener();
       }),
   };
+}
+
+function recordBytesOf(topics: readonly TopicResult[]): number {
+  let bytes = 0;
+  for (const { partitions } of topics) for (const { records } of partitions) bytes += records?.length ?? 0;
+  return bytes;
 }
 
 function checkRequest({ replicaId, replicaState }: FetchRequest): void {
@@ -200,7 +212,8 @@ class Reader {
     const isRackAware = ports.config.values.get("replica.selector.class") === rackAwareSelector;
     this.#rack = isRackAware && this.#knowsFollowers ? request.rackId : "";
     this.#listenerName = context.listenerName;
-    this.#bytesLeft = Math.max(0, Math.min(request.maxBytes, ports.config.fetchBytesMax));
+    const quotaBytes = context.quota?.fetchBytesMax ?? request.maxBytes;
+    this.#bytesLeft = Math.max(0, Math.min(request.maxBytes, ports.config.fetchBytesMax, quotaBytes));
     this.#bytesWanted = Math.min(request.minBytes, this.#bytesLeft);
     this.hints = new LeaderHints(ports.metadata.image, context.listenerName);
   }

@@ -35,15 +35,17 @@ export async function forwardToController<Req, Res>(
   api: ApiDefinition<Req, Res>,
   call: {
     request: Input<Req>;
-    context: Pick<RequestContext, "apiVersion" | "clientId">;
+    context: Pick<RequestContext, "apiVersion" | "clientId"> & { readonly principal?: string };
     timeoutMs: number;
   },
 ): Promise<Res> {
-  const { apiVersion, clientId } = call.context;
+  const { apiVersion, clientId, principal } = call.context;
+  const isCounted = principal !== undefined && ports.metadata.image.quotas.size > 0;
   const body = await ports.controller.forward({
     apiKey: api.key,
     apiVersion,
     clientId,
+    ...(isCounted ? { principal } : {}),
     body: encodeMessage(api.request, apiVersion, call.request),
     timeoutMs: call.timeoutMs,
   });

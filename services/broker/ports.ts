@@ -9,7 +9,7 @@ import type { GroupCoordinator } from "../../cluster/coordinator/group-coordinat
 import type * as transactions from "../../cluster/coordinator/transactions/transaction-coordinator.ts";
 import type { MetadataImage } from "../../cluster/metadata/image.ts";
 import type { Partition } from "../../cluster/replication/partition.ts";
-import type { CancelSignal, RecordIntake } from "../../proto/broker-api.ts";
+import type { BrokerQuotas, CancelSignal, RecordIntake } from "../../proto/broker-api.ts";
 import type { AllocateProducerIdsResponse } from "../../proto/peer/peer-api.ts";
 import type { TopicConfigs } from "../config/dynamic-settings.ts";
 import type { NodeConfig } from "../config/node-config.ts";
@@ -81,6 +81,7 @@ export interface ControllerPort {
     apiKey: number;
     apiVersion: number;
     clientId: string;
+    principal?: string;
     body: Uint8Array;
     timeoutMs: number;
   }): Promise<Uint8Array>;
@@ -149,5 +150,6 @@ export interface BrokerPorts {
   readonly transactionPartitions: Pick<TransactionPartitions, "ask">;
   readonly markerWriter: Pick<MarkerWriter, "write">;
   readonly intake: RecordIntake;
+  readonly quotas?: BrokerQuotas;
   readonly logDirs: () => readonly LogDirState[];
 }

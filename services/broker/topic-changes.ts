@@ -227,11 +227,11 @@ async function createTopics(
 ): Promise<void> {
   const topics = names.map((name) => ({ name, numPartitions: -1, replicationFactor: -1 }));
   const request = { topics, timeoutMs: creationTimeoutMs, validateOnly: false };
-  const { clientId } = context;
+  const { clientId, principal } = context;
   try {
     const response = await forwardToController(ports, apis.CreateTopics, {
       request,
-      context: { apiVersion: createTopicsVersion, clientId },
+      context: { apiVersion: createTopicsVersion, clientId, principal },
       timeoutMs: creationTimeoutMs,
     });
     const created = response.topics

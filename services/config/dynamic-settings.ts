@@ -268,6 +268,10 @@ export function controllerSettings(config: NodeConfig, clusterId: string): Contr
     partitionsDefault: config.partitionsDefault,
     replicationFactorDefault: config.replicationFactorDefault,
     topicDeletionEnabled: config.deleteTopicEnabled,
+    mutationBurstMs:
+      config.values.need("controller.quota.window.num") *
+      config.values.need("controller.quota.window.size.seconds") *
+      1000,
     minInsyncReplicas: {
       value: Number(minInsync?.text ?? 1),
       isExplicit: minInsync !== null && minInsync.source !== "default",

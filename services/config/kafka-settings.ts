@@ -78,8 +78,6 @@ export const kafkaSettings = [
   none("sasl.enabled.mechanisms", list, "GSSAPI", unprotected),
   none("connections.max.reauth.ms", long(0), "0", unprotected),
   none("ssl.client.auth", choice("required", "requested", "none"), "none", unprotected),
-  none("quota.window.num", int(1), "11", later),
-  none("quota.window.size.seconds", int(1), "1", later),
   none("remote.log.storage.system.enable", boolean, "false", later),
   none("compression.gzip.level", int(-1, 9), "-1", later),
   none("compression.lz4.level", int(1, 17), "9", later),

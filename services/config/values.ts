@@ -9,6 +9,7 @@ import { bootstrapUserSettings } from "./bootstrap-user-settings.ts";
 import { brokerSettings } from "./broker-settings.ts";
 import { groupSettings } from "./group-settings.ts";
 import { kafkaSettings, withoutEffectHere } from "./kafka-settings.ts";
+import { quotaSettings } from "./quota-settings.ts";
 import { type ConfigDefinition, ConfigError, plainText } from "./setting-types.ts";
 import { topicDefaultSettings } from "./topic-settings.ts";
 import { transactionSettings } from "./transaction-settings.ts";
@@ -20,6 +21,7 @@ type Row =
   | (typeof bootstrapUserSettings)[number]
   | (typeof transactionSettings)[number]
   | (typeof authorizerSettings)[number]
+  | (typeof quotaSettings)[number]
   | (typeof kafkaSettings)[number];
 export type SettingName = Row["name"];
 type ValueOf<Name extends SettingName> =
@@ -32,6 +34,7 @@ export const allSettings: readonly ConfigDefinition[] = [
   ...transactionSettings,
   ...authorizerSettings,
   ...bootstrapUserSettings,
+  ...quotaSettings,
   ...kafkaSettings,
 ];
 const byName: ReadonlyMap<string, ConfigDefinition> = new Map(allSettings.map((row) => [row.name, row]));

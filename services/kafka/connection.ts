@@ -29,6 +29,7 @@ import type { ProduceRequest, ProduceResponse } from "../../proto/kafka/generate
 import { anonymousPrincipal } from "../../proto/security/acl.ts";
 import { LentBuffers } from "./lent-buffers.ts";
 import type { ListenerMetrics } from "./listener-metrics.ts";
+import { Throttle } from "./throttle.ts";
 
 /** How long a client may take to close its end after this end was closed. */
 const endGraceMs = 5000;
@@ -92,6 +93,7 @@ export class KafkaConnection {
   readonly #listenerName: string;
   readonly #splitter: FrameSplitter;
   readonly #signal = new Cancellation();
+  readonly #throttle: Throttle;
   /** Whole frames that have not started. */
   readonly #waiting: Uint8Array[] = [];
   /** In the order of their requests. */
@@ -114,6 +116,10 @@ export class KafkaConnection {
     const { requestBytesMax: frameBytesMax, frameBuffers: pool } = options.context;
     this.#splitter = new FrameSplitter({ frameBytesMax, lend: true, pool });
     this.#lastActiveMs = options.context.clock.monotonicMs();
+    this.#throttle = new Throttle(options.context.clock, () => {
+      this.#lastActiveMs = options.context.clock.monotonicMs();
+      this.resume();
+    });
     this.socket.start({
       onData: (chunk) => this.#received(chunk),
       onDrain: () => this.#drained(),
@@ -123,6 +129,7 @@ export class KafkaConnection {
 
   /** When the connection was last active, or null while a request waits or is handled. */
   get idleSinceMs(): number | null {
+    if (this.#throttle.isActive) return null;
     return this.#started.length === 0 && this.#waiting.length === 0 ? this.#lastActiveMs : null;
   }
 
@@ -185,7 +192,7 @@ export class KafkaConnection {
   }
 
   #canStart(frame: Uint8Array): boolean {
-    if (this.#isBlocked || this.#isDraining) return false;
+    if (this.#isBlocked || this.#isDraining || this.#throttle.isActive) return false;
     if (this.#context.broker.intake?.isClosed === true && apiKeyOf(frame) === apis.Produce.key) {
       this.#context.waitForIntake(this);
       return false;
@@ -223,6 +230,7 @@ export class KafkaConnection {
     const handlers = this.#context.broker as unknown as Readonly<Record<string, Handler>>;
     const startedMs = clock.monotonicMs();
     const { api, head } = request;
+    const quota = this.#context.broker.quotas?.meter(this, anonymousPrincipal, head.clientId ?? "") ?? null;
     const context: RequestContext = {
       principal: anonymousPrincipal,
       clientId: head.clientId ?? "",
@@ -232,15 +240,20 @@ export class KafkaConnection {
       apiVersion: head.apiVersion,
       signal: this.#signal,
       ...(started.lent === null ? {} : { responseBuffers: started.lent }),
+      ...(quota === null ? {} : { quota }),
     };
     let response: unknown;
     try {
-      response = await handlers[api.operation]!(request.body, context);
+      const pending = handlers[api.operation]!(request.body, context);
+      const producedBytes = api.key === apis.Produce.key ? started.bytes : 0;
+      if (quota !== null) this.#throttle.started(quota, { startedMs, producedBytes });
+      response = await pending;
     } catch (error) {
       response = this.#errorResponse(request, error);
     }
     metrics.requests.add(1, { request: api.name });
     metrics.requestMs.observe(clock.monotonicMs() - startedMs, { request: api.name });
+    if (!this.#isClosed) this.#throttle.answered(quota, response);
     if (this.#isClosed) started.lent?.giveAllBack();
     else this.#respond(started, this.#encode(request, response));
   }
@@ -338,6 +351,7 @@ export class KafkaConnection {
     const isFull =
       this.#isDraining ||
       this.#isBlocked ||
+      this.#throttle.isActive ||
       this.#started.length + this.#waiting.length >= limits.requestsInFlightPerConnectionMax ||
       this.#bytes >= limits.requestBytesInFlightPerConnectionMax;
     if (this.#isClosed || isFull === this.#isPaused) return;
@@ -377,6 +391,7 @@ export class KafkaConnection {
 
   #closed(): void {
     this.#isClosed = true;
+    this.#throttle.cancel();
     this.#waiting.length = 0;
     this.#started.length = 0;
     this.#signal.cancel();

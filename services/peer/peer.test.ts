@@ -117,7 +117,7 @@ describe("calls between nodes", () => {
       registerBroker: async ({ rack }) => ({ errorCode: 0, errorMessage: String(rack), brokerEpoch: 9 }),
     });
     const caller = connect(server.address.port);
-    const request = { apiKey: 19, apiVersion: 7, clientId: "c", body: Uint8Array.of(1, 2) };
+    const request = { apiKey: 19, apiVersion: 7, clientId: "c", principal: null, body: Uint8Array.of(1, 2) };
     const answer = await caller.forward(request, { timeoutMs: 5000 });
     expect([...answer.body]).toEqual([19, 1, 2]);
     const registration = {
@@ -145,7 +145,7 @@ describe("calls between nodes", () => {
       allocateProducerIds: async () => Promise.reject(new Error("broken disk")),
     });
     const caller = connect(server.address.port);
-    const request = { apiKey: 0, apiVersion: 0, clientId: "", body: new Uint8Array(0) };
+    const request = { apiKey: 0, apiVersion: 0, clientId: "", principal: null, body: new Uint8Array(0) };
     await expect(caller.forward(request, { timeoutMs: 100 })).rejects.toThrow(/Forward to .*Deadline/i);
     const ids = { nodeId: 1, brokerEpoch: 1 };
     await expect(caller.allocateProducerIds(ids, { timeoutMs: 5000 })).rejects.toThrow("broken disk");
@@ -157,7 +157,7 @@ describe("calls between nodes", () => {
   it("reject when the caller is closed", async () => {
     const server = await serve({ forward: () => new Promise(() => {}) });
     const caller = connect(server.address.port);
-    const request = { apiKey: 0, apiVersion: 0, clientId: "", body: new Uint8Array(0) };
+    const request = { apiKey: 0, apiVersion: 0, clientId: "", principal: null, body: new Uint8Array(0) };
     const failed = expect(caller.forward(request, { timeoutMs: 60_000 })).rejects.toThrow();
     setTimeout(() => caller.close(), 50);
     await failed;
@@ -332,7 +332,7 @@ async function movingAddress(): Promise<{ port: number; leadsTo: { port: number 
 }
 
 describe("an address that leads to another node", () => {
-  const forward = { apiKey: 1, apiVersion: 0, clientId: "", body: new Uint8Array(0) };
+  const forward = { apiKey: 1, apiVersion: 0, clientId: "", principal: null, body: new Uint8Array(0) };
   const answered = async () => ({ errorCode: 0, body: new Uint8Array(0), metadataEnd: 0 });
 
   it("is resolved again after calls and streams", async () => {

@@ -18,14 +18,15 @@ export class FakeBroker {
   readonly calls: Call[] = [];
   readonly api: BrokerApi;
   readonly intake = new SwitchedIntake();
+  quotas: BrokerApi["quotas"];
   /** Returns the response of requests that do not wait; undefined for those that do. */
   immediate: (name: string, request: unknown) => unknown = () => undefined;
 
   constructor() {
     this.api = new Proxy({} as BrokerApi, {
       get: (_, name: string) =>
-        name === "intake"
-          ? this.intake
+        name === "intake" || name === "quotas"
+          ? this[name]
           : (request: unknown, context: RequestContext) => this.#call(name, request, context),
     });
   }

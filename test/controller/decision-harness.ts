@@ -56,6 +56,7 @@ export const testSettings: ControllerSettings = {
   partitionsDefault: 3,
   replicationFactorDefault: -1,
   topicDeletionEnabled: true,
+  mutationBurstMs: 11_000,
   minInsyncReplicas: { value: 2, isExplicit: false },
   topics: topicSettings,
   configs: {

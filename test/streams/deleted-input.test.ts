@@ -68,7 +68,7 @@ describe.concurrent("a stateful task whose idle input is deleted", { timeout: 30
       if (created > 1) await admin.deleteTopics([idle.name]);
       warn.mockClear();
       await cluster.createTopic(idle, { partitions: 1 });
-      const noticed = [expect.anything(), expect.stringContaining("created again")];
+      const noticed = [expect.anything(), expect.stringContaining("was recreated")];
       await vi.waitFor(() => expect(warn).toHaveBeenCalledWith(...noticed), patience);
     }
     await producer.send({ topic: busy, key: "ann", value: "click" });

@@ -10,6 +10,7 @@ export interface ForwardRequest {
   apiVersion: number;
   clientId: string;
   body: Uint8Array;
+  principal: string | null;
 }
 
 export const forwardRequestTable: MessageTable<ForwardRequest> = {
@@ -19,6 +20,7 @@ export const forwardRequestTable: MessageTable<ForwardRequest> = {
     { id: 2, name: "apiVersion", type: "uint32" },
     { id: 3, name: "clientId", type: "string" },
     { id: 4, name: "body", type: "bytes" },
+    { id: 5, name: "principal", type: "string", optional: true },
   ],
 };
 
