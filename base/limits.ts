@@ -19,6 +19,10 @@ export const limits = {
   requestBytesInFlightPerConnectionMax: 64 * MiB,
   /** Bytes queued on a socket above which `write` returns false. */
   socketHighWaterBytes: 256 * KiB,
+  /** TLS handshakes that a process begins in one turn of the event loop. Each takes a few milliseconds. */
+  tlsHandshakesPerTurn: 4,
+  /** How often key and trust stores are compared with their files, at most. */
+  tlsReloadCheckMs: 1000,
   /** Nested structs in a message; the deepest known one has 6. */
   messageNestingMax: 16,
   /** Fields in all array elements of a decoded message. */

@@ -5,6 +5,7 @@
 //
 // Buffers: a chunk passed to `onData` is valid during the call only, since it may be a shared receive buffer.
 // A buffer passed to `write` must not change afterwards, or, with `sent`, until that is called.
+import type { ClientTls, ServerTls, TlsSource, TlsSpec } from "./tls.ts";
 
 export interface Address {
   host: string;
@@ -21,6 +22,8 @@ export interface SocketEvents {
 
 export interface Socket {
   readonly remote: Address;
+  /** With TLS: the subject of the peer's certificate (RFC 2253), or null unless one was sent and verified. */
+  readonly peerSubject?: string | null | undefined;
   /** Must be called once, in the turn in which the socket was received. Data waits for it. */
   start(events: SocketEvents): void;
   /**
@@ -46,9 +49,34 @@ export interface Listener {
   close(): Promise<void>;
 }
 
+export interface ListenOptions extends Address {
+  /** With TLS, called after the handshake. */
+  onConnection: (socket: Socket) => void;
+  tls?: ServerTls | undefined;
+  /**
+   * Runs before anything is read. False closes the connection. Each admitted connection leads to exactly one
+   * call of either `onConnection` or `onHandshakeFailure`.
+   */
+  admit?: ((remote: Address) => Promise<boolean> | boolean) | undefined;
+  /** `isSilent`: the peer sent nothing, like a health check, or the listener was closed. */
+  onHandshakeFailure?: ((remote: Address, reason: string, isSilent: boolean) => void) | undefined;
+}
+
+export interface ConnectOptions extends Address {
+  /** Includes the TLS handshake. */
+  timeoutMs: number;
+  tls?: ClientTls | undefined;
+}
+
 export interface Network {
   /** Rejects with an Error whose `code` is EADDRINUSE (or another) when it cannot listen. */
-  listen(options: { host: string; port: number; onConnection: (socket: Socket) => void }): Promise<Listener>;
-  /** Rejects when the connection is refused or not established within `timeoutMs`. */
-  connect(options: { host: string; port: number; timeoutMs: number }): Promise<Socket>;
+  listen(options: ListenOptions): Promise<Listener>;
+  /**
+   * Rejects when the connection is refused or not established within `timeoutMs`, and with a TlsError when the
+   * handshake fails. In TLS 1.3 a server judges the client's certificate after the client has finished its
+   * handshake, so that TlsError arrives through `onClose`.
+   */
+  connect(options: ConnectOptions): Promise<Socket>;
+  /** Reads keys and certificates for this network. Throws TlsError. Files are read again when they change. */
+  loadTls(spec: TlsSpec): TlsSource;
 }

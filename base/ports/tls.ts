@@ -12,6 +12,40 @@ export interface TlsMaterial {
   readonly identity: TlsIdentity | null;
   /** The trusted certificates. Null: a client trusts Node's authorities, and a server trusts none. */
   readonly trusted: readonly string[] | null;
+  /** What the certificates say. Present in material that was loaded from a `TlsSpec`. */
+  readonly details?: {
+    readonly chain: readonly CertificateInfo[];
+    readonly trusted: readonly CertificateInfo[];
+  };
+}
+
+export interface CertificateInfo {
+  /** Both in the form of RFC 2253, as Java writes it. */
+  readonly subject: string;
+  readonly issuer: string;
+  /** The host names and addresses among its subject alternative names. */
+  readonly names: readonly string[];
+  readonly validFromMs: number;
+  readonly validToMs: number;
+}
+
+/** PEM, PKCS12 or JKS, recognized by content. `name` is the setting or option that error messages mention. */
+export type TlsInput =
+  | { readonly name: string; readonly path: string }
+  | { readonly name: string; readonly content: string | Uint8Array };
+
+/** Where material comes from: either `keyStore`, or `key` and `certificate`, or neither. */
+export interface TlsSpec {
+  readonly keyStore?: TlsInput | undefined;
+  readonly keyStorePassword?: string | undefined;
+  readonly key?: TlsInput | undefined;
+  readonly certificate?: TlsInput | undefined;
+  /** Default: the password of the key store. */
+  readonly keyPassword?: string | undefined;
+  readonly trust?: readonly TlsInput[] | undefined;
+  readonly trustStorePassword?: string | undefined;
+  /** Called when the files have changed. With an error, the previous material stays in use. */
+  readonly onReload?: ((error: Error | null) => void) | undefined;
 }
 
 /** Material that can be replaced while it is in use. Open connections keep what they began with. */
@@ -38,4 +72,6 @@ export interface ClientTls extends TlsParameters {
 export interface ServerTls extends TlsParameters {
   readonly clientAuth: "none" | "requested" | "required";
   readonly handshakeTimeoutMs: number;
+  /** The application protocol to agree on, such as "h2". */
+  readonly alpn?: string | undefined;
 }

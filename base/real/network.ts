@@ -1,10 +1,13 @@
 // adapter: TCP connections through node:net. They all receive into one shared buffer: allocating one for each
 // read costs more than all other work for a small request.
 import { createServer, Socket as NodeSocket, type OnReadOpts, connect as tcpConnect } from "node:net";
-import { assert } from "../assert.ts";
 import { limits } from "../limits.ts";
-import type { Address, Listener, Network, Socket, SocketEvents } from "../ports/network.ts";
+import type { Address, ConnectOptions, Listener, ListenOptions, Network, Socket } from "../ports/network.ts";
 import { clearTimeout, setImmediate, setTimeout } from "../timers.ts";
+import { ignoreErrors, RealSocket, remoteOf, streamedSocket } from "./socket.ts";
+import { TlsAcceptor } from "./tls/accept.ts";
+import { connectTls } from "./tls/connect.ts";
+import { loadTlsSource } from "./tls/source.ts";
 
 /** Room for several requests, or for a batch of usual size. */
 const receiveSlabBytes = 256 * 1024;
@@ -20,21 +23,42 @@ function receiveSlab(): Buffer {
 }
 
 export function realNetwork(): Network {
-  return { listen, connect };
+  return { listen, connect, loadTls: loadTlsSource };
 }
 
-function listen(options: {
-  host: string;
-  port: number;
-  onConnection: (socket: Socket) => void;
-}): Promise<Listener> {
+async function listen(options: ListenOptions): Promise<Listener> {
+  const acceptor = options.tls === undefined ? null : new TlsAcceptor(options.tls);
   const server = createServer({
     noDelay: true,
     pauseOnConnect: true,
     highWaterMark: limits.socketHighWaterBytes,
   });
+  const serve = (node: NodeSocket, remote: Address): void => {
+    if (!server.listening || node.destroyed) {
+      node.destroy();
+      options.onHandshakeFailure?.(remote, "the connection was closed before it was served", true);
+    } else if (acceptor === null) {
+      options.onConnection(acceptedSocket(node, remote, receiveSlab()));
+    } else {
+      acceptor.accept(node, {
+        onSecure: (secure, subject) => options.onConnection(streamedSocket(secure, remote, subject)),
+        onFailure: (reason, isSilent) => options.onHandshakeFailure?.(remote, reason, isSilent),
+      });
+    }
+  };
+  const close = (): Promise<void> => {
+    acceptor?.close();
+    return stopListening(server);
+  };
   // Without `maxConnections`, since Node would drop connections silently. The caller limits them.
-  server.on("connection", (socket) => options.onConnection(acceptedSocket(socket, receiveSlab())));
+  server.on("connection", (node) => {
+    const remote = remoteOf(node);
+    const proceed = (isAdmitted: boolean): void => void (isAdmitted ? serve(node, remote) : node.destroy());
+    const admission = options.admit?.(remote) ?? true;
+    if (typeof admission === "boolean") return proceed(admission);
+    ignoreErrors(node);
+    admission.then(proceed, () => proceed(false));
+  });
   return new Promise((resolve, reject) => {
     server.once("error", reject);
     server.listen({ host: options.host, port: options.port }, () => {
@@ -43,7 +67,7 @@ function listen(options: {
       server.on("error", () => {});
       const bound = server.address();
       const port = typeof bound === "object" && bound !== null ? bound.port : options.port;
-      resolve({ address: { host: options.host, port }, close: () => stopListening(server) });
+      resolve({ address: { host: options.host, port }, close });
     });
   });
 }
@@ -56,7 +80,8 @@ function stopListening(server: ReturnType<typeof createServer>): Promise<void> {
   });
 }
 
-function connect(options: { host: string; port: number; timeoutMs: number }): Promise<Socket> {
+function connect(options: ConnectOptions): Promise<Socket> {
+  if (options.tls !== undefined) return connectTls(options, options.tls);
   const { host, port, timeoutMs } = options;
   return new Promise((resolve, reject) => {
     const opening = openingSocket(receiveSlab(), (onread) =>
@@ -87,13 +112,8 @@ function connect(options: { host: string; port: number; timeoutMs: number }): Pr
   });
 }
 
-function ignoreErrors(node: NodeSocket): void {
-  node.on("error", () => {});
-}
-
 /** `node` is a paused socket that was just accepted. It receives into `slab` if Node allows it. */
-function acceptedSocket(node: NodeSocket, slab: Buffer): Socket {
-  const remote = { host: node.remoteAddress ?? "", port: node.remotePort ?? 0 };
+function acceptedSocket(node: NodeSocket, remote: Address, slab: Buffer): Socket {
   let pooled: RealSocket | null = null;
   const callback = (length: number): boolean => {
     pooled?.deliver(slab.subarray(0, length));
@@ -104,11 +124,7 @@ function acceptedSocket(node: NodeSocket, slab: Buffer): Socket {
     pooled = new RealSocket(taken, remote);
     return pooled;
   }
-  const socket = new RealSocket(node, remote);
-  node.on("data", (chunk: Buffer) => socket.deliver(chunk));
-  // Adding a data listener resumes the stream, which has to wait for `start`.
-  node.pause();
-  return socket;
+  return streamedSocket(node, remote);
 }
 
 /** `open` must return a new socket that receives with `onread`. */
@@ -130,92 +146,6 @@ function openingSocket(
       return socket;
     },
   };
-}
-
-class RealSocket implements Socket {
-  readonly remote: Address;
-  private readonly node: NodeSocket;
-  private events: SocketEvents | null = null;
-  private error: Error | null = null;
-  private needsDrain = false;
-  private isDestroyed = false;
-  private isClosed = false;
-
-  constructor(node: NodeSocket, remote: Address) {
-    this.node = node;
-    this.remote = remote;
-    node.on("error", (error) => {
-      this.error ??= error;
-    });
-    node.on("drain", () => this.drained());
-    node.on("close", () => this.closed());
-  }
-
-  start(events: SocketEvents): void {
-    assert(this.events === null, "a socket should be started once");
-    this.events = events;
-    // The connection ended before `start`: the event must still come, but after this call.
-    if (this.isClosed) void Promise.resolve().then(() => this.closed());
-    else this.node.resume();
-  }
-
-  deliver(chunk: Uint8Array): void {
-    if (!this.isDestroyed) this.events?.onData(chunk);
-  }
-
-  write(chunks: readonly Uint8Array[], sent?: () => void): boolean {
-    const { node } = this;
-    if (!node.writable || this.isDestroyed) {
-      sent?.();
-      return true;
-    }
-    const last = chunks.length - 1;
-    if (last === 0) {
-      node.write(chunks[0]!, sent);
-    } else {
-      node.cork();
-      for (let at = 0; at <= last; at++) node.write(chunks[at]!, at === last ? sent : undefined);
-      node.uncork();
-    }
-    if (node.writableLength <= limits.socketHighWaterBytes) return true;
-    this.needsDrain = true;
-    return false;
-  }
-
-  pendingBytes(): number {
-    return this.node.writableLength;
-  }
-
-  pause(): void {
-    this.node.pause();
-  }
-
-  resume(): void {
-    this.node.resume();
-  }
-
-  end(): void {
-    this.node.end();
-  }
-
-  destroy(): void {
-    this.isDestroyed = true;
-    this.node.destroy();
-  }
-
-  private drained(): void {
-    if (!this.needsDrain) return;
-    this.needsDrain = false;
-    if (!this.isDestroyed) this.events?.onDrain();
-  }
-
-  private closed(): void {
-    this.isClosed = true;
-    const { events } = this;
-    if (events === null) return;
-    this.events = null;
-    events.onClose(this.isDestroyed ? null : this.error);
-  }
 }
 
 interface Handle {

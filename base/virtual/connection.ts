@@ -205,6 +205,7 @@ export class VirtualConnection implements DirectionOwner, ConnectionHandle {
     this.state = "open";
     this.fabric.stats.connections++;
     this.server.life = listener.life;
+    this.client.serverTls = listener.tls;
     const run = (): void => listener.onEnd(this, this.server, this.client);
     this.fabric.scheduler.after(0, { label: "net.accept", life: listener.life, run });
     this.up.open();

@@ -1,5 +1,6 @@
 // adapter: the parts that the simulated network shares: its settings, its hosts, and the two ends of a
 // connection. connection.ts and direction.ts hold the rules.
+import type { ClientTls, ServerTls } from "../ports/tls.ts";
 import type { Life } from "./life.ts";
 import type { VirtualScheduler } from "./scheduler.ts";
 import type { SeededRandom } from "./seeded-random.ts";
@@ -25,6 +26,10 @@ export class End {
   hasFinished = false;
   /** The end of the other stream has arrived. */
   hasHeardFinish = false;
+  /** The client's end: the TLS that it offers. */
+  tls: ClientTls | undefined;
+  /** The client's end: the TLS of the listener that accepted it. */
+  serverTls: ServerTls | undefined;
 
   constructor(host: string, port: number, life: Life | null) {
     this.host = host;
@@ -69,6 +74,7 @@ export interface ConnectionHandle {
 
 export interface ListenerEntry {
   life: Life;
+  tls?: ServerTls | undefined;
   onEnd: (connection: ConnectionHandle, end: End, from: End) => void;
 }
 

@@ -3,10 +3,20 @@
 // messages in order; the simulated gRPC between brokers is built on it.
 import { assert } from "../assert.ts";
 import type { Link, LinkEvents, Links } from "../ports/links.ts";
-import type { Address, Listener, Network, Socket, SocketEvents } from "../ports/network.ts";
+import type {
+  Address,
+  ConnectOptions,
+  Listener,
+  ListenOptions,
+  Network,
+  Socket,
+  SocketEvents,
+} from "../ports/network.ts";
+import type { TlsSource, TlsSpec } from "../ports/tls.ts";
 import type { Fabric } from "./fabric.ts";
 import { type Life, never } from "./life.ts";
 import { type ConnectionHandle, type End, networkError } from "./network-parts.ts";
+import { loadVirtualTls, shakeHands, type VirtualHandshake } from "./tls.ts";
 
 const selfNames = new Set(["localhost", "127.0.0.1", "::1", "0.0.0.0", "::"]);
 
@@ -19,7 +29,11 @@ export class VirtualNetwork implements Network {
     this.life = life;
   }
 
-  listen(options: { host: string; port: number; onConnection: (socket: Socket) => void }): Promise<Listener> {
+  loadTls(spec: TlsSpec): TlsSource {
+    return loadVirtualTls(spec);
+  }
+
+  listen(options: ListenOptions): Promise<Listener> {
     if (this.life.revoked) return never();
     const { fabric, life } = this;
     const host = fabric.host(life.name);
@@ -31,10 +45,29 @@ export class VirtualNetwork implements Network {
     }
     const entry = {
       life,
+      tls: options.tls,
       onEnd: (connection: ConnectionHandle, end: End, from: End): void => {
-        const socket = new VirtualSocket(connection, end, { host: from.host, port: from.port });
-        options.onConnection(socket);
-        socket.checkStarted();
+        const remote = { host: from.host, port: from.port };
+        const proceed = (isAdmitted: boolean): void => {
+          if (life.revoked) return;
+          if (!isAdmitted) {
+            connection.destroy(end);
+            return;
+          }
+          const handshake = handshakeOf(from, life.name);
+          if (handshake?.error || end.isClosed) {
+            connection.destroy(end);
+            const reason = handshake?.error?.message ?? "the connection was closed before it was served";
+            options.onHandshakeFailure?.(remote, reason, !handshake?.error);
+            return;
+          }
+          const socket = new VirtualSocket(connection, end, remote, handshake?.clientSubject);
+          options.onConnection(socket);
+          socket.checkStarted();
+        };
+        const admission = options.admit?.(remote) ?? true;
+        if (typeof admission === "boolean") proceed(admission);
+        else admission.then(proceed, () => proceed(false));
       },
     };
     host.listeners.set(key, entry);
@@ -44,7 +77,7 @@ export class VirtualNetwork implements Network {
     return Promise.resolve({ address: { host: life.name, port }, close });
   }
 
-  connect(options: { host: string; port: number; timeoutMs: number }): Promise<Socket> {
+  connect(options: ConnectOptions): Promise<Socket> {
     if (this.life.revoked) return never();
     const { fabric, life } = this;
     const to = selfNames.has(options.host) ? life.name : options.host;
@@ -57,18 +90,36 @@ export class VirtualNetwork implements Network {
         timeoutMs: options.timeoutMs,
         framing: "bytes",
       });
+      connection.client.tls = options.tls;
       connection.onOpen = (error) => {
         if (error !== null) {
           reject(error);
           return;
         }
-        const socket = new VirtualSocket(connection, connection.client, { host: to, port: options.port });
+        const handshake = handshakeOf(connection.client, to);
+        if (handshake?.error) {
+          connection.destroy(connection.client);
+          reject(handshake.error);
+          return;
+        }
+        const remote = { host: to, port: options.port };
+        const socket = new VirtualSocket(connection, connection.client, remote, handshake?.serverSubject);
         resolve(socket);
         const run = (): void => socket.checkStarted();
         fabric.scheduler.after(0, { label: "net.started", life, run });
       };
     });
   }
+}
+
+const handshakes = new WeakMap<End, VirtualHandshake>();
+
+/** Decided once, so that both ends agree even if a certificate is replaced meanwhile. Null: no TLS. */
+function handshakeOf(client: End, host: string): VirtualHandshake | null {
+  if (client.tls === undefined && client.serverTls === undefined) return null;
+  const handshake = handshakes.get(client) ?? shakeHands(client.tls, client.serverTls, host);
+  handshakes.set(client, handshake);
+  return handshake;
 }
 
 /** What a socket and a link have in common. */
@@ -104,9 +155,11 @@ abstract class VirtualEnd {
 
 class VirtualSocket extends VirtualEnd implements Socket {
   readonly remote: Address;
+  readonly peerSubject: string | null | undefined;
 
-  constructor(connection: ConnectionHandle, end: End, remote: Address) {
+  constructor(connection: ConnectionHandle, end: End, remote: Address, peerSubject?: string | null) {
     super(connection, end);
+    this.peerSubject = peerSubject;
     this.remote = remote;
   }
 

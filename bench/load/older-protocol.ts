@@ -18,6 +18,7 @@ export function olderProtocolEnv(): ClientEnv {
     ...env,
     network: {
       listen: (options) => network.listen(options),
+      loadTls: (spec) => network.loadTls(spec),
       connect: async (options) => withoutFeature(await network.connect(options)),
     },
   };

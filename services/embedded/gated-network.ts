@@ -8,6 +8,7 @@ import { type BrokerLife, settled } from "./broker-life.ts";
 export function gatedNetwork(inner: Network, gate: SocketGate): Network {
   const { life } = gate;
   return {
+    loadTls: (spec) => inner.loadTls(spec),
     connect: (options) => {
       life.check();
       const opened = inner.connect(options);
@@ -18,9 +19,11 @@ export function gatedNetwork(inner: Network, gate: SocketGate): Network {
     },
     listen: (options) => {
       life.check();
+      const { admit, onHandshakeFailure } = options;
       const opened = inner.listen({
-        host: options.host,
-        port: options.port,
+        ...options,
+        admit: admit && ((remote) => new Promise((resolve) => life.deliver(() => resolve(admit(remote))))),
+        onHandshakeFailure: (...failure) => life.deliver(() => onHandshakeFailure?.(...failure)),
         onConnection: (socket) => {
           new GatedSocket(socket, gate, options.onConnection);
         },
@@ -64,6 +67,7 @@ type Arrival =
  */
 class GatedSocket implements Socket {
   readonly remote: Address;
+  readonly peerSubject: string | null | undefined;
   readonly #inner: Socket;
   readonly #gate: SocketGate;
   readonly #unregister: (() => void)[];
@@ -85,6 +89,7 @@ class GatedSocket implements Socket {
   /** `onConnection` is called with an accepted socket. */
   constructor(inner: Socket, gate: SocketGate, onConnection: ((socket: Socket) => void) | null) {
     this.remote = inner.remote;
+    this.peerSubject = inner.peerSubject;
     this.#inner = inner;
     this.#gate = gate;
     this.#announce = onConnection;

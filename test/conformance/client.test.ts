@@ -35,6 +35,7 @@ function cutting(network: Network, random: SeededRandom, state: { rate: number; 
   });
   return {
     listen: (options) => network.listen(options),
+    loadTls: (spec) => network.loadTls(spec),
     connect: async (options) => wrap(await network.connect(options)),
   };
 }

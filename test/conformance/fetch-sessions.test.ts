@@ -27,6 +27,7 @@ class RecordingNetwork {
     const real = realClientEnv();
     const network: Network = {
       listen: (options) => real.network.listen(options),
+      loadTls: (spec) => real.network.loadTls(spec),
       connect: async (options) => this.#read(await real.network.connect(options)),
     };
     return { ...real, network };

@@ -24,7 +24,7 @@ export class DeposedLeaders {
     const real = realClientEnv({ logLevel: "error" });
     const connect: ClientEnv["network"]["connect"] = async (options) =>
       this.#intercept(await real.network.connect(options));
-    this.env = { ...real, network: { listen: (options) => real.network.listen(options), connect } };
+    this.env = { ...real, network: { ...real.network, connect } };
   }
 
   /** These requests wait until `release`, and so does everything after them on their connection. */

@@ -1,0 +1,116 @@
+// adapter: the port Socket over one of Node's sockets, with or without TLS.
+import type { Socket as NodeSocket } from "node:net";
+import { assert } from "../assert.ts";
+import { limits } from "../limits.ts";
+import type { Address, Socket, SocketEvents } from "../ports/network.ts";
+
+export class RealSocket implements Socket {
+  readonly remote: Address;
+  readonly peerSubject: string | null | undefined;
+  private readonly node: NodeSocket;
+  private events: SocketEvents | null = null;
+  private error: Error | null = null;
+  private needsDrain = false;
+  private isDestroyed = false;
+  private isClosed = false;
+
+  constructor(node: NodeSocket, remote: Address, peerSubject?: string | null) {
+    this.peerSubject = peerSubject;
+    this.node = node;
+    this.remote = remote;
+    node.on("error", (error) => {
+      this.error ??= error;
+    });
+    node.on("drain", () => this.drained());
+    node.on("close", () => this.closed());
+  }
+
+  start(events: SocketEvents): void {
+    assert(this.events === null, "a socket should be started once");
+    this.events = events;
+    // The connection ended before `start`: the event must still come, but after this call.
+    if (this.isClosed) void Promise.resolve().then(() => this.closed());
+    else this.node.resume();
+  }
+
+  deliver(chunk: Uint8Array): void {
+    if (!this.isDestroyed) this.events?.onData(chunk);
+  }
+
+  /** Closes the socket. `onClose` reports `error` in place of any other. */
+  fail(error: Error): void {
+    this.error = error;
+    this.node.destroy();
+  }
+
+  write(chunks: readonly Uint8Array[], sent?: () => void): boolean {
+    const { node } = this;
+    if (!node.writable || this.isDestroyed) {
+      sent?.();
+      return true;
+    }
+    const last = chunks.length - 1;
+    if (last === 0) {
+      node.write(chunks[0]!, sent);
+    } else {
+      node.cork();
+      for (let at = 0; at <= last; at++) node.write(chunks[at]!, at === last ? sent : undefined);
+      node.uncork();
+    }
+    if (node.writableLength <= limits.socketHighWaterBytes) return true;
+    this.needsDrain = true;
+    return false;
+  }
+
+  pendingBytes(): number {
+    return this.node.writableLength;
+  }
+
+  pause(): void {
+    this.node.pause();
+  }
+
+  resume(): void {
+    this.node.resume();
+  }
+
+  end(): void {
+    this.node.end();
+  }
+
+  destroy(): void {
+    this.isDestroyed = true;
+    this.node.destroy();
+  }
+
+  private drained(): void {
+    if (!this.needsDrain) return;
+    this.needsDrain = false;
+    if (!this.isDestroyed) this.events?.onDrain();
+  }
+
+  private closed(): void {
+    this.isClosed = true;
+    const { events } = this;
+    if (events === null) return;
+    this.events = null;
+    events.onClose(this.isDestroyed ? null : this.error);
+  }
+}
+
+/** For a socket that receives into buffers of its own. */
+export function streamedSocket(node: NodeSocket, remote: Address, peerSubject?: string | null): RealSocket {
+  const socket = new RealSocket(node, remote, peerSubject);
+  node.on("data", (chunk: Buffer) => socket.deliver(chunk));
+  // Adding a data listener resumes the stream, which has to wait for `start`.
+  node.pause();
+  return socket;
+}
+
+export function ignoreErrors(node: NodeSocket): void {
+  node.on("error", () => {});
+}
+
+export function remoteOf(node: NodeSocket): Address {
+  return { host: node.remoteAddress ?? "", port: node.remotePort ?? 0 };
+}

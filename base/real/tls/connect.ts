@@ -1,0 +1,95 @@
+// adapter: the client's side of TLS handshakes.
+import { isIP } from "node:net";
+import type { TLSSocket } from "node:tls";
+import type { ConnectOptions, Socket } from "../../ports/network.ts";
+import type { ClientTls } from "../../ports/tls.ts";
+import { clearTimeout, setTimeout } from "../../timers.ts";
+import { TlsError } from "../../tls-error.ts";
+import { streamedSocket } from "../socket.ts";
+import { certificateInfo, parseCertificate } from "./certificates.ts";
+import { nodeTls, secureContextOf } from "./context.ts";
+import {
+  certificateProblem,
+  clientHandshakeError,
+  lateHandshakeError,
+  wrongHostProblem,
+} from "./failures.ts";
+
+export function connectTls({ host, port, timeoutMs }: ConnectOptions, tls: ClientTls): Promise<Socket> {
+  const server = `${host}:${port}`;
+  const name = tls.serverName ?? host;
+  return new Promise((resolve, reject) => {
+    const own = tls.source.current();
+    const node = nodeTls().connect({
+      host,
+      port,
+      secureContext: secureContextOf(tls, "client"),
+      // Node sends no name by itself, and hosted services route by it. An address must not be sent.
+      ...(isIP(name) === 0 && { servername: name }),
+      // `judgeServer` decides, before anything is sent. Node would discard the certificate that it describes.
+      rejectUnauthorized: false,
+      checkServerIdentity: () => undefined,
+    });
+    node.setNoDelay(true);
+    let isConnected = false;
+    const fail = (error: Error): void => {
+      clearTimeout(timer);
+      node.destroy();
+      reject(error);
+    };
+    const onError = (error: Error): void =>
+      fail(isConnected ? (clientHandshakeError(error, server, own) ?? closedError(server, error)) : error);
+    const timer = setTimeout(() => {
+      const text = `connect to ${server}: no answer ${isConnected ? "to the TLS handshake " : ""}`;
+      fail(Object.assign(new Error(`${text}within ${timeoutMs} ms`), { code: "ETIMEDOUT" }));
+    }, timeoutMs);
+    node.on("error", onError);
+    node.once("connect", () => {
+      isConnected = true;
+    });
+    node.once("secureConnect", () => {
+      const { subject, problem } = judgeServer(node, tls.verify, name);
+      if (problem !== null) return fail(new TlsError("server-certificate", `${server}: ${problem}`));
+      clearTimeout(timer);
+      node.off("error", onError);
+      const socket = streamedSocket(node, { host, port }, subject);
+      // Node leaves a socket open after a TLS error.
+      node.on("error", (error) =>
+        socket.fail((node.bytesRead === 0 ? lateHandshakeError(error, server, own) : null) ?? error),
+      );
+      resolve(socket);
+    });
+  });
+}
+
+/** For a socket that has finished its handshake without `rejectUnauthorized`. Close it if there is a problem. */
+export function judgeServer(
+  node: TLSSocket,
+  verify: ClientTls["verify"],
+  name: string,
+): { subject: string | null; problem: string | null } {
+  if (verify === "none") return { subject: null, problem: null };
+  const refuse = (problem: string) => ({ subject: null, problem: `the server's certificate ${problem}` });
+  try {
+    const described = node.getPeerCertificate();
+    const info = certificateInfo(parseCertificate(described.raw));
+    if (!node.authorized) {
+      // Despite its type, it is the error's code.
+      const code = String(node.authorizationError);
+      return refuse(certificateProblem(Object.assign(new Error(code), { code }), info, "client"));
+    }
+    if (verify === "full" && nodeTls().checkServerIdentity(name, described) !== undefined)
+      return refuse(wrongHostProblem(info, name));
+    return { subject: info.subject, problem: null };
+  } catch {
+    return refuse("is missing or cannot be read");
+  }
+}
+
+function closedError(server: string, cause: Error): TlsError {
+  const hint =
+    "it is probably not a TLS port: use a listener with SSL or SASL_SSL, or turn off TLS in the client";
+  return new TlsError("closed", `${server} closed the connection during the TLS handshake; ${hint}`, {
+    cause,
+  });
+}
