@@ -86,6 +86,22 @@ async function stage(options: Partial<KafkaListenerOptions> = {}): Promise<Stage
 const until = (world: VirtualWorld, condition: () => boolean) =>
   world.runUntil(condition, { withinMs: 60_000 });
 
+describe("a client over its quota", () => {
+  it("gets its response at once, and no request starts until the throttle time is over", async () => {
+    const { world, broker, connect } = await stage({ connectionIdleMs: 1_000 });
+    const meter = { throttleTimeMs: 5_000, fetchBytesMax: 0, produced() {}, worked() {}, admitFetch: () => true };
+    broker.quotas = { meter: () => meter, admit: () => true };
+    broker.immediate = () => produced(0);
+    const client = await connect();
+    client.send(produce(1, -1), produce(2, -1));
+    await world.runFor(4_900);
+    expect([client.correlationIds, client.isClosed]).toEqual([[1], false]);
+    expect(decodeResponse(apis.Produce, 9, client.frames[0]!).body.throttleTimeMs).toBe(5_000);
+    await world.runFor(200);
+    expect(client.correlationIds).toEqual([1, 2]);
+  });
+});
+
 describe("the order of responses", () => {
   it("is that of the requests, while several Produce are handled at once", async () => {
     const { world, broker, connect } = await stage();
