@@ -89,7 +89,13 @@ const until = (world: VirtualWorld, condition: () => boolean) =>
 describe("a client over its quota", () => {
   it("gets its response at once, and no request starts until the throttle time is over", async () => {
     const { world, broker, connect } = await stage({ connectionIdleMs: 1_000 });
-    const meter = { throttleTimeMs: 5_000, fetchBytesMax: 0, produced() {}, worked() {}, admitFetch: () => true };
+    const meter = {
+      throttleTimeMs: 5_000,
+      fetchBytesMax: 0,
+      produced() {},
+      worked() {},
+      admitFetch: () => true,
+    };
     broker.quotas = { meter: () => meter, admit: () => true };
     broker.immediate = () => produced(0);
     const client = await connect();
@@ -190,7 +196,7 @@ describe("an invalid request", () => {
     ["an empty frame", frame(), "malformed"],
     ["a frame too short for a header", frame(0, 3, 0), "malformed"],
     ["an unknown API", frame(0x03, 0xe7, 0, 0, 0, 0, 0, 1, 0xff, 0xff), "key 999 is not served"],
-    ["an API that is not offered", frame(0, 29, 0, 1, 0, 0, 0, 1, 0xff, 0xff), "DescribeAcls is not served"],
+    ["an API that is not offered", frame(0, 38, 0, 1, 0, 0, 0, 1, 0xff, 0xff), "Token is not served"],
     ["an unsupported version", request("Produce", 1, { version: 2 }), "versions 3 to 12, not in 2"],
     ["a body that is cut short", frame(0, 3, 0, 4, 0, 0, 0, 1, 0xff, 0xff, 0, 0, 0, 9), "Metadata"],
   ];

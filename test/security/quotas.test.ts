@@ -40,7 +40,10 @@ it("the controller refuses topics beyond a mutation quota, and the admin client 
 
   expect(response.topics.map(({ errorCode }) => errorCode)).toEqual([0, ErrorCode.THROTTLING_QUOTA_EXCEEDED]);
   expect(response.throttleTimeMs).toBe(500);
-  await admin.createTopics([{ name: "second", partitions: 6 }, { name: "third", partitions: 1 }]);
+  await admin.createTopics([
+    { name: "second", partitions: 6 },
+    { name: "third", partitions: 1 },
+  ]);
   await admin.deleteTopics(["first", "third"]);
   expect((await admin.listTopics()).map(({ name }) => name)).toEqual(["second"]);
 });
