@@ -23,6 +23,8 @@ export function tickElection(state: RaftState): void {
   state.electionElapsed += 1;
   // A single voter needs no responses.
   const isAlone = state.isVoter && state.voterSet.majority === 1;
+  // It waits for its vote to be written, however long that takes: a new term would need another write.
+  if (isAlone && state.role === "candidate") return;
   if (state.electionElapsed < state.electionTimeout && !isAlone) return;
   if (state.mayCampaign) {
     startPreVote(state);
