@@ -8,6 +8,7 @@ export type { Assignor, AssignorMember, AssignorQuestion } from "./group/assigno
 export { matchTopics } from "./group/group-options.ts";
 export { actionFor, actionForFailure, type ErrorAction } from "./group/membership.ts";
 export type { CommittedOffset, GroupMetadata, OffsetCommit } from "./group/offset-commit.ts";
+export { connectionFromProperties, isSecurityProperty } from "./options/client-properties.ts";
 export {
   type ConnectionConfig,
   type ConnectionOptions,
@@ -25,6 +26,7 @@ export {
   readOptions,
   whole,
 } from "./options/read-options.ts";
+export type { SaslOptions, SslOptions } from "./options/security-options.ts";
 export { murmur2 } from "./producer/accumulator.ts";
 export {
   type ProducerOptions,

@@ -19,6 +19,14 @@ const codes = {
     retriable: true,
     help: "Check the address, and that the broker is running and reachable.",
   },
+  TLS_FAILED: {
+    retriable: false,
+    help: "Correct the option `ssl`, the port or the certificate; the message names the likely mistake.",
+  },
+  AUTHENTICATION_FAILED: {
+    retriable: false,
+    help: "Correct the option `sasl`: the mechanism, and the user name and password or the token.",
+  },
   CONNECTION_LOST: {
     retriable: true,
     help: "The connection closed before the response. The broker may have carried out the request.",
@@ -166,6 +174,12 @@ export class ClientError extends Error {
   }
 }
 
+/**
+ * A failure to secure a connection that may be transient, such as a certificate that is being replaced or a
+ * token service that is down. A new client reports it at once; one that has been running retries for a while.
+ */
+export class SuspectedRefusal extends ClientError {}
+
 /** The consumer's position is before the start of the log or after its end. */
 export class OffsetOutOfRangeError extends ClientError {
   readonly topic: string;
@@ -310,6 +324,11 @@ export function brokerError(action: string, code: number, message: string | null
 
 export function isRetriable(error: unknown): boolean {
   return (error instanceof ClientError || error instanceof BrokerError) && error.retriable;
+}
+
+/** Whether no connection can be made until someone corrects a login or a certificate. */
+export function isRefusal(error: unknown): error is ClientError {
+  return hasClientCode(error, "AUTHENTICATION_FAILED", "TLS_FAILED");
 }
 
 /** False only if the request certainly did nothing. */

@@ -105,6 +105,8 @@ export type { Assignor, AssignorMember, AssignorPast, AssignorQuestion } from ".
 export type { AssignorName } from "./group/assignors/known-assignors.ts";
 export type { BrokerPattern, OnPartitions, SubscriptionInput } from "./group/group-options.ts";
 export type { CommittedOffset, GroupMetadata, GroupOffsets, OffsetCommit } from "./group/offset-commit.ts";
+export { connectionFromProperties } from "./options/client-properties.ts";
+export type { OAuthBearerToken, SaslOptions, SslOptions } from "./options/security-options.ts";
 export type { Partitioner, PartitionQuestion } from "./producer/producer-options.ts";
 export type {
   Delivery,

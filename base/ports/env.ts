@@ -11,6 +11,7 @@ import type { KeyValueStores } from "./kv.ts";
 import type { Log } from "./log.ts";
 import type { Metrics } from "./metrics.ts";
 import type { Network } from "./network.ts";
+import type { PostForm } from "./post-form.ts";
 import type { Random } from "./random.ts";
 
 export interface Host {
@@ -42,4 +43,10 @@ export interface Env {
 }
 
 /** What a client uses: no disk and no store. */
-export type ClientEnv = Pick<Env, "clock" | "random" | "network" | "codecs" | "hashes" | "log" | "metrics">;
+export type ClientEnv = Pick<
+  Env,
+  "clock" | "random" | "network" | "codecs" | "hashes" | "log" | "metrics"
+> & {
+  /** Missing where there is no HTTP, as in the simulation. */
+  readonly postForm?: PostForm;
+};

@@ -8,6 +8,7 @@ import { realHashes } from "./hashes.ts";
 import { type LogFormat, realLog } from "./log.ts";
 import { realMetrics } from "./metrics.ts";
 import { realNetwork } from "./network.ts";
+import { realPostForm } from "./post-form.ts";
 import { realRandom } from "./random.ts";
 
 interface RealClientEnvOptions {
@@ -33,6 +34,7 @@ export function realClientEnv(options: RealClientEnvOptions = {}): ClientEnv {
     network: realNetwork(),
     codecs: realCodecs,
     hashes: realHashes,
+    postForm: realPostForm,
     log,
     metrics: realMetrics({ withProcess: false }),
   };

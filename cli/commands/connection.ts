@@ -2,8 +2,9 @@
 // the whole result to its clients and raw connections, so a new connection flag is added only in this file.
 import type { Command, Option } from "commander";
 import { type ConnectionConfig, pickConnection } from "../../client/options/connection-options.ts";
+import { addSecurityFlags, type SecurityFlags, securityArguments, securityOf } from "./security-flags.ts";
 
-export interface ConnectionFlags {
+export interface ConnectionFlags extends SecurityFlags {
   bootstrap: string;
 }
 
@@ -11,7 +12,7 @@ export type CommandConnection = ConnectionConfig & { readonly bootstrap: string 
 
 /** Adds the connection flags. Commands differ in the description and default of --bootstrap. */
 export function withConnection(command: Command, bootstrap: Option): Command {
-  return command.addOption(bootstrap);
+  return addSecurityFlags(command.addOption(bootstrap));
 }
 
 /**
@@ -19,10 +20,10 @@ export function withConnection(command: Command, bootstrap: Option): Command {
  * that finds its brokers elsewhere, such as in a data folder, passes `{ ...options, bootstrap }`.
  */
 export function connectionOf(flags: ConnectionFlags): CommandConnection {
-  return { ...pickConnection(flags), bootstrap: flags.bootstrap };
+  return { ...securityOf(flags), ...pickConnection(flags), bootstrap: flags.bootstrap };
 }
 
 /** The connection flags as arguments, for a command that a message suggests. */
 export function connectionArguments(flags: ConnectionFlags): string[] {
-  return ["--bootstrap", flags.bootstrap];
+  return ["--bootstrap", flags.bootstrap, ...securityArguments(flags)];
 }

@@ -8,6 +8,7 @@ import { parseBytes } from "../output/amounts.ts";
 import { ottlaCommand } from "../output/ottla-command.ts";
 import { ClusterFailure, UsageError } from "../usage-error.ts";
 import { connectionOf, type ConnectionFlags as ServerFlags, withConnection } from "./connection.ts";
+import { securityOf } from "./security-flags.ts";
 
 export interface ConnectionFlags extends ServerFlags {
   /** Seconds. */
@@ -54,8 +55,10 @@ async function fillBootstrap(command: Command): Promise<void> {
   command.setOptionValueWithSource("bootstrap", await defaultBootstrap(command.opts()), "default");
 }
 
-/** The default address, or other brokers of that cluster while the first one is down. */
+/** The servers in --command-config; else the default address, or other brokers of its cluster if it is down. */
 export async function defaultBootstrap(flags: Partial<ServerFlags> = {}): Promise<string> {
+  const { bootstrap } = securityOf(flags);
+  if (bootstrap !== undefined) return String(bootstrap);
   const { realClientEnv } = await import("../../base/real/client-env.ts");
   const { findBootstrap } = await import("../contact/wait-for-cluster.ts");
   return await findBootstrap(realClientEnv(), connectionOf({ ...flags, bootstrap: defaultServer }));

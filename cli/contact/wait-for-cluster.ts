@@ -7,6 +7,7 @@ import { sleep, withTimeout } from "../../base/with-timeout.ts";
 import { addressFaultText, isMisconfigured } from "../../client/cluster/address-fault.ts";
 import { checkAddress } from "../../client/cluster/advertised-address.ts";
 import { Connection } from "../../client/connection/connection.ts";
+import { type ClientError, isRefusal } from "../../client/errors.ts";
 import {
   askCluster,
   controllerKnownAt,
@@ -51,6 +52,8 @@ export async function waitForBootstrap(
     if (failures === null) return;
     const isOver = env.clock.monotonicMs() + pauseMs >= deadlineMs;
     const isHopeless = waitMs === undefined && failures.every(({ isFinal }) => isFinal);
+    const refusal = failures.find(({ error }) => isRefusal(error))?.error;
+    if (isRefusal(refusal) && (isOver || waitMs === undefined)) throw refusalFailure(refusal, config);
     if (isOver || isHopeless) throw failureOf(failures);
     await sleep(env.clock, pauseMs);
   }
@@ -58,6 +61,7 @@ export async function waitForBootstrap(
 
 interface Failure extends NoAnswer {
   readonly address: Address;
+  readonly error: unknown;
 }
 
 /** Null if one of them answered. */
@@ -69,7 +73,7 @@ async function failuresAt(
   const addresses = parseBootstrap(config.bootstrap);
   const settings = probeSettings(config, timeoutMs);
   const attempts = addresses.map(async (address) => {
-    (await Connection.open(env, address, settings)).close();
+    await (await Connection.open(env, address, settings)).closeCheckingLogin();
   });
   try {
     await Promise.any(attempts);
@@ -78,9 +82,18 @@ async function failuresAt(
     const { errors } = error as AggregateError;
     return errors.map((each, at) => {
       const address = addresses[at]!;
-      return { address, ...whyNoAnswer(address, each, timeoutMs) };
+      return { address, error: each, ...whyNoAnswer(address, each, timeoutMs) };
     });
   }
+}
+
+function refusalFailure(refusal: ClientError, { ssl, sasl }: ConnectionConfig): ClusterFailure {
+  const isTls = refusal.code === "TLS_FAILED";
+  const flags = isTls
+    ? "--tls, --tls-ca, --tls-cert and --tls-key"
+    : "--user, --sasl-mechanism and --token-file";
+  const verb = (isTls ? ssl : sasl) ? "Check" : "Use";
+  return new ClusterFailure(`${refusal.message}. ${verb} --command-config, or the flags ${flags}.`, refusal);
 }
 
 function failureOf(failures: readonly Failure[]): ClusterFailure {

@@ -12,7 +12,7 @@ import { type ApiDefinition, apis } from "../../proto/kafka/apis.ts";
 import type { MetadataResponse } from "../../proto/kafka/generated/messages.ts";
 import type { Connection, RequestBody, RequestOptions } from "../connection/connection.ts";
 import { ConnectionPool, type ConnectionPurpose } from "../connection/connection-pool.ts";
-import { asError, brokerError, ClientError, isRetriable } from "../errors.ts";
+import { asError, brokerError, ClientError, isRefusal, isRetriable } from "../errors.ts";
 import { emitEvent } from "../events.ts";
 import { type ConnectionOptions, parseBootstrap } from "../options/connection-options.ts";
 import { closedError, Sleeper } from "../timers.ts";
@@ -74,6 +74,11 @@ export class Cluster {
     return this.#lastProblem;
   }
 
+  /** Why the last refresh failed, if the login or TLS was refused; otherwise null. */
+  get refusal(): ClientError | null {
+    return isRefusal(this.#lastProblem) ? this.#lastProblem : null;
+  }
+
   get isClosed(): boolean {
     return this.sleeper.isClosed;
   }
@@ -122,7 +127,8 @@ export class Cluster {
   }
 
   /**
-   * Resolves after the next refresh, even if it fails (see `lastProblem`). Rejects if the client is closed.
+   * Resolves after the next refresh, even if it fails (see `lastProblem`). Rejects if the client is closed,
+   * or with the `refusal`.
    */
   refreshed(): Promise<void> {
     if (this.isClosed) return Promise.reject(closedError());
@@ -287,7 +293,8 @@ export class Cluster {
     this.#nextRefresh.promise.catch(() => {});
     this.#startAgeTimer();
     this.#notify();
-    round.resolve();
+    if (this.refusal === null) round.resolve();
+    else round.reject(this.refusal);
   }
 
   #update(response: MetadataResponse): void {

@@ -3,7 +3,7 @@
 import { Backoff } from "../../base/backoff.ts";
 import type { ClientEnv } from "../../base/ports/env.ts";
 import type { Address } from "../../base/ports/network.ts";
-import { asError, ClientError } from "../errors.ts";
+import { asError, ClientError, SuspectedRefusal } from "../errors.ts";
 import { emitEvent, type OnClientEvent } from "../events.ts";
 import { addressText } from "../options/connection-options.ts";
 import { closedError, type Sleeper } from "../timers.ts";
@@ -20,9 +20,19 @@ interface Slot {
   opening: Promise<Connection> | null;
   /** The next attempt to connect waits until then. Monotonic. */
   retryAtMs: number;
+  /** How many connections in a row have ended without a response to any request. */
+  silentEnds: number;
 }
 
+/** A client that has been connected for this long has shown that its settings work. */
+const runningAfterMs = 10_000;
+/** How long such a client retries a TLS or token failure at one address before its callers get the error. */
+export const refusalPatienceMs = 30_000;
+/** Below the four minutes after which Azure's load balancers drop a connection. */
+const tlsIdleMs = 180_000;
+
 export interface PoolSettings extends ConnectionSettings {
+  readonly maxIdleMs?: number;
   readonly retryBackoffMs: number;
   readonly retryBackoffMaxMs: number;
   readonly onEvent: OnClientEvent | null;
@@ -46,6 +56,11 @@ export class ConnectionPool {
   readonly #sleeper: Sleeper;
   readonly #observer: AddressObserver | null;
   readonly #slots = new Map<string, Slot>();
+  /** By address: when its TLS or token failures began, and when the last one was. Monotonic. */
+  readonly #suspected = new Map<string, { sinceMs: number; lastMs: number }>();
+  readonly #reached = new Set<string>();
+  readonly #maxIdleMs: number;
+  #firstConnectedMs = Number.POSITIVE_INFINITY;
 
   constructor(
     env: ClientEnv,
@@ -57,12 +72,13 @@ export class ConnectionPool {
     this.#env = env;
     this.#settings = settings;
     this.#sleeper = sleeper;
+    this.#maxIdleMs = settings.maxIdleMs || (settings.ssl ? tlsIdleMs : 0);
   }
 
   /** Returns the connection if it is open, otherwise null. */
   open(address: Address, purpose: ConnectionPurpose): Connection | null {
     const slot = this.#slots.get(keyOf(address, purpose));
-    return slot?.connection?.isOpen ? slot.connection : null;
+    return slot === undefined ? null : this.#usable(slot);
   }
 
   /** Returns the open connection, or opens one after the backoff. Rejects with ClientError. */
@@ -78,10 +94,11 @@ export class ConnectionPool {
     if (slot === undefined) {
       const { retryBackoffMs: baseMs, retryBackoffMaxMs: maxMs } = this.#settings;
       const backoff = new Backoff({ baseMs, maxMs }, this.#env.random);
-      slot = { address, purpose, backoff, connection: null, opening: null, retryAtMs: 0 };
+      slot = { address, purpose, backoff, connection: null, opening: null, retryAtMs: 0, silentEnds: 0 };
       this.#slots.set(key, slot);
     }
-    if (slot.connection?.isOpen) return Promise.resolve(slot.connection);
+    const connection = this.#usable(slot);
+    if (connection !== null) return Promise.resolve(connection);
     slot.opening ??= this.#openSlot(slot);
     return slot.opening;
   }
@@ -107,12 +124,26 @@ export class ConnectionPool {
     for (const slot of this.#slots.values()) slot.connection?.close(closedError());
   }
 
+  #usable(slot: Slot): Connection | null {
+    const { connection } = slot;
+    if (!connection?.isOpen) return null;
+    if (this.#maxIdleMs === 0 || connection.idleMs() < this.#maxIdleMs) return connection;
+    connection.close();
+    slot.retryAtMs = 0;
+    return null;
+  }
+
   async #openSlot(slot: Slot): Promise<Connection> {
     try {
       const waitMs = slot.retryAtMs - this.#env.clock.monotonicMs();
       if (waitMs > 0) await this.#sleeper.sleep(waitMs);
       if (this.#sleeper.isClosed) throw closedError();
+      if (slot.silentEnds >= 2 && !this.#settings.sasl) {
+        await (await Connection.open(this.#env, slot.address, this.#settings)).closeCheckingLogin();
+        slot.silentEnds = 0;
+      }
       const connection = await Connection.open(this.#env, slot.address, this.#settings);
+      connection.onClose = () => this.#countEnd(slot, connection);
       const admission = this.#observer?.admit(connection) ?? null;
       if (admission !== null) await this.#admitted(connection, admission);
       if (this.#sleeper.isClosed) {
@@ -121,15 +152,18 @@ export class ConnectionPool {
       }
       slot.backoff.reset();
       slot.connection = connection;
+      this.#noteConnected(slot.address);
       this.#report(slot, "connected");
       connection.onClose = () => {
         slot.connection = null;
+        this.#countEnd(slot, connection);
         this.#report(slot, "disconnected");
         this.#delayRetry(slot);
       };
       return connection;
     } catch (cause) {
-      const error = this.#observer?.explain(slot.address, asError(cause)) ?? asError(cause);
+      const explained = this.#observer?.explain(slot.address, asError(cause)) ?? asError(cause);
+      const error = explained instanceof SuspectedRefusal ? this.#judge(slot.address, explained) : explained;
       this.#delayRetry(slot);
       if (!this.#sleeper.isClosed) {
         const address = addressText(slot.address);
@@ -144,6 +178,30 @@ export class ConnectionPool {
     } finally {
       slot.opening = null;
     }
+  }
+
+  #countEnd(slot: Slot, connection: Connection): void {
+    slot.silentEnds = connection.wasDropped ? slot.silentEnds + 1 : 0;
+  }
+
+  #noteConnected(address: Address): void {
+    this.#reached.add(addressText(address));
+    this.#suspected.delete(addressText(address));
+    this.#firstConnectedMs = Math.min(this.#firstConnectedMs, this.#env.clock.monotonicMs());
+  }
+
+  /** Returns a retriable error as long as the failure may be transient. */
+  #judge(address: Address, error: SuspectedRefusal): ClientError {
+    const where = addressText(address);
+    const nowMs = this.#env.clock.monotonicMs();
+    if (!this.#reached.has(where) && nowMs - this.#firstConnectedMs < runningAfterMs) return error;
+    const before = this.#suspected.get(where);
+    const isNew = before === undefined || nowMs - before.lastMs > refusalPatienceMs;
+    const sinceMs = isNew ? nowMs : before.sinceMs;
+    this.#suspected.set(where, { sinceMs, lastMs: nowMs });
+    if (isNew) this.#env.log.warn({ address: where }, `${error.message}; retrying`);
+    if (nowMs - sinceMs >= refusalPatienceMs) return error;
+    return new ClientError("CONNECT_FAILED", error.message, { cause: error });
   }
 
   async #admitted(connection: Connection, admission: Promise<void>): Promise<void> {

@@ -1,26 +1,33 @@
 // shell: one connection to one broker. Requests are sent without waiting for earlier responses, which arrive
 // in the same order. Any error ends the connection and rejects all its requests.
+//
+// Requests are held back while the broker throttles the client, and while the login is renewed. Renewal
+// starts with the first request after most of the session has passed, so an idle connection has no timer.
 import { limits } from "../../base/limits.ts";
 import type { Timer } from "../../base/ports/clock.ts";
 import type { ClientEnv } from "../../base/ports/env.ts";
 import type { Address, Socket } from "../../base/ports/network.ts";
+import { startsLikeTls, TlsError } from "../../base/tls-error.ts";
 import { ErrorCode } from "../../proto/errors.ts";
 import { type ApiDefinition, apis } from "../../proto/kafka/apis.ts";
 import { FrameSplitter } from "../../proto/kafka/frame-splitter.ts";
 import { correlationIdOf, decodeResponse, encodeRequestParts } from "../../proto/kafka/frames.ts";
 import type { ApiVersionsResponse } from "../../proto/kafka/generated/messages.ts";
 import type { Input, VersionRange } from "../../proto/kafka/schema.ts";
-import { asError, brokerError, ClientError } from "../errors.ts";
+import { asError, brokerError, ClientError, hasClientCode } from "../errors.ts";
 import { addressText } from "../options/connection-options.ts";
+import type { SaslOptions } from "../options/security-options.ts";
+import { type LoginChannel, logIn, noLoginsText, requiredMechanisms } from "./login.ts";
+import { closedEarlyError, openSocket, type SocketSettings, tlsFailure } from "./open-socket.ts";
 
 /** Sent to brokers with ApiVersions (KIP-511). */
 export const softwareName = "ottla";
 export const softwareVersion = "0.1.0";
 
-export interface ConnectionSettings {
+export interface ConnectionSettings extends SocketSettings {
   readonly clientId: string;
-  readonly connectTimeoutMs: number;
   readonly requestTimeoutMs: number;
+  readonly sasl?: SaslOptions | null;
 }
 
 export interface RequestOptions {
@@ -33,20 +40,34 @@ export interface RequestOptions {
 /** The body of a request, or a function that builds it for the chosen version. */
 export type RequestBody<Req> = Input<Req> | ((version: number) => Input<Req>);
 
+interface EncodedRequest {
+  readonly api: ApiDefinition;
+  readonly version: number;
+  readonly correlationId: number;
+  readonly parts: readonly Uint8Array[];
+}
+
+interface Caller {
+  readonly timeoutMs: number;
+  readonly askedAtMs: number;
+  readonly resolve: (body: unknown) => void;
+  readonly reject: (error: Error) => void;
+}
+
 interface PendingRequest {
   readonly api: ApiDefinition;
   readonly version: number;
   readonly correlationId: number;
-  readonly sentAtMs: number;
-  readonly timer: Timer;
-  readonly resolve: (body: unknown) => void;
-  readonly reject: (error: Error) => void;
+  readonly caller: Caller;
+  timer: Timer;
 }
 
 /** What a broker returned for ApiVersions, by API key. */
 type BrokerVersions = ReadonlyMap<number, VersionRange>;
 
 const apiVersionsVersion = 3;
+/** The longest that throttling postpones the timeout of a request. */
+const throttleWaitMaxMs = 300_000;
 
 /** Older versions lack fields that the client needs. */
 const lowestVersions: Readonly<Record<string, number>> = {
@@ -54,6 +75,7 @@ const lowestVersions: Readonly<Record<string, number>> = {
   Fetch: 4,
   ListOffsets: 1,
   Metadata: 4,
+  SaslHandshake: 1,
 };
 
 export class Connection {
@@ -67,6 +89,19 @@ export class Connection {
   readonly #socket: Socket;
   readonly #splitter = new FrameSplitter({ frameBytesMax: limits.frameBytesMax, lend: false });
   readonly #pending: PendingRequest[] = [];
+  /** Not sent yet. The caller is null if there will be no response. */
+  readonly #held: { request: EncodedRequest; caller: Caller | null }[] = [];
+  #throttleTimer: Timer | null = null;
+  #principal: string | null;
+  /** Monotonic, like the other times. */
+  #renewAtMs = Number.POSITIVE_INFINITY;
+  #isRenewing = false;
+  /** Called when the last pending request has its response, or the connection ends. */
+  #onDrained: (() => void) | null = null;
+  #lastUsedMs: number;
+  #hasReceived = false;
+  #hasServed = false;
+  #wasDropped = false;
   #versions: BrokerVersions = new Map([[apis.ApiVersions.key, apis.ApiVersions.request.versions]]);
   #features: ReadonlyMap<string, number> = new Map();
   #nextCorrelationId = 0;
@@ -78,34 +113,71 @@ export class Connection {
     this.address = address;
     this.#settings = settings;
     this.#socket = socket;
+    this.#principal = settings.ssl ? null : "User:ANONYMOUS";
+    this.#lastUsedMs = env.clock.monotonicMs();
     socket.start({
       onData: (chunk) => this.#onData(chunk),
       onDrain: () => {},
-      onClose: (error) => this.#end(this.#connectionLost(error)),
+      onClose: (error) => {
+        this.#wasDropped = this.isOpen && !this.#hasServed && this.#pending.length > 0;
+        this.#end(this.#connectionLost(error));
+      },
     });
   }
 
-  /** Connects and gets the versions that the broker supports. Rejects with ClientError. */
+  /** Connects, gets the versions that the broker supports, and logs in. Rejects with ClientError. */
   static async open(env: ClientEnv, address: Address, settings: ConnectionSettings): Promise<Connection> {
-    const action = `connect to ${addressText(address)}`;
     let socket: Socket;
     try {
-      socket = await env.network.connect({ ...address, timeoutMs: settings.connectTimeoutMs });
+      socket = await openSocket(env, address, settings);
     } catch (error) {
-      throw new ClientError("CONNECT_FAILED", `${action}: ${asError(error).message}`, { cause: error });
+      const { cause } = asError(error);
+      if (!(cause instanceof TlsError && cause.kind === "closed")) throw error;
+      // A listener without TLS closes the connection, but so does a proxy whose broker is down. Asking for
+      // the versions in plain text tells them apart, and reveals nothing.
+      const plain = { ...settings, clientId: softwareName, ssl: false, sasl: null };
+      (await Connection.open(env, address, plain).catch(() => Promise.reject(error))).close();
+      throw tlsFailure(address, "this port does not use TLS; connect without TLS, or use another port");
     }
     const connection = new Connection(env, address, settings, socket);
     try {
       await connection.#getVersions();
+      if (settings.sasl) await connection.#logIn(settings.sasl);
     } catch (error) {
       connection.close();
-      if (error instanceof ClientError && error.code === "CONNECTION_LOST") {
-        const text = `${action}: the connection closed before the broker sent its versions`;
-        throw new ClientError("CONNECT_FAILED", text, { cause: error });
-      }
-      throw error;
+      if (!hasClientCode(error, "CONNECTION_LOST")) throw error;
+      if (!connection.#hasReceived) throw closedEarlyError(address, settings, error);
+      const text = `connect to ${addressText(address)}: the connection closed before the login was complete`;
+      throw new ClientError("CONNECT_FAILED", text, { cause: error });
     }
+    connection.#hasServed = false;
     return connection;
+  }
+
+  /**
+   * Closes the connection, after asking the broker whether it wants a login that the client does not have.
+   * Such a broker just closes the connection at the first request. Rejects only with AUTHENTICATION_FAILED.
+   */
+  async closeCheckingLogin(): Promise<void> {
+    const asking = this.#settings.sasl ? null : requiredMechanisms(this.#loginChannel().send);
+    const mechanisms = (await asking?.catch(() => null)) ?? [];
+    this.close();
+    if (mechanisms.length === 0) return;
+    throw new ClientError(
+      "AUTHENTICATION_FAILED",
+      `connect to ${addressText(this.address)}: this listener requires a login with ` +
+        `${mechanisms.join(" or ")}, but the client has none`,
+    );
+  }
+
+  /** Who the broker takes the client for; null if the client cannot tell, as with a certificate. */
+  get principal(): string | null {
+    return this.#principal;
+  }
+
+  /** Whether the broker closed the connection instead of answering its first request. */
+  get wasDropped(): boolean {
+    return this.#wasDropped;
   }
 
   get isOpen(): boolean {
@@ -130,13 +202,24 @@ export class Connection {
 
   /** Number of requests without a response. */
   get inFlight(): number {
-    return this.#pending.length;
+    return this.#pending.length + this.#held.length;
   }
 
   /** How long the oldest request has waited for its response; 0 if there is none. */
   oldestWaitMs(): number {
-    const oldest = this.#pending[0];
-    return oldest === undefined ? 0 : this.#env.clock.monotonicMs() - oldest.sentAtMs;
+    const oldest = (this.#pending[0] ?? this.#held[0])?.caller;
+    return oldest ? this.#env.clock.monotonicMs() - oldest.askedAtMs : 0;
+  }
+
+  /** How long the connection has been unused. */
+  idleMs(): number {
+    return this.inFlight > 0 ? 0 : this.#env.clock.monotonicMs() - this.#lastUsedMs;
+  }
+
+  /** Whether a request would be sent at once. Starts to renew the login if that is due. */
+  isReady(nowMs: number): boolean {
+    if (nowMs >= this.#renewAtMs && !this.#isRenewing && this.isOpen) void this.#renewLogin();
+    return !this.#isRenewing && this.#held.length === 0 && nowMs >= this.throttledUntilMs;
   }
 
   /**
@@ -149,17 +232,10 @@ export class Connection {
     options: RequestOptions = {},
   ): Promise<Res> {
     return new Promise<Res>((resolve, reject) => {
-      const { version, correlationId } = this.#write(api, body, options);
       const timeoutMs = options.timeoutMs ?? this.#settings.requestTimeoutMs;
-      this.#pending.push({
-        api: api as ApiDefinition,
-        version,
-        correlationId,
-        sentAtMs: this.#env.clock.monotonicMs(),
-        timer: this.#env.clock.after(timeoutMs, () => this.#onTimeout(api.name, timeoutMs)),
-        resolve: resolve as (value: unknown) => void,
-        reject,
-      });
+      const askedAtMs = this.#env.clock.monotonicMs();
+      const caller = { timeoutMs, askedAtMs, resolve: resolve as (value: unknown) => void, reject };
+      this.#submit(this.#encode(api, body, options), caller, askedAtMs);
     });
   }
 
@@ -169,7 +245,7 @@ export class Connection {
     body: RequestBody<Req>,
     options: RequestOptions = {},
   ): void {
-    this.#write(api, body, options);
+    this.#submit(this.#encode(api, body, options), null, this.#env.clock.monotonicMs());
   }
 
   /** Ends the connection at once. Its requests are rejected with `error`. */
@@ -177,19 +253,49 @@ export class Connection {
     this.#end(error ?? this.#connectionLost(null));
   }
 
-  #write<Req, Res>(
+  #submit(request: EncodedRequest, caller: Caller | null, nowMs: number): void {
+    this.#lastUsedMs = nowMs;
+    if (this.isReady(nowMs)) {
+      this.#write(request, caller);
+      return;
+    }
+    this.#held.push({ request, caller });
+    if (this.#isRenewing) return;
+    // The broker may ask for any delay, but callers rely on an outcome in bounded time.
+    const delayMs = Math.min(this.throttledUntilMs - nowMs, this.#settings.requestTimeoutMs);
+    this.#throttleTimer ??= this.#env.clock.after(Math.max(0, delayMs), () => {
+      this.#throttleTimer = null;
+      if (this.#env.clock.monotonicMs() >= this.#renewAtMs && !this.#isRenewing) void this.#renewLogin();
+      this.#releaseHeld();
+    });
+  }
+
+  #releaseHeld(): void {
+    if (this.#isRenewing) return;
+    for (const { request, caller } of this.#held.splice(0)) this.#write(request, caller);
+  }
+
+  #write({ api, version, correlationId, parts }: EncodedRequest, caller: Caller | null): void {
+    this.#socket.write(parts);
+    if (caller === null) return;
+    const timer = this.#env.clock.after(caller.timeoutMs, () => this.#onTimeout(pending));
+    const pending: PendingRequest = { api, version, correlationId, caller, timer };
+    this.#pending.push(pending);
+  }
+
+  #encode<Req, Res>(
     api: ApiDefinition<Req, Res>,
     body: RequestBody<Req>,
     options: RequestOptions,
-  ): { version: number; correlationId: number } {
+  ): EncodedRequest {
     const action = `${api.name} to ${addressText(this.address)}`;
     if (this.#endReason !== null) {
       throw new ClientError("CONNECTION_LOST", `${action}: the connection is closed`, {
         cause: this.#endReason,
       });
     }
-    if (this.#pending.length >= limits.requestsInFlightPerConnectionMax) {
-      const text = `${action}: ${this.#pending.length} requests are already in flight`;
+    if (this.inFlight >= limits.requestsInFlightPerConnectionMax && !api.name.startsWith("Sasl")) {
+      const text = `${action}: ${this.inFlight} requests are already in flight`;
       throw new ClientError("TOO_MANY_REQUESTS", text);
     }
     const version = this.#chooseVersion(api as ApiDefinition, options.versions);
@@ -202,8 +308,7 @@ export class Connection {
       clientId: this.#settings.clientId,
       body: typeof body === "function" ? (body as (version: number) => Input<Req>)(version) : body,
     });
-    this.#socket.write(parts);
-    return { version, correlationId };
+    return { api: api as ApiDefinition, version, correlationId, parts };
   }
 
   /** The highest version that client, broker and caller allow. Throws ClientError UNSUPPORTED_BY_BROKER. */
@@ -248,7 +353,66 @@ export class Connection {
     this.#features = new Map(response.finalizedFeatures.map((row) => [row.name, row.maxVersionLevel]));
   }
 
+  async #logIn(sasl: SaslOptions): Promise<void> {
+    const channel = this.#loginChannel();
+    if (!this.#versions.has(apis.SaslHandshake.key))
+      throw new ClientError("AUTHENTICATION_FAILED", `log in to ${channel.where}: ${noLoginsText}`);
+    const { principal, lifetimeMs } = await logIn(this.#env, sasl, channel);
+    this.#principal = principal;
+    this.#renewAtMs = Number.POSITIVE_INFINITY;
+    if (lifetimeMs <= 0) return;
+    // The share is random, so that clients that started together do not renew together (KIP-368).
+    this.#renewAtMs = this.#env.clock.monotonicMs() + lifetimeMs * (0.85 + 0.1 * this.#env.random.float());
+  }
+
+  /** Its requests pass those that are held. */
+  #loginChannel(): LoginChannel {
+    const timeoutMs = this.#settings.connectTimeoutMs;
+    const send: LoginChannel["send"] = (api, body) =>
+      new Promise((resolve, reject) => {
+        const askedAtMs = this.#env.clock.monotonicMs();
+        const caller = { timeoutMs, askedAtMs, resolve: resolve as (value: unknown) => void, reject };
+        this.#write(this.#encode(api, body, {}), caller);
+      });
+    return { where: addressText(this.address), timeoutMs, send };
+  }
+
+  /**
+   * Never rejects. A failure only ends this connection: the broker also refuses a token for a different
+   * principal, which a new connection can use, and if the login is really wrong, that connection will say so.
+   */
+  async #renewLogin(): Promise<void> {
+    this.#isRenewing = true;
+    try {
+      if (this.#pending.length > 0) await new Promise<void>((resolve) => (this.#onDrained = resolve));
+      const throttleMs = this.throttledUntilMs - this.#env.clock.monotonicMs();
+      // The login of a throttled connection would time out, but a new connection would evade the quota.
+      if (throttleMs > 0) await this.#waitOutThrottle(Math.min(throttleMs, this.#settings.requestTimeoutMs));
+      if (this.isOpen) await this.#logIn(this.#settings.sasl!);
+      this.#isRenewing = false;
+      this.#releaseHeld();
+    } catch (error) {
+      this.#end(this.#connectionLost(new Error(`the login could not be renewed: ${asError(error).message}`)));
+    }
+  }
+
+  #waitOutThrottle(delayMs: number): Promise<void> {
+    return new Promise((resolve) => {
+      const timer = this.#env.clock.after(delayMs, resolve);
+      this.#onDrained = () => {
+        timer.cancel();
+        resolve();
+      };
+    });
+  }
+
   #onData(chunk: Uint8Array): void {
+    const isFirst = !this.#hasReceived;
+    this.#hasReceived = true;
+    if (isFirst && !this.#settings.ssl && startsLikeTls(chunk)) {
+      this.#end(tlsFailure(this.address, "this port requires TLS, but the client connected without it"));
+      return;
+    }
     try {
       for (const frame of this.#splitter.push(chunk)) {
         if (this.#endReason !== null) return;
@@ -270,13 +434,29 @@ export class Connection {
     const { body } = decodeResponse(pending.api, pending.version, frame);
     this.#pending.shift();
     pending.timer.cancel();
+    this.#hasServed = true;
+    this.#lastUsedMs = this.#env.clock.monotonicMs();
     const throttleTimeMs = (body as { throttleTimeMs?: number }).throttleTimeMs ?? 0;
-    if (throttleTimeMs > 0) this.throttledUntilMs = this.#env.clock.monotonicMs() + throttleTimeMs;
-    pending.resolve(body);
+    if (throttleTimeMs > 0) this.throttledUntilMs = this.#lastUsedMs + throttleTimeMs;
+    pending.caller.resolve(body);
+    if (this.#pending.length === 0) this.#noteDrained();
   }
 
-  #onTimeout(name: string, timeoutMs: number): void {
-    const text = `${name} to ${addressText(this.address)}: no response within ${timeoutMs} ms`;
+  #noteDrained(): void {
+    this.#onDrained?.();
+    this.#onDrained = null;
+  }
+
+  #onTimeout(pending: PendingRequest): void {
+    const { timeoutMs, askedAtMs } = pending.caller;
+    // A broker reads nothing from a connection while it throttles it, so that time does not count.
+    const mutedUntilMs = Math.min(this.throttledUntilMs, askedAtMs + throttleWaitMaxMs);
+    const leftMs = mutedUntilMs + timeoutMs - this.#env.clock.monotonicMs();
+    if (mutedUntilMs > askedAtMs && leftMs > 0) {
+      pending.timer = this.#env.clock.after(leftMs, () => this.#onTimeout(pending));
+      return;
+    }
+    const text = `${pending.api.name} to ${addressText(this.address)}: no response within ${timeoutMs} ms`;
     this.#end(new ClientError("REQUEST_TIMED_OUT", text, { mayHaveBeenWritten: true }));
   }
 
@@ -292,8 +472,16 @@ export class Connection {
     this.#socket.destroy();
     for (const pending of this.#pending.splice(0)) {
       pending.timer.cancel();
-      pending.reject(reason);
+      pending.caller.reject(reason);
     }
+    this.#throttleTimer?.cancel();
+    for (const { caller } of this.#held.splice(0)) caller?.reject(notSent(reason));
+    this.#noteDrained();
     this.onClose?.(reason);
   }
+}
+
+function notSent(reason: Error): Error {
+  if (!(reason instanceof ClientError) || !reason.mayHaveBeenWritten) return reason;
+  return new ClientError(reason.code, reason.message, { cause: reason.cause });
 }

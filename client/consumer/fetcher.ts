@@ -8,7 +8,7 @@ import { apis } from "../../proto/kafka/apis.ts";
 import type { FetchResponse, FetchResponsePartitionData } from "../../proto/kafka/generated/messages.ts";
 import type { Cluster } from "../cluster/cluster.ts";
 import type { BrokerInfo } from "../cluster/metadata-cache.ts";
-import { brokerError, ClientError, isRetriable } from "../errors.ts";
+import { brokerError, ClientError, isRefusal, isRetriable } from "../errors.ts";
 import { DueTimer } from "../timers.ts";
 import type { ConsumerSettings } from "./consumer-options.ts";
 import {
@@ -74,6 +74,12 @@ export class RecordFetcher {
     this.#timer = new DueTimer(env.clock, () => this.#fetchAll());
     cluster.onUpdate(() => {
       this.#dropLostBrokers();
+      const { cache, refusal } = cluster;
+      // A partition without a known leader needs metadata, which the client cannot get.
+      this.#failIfRefused(
+        refusal,
+        (one) => !cache.broker(cache.partition(one.topic, one.partition)?.leader ?? -1),
+      );
       this.wake();
     });
   }
@@ -201,7 +207,12 @@ export class RecordFetcher {
       .connect(broker, "fetch")
       .then(
         () => {},
-        () => {
+        (error: Error) => {
+          const { cache } = this.#cluster;
+          this.#failIfRefused(
+            error,
+            (one) => cache.partition(one.topic, one.partition)?.leader === broker.id,
+          );
           for (const reader of this.#readers) this.#leaveReplica(reader, broker.id);
           this.#cluster.requestRefresh();
         },
@@ -210,6 +221,12 @@ export class RecordFetcher {
         this.#inFlight.delete(broker.id);
         this.wake();
       });
+  }
+
+  #failIfRefused(error: Error | null, isAffected: (reader: PartitionReader) => boolean): void {
+    if (!isRefusal(error) || this.#isClosed) return;
+    for (const reader of this.#readers) if (isAffected(reader)) reader.fail(error);
+    this.#onArrival();
   }
 
   #arrived(id: number, plan: FetchPlan, response: FetchResponse): void {

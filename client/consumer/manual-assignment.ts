@@ -150,7 +150,8 @@ export class ManualAssignment<T extends AnyTopic> {
     for (;;) {
       await cluster.sleeper.sleep(Math.min(topicCheckMs, settings.metadataMaxAgeMs));
       if (this.#wholeTopics.length === 0) continue;
-      await cluster.refreshed();
+      // The fetcher reports a refused login.
+      await cluster.refreshed().catch(() => {});
       for (const topic of this.#wholeTopics) {
         try {
           await this.#addPartitions(topic);

@@ -3,6 +3,7 @@ import type { Address } from "../../base/ports/network.ts";
 import { ClientError } from "../errors.ts";
 import type { OnClientEvent } from "../events.ts";
 import { type OptionRules, readOptions, text, whole } from "./read-options.ts";
+import { type SaslOptions, type SslOptions, saslRule, sslRule } from "./security-options.ts";
 
 export interface ConnectionOptions {
   /**
@@ -16,6 +17,16 @@ export interface ConnectionOptions {
    */
   readonly clientId: string;
   /**
+   * Connect with TLS: `true`, or an object with the certificates to trust and the client's own.
+   * @default false
+   */
+  readonly ssl: boolean | SslOptions;
+  /**
+   * Log in with a password or a token, such as `{ mechanism: "scram-sha-512", username, password }`.
+   * @default null
+   */
+  readonly sasl: SaslOptions | null;
+  /**
    * How long to wait for the response to one request, in ms (`request.timeout.ms`).
    * @default 30_000
    */
@@ -25,6 +36,12 @@ export interface ConnectionOptions {
    * @default 10_000
    */
   readonly connectTimeoutMs: number;
+  /**
+   * Replace a connection that has been unused for this long, in ms (`connections.max.idle.ms`), because load
+   * balancers drop idle connections silently. 0 means 3 minutes with `ssl`, and no limit without.
+   * @default 0
+   */
+  readonly maxIdleMs: number;
   /**
    * Delay before the first retry, in ms; it doubles with each retry (`retry.backoff.ms`; 100 in Kafka).
    * @default 50
@@ -65,8 +82,11 @@ export const connectionRules: OptionRules<ConnectionOptions> = {
         : 'a string like "host:port,host:port", or an array of such strings',
   },
   clientId: text("ottla"),
+  ssl: sslRule,
+  sasl: saslRule,
   requestTimeoutMs: whole(10, 3_600_000, 30_000),
   connectTimeoutMs: whole(10, 600_000, 10_000),
+  maxIdleMs: whole(0, 86_400_000, 0),
   retryBackoffMs: whole(1, 60_000, 50),
   retryBackoffMaxMs: whole(1, 600_000, 500),
   metadataMaxAgeMs: whole(100, 86_400_000, 300_000),

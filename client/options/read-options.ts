@@ -8,6 +8,8 @@ export interface OptionRule<T> {
   readonly defaultValue: T | undefined;
   /** Returns what the value should be, or null if it is valid. */
   readonly problem: (value: unknown) => string | null;
+  /** The value must not be quoted, so `problem` returns the whole explanation. */
+  readonly isSecret?: boolean;
 }
 
 export type OptionRules<T> = { readonly [Name in keyof T]-?: OptionRule<T[Name]> };
@@ -37,10 +39,8 @@ export function readOptions<T extends object>(caller: string, rules: OptionRules
     }
     const problem = rule.problem(value);
     if (problem !== null) {
-      throw new ClientError(
-        "INVALID_OPTION",
-        `${caller}: ${name} is ${quote(value)}; it should be ${problem}`,
-      );
+      const text = rule.isSecret ? problem : `${name} is ${quote(value)}; it should be ${problem}`;
+      throw new ClientError("INVALID_OPTION", `${caller}: ${text}`);
     }
     read[name] = value;
   }

@@ -10,7 +10,7 @@ import type { VersionRange } from "../../proto/kafka/schema.ts";
 import type { Cluster } from "../cluster/cluster.ts";
 import type { BrokerInfo } from "../cluster/metadata-cache.ts";
 import type { Connection } from "../connection/connection.ts";
-import { asError, brokerError, ClientError, isRetriable, mayHaveBeenWritten } from "../errors.ts";
+import { asError, brokerError, ClientError, isRefusal, isRetriable, mayHaveBeenWritten } from "../errors.ts";
 import { type BatchTold, emitEvent } from "../events.ts";
 import { DueTimer } from "../timers.ts";
 import type { TopicPartition } from "../topic-partition.ts";
@@ -50,6 +50,8 @@ export interface SenderTransaction {
   /** Returns null if the open transaction's batches cannot be sent yet. The sender is woken when they can. */
   identityFor(partition: TopicPartition): ProducerIdentity | null;
 }
+
+const renewalPollMs = 5;
 
 export class Sender {
   readonly #env: ClientEnv;
@@ -99,6 +101,8 @@ export class Sender {
     cluster.onUpdate(() => {
       this.#inFlight.dropFormerLeaders();
       this.#failDeletedTopics();
+      // A partition without a known leader needs metadata, which the client cannot get.
+      this.#failIfRefused(cluster.refusal, (leader) => cluster.cache.broker(leader) === null);
       this.wake();
     });
   }
@@ -142,6 +146,12 @@ export class Sender {
       else queue.expireInFlight(batch);
       this.#reportFailure(batch, error);
     }
+  }
+
+  #failIfRefused(error: Error | null, isAffected: (leader: number) => boolean): void {
+    if (!isRefusal(error)) return;
+    for (const queue of [...this.#accumulator.active])
+      if (isAffected(this.#leaderOf(queue))) this.#failQueue(queue, (batch) => refusedError(batch, error));
   }
 
   #failDeletedTopics(): void {
@@ -222,6 +232,8 @@ export class Sender {
       return Number.POSITIVE_INFINITY;
     }
     if (connection.throttledUntilMs > nowMs) return connection.throttledUntilMs;
+    // These records count as delivered once they are sent, so the connection must not hold them back.
+    if (this.#settings.acks === 0 && !connection.isReady(nowMs)) return nowMs + renewalPollMs;
     while (connection.isOpen && connection.inFlight < this.#settings.maxInFlight) {
       const batches: QueuedBatch[] = [];
       let bytes = 0;
@@ -251,6 +263,7 @@ export class Sender {
         () => void this.#connectProblems.delete(broker.id),
         (error: Error) => {
           this.#connectProblems.set(broker.id, error);
+          if (!this.#isClosed) this.#failIfRefused(error, (leader) => leader === broker.id);
           this.#cluster.requestRefresh();
         },
       )
@@ -500,6 +513,11 @@ export class Sender {
 
 function actionOf(batch: Batch): string {
   return `send to ${batch.topic}-${batch.partition}`;
+}
+
+function refusedError(batch: Batch, refusal: ClientError): ClientError {
+  const mayHaveBeenWritten = batch.mayHaveBeenWritten || batch.connection !== null;
+  return new ClientError(refusal.code, `${actionOf(batch)}: ${refusal.message}`, { mayHaveBeenWritten });
 }
 
 function deletedTopicError(batch: Batch): ClientError {

@@ -1,0 +1,28 @@
+// adapter: posts a form with Node's fetch.
+import type { PostForm } from "../ports/post-form.ts";
+
+const bodyBytesMax = 1 << 20;
+
+export const realPostForm: PostForm = async ({ url, authorization, form, timeoutMs }) => {
+  try {
+    const response = await fetch(url, {
+      method: "POST",
+      headers: { authorization, accept: "application/json" },
+      body: new URLSearchParams(form),
+      redirect: "manual",
+      signal: AbortSignal.timeout(timeoutMs),
+    });
+    const chunks: Uint8Array[] = [];
+    let bytes = 0;
+    for await (const chunk of response.body ?? []) {
+      bytes += chunk.length;
+      if (bytes > bodyBytesMax) throw new Error("the response is larger than 1 MiB");
+      chunks.push(chunk);
+    }
+    return { status: response.status, body: Buffer.concat(chunks).toString() };
+  } catch (error) {
+    // The error itself says only "fetch failed".
+    const { message, code } = ((error as Error).cause ?? error) as NodeJS.ErrnoException;
+    throw new Error(`${new URL(url).origin}: ${message || code}`);
+  }
+};

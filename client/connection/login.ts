@@ -1,0 +1,175 @@
+// shell: logs in on a connection with SASL: PLAIN (RFC 4616), SCRAM (RFC 5802) or OAUTHBEARER (RFC 7628).
+// Errors name the user and the likely mistake, and never contain a password or token.
+import type { ClientEnv } from "../../base/ports/env.ts";
+import { ErrorCode, errorInfo } from "../../proto/errors.ts";
+import { type ApiDefinition, apis } from "../../proto/kafka/apis.ts";
+import type { Input } from "../../proto/kafka/schema.ts";
+import * as scram from "../../proto/security/scram.ts";
+import type { ScramMechanism } from "../../proto/security/scram-credential.ts";
+import { asError, ClientError } from "../errors.ts";
+import type { PasswordLogin, SaslOptions } from "../options/security-options.ts";
+import { bearerToken, claimsOf, forgetToken, type TokenLogin } from "./bearer-token.ts";
+import { OptionCache } from "./option-cache.ts";
+
+export interface LoginChannel {
+  /** The broker's address, for messages. */
+  readonly where: string;
+  /** How long to wait for a token. */
+  readonly timeoutMs: number;
+  send<Req, Res>(api: ApiDefinition<Req, Res>, body: Input<Req>): Promise<Res>;
+}
+
+export interface LoginSession {
+  /** As far as the client can tell; null if it cannot. */
+  readonly principal: string | null;
+  /** The broker closes the connection at the first request after this time. 0: never. */
+  readonly lifetimeMs: number;
+}
+
+/** Kafka stores at most 16,384, but other brokers may have more. A forged count must not stall the client. */
+const iterationsMax = 1_000_000;
+
+/** Deriving one takes milliseconds, and all brokers of a cluster have the same salt. */
+const saltedPasswords = new OptionCache<{ input: string; salted: Promise<Uint8Array> }>();
+
+/** Rejects with ClientError: AUTHENTICATION_FAILED, or the connection's own error. */
+export async function logIn(env: ClientEnv, sasl: SaslOptions, channel: LoginChannel): Promise<LoginSession> {
+  if ("username" in sasl) return await new Login(env, sasl, channel).withPassword(sasl);
+  return await new Login(env, sasl, channel).withToken(sasl);
+}
+
+/** The mechanisms of a listener that requires a login; empty if it requires none. Spoils the connection. */
+export async function requiredMechanisms(send: LoginChannel["send"]): Promise<readonly string[]> {
+  const { errorCode, mechanisms } = await send(apis.SaslHandshake, { mechanism: "NONE" });
+  return errorCode === ErrorCode.UNSUPPORTED_SASL_MECHANISM ? mechanisms : [];
+}
+
+class Login {
+  readonly #env: ClientEnv;
+  readonly #channel: LoginChannel;
+  readonly #mechanism: string;
+  readonly #action: string;
+  #lifetimeMs = 0;
+
+  constructor(env: ClientEnv, sasl: SaslOptions, channel: LoginChannel) {
+    this.#env = env;
+    this.#channel = channel;
+    this.#mechanism = sasl.mechanism.toUpperCase();
+    const user = "username" in sasl ? ` as ${JSON.stringify(sasl.username)}` : "";
+    this.#action = `log in to ${channel.where}${user} with ${this.#mechanism}`;
+  }
+
+  async withPassword(sasl: PasswordLogin): Promise<LoginSession> {
+    const { username, password } = sasl;
+    await this.#handshake();
+    if (this.#mechanism === "PLAIN")
+      await this.#exchange(`\0${username}\0${password}`, "check the user name and the password", password);
+    else await this.#scram(sasl);
+    return { principal: `User:${username}`, lifetimeMs: this.#lifetimeMs };
+  }
+
+  async withToken(sasl: TokenLogin): Promise<LoginSession> {
+    const { value, extensions = {} } = await bearerToken(
+      this.#env,
+      sasl,
+      this.#action,
+      this.#channel.timeoutMs,
+    );
+    const { subject, expiresAtMs } = claimsOf(value);
+    const advice =
+      expiresAtMs !== null && expiresAtMs <= this.#env.clock.wallMs()
+        ? `the token expired at ${new Date(expiresAtMs).toISOString()}`
+        : "check the token's issuer, audience and signing key";
+    await this.#handshake();
+    const pairs = Object.entries(extensions).map(([key, one]) => `${key}=${one}\x01`);
+    try {
+      const challenge = await this.#exchange(
+        `n,,\x01auth=Bearer ${value}\x01${pairs.join("")}\x01`,
+        advice,
+        value,
+      );
+      // A challenge is a refusal. The broker explains it after the client has acknowledged it.
+      if (challenge !== "") {
+        await this.#exchange("\x01", advice, value);
+        throw this.#failure(`the broker refused the token; ${advice}`);
+      }
+    } catch (error) {
+      forgetToken(this.#env, sasl);
+      throw error;
+    }
+    return { principal: subject === null ? null : `User:${subject}`, lifetimeMs: this.#lifetimeMs };
+  }
+
+  async #handshake(): Promise<void> {
+    const body = { mechanism: this.#mechanism };
+    const { errorCode, mechanisms } = await this.#channel.send(apis.SaslHandshake, body);
+    if (errorCode === ErrorCode.NONE) return;
+    if (errorCode === ErrorCode.UNSUPPORTED_SASL_MECHANISM && mechanisms.length > 0)
+      throw this.#failure(`this listener accepts only ${mechanisms.join(", ")}; change the mechanism`);
+    throw this.#failure(noLoginsText);
+  }
+
+  async #scram(sasl: PasswordLogin): Promise<void> {
+    const { hashes, random } = this.#env;
+    const keys = new scram.ScramKeys(hashes, this.#mechanism as ScramMechanism);
+    const advice = `check the user name and the password, and that the user has a ${this.#mechanism} password`;
+    const nonce = scram.scramNonce(random);
+    const first = scram.formatClientFirst(sasl.username, nonce);
+    const serverFirst = await this.#exchange(first.message, advice, null);
+    const challenge = scram.parseServerFirst(serverFirst);
+    if (challenge === null || !challenge.nonce.startsWith(nonce) || challenge.nonce === nonce)
+      throw this.#failure("the server's challenge is malformed or belongs to another login");
+    const { salt, iterations } = challenge;
+    if (iterations < scram.scramIterations.min || iterations > iterationsMax) {
+      const range = `${scram.scramIterations.min} to ${iterationsMax}`;
+      throw this.#failure(`the server asks for ${iterations} iterations, but only ${range} are accepted`);
+    }
+    const salted = await this.#saltPassword(keys, sasl, challenge);
+    const clientFinalWithoutProof = scram.formatClientFinalWithoutProof(challenge.nonce);
+    const transcript = { clientFirstBare: first.bare, serverFirst, clientFinalWithoutProof };
+    const final = scram.formatClientFinal(clientFinalWithoutProof, keys.clientProof(salted, transcript));
+    const serverFinal = await this.#exchange(final, advice, null);
+    if (serverFinal.startsWith("e=")) throw this.#failure(`the broker refused the login; ${advice}`);
+    const signature = scram.parseServerFinal(serverFinal);
+    const expected = keys.serverSignature(keys.credential(salted, salt, iterations).serverKey, transcript);
+    if (signature === null || !hashes.areEqual(signature, expected))
+      throw this.#failure(
+        "the server could not prove that it knows the user, so it may not be the real broker",
+      );
+  }
+
+  async #saltPassword(keys: scram.ScramKeys, sasl: PasswordLogin, { salt, iterations }: scram.ServerFirst) {
+    const input = [this.#mechanism, iterations, Buffer.from(salt).toString("hex"), sasl.password].join();
+    let entry = saltedPasswords.get(this.#env, sasl);
+    if (entry?.input !== input) {
+      entry = { input, salted: keys.saltPassword(sasl.password, salt, iterations) };
+      saltedPasswords.set(this.#env, sasl, entry);
+    }
+    try {
+      return await entry.salted;
+    } catch (error) {
+      saltedPasswords.delete(this.#env, sasl);
+      throw new ClientError("CONNECT_FAILED", `${this.#action}: ${asError(error).message}`);
+    }
+  }
+
+  /** `secret` is part of the message. It is removed from the broker's explanation, which might echo it. */
+  async #exchange(message: string, advice: string, secret: string | null): Promise<string> {
+    const response = await this.#channel.send(apis.SaslAuthenticate, { authBytes: Buffer.from(message) });
+    if (response.errorCode === ErrorCode.NONE) {
+      this.#lifetimeMs = Number(response.sessionLifetimeMs);
+      return Buffer.from(response.authBytes).toString();
+    }
+    const { name, retriable } = errorInfo(response.errorCode);
+    const given = response.errorMessage || name;
+    const reason = secret !== null && given.includes(secret) ? name : given;
+    if (retriable) throw new ClientError("CONNECT_FAILED", `${this.#action}: ${reason}`);
+    throw this.#failure(`the broker refused the login (${reason}); ${advice}`);
+  }
+
+  #failure(problem: string): ClientError {
+    return new ClientError("AUTHENTICATION_FAILED", `${this.#action}: ${problem}`);
+  }
+}
+
+export const noLoginsText = "this listener has no SASL logins; connect without one, or use another port";
