@@ -36,6 +36,7 @@ import { metadataLogConfig, metadataTopic } from "./replica-logs.ts";
 import type { Audit } from "./security/audit-event.ts";
 import { openAudit } from "./security/audit-log.ts";
 import { loadBootstrapUser } from "./security/bootstrap-user.ts";
+import { BrokerSecurity } from "./security/login/listener-security.ts";
 import { NodeTimeline } from "./timeline.ts";
 
 const shutdownTimeoutMs = 8_000;
@@ -99,6 +100,7 @@ export class RunningNode {
   readonly #connections: PeerConnections;
   readonly #controller: ControllerChannel;
   #recovery: Promise<Uuid[]> | null = null;
+  #security: Promise<BrokerSecurity> | null = null;
   #autoJoin: AutoJoin | null = null;
   #isStopped = false;
   #onReadinessChange: () => void = () => {};
@@ -177,6 +179,17 @@ export class RunningNode {
 
   get image(): MetadataImage {
     return this.#metadata.image;
+  }
+
+  /** TLS and logins, for the Kafka listeners. Rejects with ConfigError. */
+  listenerSecurity(): Promise<BrokerSecurity> {
+    const { config, env, audit } = this.#parts;
+    const metadata = this.#metadata.holder;
+    const ofListener = (name: string): never => {
+      throw new ConfigError(`listeners: ${name} asks for TLS, which is not supported yet`);
+    };
+    this.#security ??= BrokerSecurity.open({ config, env, metadata, audit, tls: { ofListener } });
+    return this.#security;
   }
 
   /** False if the log directory has failed, or could not be opened. */
@@ -262,6 +275,7 @@ export class RunningNode {
     await this.raft.stop();
     this.#metadata.close();
     this.#connections.close();
+    (await this.#security?.catch(() => null))?.close();
     this.#parts.audit.close();
     await this.#parts.directories.close();
   }

@@ -18,6 +18,7 @@ import { type RunningNode, startNode } from "./node.ts";
 import { OpenFiles } from "./open-files.ts";
 import { grpcPeers } from "./peer/caller.ts";
 import { type PeerServer, startPeerServer } from "./peer/server.ts";
+import type { BrokerSecurity } from "./security/login/listener-security.ts";
 
 const drainMs = 2_000;
 
@@ -108,6 +109,7 @@ function readConfig(options: NodeOptions): NodeConfig {
   return resolveConfig({
     file,
     environment: options.environment,
+    readFile: (path) => readFileSync(path, "utf8"),
     overrides: Object.entries(options.settings).map(([name, value]) => `${name}=${value}`),
   });
 }
@@ -125,6 +127,8 @@ async function openListeners(
   },
 ): Promise<NodeListeners> {
   const { node, opened, stopAsked, openFiles, diskSpace } = parts;
+  // First, so that a wrong store or key set stops the start before the logs are recovered.
+  const security = await node.listenerSecurity();
   const notReady = (): readonly string[] => node.notReady();
   const refusals = new RefusalLog(env.clock, env.log, "refused HTTP connections: too many are open");
   const http = config.httpListener
@@ -153,7 +157,8 @@ async function openListeners(
   node.onReadinessChange(() => peer.healthChanged());
   await recoverOrStop(env, node, stopAsked);
   const { broker } = node;
-  const kafka = broker === null ? null : await openKafkaListeners(config, env, { broker, openFiles });
+  const kafka =
+    broker === null ? null : await openKafkaListeners(config, env, { broker, security, openFiles });
   if (kafka !== null) opened.push(kafka);
   await node.begin({
     listeners: config.listeners.map((listener) => ({
@@ -179,11 +184,13 @@ async function recoverOrStop(env: RealEnv, node: RunningNode, stopAsked: Promise
 function openKafkaListeners(
   config: NodeConfig,
   env: RealEnv,
-  { broker, openFiles }: { broker: NonNullable<RunningNode["broker"]>; openFiles: OpenFiles },
+  parts: { broker: NonNullable<RunningNode["broker"]>; security: BrokerSecurity; openFiles: OpenFiles },
 ): Promise<KafkaListeners> {
+  const { broker, security, openFiles } = parts;
   return KafkaListeners.open({
     env,
     broker,
+    security,
     listeners: config.listeners,
     requestBytesMax: config.requestBytesMax,
     connectionsMax: openFiles.clientConnectionsMax,

@@ -142,10 +142,15 @@ export const apis = {
   RemoveRaftVoter: removeRaftVoterApi,
 } as const satisfies Record<ApiName, ApiDefinition>;
 
-/** The APIs that brokers serve to clients. */
-export type ServedApiName = {
-  [Name in ApiName]: null extends (typeof apis)[Name]["offered"] ? never : Name;
-}[ApiName];
+/** The APIs that a broker's handlers serve. Those of the login are answered by the connection. */
+export type ServedApiName = Exclude<
+  { [Name in ApiName]: null extends (typeof apis)[Name]["offered"] ? never : Name }[ApiName],
+  "SaslHandshake" | "SaslAuthenticate"
+>;
+
+export function isLoginApi({ key }: { readonly key: number }): boolean {
+  return key === saslHandshakeApi.key || key === saslAuthenticateApi.key;
+}
 
 const byKey: ReadonlyMap<number, ApiDefinition> = new Map(
   Object.values<ApiDefinition>(apis).map((api) => [api.key, api]),

@@ -37,6 +37,8 @@ export class FrameBuffers {
 }
 
 export class FrameSplitter {
+  /** The owner may change it between chunks. */
+  frameBytesMax: number;
   readonly #options: FrameSplitterOptions;
   /** The length bytes of the frame that is being received, and how many of them have arrived. */
   readonly #head = Buffer.alloc(4);
@@ -52,6 +54,7 @@ export class FrameSplitter {
 
   constructor(options: FrameSplitterOptions) {
     this.#options = options;
+    this.frameBytesMax = options.frameBytesMax;
   }
 
   /** Bytes kept of an incomplete frame. */
@@ -97,7 +100,7 @@ export class FrameSplitter {
   }
 
   #checkSize(): void {
-    const { frameBytesMax } = this.#options;
+    const { frameBytesMax } = this;
     if (this.#frameBytes >= 0 && this.#frameBytes <= frameBytesMax) return;
     throw new ProtocolError(
       `a frame of ${this.#frameBytes} bytes is announced; 0 to ${frameBytesMax} are allowed`,

@@ -153,6 +153,11 @@ export function decodeRequestBody<Req, Res>(
   return body;
 }
 
+/** The API key of a request; -1: the frame is too short. */
+export function apiKeyOf(frame: Uint8Array): number {
+  return frame.length < 2 ? -1 : (frame[0]! << 8) | frame[1]!;
+}
+
 export function correlationIdOf(frame: Uint8Array): number {
   return new Reader(frame, 0).int32();
 }

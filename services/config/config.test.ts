@@ -112,7 +112,14 @@ describe("the configuration of a node", () => {
   it("is complete with only a node id, and listens on loopback only", () => {
     const config = resolve([]);
     expect(config.listeners).toEqual([
-      { name: "PLAINTEXT", host: "127.0.0.1", port: 9092, advertisedHost: "127.0.0.1", advertisedPort: 9092 },
+      {
+        name: "PLAINTEXT",
+        protocol: "PLAINTEXT",
+        host: "127.0.0.1",
+        port: 9092,
+        advertisedHost: "127.0.0.1",
+        advertisedPort: 9092,
+      },
     ]);
     expect(config.peerListener).toEqual({ host: "127.0.0.1", port: 9093 });
     expect(config.voters).toEqual([{ id: 1, host: "127.0.0.1", port: 9093, directoryId: null }]);
@@ -185,7 +192,6 @@ describe("the configuration of a node", () => {
   it("reports settings that contradict each other", () => {
     expect(() => resolveConfig({})).toThrow("node.id is not set");
     expect(() => resolve(["listeners=PLAINTEXT://0.0.0.0:9092"])).toThrow("advertised.listeners");
-    expect(() => resolve(["listeners=SSL://:9092"])).toThrow("SSL asks for SSL, which is not supported yet");
     expect(() => resolve(["listeners=INSIDE://:9092"])).toThrow("INSIDE:PLAINTEXT");
     expect(() => resolve(["listeners=A://:1,A://:2"])).toThrow("appears twice");
     expect(() => resolve(["listeners=PLAINTEXT://:70000"])).toThrow('":70000"');

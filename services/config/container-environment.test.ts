@@ -44,7 +44,14 @@ describe("a container", () => {
     const config = configOf({ PATH: "/bin", HOME: "/" });
     expect(config).toMatchObject({ nodeId: 1, isBroker: true, isController: true, clusterId: null });
     expect(config.listeners).toEqual([
-      { name: "PLAINTEXT", host: "0.0.0.0", port: 9092, advertisedHost: "localhost", advertisedPort: 9092 },
+      {
+        name: "PLAINTEXT",
+        protocol: "PLAINTEXT",
+        host: "0.0.0.0",
+        port: 9092,
+        advertisedHost: "localhost",
+        advertisedPort: 9092,
+      },
     ]);
     expect(config.peerListener).toEqual({ host: "0.0.0.0", port: 9093 });
     expect(config.httpListener).toEqual({ host: "0.0.0.0", port: 8080 });

@@ -49,8 +49,6 @@ describe("a server.properties made for Kafka", () => {
   it("causes a warning that there is no security", () => {
     const protecting = [
       "ssl.keystore.location=/a",
-      "listener.name.internal.sasl.enabled.mechanisms=PLAIN",
-      "listener.name.internal.plain.sasl.jaas.config=x",
       "security.inter.broker.protocol=SSL",
       "quota.producer.default=10485760",
     ];

@@ -75,8 +75,6 @@ export const kafkaSettings = [
     "Transactional writes are always verified.",
   ),
 
-  none("sasl.enabled.mechanisms", list, "GSSAPI", unprotected),
-  none("connections.max.reauth.ms", long(0), "0", unprotected),
   none("ssl.client.auth", choice("required", "requested", "none"), "none", unprotected),
   none("remote.log.storage.system.enable", boolean, "false", later),
   none("compression.gzip.level", int(-1, 9), "-1", later),

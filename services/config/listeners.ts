@@ -62,11 +62,11 @@ function splitListeners(values: ConfigValues): SplitListeners {
   for (const { name } of clients) {
     if (protocols.has(name)) continue;
     throw new ConfigError(
-      `listeners: ${name} is not in listener.security.protocol.map; add ${name}:PLAINTEXT there`,
+      `listeners: ${name} is not in listener.security.protocol.map; add ${name}:PLAINTEXT or ${name}:SASL_SSL there`,
     );
   }
   // The controller's listener needs no entry there, as in Kafka.
-  for (const name of [...clients.map((listener) => listener.name), ...controllerNames]) {
+  for (const name of controllerNames) {
     const protocol = protocols.get(name) ?? "PLAINTEXT";
     if (protocol === "PLAINTEXT") continue;
     throw new ConfigError(
@@ -76,10 +76,26 @@ function splitListeners(values: ConfigValues): SplitListeners {
   return { clients, controllers: all.filter(isController), controllerNames };
 }
 
-function securityProtocols(values: ConfigValues): Map<string, string> {
+const knownProtocols = ["PLAINTEXT", "SSL", "SASL_PLAINTEXT", "SASL_SSL"] as const;
+export type SecurityProtocol = (typeof knownProtocols)[number];
+
+export function hasTls(protocol: SecurityProtocol): boolean {
+  return protocol === "SSL" || protocol === "SASL_SSL";
+}
+
+export function hasSasl(protocol: SecurityProtocol): boolean {
+  return protocol === "SASL_PLAINTEXT" || protocol === "SASL_SSL";
+}
+
+/** PLAINTEXT for a listener that the map lacks, which only a controller's listener may do. */
+export function protocolOf(values: ConfigValues, listenerName: string): SecurityProtocol {
+  return securityProtocols(values).get(listenerName.toUpperCase()) ?? "PLAINTEXT";
+}
+
+function securityProtocols(values: ConfigValues): Map<string, SecurityProtocol> {
   const setting = "listener.security.protocol.map";
-  const known = ["PLAINTEXT", "SSL", "SASL_PLAINTEXT", "SASL_SSL"];
-  const protocols = new Map(known.map((name) => [name, name]));
+  const known: readonly string[] = knownProtocols;
+  const protocols = new Map<string, SecurityProtocol>(knownProtocols.map((name) => [name, name]));
   for (const item of values.need(setting)) {
     const [name, protocol, more] = item.toUpperCase().split(":");
     if (!name || !protocol || more !== undefined || !known.includes(protocol)) {
@@ -87,7 +103,7 @@ function securityProtocols(values: ConfigValues): Map<string, string> {
         `${setting}: "${item}" must be NAME:PROTOCOL, the protocol one of ${known.join(", ")}`,
       );
     }
-    protocols.set(name, protocol);
+    protocols.set(name, protocol as SecurityProtocol);
   }
   return protocols;
 }
@@ -119,7 +135,8 @@ function advertise(
           `to an address they can reach`,
       );
     }
-    return { name, host, port, advertisedHost, advertisedPort: address.port };
+    const protocol = protocolOf(values, name);
+    return { name, protocol, host, port, advertisedHost, advertisedPort: address.port };
   });
 }
 
@@ -198,6 +215,7 @@ export interface HostPort {
 
 export interface ListenerConfig {
   readonly name: string;
+  readonly protocol: SecurityProtocol;
   readonly host: string;
   readonly port: number;
   readonly advertisedHost: string;

@@ -11,6 +11,7 @@ import {
   type VoterConfig,
   votersOf,
 } from "./listeners.ts";
+import { type SaslConfig, saslConfigsOf } from "./login-config.ts";
 import { ConfigError } from "./setting-types.ts";
 import { convertSynonym, topicSynonyms } from "./topic-settings.ts";
 import { type ConfigSources, ConfigValues } from "./values.ts";
@@ -33,6 +34,7 @@ export function resolveConfig(sources: ConfigSources): NodeConfig {
     isController,
     rack: values.get("broker.rack"),
     listeners: listeners.clients,
+    sasl: saslConfigsOf(values, listeners.clients),
     peerListener: listeners.peerListener,
     peerAdvertised: listeners.peerAdvertised(configuredVoter(values, nodeId)),
     httpListener: http === null ? null : parseHostPort("ottla.http.listener", http, defaultHostOf(values)),
@@ -153,6 +155,8 @@ export interface NodeConfig {
    * The first one is the default for uses that need a single one. Empty when the node is only a controller.
    */
   readonly listeners: readonly ListenerConfig[];
+  /** For each listener with SASL, by its name. */
+  readonly sasl: ReadonlyMap<string, SaslConfig>;
   /** Where this node listens for other nodes. */
   readonly peerListener: HostPort;
   /** The address that other nodes use. A port of 0 stands for the port that the listener really has. */

@@ -9,10 +9,12 @@ import { bootstrapUserSettings } from "./bootstrap-user-settings.ts";
 import { brokerSettings } from "./broker-settings.ts";
 import { groupSettings } from "./group-settings.ts";
 import { kafkaSettings, withoutEffectHere } from "./kafka-settings.ts";
+import { loginSettings } from "./login-settings.ts";
 import { quotaSettings } from "./quota-settings.ts";
 import { type ConfigDefinition, ConfigError, plainText } from "./setting-types.ts";
 import { topicDefaultSettings } from "./topic-settings.ts";
 import { transactionSettings } from "./transaction-settings.ts";
+import { fillVariables } from "./variables.ts";
 
 type Row =
   | (typeof brokerSettings)[number]
@@ -20,6 +22,7 @@ type Row =
   | (typeof groupSettings)[number]
   | (typeof bootstrapUserSettings)[number]
   | (typeof transactionSettings)[number]
+  | (typeof loginSettings)[number]
   | (typeof authorizerSettings)[number]
   | (typeof quotaSettings)[number]
   | (typeof kafkaSettings)[number];
@@ -32,6 +35,7 @@ export const allSettings: readonly ConfigDefinition[] = [
   ...topicDefaultSettings,
   ...groupSettings,
   ...transactionSettings,
+  ...loginSettings,
   ...authorizerSettings,
   ...bootstrapUserSettings,
   ...quotaSettings,
@@ -57,6 +61,8 @@ export interface ConfigSources {
   readonly environment?: Readonly<Record<string, string | undefined>> | undefined;
   /** Each is name=value, as for --set. */
   readonly overrides?: readonly string[] | undefined;
+  /** Reads the files that settings name: a JAAS file, or that of a ${file:...} variable. */
+  readonly readFile?: ((path: string) => string) | undefined;
 }
 
 /** The settings as they apply to one listener, or to one of its SASL mechanisms. */
@@ -70,7 +76,17 @@ export interface ListenerValues {
   nameOf(name: SettingName): string;
 }
 
+/** A setting as it was written. */
+interface GivenSetting {
+  readonly name: string;
+  readonly text: string;
+  readonly source: SettingSource;
+  /** Where it was written, for messages. */
+  readonly origin: string;
+}
+
 export class ConfigValues {
+  readonly #readFile: ConfigSources["readFile"];
   readonly #entries = new Map<string, SettingEntry>();
   /** Suspicious settings that are not errors. To be logged once. */
   readonly warnings: string[] = [];
@@ -79,9 +95,18 @@ export class ConfigValues {
     for (const definition of allSettings) {
       this.#entries.set(definition.name, { definition, text: definition.defaultText, source: "default" });
     }
-    if (sources.file) this.#takeFile(sources.file);
-    this.#takeEnvironment(sources.environment ?? {});
-    for (const override of sources.overrides ?? []) this.#takeOverride(override);
+    const { file, environment = {}, overrides = [] } = sources;
+    this.#readFile = sources.readFile;
+    const given = [...inFile(file), ...this.#inEnvironment(environment), ...overrides.map(inOverride)];
+    const classes = new Map<string, string>();
+    for (const { name, text } of given) {
+      const provider = /^config\.providers\.([\w-]+)\.class$/.exec(name)?.[1];
+      if (provider !== undefined) classes.set(provider, text.trim());
+    }
+    for (const one of given) {
+      const readFile = (path: string): string => this.readFile(path, one.name);
+      this.#set(one, (text) => fillVariables(text, { classes, environment, readFile }));
+    }
     for (const entry of this.#entries.values()) this.#warnIfIdle(entry);
   }
 
@@ -124,19 +149,30 @@ export class ConfigValues {
     };
   }
 
-  #takeFile(file: { name: string; text: string }): void {
-    for (const { name, value, line } of parseProperties(file.text)) {
-      this.#set(name, value, "file", `${file.name} line ${line}`);
+  /** Reads a file that `setting` names. Throws ConfigError. */
+  readFile(path: string, setting: string): string {
+    try {
+      if (this.#readFile === undefined) throw new Error("this node does not read settings from files");
+      return this.#readFile(path);
+    } catch (error) {
+      throw new ConfigError(`${setting}: ${path} cannot be read: ${(error as Error).message}`);
     }
   }
 
-  #takeEnvironment(environment: Readonly<Record<string, string | undefined>>): void {
-    for (const [variable, value] of Object.entries(environment)) {
-      if (!variable.startsWith("KAFKA_") || value === undefined) continue;
-      const definition = byEnvironment.get(variable) ?? prefixedSetting(settingName(variable));
-      if (definition !== null) this.#set(definition.name, value, "environment", variable);
+  #inEnvironment(environment: Readonly<Record<string, string | undefined>>): GivenSetting[] {
+    const source = "environment";
+    const given: GivenSetting[] = [];
+    const jaasFile = jaasFileIn(environment.KAFKA_OPTS);
+    if (jaasFile !== null)
+      given.push({ name: "ottla.sasl.jaas.file", text: jaasFile, source, origin: "KAFKA_OPTS" });
+    for (const [variable, text] of Object.entries(environment)) {
+      if (!variable.startsWith("KAFKA_") || text === undefined) continue;
+      const name = byEnvironment.get(variable)?.name ?? settingName(variable);
+      if (definitionOf(name) !== null || isProviderSetting(name))
+        given.push({ name, text, source, origin: variable });
       else this.#warnIfMistyped(variable);
     }
+    return given;
   }
 
   // Scripts and clients have KAFKA_ variables of their own, so only names with one wrong letter cause a
@@ -147,13 +183,8 @@ export class ConfigValues {
       this.warnings.push(`${variable} is not a setting and was ignored; did you mean ${meant}?`);
   }
 
-  #takeOverride(override: string): void {
-    const at = override.indexOf("=");
-    if (at <= 0) throw new ConfigError(`--set ${override}: expected name=value`);
-    this.#set(override.slice(0, at).trim(), override.slice(at + 1).trim(), "override", "--set");
-  }
-
-  #set(name: string, text: string, source: SettingSource, origin: string): void {
+  #set({ name, text, source, origin }: GivenSetting, fill: (text: string) => string): void {
+    if (isProviderSetting(name)) return;
     const definition = definitionOf(name);
     if (definition === null) {
       const ignored = withoutEffectHere(name);
@@ -166,15 +197,15 @@ export class ConfigValues {
         nearest === null ? "docs/reference/config.md lists all settings" : `the nearest one is ${nearest}`;
       throw new ConfigError(`${origin}: "${name}" is not a setting; ${hint}`);
     }
-    // An empty value removes a setting that has no default.
-    const plain = plainText(definition.type, text);
-    const value = plain === "" && definition.defaultText === null ? null : plain;
     try {
+      // An empty value removes a setting that has no default.
+      const plain = plainText(definition.type, fill(text));
+      const value = plain === "" && definition.defaultText === null ? null : plain;
       if (value !== null) definition.type.parse(name, value);
+      this.#entries.set(definition.name, { definition, text: value, source });
     } catch (error) {
       throw error instanceof ConfigError ? new ConfigError(`${origin}: ${error.message}`) : error;
     }
-    this.#entries.set(definition.name, { definition, text: value, source });
   }
 
   #warnIfIdle({ definition, text, source }: SettingEntry): void {
@@ -182,6 +213,34 @@ export class ConfigValues {
     const shown = definition.sensitive ? "" : `=${text}`;
     this.warnings.push(`${definition.name}${shown} has no effect: ${definition.doc}`);
   }
+}
+
+function inFile(file: ConfigSources["file"]): GivenSetting[] {
+  return parseProperties(file?.text ?? "").map(({ name, value: text, line }) => ({
+    name,
+    text,
+    source: "file",
+    origin: `${file!.name} line ${line}`,
+  }));
+}
+
+function inOverride(override: string): GivenSetting {
+  const at = override.indexOf("=");
+  if (at <= 0) throw new ConfigError(`--set ${override}: expected name=value`);
+  const name = override.slice(0, at).trim();
+  return { name, text: override.slice(at + 1).trim(), source: "override", origin: "--set" };
+}
+
+/** These declare the names in variables such as ${file:...}. The built-in names need no declaration. */
+export function isProviderSetting(name: string): boolean {
+  return /^config\.providers(\.[\w-]+\.class)?$/.test(name);
+}
+
+/** The file in -Djava.security.auth.login.config=FILE, among options for a JVM. */
+export function jaasFileIn(options: string | undefined): string | null {
+  const pattern = /-Djava\.security\.auth\.login\.config==?(?:"([^"]+)"|'([^']+)'|([^\s"']+))/g;
+  const found = [...(options ?? "").matchAll(pattern)].at(-1);
+  return found === undefined ? null : (found[1] ?? found[2] ?? found[3]!).replace(/^file:(\/\/)?/, "");
 }
 
 /** Also finds settings with a listener's prefix. Null: Ottla has no such setting. */

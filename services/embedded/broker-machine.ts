@@ -164,11 +164,12 @@ export class BrokerMachine {
   async #openListeners(config: NodeConfig, env: Env, node: RunningNode): Promise<KafkaListeners> {
     const { listeners, requestBytesMax, connectionsMax, connectionsPerAddressMax, connectionIdleMs } = config;
     const bounds = { requestBytesMax, connectionsMax, connectionsPerAddressMax, connectionIdleMs };
+    const security = await node.listenerSecurity();
     const { clock } = env;
     const deadlineMs = clock.monotonicMs() + portWaitMs;
     for (;;) {
       try {
-        return await KafkaListeners.open({ env, broker: node.broker!, listeners, ...bounds });
+        return await KafkaListeners.open({ env, broker: node.broker!, listeners, security, ...bounds });
       } catch (error) {
         if ((error as { code?: unknown }).code !== "EADDRINUSE") throw error;
         if (clock.monotonicMs() < deadlineMs) {

@@ -6,7 +6,8 @@
 // acknowledgements wait. (The first batches of a transaction wait for its coordinator, and are then appended
 // in their order.) The responses of one turn are sent in one write. While too many requests or bytes wait, or
 // the client does not read its responses, nothing more is read or started. A request that cannot be served
-// closes this connection and no other.
+// closes this connection and no other. The session sees each frame before it is decoded, and keeps those of
+// a client that has not logged in.
 import { InvariantError } from "../../base/assert.ts";
 import { limits } from "../../base/limits.ts";
 import type { Clock } from "../../base/ports/clock.ts";
@@ -16,9 +17,10 @@ import type { Socket } from "../../base/ports/network.ts";
 import type { BrokerApi, CancelSignal, RequestContext } from "../../proto/broker-api.ts";
 import { BrokerError, ErrorCode, ProtocolError } from "../../proto/errors.ts";
 import { buildErrorResponse, isVersionServed, replaceNewErrors } from "../../proto/kafka/api.ts";
-import { type ApiDefinition, apiByKey, apis } from "../../proto/kafka/apis.ts";
+import { type ApiDefinition, apiByKey, apis, isLoginApi } from "../../proto/kafka/apis.ts";
 import { type FrameBuffers, FrameSplitter } from "../../proto/kafka/frame-splitter.ts";
 import {
+  apiKeyOf,
   decodeRequestBody,
   decodeRequestHeader,
   encodeApiVersionsFallback,
@@ -26,13 +28,15 @@ import {
   type RequestHead,
 } from "../../proto/kafka/frames.ts";
 import type { ProduceRequest, ProduceResponse } from "../../proto/kafka/generated/messages.ts";
-import { anonymousPrincipal } from "../../proto/security/acl.ts";
 import { LentBuffers } from "./lent-buffers.ts";
 import type { ListenerMetrics } from "./listener-metrics.ts";
+import type { LoginAnswer, Session } from "./session.ts";
 import { Throttle } from "./throttle.ts";
 
 /** How long a client may take to close its end after this end was closed. */
 const endGraceMs = 5000;
+
+const noLoginDue = "this listener does not use SASL, or the connection has logged in already";
 
 /** What the connections of all listeners share. */
 export interface ConnectionContext {
@@ -64,6 +68,8 @@ interface StartedRequest {
    * responses are sent.
    */
   response: readonly Uint8Array[] | "close" | undefined;
+  /** The connection closes once this response is sent. */
+  isLast?: boolean;
   /** For a Fetch: the buffers that hold the records of its response. */
   readonly lent: LentBuffers | null;
 }
@@ -91,6 +97,7 @@ export class KafkaConnection {
   readonly socket: Socket;
   readonly #context: ConnectionContext;
   readonly #listenerName: string;
+  readonly #session: Session;
   readonly #splitter: FrameSplitter;
   readonly #signal = new Cancellation();
   readonly #throttle: Throttle;
@@ -108,7 +115,14 @@ export class KafkaConnection {
   #isClosed = false;
   #lastActiveMs: number;
 
-  constructor(options: { id: number; socket: Socket; listenerName: string; context: ConnectionContext }) {
+  constructor(options: {
+    id: number;
+    socket: Socket;
+    listenerName: string;
+    session: Session;
+    context: ConnectionContext;
+  }) {
+    this.#session = options.session;
     this.id = options.id;
     this.socket = options.socket;
     this.#listenerName = options.listenerName;
@@ -159,6 +173,13 @@ export class KafkaConnection {
     if (this.#isClosed || this.#isDraining) return;
     this.#context.metrics.receivedBytes.add(chunk.length);
     this.#lastActiveMs = this.#context.clock.monotonicMs();
+    const { requestBytesMax } = this.#context;
+    const { loginFrameBytesMax } = this.#session;
+    if (loginFrameBytesMax !== null && !this.#session.mayReceive(chunk.length)) {
+      this.destroy();
+      return;
+    }
+    this.#splitter.frameBytesMax = Math.min(requestBytesMax, loginFrameBytesMax ?? requestBytesMax);
     let frames: Uint8Array[];
     try {
       frames = this.#splitter.push(chunk);
@@ -204,6 +225,11 @@ export class KafkaConnection {
   }
 
   #start(frame: Uint8Array): void {
+    const login = this.#session.intercept(frame);
+    if (login !== null) {
+      void this.#awaitLogin(login, frame.length);
+      return;
+    }
     const decoded = decodeRequest(frame);
     const apiKey = decoded.kind === "request" ? decoded.api.key : -1;
     const started: StartedRequest = {
@@ -225,14 +251,25 @@ export class KafkaConnection {
     }
   }
 
+  async #awaitLogin(login: Promise<LoginAnswer>, bytes: number): Promise<void> {
+    const started: StartedRequest = { appendingApi: null, bytes, response: undefined, lent: null };
+    this.#started.push(started);
+    const { response, closes } = await login;
+    started.isLast = closes;
+    this.#respond(started, response);
+  }
+
   async #handle(started: StartedRequest, request: DecodedRequest): Promise<void> {
     const { clock, metrics } = this.#context;
     const handlers = this.#context.broker as unknown as Readonly<Record<string, Handler>>;
     const startedMs = clock.monotonicMs();
     const { api, head } = request;
-    const quota = this.#context.broker.quotas?.meter(this, anonymousPrincipal, head.clientId ?? "") ?? null;
+    const { principal, loginFrameBytesMax } = this.#session;
+    // Before its login a client must not use up, or be held back by, the quota of anonymous clients.
+    const quotas = loginFrameBytesMax === null ? this.#context.broker.quotas : undefined;
+    const quota = quotas?.meter(this, principal, head.clientId ?? "") ?? null;
     const context: RequestContext = {
-      principal: anonymousPrincipal,
+      principal,
       clientId: head.clientId ?? "",
       clientHost: `/${this.socket.remote.host}`,
       listenerName: this.#listenerName,
@@ -244,6 +281,7 @@ export class KafkaConnection {
     };
     let response: unknown;
     try {
+      if (isLoginApi(api)) throw new BrokerError("ILLEGAL_SASL_STATE", noLoginDue);
       const pending = handlers[api.operation]!(request.body, context);
       const producedBytes = api.key === apis.Produce.key ? started.bytes : 0;
       if (quota !== null) this.#throttle.started(quota, { startedMs, producedBytes });
@@ -313,8 +351,9 @@ export class KafkaConnection {
     const allLent: LentBuffers[] = [];
     let ends = false;
     while (!ends && this.#started[0]?.response !== undefined) {
-      const { response, bytes, lent } = this.#started.shift()!;
+      const { response, bytes, lent, isLast = false } = this.#started.shift()!;
       this.#bytes -= bytes;
+      ends = isLast;
       if (response === "close") ends = true;
       else if (lent?.isUsed === true) chunks.push(...lent.joined(response!));
       else chunks.push(...response!);
@@ -352,6 +391,7 @@ export class KafkaConnection {
       this.#isDraining ||
       this.#isBlocked ||
       this.#throttle.isActive ||
+      (this.#waiting.length > 0 && this.#session.loginFrameBytesMax !== null) ||
       this.#started.length + this.#waiting.length >= limits.requestsInFlightPerConnectionMax ||
       this.#bytes >= limits.requestBytesInFlightPerConnectionMax;
     if (this.#isClosed || isFull === this.#isPaused) return;
@@ -392,6 +432,7 @@ export class KafkaConnection {
   #closed(): void {
     this.#isClosed = true;
     this.#throttle.cancel();
+    this.#session.close();
     this.#waiting.length = 0;
     this.#started.length = 0;
     this.#signal.cancel();
@@ -427,11 +468,6 @@ interface RefusedRequest {
   readonly api: string;
   readonly reason: "malformed" | "unknown api" | "unsupported version";
   readonly text: string;
-}
-
-/** The API key of a frame; -1: the frame is too short. */
-function apiKeyOf(frame: Uint8Array): number {
-  return frame.length < 2 ? -1 : (frame[0]! << 8) | frame[1]!;
 }
 
 function decodeRequest(frame: Uint8Array): DecodedRequest | UnknownApiVersions | RefusedRequest {

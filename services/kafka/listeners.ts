@@ -1,16 +1,19 @@
 // shell: the Kafka listeners of a broker: accepts client connections, limits their number, and closes idle
 // ones.
+import { assert } from "../../base/assert.ts";
 import { limits } from "../../base/limits.ts";
 import type { Clock, Timer } from "../../base/ports/clock.ts";
 import type { Env } from "../../base/ports/env.ts";
 import type { Log } from "../../base/ports/log.ts";
-import type { Listener, Socket } from "../../base/ports/network.ts";
+import type { Address, Listener, Socket } from "../../base/ports/network.ts";
 import { RefusalLog } from "../../base/refusal-log.ts";
 import type { BrokerApi } from "../../proto/broker-api.ts";
 import { FrameBuffers } from "../../proto/kafka/frame-splitter.ts";
+import { anonymousPrincipal } from "../../proto/security/acl.ts";
 import { type ConnectionContext, KafkaConnection } from "./connection.ts";
 import { responseBufferPool } from "./lent-buffers.ts";
 import { type ListenerMetrics, listenerMetrics } from "./listener-metrics.ts";
+import type { ListenerSecurity, Session } from "./session.ts";
 
 export interface KafkaListenerOptions {
   readonly env: Pick<Env, "clock" | "network" | "log" | "metrics" | "host">;
@@ -20,7 +23,11 @@ export interface KafkaListenerOptions {
     readonly host: string;
     /** 0: any free port. */
     readonly port: number;
+    /** Default: PLAINTEXT. */
+    readonly protocol?: string;
   }[];
+  /** Required unless all listeners are PLAINTEXT. */
+  readonly security?: { of(listenerName: string): ListenerSecurity };
   /** socket.request.max.bytes */
   readonly requestBytesMax: number;
   /** max.connections */
@@ -35,6 +42,20 @@ export interface KafkaListenerOptions {
 
 const idleCheckMsMax = 10_000;
 
+const anonymous: Session = {
+  principal: anonymousPrincipal,
+  loginFrameBytesMax: null,
+  mayReceive: () => true,
+  intercept: () => null,
+  close: () => {},
+};
+const unsecured: ListenerSecurity = {
+  tls: undefined,
+  admit: () => true,
+  abandon: () => {},
+  open: () => anonymous,
+};
+
 export class KafkaListeners {
   readonly #options: KafkaListenerOptions;
   readonly #clock: Clock;
@@ -48,6 +69,8 @@ export class KafkaListeners {
   readonly #waitingForIntake = new Set<KafkaConnection>();
   readonly #countByAddress = new Map<string, number>();
   readonly #emptyWaiters: (() => void)[] = [];
+  /** Admitted connections that are still in their TLS handshake. They hold descriptors too. */
+  #handshakes = 0;
   #nextId = 1;
   #idleTimer: Timer | null = null;
   #isClosing = false;
@@ -78,9 +101,20 @@ export class KafkaListeners {
   static async open(options: KafkaListenerOptions): Promise<KafkaListeners> {
     const opened = new KafkaListeners(options);
     try {
-      for (const { name, host, port } of options.listeners) {
-        const onConnection = (socket: Socket): void => opened.#accept(socket, name);
-        const listener = await options.env.network.listen({ host, port, onConnection });
+      for (const { name, host, port, protocol = "PLAINTEXT" } of options.listeners) {
+        const security = options.security?.of(name) ?? unsecured;
+        assert(protocol === "PLAINTEXT" || security !== unsecured, `the listener ${name} has no security`);
+        const listener = await options.env.network.listen({
+          host,
+          port,
+          tls: security.tls,
+          admit: (remote) => opened.#admit(remote, name, security),
+          onConnection: (socket) => opened.#accept(socket, name, security),
+          onHandshakeFailure: (remote, reason, isSilent) => {
+            if (security.tls !== undefined) opened.#handshakes -= 1;
+            security.abandon(remote, isSilent ? null : reason);
+          },
+        });
         opened.#listeners.push({ name, listener });
       }
     } catch (error) {
@@ -114,17 +148,43 @@ export class KafkaListeners {
     timer.cancel();
   }
 
-  #accept(socket: Socket, listenerName: string): void {
+  #admit(remote: Address, listenerName: string, security: ListenerSecurity): boolean | Promise<boolean> {
+    const reserve = (isWithinRate: boolean): boolean => {
+      if (!isWithinRate) return false;
+      if (security.tls === undefined) return security.admit(remote);
+      if (this.#connections.size + this.#handshakes >= this.#options.connectionsMax) {
+        this.#noteRefusal(remote.host);
+        return false;
+      }
+      const isAdmitted = security.admit(remote);
+      if (isAdmitted) this.#handshakes += 1;
+      return isAdmitted;
+    };
+    const rate = this.#options.broker.quotas?.admit(listenerName, remote.host) ?? true;
+    return typeof rate === "boolean" ? reserve(rate) : rate.then(reserve);
+  }
+
+  #accept(socket: Socket, listenerName: string, security: ListenerSecurity): void {
+    if (security.tls !== undefined) this.#handshakes -= 1;
     const { host } = socket.remote;
     const count = this.#countByAddress.get(host) ?? 0;
     const { connectionsMax, connectionsPerAddressMax } = this.#options;
     if (this.#isClosing || this.#connections.size >= connectionsMax || count >= connectionsPerAddressMax) {
-      this.#refuse(socket, count);
+      security.abandon(socket.remote, null);
+      this.#noteRefusal(host);
+      discard(socket);
+      return;
+    }
+    const owner = { drain: () => connection.drain(), destroy: () => connection.destroy() };
+    const session = security.open(socket, owner);
+    if (session === null) {
+      discard(socket);
       return;
     }
     this.#countByAddress.set(host, count + 1);
     const id = this.#nextId++;
-    this.#connections.add(new KafkaConnection({ id, socket, listenerName, context: this.#context }));
+    const connection = new KafkaConnection({ id, socket, listenerName, session, context: this.#context });
+    this.#connections.add(connection);
     this.#countChanged();
     this.#watchIdle();
   }
@@ -134,18 +194,16 @@ export class KafkaListeners {
     this.#options.onConnectionCount?.(this.#connections.size);
   }
 
-  #refuse(socket: Socket, openFromPeer: number): void {
+  #noteRefusal(peer: string): void {
     const { connectionsMax, connectionsPerAddressMax } = this.#options;
     this.#metrics.connectionsRefused.add(1);
     this.#refusals.add({
-      peer: socket.remote.host,
-      openFromPeer,
+      peer,
+      openFromPeer: this.#countByAddress.get(peer) ?? 0,
       open: this.#connections.size,
       "max.connections": connectionsMax,
       "max.connections.per.ip": connectionsPerAddressMax,
     });
-    socket.start({ onData: () => {}, onDrain: () => {}, onClose: () => {} });
-    socket.destroy();
   }
 
   /**
@@ -186,4 +244,9 @@ export class KafkaListeners {
       if (this.#connections.size > 0) this.#watchIdle();
     });
   }
+}
+
+function discard(socket: Socket): void {
+  socket.start({ onData: () => {}, onDrain: () => {}, onClose: () => {} });
+  socket.destroy();
 }

@@ -97,12 +97,15 @@ export class SimNode {
     servePeers(node.peer, { links, env, name, tap });
     const listeners = config.listeners.map((one) => {
       const port = one.name === olderListener ? olderPort : kafkaPort;
-      return { name: one.name, host: name, port };
+      return { name: one.name, protocol: one.protocol, host: name, port };
     });
     if (node.broker !== null) {
+      const security = await node.listenerSecurity();
       for (const one of listeners) {
         const broker = one.name === olderListener ? asOlderBroker(node.broker) : node.broker;
-        this.#listeners.push(await KafkaListeners.open({ ...config, env, broker, listeners: [one] }));
+        this.#listeners.push(
+          await KafkaListeners.open({ ...config, env, broker, security, listeners: [one] }),
+        );
       }
     }
     await node.begin({ listeners, peer: { host: name, port: 1 } });

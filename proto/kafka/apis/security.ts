@@ -5,14 +5,17 @@ import { field, list } from "../schema.ts";
 export const saslHandshakeApi = defineApi("SaslHandshake", {
   key: 17,
   versions: "0-1",
+  offered: "0-1",
   flexible: "none",
   request: [field("mechanism", "string", "0+")],
   response: [field("errorCode", "int16", "0+"), field("mechanisms", "[]string", "0+")],
+  errorResponse: (_, { code }) => ({ errorCode: code, mechanisms: [] }),
 });
 
 export const saslAuthenticateApi = defineApi("SaslAuthenticate", {
   key: 36,
   versions: "0-2",
+  offered: "0-2",
   flexible: "2+",
   request: [field("authBytes", "bytes", "0+")],
   response: [
@@ -21,6 +24,7 @@ export const saslAuthenticateApi = defineApi("SaslAuthenticate", {
     field("authBytes", "bytes", "0+"),
     field("sessionLifetimeMs", "int64", "1+; ignorable"),
   ],
+  errorResponse: (_, { code, message }) => ({ errorCode: code, errorMessage: message }),
 });
 
 export const describeUserScramCredentialsApi = defineApi("DescribeUserScramCredentials", {
