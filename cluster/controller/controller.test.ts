@@ -16,6 +16,7 @@ import { MemoryJournal } from "../machine/memory-journal.ts";
 import { areEqual } from "../metadata/image.ts";
 import { Controller } from "./controller.ts";
 import type { ControllerEvent } from "./controller-events.ts";
+import type { BootstrapUser } from "./users.ts";
 
 const silent: Log = { debug() {}, info() {}, warn() {}, error() {}, child: () => silent };
 const ignored = { add() {}, set() {}, observe() {} };
@@ -97,7 +98,7 @@ async function createTopic(controller: Controller, topic: NewTopic): Promise<str
   return errorName(decodeMessage(response, 7, answer.body).topics[0]!.errorCode);
 }
 
-function setUp(nodes = 1) {
+function setUp(nodes = 1, bootstrapUsers: readonly (BootstrapUser | null)[] = []) {
   counters.clear();
   const clock = new ManualClock();
   const events: ControllerEvent[] = [];
@@ -117,6 +118,7 @@ function setUp(nodes = 1) {
       disconnectGraceMs: 200,
       isCutOff: () => false,
       quorum: () => [],
+      bootstrapUser: bootstrapUsers[index] ?? null,
       onEvent: (event) => void events.push(event),
     });
   });
@@ -137,6 +139,42 @@ function setUp(nodes = 1) {
   const eventKinds = (): string[] => events.map(({ kind }) => kind);
   return { clock, events, eventKinds, controllers, journal, first: controllers[0]!, harness, start };
 }
+
+describe("the bootstrap user", () => {
+  const bytes = new Uint8Array(32);
+  const credential = { salt: bytes, iterations: 4096, storedKey: bytes, serverKey: bytes };
+  const user: BootstrapUser = { name: "admin", credentials: new Map([["SCRAM-SHA-256", credential]]) };
+
+  it("is in the first image of a new cluster", async () => {
+    const { journal, first } = setUp(1, [user]);
+    const userCounts: number[] = [];
+    first.subscribe(({ scramUsers }) => userCounts.push(scramUsers.size));
+    journal.elect(0);
+    await settle();
+    expect(userCounts).toEqual([1]);
+  });
+
+  it("is created in an older cluster once metadata.version is raised", async () => {
+    const { journal, controllers, clock } = setUp(2, [null, user]);
+    const setLevel = async (index: number, maxVersionLevel: number): Promise<void> => {
+      const { request, key: apiKey } = apis.UpdateFeatures;
+      const featureUpdates = [{ feature: "metadata.version", maxVersionLevel, upgradeType: 2 }];
+      const body = encodeMessage(request, 1, { featureUpdates });
+      await controllers[index]!.forward({ apiKey, apiVersion: 1, clientId: "", principal: null, body });
+    };
+    const usersAfterTicks = async (): Promise<string[]> => {
+      clock.advance(200);
+      await settle();
+      return [...controllers[1]!.image.scramUsers.keys()];
+    };
+    journal.elect(0);
+    await setLevel(0, 3);
+    journal.elect(1);
+    expect(await usersAfterTicks()).toEqual([]);
+    await setLevel(1, 4);
+    expect(await usersAfterTicks()).toEqual(["admin"]);
+  });
+});
 
 describe("the active controller", () => {
   it("registers and unfences a broker, and answers again when the broker is unfenced", async () => {

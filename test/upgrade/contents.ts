@@ -1,6 +1,6 @@
 // test: reads everything that users can see of a cluster's data: topics with settings and records, groups
-// with committed offsets, and broker settings.
-import { Admin, Consumer } from "../../client/index.ts";
+// with committed offsets, broker settings, and ACLs, users and quotas.
+import { type Acl, Admin, Consumer, type Quota, type UserDescription } from "../../client/index.ts";
 
 export interface StoredRecord {
   readonly partition: number;
@@ -25,9 +25,13 @@ export interface Contents {
   readonly topics: readonly StoredTopic[];
   readonly groups: readonly { id: string; type: string; offsets: readonly string[] }[];
   readonly brokerSettings: Readonly<Record<string, string | null>>;
+  readonly security?: { acls: Acl[]; users: UserDescription[]; quotas: Quota[] };
 }
 
-export async function contentsOf(bootstrap: string): Promise<Contents> {
+/** The first data set with ACLs, users and quotas. */
+export const firstWithSecurity = 3;
+
+export async function contentsOf(bootstrap: string, dataSet: number): Promise<Contents> {
   await using admin = new Admin({ bootstrap });
   const names = (await admin.listTopics()).map(({ name }) => name).sort();
   const topics: StoredTopic[] = [];
@@ -51,7 +55,14 @@ export async function contentsOf(bootstrap: string): Promise<Contents> {
     topics,
     groups,
     brokerSettings: await settingsOf(admin, { type: "allBrokers" }, "dynamicDefault"),
+    ...(dataSet >= firstWithSecurity && { security: await securityOf(admin) }),
   };
+}
+
+async function securityOf(admin: Admin) {
+  const acls = await admin.describeAcls();
+  const users = await admin.describeUsers();
+  return { acls, users, quotas: await admin.describeQuotas() };
 }
 
 type Subject = Parameters<Admin["describeConfigs"]>[0][number];
@@ -91,8 +102,17 @@ function lastOfEachKey(records: readonly StoredRecord[]): StoredRecord[] {
   return [...new Map(records.map((record) => [`${record.partition} ${record.key}`, record])).values()];
 }
 
-export const storedSettings: Readonly<Record<string, string>> = {
-  "offsets.topic.num.partitions": "2",
-  "offsets.retention.minutes": "2147483647",
-  "group.initial.rebalance.delay.ms": "100",
-};
+export function storedSettings(dataSet: number): Readonly<Record<string, string>> {
+  return {
+    "offsets.topic.num.partitions": "2",
+    "offsets.retention.minutes": "2147483647",
+    "group.initial.rebalance.delay.ms": "100",
+    ...(dataSet >= firstWithSecurity && {
+      "authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer",
+      "super.users": "User:ANONYMOUS",
+      // The data set has deleted this user, so it must not come back.
+      "ottla.bootstrap.user": "first",
+      "ottla.bootstrap.password": "first password",
+    }),
+  };
+}

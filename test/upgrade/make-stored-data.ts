@@ -10,7 +10,7 @@ import { fileURLToPath } from "node:url";
 import { Consumer, Producer } from "../../client/index.ts";
 import { batchHeaderBytes } from "../../proto/batch/header.ts";
 import { type RunningCluster, runCluster } from "../process/running-cluster.ts";
-import { contentsOf, storedSettings } from "./contents.ts";
+import { contentsOf, firstWithSecurity, storedSettings } from "./contents.ts";
 import { earlierRelease, run } from "./earlier-release.ts";
 
 const root = fileURLToPath(new URL("../..", import.meta.url));
@@ -82,6 +82,37 @@ async function writeTransactions({ cluster, admin }: RunningCluster): Promise<vo
   }
 }
 
+/** Writes every kind of record. It runs twice, so that both a snapshot and the log after it have them. */
+async function writeSecurity({ admin }: RunningCluster, leaving: string): Promise<void> {
+  const name = `${leaving}-successor`;
+  await admin.alterUsers([{ name, password: "stored password", iterations: 5_000 }]);
+  await admin.alterUsers([
+    { name: leaving, delete: true },
+    { name: `${name}-512`, password: "stored password", mechanisms: ["SCRAM-SHA-512"] },
+  ]);
+  const principal = `User:${name}`;
+  const acl = { principal, host: "*", resourceName: "plain", patternType: "LITERAL" } as const;
+  await admin.createAcls([
+    { ...acl, permission: "ALLOW", operation: "READ", resourceType: "TOPIC" },
+    { ...acl, permission: "ALLOW", operation: "WRITE", resourceType: "TOPIC" },
+    {
+      ...acl,
+      permission: "DENY",
+      operation: "ALL",
+      resourceType: "GROUP",
+      patternType: "PREFIXED",
+      host: "::1",
+    },
+  ]);
+  await admin.deleteAcls([{ principal, operation: "WRITE" }]);
+  const entity = { user: name, clientId: null };
+  await admin.alterQuotas([
+    { entity, set: { producer_byte_rate: 1e6, request_percentage: 12.5 } },
+    { entity: { ip: "192.0.2.1" }, set: { connection_creation_rate: name.length } },
+  ]);
+  await admin.alterQuotas([{ entity, delete: ["producer_byte_rate"] }]);
+}
+
 async function commit(bootstrap: string, groupProtocol: "classic" | "consumer"): Promise<void> {
   await using consumer = new Consumer({
     bootstrap,
@@ -127,10 +158,15 @@ async function main(reference: string | undefined, number: string | undefined): 
     using release = earlierRelease(reference);
     const path = join(folder, "cluster");
     {
-      const settings = { ...storedSettings, "metadata.log.max.record.bytes.between.snapshots": "2000" };
+      const settings = {
+        ...storedSettings(Number(number)),
+        "metadata.log.max.record.bytes.between.snapshots": "2000",
+      };
       const launcherOf = () => release.launcher;
       await using running = await runCluster({ brokers: 3, path, settings, launcherOf });
       const { cluster, admin } = running;
+      const hasSecurity = Number(number) >= firstWithSecurity;
+      if (hasSecurity) await writeSecurity(running, "first");
       await write(running);
       for (const protocol of ["classic", "consumer"] as const) await commit(cluster.bootstrap, protocol);
       if (Number(number) >= firstWithTransactions) await writeTransactions(running);
@@ -138,10 +174,11 @@ async function main(reference: string | undefined, number: string | undefined): 
       await cluster.kill(3);
       await admin.createTopics([{ name: "after-the-kill", partitions: 1, configs: forEver }]);
       await admin.waitForTopic("after-the-kill");
+      if (hasSecurity) await writeSecurity(running, "first-successor");
       await using producer = new Producer({ bootstrap: cluster.bootstrap });
       for (const topic of ["plain", "after-the-kill"])
         await producer.send({ topic, partition: 0, key: "last", value: "after the kill" });
-      const contents = await contentsOf(cluster.bootstrap);
+      const contents = await contentsOf(cluster.bootstrap, Number(number));
       writeFileSync(join(path, "contents.json"), JSON.stringify(contents, null, 1));
     }
     check(path);

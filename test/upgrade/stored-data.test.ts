@@ -27,11 +27,11 @@ describe.each(numbers)("data of formats %s", (number) => {
     const unpacked = spawnSync("tar", ["-xzf", join(here, `formats-${number}.tar.gz`), "-C", path]);
     expect(String(unpacked.stderr)).toBe("");
     const written = JSON.parse(readFileSync(join(path, "contents.json"), "utf8")) as Contents;
-    await using running = await runCluster({ brokers: 3, path, settings: storedSettings });
+    await using running = await runCluster({ brokers: 3, path, settings: storedSettings(Number(number)) });
     const { cluster, admin } = running;
     // One broker was killed before the others wrote their last records, so it must copy these.
     for (const { name } of written.topics) await inSync(admin, name, 3);
-    expect(await contentsOf(cluster.bootstrap)).toEqual(written);
+    expect(await contentsOf(cluster.bootstrap, Number(number))).toEqual(written);
     // kafkajs advances only with records, and compaction has left empty batches.
     const compacted = written.topics.find(({ name }) => name === "compacted")!;
     const { offset: last, value } = compacted.records.at(-1)!;

@@ -68,7 +68,7 @@ describe.each(globSync("streams-*.tar.gz", { cwd: archives }))("the application 
     using folder = temporaryFolder("ottla-streams-data-");
     const { path } = folder;
     run("tar", ["-xzf", join(archives, archive), "-C", path]);
-    const settings = storedSettings;
+    const settings = storedSettings(1);
     await using running = await runCluster({ brokers: 1, path, settings });
     const { bootstrap } = running.cluster;
     await using producer = new Producer({ bootstrap });
