@@ -18,6 +18,7 @@ import { type ConnectionFlags, withReader } from "../commands/options.ts";
 import { print, printJson } from "../output/print.ts";
 import { visible } from "../output/visible.ts";
 import { ClusterFailure } from "../usage-error.ts";
+import { aclsIfAny } from "./acl-changes.ts";
 
 const handshakeMs = 5_000;
 
@@ -101,7 +102,7 @@ async function gather(admin: Admin): Promise<SecurityReport> {
     nowMs: Date.now(),
     brokers,
     certificates: brokers.flatMap(({ certificates }) => certificates),
-    acls: null,
+    acls: await aclsIfAny(admin).catch(failed("the ACLs", failedChecks)),
     failedChecks: failedChecks.sort(),
     unreadCertificates: unread.sort(),
   };

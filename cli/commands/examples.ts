@@ -28,6 +28,30 @@ export const examples: Readonly<Record<string, readonly string[]>> = {
   "config set": ["ottla config set retention.ms=86400000 --topic orders"],
   "config delete": ["ottla config delete retention.ms --topic orders"],
 
+  "user add": [
+    "ottla user add shop --role producer:orders",
+    "ottla user add billing --role consumer:orders --save billing.properties",
+  ],
+  "user list": ["ottla user list"],
+  "user password": ["ottla user password billing --ask-password"],
+  "user delete": ["ottla user delete billing"],
+  "acl list": ["ottla acl list billing", "ottla acl list --resource topic:orders"],
+  "acl add": [
+    "ottla acl add billing read topic:orders group:billing",
+    "ottla acl add billing --role consumer:orders,failure-topics",
+    "ottla acl add 'User:*' write topic:orders --deny --host 10.0.0.7",
+  ],
+  "acl remove": ["ottla acl remove billing read topic:orders", "ottla acl remove billing --all"],
+  "acl plan": ["ottla acl plan acls.txt --check"],
+  "acl apply": ["ottla acl apply acls.txt --delete"],
+  "acl why": ["ottla acl why billing read topic:orders"],
+  "acl learn": ["ottla acl learn billing --log audit-1.log audit-2.log audit-3.log"],
+  "quota list": ["ottla quota list"],
+  "quota set": [
+    "ottla quota set default-user producer_byte_rate=10M",
+    "ottla quota set user:billing client:export consumer_byte_rate=2M",
+  ],
+  "quota delete": ["ottla quota delete user:billing consumer_byte_rate"],
   "security check": ["ottla security check", "ottla security check --expiry-days 14 --json"],
 
   produce: [

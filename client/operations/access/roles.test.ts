@@ -1,0 +1,93 @@
+// test: what roles expand to. test/security/roles.process.test.ts runs applications with these ACLs.
+import { expect, it } from "vitest";
+import { aclLines } from "./acl-text.ts";
+import { whyNeverMatches } from "./never-matches.ts";
+import { parseRole, roleAcls, roleWarnings } from "./roles.ts";
+
+it.each([
+  ["producer:orders", ["write topic:orders"]],
+  [
+    "producer:a-*,topic=b,transactional-id=import-*,create",
+    ["write,create topic:a-*", "write,create topic:b", "write transactional-id:import-*"],
+  ],
+  ["consumer:orders", ["read group:bob", "read topic:orders"]],
+  [
+    "consumer:a,group=g,failure-topics",
+    ["read group:g", "read topic:a", "read,write,create topic:a-dlq", "read,write,create topic:a-retry-*"],
+  ],
+  [
+    "streams-app:shop,in=a,in=logs-*,out=b",
+    [
+      "read group:shop",
+      "read,describe-configs topic:a",
+      "write,create,describe-configs topic:a-dlq",
+      "write,describe-configs topic:b",
+      "read,describe-configs topic:logs-*",
+      "all topic:shop-*",
+      "write transactional-id:shop-*",
+    ],
+  ],
+  [
+    "connect-worker:etl,in=a,out=db.*,status=s",
+    [
+      "read,delete group:connect-*",
+      "read group:etl",
+      "read topic:a",
+      "read,write,create,describe-configs topic:connect-configs",
+      "read,write,create,describe-configs topic:connect-offsets",
+      "write,create,describe-configs topic:db.*",
+      "read,write,create,describe-configs topic:s",
+      "write transactional-id:etl-*",
+    ],
+  ],
+  [
+    "observer",
+    [
+      "describe,describe-configs cluster",
+      "describe,describe-configs group:*",
+      "describe,describe-configs topic:*",
+      "describe transactional-id:*",
+    ],
+  ],
+  ["admin", ["all cluster", "all group:*", "all topic:*", "all transactional-id:*"]],
+])("expands %s", (role, rules) => {
+  const acls = roleAcls("User:bob", role);
+  expect(aclLines(acls)).toEqual(rules.map((rule) => `User:bob allow ${rule}`));
+  expect(acls.filter(whyNeverMatches)).toEqual([]);
+});
+
+it.each([
+  ["produser:a", "did you mean producer?"],
+  ["constructor", "is not a role"],
+  ["producer", "a name is missing"],
+  ["observer:a", "it takes no name"],
+  ["producer:a,b", 'it has no option "b"; the form is producer:TOPIC[,topic=TOPIC]'],
+  ["producer:a,create=false", "create takes no value"],
+  ["consumer:a,group=", "group needs a value"],
+  ["producer:a*b", '"a*b" matches no topic'],
+  ["consumer:a*,failure-topics", "needs whole topic names"],
+  ["streams-app:*", "cannot be a pattern"],
+])("refuses %s", (role, message) => {
+  expect(() => roleAcls("User:bob", role)).toThrow(message);
+});
+
+it.each(["User:*", "User:CN=bob,O=x"])("does not derive a group from %s", (principal) => {
+  expect(() => roleAcls(principal, "consumer:a")).toThrow("add group=NAME");
+});
+
+it("warns when the prefix of a Streams application covers what belongs to others", () => {
+  const warnings = (text: string, topics: string[], other = "streams-app:shopping") =>
+    roleWarnings("User:bob", parseRole(text), { topics, acls: roleAcls("User:ann", other) });
+  const own = ["shop-counts-changelog", "shop-by-key-repartition", "shop-ottla-manifest", "shopping"];
+  expect(warnings("streams-app:shop", own)).toEqual([]);
+  expect(warnings("streams-app:shop", ["shop-orders"])).toEqual([
+    expect.stringContaining("also shop-orders"),
+  ]);
+  expect(warnings("streams-app:shop", [], "streams-app:shop-v2")).toEqual([
+    expect.stringContaining("User:ann allow all topic:shop-v2-*"),
+  ]);
+  expect(warnings("streams-app:shop-v2", [], "streams-app:shop")).toHaveLength(1);
+  expect(warnings("streams-app:shop,in=a*", [])).toEqual([
+    expect.stringContaining("dead-letter topics of a*"),
+  ]);
+});
