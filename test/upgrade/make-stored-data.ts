@@ -183,7 +183,9 @@ async function main(reference: string | undefined, number: string | undefined): 
     }
     check(path);
     const archive = join(root, `test/upgrade/formats-${number}.tar.gz`);
-    run("tar", ["-czf", archive, "--exclude=broker.log", "--exclude=server.properties", "-C", path, "."]);
+    // Ballast files are megabytes of random bytes, and a node creates them again.
+    const excluded = ["broker.log", "server.properties", ".ballast*"].map((name) => `--exclude=${name}`);
+    run("tar", ["-czf", archive, ...excluded, "-C", path, "."]);
     process.stdout.write(`${archive}\n`);
   } finally {
     rmSync(folder, { recursive: true, force: true });
