@@ -4,7 +4,9 @@
 // There is one method for each API that brokers serve, with one request type and one response type: the codec
 // hides the differences between versions. An error of one topic or partition is a code in the response; a
 // call that fails as a whole throws BrokerError.
+import type { RequestError } from "./kafka/api.ts";
 import type { ApiName, RequestOf, ResponseOf, ServedApiName } from "./kafka/apis.ts";
+import type { AclOperation, ResourceType } from "./security/acl.ts";
 
 export interface RequestContext {
   /** Who sent the request, such as "User:alice". "User:ANONYMOUS" without a login or client certificate. */
@@ -23,6 +25,8 @@ export interface RequestContext {
   readonly signal: CancelSignal;
   /** For byte strings of the response: allocating a buffer for each costs more than filling it. */
   readonly responseBuffers?: ResponseBuffers;
+  /** Set by the gate of a broker that has an authorizer. */
+  readonly rights?: Rights;
   /** Absent if no quota applies to the client. */
   readonly quota?: QuotaMeter;
 }
@@ -45,6 +49,26 @@ export interface BrokerQuotas {
   meter(connection: object, principal: string, clientId: string): QuotaMeter | null;
   /** Decides on a new connection, before TLS and login. False: close it. */
   admit(listenerName: string, host: string): boolean | Promise<boolean>;
+}
+
+/** What the sender of a request may do. */
+export interface Rights {
+  /** For filtering what the client did not name. Records nothing; in audit mode it is always true. */
+  allows(operation: AclOperation, type: ResourceType, name: string): boolean;
+  /**
+   * For what the client asked for: null if it may proceed, else the error. An access that the ACLs do not
+   * allow is recorded, also in audit mode. `orOnCluster`: an operation on the cluster that suffices too.
+   */
+  denial(
+    operation: AclOperation,
+    type: ResourceType,
+    name: string,
+    orOnCluster?: AclOperation,
+  ): RequestError | null;
+  /** The bit field of the operations that `allows` accepts. */
+  operations(type: ResourceType, name: string): number;
+  /** What the ACLs say, also in audit mode. */
+  mayWriteAnyTopic(): boolean;
 }
 
 export interface ResponseBuffers {
@@ -86,4 +110,11 @@ export interface BrokerApi extends Operations {
   readonly intake?: RecordIntake;
   /** Absent: clients are not limited. */
   readonly quotas?: BrokerQuotas | undefined;
+}
+
+declare const gated: unique symbol;
+
+/** A broker whose requests are authorized. Only `createGate` makes one, and listeners accept nothing else. */
+export interface GatedBroker extends BrokerApi {
+  readonly [gated]: true;
 }

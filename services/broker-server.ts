@@ -1,6 +1,6 @@
 // shell: the parts of a node that only a broker has, created in the order in which they need each other:
 //
-//   topic settings -> logs -> replicas -> coordinators -> directory reports -> registration -> handlers
+//   topic settings -> logs -> replicas -> coordinators -> directory reports -> registration -> handlers -> gate
 //
 // It follows the metadata: each image changes the replicas first, then the other parts.
 import type { Env } from "../base/ports/env.ts";
@@ -12,7 +12,7 @@ import type { MetadataDelta, MetadataImage } from "../cluster/metadata/image.ts"
 import { knownVersions } from "../cluster/metadata/metadata-version.ts";
 import type { RaftNode } from "../cluster/raft/driver/raft-node.ts";
 import { ReplicaSet } from "../cluster/replication/replica-set.ts";
-import type { BrokerApi } from "../proto/broker-api.ts";
+import type { GatedBroker } from "../proto/broker-api.ts";
 import type { RegisteredListener } from "../proto/peer/peer-api.ts";
 import { createBroker } from "./broker/broker.ts";
 import { ProducerIds } from "./broker/producer-ids.ts";
@@ -34,6 +34,8 @@ import { type LogDirectories, logDirStates } from "./log-directories.ts";
 import { MarkerWriter } from "./marker-writer.ts";
 import type { PeerConnections } from "./peer-connections.ts";
 import { BrokerLogs, RetentionRounds } from "./replica-logs.ts";
+import type { Audit } from "./security/audit-event.ts";
+import { createGate } from "./security/gate/gate.ts";
 import { brokerQuotas } from "./security/quotas/broker-quotas.ts";
 import type { NodeTimeline } from "./timeline.ts";
 import { TransactionPartitions } from "./transaction-partitions.ts";
@@ -57,6 +59,7 @@ interface BrokerServerOptions {
   readonly controller: ControllerChannel;
   readonly executor: CleaningExecutor;
   readonly timeline: NodeTimeline;
+  readonly audit: Audit;
   /** The result of `notReady` may have changed. */
   readonly onReadinessChange: () => void;
 }
@@ -69,7 +72,7 @@ export class BrokerServer implements MetadataFollower {
   readonly transactionPartitions: TransactionPartitions;
   readonly markerWriter: MarkerWriter;
   readonly leadership: LeadershipCheck;
-  readonly handlers: BrokerApi;
+  readonly handlers: GatedBroker;
   readonly #options: BrokerServerOptions;
   readonly #topicConfigs: TopicConfigs;
   readonly #retention: RetentionRounds;
@@ -141,7 +144,7 @@ export class BrokerServer implements MetadataFollower {
     });
     this.#lifecycle = this.#createLifecycle();
     this.leadership = new LeadershipCheck({ clock: env.clock, metadata, controller, connect });
-    this.handlers = createBroker({
+    const handlers = createBroker({
       nodeId: broker.nodeId,
       clusterId: directories.clusterId,
       clock: env.clock,
@@ -163,6 +166,7 @@ export class BrokerServer implements MetadataFollower {
       markerWriter,
       logDirs: () => logDirStates(directories.data, env.disk, () => replicas.partitions()),
     });
+    this.handlers = createGate(handlers, options);
     this.#connectParts();
   }
 

@@ -39,6 +39,7 @@ export function coordinatorSettingsOf({ values }: Pick<NodeConfig, "values">): C
     offsetMetadataBytesMax: values.need("offset.metadata.max.bytes"),
     offsetsRetentionMs: values.need("offsets.retention.minutes") * msPerMinute,
     offsetsRetentionCheckIntervalMs: values.need("offsets.retention.check.interval.ms"),
+    hasAuthorizer: values.need("authorizer.class.name"),
   };
 }
 

@@ -20,7 +20,7 @@ import type { MetadataImage } from "../cluster/metadata/image.ts";
 import { knownVersions } from "../cluster/metadata/metadata-version.ts";
 import { RaftNode } from "../cluster/raft/driver/raft-node.ts";
 import { raftTiming } from "../cluster/raft/driver/raft-settings.ts";
-import type { BrokerApi } from "../proto/broker-api.ts";
+import type { GatedBroker } from "../proto/broker-api.ts";
 import type { PeerApi, Peers } from "../proto/peer/peer-api.ts";
 import { type AutoJoin, startAutoJoin } from "./auto-join.ts";
 import type { BrokerIdentity } from "./broker-lifecycle.ts";
@@ -93,7 +93,7 @@ export class RunningNode {
   /** Null on a node that is not a broker. */
   readonly brokerServer: BrokerServer | null;
   /** The handlers for clients; null on a node that is not a broker. */
-  readonly broker: BrokerApi | null;
+  readonly broker: GatedBroker | null;
   readonly peer: PeerApi;
   readonly #parts: NodeParts;
   readonly #metadata: ClusterMetadata;
@@ -164,6 +164,7 @@ export class RunningNode {
           controller,
           executor,
           timeline,
+          audit: this.audit,
           onReadinessChange: () => this.#onReadinessChange(),
         })
       : null;

@@ -30,6 +30,8 @@ export interface CoordinatorSettings {
   readonly offsetsRetentionMs: number;
   /** offsets.retention.check.interval.ms */
   readonly offsetsRetentionCheckIntervalMs: number;
+  /** authorizer.class.name */
+  readonly hasAuthorizer?: boolean;
 }
 
 /** The total for all members on one broker. */

@@ -119,8 +119,8 @@ export function createBroker(ports: BrokerPorts): BrokerApi {
     writeTxnMarkers: bind(handleWriteTxnMarkers),
 
     metadata: bindWhenCurrent(async (_, request, context) => {
-      await createMissingTopics(ports, request, context);
-      return handleMetadata(ports, request, context);
+      const notCreatable = await createMissingTopics(ports, request, context);
+      return handleMetadata(ports, request, context, notCreatable);
     }),
     describeTopicPartitions: bindWhenCurrent(handleDescribeTopicPartitions),
     describeCluster: bindWhenCurrent(handleDescribeCluster),
@@ -172,8 +172,8 @@ const currentTimeoutMs = 2_000;
  * Rejects with NETWORK_EXCEPTION after a while: without a majority of controllers the metadata may never
  * arrive. The connection is then closed, and the client asks another broker.
  */
-async function waitUntilCurrent(
-  { metadata, clock, nodeId }: BrokerPorts,
+export async function waitUntilCurrent(
+  { metadata, clock, nodeId }: Pick<BrokerPorts, "metadata" | "clock" | "nodeId">,
   { signal }: RequestContext,
 ): Promise<void> {
   const cancelled = { watch: (listener: () => void) => signal.onCancel(listener) };

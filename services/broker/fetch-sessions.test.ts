@@ -7,6 +7,8 @@ import { type FetchScope, FetchSessions, type TopicResults } from "./fetch-sessi
 
 type Request = RequestOf<"Fetch">;
 
+const alice = "User:alice";
+
 function sessions(slots = 10): FetchSessions {
   let next = 0;
   const float = (): number => {
@@ -64,7 +66,7 @@ function asked(opened: ReturnType<FetchSessions["open"]>): number[] {
 
 function begin(cache: FetchSessions, partitions: number[], nowMs = 0): number {
   const facts = partitions.map((index) => ({ index }));
-  const opened = scope(cache.open(request(0, 0, partitions), false, nowMs));
+  const opened = scope(cache.open(request(0, 0, partitions), false, nowMs, alice));
   return opened.respond(results(...facts), nowMs).sessionId;
 }
 
@@ -77,12 +79,12 @@ describe("fetch sessions", () => {
     const cache = sessions();
     const id = begin(cache, [0, 1, 2, 3]);
     expect(id).toBeGreaterThan(0);
-    const first = scope(cache.open(request(id, 1, []), false, 1));
+    const first = scope(cache.open(request(id, 1, []), false, 1, alice));
     const facts = [{ index: 0 }, { index: 1, highWatermark: 5 }, { index: 2, logStartOffset: 1 }];
     const answer = first.respond(results(...facts, { index: 3, records: "x" }), 1);
     expect(indexes(answer)).toEqual([1, 2, 3]);
     expect(answer.sessionId).toBe(id);
-    const second = scope(cache.open(request(id, 2, []), false, 2));
+    const second = scope(cache.open(request(id, 2, []), false, 2, alice));
     expect(indexes(second.respond(results(...facts, { index: 3 }), 2))).toEqual([]);
   });
 
@@ -90,7 +92,7 @@ describe("fetch sessions", () => {
     const cache = sessions();
     const id = begin(cache, [0]);
     const answers = [6, 6, 0, 0].map((errorCode, n) => {
-      const opened = scope(cache.open(request(id, n + 1, []), false, n));
+      const opened = scope(cache.open(request(id, n + 1, []), false, n, alice));
       return indexes(opened.respond(results({ index: 0, errorCode }), n));
     });
     expect(answers).toEqual([[0], [0], [0], []]);
@@ -99,33 +101,33 @@ describe("fetch sessions", () => {
   it("add, change and remove partitions; those with records are read last the next time", () => {
     const cache = sessions();
     const id = begin(cache, [0, 1]);
-    const opened = cache.open(request(id, 1, [1, 2], [0]), false, 1);
+    const opened = cache.open(request(id, 1, [1, 2], [0]), false, 1, alice);
     expect(asked(opened)).toEqual([1, 2]);
     scope(opened).respond(results({ index: 1, records: "x" }, { index: 2 }), 1);
-    expect(asked(cache.open(request(id, 2, []), false, 2))).toEqual([2, 1]);
+    expect(asked(cache.open(request(id, 2, []), false, 2, alice))).toEqual([2, 1]);
     expect(cache.partitions).toBe(2);
-    expect(asked(cache.open(request(id, 3, [], [1, 2]), false, 3))).toEqual([]);
+    expect(asked(cache.open(request(id, 3, [], [1, 2]), false, 3, alice))).toEqual([]);
     expect([cache.size, cache.partitions]).toEqual([0, 0]);
   });
 
   it("refuse an unknown id, a wrong epoch and a change between topic names and ids", () => {
     const cache = sessions();
     const id = begin(cache, [0]);
-    expect(cache.open(request(id + 1, 1, []), false, 0)).toBe("FETCH_SESSION_ID_NOT_FOUND");
-    expect(cache.open(request(id, 2, []), false, 0)).toBe("INVALID_FETCH_SESSION_EPOCH");
-    expect(cache.open(request(id, 1, []), true, 0)).toBe("FETCH_SESSION_TOPIC_ID_ERROR");
-    expect(asked(cache.open(request(id, 1, []), false, 0))).toEqual([0]);
-    expect(cache.open(request(id, 1, []), false, 0)).toBe("INVALID_FETCH_SESSION_EPOCH");
+    expect(cache.open(request(id + 1, 1, []), false, 0, alice)).toBe("FETCH_SESSION_ID_NOT_FOUND");
+    expect(cache.open(request(id, 2, []), false, 0, alice)).toBe("INVALID_FETCH_SESSION_EPOCH");
+    expect(cache.open(request(id, 1, []), true, 0, alice)).toBe("FETCH_SESSION_TOPIC_ID_ERROR");
+    expect(asked(cache.open(request(id, 1, []), false, 0, alice))).toEqual([0]);
+    expect(cache.open(request(id, 1, []), false, 0, alice)).toBe("INVALID_FETCH_SESSION_EPOCH");
   });
 
   it("are closed by the final epoch, and replaced by the initial one", () => {
     const cache = sessions();
     const id = begin(cache, [0]);
-    const closing = scope(cache.open(request(id, -1, [0]), false, 0));
+    const closing = scope(cache.open(request(id, -1, [0]), false, 0, alice));
     expect(closing.respond(results({ index: 0 }), 0).sessionId).toBe(0);
     expect(cache.size).toBe(0);
     const other = begin(cache, [0]);
-    const again = scope(cache.open(request(other, 0, [0, 1]), false, 0));
+    const again = scope(cache.open(request(other, 0, [0, 1]), false, 0, alice));
     expect(again.respond(results({ index: 0 }, { index: 1 }), 0).sessionId).not.toBe(other);
     expect([cache.size, cache.partitions]).toEqual([1, 2]);
   });
@@ -135,13 +137,13 @@ describe("fetch sessions", () => {
     const small = begin(cache, [0], 0);
     const large = begin(cache, [0, 1, 2], 0);
     expect(begin(cache, [0, 1], 120_000)).toBe(0);
-    scope(cache.open(request(small, 1, []), false, 120_001));
-    scope(cache.open(request(large, 1, []), false, 120_001));
+    scope(cache.open(request(small, 1, []), false, 120_001, alice));
+    scope(cache.open(request(large, 1, []), false, 120_001, alice));
     expect(begin(cache, [0], 120_001)).toBe(0);
     expect(begin(cache, [0, 1], 120_001)).toBeGreaterThan(0);
-    expect(cache.open(request(small, 2, []), false, 120_001)).toBe("FETCH_SESSION_ID_NOT_FOUND");
+    expect(cache.open(request(small, 2, []), false, 120_001, alice)).toBe("FETCH_SESSION_ID_NOT_FOUND");
     expect(begin(cache, [0], 240_002)).toBeGreaterThan(0);
-    expect(cache.open(request(large, 2, []), false, 240_002)).toBe("FETCH_SESSION_ID_NOT_FOUND");
+    expect(cache.open(request(large, 2, []), false, 240_002, alice)).toBe("FETCH_SESSION_ID_NOT_FOUND");
     expect(begin(sessions(0), [0])).toBe(0);
   });
 });

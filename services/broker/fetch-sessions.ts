@@ -3,7 +3,7 @@
 //
 // Invariants: a session's epoch counts its requests; a partition with an error is in every response until the
 // error is gone, and in one more after that; the number of sessions and of their partitions is limited. A
-// session does not belong to a connection: its id alone finds it.
+// session does not belong to a connection: its id finds it, for the principal that created it.
 //
 // Source: kafka-protocol Fetch, KIP-227 (sessions, eviction), KIP-516 (sessions by topic id)
 import { limits } from "../../base/limits.ts";
@@ -31,6 +31,11 @@ export interface FetchScope {
   respond(results: TopicResults, nowMs: number): { sessionId: number; responses: TopicResults };
 }
 
+interface SessionClient {
+  readonly principal: string;
+  readonly usesTopicIds: boolean;
+}
+
 export class FetchSessions {
   readonly #slots: number;
   readonly #random: Random;
@@ -53,24 +58,26 @@ export class FetchSessions {
   }
 
   /** Returns the name of the error when the session cannot continue; the client then starts a new one. */
-  open(request: Request, usesTopicIds: boolean, nowMs: number): FetchScope | ErrorName {
+  open(request: Request, usesTopicIds: boolean, nowMs: number, principal: string): FetchScope | ErrorName {
     const { sessionId, sessionEpoch } = request;
-    if (sessionEpoch === initialEpoch || sessionEpoch < 0) {
-      this.#remove(sessionId);
-      return sessionEpoch < 0 ? sessionless(request.topics) : this.#full(request.topics, usesTopicIds);
-    }
     const session = this.#sessions.get(sessionId);
-    if (session === undefined) return "FETCH_SESSION_ID_NOT_FOUND";
+    const isOwn = session?.principal === principal;
+    if (sessionEpoch === initialEpoch || sessionEpoch < 0) {
+      if (isOwn) this.#remove(sessionId);
+      if (sessionEpoch < 0) return sessionless(request.topics);
+      return this.#full(request.topics, { principal, usesTopicIds });
+    }
+    if (!isOwn) return "FETCH_SESSION_ID_NOT_FOUND";
     if (session.epoch !== sessionEpoch) return "INVALID_FETCH_SESSION_EPOCH";
     if (session.usesTopicIds !== usesTopicIds) return "FETCH_SESSION_TOPIC_ID_ERROR";
     return this.#incremental(sessionId, session, request, nowMs);
   }
 
-  #full(topics: RequestedTopics, usesTopicIds: boolean): FetchScope {
+  #full(topics: RequestedTopics, client: SessionClient): FetchScope {
     return {
       topics,
       respond: (results, nowMs) => ({
-        sessionId: this.#create(topics, results, usesTopicIds, nowMs),
+        sessionId: this.#create(topics, results, client, nowMs),
         responses: results,
       }),
     };
@@ -100,8 +107,8 @@ export class FetchSessions {
   }
 
   /** Returns the id of the new session, or 0 when there is no room for it. */
-  #create(topics: RequestedTopics, results: TopicResults, usesTopicIds: boolean, nowMs: number): number {
-    const session = new FetchSession(usesTopicIds, nowMs);
+  #create(topics: RequestedTopics, results: TopicResults, client: SessionClient, nowMs: number): number {
+    const session = new FetchSession(client, nowMs);
     session.update(topics, []);
     if (session.size === 0 || !this.#makeRoom(session.size, nowMs)) return 0;
     session.changed(results);
@@ -188,6 +195,7 @@ interface Entry {
 
 /** The partitions that one client requests, and what the last responses said of them. */
 class FetchSession {
+  readonly principal: string;
   readonly usesTopicIds: boolean;
   readonly createdMs: number;
   usedMs: number;
@@ -195,7 +203,8 @@ class FetchSession {
   epoch = 1;
   readonly #entries = new Map<string, Entry>();
 
-  constructor(usesTopicIds: boolean, nowMs: number) {
+  constructor({ principal, usesTopicIds }: SessionClient, nowMs: number) {
+    this.principal = principal;
     this.usesTopicIds = usesTopicIds;
     this.createdMs = nowMs;
     this.usedMs = nowMs;

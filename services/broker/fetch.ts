@@ -10,7 +10,7 @@ import { waitForChange } from "../../base/with-timeout.ts";
 import type { MetadataImage, PartitionImage, TopicImage } from "../../cluster/metadata/image.ts";
 import { endOfBatches, selectReadReplica } from "../../cluster/replication/partition-reads.ts";
 import { batch } from "../../proto/batch/header.ts";
-import type { RequestContext, ResponseBuffers } from "../../proto/broker-api.ts";
+import type { RequestContext, ResponseBuffers, Rights } from "../../proto/broker-api.ts";
 import { BrokerError, ErrorCode } from "../../proto/errors.ts";
 import type { RequestOf, ResponseOf } from "../../proto/kafka/apis.ts";
 import { rackAwareSelector } from "../config/broker-settings.ts";
@@ -47,7 +47,7 @@ export class FetchHandler {
     checkRequest(received);
     const { clock } = this.#ports;
     const usesTopicIds = context.apiVersion >= firstVersionWithTopicIds;
-    const scope = this.#sessions.open(received, usesTopicIds, clock.monotonicMs());
+    const scope = this.#sessions.open(received, usesTopicIds, clock.monotonicMs(), context.principal);
     if (typeof scope === "string") return sessionErrorResponse(scope);
     const request = { ...received, topics: scope.topics };
     const deadlineMs = clock.monotonicMs() + Math.max(0, request.maxWaitMs);
@@ -195,6 +195,7 @@ class Reader {
   readonly #knowsFollowers: boolean;
   readonly #rack: string;
   readonly #listenerName: string;
+  readonly #rights: Rights | undefined;
   readonly #bytesWanted: number;
   #bytesLeft: number;
   /** The bytes of batches with records. Batches without any are sent only when time is up. */
@@ -212,6 +213,7 @@ class Reader {
     const isRackAware = ports.config.values.get("replica.selector.class") === rackAwareSelector;
     this.#rack = isRackAware && this.#knowsFollowers ? request.rackId : "";
     this.#listenerName = context.listenerName;
+    this.#rights = context.rights;
     const quotaBytes = context.quota?.fetchBytesMax ?? request.maxBytes;
     this.#bytesLeft = Math.max(0, Math.min(request.maxBytes, ports.config.fetchBytesMax, quotaBytes));
     this.#bytesWanted = Math.min(request.minBytes, this.#bytesLeft);
@@ -225,8 +227,7 @@ class Reader {
   topic(requested: RequestedTopic): TopicResult {
     let found: TopicImage | BrokerError;
     try {
-      const { image } = this.#ports.metadata;
-      found = this.#byId ? needTopicById(image, requested.topicId) : needTopicByName(image, requested.topic);
+      found = this.#readableTopic(requested);
     } catch (error) {
       found = expectedError(error);
     }
@@ -234,10 +235,19 @@ class Reader {
     return { topic: requested.topic, topicId: this.#byId ? requested.topicId : zeroUuid, partitions };
   }
 
+  /** The right to read is checked before a name is looked up, so that hidden and missing topics look alike. */
+  #readableTopic(requested: RequestedTopic): TopicImage {
+    needStarted(this.#ports);
+    const { image } = this.#ports.metadata;
+    const byId = this.#byId ? needTopicById(image, requested.topicId) : null;
+    const denial = this.#rights?.denial("READ", "TOPIC", byId?.name ?? requested.topic);
+    if (denial) throw BrokerError.fromCode(denial.code, denial.message);
+    return byId ?? needTopicByName(image, requested.topic);
+  }
+
   #partition(topic: TopicImage | BrokerError, requested: RequestedPartition): PartitionResult {
     let partition: PartitionImage | undefined;
     try {
-      needStarted(this.#ports);
       if (!("partitions" in topic)) throw topic;
       partition = needPartition(topic, requested.partition);
       const replica = needReplica(this.#ports, partition);

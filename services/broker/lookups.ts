@@ -40,7 +40,7 @@ export function needPartition(topic: TopicImage, index: number): PartitionImage 
  * Throws NOT_LEADER_OR_FOLLOWER while this broker starts, or returns to the cluster: it leads nothing, and
  * may not know the topic. The client asks another broker who leads.
  */
-export function needStarted({ metadata, nodeId }: BrokerPorts): void {
+export function needStarted({ metadata, nodeId }: Pick<BrokerPorts, "metadata" | "nodeId">): void {
   if (metadata.isCurrent) return;
   const why = metadata.isComplete ? "was cut off from the cluster" : "is starting";
   throw new BrokerError("NOT_LEADER_OR_FOLLOWER", `broker ${nodeId} ${why} and leads nothing yet`);

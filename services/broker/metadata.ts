@@ -36,14 +36,16 @@ type MetadataResponse = ResponseOf<"Metadata">;
 type MetadataTopic = MetadataResponse["topics"][number];
 type RequestedTopic = NonNullable<MetadataRequest["topics"]>[number];
 
+/** `notCreatable`: missing topics that the client has no right to create. */
 export function handleMetadata(
   ports: BrokerPorts,
   request: MetadataRequest,
   context: RequestContext,
+  notCreatable: ReadonlySet<string>,
 ): MetadataResponse {
   const { image } = ports.metadata;
   const brokers = aliveBrokers(image, context.listenerName);
-  const scope = { image, listenerName: context.listenerName, ...request };
+  const scope = { image, listenerName: context.listenerName, notCreatable, ...request };
   const topics =
     request.topics === null
       ? [...image.topics.values()].map((topic) => describeTopic(scope, topic))
@@ -62,11 +64,13 @@ export function handleMetadata(
 interface MetadataScope {
   readonly image: MetadataImage;
   readonly listenerName: string;
+  readonly notCreatable: ReadonlySet<string>;
   readonly includeTopicAuthorizedOperations: boolean;
 }
 
 function lookUpTopic(scope: MetadataScope, { topicId, name }: RequestedTopic): MetadataTopic {
   try {
+    if (name !== null && scope.notCreatable.has(name)) throw new BrokerError("TOPIC_AUTHORIZATION_FAILED");
     const topic = name === null ? needTopicById(scope.image, topicId) : needNamed(scope.image, name);
     return describeTopic(scope, topic);
   } catch (error) {
@@ -128,7 +132,7 @@ type TopicPage = PartitionsResponse["topics"][number];
 export function handleDescribeTopicPartitions(
   ports: BrokerPorts,
   request: PartitionsRequest,
-  { listenerName }: RequestContext,
+  { listenerName, rights }: RequestContext,
 ): PartitionsResponse {
   const { image } = ports.metadata;
   const most = Number(ports.config.values.entry("max.request.partition.size.limit")?.text ?? 2_000);
@@ -138,7 +142,13 @@ export function handleDescribeTopicPartitions(
   let room = Math.max(1, Math.min(request.responsePartitionLimit, most));
   const topics: TopicPage[] = [];
   for (const name of namesFrom(image, request)) {
+    if (request.topics.length === 0 && rights?.allows("DESCRIBE", "TOPIC", name) === false) continue;
     if (room === 0) return pageOf(topics, { topicName: name, partitionIndex: 0 });
+    const denial = request.topics.length > 0 && rights?.denial("DESCRIBE", "TOPIC", name);
+    if (denial) {
+      topics.push({ ...missingTopic(name), errorCode: denial.code });
+      continue;
+    }
     const topic = topicByName(image, name);
     if (topic === undefined) {
       // Only a request that names the topic, or continues from it, reaches this.

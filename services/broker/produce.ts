@@ -32,7 +32,8 @@ type Appended = ReturnType<ClientPartition["append"]>;
 const firstVersionWithZstd = 7;
 /** In earlier versions, the client adds the partitions to its transaction (KIP-890). */
 const firstVersionThatAddsPartitions = 12;
-const adminClientId = "__admin_client";
+/** The client id that may write to internal topics. */
+export const adminClientId = "__admin_client";
 
 interface Attempt {
   readonly index: number;

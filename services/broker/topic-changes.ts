@@ -201,19 +201,32 @@ const appliedTimeoutMs = 1_000;
 const topicsPerRequestMax = 100;
 const createTopicsVersion = 7;
 
-/** Creates the requested topics that are missing, where the request and the settings allow it. */
+/**
+ * Creates the requested topics that are missing, where the request and the settings allow it. Resolves with
+ * the names of those that the client has no right to create.
+ */
 export async function createMissingTopics(
   ports: BrokerPorts,
   request: RequestOf<"Metadata">,
   context: RequestContext,
-): Promise<void> {
-  if (!request.allowAutoTopicCreation || request.topics === null) return;
+): Promise<ReadonlySet<string>> {
+  const refused = new Set<string>();
+  if (!request.allowAutoTopicCreation || request.topics === null) return refused;
   const names = request.topics.map(({ name }) => name).filter((name) => name !== null);
-  const missing = names.filter((name) => isMissing(ports, name)).slice(0, topicsPerRequestMax);
-  if (missing.length === 0) return;
+  const missing = names.filter((name) => isMissing(ports, name));
+  if (missing.length === 0) return refused;
   const config = { nodeId: ports.nodeId, values: ports.config.values };
   const isEnabled = dynamicText(config, ports.metadata.image, "auto.create.topics.enable");
-  if (isEnabled?.toLowerCase() === "true") await createTopics(ports, [...new Set(missing)], context);
+  if (isEnabled?.toLowerCase() !== "true") return refused;
+  const { rights } = context;
+  for (const name of missing) {
+    if (rights === undefined) break;
+    if (!rights.allows("DESCRIBE", "TOPIC", name) || rights.denial("CREATE", "TOPIC", name, "CREATE"))
+      refused.add(name);
+  }
+  const allowed = missing.filter((name) => !refused.has(name)).slice(0, topicsPerRequestMax);
+  if (allowed.length > 0) await createTopics(ports, [...new Set(allowed)], context);
+  return refused;
 }
 
 function isMissing({ metadata }: BrokerPorts, name: string): boolean {

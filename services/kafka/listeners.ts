@@ -7,7 +7,7 @@ import type { Env } from "../../base/ports/env.ts";
 import type { Log } from "../../base/ports/log.ts";
 import type { Address, Listener, Socket } from "../../base/ports/network.ts";
 import { RefusalLog } from "../../base/refusal-log.ts";
-import type { BrokerApi } from "../../proto/broker-api.ts";
+import type { GatedBroker } from "../../proto/broker-api.ts";
 import { FrameBuffers } from "../../proto/kafka/frame-splitter.ts";
 import { anonymousPrincipal } from "../../proto/security/acl.ts";
 import { type ConnectionContext, KafkaConnection } from "./connection.ts";
@@ -17,7 +17,7 @@ import type { ListenerSecurity, Session } from "./session.ts";
 
 export interface KafkaListenerOptions {
   readonly env: Pick<Env, "clock" | "network" | "log" | "metrics" | "host">;
-  readonly broker: BrokerApi;
+  readonly broker: GatedBroker;
   readonly listeners: readonly {
     readonly name: string;
     readonly host: string;

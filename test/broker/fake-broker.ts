@@ -1,7 +1,7 @@
 // test: a broker whose handlers wait until the test responds, and a client that sends raw frames.
 import { limits } from "../../base/limits.ts";
 import type { Socket } from "../../base/ports/network.ts";
-import type { BrokerApi, RequestContext } from "../../proto/broker-api.ts";
+import type { GatedBroker, RequestContext } from "../../proto/broker-api.ts";
 import { FrameSplitter } from "../../proto/kafka/frame-splitter.ts";
 import { correlationIdOf } from "../../proto/kafka/frames.ts";
 import { SwitchedIntake } from "./switched-intake.ts";
@@ -16,14 +16,14 @@ export interface Call {
 /** Each request waits until the test responds to it. */
 export class FakeBroker {
   readonly calls: Call[] = [];
-  readonly api: BrokerApi;
+  readonly api: GatedBroker;
   readonly intake = new SwitchedIntake();
-  quotas: BrokerApi["quotas"];
+  quotas: GatedBroker["quotas"];
   /** Returns the response of requests that do not wait; undefined for those that do. */
   immediate: (name: string, request: unknown) => unknown = () => undefined;
 
   constructor() {
-    this.api = new Proxy({} as BrokerApi, {
+    this.api = new Proxy({} as GatedBroker, {
       get: (_, name: string) =>
         name === "intake" || name === "quotas"
           ? this[name]

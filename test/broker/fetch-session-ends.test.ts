@@ -97,7 +97,7 @@ class Scene {
   #crowd(): void {
     const topic = { topic: "other", topicId: zeroUuid, partitions: [{ partition: 0 }] };
     const body = { sessionId: 0, sessionEpoch: 0, topics: [topic], forgottenTopicsData: [] };
-    const scope = this.broker.open(body as unknown as FetchRequest, false, this.#nowMs);
+    const scope = this.broker.open(body as unknown as FetchRequest, false, this.#nowMs, "User:ANONYMOUS");
     if (typeof scope === "string") throw new Error(scope);
     scope.respond([], this.#nowMs);
   }
@@ -177,7 +177,7 @@ class Scene {
 
   #serve(request: FetchRequest, wanted: readonly WantedPartition[]): FetchResponse {
     const byId = this.version >= 13;
-    const scope = this.broker.open(request, byId, this.#nowMs);
+    const scope = this.broker.open(request, byId, this.#nowMs, "User:ANONYMOUS");
     if (typeof scope === "string") return sessionErrorResponse(scope);
     this.accepted += 1;
     if (request.sessionEpoch > 0) this.incremental += 1;

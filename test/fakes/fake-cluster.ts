@@ -209,7 +209,7 @@ export class FakeCluster {
     if (more !== undefined) return await more(request);
     if (api !== "Fetch") return this.#answer(request, code);
     const sessions = this.sessions.get(broker)!;
-    const scope = sessions.open(body, version >= 13, env.clock.monotonicMs());
+    const scope = sessions.open(body, version >= 13, env.clock.monotonicMs(), "User:ANONYMOUS");
     if (typeof scope === "string") return sessionErrorResponse(scope);
     const whole = { ...request, body: { ...body, topics: scope.topics } };
     const wait = code !== null ? 0 : this.#waitMs(whole);

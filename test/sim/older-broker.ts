@@ -1,6 +1,6 @@
 // test: presents a broker to clients as one that supports only the transaction protocol before KIP-890.
 // Clients then add partitions themselves, and a producer keeps its epoch across transactions.
-import type { BrokerApi } from "../../proto/broker-api.ts";
+import type { GatedBroker } from "../../proto/broker-api.ts";
 import { apis } from "../../proto/kafka/apis.ts";
 
 /** The name of its listener. */
@@ -17,7 +17,7 @@ const newestVersions: ReadonlyMap<number, number> = new Map([
   [apis.TxnOffsetCommit.key, 3],
 ]);
 
-export function asOlderBroker(broker: BrokerApi): BrokerApi {
+export function asOlderBroker(broker: GatedBroker): GatedBroker {
   return {
     ...broker,
     apiVersions: async (request, context) => {

@@ -25,6 +25,8 @@ export interface RequestSender {
   readonly apiVersion: number;
   /** A unique id, used if the member has none. */
   readonly newMemberId: string;
+  /** Set for the heartbeat of a member, on a broker with an authorizer. */
+  readonly viewer?: { readonly memberId: string; mayDescribe(topic: string): boolean };
 }
 
 export interface ConsumerContext extends RequestSender {

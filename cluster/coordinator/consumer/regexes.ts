@@ -10,7 +10,7 @@ import { limits } from "../../../base/limits.ts";
 import { BrokerError } from "../../../proto/errors.ts";
 import type { MetadataImage } from "../../metadata/image.ts";
 import { isInternalTopic } from "../../metadata/internal-topics.ts";
-import type { ConsumerGroupImage, ResolvedRegex } from "../state/group-image.ts";
+import type { ConsumerGroupImage, ConsumerMember, ResolvedRegex } from "../state/group-image.ts";
 import type { ConsumerContext, ConsumerDraft } from "./consumer-draft.ts";
 import { equalNames } from "./subscriptions.ts";
 
@@ -99,17 +99,20 @@ const unchangedRegexes = new WeakMap<ConsumerGroupImage["regexes"], TopicIdsByNa
 
 /** True if one of the group's expressions matches different topics than recorded, and an update is due. */
 export function areRegexesChanged(
-  { regexes }: ConsumerGroupImage,
-  { image, now }: Pick<ConsumerContext, "image" | "now">,
+  group: ConsumerGroupImage,
+  context: Pick<ConsumerContext, "image" | "now" | "settings" | "viewer">,
 ): boolean {
+  const { regexes } = group;
+  const { image, now, settings } = context;
   if (regexes.size === 0 || unchangedRegexes.get(regexes) === image.topicIdsByName) return false;
   let isDelayed = false;
   for (const [regex, known] of regexes) {
-    if (equalNames(known.topics, currentMatches(regex, known, image.topicIdsByName))) continue;
+    if (equalNames(known.topics, visibleMatches(regex, group, context))) continue;
     if (!isRecent(known, now.wallMs)) return true;
     isDelayed = true;
   }
-  if (!isDelayed) unchangedRegexes.set(regexes, image.topicIdsByName);
+  // With an authorizer, the result also depends on the sender and the ACLs.
+  if (!isDelayed && !settings.hasAuthorizer) unchangedRegexes.set(regexes, image.topicIdsByName);
   return false;
 }
 
@@ -117,7 +120,8 @@ export function areRegexesChanged(
  * Writes changed matches, and removes expressions that no member uses. Returns true if a member may get
  * topics that it did not have.
  */
-export function updateRegexes(draft: ConsumerDraft, { image, now }: ConsumerContext): boolean {
+export function updateRegexes(draft: ConsumerDraft, context: ConsumerContext): boolean {
+  const { image, now } = context;
   const used = new Set<string>();
   for (const { subscribedTopicRegex } of draft.group.members.values()) {
     if (subscribedTopicRegex !== null) used.add(subscribedTopicRegex);
@@ -126,13 +130,33 @@ export function updateRegexes(draft: ConsumerDraft, { image, now }: ConsumerCont
   let hasNewTopics = false;
   for (const regex of used) {
     const known = draft.group.regexes.get(regex);
-    const topics = currentMatches(regex, known, image.topicIdsByName);
+    const topics = visibleMatches(regex, draft.group, context);
     if (known !== undefined && (equalNames(known.topics, topics) || isRecent(known, now.wallMs))) continue;
     draft.setRegex(regex, { topics, version: image.end, resolvedAtMs: now.wallMs });
     const before = new Set(known?.topics);
     if (known === undefined || topics.some((name) => !before.has(name))) hasNewTopics = true;
   }
   return hasNewTopics;
+}
+
+/**
+ * With an authorizer, an expression matches only the topics that a member may describe. The member that brings
+ * it into the group decides first, and then its subscriber with the lowest id: if every member did, members
+ * with different rights would rebalance the group forever.
+ */
+function visibleMatches(
+  regex: string,
+  { regexes, members }: ConsumerGroupImage,
+  { image, settings, viewer }: Pick<ConsumerContext, "image" | "settings" | "viewer">,
+): readonly string[] {
+  const known = regexes.get(regex);
+  if (!settings.hasAuthorizer) return currentMatches(regex, known, image.topicIdsByName);
+  if (viewer === undefined || members.get(viewer.memberId)?.subscribedTopicRegex !== regex)
+    return known?.topics ?? [];
+  const comesFirst = ({ memberId, subscribedTopicRegex }: ConsumerMember): boolean =>
+    subscribedTopicRegex === regex && memberId < viewer.memberId;
+  if (known !== undefined && members.values().some(comesFirst)) return known.topics;
+  return currentMatches(regex, known, image.topicIdsByName).filter((name) => viewer.mayDescribe(name));
 }
 
 /**

@@ -138,5 +138,10 @@ export async function handleConsumerGroupHeartbeat(
   validateGroupId(groupId);
   if (!ports.groupSettings().consumerProtocolEnabled) throw consumerProtocolDisabled();
   const shard = ports.groups.shardFor(groupId);
-  return await shard.consumer.heartbeat(request, senderOf(context, randomUuid(ports.random)));
+  const sender = senderOf(context, randomUuid(ports.random));
+  const { rights } = context;
+  if (rights === undefined) return await shard.consumer.heartbeat(request, sender);
+  const mayDescribe = (topic: string): boolean => rights.allows("DESCRIBE", "TOPIC", topic);
+  const viewer = { memberId: request.memberId || sender.newMemberId, mayDescribe };
+  return await shard.consumer.heartbeat(request, { ...sender, viewer });
 }

@@ -1,0 +1,99 @@
+// core: the rules for the APIs about the cluster, its settings, users, ACLs and quotas.
+import type { Rights } from "../../../proto/broker-api.ts";
+import type { RequestError } from "../../../proto/kafka/api.ts";
+import { clusterResourceName } from "../../../proto/security/acl.ts";
+import { operationsNotRequested } from "../../broker/metadata.ts";
+import { clusterDenial, onCluster, type Rules, serveAllowed } from "./rule.ts";
+
+export const modeSetting = "ottla.authorizer.mode";
+
+/** The numbers of Kafka's ConfigResource.Type. All others belong to the cluster. */
+export const configResources = { topic: 2, broker: 4, group: 32 } as const;
+
+interface ConfigResource {
+  readonly resourceType: number;
+  readonly resourceName: string;
+}
+
+export const clusterRules = {
+  ApiVersions: ({ request, serve }) => serve(request),
+
+  DescribeCluster: async ({ request, rights, serve }) => {
+    const response = await serve(request);
+    const clusterAuthorizedOperations = clusterOperations(rights, response.clusterAuthorizedOperations);
+    return { ...response, clusterAuthorizedOperations };
+  },
+
+  DescribeConfigs: (call) =>
+    serveAllowed(call, {
+      from: "resources",
+      to: "results",
+      denial: (resource) => configDenial(call.rights, "DESCRIBE_CONFIGS", resource),
+    }),
+
+  // Audit mode allows everything, so changing the mode needs the same right as changing ACLs.
+  IncrementalAlterConfigs: (call) =>
+    serveAllowed(call, {
+      from: "resources",
+      to: "responses",
+      denial: (resource) =>
+        configDenial(call.rights, "ALTER_CONFIGS", resource) ??
+        (namesMode(resource) ? clusterDenial(call.rights, "ALTER") : null),
+    }),
+
+  AlterConfigs: (call) => {
+    const { rights, image, configuredMode } = call;
+    // This API also removes the settings that it does not name, which could bring back audit mode.
+    const mayResetMode = ({ resourceType, resourceName }: ConfigResource): boolean =>
+      resourceType === configResources.broker &&
+      resourceName === "" &&
+      (configuredMode === "audit" || image.configs.get("broker:")?.has(modeSetting) === true);
+    return serveAllowed(call, {
+      from: "resources",
+      to: "responses",
+      denial: (resource) =>
+        configDenial(rights, "ALTER_CONFIGS", resource) ??
+        (namesMode(resource) || mayResetMode(resource) ? clusterDenial(rights, "ALTER") : null),
+    });
+  },
+
+  DescribeLogDirs: onCluster("DESCRIBE"),
+  ListPartitionReassignments: onCluster("DESCRIBE"),
+  DescribeQuorum: onCluster("DESCRIBE"),
+  DescribeAcls: onCluster("DESCRIBE"),
+  DescribeUserScramCredentials: onCluster("DESCRIBE"),
+
+  ElectLeaders: onCluster("ALTER"),
+  AlterPartitionReassignments: onCluster("ALTER"),
+  UpdateFeatures: onCluster("ALTER"),
+  UnregisterBroker: onCluster("ALTER"),
+  AddRaftVoter: onCluster("ALTER"),
+  RemoveRaftVoter: onCluster("ALTER"),
+  CreateAcls: onCluster("ALTER"),
+  DeleteAcls: onCluster("ALTER"),
+  AlterUserScramCredentials: onCluster("ALTER"),
+
+  DescribeClientQuotas: onCluster("DESCRIBE_CONFIGS"),
+  AlterClientQuotas: onCluster("ALTER_CONFIGS"),
+} satisfies Rules;
+
+/** Replaces the bit field that a handler has put into its response. */
+export function clusterOperations(rights: Rights, given: number): number {
+  if (given === operationsNotRequested) return given;
+  if (!rights.allows("DESCRIBE", "CLUSTER", clusterResourceName)) return 0;
+  return rights.operations("CLUSTER", clusterResourceName);
+}
+
+function configDenial(
+  rights: Rights,
+  operation: "DESCRIBE_CONFIGS" | "ALTER_CONFIGS",
+  { resourceType, resourceName }: ConfigResource,
+): RequestError | null {
+  if (resourceType === configResources.topic) return rights.denial(operation, "TOPIC", resourceName);
+  if (resourceType === configResources.group) return rights.denial(operation, "GROUP", resourceName);
+  return clusterDenial(rights, operation);
+}
+
+function namesMode({ configs }: { readonly configs: readonly { readonly name: string }[] }): boolean {
+  return configs.some(({ name }) => name === modeSetting);
+}
