@@ -8,6 +8,7 @@ import { dynamicNames } from "../services/config/dynamic-settings.ts";
 import { groupSettings } from "../services/config/group-settings.ts";
 import { quotaSettings } from "../services/config/quota-settings.ts";
 import type { ConfigDefinition } from "../services/config/setting-types.ts";
+import { tlsSettings } from "../services/config/tls-settings.ts";
 import { topicDefaultSettings, topicSettings, topicSynonyms } from "../services/config/topic-settings.ts";
 import { transactionSettings } from "../services/config/transaction-settings.ts";
 import { allSettings } from "../services/config/values.ts";
@@ -128,6 +129,9 @@ export function configDoc(): string {
     `${settingsTable(groupSettings)}\n`,
     "## Transactions\n",
     `${settingsTable(transactionSettings)}\n`,
+    "## TLS\n",
+    "See [TLS](../operate/security/tls.md). `listener.name.<listener>.` may precede the names with `ssl.`.\n",
+    `${settingsTable(tlsSettings)}\n`,
     "## ACLs and the audit log\n",
     `${settingsTable(authorizerSettings)}\n`,
     "## The first user\n",

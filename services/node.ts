@@ -37,6 +37,7 @@ import type { Audit } from "./security/audit-event.ts";
 import { openAudit } from "./security/audit-log.ts";
 import { loadBootstrapUser } from "./security/bootstrap-user.ts";
 import { BrokerSecurity } from "./security/login/listener-security.ts";
+import { NodeTls } from "./security/node-tls.ts";
 import { NodeTimeline } from "./timeline.ts";
 
 const shutdownTimeoutMs = 8_000;
@@ -51,6 +52,7 @@ interface NodeParts {
   readonly peers: Peers;
   readonly directories: LogDirectories;
   readonly executor: CleaningExecutor;
+  readonly tls: NodeTls;
   readonly bootstrapUser: BootstrapUser | null;
   readonly audit: Audit & { close(): void };
 }
@@ -64,6 +66,7 @@ export async function startNode(
   env: Env,
   peers: Peers,
   executor: CleaningExecutor = new StepwiseExecutor(env),
+  tls: NodeTls = new NodeTls(config.values, env),
 ): Promise<RunningNode> {
   const bootstrapUser = await loadBootstrapUser(config, env);
   const directories = await LogDirectories.open(config, env);
@@ -74,6 +77,7 @@ export async function startNode(
       peers,
       directories,
       executor,
+      tls,
       bootstrapUser,
       audit: openAudit(config, env),
     });
@@ -89,6 +93,7 @@ export class RunningNode {
   readonly incarnationId: Uuid;
   readonly timeline: NodeTimeline;
   readonly audit: Audit;
+  readonly tls: NodeTls;
   readonly raft: RaftNode;
   /** Null on a node that is not a broker. */
   readonly brokerServer: BrokerServer | null;
@@ -109,6 +114,7 @@ export class RunningNode {
     const { config, env, peers, directories, executor } = parts;
     const { nodeId } = config;
     this.#parts = parts;
+    this.tls = parts.tls;
     this.audit = parts.audit;
     this.clusterId = directories.clusterId;
     this.incarnationId = randomUuid(env.random);
@@ -186,10 +192,7 @@ export class RunningNode {
   listenerSecurity(): Promise<BrokerSecurity> {
     const { config, env, audit } = this.#parts;
     const metadata = this.#metadata.holder;
-    const ofListener = (name: string): never => {
-      throw new ConfigError(`listeners: ${name} asks for TLS, which is not supported yet`);
-    };
-    this.#security ??= BrokerSecurity.open({ config, env, metadata, audit, tls: { ofListener } });
+    this.#security ??= BrokerSecurity.open({ config, env, metadata, audit, tls: this.tls });
     return this.#security;
   }
 
@@ -231,6 +234,7 @@ export class RunningNode {
     this.timeline.addOwn("started");
     const uncleanDirectoryIds = await this.recover();
     if (this.#isStopped) return;
+    this.tls.watch();
     // A node that is not a broker has no replicas, so there is no damage to report.
     if (brokerServer === null) for (const directory of directories.all) directory.noteReported();
     else brokerServer.register(addresses, uncleanDirectoryIds);
@@ -269,6 +273,7 @@ export class RunningNode {
 
   async stop(): Promise<void> {
     this.#isStopped = true;
+    this.tls.close();
     // A directory cannot be closed cleanly before all its logs are open.
     await this.#recovery?.catch(() => {});
     this.#autoJoin?.stop();

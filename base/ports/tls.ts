@@ -44,6 +44,9 @@ export interface TlsSpec {
   readonly keyPassword?: string | undefined;
   readonly trust?: readonly TlsInput[] | undefined;
   readonly trustStorePassword?: string | undefined;
+  /** As in `ClientTls` and `ServerTls`. Given here too, they are checked at once. */
+  readonly protocols?: readonly string[] | undefined;
+  readonly cipherSuites?: readonly string[] | undefined;
   /** Called when the files have changed. With an error, the previous material stays in use. */
   readonly onReload?: ((error: Error | null) => void) | undefined;
 }

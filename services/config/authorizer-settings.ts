@@ -19,7 +19,7 @@ const authorizerClass: ValueType<boolean> = {
   },
 };
 
-const principals: ValueType<string[]> = {
+export const principals: ValueType<string[]> = {
   name: "string",
   allowed: "principals separated by semicolons",
   parse(name, text) {

@@ -2,7 +2,6 @@
 // work here. A value other than the default causes a warning.
 import {
   boolean,
-  choice,
   fraction,
   int,
   list,
@@ -75,7 +74,6 @@ export const kafkaSettings = [
     "Transactional writes are always verified.",
   ),
 
-  none("ssl.client.auth", choice("required", "requested", "none"), "none", unprotected),
   none("remote.log.storage.system.enable", boolean, "false", later),
   none("compression.gzip.level", int(-1, 9), "-1", later),
   none("compression.lz4.level", int(1, 17), "9", later),

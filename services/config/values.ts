@@ -12,6 +12,7 @@ import { kafkaSettings, withoutEffectHere } from "./kafka-settings.ts";
 import { loginSettings } from "./login-settings.ts";
 import { quotaSettings } from "./quota-settings.ts";
 import { type ConfigDefinition, ConfigError, plainText } from "./setting-types.ts";
+import { tlsSettings } from "./tls-settings.ts";
 import { topicDefaultSettings } from "./topic-settings.ts";
 import { transactionSettings } from "./transaction-settings.ts";
 import { fillVariables } from "./variables.ts";
@@ -23,6 +24,7 @@ type Row =
   | (typeof bootstrapUserSettings)[number]
   | (typeof transactionSettings)[number]
   | (typeof loginSettings)[number]
+  | (typeof tlsSettings)[number]
   | (typeof authorizerSettings)[number]
   | (typeof quotaSettings)[number]
   | (typeof kafkaSettings)[number];
@@ -36,6 +38,7 @@ export const allSettings: readonly ConfigDefinition[] = [
   ...groupSettings,
   ...transactionSettings,
   ...loginSettings,
+  ...tlsSettings,
   ...authorizerSettings,
   ...bootstrapUserSettings,
   ...quotaSettings,

@@ -99,7 +99,7 @@ function materialOf(spec: TlsSpec, files: Files): TlsMaterial {
     details: { chain: (own?.chain ?? []).map(certificateInfo), trusted: trusted.map(certificateInfo) },
   };
   // OpenSSL has objections of its own, such as a key that is too short.
-  secureContextOf({ source: { current: () => material } }, "client");
+  secureContextOf({ ...spec, source: { current: () => material } }, "client");
   return material;
 }
 
