@@ -21,6 +21,8 @@ export const limits = {
   socketHighWaterBytes: 256 * KiB,
   /** TLS handshakes that a process begins in one turn of the event loop. Each takes a few milliseconds. */
   tlsHandshakesPerTurn: 4,
+  /** TLS handshakes in progress on the port for other nodes. */
+  peerHandshakesMax: 256,
   /** How often key and trust stores are compared with their files, at most. */
   tlsReloadCheckMs: 1000,
   /** Nested structs in a message; the deepest known one has 6. */

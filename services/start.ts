@@ -17,8 +17,11 @@ import { KafkaListeners } from "./kafka/listeners.ts";
 import { type RunningNode, startNode } from "./node.ts";
 import { OpenFiles } from "./open-files.ts";
 import { grpcPeers } from "./peer/caller.ts";
+import type { PeerTls } from "./peer/peer-tls.ts";
 import { type PeerServer, startPeerServer } from "./peer/server.ts";
 import type { BrokerSecurity } from "./security/login/listener-security.ts";
+import { NodeTls } from "./security/node-tls.ts";
+import { peerTlsOf } from "./security/peer-access.ts";
 
 const drainMs = 2_000;
 
@@ -58,6 +61,8 @@ async function run(options: NodeOptions): Promise<void> {
   watchMainThread(env);
   for (const note of options.notes ?? []) env.log.info({}, note);
   for (const warning of [...(options.warnings ?? []), ...config.warnings]) env.log.warn({}, warning);
+  const tls = new NodeTls(config.values, env);
+  const peerTls = peerTlsOf(config, env, tls);
   const stopAsked = options.stopAsked ?? stopSignal();
   const cleanerThread = new CleanerThread((reason) =>
     env.log.error({ what: reason }, "the thread that compacts logs has failed"),
@@ -67,15 +72,18 @@ async function run(options: NodeOptions): Promise<void> {
   const paths = [...new Set([config.metadataLogDir, ...config.logDirs])];
   const diskSpace = new DiskSpace({ env, paths, reserveBytes });
   diskSpace.makeRoomToStart();
-  const node = await startNode(config, env, grpcPeers, cleanerThread).catch((error: unknown) => {
-    throw startError(error);
-  });
+  const node = await startNode(config, env, grpcPeers(peerTls), cleanerThread, tls).catch(
+    (error: unknown) => {
+      throw startError(error);
+    },
+  );
   diskSpace.start((path) => node.isDirectoryWorking(path));
   const opened: { close(options: { drainMs: number }): Promise<void> }[] = [];
   let listeners: NodeListeners;
   try {
-    listeners = await openListeners(config, env, { node, opened, stopAsked, openFiles, diskSpace });
+    listeners = await openListeners(config, env, { node, opened, stopAsked, openFiles, diskSpace, peerTls });
   } catch (error) {
+    peerTls?.close();
     for (const one of opened) await one.close({ drainMs: 0 });
     await diskSpace.stop();
     await node.stop();
@@ -124,6 +132,7 @@ async function openListeners(
     stopAsked: Promise<string>;
     openFiles: OpenFiles;
     diskSpace: DiskSpace;
+    peerTls: PeerTls | null;
   },
 ): Promise<NodeListeners> {
   const { node, opened, stopAsked, openFiles, diskSpace } = parts;
@@ -149,6 +158,7 @@ async function openListeners(
     api: node.peer,
     nodeId: config.nodeId,
     ...config.peerListener,
+    tls: parts.peerTls,
     log: env.log,
     process: env.host,
     isServing: () => notReady().length === 0,

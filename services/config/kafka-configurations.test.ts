@@ -47,11 +47,7 @@ describe("a server.properties made for Kafka", () => {
   });
 
   it("causes a warning that there is no security", () => {
-    const protecting = [
-      "ssl.keystore.location=/a",
-      "security.inter.broker.protocol=SSL",
-      "quota.producer.default=10485760",
-    ];
+    const protecting = ["quota.producer.default=10485760"];
     const { warnings } = resolve("node.id=1", ...protecting);
     expect(warnings).toHaveLength(protecting.length);
     for (const warning of warnings) expect(warning).toContain("There is no security yet");
@@ -88,13 +84,7 @@ describe("the controller listener", () => {
     expect(config.peerAdvertised).toEqual({ host: "x", port: 9093 });
   });
 
-  it("is refused with a security protocol, as others are", () => {
-    for (const protocol of ["SSL", "SASL_PLAINTEXT", "SASL_SSL"]) {
-      const map = `listener.security.protocol.map=A:PLAINTEXT,CONTROLLER:${protocol}`;
-      expect(() => resolve(...own, map)).toThrow(
-        `CONTROLLER asks for ${protocol}, which is not supported yet`,
-      );
-    }
+  it("needs no entry in the map of protocols", () => {
     // Kafka has this name without an entry too.
     expect(resolve(...own, "listener.security.protocol.map=A:PLAINTEXT").peerListener.port).toBe(9093);
   });

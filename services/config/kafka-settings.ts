@@ -25,7 +25,6 @@ export const kafkaSettings = [
     "",
     "ZooKeeper is not needed. With several nodes, set controller.quorum.voters.",
   ),
-  none("security.inter.broker.protocol", string, "PLAINTEXT", unprotected),
   none("replica.fetch.max.bytes", int(0), "1048576", ours),
   none(
     "follower.replication.throttled.rate",

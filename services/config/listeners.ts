@@ -65,14 +65,6 @@ function splitListeners(values: ConfigValues): SplitListeners {
       `listeners: ${name} is not in listener.security.protocol.map; add ${name}:PLAINTEXT or ${name}:SASL_SSL there`,
     );
   }
-  // The controller's listener needs no entry there, as in Kafka.
-  for (const name of controllerNames) {
-    const protocol = protocols.get(name) ?? "PLAINTEXT";
-    if (protocol === "PLAINTEXT") continue;
-    throw new ConfigError(
-      `listeners: ${name} asks for ${protocol}, which is not supported yet; only PLAINTEXT is`,
-    );
-  }
   return { clients, controllers: all.filter(isController), controllerNames };
 }
 

@@ -12,6 +12,7 @@ import {
   votersOf,
 } from "./listeners.ts";
 import { type SaslConfig, saslConfigsOf } from "./login-config.ts";
+import { peerSecurityOf } from "./peer-security.ts";
 import { ConfigError } from "./setting-types.ts";
 import { convertSynonym, topicSynonyms } from "./topic-settings.ts";
 import { type ConfigSources, ConfigValues } from "./values.ts";
@@ -22,6 +23,7 @@ export function resolveConfig(sources: ConfigSources): NodeConfig {
   const nodeId = nodeIdOf(values);
   const { isBroker, isController } = rolesOf(values);
   const listeners = listenersOf(values, { isBroker });
+  const peerSecurity = peerSecurityOf(values, listeners.clients);
   const voters = votersOf(values, { nodeId, isController, listeners });
   const http = values.get("ottla.http.listener");
   const logDirs = values.get("log.dirs") ?? [values.need("log.dir")];
@@ -36,6 +38,7 @@ export function resolveConfig(sources: ConfigSources): NodeConfig {
     listeners: listeners.clients,
     sasl: saslConfigsOf(values, listeners.clients),
     peerListener: listeners.peerListener,
+    peerTlsListener: peerSecurity.tlsListener,
     peerAdvertised: listeners.peerAdvertised(configuredVoter(values, nodeId)),
     httpListener: http === null ? null : parseHostPort("ottla.http.listener", http, defaultHostOf(values)),
     voters,
@@ -53,7 +56,7 @@ export function resolveConfig(sources: ConfigSources): NodeConfig {
     logLevel: values.need("ottla.log.level"),
     topicDefaults: topicDefaultsOf(values),
     values,
-    warnings: values.warnings,
+    warnings: [...values.warnings, ...peerSecurity.warnings],
   };
 }
 
@@ -159,6 +162,8 @@ export interface NodeConfig {
   readonly sasl: ReadonlyMap<string, SaslConfig>;
   /** Where this node listens for other nodes. */
   readonly peerListener: HostPort;
+  /** The listener whose TLS settings the connections between nodes use. Null: plain text. */
+  readonly peerTlsListener: string | null;
   /** The address that other nodes use. A port of 0 stands for the port that the listener really has. */
   readonly peerAdvertised: HostPort;
   readonly httpListener: HostPort | null;

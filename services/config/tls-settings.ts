@@ -110,6 +110,12 @@ export const tlsSettings = [
     perListener,
   ),
   setting(
+    "security.inter.broker.protocol",
+    string,
+    "PLAINTEXT",
+    "Without `controller.listener.names` and `inter.broker.listener.name`, nodes use the TLS of the listener with this name.",
+  ),
+  setting(
     "ottla.peer.principals",
     principals,
     "",

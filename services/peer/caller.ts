@@ -3,12 +3,20 @@
 //
 // Calls fail at once while a peer is unreachable; callers retry themselves. When a connection turns out to
 // lead to another node, it is closed and the name is resolved again.
-import { type ChannelOptions, Client, credentials, type ServiceError } from "@grpc/grpc-js";
+import {
+  type ChannelCredentials,
+  type ChannelOptions,
+  Client,
+  credentials,
+  type ServiceError,
+} from "@grpc/grpc-js";
 import { limits } from "../../base/limits.ts";
 import { type MessageCodec, peerCodecs } from "../../proto/peer/codec.ts";
 import type { PeerAddress, PeerCaller, PeerStream, Peers } from "../../proto/peer/peer-api.ts";
 import { type AnyMethod, methodOf, peerDefinitions } from "./definitions.ts";
+import type { PeerTls } from "./peer-tls.ts";
 import { clientStream, isMisplaced, targetMetadata } from "./stream.ts";
+import { PeerCredentials } from "./tls.ts";
 
 const pullWindowBytes = 8 * 1024 * 1024;
 const keepaliveMs = 2000;
@@ -34,7 +42,12 @@ const channelOptions = {
   "grpc.service_config_disable_resolution": 1,
 };
 
-export const grpcPeers: Peers = { connect: (address) => new GrpcCaller(address) };
+/** Without `tls`, in plain text. */
+export function grpcPeers(tls: PeerTls | null = null): Peers {
+  const credentialsFor = ({ host, port }: PeerAddress): ChannelCredentials =>
+    tls?.client ? new PeerCredentials({ host, port }, tls, tls.client) : credentials.createInsecure();
+  return { connect: (address) => new GrpcCaller(address, credentialsFor(address)) };
+}
 
 type ConnectionKind = "control" | "pull";
 
@@ -51,19 +64,21 @@ class GrpcCaller implements PeerCaller {
   private readonly clients: Record<ConnectionKind, Client>;
   private readonly nodeId: number;
   private readonly target: string;
+  private readonly credentials: ChannelCredentials;
   private readonly definitions = peerDefinitions();
   /** Each ends one running call or stream. */
   private readonly active = new Set<() => void>();
   private isClosed = false;
 
-  constructor({ nodeId, host, port }: PeerAddress) {
+  constructor({ nodeId, host, port }: PeerAddress, channelCredentials: ChannelCredentials) {
+    this.credentials = channelCredentials;
     this.nodeId = nodeId;
     this.target = `${host.includes(":") ? `[${host}]` : host}:${port}`;
     this.clients = { control: this.client("control"), pull: this.client("pull") };
   }
 
   private client(kind: ConnectionKind): Client {
-    return new Client(this.target, credentials.createInsecure(), optionsOf[kind]);
+    return new Client(this.target, this.credentials, optionsOf[kind]);
   }
 
   /** Replaces the client when it leads to the wrong node. */

@@ -71,7 +71,7 @@ async function serve(
 }
 
 function connect(port: number): PeerCaller {
-  const caller = grpcPeers.connect({ nodeId: 1, host: "127.0.0.1", port });
+  const caller = grpcPeers().connect({ nodeId: 1, host: "127.0.0.1", port });
   closers.push(() => caller.close());
   return caller;
 }

@@ -19,7 +19,9 @@ import { peerCodecs } from "../../proto/peer/codec.ts";
 import type { PeerApi } from "../../proto/peer/peer-api.ts";
 import { peerDefinitions } from "./definitions.ts";
 import { HealthService } from "./health.ts";
+import type { PeerTls } from "./peer-tls.ts";
 import { refuseOtherTarget, serverStream } from "./stream.ts";
+import { listenWithTls } from "./tls.ts";
 
 interface PeerServerOptions {
   readonly api: PeerApi;
@@ -28,6 +30,8 @@ interface PeerServerOptions {
   readonly host: string;
   /** 0: any free port. */
   readonly port: number;
+  /** Default: plain text. */
+  readonly tls?: PeerTls | null;
   readonly log: Log;
   readonly process: Host;
   /** The status for the health service. */
@@ -90,11 +94,15 @@ export async function startPeerServer(options: PeerServerOptions): Promise<PeerS
     pull: streams((call) => api.pull(serverStream(call, { out: codecs.PullData, in: codecs.PullPositions }))),
   });
   server.addService(healthDefinition, health.implementation);
-  const port = await bind(server, options);
+  const secure = options.tls ? await listenWithTls(server, options, options.tls) : null;
+  const port = secure?.port ?? (await bind(server, options));
   return {
     address: { host: options.host, port },
     healthChanged: () => health.changed(),
-    close: async () => server.forceShutdown(),
+    close: async () => {
+      secure?.close();
+      server.forceShutdown();
+    },
   };
 }
 

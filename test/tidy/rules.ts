@@ -66,6 +66,8 @@ export const bindsRealEnv = [
   "services/http/server.ts",
   "connect/rest/server.ts",
   "streams/runtime/query-server.ts",
+  // Only the TLS handshakes.
+  "services/peer/tls.ts",
   // A separate thread with its own disk and codecs.
   "services/cleaning/thread-main.ts",
   // Only the codecs and hashes: they are deterministic, so the simulation uses the real ones.

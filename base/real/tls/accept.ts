@@ -18,8 +18,10 @@ import { certificateInfo } from "./certificates.ts";
 import { nodeTls, secureContextOf } from "./context.ts";
 import { certificateProblem, serverHandshakeProblem } from "./failures.ts";
 
-/** Exactly one of them is called. */
+/** Exactly one of `onSecure`, `onFailure` and `onPlain` is called. */
 export interface HandshakeEvents {
+  /** A reason to refuse a client whose certificate, if it sent one, is valid. */
+  refusalOf?: ((subject: string | null) => string | null) | undefined;
   /** `subject` is that of a verified certificate. */
   onSecure(socket: TLSSocket, subject: string | null): void;
   onFailure(reason: string, isSilent: boolean): void;
@@ -35,9 +37,11 @@ const lingerMs = 500;
 export class TlsAcceptor {
   readonly #tls: ServerTls;
   readonly #pending = new Set<Handshake>();
+  readonly #pendingMax: number;
 
-  /** Throws TlsError. */
-  constructor(tls: ServerTls) {
+  /** Beyond `pendingMax` handshakes, the oldest makes room. Throws TlsError. */
+  constructor(tls: ServerTls, pendingMax = Number.POSITIVE_INFINITY) {
+    this.#pendingMax = pendingMax;
     const { identity, trusted } = tls.source.current();
     if (identity === null) throw new TlsError("settings", "a TLS listener needs a key and a certificate");
     if (tls.clientAuth !== "none" && trusted === null)
@@ -49,6 +53,9 @@ export class TlsAcceptor {
   accept(raw: NodeSocket, events: HandshakeEvents): void {
     const handshake = new Handshake(raw, this.#tls, events, () => this.#pending.delete(handshake));
     this.#pending.add(handshake);
+    if (this.#pending.size <= this.#pendingMax) return;
+    const [oldest] = this.#pending;
+    oldest!.abort(`more than ${this.#pendingMax} TLS handshakes are in progress`, false);
   }
 
   /** Ends the handshakes in progress. */
@@ -149,7 +156,11 @@ class Handshake {
       this.#refuse(alerts.badCertificate, (error as Error).message);
       return;
     }
-    if (this.#settle()) this.#events.onSecure(secure, subject);
+    const refusal = this.#events.refusalOf?.(subject) ?? null;
+    if (refusal !== null) this.#refuse(alerts.badCertificate, refusal);
+    // What `tls.Server` does. An HTTP/2 session would otherwise wait for the handshake.
+    else if (this.#settle())
+      this.#events.onSecure(Object.assign(secure, { secureConnecting: false }), subject);
   }
 
   /**

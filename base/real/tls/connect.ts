@@ -1,5 +1,5 @@
 // adapter: the client's side of TLS handshakes.
-import { isIP } from "node:net";
+import { isIP, type Socket as NodeSocket } from "node:net";
 import type { TLSSocket } from "node:tls";
 import type { ConnectOptions, Socket } from "../../ports/network.ts";
 import type { ClientTls } from "../../ports/tls.ts";
@@ -15,7 +15,38 @@ import {
   wrongHostProblem,
 } from "./failures.ts";
 
-export function connectTls({ host, port, timeoutMs }: ConnectOptions, tls: ClientTls): Promise<Socket> {
+interface HandshakeOptions extends ConnectOptions {
+  /** An open connection to `host` and `port`. Default: a new one. */
+  readonly socket?: NodeSocket | undefined;
+  readonly alpn?: string | undefined;
+}
+
+interface SecureConnection {
+  readonly node: TLSSocket;
+  /** Of the server's certificate, if it was verified. */
+  readonly subject: string | null;
+  /** Recognizes a later error of `node` as the server's refusal of this end's certificate. */
+  refusalIn(error: Error): TlsError | null;
+}
+
+export function connectTls(options: ConnectOptions, tls: ClientTls): Promise<Socket> {
+  return shakeHands(options, tls, ({ node, subject, refusalIn }) => {
+    const socket = streamedSocket(node, { host: options.host, port: options.port }, subject);
+    node.on("error", (error) => socket.fail(refusalIn(error) ?? error));
+    return socket;
+  });
+}
+
+/**
+ * Resolves with the result of `adopt`. That runs as soon as the handshake is done, because the server's refusal
+ * may arrive in the same read.
+ */
+export function shakeHands<T>(
+  options: HandshakeOptions,
+  tls: ClientTls,
+  adopt: (connection: SecureConnection) => T,
+): Promise<T> {
+  const { host, port, timeoutMs, socket, alpn } = options;
   const server = `${host}:${port}`;
   const name = tls.serverName ?? host;
   return new Promise((resolve, reject) => {
@@ -23,6 +54,8 @@ export function connectTls({ host, port, timeoutMs }: ConnectOptions, tls: Clien
     const node = nodeTls().connect({
       host,
       port,
+      ...(socket && { socket }),
+      ...(alpn && { ALPNProtocols: [alpn] }),
       secureContext: secureContextOf(tls, "client"),
       // Node sends no name by itself, and hosted services route by it. An address must not be sent.
       ...(isIP(name) === 0 && { servername: name }),
@@ -31,19 +64,20 @@ export function connectTls({ host, port, timeoutMs }: ConnectOptions, tls: Clien
       checkServerIdentity: () => undefined,
     });
     node.setNoDelay(true);
-    let isConnected = false;
+    let isConnected = socket !== undefined;
     const fail = (error: Error): void => {
       clearTimeout(timer);
       node.destroy();
       reject(error);
     };
-    const onError = (error: Error): void =>
-      fail(isConnected ? (clientHandshakeError(error, server, own) ?? closedError(server, error)) : error);
     const timer = setTimeout(() => {
       const text = `connect to ${server}: no answer ${isConnected ? "to the TLS handshake " : ""}`;
       fail(Object.assign(new Error(`${text}within ${timeoutMs} ms`), { code: "ETIMEDOUT" }));
     }, timeoutMs);
-    node.on("error", onError);
+    // This also serves after the handshake: Node leaves a socket open after a TLS error.
+    node.on("error", (error) =>
+      fail(isConnected ? (clientHandshakeError(error, server, own) ?? closedError(server, error)) : error),
+    );
     node.once("connect", () => {
       isConnected = true;
     });
@@ -51,13 +85,13 @@ export function connectTls({ host, port, timeoutMs }: ConnectOptions, tls: Clien
       const { subject, problem } = judgeServer(node, tls.verify, name);
       if (problem !== null) return fail(new TlsError("server-certificate", `${server}: ${problem}`));
       clearTimeout(timer);
-      node.off("error", onError);
-      const socket = streamedSocket(node, { host, port }, subject);
-      // Node leaves a socket open after a TLS error.
-      node.on("error", (error) =>
-        socket.fail((node.bytesRead === 0 ? lateHandshakeError(error, server, own) : null) ?? error),
-      );
-      resolve(socket);
+      const refusalIn = (error: Error) =>
+        node.bytesRead === 0 ? lateHandshakeError(error, server, own) : null;
+      try {
+        resolve(adopt({ node, subject, refusalIn }));
+      } catch (error) {
+        fail(error as Error);
+      }
     });
   });
 }
