@@ -14,6 +14,7 @@ import type { Clock } from "../../base/ports/clock.ts";
 import type { Host } from "../../base/ports/env.ts";
 import type { Log } from "../../base/ports/log.ts";
 import type { Socket } from "../../base/ports/network.ts";
+import { startsLikeTls } from "../../base/tls-error.ts";
 import type { BrokerApi, CancelSignal, RequestContext } from "../../proto/broker-api.ts";
 import { BrokerError, ErrorCode, ProtocolError } from "../../proto/errors.ts";
 import { buildErrorResponse, isVersionServed, replaceNewErrors } from "../../proto/kafka/api.ts";
@@ -37,6 +38,8 @@ import { Throttle } from "./throttle.ts";
 const endGraceMs = 5000;
 
 const noLoginDue = "this listener does not use SASL, or the connection has logged in already";
+
+const tlsOnPlainPort = "the client uses TLS, but this listener does not; use one with SSL or SASL_SSL";
 
 /** What the connections of all listeners share. */
 export interface ConnectionContext {
@@ -185,7 +188,7 @@ export class KafkaConnection {
       frames = this.#splitter.push(chunk);
     } catch (error) {
       if (!(error instanceof ProtocolError)) throw error;
-      this.#closeAfterBadFrame(error);
+      this.#closeAfterBadFrame(error, startsLikeTls(chunk));
       return;
     }
     for (const frame of frames) this.#accept(frame);
@@ -418,7 +421,10 @@ export class KafkaConnection {
     });
   }
 
-  #closeAfterBadFrame({ message: text }: ProtocolError): void {
+  #closeAfterBadFrame({ message }: ProtocolError, isTls: boolean): void {
+    const text = isTls ? tlsOnPlainPort : message;
+    // A TLS client retries after a silent close, but gives up at once on an answer that is not TLS.
+    if (isTls) this.socket.write([Buffer.from(`${text}\n`)]);
     this.#log("warn", { api: "frame", reason: "malformed", text }, "closing a client connection: bad frame");
     this.#context.metrics.connectionsBroken.add(1, { reason: "malformed" });
     this.#waiting.length = 0;
