@@ -46,8 +46,8 @@ RUN mkdir -p /var/lib/ottla /var/lib/kafka/data /tmp/kraft-combined-logs /tmp/ka
 # Health checks and scripts in Compose files call Kafka's tools at the paths of Kafka's images.
 RUN mkdir -p /opt/kafka/bin /opt/bitnami/kafka \
  && ln -s /opt/kafka/bin /opt/bitnami/kafka/bin \
- && for tool in kafka-topics kafka-broker-api-versions kafka-configs kafka-console-consumer kafka-console-producer \
-      kafka-consumer-groups; do \
+ && for tool in kafka-topics kafka-broker-api-versions kafka-acls kafka-configs kafka-console-consumer \
+      kafka-console-producer kafka-consumer-groups; do \
       ln -s /opt/ottla/deploy/kafka-tools.mjs "/opt/kafka/bin/$tool" && ln -s "$tool" "/opt/kafka/bin/$tool.sh"; \
     done
 ENV NODE_ENV=production PATH=$PATH:/opt/kafka/bin

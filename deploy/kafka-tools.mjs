@@ -16,6 +16,7 @@ const waitSeconds = "60";
 /** The `ottla` equivalents of the options that take a value. */
 const names = {
   "bootstrap-server": "--bootstrap",
+  "command-config": "--command-config",
   partitions: "--partitions",
   "replication-factor": "--replication",
   config: "--config",
@@ -48,6 +49,7 @@ export const tools = {
       ...Object.fromEntries([...actions, "if-not-exists", "exclude-internal"].map((name) => [name, flag])),
       topic: value,
       "bootstrap-server": value,
+      "command-config": value,
       partitions: value,
       "replication-factor": value,
       config: values,
@@ -56,9 +58,10 @@ export const tools = {
   },
   "kafka-broker-api-versions": {
     instead: "ottla cluster status --reachable",
-    options: { "bootstrap-server": value },
+    options: { "bootstrap-server": value, "command-config": value },
     commandFor: (given) => ["cluster", "status", "--reachable", ...optionsFrom(given)],
   },
+  "kafka-acls": { instead: "ottla acl" },
   "kafka-configs": { instead: "ottla config" },
   "kafka-console-consumer": { instead: "ottla consume TOPIC" },
   "kafka-console-producer": { instead: "ottla produce TOPIC" },

@@ -25,6 +25,17 @@ config: {}
 #  num.partitions: 6
 #  log.retention.hours: 72
 
+# TLS, logins and ACLs, with everything denied by default. `ottla security init --for helm` writes the two secrets. See
+# docs/operate/security/deploy.md.
+security:
+  enabled: false
+  # A secret with tls.crt, tls.key and ca.crt, as cert-manager writes it. Defaults to FULLNAME-tls.
+  tlsSecret: ""
+  # If set, cert-manager fills that secret from this issuer, such as { name: private-ca, kind: ClusterIssuer }.
+  issuerRef: {}
+  # A secret with `password`, for the user admin, and `metrics-token`, for /metrics. Defaults to FULLNAME-admin.
+  adminSecret: ""
+
 # Extra environment variables for the nodes, as in a pod spec: name with value or valueFrom.
 extraEnv: []
 
@@ -152,7 +163,8 @@ serviceAccount:
   annotations: {}
 
 metrics:
-  # Adds the prometheus.io/scrape, port and path annotations to the pods.
+  # Adds the prometheus.io/scrape, port and path annotations to the pods. With security.enabled, your scrape
+  # configuration must supply the CA and the token.
   annotations: false
   serviceMonitor:
     # Needs the Prometheus operator.
@@ -160,6 +172,6 @@ metrics:
     interval: 15s
     labels: {}
 
-# Restricts the peer port, which has no authentication yet, to this cluster's pods.
+# Restricts the peer port to this cluster's pods. Without security.enabled, nothing else protects it.
 networkPolicy:
   enabled: false

@@ -3,19 +3,41 @@
 // because the pod must be able to terminate.
 //
 // Arguments: the timeout in seconds, then the nodes' metrics addresses. A name stands for all its IP
-// addresses.
+// addresses. For https addresses, the variables METRICS_* name the token, the CA and the certificate's host.
 import { lookup } from "node:dns/promises";
+import { readFileSync } from "node:fs";
+import http from "node:http";
+import https from "node:https";
+import { text as readText } from "node:stream/consumers";
 
 const [seconds, ...places] = process.argv.slice(2);
 const metric = "kafka_server_replicamanager_underreplicatedpartitions";
 const lookEveryMs = 500;
 const requestTimeoutMs = 2_000;
 
+/** Reads the files for each request, because Kubernetes may replace them. */
+function secureOptions() {
+  const { METRICS_TOKEN_FILE, METRICS_CA_FILE, METRICS_SERVER_NAME } = process.env;
+  return {
+    ca: readFileSync(METRICS_CA_FILE),
+    servername: METRICS_SERVER_NAME,
+    headers: { authorization: `Bearer ${readFileSync(METRICS_TOKEN_FILE, "utf8").trim()}` },
+  };
+}
+
+function get(address) {
+  const [client, options] = address.startsWith("https:") ? [https, secureOptions()] : [http, {}];
+  const signal = AbortSignal.timeout(requestTimeoutMs);
+  return new Promise((resolve, reject) => {
+    client.get(address, { ...options, agent: false, signal }, resolve).on("error", reject);
+  });
+}
+
 /** The number of under-replicated partitions that the node leads; null if it does not report one. */
 async function lacking(address) {
   try {
-    const answer = await fetch(address, { signal: AbortSignal.timeout(requestTimeoutMs) });
-    const line = (await answer.text()).split("\n").find((text) => text.startsWith(`${metric} `));
+    const metrics = await readText(await get(address));
+    const line = metrics.split("\n").find((text) => text.startsWith(`${metric} `));
     return line === undefined ? null : Number(line.slice(metric.length + 1));
   } catch {
     return null;

@@ -1,8 +1,10 @@
 // entry: the pod's init container. Writes the node's settings file: the shared settings, plus those that
-// differ per pod and cannot come from the environment (roles, rack and external advertised address).
+// differ per pod and cannot come from the environment (roles, rack and external advertised address). With
+// security, it also writes the logins for the pod's command line and preStop hook.
 //
 // The file is written under a temporary name and then renamed, so it is never incomplete.
-import { readFileSync, renameSync, writeFileSync } from "node:fs";
+import { existsSync, readFileSync, renameSync, writeFileSync } from "node:fs";
+import { dirname, join } from "node:path";
 
 const { env } = process;
 const tryForMs = 30_000;
@@ -54,6 +56,33 @@ function advertised() {
   return `${env.INSIDE_LISTENER},EXTERNAL://${host.includes(":") ? `[${host}]` : host}:${port}`;
 }
 
+function readSecret(key) {
+  const path = join(env.ADMIN_SECRET, key);
+  const text = existsSync(path) ? readFileSync(path, "utf8").replace(/\r?\n$/, "") : "";
+  if (/^.+$/.test(text)) return text;
+  throw new Error(`the secret in security.adminSecret needs the key "${key}", with one line of text`);
+}
+
+function writeLogins() {
+  const token = readSecret("metrics-token");
+  const password = readSecret("password").replaceAll(/["\\]/g, "\\$&");
+  const module = "org.apache.kafka.common.security.scram.ScramLoginModule";
+  const client = [
+    "security.protocol=SASL_SSL",
+    "sasl.mechanism=SCRAM-SHA-512",
+    `sasl.jaas.config=${escaped(`${module} required username="admin" password="${password}";`)}`,
+    "ssl.truststore.type=PEM",
+    `ssl.truststore.location=${env.CA_FILE}`,
+  ];
+  const files = {
+    "client.properties": client.join("\n"),
+    "http-tokens": `metrics=${token}`,
+    "metrics-token": token,
+  };
+  for (const [name, text] of Object.entries(files))
+    writeFileSync(join(dirname(env.SETTINGS), name), `${text}\n`, { mode: 0o600 });
+}
+
 async function main() {
   if (!/^\d+$/.test(env.NODE_NUMBER ?? "")) {
     throw new Error(
@@ -68,6 +97,7 @@ async function main() {
     else console.log(`machine ${env.MACHINE} has no label ${env.RACK_LABEL}: the broker has no rack`);
   }
   if (env.INSIDE_LISTENER) own.push(`advertised.listeners=${escaped(advertised())}`);
+  if (env.ADMIN_SECRET) writeLogins();
   const ofAll = readFileSync(env.SETTINGS_OF_ALL, "utf8");
   const file = `${env.SETTINGS}.new`;
   writeFileSync(file, `${ofAll}\n# Of this pod.\n${own.map((line) => `${line}\n`).join("")}`);

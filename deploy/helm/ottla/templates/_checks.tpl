@@ -28,6 +28,7 @@
 {{- fail (printf "external.firstNodePort is %d: the last of %d brokers would need port %d, but node ports end at 32767" (int .Values.external.firstNodePort) (int .Values.replicas) $last) -}}
 {{- end -}}
 {{- end -}}
+{{- include "ottla.securityChecks" . -}}
 {{- $ports := list .Values.ports.kafka .Values.ports.peer .Values.ports.http .Values.ports.external -}}
 {{- if ne (len (uniq $ports)) 4 -}}
 {{- fail "ports: all port numbers must be different" -}}

@@ -68,7 +68,7 @@ $(POD_NAME).{{ include "ottla.headless" . }}.{{ .Release.Namespace }}.svc.{{ .Va
 
 {{- define "ottla.listeners" -}}
 {{- $host := include "ottla.listenHost" . -}}
-PLAINTEXT://{{ $host }}:{{ .Values.ports.kafka }},CONTROLLER://{{ $host }}:{{ .Values.ports.peer }}
+{{ include "ottla.insideListener" . }}://{{ $host }}:{{ .Values.ports.kafka }},CONTROLLER://{{ $host }}:{{ .Values.ports.peer }}
 {{- if .Values.external.enabled }},EXTERNAL://{{ $host }}:{{ .Values.ports.external }}{{ end -}}
 {{- end -}}
 

@@ -7,8 +7,12 @@ metadata:
 data:
   server.properties: |
     # Settings shared by all nodes. Per-node settings come from the environment and the init container.
-    {{- range $name := keys .Values.config | sortAlpha }}
-    {{- $value := index $.Values.config $name }}
+    {{- $settings := .Values.config }}
+    {{- if .Values.security.enabled }}
+    {{- $settings = mergeOverwrite (include "ottla.securityDefaults" . | fromYaml) $settings (include "ottla.securitySettings" . | fromYaml) }}
+    {{- end }}
+    {{- range $name := keys $settings | sortAlpha }}
+    {{- $value := index $settings $name }}
     {{- /* Helm parses integers as floats, which would be printed as 1e+06. */}}
     {{- if kindIs "float64" $value }}{{- if eq $value (floor $value) }}{{- $value = printf "%.0f" $value }}{{- end }}{{- end }}
     {{ $name }}={{ $value | toString | replace "\\" "\\\\" | replace "\n" "\\n" }}

@@ -18,4 +18,14 @@ spec:
     - port: http
       path: /metrics
       interval: {{ .Values.metrics.serviceMonitor.interval }}
+      {{- if .Values.security.enabled }}
+      scheme: https
+      tlsConfig:
+        ca:
+          secret: { name: {{ include "ottla.tlsSecret" . }}, key: ca.crt }
+        # Prometheus connects by address. All nodes have the same certificate.
+        serverName: {{ include "ottla.hostOf" (dict "root" . "node" 0) }}
+      authorization:
+        credentials: { name: {{ include "ottla.adminSecret" . }}, key: metrics-token }
+      {{- end }}
 {{- end }}

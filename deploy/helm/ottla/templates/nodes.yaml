@@ -6,6 +6,11 @@ metadata:
   labels:
     {{- include "ottla.labels" . | nindent 4 }}
     app.kubernetes.io/component: node
+  {{- if .Values.security.enabled }}
+  annotations:
+    # Lets an upgrade notice that security.enabled has changed.
+    ottla/security: "true"
+  {{- end }}
 spec:
   replicas: {{ .Values.replicas }}
   serviceName: {{ include "ottla.headless" . }}
@@ -41,6 +46,9 @@ spec:
         prometheus.io/scrape: "true"
         prometheus.io/port: {{ .Values.ports.http | quote }}
         prometheus.io/path: /metrics
+        {{- if .Values.security.enabled }}
+        prometheus.io/scheme: https
+        {{- end }}
         {{- end }}
         {{- with .Values.podAnnotations }}
         {{- toYaml . | nindent 8 }}
@@ -115,6 +123,12 @@ spec:
               value: /etc/ottla/server.properties
             - name: SETTINGS
               value: /mnt/shared/config/server.properties
+            {{- if .Values.security.enabled }}
+            - name: ADMIN_SECRET
+              value: /var/run/ottla/admin
+            - name: CA_FILE
+              value: /var/run/ottla/tls/ca.crt
+            {{- end }}
             {{- if eq .Values.rack.source "node" }}
             - name: RACK_LABEL
               value: {{ .Values.rack.label | quote }}
@@ -132,7 +146,7 @@ spec:
             - name: POD_NAME
               valueFrom: { fieldRef: { fieldPath: metadata.name } }
             - name: INSIDE_LISTENER
-              value: PLAINTEXT://{{ include "ottla.ownHost" . }}:{{ .Values.ports.kafka }}
+              value: {{ include "ottla.insideListener" . }}://{{ include "ottla.ownHost" . }}:{{ .Values.ports.kafka }}
             - name: EXTERNAL_HOSTS
               value: {{ join "," .Values.external.hosts | quote }}
             - name: MACHINE_ADDRESS
@@ -153,6 +167,9 @@ spec:
           volumeMounts:
             - { name: config, mountPath: /etc/ottla, readOnly: true }
             - { name: shared, mountPath: /mnt/shared/config }
+            {{- if .Values.security.enabled }}
+            - { name: admin, mountPath: /var/run/ottla/admin, readOnly: true }
+            {{- end }}
             {{- if eq .Values.rack.source "node" }}
             - { name: token, mountPath: /var/run/secrets/kubernetes.io/serviceaccount, readOnly: true }
             {{- end }}
@@ -180,10 +197,10 @@ spec:
               value: {{ include "ottla.listeners" . }}
             {{- if not .Values.external.enabled }}
             - name: KAFKA_ADVERTISED_LISTENERS
-              value: PLAINTEXT://{{ include "ottla.ownHost" . }}:{{ .Values.ports.kafka }}
+              value: {{ include "ottla.insideListener" . }}://{{ include "ottla.ownHost" . }}:{{ .Values.ports.kafka }}
             {{- end }}
             - name: KAFKA_LISTENER_SECURITY_PROTOCOL_MAP
-              value: PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT{{ if .Values.external.enabled }},EXTERNAL:PLAINTEXT{{ end }}
+              value: {{ include "ottla.protocols" . }}
             - name: KAFKA_CONTROLLER_LISTENER_NAMES
               value: CONTROLLER
             - name: KAFKA_OTTLA_PEER_ADVERTISED_LISTENER
@@ -200,6 +217,17 @@ spec:
             # For the command line in the pod: kubectl exec ... -- ottla cluster status
             - name: KAFKA_BOOTSTRAP
               value: {{ include "ottla.fullname" . }}.{{ .Release.Namespace }}.svc.{{ .Values.clusterDomain }}:{{ .Values.ports.kafka }}
+            {{- if .Values.security.enabled }}
+            - name: OTTLA_COMMAND_CONFIG
+              value: /mnt/shared/config/client.properties
+            # For the preStop hook. All nodes have the same certificate, so one name verifies any of them.
+            - name: METRICS_TOKEN_FILE
+              value: /mnt/shared/config/metrics-token
+            - name: METRICS_CA_FILE
+              value: /var/run/ottla/tls/ca.crt
+            - name: METRICS_SERVER_NAME
+              value: {{ include "ottla.hostOf" (dict "root" . "node" 0) }}
+            {{- end }}
             {{- with .Values.extraEnv }}
             {{- toYaml . | nindent 12 }}
             {{- end }}
@@ -221,7 +249,7 @@ spec:
                   - /etc/ottla/before-stop.mjs
                   - {{ .Values.shutdown.waitSeconds | quote }}
                   # This name resolves to all nodes.
-                  - http://{{ include "ottla.headless" . }}.{{ .Release.Namespace }}.svc.{{ .Values.clusterDomain }}:{{ .Values.ports.http }}/metrics
+                  - {{ ternary "https" "http" .Values.security.enabled }}://{{ include "ottla.headless" . }}.{{ .Release.Namespace }}.svc.{{ .Values.clusterDomain }}:{{ .Values.ports.http }}/metrics
           resources:
             {{- toYaml .Values.resources | nindent 12 }}
           securityContext:
@@ -231,12 +259,24 @@ spec:
             - { name: shared, mountPath: /mnt/shared/config, readOnly: true }
             - { name: config, mountPath: /etc/ottla, readOnly: true }
             - { name: tmp, mountPath: /tmp }
+            {{- if .Values.security.enabled }}
+            # Whole folders: Kubernetes does not update a file that is mounted with subPath.
+            - { name: tls, mountPath: /var/run/ottla/tls, readOnly: true }
+            - { name: admin, mountPath: /var/run/ottla/admin, readOnly: true }
+            {{- end }}
       volumes:
         - name: config
           configMap:
             name: {{ include "ottla.fullname" . }}-config
         - name: shared
-          emptyDir: { sizeLimit: 1Mi }
+          emptyDir: { sizeLimit: 1Mi{{ if .Values.security.enabled }}, medium: Memory{{ end }} }
+        {{- if .Values.security.enabled }}
+        # Mode 0440: the pod reads them through its fsGroup.
+        - name: tls
+          secret: { secretName: {{ include "ottla.tlsSecret" . }}, defaultMode: 288 }
+        - name: admin
+          secret: { secretName: {{ include "ottla.adminSecret" . }}, defaultMode: 288 }
+        {{- end }}
         - name: tmp
           emptyDir: { sizeLimit: 256Mi }
         {{- if eq .Values.rack.source "node" }}

@@ -1,0 +1,18 @@
+# Secures the cluster in compose.yaml with TLS, logins and ACLs:
+#
+#   npx ottla security init deploy/secrets
+#   docker compose -f deploy/compose.yaml -f deploy/compose.secure.yaml up -d --build
+#
+# The nodes read their certificate and security settings from the mounted folder. See docs/operate/security/deploy.md.
+x-secured: &secured
+  environment:
+    KAFKA_LISTENER_SECURITY_PROTOCOL_MAP: INSIDE:SASL_SSL,OUTSIDE:SASL_SSL,CONTROLLER:SSL
+    # The command line in the containers logs in as the admin.
+    OTTLA_COMMAND_CONFIG: /mnt/shared/config/client.properties
+  volumes:
+    - ${OTTLA_SECRETS:-./secrets}/node:/mnt/shared/config:ro
+
+services:
+  ottla-1: *secured
+  ottla-2: *secured
+  ottla-3: *secured
