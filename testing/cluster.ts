@@ -1,4 +1,6 @@
 // adapter: a cluster of brokers inside a test's process, with clients that are closed together with it.
+import { createHmac } from "node:crypto";
+import { FormatError } from "../base/formats/format-error.ts";
 import { hasBrokerCode } from "../client/errors.ts";
 import {
   Admin,
@@ -12,9 +14,11 @@ import {
   type ProducerOptions,
   type RawTopic,
 } from "../client/index.ts";
+import { roleAcls } from "../client/operations/access/roles.ts";
 import { ClusterError, type ClusterOptions, type LogLine } from "../services/embedded/cluster-options.ts";
 import type { EmbeddedBroker } from "../services/embedded/embedded-broker.ts";
 import { EmbeddedCluster } from "../services/embedded/embedded-cluster.ts";
+import { adminName } from "../services/security/secure-settings.ts";
 
 /** Shorter than in production, because tests pause and isolate brokers. */
 const clientTimings = { requestTimeoutMs: 2_000, connectTimeoutMs: 1_000, retryBackoffMs: 20 };
@@ -24,6 +28,13 @@ const heartbeatIntervalMs = 50;
 const producerCloseMs = 1_000;
 
 type WithoutBootstrap<T> = Omit<T, "bootstrap">;
+
+/** The options with which a client reaches a cluster. Only a secure cluster has `ssl` and `sasl`. */
+export interface ClusterConnection {
+  readonly bootstrap: string;
+  readonly ssl?: { readonly ca: string };
+  readonly sasl?: { readonly mechanism: "scram-sha-512"; readonly username: string; readonly password: string };
+}
 
 /**
  * A real cluster inside the test process, with its data in memory by default. Start it with `Cluster.start`.
@@ -58,6 +69,51 @@ export class Cluster implements AsyncDisposable {
   /** The addresses of all brokers, "host:port,host:port": `bootstrap.servers` for any Kafka client. */
   get bootstrap(): string {
     return this.#inner.bootstrap;
+  }
+
+  /**
+   * The options for a client that you create yourself. In a secure cluster, they log in as the super user
+   * `admin`.
+   *
+   * @example
+   * const producer = new Producer({ ...cluster.connection, acks: "all" });
+   */
+  get connection(): ClusterConnection {
+    const { security, bootstrap } = this.#inner;
+    return security === null ? { bootstrap } : this.#connectionAs(adminName, security.adminPassword);
+  }
+
+  #connectionAs(username: string, password: string): Required<ClusterConnection> {
+    const { security, bootstrap } = this.#inner;
+    return { bootstrap, ssl: { ca: security!.ca }, sasl: { mechanism: "scram-sha-512", username, password } };
+  }
+
+  /**
+   * Creates a user with the ACLs of these roles, as `ottla user add` does, and waits until all brokers know
+   * them. Resolves with the options that log in as that user. Rejects with `ClusterError` WRONG_STATE unless
+   * the cluster is secure, or INVALID_OPTION for a malformed role.
+   *
+   * @example
+   * const shop = await cluster.addUser("shop", { roles: ["producer:orders"] });
+   * await cluster.producer(shop).send({ topic: "orders", value: "a suit" });
+   */
+  async addUser(
+    name: string,
+    { roles = [] }: { readonly roles?: readonly string[] } = {},
+  ): Promise<Required<ClusterConnection>> {
+    const { security } = this.#requireRunning();
+    if (security === null)
+      throw new ClusterError("WRONG_STATE", "addUser: start the cluster with { secure: true }");
+    if (name === adminName)
+      throw new ClusterError("INVALID_OPTION", `addUser: "${name}" already exists; use cluster.connection`);
+    const acls = aclsOf(name, roles);
+    // The same for each call, so that adding roles to a user does not lock its clients out.
+    const password = createHmac("sha256", security.adminPassword).update(name).digest("hex");
+    this.#admin ??= this.admin();
+    await this.#admin.alterUsers([{ name, password }]);
+    if (acls.length > 0) await this.#admin.createAcls(acls);
+    await this.#inner.waitForMetadata("addUser");
+    return this.#connectionAs(name, password);
   }
 
   get clusterId(): string {
@@ -147,7 +203,7 @@ export class Cluster implements AsyncDisposable {
     const { requestTimeoutMs, ...timings } = clientTimings;
     // `requestTimeoutMs` must not be larger than a delivery timeout that the test chose.
     const defaults = options.deliveryTimeoutMs === undefined ? clientTimings : timings;
-    const producer = new Producer({ ...defaults, ...options, bootstrap: this.#requireRunning().bootstrap });
+    const producer = new Producer({ ...defaults, ...this.#connect(options) });
     this.#closeClients.add(() => producer.close({ timeoutMs: producerCloseMs }));
     return producer;
   }
@@ -167,8 +223,7 @@ export class Cluster implements AsyncDisposable {
     const given = {
       ...clientTimings,
       ...heartbeats,
-      ...options,
-      bootstrap: this.#requireRunning().bootstrap,
+      ...this.#connect(options),
     };
     const consumer = new Consumer<T>(given as ConsumerOptions<T>);
     this.#closeClients.add(() => consumer.close());
@@ -182,7 +237,7 @@ export class Cluster implements AsyncDisposable {
    * `retryBackoffMs` 20.
    */
   admin(options: WithoutBootstrap<AdminOptions> = {}): Admin {
-    const admin = new Admin({ ...clientTimings, ...options, bootstrap: this.#requireRunning().bootstrap });
+    const admin = new Admin({ ...clientTimings, ...this.#connect(options) });
     this.#closeClients.add(() => admin.close());
     return admin;
   }
@@ -207,8 +262,24 @@ export class Cluster implements AsyncDisposable {
     if (failures.length > 0) throw new ClusterError("HALTED", failures.join("; "));
   }
 
+  /** The options may name another login, but not another cluster. */
+  #connect<T extends object>(options: T): T & ClusterConnection {
+    return { ...this.connection, ...options, bootstrap: this.#requireRunning().bootstrap };
+  }
+
   #requireRunning(): EmbeddedCluster {
     if (this.#stopping === null) return this.#inner;
     throw new ClusterError("WRONG_STATE", "the cluster was stopped; start a new one");
+  }
+}
+
+function aclsOf(name: string, roles: readonly string[]): ReturnType<typeof roleAcls> {
+  if (!Array.isArray(roles))
+    throw new ClusterError("INVALID_OPTION", 'addUser: roles should be a list, such as ["producer:orders"]');
+  try {
+    return roles.flatMap((role) => roleAcls(`User:${name}`, role));
+  } catch (error) {
+    if (!(error instanceof FormatError)) throw error;
+    throw new ClusterError("INVALID_OPTION", `addUser: ${error.message}`, { cause: error });
   }
 }

@@ -96,3 +96,15 @@ function unescaped(text: string, line: number): string {
     );
   });
 }
+
+/** The text of a file that `parseProperties` and Java read back. Names must not need escapes. */
+export function formatProperties(properties: Readonly<Record<string, string>>): string {
+  // Java reads the file as Latin-1, so everything beyond ASCII is escaped.
+  const escaped = (value: string): string =>
+    value
+      .replaceAll("\\", "\\\\")
+      .replaceAll(/[^ -~]|^ | $/g, (one) => `\\u${one.charCodeAt(0).toString(16).padStart(4, "0")}`);
+  return Object.entries(properties)
+    .map(([name, value]) => `${name}=${escaped(value)}\n`)
+    .join("");
+}

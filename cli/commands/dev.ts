@@ -1,7 +1,9 @@
 // adapter: `ottla dev` runs a cluster on this machine, one process per broker, until SIGINT, SIGTERM or
 // SIGHUP. `ottla chaos` kills, pauses and starts its brokers. `ottla demo` shows a failover in a minute.
+import { dirname } from "node:path";
 import { setTimeout } from "node:timers/promises";
 import { Argument, type Command } from "commander";
+import { typedCommand } from "../../base/shell-command.ts";
 import { ClusterFolder, signalBroker, startBroker } from "../launch/cluster-folder.ts";
 import { DevCluster } from "../launch/dev-cluster.ts";
 import { EndSignals } from "../launch/end-signals.ts";
@@ -20,6 +22,7 @@ interface DevOptions {
   port: number;
   set?: Record<string, string>;
   restart?: boolean;
+  secure?: boolean;
 }
 
 export function addDevCommand(program: Command): void {
@@ -43,6 +46,7 @@ export function addDevCommand(program: Command): void {
     )
     .option("--set <name=value>", "a broker setting, for all brokers; may be repeated", configSetting)
     .option("--restart", "restart brokers that exit")
+    .option("--secure", "require TLS and a login, deny by default, and write the admin's client settings")
     .action(runDev);
 }
 
@@ -58,6 +62,7 @@ async function runDev(options: DevOptions): Promise<void> {
     firstPort: options.port,
     settings: options.set ?? {},
     restart: options.restart ?? false,
+    secure: options.secure ?? false,
   });
   const isOver = new AbortController();
   progress(`data and logs are in ${cluster.folder.path}`);
@@ -110,11 +115,15 @@ function announce(cluster: DevCluster, tookMs: number): void {
 }
 
 /** Commands for a second terminal, with the address of this cluster if it is not the default. */
-function nextSteps({ brokers }: DevCluster): string {
+function nextSteps({ brokers, commandConfig }: DevCluster): string {
   const address = brokers[0]!.kafka;
   const usual = `${devDefaults.host}:${devDefaults.firstPort}`;
   return [
+    ...(commandConfig === null
+      ? []
+      : [`Clients need TLS and a login. The admin's settings are in ${dirname(commandConfig)}.`]),
     "To try it, type in another terminal:",
+    ...(commandConfig === null ? [] : [`  export OTTLA_COMMAND_CONFIG=${typedCommand([commandConfig])}`]),
     ...(address === usual ? [] : [`  export KAFKA_BOOTSTRAP=${address}`]),
     `  ${ottlaCommand("topic create greetings --partitions 6")}`,
     `  echo hello | ${ottlaCommand("produce greetings")}`,

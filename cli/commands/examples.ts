@@ -2,7 +2,7 @@
 // --data cluster`, with a topic `orders` and a group `billing`. A test parses each of them.
 
 export const examples: Readonly<Record<string, readonly string[]>> = {
-  dev: ["ottla dev", "ottla dev --brokers 1 --data cluster --set num.partitions=6"],
+  dev: ["ottla dev", "ottla dev --secure", "ottla dev --brokers 1 --data cluster --set num.partitions=6"],
   start: ["ottla start --config cluster/broker-1/server.properties"],
   container: ["CLUSTER_ID=test KAFKA_NODE_ID=1 ottla container --data /tmp/ottla"],
   demo: ["ottla demo", "ottla demo streams", "ottla demo --input orders.csv"],
@@ -52,6 +52,11 @@ export const examples: Readonly<Record<string, readonly string[]>> = {
     "ottla quota set user:billing client:export consumer_byte_rate=2M",
   ],
   "quota delete": ["ottla quota delete user:billing consumer_byte_rate"],
+  "security init": [
+    "ottla security init deploy/secrets",
+    "ottla security init secrets --for helm --release events --namespace streams",
+    "ottla security init secrets --for machines --host a.example.org,b.example.org,c.example.org",
+  ],
   "security check": ["ottla security check", "ottla security check --expiry-days 14 --json"],
 
   produce: [

@@ -29,6 +29,8 @@ export interface ClusterFile {
   /** False until every broker's folder is formatted, so that an interrupted first start can continue. */
   formatted: boolean;
   brokers: BrokerEntry[];
+  /** Only in a cluster of `ottla dev --secure`: the admin's client.properties. */
+  commandConfig?: string;
 }
 
 export class ClusterFolder {
@@ -104,6 +106,15 @@ export function readCluster(path: string): ClusterFile {
   const file = folder.read();
   if (file !== null) return file;
   throw new UsageError(`${folder.path} has no cluster.json; name the folder given to ottla dev with --data`);
+}
+
+/** A command's flags for the cluster in this folder: its addresses and, unless one is given, its login. */
+export function flagsForCluster<Flags extends { commandConfig?: string }>(
+  path: string,
+  flags: Flags,
+): Flags & { bootstrap: string } {
+  const { bootstrap, commandConfig } = readCluster(path);
+  return { ...(commandConfig === undefined ? {} : { commandConfig }), ...flags, bootstrap };
 }
 
 export function findBroker(path: string, id: number): BrokerEntry {

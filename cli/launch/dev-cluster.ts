@@ -13,7 +13,7 @@ import { formatLogDirectory } from "../../services/format.ts";
 import { type CommandConnection, connectionOf } from "../commands/connection.ts";
 import { ClusterFailure, UsageError } from "../usage-error.ts";
 import { BrokerProcess, isProcessAlive, notReady } from "./broker-process.ts";
-import { type BrokerEntry, type ClusterFile, ClusterFolder } from "./cluster-folder.ts";
+import { type BrokerEntry, type ClusterFile, ClusterFolder, flagsForCluster } from "./cluster-folder.ts";
 import { portsOf } from "./ports.ts";
 
 const host = "127.0.0.1";
@@ -42,6 +42,8 @@ export interface DevClusterOptions {
   isApart?: boolean;
   /** Start a broker again when it dies. */
   restart?: boolean;
+  /** TLS, logins and ACLs. A folder that was once started this way stays secure. */
+  secure?: boolean;
 }
 
 export class DevCluster {
@@ -52,6 +54,7 @@ export class DevCluster {
   #file: ClusterFile;
   #options: DevClusterOptions;
   #stopped: Promise<void> | null = null;
+  #secureSettings: Readonly<Record<string, string>> = {};
   #watch: NodeJS.Timeout | null = null;
 
   private constructor(folder: ClusterFolder, file: ClusterFile, options: DevClusterOptions) {
@@ -65,7 +68,7 @@ export class DevCluster {
     const { path } = options;
     const known = typeof path === "string" ? new ClusterFolder(path) : null;
     const existing = known?.read() ?? null;
-    if (known !== null) checkExisting(known, existing, options.brokers);
+    if (known !== null) checkExisting(known, existing, options);
     const ids = Array.from({ length: options.brokers }, (_, index) => index + 1);
     const wanted = ids.flatMap((id) => Object.values(portsOf(options.firstPort, id)));
     const used = await portsInUse(host, wanted);
@@ -80,6 +83,7 @@ export class DevCluster {
     const cluster = new DevCluster(folder, file, options);
     if (known === null) process.once("exit", cluster.#remove);
     try {
+      if (options.secure || file.commandConfig !== undefined) await cluster.#secure();
       if (!file.formatted) await format(folder, file);
       cluster.#writeProperties();
       for (const id of ids) cluster.startBroker(id);
@@ -95,9 +99,14 @@ export class DevCluster {
     return this.#file.bootstrap;
   }
 
+  /** The admin's client.properties; null unless the cluster is secure. */
+  get commandConfig(): string | null {
+    return this.#file.commandConfig ?? null;
+  }
+
   /** For the clients of a command that has started this cluster itself, and so has no connection flags. */
   get connection(): CommandConnection {
-    return connectionOf({ bootstrap: this.bootstrap });
+    return connectionOf(flagsForCluster(this.folder.path, {}));
   }
 
   get brokers(): readonly BrokerEntry[] {
@@ -231,6 +240,13 @@ export class DevCluster {
     }
   }
 
+  async #secure(): Promise<void> {
+    const { secureDevCluster } = await import("../setup/dev-security.ts");
+    const { settings, commandConfig } = await secureDevCluster(this.folder.path, this.bootstrap);
+    this.#secureSettings = settings;
+    this.#file.commandConfig = commandConfig;
+  }
+
   #writeProperties(): void {
     const voters = this.#file.brokers.map((broker) => `${broker.id}@${broker.peer}:${broker.directoryId}`);
     for (const broker of this.#file.brokers) {
@@ -239,10 +255,11 @@ export class DevCluster {
         "node.id": String(broker.id),
         "cluster.id": this.#file.clusterId,
         "controller.quorum.voters": voters.join(","),
-        listeners: `PLAINTEXT://${broker.kafka}`,
+        listeners: `${this.commandConfig === null ? "PLAINTEXT" : "SASL_SSL"}://${broker.kafka}`,
         "ottla.peer.listener": broker.peer,
         "ottla.http.listener": broker.http,
         "log.dirs": this.folder.dataPath(broker.id),
+        ...this.#secureSettings,
         ...this.#options.settings,
         ...this.#options.settingsOf?.(broker, this.#file.brokers),
       });
@@ -254,8 +271,14 @@ function makeTemporary({ temporary, within = tmpdir() }: TemporaryPath): string 
   return mkdtempSync(join(within, temporary));
 }
 
-function checkExisting(folder: ClusterFolder, existing: ClusterFile | null, brokers: number): void {
+function checkExisting(folder: ClusterFolder, existing: ClusterFile | null, { brokers, secure }: DevClusterOptions): void {
   if (existing === null) return;
+  // Its metadata version may be too low for users, and without a user nobody could raise it.
+  if (secure && existing.commandConfig === undefined) {
+    throw new UsageError(
+      `${folder.path} holds a cluster that was created without --secure; use another --data folder`,
+    );
+  }
   if (existing.brokers.length !== brokers) {
     throw new UsageError(
       `${folder.path} holds a cluster of ${existing.brokers.length} brokers, but ${brokers} were ` +

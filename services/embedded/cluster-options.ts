@@ -23,6 +23,11 @@ export interface ClusterOptions {
   readonly data?: "memory" | "disk";
   /** The number of log directories of each broker; default 1. */
   readonly logDirs?: number;
+  /**
+   * If true, clients need TLS and a login, and everything that no ACL allows is denied. The cluster's own
+   * clients log in as a super user.
+   */
+  readonly secure?: boolean;
   /** Settings for all brokers. */
   readonly settings?: Settings;
   /** Settings for individual brokers, by id. They override `settings`. */
@@ -87,6 +92,7 @@ export function planCluster(options: ClusterOptions): ClusterPlan {
     controllers: 0,
     data: "memory",
     logDirs: 1,
+    secure: false,
     settings: {},
     brokerSettings: {},
     timeoutMs: 15_000,
@@ -107,6 +113,7 @@ export function planCluster(options: ClusterOptions): ClusterPlan {
   const controllers = options.controllers ?? mostVoters(brokers);
   wholeNumber("controllers", controllers, brokers);
   if (data !== "memory" && data !== "disk") fail(`data is ${quote(data)}; it should be "memory" or "disk"`);
+  if (typeof plan.secure !== "boolean") fail(`secure is ${quote(plan.secure)}; it should be true or false`);
   for (const [name, value] of Object.entries(plan.brokerSettings)) {
     const id = Number(name);
     if (!Number.isInteger(id) || id < 1 || id > brokers) {
@@ -147,7 +154,7 @@ export function configOfBroker(plan: ClusterPlan, setup: BrokerSetup): NodeConfi
     "node.id": id,
     "cluster.id": setup.clusterId,
     "process.roles": id <= plan.controllers ? "broker,controller" : "broker",
-    listeners: `PLAINTEXT://${host}:${port}`,
+    listeners: `${plan.secure ? "SASL_SSL" : "PLAINTEXT"}://${host}:${port}`,
     "controller.quorum.voters": voters.join(","),
     "ottla.peer.listener": `${machineName(id)}:1`,
     "log.dirs": setup.logDirs.join(","),

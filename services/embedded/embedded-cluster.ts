@@ -27,6 +27,7 @@ import {
   machineName,
   planCluster,
 } from "./cluster-options.ts";
+import type { ClusterSecurity } from "./cluster-security.ts";
 import { EmbeddedBroker } from "./embedded-broker.ts";
 import { LocalNetwork } from "./local-links.ts";
 
@@ -37,6 +38,8 @@ export class EmbeddedCluster {
   readonly clusterId: string;
   /** In the order of their ids, from 1. */
   readonly brokers: readonly EmbeddedBroker[];
+  /** Null unless the cluster is secure. */
+  readonly security: ClusterSecurity | null;
   readonly #plan: ClusterPlan;
   readonly #machines: readonly BrokerMachine[];
   readonly #environment: ClusterEnvironment;
@@ -44,7 +47,8 @@ export class EmbeddedCluster {
   readonly #folder: TemporaryFolder | null;
   #stopping: Promise<void> | null = null;
 
-  private constructor(plan: ClusterPlan) {
+  private constructor(plan: ClusterPlan, security: ClusterSecurity | null) {
+    this.security = security;
     this.#plan = plan;
     this.#environment = realEnvironment();
     const { random, clock, links } = this.#environment;
@@ -82,7 +86,12 @@ export class EmbeddedCluster {
    * the reasons. Leaves nothing behind when it fails.
    */
   static async start(options: ClusterOptions = {}): Promise<EmbeddedCluster> {
-    const cluster = new EmbeddedCluster(planCluster(options));
+    const plan = planCluster(options);
+    const security = plan.secure
+      ? await (await import("./cluster-security.ts")).createClusterSecurity(host)
+      : null;
+    const settings = { ...security?.settings, ...plan.settings };
+    const cluster = new EmbeddedCluster({ ...plan, settings }, security);
     try {
       await Promise.all(cluster.#machines.map((machine) => machine.start()));
       await cluster.waitForReady();
@@ -156,6 +165,7 @@ export class EmbeddedCluster {
    * sync. Throws ClusterError NOT_READY with the reasons, or HALTED when a broker stopped itself.
    */
   async waitForReady(options: { readonly timeoutMs?: number } = {}): Promise<void> {
+    if (this.#plan.secure) await this.waitForMetadata("waitForReady", options.timeoutMs);
     await this.#waitUntil("waitForReady", options.timeoutMs, () =>
       whyUnsettled(
         this.#machines.map(({ id, node }) => ({
@@ -177,6 +187,17 @@ export class EmbeddedCluster {
         .map(({ id }) => `broker ${id} does not know it`),
     );
     await this.waitForReady(options);
+  }
+
+  /** Waits until all reachable brokers have the metadata that any of them has now. */
+  async waitForMetadata(what: string, timeoutMs?: number): Promise<void> {
+    const reachable = () => this.#machines.filter(({ id }) => this.brokers[id - 1]!.takesPart);
+    const end = Math.max(0, ...reachable().map(({ node }) => node?.image.end ?? 0));
+    await this.#waitUntil(what, timeoutMs, () =>
+      reachable()
+        .filter(({ node }) => (node?.image.end ?? 0) < end)
+        .map(({ id }) => `broker ${id} lacks the latest users and ACLs`),
+    );
   }
 
   /** Stops all brokers immediately and deletes their data. No timers, sockets or files are left behind. */
