@@ -2,12 +2,13 @@
 import { isIP } from "node:net";
 import { type Command, InvalidArgumentError, Option } from "commander";
 import { print, printJson } from "../output/print.ts";
-import { type Target, targetKinds } from "../setup/targets.ts";
+import { type CaStep, caSteps, type Target, targetKinds } from "../setup/targets.ts";
 import { wholeNumber } from "./options.ts";
 
 interface InitOptions extends Partial<Omit<Target, "hosts">> {
   host?: string[];
   days: number;
+  replaceCa?: CaStep;
   json?: boolean;
 }
 
@@ -25,6 +26,7 @@ export function addInitCommand(security: Command): void {
     .option("--namespace <name>", "with --for helm: its namespace (default: default)", kubernetesName)
     .option("--cluster-domain <name>", "with --for helm: the DNS domain (default: cluster.local)", domain)
     .option("--days <n>", "how long the nodes' certificate is valid", wholeNumber(1, 3_000), 365)
+    .addOption(new Option("--replace-ca <step>", "take the next step to a new CA").choices(caSteps))
     .option("--json", "print the output as JSON")
     .action(run);
 }
@@ -51,9 +53,9 @@ function domain(text: string): string {
   throw new InvalidArgumentError("it should be a domain such as cluster.local.");
 }
 
-async function run(path: string, { host = [], days, json, ...given }: InitOptions): Promise<void> {
+async function run(path: string, { host = [], days, replaceCa, json, ...given }: InitOptions): Promise<void> {
   const { initSecurity } = await import("../setup/init.ts");
-  const { next, ...result } = await initSecurity(path, { ...given, hosts: host }, days);
+  const { next, ...result } = await initSecurity(path, { ...given, hosts: host }, { days, caStep: replaceCa });
   if (json) return printJson(result);
   const what = result.isRenewal ? "a new node certificate" : "a CA, a node certificate and an admin login";
   print(`wrote ${what} to ${result.folder}`);

@@ -10,6 +10,7 @@ import { javaProperties, kubernetesSecret, nodeSettings } from "./file-texts.ts"
 import { type Secrets, SecretsFolder } from "./secrets-folder.ts";
 import {
   bootstrapOf,
+  type CaStep,
   certificateHosts,
   helmFullName,
   helmRelease,
@@ -20,6 +21,12 @@ import {
 
 /** Where a node finds the contents of node/. The image reads server.properties from the first. */
 const nodePaths = { compose: "/mnt/shared/config", machines: "/etc/ottla/security" };
+
+const afterCaStep: Readonly<Record<CaStep, string>> = {
+  trust: "Give every client the new ca.pem. Once all nodes and clients have it, run --replace-ca sign.",
+  sign: "Once all nodes have the new certificate, run --replace-ca finish.",
+  finish: "Give every client the new ca.pem, which no longer holds the old CA.",
+};
 
 export interface InitResult {
   readonly folder: string;
@@ -32,18 +39,21 @@ export interface InitResult {
 }
 
 /** Throws UsageError. */
-export async function initSecurity(path: string, given: Partial<Target>, days: number): Promise<InitResult> {
+export async function initSecurity(path: string, given: Partial<Target>, { days, caStep }: { days: number; caStep?: CaStep | undefined }): Promise<InitResult> {
   const before = readTarget(resolve(path));
+  if (before === null && caStep !== undefined)
+    throw new UsageError(`--replace-ca: ${resolve(path)} has no CA; name the folder of the first run`);
   const target = mergeTarget(before, given);
   const hosts = certificateHosts(target);
   const bootstrap = bootstrapOf(target);
   const folder = new SecretsFolder(path);
   const isRenewal = existsSync(folder.at("ca.pem"));
   folder.write("setup.json", `${JSON.stringify(target, null, 2)}\n`);
-  const secrets = await folder.issue({ hosts, days, bootstrap });
+  const secrets = await folder.issue({ hosts, days, bootstrap, caStep });
   if (target.for === "helm") writeHelmFiles(folder, secrets, target);
   else writeNodeFolder(folder, secrets, target.for);
   const next = nextSteps(folder, target, isRenewal);
+  if (caStep !== undefined) next.push(afterCaStep[caStep]);
   const expires = secrets.expires.toISOString();
   return { folder: folder.path, for: target.for, isRenewal, hosts, expires, next };
 }

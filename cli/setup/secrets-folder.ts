@@ -1,21 +1,30 @@
 // adapter: a folder with a cluster's CA, its nodes' certificate, the admin's password and ready settings for
 // clients. The CA and the password are created once and then kept. Each file is replaced atomically, so a
 // run that was interrupted can be repeated, and a running node never reads half a certificate.
-import { randomBytes, X509Certificate } from "node:crypto";
+import { createPrivateKey, randomBytes, X509Certificate } from "node:crypto";
 import { chmodSync, existsSync, mkdirSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { createAuthority, issueCertificate, type KeyPair } from "../../base/real/tls/authority.ts";
 import { nodeCommonName } from "../../services/security/secure-settings.ts";
 import { UsageError } from "../usage-error.ts";
 import { clientJson, javaProperties, kcatProperties } from "./file-texts.ts";
+import type { CaStep } from "./targets.ts";
 
 const authorityDays = 3_650;
-const dayMs = 86_400_000;
+const nextKey = "ca-next.key";
+
+interface IssueOptions {
+  readonly hosts: readonly string[];
+  readonly days: number;
+  readonly bootstrap: string;
+  readonly caStep?: CaStep | undefined;
+}
 
 export interface Secrets {
   /** The content of ca.pem, which holds two authorities while one replaces the other. */
   readonly trusted: string;
   readonly node: KeyPair;
+  /** When the certificate or its CA expires. */
   readonly expires: Date;
   readonly password: string;
 }
@@ -51,53 +60,89 @@ export class SecretsFolder {
   }
 
   /** Issues a new certificate for the nodes, and writes the clients' files. Throws UsageError. */
-  async issue(options: { hosts: readonly string[]; days: number; bootstrap: string }): Promise<Secrets> {
-    const { hosts, days, bootstrap } = options;
+  async issue({ hosts, days, bootstrap, caStep }: IssueOptions): Promise<Secrets> {
     this.write(".gitignore", "*\n");
-    const authority = await this.#authority(days);
+    if (caStep !== undefined) await this.#replaceAuthority(caStep);
+    const authority = await this.#authority();
+    if (expiryMs(authority) < Date.now() && caStep !== "trust") {
+      throw new UsageError(
+        `the CA in ${this.at("ca.key")} has expired; replace it with ottla security init --replace-ca`,
+      );
+    }
     const password = this.secret("admin.password");
     const node = await issueCertificate(authority, { commonName: nodeCommonName, hosts, days });
     const login = { bootstrap, caFile: this.at("ca.pem"), password };
     this.write("client.properties", javaProperties(login));
     this.write("client.json", clientJson(login));
     this.write("kcat.conf", kcatProperties(login));
-    const expires = new X509Certificate(node.certificate).validToDate;
+    const expires = new Date(Math.min(expiryMs(node), expiryMs(authority)));
     return { trusted: this.#read("ca.pem"), node, expires, password };
   }
 
-  /** ca.key also holds the certificate, so that the pair is written, and can be replaced, in one step. */
-  async #authority(days: number): Promise<KeyPair> {
+  /** ca.key also holds the certificate, so that the pair is written and replaced in one step. */
+  async #authority(): Promise<KeyPair> {
     const [keyFile, trustFile] = [this.at("ca.key"), this.at("ca.pem")];
     if (!existsSync(keyFile)) {
       if (existsSync(trustFile))
         throw new UsageError(`${keyFile} is missing; put it back, because it signs the nodes' certificate`);
-      // A name of its own, so that an error tells an old CA from its replacement.
-      const commonName = `Ottla CA ${randomBytes(4).toString("hex")}`;
-      const { key, certificate } = await createAuthority({ commonName, days: authorityDays });
-      this.write("ca.key", `${key}${certificate}`);
+      await this.#createAuthority("ca.key");
     }
-    const text = this.#read("ca.key");
+    const authority = this.#readAuthority("ca.key");
+    if (!existsSync(trustFile)) this.write("ca.pem", authority.certificate, 0o644);
+    if (this.#isTrusted(authority)) return authority;
+    throw new UsageError(`${trustFile} lacks the certificate in ca.key, so nobody would trust the nodes`);
+  }
+
+  /** A step can be repeated, but not skipped: nodes and clients would stop trusting each other. */
+  async #replaceAuthority(step: CaStep): Promise<void> {
+    const current = await this.#authority();
+    const hasNext = existsSync(this.at(nextKey));
+    if (step === "trust") {
+      if (!hasNext) await this.#createAuthority(nextKey);
+      const next = this.#readAuthority(nextKey);
+      if (!this.#isTrusted(next)) this.write("ca.pem", `${this.#read("ca.pem")}\n${next.certificate}`, 0o644);
+    } else if (step === "finish") {
+      if (hasNext) throw new UsageError("the new CA does not sign yet; run --replace-ca sign first");
+      this.write("ca.pem", current.certificate, 0o644);
+    } else if (hasNext && this.#isTrusted(this.#readAuthority(nextKey))) {
+      renameSync(this.at(nextKey), this.at("ca.key"));
+    } else if (hasNext || pemBlocks(this.#read("ca.pem"), "CERTIFICATE").length === 1) {
+      throw new UsageError("nobody trusts a new CA yet; run --replace-ca trust first");
+    }
+  }
+
+  async #createAuthority(name: string): Promise<void> {
+    // A name of its own, so that an error tells a CA from its replacement.
+    const commonName = `Ottla CA ${randomBytes(4).toString("hex")}`;
+    const { key, certificate } = await createAuthority({ commonName, days: authorityDays });
+    this.write(name, `${key}${certificate}`);
+  }
+
+  #readAuthority(name: string): KeyPair {
+    const text = this.#read(name);
     const [key] = pemBlocks(text, "PRIVATE KEY");
     const [certificate] = pemBlocks(text, "CERTIFICATE");
-    if (key === undefined || certificate === undefined)
-      throw new UsageError(`${keyFile} must hold the CA's private key and its certificate, as PEM`);
-    if (!existsSync(trustFile)) this.write("ca.pem", certificate, 0o644);
-    const bare = (pem: string): string => pem.replaceAll(/\s/g, "");
-    if (!bare(this.#read("ca.pem")).includes(bare(certificate)))
-      throw new UsageError(`${trustFile} lacks the certificate in ca.key, so nobody would trust the nodes`);
-    const { validToDate } = new X509Certificate(certificate);
-    if (validToDate.getTime() < Date.now() + days * dayMs) {
-      throw new UsageError(
-        `the CA in ${keyFile} expires on ${validToDate.toISOString().slice(0, 10)}, before a certificate ` +
-          `for ${days} days would; replace the CA, or ask for fewer days`,
-      );
+    try {
+      if (new X509Certificate(certificate!).checkPrivateKey(createPrivateKey(key!)))
+        return { key: key!, certificate: certificate! };
+    } catch {
+      // Reported below.
     }
-    return { key, certificate };
+    throw new UsageError(`${this.at(name)} is damaged: it must hold the CA's key and certificate; restore it`);
+  }
+
+  #isTrusted({ certificate }: KeyPair): boolean {
+    const bare = (pem: string): string => pem.replaceAll(/\s/g, "");
+    return bare(this.#read("ca.pem")).includes(bare(certificate));
   }
 
   #read(name: string): string {
     return readFileSync(this.at(name), "utf8");
   }
+}
+
+function expiryMs({ certificate }: KeyPair): number {
+  return new X509Certificate(certificate).validToDate.getTime();
 }
 
 function pemBlocks(text: string, label: string): string[] {

@@ -4,6 +4,10 @@ import { UsageError } from "../usage-error.ts";
 
 export const targetKinds = ["compose", "helm", "machines"] as const;
 
+/** The steps that replace a CA: trust the old and the new one, sign with the new one, drop the old one. */
+export const caSteps = ["trust", "sign", "finish"] as const;
+export type CaStep = (typeof caSteps)[number];
+
 export interface HelmRelease {
   readonly release: string;
   readonly namespace: string;

@@ -1,5 +1,6 @@
 // test: a consumer in a group that reads a topic in the background, and collects its errors.
 import { Consumer } from "../../client/index.ts";
+import type { ConnectionConfig } from "../../client/options/connection-options.ts";
 
 export class BackgroundReader {
   readonly failures: string[] = [];
@@ -9,9 +10,9 @@ export class BackgroundReader {
   readonly #topic: string;
   readonly #running: Promise<void>;
 
-  constructor({ bootstrap, topic }: { bootstrap: string; topic: string }) {
+  constructor({ topic, ...options }: ConnectionConfig & { topic: string; groupId?: string }) {
     this.#topic = topic;
-    this.#consumer = new Consumer({ bootstrap, groupId: "along", offsetReset: "earliest" });
+    this.#consumer = new Consumer({ groupId: "along", ...options, offsetReset: "earliest" });
     this.#running = this.#run();
   }
 
