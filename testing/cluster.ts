@@ -33,7 +33,11 @@ type WithoutBootstrap<T> = Omit<T, "bootstrap">;
 export interface ClusterConnection {
   readonly bootstrap: string;
   readonly ssl?: { readonly ca: string };
-  readonly sasl?: { readonly mechanism: "scram-sha-512"; readonly username: string; readonly password: string };
+  readonly sasl?: {
+    readonly mechanism: "scram-sha-512";
+    readonly username: string;
+    readonly password: string;
+  };
 }
 
 /**

@@ -32,7 +32,9 @@ describe("a secure cluster", () => {
 
   it("refuses a wrong password, and a client that does not trust its CA", async () => {
     const sasl = { ...cluster.connection.sasl!, password: "guess" };
-    await expect(cluster.admin({ sasl }).listTopics()).rejects.toMatchObject({ code: "AUTHENTICATION_FAILED" });
+    await expect(cluster.admin({ sasl }).listTopics()).rejects.toMatchObject({
+      code: "AUTHENTICATION_FAILED",
+    });
     await expect(cluster.admin({ ssl: true }).listTopics()).rejects.toMatchObject({ code: "TLS_FAILED" });
   });
 

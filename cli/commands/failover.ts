@@ -6,6 +6,7 @@ import { Interruption, interruptedCode } from "../failover/interruption.ts";
 import type { FailoverReport, FailureKind } from "../failover/report.ts";
 import { type KillChoice, killChoice } from "../failover/round.ts";
 import type { FailoverTarget } from "../failover/target.ts";
+import { flagsForCluster } from "../launch/cluster-folder.ts";
 import { checkFiles, print, printJson, progress, table, writeFiles } from "../output/print.ts";
 import { UsageError } from "../usage-error.ts";
 import { type ConnectionFlags, connectionOf, withConnection } from "./connection.ts";
@@ -68,7 +69,7 @@ async function runCommand(options: FailoverCommandOptions): Promise<void> {
       const { runFailovers } = await import("../failover/run.ts");
       const { kill: choice, rounds, rate } = options;
       const onStruck = (id: number | null): void => void (interruption.struck = id);
-      const connection = connectionOf({ ...options, bootstrap: target.bootstrap });
+      const connection = connectionOf(flagsFor(options, target));
       const run = { connection, choice, strike, rounds, rate, progress, signal, onStruck };
       const report = await runFailovers(target, run);
       if (report.rounds.length > 0) await show(report, options);
@@ -80,6 +81,12 @@ async function runCommand(options: FailoverCommandOptions): Promise<void> {
     if (error !== signal.reason) throw error;
   }
   if (signal.aborted) process.exitCode ||= interruptedCode;
+}
+
+function flagsFor(options: FailoverCommandOptions, { bootstrap }: FailoverTarget): ConnectionFlags {
+  if (options.data !== undefined) return flagsForCluster(options.data, options);
+  // A temporary cluster has no security, whatever login the environment holds for another one.
+  return options.compose === undefined ? { bootstrap } : { ...options, bootstrap };
 }
 
 function strikeOf({ pause, isolate, stop }: FailoverCommandOptions): FailureKind {

@@ -17,7 +17,9 @@ const label = "[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?";
 export function addInitCommand(security: Command): void {
   security
     .command("init")
-    .description("write a CA, the nodes' certificate and an admin login; run it again to renew the certificate")
+    .description(
+      "write a CA, the nodes' certificate and an admin login; run it again to renew the certificate",
+    )
     .argument("<dir>", "a new or empty folder, or one that this command wrote")
     .addOption(new Option("--for <target>", "where the nodes run (default: compose)").choices(targetKinds))
     .option("--host <name,...>", "add host names or IP addresses to the certificate; may be repeated", hosts)
@@ -55,7 +57,11 @@ function domain(text: string): string {
 
 async function run(path: string, { host = [], days, replaceCa, json, ...given }: InitOptions): Promise<void> {
   const { initSecurity } = await import("../setup/init.ts");
-  const { next, ...result } = await initSecurity(path, { ...given, hosts: host }, { days, caStep: replaceCa });
+  const { next, ...result } = await initSecurity(
+    path,
+    { ...given, hosts: host },
+    { days, caStep: replaceCa },
+  );
   if (json) return printJson(result);
   const what = result.isRenewal ? "a new node certificate" : "a CA, a node certificate and an admin login";
   print(`wrote ${what} to ${result.folder}`);

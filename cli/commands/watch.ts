@@ -1,7 +1,7 @@
 // adapter: `ottla watch`: a live view of a cluster on the terminal.
 
 import { type Command, InvalidArgumentError, Option } from "commander";
-import { readCluster } from "../launch/cluster-folder.ts";
+import { flagsForCluster, readCluster } from "../launch/cluster-folder.ts";
 import { UsageError } from "../usage-error.ts";
 import { type ConnectionFlags, connectionOf, withConnection } from "./connection.ts";
 import { defaultBootstrap, reachCluster } from "./options.ts";
@@ -52,12 +52,15 @@ async function run(options: WatchCommandOptions, command: Command): Promise<void
       "--bootstrap and --data cannot be combined: the folder already has the brokers' addresses",
     );
   const file = data === undefined ? null : readCluster(data);
-  const bootstrap = file?.bootstrap ?? options.bootstrap ?? (await defaultBootstrap(options));
+  const flags =
+    data === undefined
+      ? { ...options, bootstrap: options.bootstrap ?? (await defaultBootstrap(options)) }
+      : flagsForCluster(data, options);
   // The live view waits for a cluster to start; a single snapshot needs a running one.
-  if (once) await reachCluster({ ...options, bootstrap });
+  if (once) await reachCluster(flags);
   const { watch } = await import("../watch/run.ts");
   await watch({
-    connection: connectionOf({ ...options, bootstrap }),
+    connection: connectionOf(flags),
     http: http ?? file?.brokers.map((broker) => broker.http) ?? null,
     topic: topic ?? null,
     writes: canary && !once,

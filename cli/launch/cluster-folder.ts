@@ -109,7 +109,7 @@ export function readCluster(path: string): ClusterFile {
 }
 
 /** A command's flags for the cluster in this folder: its addresses and, unless one is given, its login. */
-export function flagsForCluster<Flags extends { commandConfig?: string }>(
+export function flagsForCluster<Flags extends { commandConfig?: string | undefined }>(
   path: string,
   flags: Flags,
 ): Flags & { bootstrap: string } {

@@ -13,7 +13,7 @@ import { formatLogDirectory } from "../../services/format.ts";
 import { type CommandConnection, connectionOf } from "../commands/connection.ts";
 import { ClusterFailure, UsageError } from "../usage-error.ts";
 import { BrokerProcess, isProcessAlive, notReady } from "./broker-process.ts";
-import { type BrokerEntry, type ClusterFile, ClusterFolder, flagsForCluster } from "./cluster-folder.ts";
+import { type BrokerEntry, type ClusterFile, ClusterFolder } from "./cluster-folder.ts";
 import { portsOf } from "./ports.ts";
 
 const host = "127.0.0.1";
@@ -106,7 +106,7 @@ export class DevCluster {
 
   /** For the clients of a command that has started this cluster itself, and so has no connection flags. */
   get connection(): CommandConnection {
-    return connectionOf(flagsForCluster(this.folder.path, {}));
+    return connectionOf({ bootstrap: this.bootstrap, commandConfig: this.#file.commandConfig });
   }
 
   get brokers(): readonly BrokerEntry[] {
@@ -271,7 +271,11 @@ function makeTemporary({ temporary, within = tmpdir() }: TemporaryPath): string 
   return mkdtempSync(join(within, temporary));
 }
 
-function checkExisting(folder: ClusterFolder, existing: ClusterFile | null, { brokers, secure }: DevClusterOptions): void {
+function checkExisting(
+  folder: ClusterFolder,
+  existing: ClusterFile | null,
+  { brokers, secure }: DevClusterOptions,
+): void {
   if (existing === null) return;
   // Its metadata version may be too low for users, and without a user nobody could raise it.
   if (secure && existing.commandConfig === undefined) {

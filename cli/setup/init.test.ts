@@ -52,7 +52,9 @@ describe("security init", () => {
     const password = ' a "quoted" \\ pässword;';
     writeFileSync(join(folder, "admin.password"), `${password}\n`);
     await init();
-    const properties = parseProperties(read("client.properties")).map((one) => [one.name, one.value] as const);
+    const properties = parseProperties(read("client.properties")).map(
+      (one) => [one.name, one.value] as const,
+    );
     expect(connectionFromProperties(new Map(properties)).sasl).toMatchObject({ username: "admin", password });
     expect(new Map(properties).get("ssl.truststore.location")).toBe(join(folder, "ca.pem"));
     expect(JSON.parse(read("client.json")).sasl.password).toBe(password);
@@ -62,7 +64,8 @@ describe("security init", () => {
     await init({ hosts: ["a.example.org"] });
     writeFileSync(join(folder, "node/server.properties"), "edited=true\n");
     const kept = ["ca.key", "ca.pem", "admin.password", "metrics.token", "node/server.properties"];
-    const [before, serialNumber] = [kept.map(read), nodeCertificate().serialNumber];
+    const before = kept.map(read);
+    const { serialNumber } = nodeCertificate();
     expect(await init({ hosts: ["10.0.0.7"] })).toMatchObject({ isRenewal: true });
     expect(kept.map(read)).toEqual(before);
     expect(nodeCertificate().serialNumber).not.toBe(serialNumber);

@@ -39,7 +39,11 @@ export interface InitResult {
 }
 
 /** Throws UsageError. */
-export async function initSecurity(path: string, given: Partial<Target>, { days, caStep }: { days: number; caStep?: CaStep | undefined }): Promise<InitResult> {
+export async function initSecurity(
+  path: string,
+  given: Partial<Target>,
+  { days, caStep }: { days: number; caStep?: CaStep | undefined },
+): Promise<InitResult> {
   const before = readTarget(resolve(path));
   if (before === null && caStep !== undefined)
     throw new UsageError(`--replace-ca: ${resolve(path)} has no CA; name the folder of the first run`);

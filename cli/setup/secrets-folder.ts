@@ -81,7 +81,8 @@ export class SecretsFolder {
 
   /** ca.key also holds the certificate, so that the pair is written and replaced in one step. */
   async #authority(): Promise<KeyPair> {
-    const [keyFile, trustFile] = [this.at("ca.key"), this.at("ca.pem")];
+    const keyFile = this.at("ca.key");
+    const trustFile = this.at("ca.pem");
     if (!existsSync(keyFile)) {
       if (existsSync(trustFile))
         throw new UsageError(`${keyFile} is missing; put it back, because it signs the nodes' certificate`);
@@ -128,7 +129,9 @@ export class SecretsFolder {
     } catch {
       // Reported below.
     }
-    throw new UsageError(`${this.at(name)} is damaged: it must hold the CA's key and certificate; restore it`);
+    throw new UsageError(
+      `${this.at(name)} is damaged: it must hold the CA's key and certificate; restore it`,
+    );
   }
 
   #isTrusted({ certificate }: KeyPair): boolean {

@@ -60,14 +60,23 @@ describe("ottla dev --secure", { timeout: 240_000 }, () => {
     for (const name of readdirSync(at(".")).filter((one) => one !== "ca.pem"))
       expect(statSync(at(name)).mode & 0o777, name).toBe(0o600);
     const written = [1, 2, 3].flatMap((id) =>
-      ["broker.log", "server.properties"].map((name) => readFileSync(join(scratch.path, `broker-${id}`, name))),
+      ["broker.log", "server.properties"].map((name) =>
+        readFileSync(join(scratch.path, `broker-${id}`, name)),
+      ),
     );
     expect([first.output(), second.output(), ...written].join()).not.toContain(connection.sasl.password);
   });
 
   it("refuses a folder that was created without it", async () => {
     using scratch = temporaryFolder("ottla-dev-");
-    const args = ["--brokers", "1", "--port", String(await freeFirstPort("127.0.0.1", 1)), "--data", scratch.path];
+    const args = [
+      "--brokers",
+      "1",
+      "--port",
+      String(await freeFirstPort("127.0.0.1", 1)),
+      "--data",
+      scratch.path,
+    ];
     await (await dev(...args)).stop();
     expect(await ottla(["dev", "--secure", ...args])).toMatchObject({
       code: 2,

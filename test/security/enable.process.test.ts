@@ -71,7 +71,15 @@ describe("a running cluster", skipWhen(missing), () => {
     for (const _ of ids) addresses.push(`127.0.0.1:${await freePort()}`);
     const bootstrap = addresses.join(",");
     const secrets = join(scratch.path, "secrets");
-    await succeeds("security", "init", secrets, "--for=machines", "--host=127.0.0.1", "--bootstrap", bootstrap);
+    await succeeds(
+      "security",
+      "init",
+      secrets,
+      "--for=machines",
+      "--host=127.0.0.1",
+      "--bootstrap",
+      bootstrap,
+    );
     const asAdmin = ["--command-config", join(secrets, "client.properties")];
     const auditLog = (id: number): string => join(scratch.path, `audit-${id}.log`);
     await roll(before, (id) => ({
