@@ -5,6 +5,7 @@ import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "nod
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
+import { initSecurity } from "../../cli/setup/init.ts";
 import { type NodeConfig, resolveConfig } from "../../services/config/node-config.ts";
 import type { FakeKubernetes } from "./fake-kubernetes.ts";
 import { type Manifest, Manifests } from "./manifests.ts";
@@ -29,6 +30,13 @@ export function rendered(values: Values = {}): Manifests {
   const { status, stdout, stderr } = template(values);
   if (status !== 0) throw new Error(`helm template ended with ${status}: ${stderr}`);
   return new Manifests(stdout);
+}
+
+/** Runs `ottla security init` for the release that `template` renders, and returns its secrets. */
+export async function initSecrets(folder: string, hosts: readonly string[] = []): Promise<Manifests> {
+  await initSecurity(folder, { for: "helm", release: "events", namespace: "streams", hosts }, { days: 1 });
+  const files = ["tls-secret.yaml", "admin-secret.yaml"];
+  return new Manifests(files.map((name) => readFileSync(join(folder, name), "utf8")).join("---\n"));
 }
 
 /** The manifests and the notes of an install into this Kubernetes. */
@@ -97,6 +105,17 @@ export class Pod {
     writeFileSync(this.at(path), text);
   }
 
+  /** Fills the node's secret volumes, as the kubelet does. */
+  mountSecrets(secrets: Manifests): void {
+    const volumes = this.#volumes();
+    for (const { name, mountPath } of this.#manifests.node.volumeMounts) {
+      const secretName = volumes[name]?.secret?.secretName;
+      if (secretName === undefined) continue;
+      for (const [key, value] of Object.entries(secrets.one("Secret", secretName).data))
+        this.write(`${mountPath}/${key}`, Buffer.from(String(value), "base64").toString());
+    }
+  }
+
   #volumes(): Record<string, Manifest> {
     const { volumes } = this.#manifests.pod.spec;
     return Object.fromEntries(volumes.map((one: Manifest) => [one.name, one]));
@@ -108,7 +127,7 @@ export class Pod {
     const env = this.#manifests.environment(container, this.#ordinal, this.#fields);
     // The fake API uses plain HTTP.
     delete env.NODE_EXTRA_CA_CERTS;
-    for (const name of ["SETTINGS_OF_ALL", "SETTINGS", "API_TOKEN_FILE"])
+    for (const name of ["SETTINGS_OF_ALL", "SETTINGS", "API_TOKEN_FILE", "ADMIN_SECRET", "CA_FILE"])
       if (env[name] !== undefined) env[name] = this.at(env[name]);
     const [program, script] = container.command;
     if (program !== "node") throw new Error(`the init container runs ${program}`);

@@ -1,17 +1,18 @@
 // test: runs the nodes of the rendered chart as four processes on this machine, each with the environment
 // and the settings file of its pod; only the addresses are changed. Three are controllers, and the fourth
-// is a broker only. Ids start with 0.
+// is a broker only. Ids start with 0. It runs once without and once with security.
 import { spawn } from "node:child_process";
 import { mkdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { describe, expect, it } from "vitest";
+import { connectionOf } from "../../cli/commands/connection.ts";
 import { SteadyLoad } from "../../cli/failover/steady-load.ts";
 import { freeFirstPort } from "../../cli/launch/ports.ts";
 import { Admin } from "../../client/index.ts";
 import { skipWhen } from "../parts/missing.ts";
 import { createTopic, inSync, temporaryFolder } from "../process/running-cluster.ts";
-import { chart, missingHelm, Pod, rendered, runToEnd } from "./chart.ts";
+import { chart, initSecrets, missingHelm, Pod, rendered, runToEnd } from "./chart.ts";
 
 const launcher = fileURLToPath(new URL("../../bin/ottla.mjs", import.meta.url));
 const replicas = 4;
@@ -33,6 +34,7 @@ function localized(text: string, ordinal: number, first: number): string {
 class RunningPod {
   output = "";
   readonly http: string;
+  readonly environment: Record<string, string>;
   readonly #child;
   readonly #exited: Promise<number | null>;
 
@@ -40,11 +42,14 @@ class RunningPod {
     this.http = localized("0.0.0.0:8080", ordinal, first);
     const given = pod.environment();
     const env: Record<string, string> = { PATH: process.env.PATH!, KAFKA_CLUSTER_ID: given.CLUSTER_ID! };
-    for (const [name, value] of Object.entries(given)) env[name] = localized(value, ordinal, first);
+    this.environment = env;
+    const mounted = (text: string): string =>
+      text.replace(/(?<=^|=)\/(var\/run\/ottla|mnt\/shared\/config)\//gm, (path) => pod.at(path));
+    for (const [name, value] of Object.entries(given)) env[name] = mounted(localized(value, ordinal, first));
     env.KAFKA_LOG_DIRS = pod.at(given.KAFKA_LOG_DIRS!);
     mkdirSync(join(env.KAFKA_LOG_DIRS, ".."), { recursive: true });
     const config = "/mnt/shared/config/server.properties";
-    pod.write(config, localized(readFileSync(pod.at(config), "utf8"), ordinal, first));
+    pod.write(config, mounted(localized(readFileSync(pod.at(config), "utf8"), ordinal, first)));
     this.#child = spawn(process.execPath, [launcher, "start", "--config", pod.at(config)], { env });
     for (const stream of [this.#child.stdout, this.#child.stderr])
       stream.on("data", (text) => (this.output += text));
@@ -61,57 +66,66 @@ class RunningPod {
   }
 }
 
-const script = (name: string, args: readonly string[]) =>
-  runToEnd(process.execPath, [join(chart, "files", name), ...args], {});
+const script = (name: string, args: readonly string[], env: Record<string, string> = {}) =>
+  runToEnd(process.execPath, [join(chart, "files", name), ...args], env);
 
 describe("the cluster that the chart describes", skipWhen(missingHelm), () => {
-  it("forms, serves, and loses nothing in a rolling restart", { timeout: 240_000 }, async () => {
-    using scratch = temporaryFolder("ottla-pods-");
-    const first = await freeFirstPort("127.0.0.1", replicas);
-    const manifests = rendered({ replicas, rack: { source: "none" } });
-    const pods = Array.from(
-      { length: replicas },
-      (_, at) => new Pod(manifests, at, { folder: scratch.path }),
-    );
-    for (const pod of pods) expect((await pod.prepare()).status).toBe(0);
-    const nodes = pods.map((pod, ordinal) => new RunningPod(pod, ordinal, first));
-    try {
-      const ready = await script(
-        "all-ready.mjs",
-        nodes.map(({ http }) => `http://${http}/readyz`),
-      );
-      expect(ready, nodes.map(({ output }) => output.slice(-500)).join("\n")).toMatchObject({ status: 0 });
-      const bootstrap = nodes.map((_, at) => `127.0.0.1:${first + 10 * at}`).join(",");
-      await using admin = new Admin({ bootstrap });
-      const { voters } = await admin.describeQuorum();
-      expect(voters.map(({ id }) => id).sort()).toEqual([0, 1, 2]);
-      const { brokers } = await admin.describeCluster();
-      expect(brokers.map(({ id }) => id).sort()).toEqual([0, 1, 2, 3]);
-      await createTopic(admin, "orders", 4, 3);
-      const load = new SteadyLoad({ bootstrap, topic: "orders", perSecond: 300, keys: 20 });
-      await load.progress(200);
-      // Like a rolling update: from the highest ordinal down, first the preStop hook, then the signal, then
-      // a new pod.
-      for (let ordinal = replicas - 1; ordinal >= 0; ordinal--) {
-        const metrics = nodes.map(({ http }) => `http://${http}/metrics`);
-        expect(await script("before-stop.mjs", ["60", ...metrics])).toMatchObject({ status: 0, stdout: "" });
-        expect(await nodes[ordinal]!.stop()).toBe(0);
-        nodes[ordinal] = new RunningPod(pods[ordinal]!, ordinal, first);
-        const again = await script("all-ready.mjs", [`http://${nodes[ordinal]!.http}/readyz`]);
-        expect(again).toMatchObject({ status: 0 });
-      }
-      await load.progress(200);
-      await inSync(admin, "orders", 3);
-      await load.stop();
-      expect(load.failures).toEqual([]);
-      expect(await load.verdict()).toMatchObject({
-        missing: [],
-        duplicated: [],
-        outOfOrder: [],
-        holds: true,
-      });
-    } finally {
-      await Promise.all(nodes.map((node) => node.stop()));
-    }
-  });
+  it("forms, serves, and loses nothing in a rolling restart", { timeout: 240_000 }, () => roll(false));
+  it("does the same with security, and its hook reads the metrics", { timeout: 240_000 }, () => roll(true));
 });
+
+async function roll(enabled: boolean): Promise<void> {
+  using scratch = temporaryFolder("ottla-pods-");
+  const first = await freeFirstPort("127.0.0.1", replicas);
+  const manifests = rendered({ replicas, rack: { source: "none" }, security: { enabled } });
+  const pods = Array.from({ length: replicas }, (_, at) => new Pod(manifests, at, { folder: scratch.path }));
+  const secrets = await initSecrets(join(scratch.path, "secrets"), ["127.0.0.1"]);
+  for (const pod of pods) pod.mountSecrets(secrets);
+  for (const pod of pods) expect((await pod.prepare()).status).toBe(0);
+  const nodes = pods.map((pod, ordinal) => new RunningPod(pod, ordinal, first));
+  try {
+    const ready = await script(
+      "all-ready.mjs",
+      nodes.map(({ http }) => `http://${http}/readyz`),
+    );
+    expect(ready, nodes.map(({ output }) => output.slice(-500)).join("\n")).toMatchObject({ status: 0 });
+    const bootstrap = nodes.map((_, at) => `127.0.0.1:${first + 10 * at}`).join(",");
+    // The login of the command line in a pod.
+    const connection = connectionOf({ bootstrap, commandConfig: nodes[0]!.environment.OTTLA_COMMAND_CONFIG });
+    expect(connection.sasl !== undefined).toBe(enabled);
+    await using admin = new Admin(connection);
+    const { voters } = await admin.describeQuorum();
+    expect(voters.map(({ id }) => id).sort()).toEqual([0, 1, 2]);
+    const { brokers } = await admin.describeCluster();
+    expect(brokers.map(({ id }) => id).sort()).toEqual([0, 1, 2, 3]);
+    await createTopic(admin, "orders", 4, 3);
+    const load = new SteadyLoad({ ...connection, topic: "orders", perSecond: 300, keys: 20 });
+    await load.progress(200);
+    expect((await fetch(`http://${nodes[0]!.http}/metrics`)).ok).toBe(!enabled);
+    // Like a rolling update: from the highest ordinal down, first the preStop hook, then the signal, then
+    // a new pod.
+    for (let ordinal = replicas - 1; ordinal >= 0; ordinal--) {
+      const metrics = nodes.map(({ http }) => `${enabled ? "https" : "http"}://${http}/metrics`);
+      expect(await script("before-stop.mjs", ["60", ...metrics], nodes[ordinal]!.environment)).toMatchObject({
+        status: 0,
+        stdout: "",
+      });
+      expect(await nodes[ordinal]!.stop()).toBe(0);
+      nodes[ordinal] = new RunningPod(pods[ordinal]!, ordinal, first);
+      const again = await script("all-ready.mjs", [`http://${nodes[ordinal]!.http}/readyz`]);
+      expect(again).toMatchObject({ status: 0 });
+    }
+    await load.progress(200);
+    await inSync(admin, "orders", 3);
+    await load.stop();
+    expect(load.failures).toEqual([]);
+    expect(await load.verdict()).toMatchObject({
+      missing: [],
+      duplicated: [],
+      outOfOrder: [],
+      holds: true,
+    });
+  } finally {
+    await Promise.all(nodes.map((node) => node.stop()));
+  }
+}

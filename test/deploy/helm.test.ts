@@ -59,6 +59,7 @@ const several: Readonly<Record<string, Values>> = {
   small,
   "five nodes, three voters": { replicas: 5 },
   "on IPv6": { listenAddress: "::" },
+  secured: { ...everything, security: { enabled: true, issuerRef: { name: "private-ca" } } },
 };
 
 /** The labels of the first pod. */

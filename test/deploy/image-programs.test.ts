@@ -36,6 +36,8 @@ describe("Kafka's tools", () => {
     expect(translated(`kafka-topics --list ${server}`)).toBe(`topic list --names ${rest}`);
     expect(translated(`kafka-topics ${server} --describe --topic t`)).toBe(`topic describe t ${rest}`);
     expect(translated(`kafka-broker-api-versions ${server}`)).toBe(`cluster status --reachable ${rest}`);
+    for (const tool of ["kafka-topics --list", "kafka-broker-api-versions"])
+      expect(translated(`${tool} ${server} --command-config c.properties`)).toContain("-config c.properties");
   });
 
   it("name the command to use instead of an unknown option", () => {
