@@ -73,7 +73,7 @@ it("replaces certificates and the CA under load without a failed write", { timeo
     cluster.startBroker(3);
     await cluster.ready({ timeoutMs: 60_000 });
     await inSync(admin, "orders", 3);
-    await admin.electLeaders({ type: "preferred" });
+    await admin.electLeaders({ election: "preferred" });
     await traffic.progress();
   };
 
