@@ -1,0 +1,62 @@
+// test: every offered API is sent in every version: without rights, with exactly the rights that it needs, and
+// with each of them missing or denied.
+import { beforeAll, expect, test } from "vitest";
+import type { ServedApiName } from "../../proto/kafka/apis.ts";
+import { apiByKey, apis } from "../../proto/kafka/apis.ts";
+import type { Acl } from "../../proto/security/acl.ts";
+import { type GateCase, gateCases } from "./gate-cases.ts";
+import { allow, deny, errorsIn, GateStage, type Need } from "./gate-stage.ts";
+
+let stage: GateStage;
+beforeAll(async () => {
+  stage = await GateStage.start("auto.create.topics.enable=true");
+});
+
+const cases = Object.entries(gateCases).flatMap(([name, ofApi]) =>
+  (ofApi as readonly GateCase<ServedApiName>[]).map((one) => ({
+    ...one,
+    name: name as ServedApiName,
+    title: one.needs.map((need) => need.join(" ")).join(", ") || "nothing",
+  })),
+);
+
+test("every offered API has a case", async () => {
+  const { apiKeys } = (await stage.send("ApiVersions", {}, 0))!;
+  const names = apiKeys.map(({ apiKey }) => apiByKey(apiKey)!.name);
+  // The connection itself answers the requests of a login.
+  const gated = names.filter((name) => name !== "SaslHandshake" && name !== "SaslAuthenticate");
+  expect(gated.sort()).toEqual([...new Set(cases.map(({ name }) => name))].sort());
+});
+
+test.each(cases)("$name needs $title", async ({ name, needs, or, errors = [], since, saysSince, request }) => {
+  /** `refused`: the access that must be refused; null if none. */
+  const check = async (acls: readonly Acl[], refused: Need | null): Promise<void> => {
+    await stage.setAcls(acls);
+    const { serveFrom, max } = apis[name].offered;
+    for (let version = since ?? serveFrom; version <= max; version++) {
+      const body = await request(version, stage);
+      const { end } = stage.node.image;
+      stage.events.length = 0;
+      const response = await stage.send(name, body, version);
+      const where = `version ${version} with ${JSON.stringify(acls)}`;
+      expect(response, where).not.toBeNull();
+      expect(stage.denials(), where).toEqual(refused === null ? [] : [refused]);
+      if (refused === null) {
+        expect(errors, where).toEqual(expect.arrayContaining(errorsIn(response)));
+        continue;
+      }
+      const expected = version < (saysSince ?? 0) ? [] : [`${refused[1]}_AUTHORIZATION_FAILED`];
+      expect(errorsIn(response), where).toEqual(expected);
+      expect(stage.events.filter(({ kind }) => kind === "change"), where).toEqual([]);
+      expect(stage.node.image.end, where).toBe(end);
+    }
+  };
+  const exactly = needs.map((need) => allow(need));
+  await check([], needs[0] ?? null);
+  await check(exactly, null);
+  if (or !== undefined) await check([allow(or)], null);
+  for (const [at, need] of needs.entries()) {
+    await check([...exactly, deny(need)], need);
+    if (needs.length > 1) await check(exactly.toSpliced(at, 1), need);
+  }
+});
