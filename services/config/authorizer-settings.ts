@@ -2,7 +2,7 @@
 import { parseSuperUsers } from "../../proto/security/authorizer.ts";
 import { boolean, ConfigError, choice, long, setting, string, type ValueType } from "./setting-types.ts";
 
-const standardAuthorizer = "org.apache.kafka.metadata.authorizer.StandardAuthorizer";
+export const standardAuthorizer = "org.apache.kafka.metadata.authorizer.StandardAuthorizer";
 /** The same rules, in Kafka's releases with ZooKeeper. */
 const aclAuthorizer = "kafka.security.authorizer.AclAuthorizer";
 

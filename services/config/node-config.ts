@@ -1,6 +1,7 @@
 // core: derives the configuration of a node from its settings. Settings that contradict each other cause a
 // ConfigError.
 import { type Uuid, uuidToBytes } from "../../base/uuid.ts";
+import { checkAuthorizerSettings } from "./authorizer-check.ts";
 import {
   configuredVoter,
   defaultHostOf,
@@ -25,6 +26,7 @@ export function resolveConfig(sources: ConfigSources): NodeConfig {
   const listeners = listenersOf(values, { isBroker });
   const peerSecurity = peerSecurityOf(values, listeners.clients);
   const voters = votersOf(values, { nodeId, isController, listeners });
+  if (isBroker) checkAuthorizerSettings(values);
   const http = values.get("ottla.http.listener");
   const logDirs = values.get("log.dirs") ?? [values.need("log.dir")];
   if (logDirs.length === 0)

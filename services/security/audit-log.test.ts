@@ -9,8 +9,20 @@ import { openAudit } from "./audit-log.ts";
 const authorizer = "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer";
 const inFile = "ottla.audit.log.file=/audit.log";
 const origin = { listener: "CLIENTS", host: "10.0.0.1" };
-const failed = (user: string): AuditEvent => ({ ...origin, kind: "loginFailed", user, mechanism: "PLAIN", reason: "r" });
-const change = (what: string): AuditEvent => ({ ...origin, kind: "change", principal: "User:a", api: "A", what });
+const failed = (user: string): AuditEvent => ({
+  ...origin,
+  kind: "loginFailed",
+  user,
+  mechanism: "PLAIN",
+  reason: "r",
+});
+const change = (what: string): AuditEvent => ({
+  ...origin,
+  kind: "change",
+  principal: "User:a",
+  api: "A",
+  what,
+});
 const resolve = (...settings: string[]) => resolveConfig({ overrides: ["node.id=1", ...settings] });
 
 function stage(...settings: string[]) {
@@ -22,7 +34,11 @@ function stage(...settings: string[]) {
     const file = disk.open(path, { create: false });
     const bytes = Buffer.alloc(file.size());
     file.readAt(bytes, 0);
-    return bytes.toString().split("\n").filter(Boolean).map((line) => JSON.parse(line));
+    return bytes
+      .toString()
+      .split("\n")
+      .filter(Boolean)
+      .map((line) => JSON.parse(line));
   };
   return { audit: open(), open, disk, log, lines, pass: (ms: number) => world.run(sleep(clock, ms)) };
 }
@@ -32,7 +48,12 @@ test("an event is written at once, its repeats are counted, and changes keep the
   for (const event of [failed("a\nb"), failed("a\nb"), change("x"), change("y"), change("x"), failed("a\nb")])
     audit.add(event);
   await pass(1);
-  expect(lines()).toMatchObject([{ user: "a\nb", count: 1, node: 1 }, { what: "x" }, { what: "y" }, { what: "x" }]);
+  expect(lines()).toMatchObject([
+    { user: "a\nb", count: 1, node: 1 },
+    { what: "x" },
+    { what: "y" },
+    { what: "x" },
+  ]);
   await pass(10_000);
   expect(lines().slice(4)).toMatchObject([{ user: "a\nb", count: 2 }]);
   audit.close();
@@ -50,7 +71,10 @@ test("a flood of one kind is cut short, and does not crowd out the others", () =
   audit.add({ ...origin, kind: "login", principal: "User:a", mechanism: "PLAIN" });
   audit.close();
   expect(lines()[0]!.user).toHaveLength(1_001);
-  expect(lines().slice(2_000)).toMatchObject([{ kind: "login" }, { kind: "dropped", of: "loginFailed", count: 500 }]);
+  expect(lines().slice(2_000)).toMatchObject([
+    { kind: "login" },
+    { kind: "dropped", of: "loginFailed", count: 500 },
+  ]);
 });
 
 test("a full file is renamed", async () => {

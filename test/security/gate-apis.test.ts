@@ -28,35 +28,41 @@ test("every offered API has a case", async () => {
   expect(gated.sort()).toEqual([...new Set(cases.map(({ name }) => name))].sort());
 });
 
-test.each(cases)("$name needs $title", async ({ name, needs, or, errors = [], since, saysSince, request }) => {
-  /** `refused`: the access that must be refused; null if none. */
-  const check = async (acls: readonly Acl[], refused: Need | null): Promise<void> => {
-    await stage.setAcls(acls);
-    const { serveFrom, max } = apis[name].offered;
-    for (let version = since ?? serveFrom; version <= max; version++) {
-      const body = await request(version, stage);
-      const { end } = stage.node.image;
-      stage.events.length = 0;
-      const response = await stage.send(name, body, version);
-      const where = `version ${version} with ${JSON.stringify(acls)}`;
-      expect(response, where).not.toBeNull();
-      expect(stage.denials(), where).toEqual(refused === null ? [] : [refused]);
-      if (refused === null) {
-        expect(errors, where).toEqual(expect.arrayContaining(errorsIn(response)));
-        continue;
+test.each(cases)(
+  "$name needs $title",
+  async ({ name, needs, or, errors = [], since, saysSince, request }) => {
+    /** `refused`: the access that must be refused; null if none. */
+    const check = async (acls: readonly Acl[], refused: Need | null): Promise<void> => {
+      await stage.setAcls(acls);
+      const { serveFrom, max } = apis[name].offered;
+      for (let version = since ?? serveFrom; version <= max; version++) {
+        const body = await request(version, stage);
+        const { end } = stage.node.image;
+        stage.events.length = 0;
+        const response = await stage.send(name, body, version);
+        const where = `version ${version} with ${JSON.stringify(acls)}`;
+        expect(response, where).not.toBeNull();
+        expect(stage.denials(), where).toEqual(refused === null ? [] : [refused]);
+        if (refused === null) {
+          expect(errors, where).toEqual(expect.arrayContaining(errorsIn(response)));
+          continue;
+        }
+        const expected = version < (saysSince ?? 0) ? [] : [`${refused[1]}_AUTHORIZATION_FAILED`];
+        expect(errorsIn(response), where).toEqual(expected);
+        expect(
+          stage.events.filter(({ kind }) => kind === "change"),
+          where,
+        ).toEqual([]);
+        expect(stage.node.image.end, where).toBe(end);
       }
-      const expected = version < (saysSince ?? 0) ? [] : [`${refused[1]}_AUTHORIZATION_FAILED`];
-      expect(errorsIn(response), where).toEqual(expected);
-      expect(stage.events.filter(({ kind }) => kind === "change"), where).toEqual([]);
-      expect(stage.node.image.end, where).toBe(end);
+    };
+    const exactly = needs.map((need) => allow(need));
+    await check([], needs[0] ?? null);
+    await check(exactly, null);
+    if (or !== undefined) await check([allow(or)], null);
+    for (const [at, need] of needs.entries()) {
+      await check([...exactly, deny(need)], need);
+      if (needs.length > 1) await check(exactly.toSpliced(at, 1), need);
     }
-  };
-  const exactly = needs.map((need) => allow(need));
-  await check([], needs[0] ?? null);
-  await check(exactly, null);
-  if (or !== undefined) await check([allow(or)], null);
-  for (const [at, need] of needs.entries()) {
-    await check([...exactly, deny(need)], need);
-    if (needs.length > 1) await check(exactly.toSpliced(at, 1), need);
-  }
-});
+  },
+);

@@ -4,7 +4,16 @@ import type { ErrorName } from "../../proto/errors.ts";
 import type { ServedApiName } from "../../proto/kafka/apis.ts";
 import { aclToFields, filterToFields } from "../../proto/security/admin-codes.ts";
 import { clientBatch } from "../broker/broker-stage.ts";
-import { allow, type Body, type GateStage, type Need, onCluster, onGroup, onId, onTopic } from "./gate-stage.ts";
+import {
+  allow,
+  type Body,
+  type GateStage,
+  type Need,
+  onCluster,
+  onGroup,
+  onId,
+  onTopic,
+} from "./gate-stage.ts";
 
 export interface GateCase<Name extends ServedApiName> {
   readonly needs: readonly Need[];
@@ -44,7 +53,9 @@ const alterConfigs: GateCase<"AlterConfigs" | "IncrementalAlterConfigs">[] = [
   },
   {
     needs: [onCluster("ALTER_CONFIGS")],
-    request: () => ({ resources: [{ ...brokerConfig, configs: [{ name: "log.retention.ms", value: "-1" }] }] }),
+    request: () => ({
+      resources: [{ ...brokerConfig, configs: [{ name: "log.retention.ms", value: "-1" }] }],
+    }),
   },
   {
     needs: [onCluster("ALTER_CONFIGS"), onCluster("ALTER")],
@@ -53,7 +64,11 @@ const alterConfigs: GateCase<"AlterConfigs" | "IncrementalAlterConfigs">[] = [
       return { resources: [{ resourceType: 4, resourceName: "", configs }] };
     },
   },
-  { needs: [onGroup("ALTER_CONFIGS")], errors: ["INVALID_REQUEST"], request: () => ({ resources: [groupConfig] }) },
+  {
+    needs: [onGroup("ALTER_CONFIGS")],
+    errors: ["INVALID_REQUEST"],
+    request: () => ({ resources: [groupConfig] }),
+  },
 ];
 
 const findCoordinator = (keyType: number, key: string) => (version: number) =>
@@ -81,7 +96,10 @@ export const gateCases: { readonly [Name in ServedApiName]: readonly GateCase<Na
     },
   ],
   ListOffsets: [
-    { needs: [onTopic("DESCRIBE")], request: () => ({ topics: [{ name: "t", partitions: [{ timestamp: -1 }] }] }) },
+    {
+      needs: [onTopic("DESCRIBE")],
+      request: () => ({ topics: [{ name: "t", partitions: [{ timestamp: -1 }] }] }),
+    },
   ],
   OffsetForLeaderEpoch: [
     {
@@ -143,7 +161,11 @@ export const gateCases: { readonly [Name in ServedApiName]: readonly GateCase<Na
   DescribeConfigs: [
     { needs: [onTopic("DESCRIBE_CONFIGS")], request: () => ({ resources: [topicConfig] }) },
     { needs: [onCluster("DESCRIBE_CONFIGS")], request: () => ({ resources: [brokerConfig] }) },
-    { needs: [onGroup("DESCRIBE_CONFIGS")], errors: ["INVALID_REQUEST"], request: () => ({ resources: [groupConfig] }) },
+    {
+      needs: [onGroup("DESCRIBE_CONFIGS")],
+      errors: ["INVALID_REQUEST"],
+      request: () => ({ resources: [groupConfig] }),
+    },
   ],
   AlterConfigs: alterConfigs,
   IncrementalAlterConfigs: alterConfigs,
@@ -172,7 +194,10 @@ export const gateCases: { readonly [Name in ServedApiName]: readonly GateCase<Na
     },
   ],
   OffsetCommit: [
-    { needs: [onGroup("READ"), onTopic("READ")], request: () => ({ groupId: "g", topics: [{ name: "t", partitions }] }) },
+    {
+      needs: [onGroup("READ"), onTopic("READ")],
+      request: () => ({ groupId: "g", topics: [{ name: "t", partitions }] }),
+    },
   ],
   OffsetFetch: [
     {
@@ -194,11 +219,17 @@ export const gateCases: { readonly [Name in ServedApiName]: readonly GateCase<Na
   ConsumerGroupDescribe: [
     { needs: [onGroup("DESCRIBE")], errors: ["GROUP_ID_NOT_FOUND"], request: () => ({ groupIds: ["g"] }) },
   ],
-  DeleteGroups: [{ needs: [onGroup("DELETE")], errors: ["GROUP_ID_NOT_FOUND"], request: () => ({ groupsNames: ["g"] }) }],
+  DeleteGroups: [
+    { needs: [onGroup("DELETE")], errors: ["GROUP_ID_NOT_FOUND"], request: () => ({ groupsNames: ["g"] }) },
+  ],
 
   InitProducerId: [
     { needs: [onId("WRITE", "y")], request: () => ({ transactionalId: "y", transactionTimeoutMs: 1_000 }) },
-    { needs: [onCluster("IDEMPOTENT_WRITE")], or: onTopic("WRITE"), request: () => ({ transactionalId: null }) },
+    {
+      needs: [onCluster("IDEMPOTENT_WRITE")],
+      or: onTopic("WRITE"),
+      request: () => ({ transactionalId: null }),
+    },
   ],
   AddPartitionsToTxn: [
     {
@@ -208,7 +239,11 @@ export const gateCases: { readonly [Name in ServedApiName]: readonly GateCase<Na
     },
   ],
   AddOffsetsToTxn: [
-    { needs: [onId("WRITE"), onGroup("READ")], errors: unknownProducer, request: () => ({ ...producer, groupId: "g" }) },
+    {
+      needs: [onId("WRITE"), onGroup("READ")],
+      errors: unknownProducer,
+      request: () => ({ ...producer, groupId: "g" }),
+    },
   ],
   TxnOffsetCommit: [
     {
@@ -219,7 +254,11 @@ export const gateCases: { readonly [Name in ServedApiName]: readonly GateCase<Na
   ],
   EndTxn: [{ needs: [onId("WRITE")], errors: unknownProducer, request: () => producer }],
   DescribeTransactions: [
-    { needs: [onId("DESCRIBE")], errors: ["TRANSACTIONAL_ID_NOT_FOUND"], request: () => ({ transactionalIds: ["x"] }) },
+    {
+      needs: [onId("DESCRIBE")],
+      errors: ["TRANSACTIONAL_ID_NOT_FOUND"],
+      request: () => ({ transactionalIds: ["x"] }),
+    },
   ],
   WriteTxnMarkers: [
     {
@@ -237,7 +276,9 @@ export const gateCases: { readonly [Name in ServedApiName]: readonly GateCase<Na
       request: () => ({ topics: [{ topicName: "__cluster_metadata", partitions }] }),
     },
   ],
-  DescribeAcls: [{ needs: [onCluster("DESCRIBE")], request: () => ({ ...filterToFields({}), patternTypeFilter: 3 }) }],
+  DescribeAcls: [
+    { needs: [onCluster("DESCRIBE")], request: () => ({ ...filterToFields({}), patternTypeFilter: 3 }) },
+  ],
   DescribeUserScramCredentials: [{ needs: [onCluster("DESCRIBE")], request: () => ({ users: null }) }],
   DescribeClientQuotas: [{ needs: [onCluster("DESCRIBE_CONFIGS")], request: () => ({}) }],
 
@@ -249,7 +290,10 @@ export const gateCases: { readonly [Name in ServedApiName]: readonly GateCase<Na
     },
   ],
   AlterPartitionReassignments: [
-    { needs: [onCluster("ALTER")], request: () => ({ topics: [{ name: "t", partitions: [{ replicas: [1] }] }] }) },
+    {
+      needs: [onCluster("ALTER")],
+      request: () => ({ topics: [{ name: "t", partitions: [{ replicas: [1] }] }] }),
+    },
   ],
   UpdateFeatures: [
     {

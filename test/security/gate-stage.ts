@@ -6,12 +6,24 @@ import { createVirtualWorld } from "../../base/virtual/world.ts";
 import type { RequestContext } from "../../proto/broker-api.ts";
 import { BrokerError, type ErrorName, errorName } from "../../proto/errors.ts";
 import { buildErrorResponse } from "../../proto/kafka/api.ts";
-import { type ApiDefinition, apis, type RequestOf, type ResponseOf, type ServedApiName } from "../../proto/kafka/apis.ts";
+import {
+  type ApiDefinition,
+  apis,
+  type RequestOf,
+  type ResponseOf,
+  type ServedApiName,
+} from "../../proto/kafka/apis.ts";
 import { decodeMessage, encodeMessage } from "../../proto/kafka/codec.ts";
 import { decodeResponse, encodeRequest } from "../../proto/kafka/frames.ts";
 import type { Input } from "../../proto/kafka/schema.ts";
 import type { Peers } from "../../proto/peer/peer-api.ts";
-import { type Acl, type AclOperation, anonymousPrincipal, clusterResourceName, type ResourceType } from "../../proto/security/acl.ts";
+import {
+  type Acl,
+  type AclOperation,
+  anonymousPrincipal,
+  clusterResourceName,
+  type ResourceType,
+} from "../../proto/security/acl.ts";
 import { aclToFields, filterToFields } from "../../proto/security/admin-codes.ts";
 import { resolveConfig } from "../../services/config/node-config.ts";
 import { KafkaListeners } from "../../services/kafka/listeners.ts";
@@ -30,7 +42,15 @@ export const onId = (operation: AclOperation, name = "x"): Need => [operation, "
 export const onCluster = (operation: AclOperation): Need => [operation, "CLUSTER", clusterResourceName];
 
 export function allow([operation, resourceType, resourceName]: Need, principal = anonymousPrincipal): Acl {
-  return { principal, host: "*", operation, permission: "ALLOW", resourceType, resourceName, patternType: "LITERAL" };
+  return {
+    principal,
+    host: "*",
+    operation,
+    permission: "ALLOW",
+    resourceType,
+    resourceName,
+    patternType: "LITERAL",
+  };
 }
 
 export const deny = (need: Need): Acl => ({ ...allow(need), permission: "DENY" });
@@ -197,7 +217,9 @@ export class GateStage {
   /** The accesses of the denials, or of those that audit mode let pass. */
   denials(kind: "denied" | "wouldDeny" = "denied"): Need[] {
     return this.events.flatMap((event): Need[] =>
-      "operation" in event && event.kind === kind ? [[event.operation, event.resourceType, event.resourceName]] : [],
+      "operation" in event && event.kind === kind
+        ? [[event.operation, event.resourceType, event.resourceName]]
+        : [],
     );
   }
 }

@@ -5,7 +5,18 @@ import { zeroUuid } from "../../base/uuid.ts";
 import { anonymousPrincipal } from "../../proto/security/acl.ts";
 import { filterToFields } from "../../proto/security/admin-codes.ts";
 import { clientBatch } from "../broker/broker-stage.ts";
-import { admin, allow, type Body, deny, errorsIn, GateStage, onCluster, onGroup, onId, onTopic } from "./gate-stage.ts";
+import {
+  admin,
+  allow,
+  type Body,
+  deny,
+  errorsIn,
+  GateStage,
+  onCluster,
+  onGroup,
+  onId,
+  onTopic,
+} from "./gate-stage.ts";
 
 const refused = "TOPIC_AUTHORIZATION_FAILED";
 const anonymous = { principal: anonymousPrincipal };
@@ -53,7 +64,9 @@ describe("hidden resources", () => {
         await stage.send("CreateTopics", { topics: [{ name }] }),
         await stage.send("DeleteTopics", { topics: [{ name }] }),
         await stage.send("OffsetCommit", commit("g", name)),
-        await stage.send("OffsetFetch", { groups: [{ groupId: "g", topics: [{ name, partitionIndexes: [0] }] }] }),
+        await stage.send("OffsetFetch", {
+          groups: [{ groupId: "g", topics: [{ name, partitionIndexes: [0] }] }],
+        }),
       ]).replaceAll(name, "NAME");
     await stage.call("OffsetCommit", commit("g", "hidden"));
     await stage.setAcls([allow(onGroup("READ"))]);
@@ -80,27 +93,42 @@ describe("hidden resources", () => {
     for (const id of ["g", "hidden"]) {
       await stage.call("OffsetCommit", commit(id, "t", "hidden"));
       const transactionalId = id;
-      const { producerId } = await stage.call("InitProducerId", { transactionalId, transactionTimeoutMs: 60_000 });
+      const { producerId } = await stage.call("InitProducerId", {
+        transactionalId,
+        transactionTimeoutMs: 60_000,
+      });
       await stage.call("AddPartitionsToTxn", {
         v3AndBelowTransactionalId: transactionalId,
         v3AndBelowProducerId: producerId,
         v3AndBelowTopics: ["t", "hidden"].map((name) => ({ name, partitions: [0] })),
       });
     }
-    const visible = [onTopic("DESCRIBE", "a"), onTopic("DESCRIBE"), onGroup("DESCRIBE"), onId("DESCRIBE", "g")];
+    const visible = [
+      onTopic("DESCRIBE", "a"),
+      onTopic("DESCRIBE"),
+      onGroup("DESCRIBE"),
+      onId("DESCRIBE", "g"),
+    ];
     await stage.setAcls(visible.map((need) => allow(need)));
     const pageFrom = (cursor: { topicName: string } | null) =>
       stage.send("DescribeTopicPartitions", { responsePartitionLimit: 1, cursor });
     expect(await pageFrom(null)).toMatchObject({ topics: [{ name: "a" }], nextCursor: { topicName: "t" } });
     expect(await pageFrom({ topicName: "b" })).toMatchObject({ topics: [{ name: "t" }], nextCursor: null });
-    expect((await stage.send("Metadata", { topics: null }))!.topics.map(({ name }) => name)).toEqual(["t", "a"]);
+    expect((await stage.send("Metadata", { topics: null }))!.topics.map(({ name }) => name)).toEqual([
+      "t",
+      "a",
+    ]);
     expect((await stage.send("ListGroups", {}))!.groups).toMatchObject([{ groupId: "g" }]);
-    expect((await stage.send("ListTransactions", {}))!.transactionStates).toMatchObject([{ transactionalId: "g" }]);
+    expect((await stage.send("ListTransactions", {}))!.transactionStates).toMatchObject([
+      { transactionalId: "g" },
+    ]);
     const described = await stage.send("DescribeTransactions", { transactionalIds: ["g"] });
     expect(described!.transactionStates[0]!.topics).toEqual([{ topic: "t", partitions: [0] }]);
     const all = { groupId: "g", topics: null };
     expect((await stage.send("OffsetFetch", all, 7))!.topics).toMatchObject([{ name: "t" }]);
-    expect((await stage.send("OffsetFetch", { groups: [all] }))!.groups[0]!.topics).toMatchObject([{ name: "t" }]);
+    expect((await stage.send("OffsetFetch", { groups: [all] }))!.groups[0]!.topics).toMatchObject([
+      { name: "t" },
+    ]);
     expect(stage.denials()).toEqual([]);
 
     await stage.setAcls([allow(onCluster("DESCRIBE"))]);
@@ -118,9 +146,13 @@ describe("hidden resources", () => {
   });
 
   test("deleting a topic needs DESCRIBE too, which alone shows that one is missing", async () => {
-    const deleted = async (name: string) => errorsIn(await stage.send("DeleteTopics", { topics: [{ name }] }));
+    const deleted = async (name: string) =>
+      errorsIn(await stage.send("DeleteTopics", { topics: [{ name }] }));
     await stage.setAcls([allow(onTopic("DESCRIBE", "*"))]);
-    expect([await deleted("t"), await deleted("missing")]).toEqual([[refused], ["UNKNOWN_TOPIC_OR_PARTITION"]]);
+    expect([await deleted("t"), await deleted("missing")]).toEqual([
+      [refused],
+      ["UNKNOWN_TOPIC_OR_PARTITION"],
+    ]);
     await stage.setAcls([allow(onTopic("DELETE")), deny(onTopic("DESCRIBE"))]);
     expect(await deleted("t")).toEqual([refused]);
   });
@@ -133,7 +165,10 @@ describe("hidden resources", () => {
       clusterAuthorizedOperations: 0,
     });
     expect((await stage.send("DescribeTopicPartitions", {}))!.topics[0]!.topicAuthorizedOperations).toBe(272);
-    const { groups } = (await stage.send("DescribeGroups", { groups: ["g"], includeAuthorizedOperations: true }))!;
+    const { groups } = (await stage.send("DescribeGroups", {
+      groups: ["g"],
+      includeAuthorizedOperations: true,
+    }))!;
     expect(groups[0]!.authorizedOperations).toBe(264);
     await stage.setAcls([allow(onCluster("ALTER"))]);
     const cluster = await stage.send("DescribeCluster", { includeClusterAuthorizedOperations: true });
@@ -148,7 +183,10 @@ describe("records", () => {
     const errorMessage = 'User:ANONYMOUS is not allowed to WRITE topic "hidden"';
     expect(responses).toMatchObject([
       { name: "t", partitionResponses: [{ errorCode: 0, baseOffset: 0 }] },
-      { name: "hidden", partitionResponses: [{ errorCode: 29, errorMessage, currentLeader: { leaderId: -1 } }] },
+      {
+        name: "hidden",
+        partitionResponses: [{ errorCode: 29, errorMessage, currentLeader: { leaderId: -1 } }],
+      },
     ]);
     expect([await endOf("t"), await endOf("hidden")]).toEqual([1, 0]);
     expect(await stage.send("Produce", { ...produce("hidden"), acks: 0 })).toBeNull();
@@ -158,7 +196,9 @@ describe("records", () => {
     await stage.setAcls([allow(onTopic("WRITE"))]);
     const replica = stage.node.brokerServer!.replicas.partition(stage.topicId("t"), 0)!;
     const append = vi.spyOn(replica, "append");
-    const responses = [produce("t"), produce("hidden", "t")].map((body) => stage.begun("Produce", body, anonymous));
+    const responses = [produce("t"), produce("hidden", "t")].map((body) =>
+      stage.begun("Produce", body, anonymous),
+    );
     expect(append).toHaveBeenCalledTimes(2);
     await stage.world.run(Promise.all(responses));
   });
@@ -195,7 +235,9 @@ describe("records", () => {
     await stage.setAcls([]);
     await stage.call("Produce", produce("t"));
     const { responses } = (await stage.send("Fetch", { sessionId, sessionEpoch: 2 }))!;
-    expect(responses[0]!.partitions).toMatchObject([{ errorCode: 29, highWatermark: -1, records: { length: 0 } }]);
+    expect(responses[0]!.partitions).toMatchObject([
+      { errorCode: 29, highWatermark: -1, records: { length: 0 } },
+    ]);
   });
 
   test("a waiting fetch gets no records that were written after its ACL was deleted", async () => {
@@ -210,7 +252,9 @@ describe("records", () => {
     await stage.setAcls([{ ...allow(onTopic("WRITE")), host: "10.0.0.1" }]);
     const errors = [];
     for (const host of ["10.0.0.1", "10.0.0.2", "::ffff:10.0.0.1", "10.0.0.2"])
-      errors.push(errorsIn(await stage.call("Produce", produce("t"), { ...anonymous, clientHost: `/${host}` })));
+      errors.push(
+        errorsIn(await stage.call("Produce", produce("t"), { ...anonymous, clientHost: `/${host}` })),
+      );
     expect(errors).toEqual([[], [refused], [], [refused]]);
   });
 });
@@ -221,7 +265,8 @@ describe("consumer groups", () => {
 
   async function heartbeat(memberId: string, principal: string, topics?: string[]): Promise<void> {
     const memberEpoch = epochs.get(memberId) ?? 0;
-    const subscription = topics === undefined ? { subscribedTopicRegex: ".*" } : { subscribedTopicNames: topics };
+    const subscription =
+      topics === undefined ? { subscribedTopicRegex: ".*" } : { subscribedTopicNames: topics };
     const joining = { ...subscription, rebalanceTimeoutMs: 60_000, topicPartitions: [] };
     const body = { groupId: "g", memberId, memberEpoch, ...(memberEpoch === 0 ? joining : {}) };
     const response = await stage.call("ConsumerGroupHeartbeat", body, { principal });
@@ -230,7 +275,8 @@ describe("consumer groups", () => {
   }
 
   async function group(): Promise<{ epoch: number; topics: string[] }> {
-    const { groupEpoch, members } = (await stage.call("ConsumerGroupDescribe", { groupIds: ["g"] })).groups[0]!;
+    const { groupEpoch, members } = (await stage.call("ConsumerGroupDescribe", { groupIds: ["g"] }))
+      .groups[0]!;
     const targets = members.flatMap(({ targetAssignment }) => targetAssignment.topicPartitions);
     return { epoch: groupEpoch, topics: targets.map(({ topicName }) => topicName).sort() };
   }
@@ -239,7 +285,10 @@ describe("consumer groups", () => {
     const reader = [allow(onGroup("READ")), allow(onTopic("READ"))];
     for (const [acls, topics] of [
       [reader, ["t"]],
-      [[...reader, allow(onTopic("READ", "hidden"))], ["hidden", "t"]],
+      [
+        [...reader, allow(onTopic("READ", "hidden"))],
+        ["hidden", "t"],
+      ],
       [reader, ["t"]],
     ] as const) {
       await stage.setAcls(acls);
@@ -285,7 +334,9 @@ describe("modes", () => {
     expect(errorsIn(await stage.send("Produce", produce("t")))).toEqual([]);
     const topics = [{ name: "new", numPartitions: 1, replicationFactor: 1 }];
     expect(errorsIn(await stage.send("CreateTopics", { topics }))).toEqual([]);
-    expect((await stage.send("Metadata", { topics: null }))!.topics.map(({ name }) => name)).toContain("hidden");
+    expect((await stage.send("Metadata", { topics: null }))!.topics.map(({ name }) => name)).toContain(
+      "hidden",
+    );
     expect(stage.denials("wouldDeny")).toEqual([onTopic("WRITE"), onTopic("CREATE", "new")]);
     expect(stage.denials()).toEqual([]);
     await setMode("enforce");
@@ -339,10 +390,17 @@ test("changes are recorded with their author, and without secrets, failures or d
   await stage.createTopics("t", "new");
   await stage.call("DeleteTopics", { topics: [{ topicId: stage.topicId("new") }] });
   await stage.call("DeleteAcls", { filters: [filterToFields({})] });
-  const credential = { mechanism: 1, iterations: 4_096, salt: Buffer.from("salt"), saltedPassword: Buffer.alloc(32) };
+  const credential = {
+    mechanism: 1,
+    iterations: 4_096,
+    salt: Buffer.from("salt"),
+    saltedPassword: Buffer.alloc(32),
+  };
   await stage.call("AlterUserScramCredentials", { upsertions: [{ name: "bob", ...credential }] });
   const entity = [{ entityType: "user", entityName: null }];
-  await stage.call("AlterClientQuotas", { entries: [{ entity, ops: [{ key: "producer_byte_rate", value: 9 }] }] });
+  await stage.call("AlterClientQuotas", {
+    entries: [{ entity, ops: [{ key: "producer_byte_rate", value: 9 }] }],
+  });
   await setMode("audit");
   expect(stage.events[0]).toMatchObject({ principal: admin, host: "10.0.0.1", api: "CreateTopics" });
   expect(stage.events.map((event) => event.kind === "change" && event.what)).toEqual([
