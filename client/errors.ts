@@ -2,6 +2,7 @@
 // plus subclasses with extra fields. A message says what was attempted and what went wrong, and `help` says
 // what to do.
 import { BrokerError, type ErrorName, errorInfo } from "../proto/errors.ts";
+import { denialIn } from "./connection/denials.ts";
 
 const codes = {
   INVALID_OPTION: { retriable: false, help: "Correct the option that the message names." },
@@ -314,8 +315,12 @@ export class HandlerError extends ClientError {
   }
 }
 
-/** The error for a code that a broker returned. `action` says what was tried. */
-export function brokerError(action: string, code: number, message: string | null = null): BrokerError {
+/**
+ * The error for a code that a broker returned. `action` says what was tried. `detail` is the broker's message,
+ * or the part of the response that has the code, from which a denial gets its principal and resource.
+ */
+export function brokerError(action: string, code: number, detail: string | object | null = null): BrokerError {
+  const message = typeof detail === "object" && detail !== null ? denialIn(detail, code) : detail;
   const info = errorInfo(code);
   const name = info.code === code ? info.name : `error ${code}`;
   const explanation = message === null || message === "" ? info.help : message;

@@ -141,7 +141,7 @@ export async function listGroups(calls: AdminCalls, filter: GroupFilter): Promis
     await calls.askEveryBroker(what, async (coordinatorId) => {
       const response = await cluster.toBroker(coordinatorId, "control", apis.ListGroups, body, { versions });
       if (response.errorCode !== ErrorCode.NONE)
-        throw brokerError(`list the groups of broker ${coordinatorId}`, response.errorCode);
+        throw brokerError(`list the groups of broker ${coordinatorId}`, response.errorCode, response);
       return response.groups.map(
         ({ groupId, groupType, groupState, protocolType }): GroupListing => ({
           groupId,
@@ -277,7 +277,7 @@ function fromClassic(
 ): GroupDescription | Error {
   const { groupId, errorCode, protocolType } = group;
   const what = `describe group ${groupId}`;
-  if (errorCode !== ErrorCode.NONE) return brokerError(what, errorCode);
+  if (errorCode !== ErrorCode.NONE) return brokerError(what, errorCode, group);
   const state = groupStateOf(group.groupState);
   // Before version 6 this state means that the group does not exist.
   if (state === "Dead") return brokerError(what, ErrorCode.GROUP_ID_NOT_FOUND);
@@ -321,11 +321,12 @@ export async function deleteGroups(calls: AdminCalls, groupIds: readonly string[
   const results = await askCoordinators(calls, query, async (group) => {
     const response = await group.send(apis.DeleteGroups, { groupsNames: group.ids });
     return new Map(
-      response.results.map(({ groupId, errorCode }): [string, Error | null] => {
+      response.results.map((row): [string, Error | null] => {
+        const { groupId, errorCode } = row;
         // In a retry, the earlier attempt deleted it and its response was lost.
         const isDeleted = group.retries > 0 && errorCode === ErrorCode.GROUP_ID_NOT_FOUND;
         if (errorCode === ErrorCode.NONE || isDeleted) return [groupId, null];
-        return [groupId, brokerError(`delete group ${groupId}`, errorCode)];
+        return [groupId, brokerError(`delete group ${groupId}`, errorCode, row)];
       }),
     );
   });
@@ -351,13 +352,13 @@ export async function removeGroupMembers(
   const query = { kind: "group", what, id: groupId } as const;
   return await askCoordinator<number>(calls, query, async ({ send, retries }) => {
     const response = await send(apis.LeaveGroup, body, { versions: { min: 3 } });
-    if (response.errorCode !== ErrorCode.NONE) return brokerError(what, response.errorCode);
+    if (response.errorCode !== ErrorCode.NONE) return brokerError(what, response.errorCode, response);
     let missing = 0;
     for (const { memberId, groupInstanceId, errorCode } of response.members) {
       // The member left by itself, or an earlier attempt removed it.
       if (errorCode === ErrorCode.UNKNOWN_MEMBER_ID && (isAll || retries > 0)) missing++;
       else if (errorCode !== ErrorCode.NONE)
-        return brokerError(`${what}: ${groupInstanceId ?? memberId}`, errorCode);
+        return brokerError(`${what}: ${groupInstanceId ?? memberId}`, errorCode, response);
     }
     return members.length - (retries === 0 ? missing : 0);
   });

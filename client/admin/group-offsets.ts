@@ -112,16 +112,17 @@ async function fetchOneByOne(
 
 function toOffsets(
   groupId: string,
-  { errorCode, topics }: Pick<OffsetFetchResponse, "errorCode" | "topics">,
+  group: Pick<OffsetFetchResponse, "errorCode" | "topics">,
 ): GroupOffset[] | Error {
+  const { errorCode, topics } = group;
   const what = `list the offsets of group ${groupId}`;
-  if (errorCode !== ErrorCode.NONE) return brokerError(what, errorCode);
+  if (errorCode !== ErrorCode.NONE) return brokerError(what, errorCode, group);
   const offsets: GroupOffset[] = [];
   for (const { name: topic, partitions } of topics) {
     for (const row of partitions) {
       const { partitionIndex: partition, committedOffset: offset, committedLeaderEpoch: leaderEpoch } = row;
       if (row.errorCode !== ErrorCode.NONE)
-        return brokerError(`${what} in ${topic}-${partition}`, row.errorCode);
+        return brokerError(`${what} in ${topic}-${partition}`, row.errorCode, row);
       if (offset >= 0) offsets.push({ topic, partition, offset, leaderEpoch, metadata: row.metadata ?? "" });
     }
   }
@@ -173,7 +174,7 @@ export async function deleteGroupOffsets(
   }));
   await askCoordinator(calls, { kind: "group", what, id: groupId }, async ({ send }) => {
     const response = await send(apis.OffsetDelete, { groupId, topics });
-    if (response.errorCode !== ErrorCode.NONE) return brokerError(what, response.errorCode);
+    if (response.errorCode !== ErrorCode.NONE) return brokerError(what, response.errorCode, response);
     return refusalIn(what, response.topics, partitions.length);
   });
 }
@@ -188,7 +189,7 @@ function refusalIn(what: string, topics: readonly TopicResult[], requested: numb
   const refused = topics.flatMap(({ name, partitions }) =>
     partitions
       .filter(({ errorCode }) => errorCode !== ErrorCode.NONE)
-      .map(({ partitionIndex, errorCode }) => ({ partition: `${name}-${partitionIndex}`, errorCode })),
+      .map((row) => ({ partition: `${name}-${row.partitionIndex}`, errorCode: row.errorCode, row })),
   );
   const first = refused[0];
   if (first === undefined) return null;
@@ -206,7 +207,7 @@ function refusalIn(what: string, topics: readonly TopicResult[], requested: numb
     const text = `${what}: the cluster does not have ${partition}${others}${rest}`;
     return new ClientError("UNKNOWN_TOPIC", text);
   }
-  const error = brokerError(`${what}: ${partition}${others}`, errorCode);
+  const error = brokerError(`${what}: ${partition}${others}`, errorCode, first.row);
   return new BrokerError(error.errorName, `${error.message}${rest}`);
 }
 

@@ -271,5 +271,5 @@ async function writeAbortMarker(calls: AdminCalls, what: string, at: HangingTran
   });
   const result = response.markers[0]?.topics[0]?.partitions[0];
   if (result === undefined) throw new ClientError("MALFORMED_ANSWER", `${what}: the response is empty`);
-  if (result.errorCode !== ErrorCode.NONE) throw brokerError(what, result.errorCode);
+  if (result.errorCode !== ErrorCode.NONE) throw brokerError(what, result.errorCode, result);
 }

@@ -133,7 +133,7 @@ export async function electLeaders(
   const what = "elect leaders";
   return await calls.retry(what, async () => {
     const response = await calls.toController(apis.ElectLeaders, body, { versions });
-    if (response.errorCode !== ErrorCode.NONE) throw brokerError(what, response.errorCode);
+    if (response.errorCode !== ErrorCode.NONE) throw brokerError(what, response.errorCode, response);
     return response.replicaElectionResults.flatMap(({ topic, partitionResult }) =>
       partitionResult.map((row) => {
         const partition = row.partitionId;
@@ -161,7 +161,7 @@ async function describeLogDirsOf(calls: AdminCalls, brokerId: number): Promise<L
   return await calls.retry(what, async () => {
     const body = { topics: null };
     const response = await calls.cluster.toBroker(brokerId, "control", apis.DescribeLogDirs, body);
-    if (response.errorCode !== ErrorCode.NONE) throw brokerError(what, response.errorCode);
+    if (response.errorCode !== ErrorCode.NONE) throw brokerError(what, response.errorCode, response);
     return response.results.map(({ logDir: path, errorCode, totalBytes, usableBytes, topics }) => ({
       brokerId,
       path,

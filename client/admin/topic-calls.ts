@@ -256,7 +256,7 @@ export async function fetchDescriptions(
     }
     // LEADER_NOT_AVAILABLE only means that a partition has no leader. The description is still complete.
     if (code !== ErrorCode.NONE && code !== ErrorCode.LEADER_NOT_AVAILABLE) {
-      throw brokerError(`describe topic ${name}`, code);
+      throw brokerError(`describe topic ${name}`, code, topic);
     }
     return [toDescription(topic)];
   });
@@ -357,7 +357,7 @@ async function deleteRecordsOf(calls: AdminCalls, deletion: RecordDeletion): Pro
     const response = await cluster.toBroker(leader, "control", apis.DeleteRecords, body);
     const result = response.topics[0]?.partitions[0];
     if (result === undefined) throw new ClientError("MALFORMED_ANSWER", `${what}: the response is empty`);
-    if (result.errorCode !== ErrorCode.NONE) throw brokerError(what, result.errorCode);
+    if (result.errorCode !== ErrorCode.NONE) throw brokerError(what, result.errorCode, result);
     return { topic, partition, lowWatermark: result.lowWatermark };
   });
 }

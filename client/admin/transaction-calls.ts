@@ -91,7 +91,7 @@ export async function listTransactions(
         versions,
       });
       if (response.errorCode !== ErrorCode.NONE)
-        throw brokerError(`list the transactions of broker ${coordinatorId}`, response.errorCode);
+        throw brokerError(`list the transactions of broker ${coordinatorId}`, response.errorCode, response);
       return response.transactionStates.map(({ transactionalId, producerId, transactionState }) => ({
         transactionalId,
         state: stateOf(transactionState),
@@ -137,10 +137,11 @@ async function describeSome({
 }: CoordinatorRequest): Promise<Map<string, TransactionDescription | null | Error>> {
   const { transactionStates: rows } = await send(apis.DescribeTransactions, { transactionalIds: ids });
   return new Map(
-    rows.map(({ transactionalId, errorCode, ...row }): [string, TransactionDescription | null | Error] => {
+    rows.map((whole): [string, TransactionDescription | null | Error] => {
+      const { transactionalId, errorCode, ...row } = whole;
       if (errorCode === ErrorCode.TRANSACTIONAL_ID_NOT_FOUND) return [transactionalId, null];
       if (errorCode !== ErrorCode.NONE)
-        return [transactionalId, brokerError(`describe the transaction of ${transactionalId}`, errorCode)];
+        return [transactionalId, brokerError(`describe the transaction of ${transactionalId}`, errorCode, whole)];
       const description: TransactionDescription = {
         transactionalId,
         state: stateOf(row.transactionState),
@@ -166,9 +167,10 @@ export async function fenceProducers(calls: AdminCalls, ids: readonly string[]):
     for (const transactionalId of coordinated) {
       // The coordinator keeps the timeout until a producer sets another one.
       const body = { transactionalId, transactionTimeoutMs: timeouts.get(transactionalId)! };
-      const { errorCode } = await send(apis.InitProducerId, body);
+      const response = await send(apis.InitProducerId, body);
+      const { errorCode } = response;
       const what = `fence the producer of ${transactionalId}`;
-      fenced.set(transactionalId, errorCode === ErrorCode.NONE ? null : brokerError(what, errorCode));
+      fenced.set(transactionalId, errorCode === ErrorCode.NONE ? null : brokerError(what, errorCode, response));
     }
     return fenced;
   });

@@ -12,7 +12,7 @@ import { type ApiDefinition, apis } from "../../proto/kafka/apis.ts";
 import type { MetadataResponse } from "../../proto/kafka/generated/messages.ts";
 import type { Connection, RequestBody, RequestOptions } from "../connection/connection.ts";
 import { ConnectionPool, type ConnectionPurpose } from "../connection/connection-pool.ts";
-import { asError, brokerError, ClientError, isRefusal, isRetriable } from "../errors.ts";
+import { asError, ClientError, isRefusal, isRetriable } from "../errors.ts";
 import { emitEvent } from "../events.ts";
 import { type ConnectionOptions, parseBootstrap } from "../options/connection-options.ts";
 import { closedError, Sleeper } from "../timers.ts";
@@ -235,7 +235,7 @@ export class Cluster {
       return new ClientError("UNKNOWN_TOPIC", text);
     }
     if (code !== ErrorCode.NONE) {
-      const error = brokerError(`topic ${name}`, code);
+      const error = this.cache.failureOf(name)!;
       if (!error.retriable || waitedMs >= wait.timeoutMs) return error;
     }
     if (waitedMs < wait.timeoutMs) return null;

@@ -133,7 +133,7 @@ async function requestOffsets(
       const row = rows.get(topicPartitionKey(query));
       const code = row?.errorCode ?? ErrorCode.UNKNOWN_SERVER_ERROR;
       if (row === undefined || code !== ErrorCode.NONE) {
-        const error = brokerError(`look up an offset of ${query.topic}-${query.partition}`, code);
+        const error = brokerError(`look up an offset of ${query.topic}-${query.partition}`, code, row);
         if (problem === null || !errorInfo(code).retriable) problem = error;
         continue;
       }

@@ -1,6 +1,7 @@
 // core: what a client knows of the cluster: its brokers, topics and partition leaders. A partition's leader
 // is never replaced by one from an older epoch, since brokers can lag behind (KIP-320, KIP-951).
-import { ErrorCode } from "../../proto/errors.ts";
+import { brokerError } from "../errors.ts";
+import { type BrokerError, ErrorCode } from "../../proto/errors.ts";
 import type {
   MetadataResponse,
   MetadataResponseMetadataResponsePartition,
@@ -48,8 +49,8 @@ export class MetadataCache {
   controllerId = -1;
   readonly #brokers = new Map<number, BrokerInfo>();
   readonly #topics = new Map<string, TopicInfo>();
-  /** By topic: the error code of the last response, if there was one. */
-  readonly #errors = new Map<string, number>();
+  /** By topic: its row in the last response, if that had an error. */
+  readonly #errors = new Map<string, { errorCode: number }>();
 
   get brokers(): readonly BrokerInfo[] {
     return [...this.#brokers.values()];
@@ -69,7 +70,13 @@ export class MetadataCache {
 
   /** The topic's error code in the last response, or NONE. */
   errorOf(name: string): number {
-    return this.#errors.get(name) ?? ErrorCode.NONE;
+    return this.#errors.get(name)?.errorCode ?? ErrorCode.NONE;
+  }
+
+  /** Null if the last response had no error for the topic. */
+  failureOf(name: string): BrokerError | null {
+    const row = this.#errors.get(name);
+    return row === undefined ? null : brokerError(`topic ${name}`, row.errorCode, row);
   }
 
   update(response: MetadataResponse): void {
@@ -81,11 +88,12 @@ export class MetadataCache {
     }
     this.clusterId = response.clusterId ?? this.clusterId;
     this.controllerId = response.controllerId;
-    for (const { name, topicId, isInternal, errorCode, partitions: rows } of response.topics) {
+    for (const topic of response.topics) {
+      const { name, topicId, isInternal, errorCode, partitions: rows } = topic;
       if (name === null) continue;
       if (errorCode !== ErrorCode.NONE) {
         // Keep the topic: the broker may be lagging and not know it yet.
-        this.#errors.set(name, errorCode);
+        this.#errors.set(name, topic);
         continue;
       }
       this.#errors.delete(name);

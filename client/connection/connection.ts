@@ -17,8 +17,9 @@ import type { Input, VersionRange } from "../../proto/kafka/schema.ts";
 import { asError, brokerError, ClientError, hasClientCode } from "../errors.ts";
 import { addressText } from "../options/connection-options.ts";
 import type { SaslOptions } from "../options/security-options.ts";
+import { noteDenials } from "./denials.ts";
 import { type LoginChannel, logIn, noLoginsText, requiredMechanisms } from "./login.ts";
-import { closedEarlyError, openSocket, type SocketSettings, tlsFailure } from "./open-socket.ts";
+import { clientTlsOf, closedEarlyError, openSocket, type SocketSettings, tlsFailure } from "./open-socket.ts";
 
 /** Sent to brokers with ApiVersions (KIP-511). */
 export const softwareName = "ottla";
@@ -44,6 +45,8 @@ interface EncodedRequest {
   readonly api: ApiDefinition;
   readonly version: number;
   readonly correlationId: number;
+  /** Null for Produce and Fetch, whose responses are too frequent to search for denials. */
+  readonly body: object | null;
   readonly parts: readonly Uint8Array[];
 }
 
@@ -58,6 +61,7 @@ interface PendingRequest {
   readonly api: ApiDefinition;
   readonly version: number;
   readonly correlationId: number;
+  readonly body: object | null;
   readonly caller: Caller;
   timer: Timer;
 }
@@ -92,7 +96,7 @@ export class Connection {
   /** Not sent yet. The caller is null if there will be no response. */
   readonly #held: { request: EncodedRequest; caller: Caller | null }[] = [];
   #throttleTimer: Timer | null = null;
-  #principal: string | null;
+  #who: string;
   /** Monotonic, like the other times. */
   #renewAtMs = Number.POSITIVE_INFINITY;
   #isRenewing = false;
@@ -113,7 +117,8 @@ export class Connection {
     this.address = address;
     this.#settings = settings;
     this.#socket = socket;
-    this.#principal = settings.ssl ? null : "User:ANONYMOUS";
+    const subject = clientTlsOf(env, settings.ssl)?.source.current().details?.chain[0]?.subject;
+    this.#who = subject === undefined ? "User:ANONYMOUS" : `the user with the certificate "${subject}"`;
     this.#lastUsedMs = env.clock.monotonicMs();
     socket.start({
       onData: (chunk) => this.#onData(chunk),
@@ -170,9 +175,12 @@ export class Connection {
     );
   }
 
-  /** Who the broker takes the client for; null if the client cannot tell, as with a certificate. */
-  get principal(): string | null {
-    return this.#principal;
+  /**
+   * The principal for which the broker takes the client, or a description of it: the client cannot know how a
+   * broker maps a certificate or reads a token.
+   */
+  get who(): string {
+    return this.#who;
   }
 
   /** Whether the broker closed the connection instead of answering its first request. */
@@ -275,11 +283,11 @@ export class Connection {
     for (const { request, caller } of this.#held.splice(0)) this.#write(request, caller);
   }
 
-  #write({ api, version, correlationId, parts }: EncodedRequest, caller: Caller | null): void {
+  #write({ api, version, correlationId, body, parts }: EncodedRequest, caller: Caller | null): void {
     this.#socket.write(parts);
     if (caller === null) return;
     const timer = this.#env.clock.after(caller.timeoutMs, () => this.#onTimeout(pending));
-    const pending: PendingRequest = { api, version, correlationId, caller, timer };
+    const pending: PendingRequest = { api, version, correlationId, body, caller, timer };
     this.#pending.push(pending);
   }
 
@@ -301,14 +309,16 @@ export class Connection {
     const version = this.#chooseVersion(api as ApiDefinition, options.versions);
     const correlationId = this.#nextCorrelationId;
     this.#nextCorrelationId = (this.#nextCorrelationId + 1) & 0x7fffffff;
+    const built = typeof body === "function" ? (body as (version: number) => Input<Req>)(version) : body;
     const parts = encodeRequestParts({
       api,
       version,
       correlationId,
       clientId: this.#settings.clientId,
-      body: typeof body === "function" ? (body as (version: number) => Input<Req>)(version) : body,
+      body: built,
     });
-    return { api: api as ApiDefinition, version, correlationId, parts };
+    const isSearched = api.key !== apis.Produce.key && api.key !== apis.Fetch.key;
+    return { api: api as ApiDefinition, version, correlationId, body: isSearched ? (built as object) : null, parts };
   }
 
   /** The highest version that client, broker and caller allow. Throws ClientError UNSUPPORTED_BY_BROKER. */
@@ -358,7 +368,7 @@ export class Connection {
     if (!this.#versions.has(apis.SaslHandshake.key))
       throw new ClientError("AUTHENTICATION_FAILED", `log in to ${channel.where}: ${noLoginsText}`);
     const { principal, lifetimeMs } = await logIn(this.#env, sasl, channel);
-    this.#principal = principal;
+    this.#who = principal ?? "the user of the token";
     this.#renewAtMs = Number.POSITIVE_INFINITY;
     if (lifetimeMs <= 0) return;
     // The share is random, so that clients that started together do not renew together (KIP-368).
@@ -435,6 +445,7 @@ export class Connection {
     this.#pending.shift();
     pending.timer.cancel();
     this.#hasServed = true;
+    if (pending.body !== null) noteDenials(this.#who, pending.api.name, pending.body, body as object);
     this.#lastUsedMs = this.#env.clock.monotonicMs();
     const throttleTimeMs = (body as { throttleTimeMs?: number }).throttleTimeMs ?? 0;
     if (throttleTimeMs > 0) this.throttledUntilMs = this.#lastUsedMs + throttleTimeMs;

@@ -8,6 +8,7 @@ import { apis } from "../../proto/kafka/apis.ts";
 import type { FetchResponse, FetchResponsePartitionData } from "../../proto/kafka/generated/messages.ts";
 import type { Cluster } from "../cluster/cluster.ts";
 import type { BrokerInfo } from "../cluster/metadata-cache.ts";
+import { denialText, isDenialCode } from "../connection/denials.ts";
 import { brokerError, ClientError, isRefusal, isRetriable } from "../errors.ts";
 import { DueTimer } from "../timers.ts";
 import type { ConsumerSettings } from "./consumer-options.ts";
@@ -152,6 +153,10 @@ export class RecordFetcher {
     const { cache } = this.#cluster;
     const info = cache.partition(reader.topic, reader.partition);
     if (info === null || cache.broker(info.leader) === null) {
+      if (isDenialCode(cache.errorOf(reader.topic))) {
+        reader.fail(cache.failureOf(reader.topic)!);
+        this.#onArrival();
+      }
       this.#cluster.requestRefresh();
       return false;
     }
@@ -196,7 +201,7 @@ export class RecordFetcher {
       versions: plan.maxVersion === undefined ? {} : { max: plan.maxVersion },
     };
     connection.request(apis.Fetch, plan.body, options).then(
-      (response) => this.#arrived(id, plan, response),
+      (response) => this.#arrived(id, plan, response, connection.who),
       (error: Error) => this.#lost(id, plan, error),
     );
   }
@@ -229,7 +234,7 @@ export class RecordFetcher {
     this.#onArrival();
   }
 
-  #arrived(id: number, plan: FetchPlan, response: FetchResponse): void {
+  #arrived(id: number, plan: FetchPlan, response: FetchResponse, who: string): void {
     this.#inFlight.delete(id);
     if (this.#isClosed) return;
     if (response.errorCode !== ErrorCode.NONE) {
@@ -248,7 +253,7 @@ export class RecordFetcher {
         // The session has sent the partition's end to an earlier reader. Only a full request repeats it.
         if (reader.highWatermark < 0) plan.session.failed();
         reader.fetched(null, isEmptyAnswer);
-      } else if (answer.errorCode !== ErrorCode.NONE) this.#partitionRefused(id, reader, answer, response);
+      } else if (answer.errorCode !== ErrorCode.NONE) this.#partitionRefused(id, reader, answer, response, who);
       else {
         this.#followPreferredReplica(reader, answer.preferredReadReplica);
         reader.fetched(answer, isEmptyAnswer);
@@ -269,10 +274,11 @@ export class RecordFetcher {
     reader: PartitionReader,
     answer: FetchResponsePartitionData,
     response: FetchResponse,
+    who: string,
   ): void {
     const { topic, partition } = reader;
     const code = answer.errorCode;
-    const error = brokerError(`read ${topic}-${partition} at offset ${reader.fetchOffset}`, code);
+    const error = brokerError(`read ${topic}-${partition} at offset ${reader.fetchOffset}`, code, denialText(who, "Fetch", code, topic));
     if (this.#leaveReplica(reader, id)) {
       // The leader may have what this replica lacks, whatever the error is.
       this.#env.log.debug(

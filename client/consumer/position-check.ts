@@ -68,7 +68,7 @@ export class PositionCheck {
       const answer = await this.#cluster.toBroker(leader, "control", api, body, { versions: { min: 2 } });
       const row = answer.topics[0]?.partitions[0];
       if (row === undefined) throw new ClientError("MALFORMED_ANSWER", `${what}: the response is empty`);
-      if (row.errorCode !== ErrorCode.NONE) throw brokerError(what, row.errorCode);
+      if (row.errorCode !== ErrorCode.NONE) throw brokerError(what, row.errorCode, row);
       return { epoch: row.leaderEpoch, offset: row.endOffset };
     } catch (error) {
       const isUnsupported = error instanceof ClientError && error.code === "UNSUPPORTED_BY_BROKER";

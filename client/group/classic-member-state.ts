@@ -130,7 +130,7 @@ export class ClassicMemberState {
 
   joined(answer: JoinGroupResponse): JoinOutcome {
     const what = `join group ${this.#settings.groupId}`;
-    const action = this.apply(actionFor(what, answer.errorCode));
+    const action = this.apply(actionFor(what, answer.errorCode, answer));
     if (action.kind !== "none") {
       if (answer.errorCode !== ErrorCode.MEMBER_ID_REQUIRED) return action;
       this.#memberId = answer.memberId;
@@ -183,7 +183,7 @@ export class ClassicMemberState {
 
   synced(answer: SyncGroupResponse): SyncOutcome {
     const what = `sync with group ${this.#settings.groupId}`;
-    const action = this.apply(actionFor(what, answer.errorCode));
+    const action = this.apply(actionFor(what, answer.errorCode, answer));
     if (action.kind !== "none") return action;
     const assignment = decodeAssignment(answer.assignment);
     if (assignment === null) {

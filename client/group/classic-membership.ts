@@ -332,7 +332,7 @@ export class ClassicMembership implements Membership {
         const { heartbeatIntervalMs: askedMs } = answer;
         intervalMs = askedMs > 0 ? Math.min(askedMs, sessionTimeoutMs / 3) : heartbeatIntervalMs;
         delayMs = intervalMs;
-        return actionFor("heartbeat", answer.errorCode);
+        return actionFor("heartbeat", answer.errorCode, answer);
       });
       if (this.#isStopped) return;
       const isCurrent = this.#isMember && this.#state.generationId === generationId;

@@ -182,8 +182,9 @@ export class CommittedOffsets {
       const answer = await coordinator.request("control", apis.OffsetCommit, body, { versions: { min: 2 } });
       let worst = noAction;
       for (const { name, partitions } of answer.topics) {
-        for (const { partitionIndex, errorCode } of partitions) {
-          const action = actionFor(`${what}: ${name}-${partitionIndex}`, errorCode);
+        for (const row of partitions) {
+          const { partitionIndex, errorCode } = row;
+          const action = actionFor(`${what}: ${name}-${partitionIndex}`, errorCode, row);
           // The topic was replaced, and a later attempt leaves it out; or the coordinator lags behind.
           if (errorCode === ErrorCode.UNKNOWN_TOPIC_ID) this.#deps.refreshMetadata();
           // Retrying the commit for a deleted topic would delay a rebalance.
@@ -223,12 +224,12 @@ export class CommittedOffsets {
       const versions = topics === null ? { min: allOffsetsFrom } : {};
       const answer = await coordinator.request("control", apis.OffsetFetch, body, { versions });
       const group = answer.groups[0] ?? answer;
-      let worst = actionFor(what, group.errorCode);
+      let worst = actionFor(what, group.errorCode, group);
       if (worst.kind !== "none") return worst;
       for (const { name: topic, partitions: rows } of group.topics) {
         for (const row of rows) {
           const { partitionIndex: partition, committedOffset: offset, metadata } = row;
-          const action = actionFor(`${what}: ${topic}-${partition}`, row.errorCode);
+          const action = actionFor(`${what}: ${topic}-${partition}`, row.errorCode, row);
           worst = worse(worst, action);
           if (action.kind !== "none") continue;
           const leaderEpoch = row.committedLeaderEpoch;

@@ -56,9 +56,9 @@ export type ErrorAction =
 export const noAction: ErrorAction = { kind: "none" };
 
 /** Maps an error code to an action, for heartbeats, joins, syncs, commits and offset fetches alike. */
-export function actionFor(what: string, code: number, message: string | null = null): ErrorAction {
+export function actionFor(what: string, code: number, detail: string | object | null = null): ErrorAction {
   if (code === ErrorCode.NONE) return noAction;
-  const error = brokerError(what, code, message);
+  const error = brokerError(what, code, detail);
   switch (code) {
     case ErrorCode.NOT_COORDINATOR:
     case ErrorCode.COORDINATOR_NOT_AVAILABLE:

@@ -10,6 +10,7 @@ import type { VersionRange } from "../../proto/kafka/schema.ts";
 import type { Cluster } from "../cluster/cluster.ts";
 import type { BrokerInfo } from "../cluster/metadata-cache.ts";
 import type { Connection } from "../connection/connection.ts";
+import { denialText, isOwnDenialText } from "../connection/denials.ts";
 import { asError, brokerError, ClientError, isRefusal, isRetriable, mayHaveBeenWritten } from "../errors.ts";
 import { type BatchTold, emitEvent } from "../events.ts";
 import { DueTimer } from "../timers.ts";
@@ -328,7 +329,7 @@ export class Sender {
       const { batch, queue } = item;
       const partitionResponse = responses.get(batch.topic)?.get(batch.partition);
       if (partitionResponse !== undefined) {
-        this.#onBatchResponse(item, partitionResponse, response, request.broker);
+        this.#onBatchResponse(item, partitionResponse, response, request);
         continue;
       }
       const text = `${actionOf(batch)}: the response does not contain the partition`;
@@ -343,7 +344,7 @@ export class Sender {
     item: QueuedBatch,
     partitionResponse: ProduceResponsePartitionProduceResponse,
     response: ProduceResponse,
-    broker: BrokerInfo,
+    { broker, connection }: InFlightRequest,
   ): void {
     const { batch, queue } = item;
     const outcome = produceOutcome(partitionResponse, this.#settings.idempotent);
@@ -356,7 +357,10 @@ export class Sender {
     const action = `${actionOf(batch)} at broker ${broker.id}`;
     const { errorCode, errorMessage } = partitionResponse;
     if (outcome.kind === "refused") {
-      this.#fail(item, brokerError(action, errorCode, outcome.message));
+      const isOfTopic = errorCode === ErrorCode.TOPIC_AUTHORIZATION_FAILED;
+      const resource = isOfTopic ? batch.topic : (this.#transaction?.transactionalId ?? null);
+      const denial = isOwnDenialText(errorMessage) ? null : denialText(connection.who, "Produce", errorCode, resource);
+      this.#fail(item, brokerError(action, errorCode, denial ?? outcome.message));
       return;
     }
     batch.lastError = brokerError(action, errorCode, errorMessage);

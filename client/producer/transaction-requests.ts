@@ -279,7 +279,7 @@ export class TransactionRequests {
     const answer = await coordinator.waitingRequest(api, body, { versions }, checkCoordinatorMs);
     const fault = faultIn(answer);
     if (fault === null) return answer;
-    throw brokerError(fault.at === "" ? what : `${what}: ${fault.at}`, fault.code);
+    throw brokerError(fault.at === "" ? what : `${what}: ${fault.at}`, fault.code, answer as object);
   }
 
   /**

@@ -126,7 +126,7 @@ export class WorkerGroup {
         this.#memberId = joined.memberId;
         return await this.#join();
       }
-      const action = actionFor(`join group ${groupId}`, joined.errorCode);
+      const action = actionFor(`join group ${groupId}`, joined.errorCode, joined);
       if (action.kind !== "none") return this.#joinAgain(action);
       this.#memberId = joined.memberId;
       this.#generation = joined.generationId;
@@ -160,7 +160,7 @@ export class WorkerGroup {
     });
     const timeoutMs = Math.max(sessionTimeoutMs, 10_000) + 5_000;
     const synced = await this.#coordinator.waitingRequest(apis.SyncGroup, body, { timeoutMs });
-    const action = actionFor(`sync with group ${groupId}`, synced.errorCode);
+    const action = actionFor(`sync with group ${groupId}`, synced.errorCode, synced);
     if (action.kind !== "none") return this.#joinAgain(action);
     this.#deps.onAssigned(synced.assignment, { id: this.#memberId, isLeader });
     return action;
@@ -172,7 +172,7 @@ export class WorkerGroup {
     try {
       const timeoutMs = Math.max(1_000, sessionTimeoutMs / 3);
       const answer = await this.#coordinator.request("group", apis.Heartbeat, () => body, { timeoutMs });
-      return actionFor("heartbeat", answer.errorCode);
+      return actionFor("heartbeat", answer.errorCode, answer);
     } catch (error) {
       return actionForFailure(error);
     }
