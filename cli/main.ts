@@ -32,6 +32,7 @@ const commands: Readonly<Record<string, () => Promise<AddCommand>>> = {
   acl: async () => (await import("./commands/acl.ts")).addAclCommands,
   quota: async () => (await import("./commands/quota.ts")).addQuotaCommands,
   security: async () => (await import("./commands/security.ts")).addSecurityCommands,
+  whoami: async () => (await import("./commands/whoami.ts")).addWhoamiCommand,
   watch: async () => (await import("./commands/watch.ts")).addWatchCommand,
   failover: async () => (await import("./commands/failover.ts")).addFailoverCommand,
   chaos: async () => (await import("./commands/dev.ts")).addChaosCommands,

@@ -319,7 +319,11 @@ export class HandlerError extends ClientError {
  * The error for a code that a broker returned. `action` says what was tried. `detail` is the broker's message,
  * or the part of the response that has the code, from which a denial gets its principal and resource.
  */
-export function brokerError(action: string, code: number, detail: string | object | null = null): BrokerError {
+export function brokerError(
+  action: string,
+  code: number,
+  detail: string | object | null = null,
+): BrokerError {
   const message = typeof detail === "object" && detail !== null ? denialIn(detail, code) : detail;
   const info = errorInfo(code);
   const name = info.code === code ? info.name : `error ${code}`;

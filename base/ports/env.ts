@@ -11,8 +11,8 @@ import type { KeyValueStores } from "./kv.ts";
 import type { Log } from "./log.ts";
 import type { Metrics } from "./metrics.ts";
 import type { Network } from "./network.ts";
-import type { PostForm } from "./post-form.ts";
 import type { Random } from "./random.ts";
+import type { TokenSources } from "./token-sources.ts";
 
 export interface Host {
   /** Changes when the machine restarts, not when the process does. */
@@ -47,6 +47,6 @@ export type ClientEnv = Pick<
   Env,
   "clock" | "random" | "network" | "codecs" | "hashes" | "log" | "metrics"
 > & {
-  /** Missing where there is no HTTP, as in the simulation. */
-  readonly postForm?: PostForm;
+  /** Missing in the simulation. */
+  readonly tokens?: TokenSources;
 };

@@ -8,8 +8,8 @@ import { realHashes } from "./hashes.ts";
 import { type LogFormat, realLog } from "./log.ts";
 import { realMetrics } from "./metrics.ts";
 import { realNetwork } from "./network.ts";
-import { realPostForm } from "./post-form.ts";
 import { realRandom } from "./random.ts";
+import { realTokenSources } from "./token-sources.ts";
 
 interface RealClientEnvOptions {
   /** "warn" by default. */
@@ -34,7 +34,7 @@ export function realClientEnv(options: RealClientEnvOptions = {}): ClientEnv {
     network: realNetwork(),
     codecs: realCodecs,
     hashes: realHashes,
-    postForm: realPostForm,
+    tokens: realTokenSources,
     log,
     metrics: realMetrics({ withProcess: false }),
   };

@@ -147,6 +147,7 @@ function withReport(command: Command): Command {
     .option("--metrics <host:port,...>", "HTTP listeners of remote brokers, in order of broker id")
     .option("--title <text>", "title of the report")
     .option("--name <text>", "name of the measured system in the report (Ottla)")
+    .option("--against-config <file>", "client.properties with the TLS and login settings for --against")
     .option("--against-name <text>", "name of the other system in the report (Apache Kafka)")
     .option("--html <file>", "also write an HTML report with charts")
     .option("--progress", "show progress on standard error even with --json");

@@ -16,7 +16,7 @@ import type { BenchCluster } from "../../bench/systems/bench-cluster.ts";
 import { type ExistingCluster, existingCluster } from "../../bench/systems/clusters.ts";
 import { writing } from "../../bench/warm-cluster.ts";
 import type { WarmUp } from "../../bench/warm-up.ts";
-import { type CommandConnection, connectionOf } from "../commands/connection.ts";
+import { type CommandConnection, connectionOf, otherConnectionOf } from "../commands/connection.ts";
 import { ClusterFolder } from "../launch/cluster-folder.ts";
 import { spanText } from "../output/amounts.ts";
 import { checkFiles, printJson, type ReportFiles, writeFiles } from "../output/print.ts";
@@ -177,6 +177,7 @@ interface SystemOptions extends PlaceOptions, Pick<ReportOptions, "name" | "agai
   built?: boolean;
   kafka?: KafkaOption;
   against?: string;
+  againstConfig?: string;
   replicas?: number;
   content?: string;
 }
@@ -202,8 +203,8 @@ async function chooseSystems(
   }
   const startKafka = kafkaStarter(kafka, data);
   const existing = await existingOf(options);
-  // The connection flags describe the measured cluster, so the other one does not get them.
-  const other = against === undefined ? null : await reached({ bootstrap: against }, {});
+  const other =
+    against === undefined ? null : await reached(otherConnectionOf(against, options.againstConfig), {});
   const running = [existing, other].flatMap((one) => (one === null ? [] : [runningSystem(one)]));
   const preset = existing?.cluster.system === "kafka" ? ["os"] : plan.flushPreset;
   const flush = flushOfAll(running, plan.flush, preset);

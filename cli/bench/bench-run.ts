@@ -12,6 +12,7 @@ import type { BenchRow } from "../../bench/measure/row.ts";
 import type { BenchCluster, StartBenchCluster } from "../../bench/systems/bench-cluster.ts";
 import { kafkaAt } from "../../bench/systems/clusters.ts";
 import { type WarmUp, warmUpOf } from "../../bench/warm-up.ts";
+import { otherConnectionOf } from "../commands/connection.ts";
 import { wholeNumber } from "../commands/options.ts";
 import { DevCluster } from "../launch/dev-cluster.ts";
 import { freeFirstPort } from "../launch/ports.ts";
@@ -105,6 +106,7 @@ export interface BenchCommandOptions {
   ottlaWarmup?: number;
   touchMemory?: boolean;
   against?: string;
+  againstConfig?: string;
   data: string;
   built?: boolean;
   quick?: boolean;
@@ -127,6 +129,7 @@ export function withBench(command: Command): Command {
     .addOption(
       new Option("--against <host:port,...>", "compare with a running Kafka cluster").conflicts("kafka"),
     )
+    .option("--against-config <file>", "client.properties with the TLS and login settings for --against")
     .option("--data <folder>", "where to keep the temporary data of both systems", tmpdir())
     .option("--built", "run the built package (npm run build) instead of the sources")
     .option("--quick", "run one short turn, to check that the benchmark works")
@@ -163,7 +166,9 @@ export function benchOf(options: BenchCommandOptions): Bench {
 export function systemsOf(options: BenchCommandOptions): Systems {
   const { against, kafka, data, quick = false } = options;
   const startKafka =
-    against !== undefined ? () => kafkaAt({ bootstrap: against }) : kafkaStarter(kafka, data);
+    against !== undefined
+      ? () => kafkaAt(otherConnectionOf(against, options.againstConfig))
+      : kafkaStarter(kafka, data);
   return {
     startOttla: ottlaFrom({ data, isBuilt: options.built ?? false }),
     startKafka,

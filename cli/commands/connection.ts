@@ -2,7 +2,13 @@
 // the whole result to its clients and raw connections, so a new connection flag is added only in this file.
 import type { Command, Option } from "commander";
 import { type ConnectionConfig, pickConnection } from "../../client/options/connection-options.ts";
-import { addSecurityFlags, type SecurityFlags, securityArguments, securityOf } from "./security-flags.ts";
+import {
+  addSecurityFlags,
+  readCommandConfig,
+  type SecurityFlags,
+  securityArguments,
+  securityOf,
+} from "./security-flags.ts";
 
 export interface ConnectionFlags extends SecurityFlags {
   bootstrap: string;
@@ -21,6 +27,14 @@ export function withConnection(command: Command, bootstrap: Option): Command {
  */
 export function connectionOf(flags: ConnectionFlags): CommandConnection {
   return { ...securityOf(flags), ...pickConnection(flags), bootstrap: flags.bootstrap };
+}
+
+/** For the second cluster of a benchmark, to which the connection flags do not apply. */
+export function otherConnectionOf(bootstrap: string, configFile: string | undefined): CommandConnection {
+  return {
+    ...(configFile === undefined ? {} : readCommandConfig("--against-config", configFile)),
+    bootstrap,
+  };
 }
 
 /** The connection flags as arguments, for a command that a message suggests. */

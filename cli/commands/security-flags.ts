@@ -59,15 +59,15 @@ export function securityArguments(flags: SecurityFlags): string[] {
 
 /** The connection options that the flags and their properties file set. Throws UsageError. */
 export function securityOf(flags: SecurityFlags): Partial<ConnectionConfig> {
-  const fromFile = flags.commandConfig ? readCommandConfig(flags.commandConfig) : {};
+  const fromFile = flags.commandConfig ? readCommandConfig("--command-config", flags.commandConfig) : {};
   const ssl = sslOf(flags, typeof fromFile.ssl === "object" ? fromFile.ssl : {});
   const sasl = saslOf(flags, fromFile.sasl ?? null);
   return { ...fromFile, ...(ssl && { ssl }), ...(sasl && { sasl }) };
 }
 
 /** Paths in the file are relative to its folder. */
-function readCommandConfig(path: string): Partial<ConnectionConfig> {
-  const text = readText("--command-config", path);
+export function readCommandConfig(flag: string, path: string): Partial<ConnectionConfig> {
+  const text = readText(flag, path);
   try {
     const properties = new Map(parseProperties(text).map(({ name, value }) => [name, value]));
     return connectionFromProperties(properties, (file) => resolve(dirname(path), file));
@@ -91,10 +91,9 @@ function saslOf(flags: SecurityFlags, fromFile: SaslOptions | null): SaslOptions
   const { user, passwordFile, saslMechanism, tokenFile } = flags;
   if (tokenFile) {
     if (user) throw new UsageError("--user and --token-file cannot be combined");
-    readSecret("--token-file", tokenFile);
-    // Read for each login, because another program may keep the token fresh.
-    const oauthBearerProvider = () => ({ value: readSecret("--token-file", tokenFile) });
-    return { mechanism: "oauthbearer", oauthBearerProvider };
+    const value = readSecret("--token-file", tokenFile);
+    if (!pipeContents.has(tokenFile)) return { mechanism: "oauthbearer", tokenFile };
+    return { mechanism: "oauthbearer", oauthBearerProvider: () => ({ value }) };
   }
   if (!user && !passwordFile && !saslMechanism) return null;
   const base: Partial<PasswordLogin> = fromFile !== null && "username" in fromFile ? fromFile : {};

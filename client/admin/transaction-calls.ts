@@ -141,7 +141,10 @@ async function describeSome({
       const { transactionalId, errorCode, ...row } = whole;
       if (errorCode === ErrorCode.TRANSACTIONAL_ID_NOT_FOUND) return [transactionalId, null];
       if (errorCode !== ErrorCode.NONE)
-        return [transactionalId, brokerError(`describe the transaction of ${transactionalId}`, errorCode, whole)];
+        return [
+          transactionalId,
+          brokerError(`describe the transaction of ${transactionalId}`, errorCode, whole),
+        ];
       const description: TransactionDescription = {
         transactionalId,
         state: stateOf(row.transactionState),
@@ -170,7 +173,10 @@ export async function fenceProducers(calls: AdminCalls, ids: readonly string[]):
       const response = await send(apis.InitProducerId, body);
       const { errorCode } = response;
       const what = `fence the producer of ${transactionalId}`;
-      fenced.set(transactionalId, errorCode === ErrorCode.NONE ? null : brokerError(what, errorCode, response));
+      fenced.set(
+        transactionalId,
+        errorCode === ErrorCode.NONE ? null : brokerError(what, errorCode, response),
+      );
     }
     return fenced;
   });

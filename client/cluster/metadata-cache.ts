@@ -1,11 +1,12 @@
 // core: what a client knows of the cluster: its brokers, topics and partition leaders. A partition's leader
 // is never replaced by one from an older epoch, since brokers can lag behind (KIP-320, KIP-951).
-import { brokerError } from "../errors.ts";
+
 import { type BrokerError, ErrorCode } from "../../proto/errors.ts";
 import type {
   MetadataResponse,
   MetadataResponseMetadataResponsePartition,
 } from "../../proto/kafka/generated/messages.ts";
+import { brokerError } from "../errors.ts";
 
 /** A broker of the cluster. */
 export interface BrokerInfo {

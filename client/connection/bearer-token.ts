@@ -1,17 +1,19 @@
-// shell: gets the token for an OAUTHBEARER login, from the program's provider or from an OAuth token endpoint
-// (RFC 6749, section 4.4).
+// shell: gets the token for an OAUTHBEARER login, from the program's provider, from a file, or from an
+// OAuth token endpoint (RFC 6749, section 4.4).
 import type { ClientEnv } from "../../base/ports/env.ts";
+import type { TokenSources } from "../../base/ports/token-sources.ts";
 import { withTimeout } from "../../base/with-timeout.ts";
 import { asError, SuspectedRefusal } from "../errors.ts";
 import {
   areValidExtensions,
   type OAuthBearerToken,
   type TokenEndpointLogin,
+  type TokenFileLogin,
   type TokenProviderLogin,
 } from "../options/security-options.ts";
 import { OptionCache } from "./option-cache.ts";
 
-export type TokenLogin = TokenProviderLogin | TokenEndpointLogin;
+export type TokenLogin = TokenProviderLogin | TokenEndpointLogin | TokenFileLogin;
 
 interface FetchedToken {
   readonly value: Promise<string>;
@@ -32,17 +34,15 @@ export async function bearerToken(
   action: string,
   timeoutMs: number,
 ): Promise<OAuthBearerToken> {
-  const isOwn = "oauthBearerProvider" in sasl && sasl.oauthBearerProvider !== undefined;
-  const source = isOwn ? "oauthBearerProvider" : "the token endpoint";
+  const { name: source, get } = sourceOf(env, sasl, timeoutMs);
   try {
-    const getting = isOwn
-      ? Promise.resolve(sasl.oauthBearerProvider())
-      : fromEndpoint(env, sasl as TokenEndpointLogin, timeoutMs);
-    const token = await withTimeout(env.clock, timeoutMs, getting, () => {
-      throw new Error(`no token within ${timeoutMs} ms`);
+    const token = await withTimeout(env.clock, timeoutMs, get(), () => {
+      throw new Error(`no answer within ${timeoutMs} ms`);
     });
     if (typeof token?.value !== "string" || !/^[!-~]+$/.test(token.value))
-      throw new Error('expected { value: token }, with a token that has no spaces and no "Bearer" prefix');
+      throw new Error(
+        'the token is missing, or has spaces or a "Bearer" prefix; a provider returns { value: token }',
+      );
     if (token.extensions !== undefined && !areValidExtensions(token.extensions))
       throw new Error("extensions should have letters as keys and ASCII text as values");
     return token;
@@ -50,7 +50,7 @@ export async function bearerToken(
     // No `cause`: the errors of HTTP libraries carry the request, and with it the client secret.
     throw new SuspectedRefusal(
       "AUTHENTICATION_FAILED",
-      `${action}: ${source} failed: ${asError(error).message}`,
+      `${action}: no token from ${source}: ${asError(error).message}`,
     );
   }
 }
@@ -69,7 +69,32 @@ export function claimsOf(token: string): { subject: string | null; expiresAtMs: 
   };
 }
 
-async function fromEndpoint(env: ClientEnv, sasl: TokenEndpointLogin, timeoutMs: number) {
+function sourceOf(env: ClientEnv, sasl: TokenLogin, timeoutMs: number) {
+  const { oauthBearerProvider, tokenFile } = sasl as Partial<TokenProviderLogin & TokenFileLogin>;
+  if (oauthBearerProvider)
+    return { name: "oauthBearerProvider", get: async () => await oauthBearerProvider() };
+  if (tokenFile === undefined)
+    return {
+      name: "the token endpoint",
+      get: () => fromEndpoint(env, sasl as TokenEndpointLogin, timeoutMs),
+    };
+  const get = async (): Promise<OAuthBearerToken> => ({
+    value: (await tokenSources(env).readFile(tokenFile)).trim(),
+    extensions: (sasl as TokenFileLogin).extensions,
+  });
+  return { name: "the token file", get };
+}
+
+function tokenSources({ tokens }: ClientEnv): TokenSources {
+  if (tokens === undefined) throw new Error("this environment has no HTTP and no files");
+  return tokens;
+}
+
+async function fromEndpoint(
+  env: ClientEnv,
+  sasl: TokenEndpointLogin,
+  timeoutMs: number,
+): Promise<OAuthBearerToken> {
   const nowMs = env.clock.monotonicMs();
   let token = fetched.get(env, sasl);
   if (token === undefined || nowMs >= token.renewAtMs) {
@@ -93,9 +118,8 @@ async function fromEndpoint(env: ClientEnv, sasl: TokenEndpointLogin, timeoutMs:
 }
 
 async function requestToken(env: ClientEnv, sasl: TokenEndpointLogin, timeoutMs: number) {
-  if (env.postForm === undefined) throw new Error("this environment has no HTTP client");
   const pair = `${encodeURIComponent(sasl.clientId)}:${encodeURIComponent(sasl.clientSecret)}`;
-  const { status, body } = await env.postForm({
+  const { status, body } = await tokenSources(env).postForm({
     url: sasl.tokenEndpoint,
     authorization: `Basic ${Buffer.from(pair).toString("base64")}`,
     form: { grant_type: "client_credentials", ...(sasl.scope === undefined ? {} : { scope: sasl.scope }) },

@@ -318,7 +318,13 @@ export class Connection {
       body: built,
     });
     const isSearched = api.key !== apis.Produce.key && api.key !== apis.Fetch.key;
-    return { api: api as ApiDefinition, version, correlationId, body: isSearched ? (built as object) : null, parts };
+    return {
+      api: api as ApiDefinition,
+      version,
+      correlationId,
+      body: isSearched ? (built as object) : null,
+      parts,
+    };
   }
 
   /** The highest version that client, broker and caller allow. Throws ClientError UNSUPPORTED_BY_BROKER. */

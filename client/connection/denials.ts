@@ -60,7 +60,14 @@ const kinds: Readonly<Record<number, ResourceKind>> = {
     noun: "transactional id",
     fields: ["transactionalId", "v3AndBelowTransactionalId", "key"],
     operations: {
-      WRITE: ["Produce", "InitProducerId", "AddPartitionsToTxn", "AddOffsetsToTxn", "TxnOffsetCommit", "EndTxn"],
+      WRITE: [
+        "Produce",
+        "InitProducerId",
+        "AddPartitionsToTxn",
+        "AddOffsetsToTxn",
+        "TxnOffsetCommit",
+        "EndTxn",
+      ],
       DESCRIBE: ["FindCoordinator", "DescribeTransactions"],
     },
   },
@@ -107,7 +114,9 @@ export function denialText(who: string, api: string, code: number, name: string 
   const refused = `${who} is not allowed to`;
   // Without a transactional id, a producer that may write nothing is refused on the cluster.
   if (kind.noun === "cluster" && api === "InitProducerId") return `${refused} WRITE any topic`;
-  const operation = Object.keys(kind.operations).find((one) => kind.operations[one]!.includes(api as ApiName));
+  const operation = Object.keys(kind.operations).find((one) =>
+    kind.operations[one]!.includes(api as ApiName),
+  );
   const unnamed = kind.noun === "cluster" ? "the cluster" : `one of the ${kind.noun}s involved`;
   return `${refused} ${operation ?? "use"} ${name === null ? unnamed : `${kind.noun} ${JSON.stringify(name)}`}`;
 }

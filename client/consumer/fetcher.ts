@@ -253,7 +253,8 @@ export class RecordFetcher {
         // The session has sent the partition's end to an earlier reader. Only a full request repeats it.
         if (reader.highWatermark < 0) plan.session.failed();
         reader.fetched(null, isEmptyAnswer);
-      } else if (answer.errorCode !== ErrorCode.NONE) this.#partitionRefused(id, reader, answer, response, who);
+      } else if (answer.errorCode !== ErrorCode.NONE)
+        this.#partitionRefused(id, reader, answer, response, who);
       else {
         this.#followPreferredReplica(reader, answer.preferredReadReplica);
         reader.fetched(answer, isEmptyAnswer);
@@ -278,7 +279,11 @@ export class RecordFetcher {
   ): void {
     const { topic, partition } = reader;
     const code = answer.errorCode;
-    const error = brokerError(`read ${topic}-${partition} at offset ${reader.fetchOffset}`, code, denialText(who, "Fetch", code, topic));
+    const error = brokerError(
+      `read ${topic}-${partition} at offset ${reader.fetchOffset}`,
+      code,
+      denialText(who, "Fetch", code, topic),
+    );
     if (this.#leaveReplica(reader, id)) {
       // The leader may have what this replica lacks, whatever the error is.
       this.#env.log.debug(

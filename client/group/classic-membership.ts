@@ -305,7 +305,7 @@ export class ClassicMembership implements Membership {
   }
 
   async #countPartitions(subscribed: readonly string[]): Promise<ReadonlyMap<string, number>> {
-    const shapes = await this.#deps.topics.shapes([...new Set(subscribed)]);
+    const shapes = await this.#deps.topics.shapes([...new Set(subscribed)], this.#topics);
     return new Map([...shapes].map(([topic, { partitions }]) => [topic, partitions]));
   }
 

@@ -5,7 +5,7 @@ import type { ClientEnv } from "../../base/ports/env.ts";
 import type { Cluster } from "../cluster/cluster.ts";
 import { listOffsetsAt, type OffsetAnswer, type OffsetQuery } from "../cluster/list-offsets.ts";
 import type { ConsumerSettings } from "../consumer/consumer-options.ts";
-import { asError, isRetriable } from "../errors.ts";
+import { asError, isRefusal, isRetriable } from "../errors.ts";
 import { type TopicPartition, topicPartitionKey } from "../topic-partition.ts";
 import type { CommittedOffsets } from "./committed-offsets.ts";
 import { matchTopics, type Subscription } from "./group-options.ts";
@@ -99,7 +99,9 @@ export class StartOffsets {
         this.#subscribedShapes = new Map([...shapes, ...known]);
         this.#subscription = subscription;
         return;
-      } catch {
+      } catch (error) {
+        // The member reports it.
+        if (isRefusal(error)) return;
         await cluster.sleeper.sleep(settings.retryBackoffMaxMs);
       }
     }

@@ -5,6 +5,7 @@ import type { Uuid } from "../../base/uuid.ts";
 import { ErrorCode } from "../../proto/errors.ts";
 import { apis } from "../../proto/kafka/apis.ts";
 import type { Cluster } from "../cluster/cluster.ts";
+import { brokerError } from "../errors.ts";
 import { compareText } from "../topic-partition.ts";
 import { matchTopics, type Subscription } from "./group-options.ts";
 
@@ -54,20 +55,31 @@ export class TopicLookup {
 
   /**
    * Returns those of the given topics that exist, or all topics if null. Asks a second time for missing ones,
-   * since the first broker may not know a new topic yet. Rejects with ClientError.
+   * since the first broker may not know a new topic yet. Rejects with ClientError, or with BrokerError if one of the
+   * `needed` topics is denied.
    */
-  async shapes(names: readonly string[] | null): Promise<ReadonlyMap<string, TopicShape>> {
+  async shapes(
+    names: readonly string[] | null,
+    needed: readonly string[] = [],
+  ): Promise<ReadonlyMap<string, TopicShape>> {
     const shapes = new Map<string, TopicShape>();
     if (names?.length === 0) return shapes;
-    await this.#describe(names, shapes);
+    await this.#describe(names, shapes, needed);
     const missing = names?.filter((name) => !shapes.has(name)) ?? [];
     if (missing.length > 0) await this.#describe(missing, shapes);
     return shapes;
   }
 
-  async #describe(names: readonly string[] | null, shapes: Map<string, TopicShape>): Promise<void> {
+  async #describe(
+    names: readonly string[] | null,
+    shapes: Map<string, TopicShape>,
+    needed: readonly string[] = [],
+  ): Promise<void> {
     const answer = await this.#ask(names?.map((name) => ({ name })) ?? null);
-    for (const { name, topicId, errorCode, partitions } of answer.topics) {
+    for (const row of answer.topics) {
+      const { name, topicId, errorCode, partitions } = row;
+      if (errorCode === ErrorCode.TOPIC_AUTHORIZATION_FAILED && needed.includes(name ?? ""))
+        throw brokerError(`subscribe to ${name}`, errorCode, row);
       if (name === null || errorCode !== ErrorCode.NONE) continue;
       shapes.set(name, { topicId, partitions: partitions.length });
     }

@@ -170,6 +170,15 @@ function saslOf(read: Read): SaslOptions {
 
 function tokenLoginOf(read: Read, jaas: ReadonlyMap<string, string>): SaslOptions {
   const tokenEndpoint = read("sasl.oauthbearer.token.endpoint.url");
+  const extensions: Record<string, string> = {};
+  for (const [key, value] of jaas) if (key.startsWith("extension_")) extensions[key.slice(10)] = value;
+  for (const pair of read("sasl.oauthbearer.extensions")?.split(",") ?? []) {
+    const at = pair.indexOf("=");
+    if (at < 0) throw invalid("sasl.oauthbearer.extensions should be name=value,name=value");
+    extensions[pair.slice(0, at).trim()] = pair.slice(at + 1).trim();
+  }
+  if (tokenEndpoint?.startsWith("file:"))
+    return { mechanism: "oauthbearer", tokenFile: tokenEndpoint.replace(/^file:(\/\/)?/, ""), extensions };
   const clientId =
     read("sasl.oauthbearer.client.credentials.client.id", "sasl.oauthbearer.client.id") ??
     jaas.get("clientId");
@@ -181,13 +190,6 @@ function tokenLoginOf(read: Read, jaas: ReadonlyMap<string, string>): SaslOption
       "OAUTHBEARER needs sasl.oauthbearer.token.endpoint.url, sasl.oauthbearer.client.id and " +
         "sasl.oauthbearer.client.secret (or clientId and clientSecret in sasl.jaas.config)",
     );
-  }
-  const extensions: Record<string, string> = {};
-  for (const [key, value] of jaas) if (key.startsWith("extension_")) extensions[key.slice(10)] = value;
-  for (const pair of read("sasl.oauthbearer.extensions")?.split(",") ?? []) {
-    const at = pair.indexOf("=");
-    if (at < 0) throw invalid("sasl.oauthbearer.extensions should be name=value,name=value");
-    extensions[pair.slice(0, at).trim()] = pair.slice(at + 1).trim();
   }
   const scope = read("sasl.oauthbearer.scope") ?? (jaas.get("scope") || undefined);
   return { mechanism: "oauthbearer", tokenEndpoint, clientId, clientSecret, scope, extensions };

@@ -81,8 +81,15 @@ export interface TokenEndpointLogin {
   readonly extensions?: Readonly<Record<string, string>> | undefined;
 }
 
+export interface TokenFileLogin {
+  readonly mechanism: "oauthbearer";
+  /** A file that another program keeps fresh, as Kubernetes does. It is read for every login. */
+  readonly tokenFile: string;
+  readonly extensions?: Readonly<Record<string, string>> | undefined;
+}
+
 /** How to log in. */
-export type SaslOptions = PasswordLogin | TokenProviderLogin | TokenEndpointLogin;
+export type SaslOptions = PasswordLogin | TokenProviderLogin | TokenEndpointLogin | TokenFileLogin;
 
 export const saslMechanisms = ["plain", "scram-sha-256", "scram-sha-512", "oauthbearer"] as const;
 
@@ -225,8 +232,14 @@ function saslProblem(sasl: unknown): string | null {
   if (mechanism !== "oauthbearer")
     return fieldProblem("sasl", sasl, { mechanism: text, username: credential, password: credential });
   if (sasl.tokenEndpoint !== undefined) return fieldProblem("sasl", sasl, endpointFields);
+  if (sasl.tokenFile !== undefined)
+    return fieldProblem("sasl", sasl, {
+      mechanism: text,
+      tokenFile: text,
+      extensions: endpointFields.extensions,
+    });
   const oauthBearerProvider: Field = {
-    shouldBe: "a function that returns { value: token }, unless sasl.tokenEndpoint is set",
+    shouldBe: "a function that returns { value: token }, unless tokenEndpoint or tokenFile is set",
     fits: (value) => typeof value === "function",
     isRequired: true,
   };

@@ -78,7 +78,8 @@ export class Identity {
   async #initProducerId(): Promise<ProducerIdentity> {
     const body = { transactionalId: null, transactionTimeoutMs: this.#settings.requestTimeoutMs };
     const response = await this.#cluster.toAny(apis.InitProducerId, body);
-    if (response.errorCode !== ErrorCode.NONE) throw brokerError("get a producer id", response.errorCode, response);
+    if (response.errorCode !== ErrorCode.NONE)
+      throw brokerError("get a producer id", response.errorCode, response);
     if (response.producerId < 0) {
       throw new ClientError(
         "MALFORMED_ANSWER",

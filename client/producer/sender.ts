@@ -359,7 +359,9 @@ export class Sender {
     if (outcome.kind === "refused") {
       const isOfTopic = errorCode === ErrorCode.TOPIC_AUTHORIZATION_FAILED;
       const resource = isOfTopic ? batch.topic : (this.#transaction?.transactionalId ?? null);
-      const denial = isOwnDenialText(errorMessage) ? null : denialText(connection.who, "Produce", errorCode, resource);
+      const denial = isOwnDenialText(errorMessage)
+        ? null
+        : denialText(connection.who, "Produce", errorCode, resource);
       this.#fail(item, brokerError(action, errorCode, denial ?? outcome.message));
       return;
     }

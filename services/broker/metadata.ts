@@ -235,6 +235,7 @@ export function handleDescribeCluster(
     clusterId: ports.clusterId,
     controllerId: controllerForClients(alive, ports.nodeId),
     brokers: [...rows(alive, false), ...rows(fenced, true)],
+    principal: request.asksForPrincipal ? context.principal : "",
     clusterAuthorizedOperations: request.includeClusterAuthorizedOperations
       ? allClusterOperations
       : operationsNotRequested,

@@ -87,6 +87,7 @@ export const metadataApi = defineApi("Metadata", {
   newErrors: [{ error: "LISTENER_NOT_FOUND", since: 6, before: "LEADER_NOT_AVAILABLE" }],
 });
 
+/** The tagged fields with number 10000 are Ottla's own: a client can ask which principal it is. */
 export const describeClusterApi = defineApi("DescribeCluster", {
   key: 60,
   versions: "0-2",
@@ -96,6 +97,7 @@ export const describeClusterApi = defineApi("DescribeCluster", {
     field("includeClusterAuthorizedOperations", "bool", "0+"),
     field("endpointType", "int8", "1+; = 1"),
     field("includeFencedBrokers", "bool", "2+"),
+    field("asksForPrincipal", "bool", "0+; tag 10000; ignorable; = false"),
   ],
   response: [
     field("throttleTimeMs", "int32", "0+"),
@@ -112,6 +114,7 @@ export const describeClusterApi = defineApi("DescribeCluster", {
       field("isFenced", "bool", "2+"),
     ]),
     field("clusterAuthorizedOperations", "int32", "0+; = -2147483648"),
+    field("principal", "string", "0+; tag 10000; ignorable"),
   ],
   errorResponse: (_, { code, message }) => ({ errorCode: code, errorMessage: message }),
 });

@@ -1843,6 +1843,7 @@ export interface DescribeClusterRequest {
   endpointType: number;
   /** Versions 2+. */
   includeFencedBrokers: boolean;
+  asksForPrincipal: boolean;
 }
 
 export interface DescribeClusterResponse {
@@ -1855,6 +1856,7 @@ export interface DescribeClusterResponse {
   controllerId: number;
   brokers: DescribeClusterResponseDescribeClusterBroker[];
   clusterAuthorizedOperations: number;
+  principal: string;
 }
 
 export interface DescribeClusterResponseDescribeClusterBroker {

@@ -1,9 +1,9 @@
-// adapter: posts a form with Node's fetch.
-import type { PostForm } from "../ports/post-form.ts";
+// adapter: gets tokens with Node's fetch, or from a file.
+import type { TokenSources } from "../ports/token-sources.ts";
 
 const bodyBytesMax = 1 << 20;
 
-export const realPostForm: PostForm = async ({ url, authorization, form, timeoutMs }) => {
+const postForm: TokenSources["postForm"] = async ({ url, authorization, form, timeoutMs }) => {
   try {
     const response = await fetch(url, {
       method: "POST",
@@ -26,3 +26,13 @@ export const realPostForm: PostForm = async ({ url, authorization, form, timeout
     throw new Error(`${new URL(url).origin}: ${message || code}`);
   }
 };
+
+async function readFile(path: string): Promise<string> {
+  try {
+    return await process.getBuiltinModule("node:fs/promises").readFile(path, "utf8");
+  } catch (error) {
+    throw new Error(`it cannot be read (${(error as NodeJS.ErrnoException).code})`);
+  }
+}
+
+export const realTokenSources: TokenSources = { postForm, readFile };
