@@ -81,6 +81,12 @@ export const invariants = [
   "connect: a source that writes exactly once repeats nothing",
   "connect: a sink gets every record",
 
+  // Logins and ACLs.
+  "security: an acknowledged change of an ACL or a user is not lost",
+  "security: a broker has applied a change before it acknowledges it",
+  "security: a broker allows nothing after it has applied the revocation",
+  "security: a permitted client is never refused",
+
   // Compaction.
   "compaction: remaining records keep their content and offset",
   "compaction: the last value of every key stays",

@@ -7,6 +7,7 @@
 import type { DiskFaults } from "../../base/virtual/disk-mount.ts";
 import type { NetworkSettings } from "../../base/virtual/network-parts.ts";
 import { SeededRandom } from "../../base/virtual/seeded-random.ts";
+import { securitySettings } from "./secure-listener.ts";
 import {
   type Aim,
   aimedFaultKinds,
@@ -26,6 +27,8 @@ export interface Plan {
   voters: number;
   /** Every node can vote, and voters are added and removed during the run. */
   changesVoters: boolean;
+  /** Brokers have an authorizer and a listener with logins, and users and ACLs change during the run. */
+  hasLogins: boolean;
   partitions: number;
   /** Log directories of each broker. */
   directories: 1 | 2;
@@ -87,6 +90,7 @@ export function planOf(seed: string): Plan {
     brokers,
     voters: 3,
     changesVoters: hasVoterChanges(seed),
+    hasLogins: aim === "security",
     partitions: 1 + random.below(4),
     flushPolicy,
     settings: {
@@ -108,6 +112,7 @@ export function planOf(seed: string): Plan {
       "log.cleaner.enable": String(compaction !== null || transactions?.isCompacted === true),
       ...compaction?.settings,
       ...(aim === "absences" ? expirySettings : {}),
+      ...(aim === "security" ? securitySettings(seed) : {}),
     },
     topicSettings: {
       "min.insync.replicas": "2",
@@ -152,7 +157,8 @@ function loadOf(aim: Aim | null, random: SeededRandom): Plan["load"] {
     aim === "transactions" ||
     aim === "absences" ||
     aim === "streams" ||
-    aim === "connect";
+    aim === "connect" ||
+    aim === "security";
   return {
     producers: hasOwnLoad ? 1 : 1 + random.below(2),
     acksOneProducers: hasOwnLoad ? 0 : random.below(2),

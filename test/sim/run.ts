@@ -15,12 +15,14 @@ import { ConnectLoad } from "./connect-load.ts";
 import { EndProbes } from "./end-probes.ts";
 import { Faults } from "./faults.ts";
 import { GroupLoad, groupTopic } from "./group-load.ts";
+import { guardedTopic } from "./guests.ts";
 import { CheckCounts, Violation } from "./invariants.ts";
 import { Ledger, type ReadRecord } from "./ledger.ts";
 import { type Outcome, outcomeOf } from "./outcome.ts";
 import { expiryMs, type Plan, planOf } from "./plan.ts";
 import { hasReassignments, Reassignments } from "./reassignments.ts";
 import { RetentionLoad, retentionTopic } from "./retention-load.ts";
+import { SecurityLoad, securityMachines } from "./security-load.ts";
 import { SimCluster } from "./sim-cluster.ts";
 import type { SimNode } from "./sim-node.ts";
 import { StreamsLoad } from "./streams-load.ts";
@@ -87,6 +89,7 @@ class Run {
   readonly transactions: TransactionLoad | null;
   readonly streams: StreamsLoad | null;
   readonly connect: ConnectLoad | null;
+  readonly security: SecurityLoad | null;
   phase = "start";
   #violation: unknown = null;
 
@@ -166,6 +169,7 @@ class Run {
       plan.connect && new ConnectLoad({ ...shared, plan: plan.connect, env: envOf("starts workers") });
     for (const load of [this.transactions, this.streams, this.connect])
       clients.push(...(load?.machines ?? []));
+    this.security = plan.hasLogins ? this.#securityLoad(clients) : null;
     world.scheduler.afterEvent.push((who) => {
       if (this.#violation !== null) throw this.#violation;
       this.checkers.afterEvent(who);
@@ -174,12 +178,27 @@ class Run {
     for (const node of nodes) node.start();
   }
 
+  #securityLoad(clients: string[]): SecurityLoad {
+    const { plan, cluster, checks, ledger } = this;
+    clients.push(...Object.values(securityMachines));
+    return new SecurityLoad({
+      seed: plan.seed,
+      adminEnv: cluster.world.addNode(securityMachines.admin).start(),
+      guestEnv: cluster.world.addNode(securityMachines.guests).start(),
+      nodes: cluster.nodes,
+      checks,
+      ledger,
+      latest: () => this.checkers.view.latest,
+      onViolation: (violation) => this.#fail(violation),
+    });
+  }
+
   async execute(): Promise<void> {
     const { world } = this.cluster;
     await this.#until("the cluster is ready", () => this.#allReady(), readyWithinMs);
     const { workload, retention, topicChanges, groupLoad, compaction, transactions, streams, connect } = this;
     const loads = [workload, retention, topicChanges, groupLoad, compaction, transactions, streams, connect];
-    for (const load of [...loads, this.changelog])
+    for (const load of [...loads, this.changelog, this.security])
       if (load) await this.#settles("topics are created", load.prepare(), readyWithinMs);
     this.phase = "faults";
     workload.begin();
@@ -192,6 +211,7 @@ class Run {
     transactions?.begin();
     streams?.begin();
     connect?.begin();
+    this.security?.begin();
     this.voterChanges?.begin();
     this.reassignments?.begin();
     this.faults.begin();
@@ -214,6 +234,7 @@ class Run {
       transactions?.end(),
       streams?.end(),
       connect?.end(),
+      this.security?.end(),
     ]);
     await this.#settles("all clients have ended", ends, recoveredWithinMs);
     this.phase = "verify";
@@ -259,6 +280,7 @@ class Run {
       this.checks.add("client: calls fail only because of faults", topicChanges.changes);
     }
     if (groupLoad) this.ledger.verify(groupTopic, await this.#readAll(groupTopic));
+    if (this.security) this.ledger.verify(guardedTopic, await this.#readAll(guardedTopic));
     if (compaction) {
       const found = await this.#settles(`${compactedTopic} is read`, compaction.read(), verifiedWithinMs);
       compaction.verify(found, (partition) => this.checkers.compaction.startOf(partition));
@@ -360,6 +382,7 @@ class Run {
     const node = this.cluster.nodes.find((one) => one.name === name);
     if (node === undefined) return;
     this.faults.afterEvent(node);
+    this.security?.afterEvent(node);
     this.#checkHalts(node);
   }
 

@@ -8,7 +8,16 @@ export function fixedSeeds(count: number, aim = ""): string[] {
 
 /** Fixed seeds: `general` ones without a subject, and `perAim` for each of the main subjects. */
 export function mixedSeeds(general: number, perAim: number): string[] {
-  const aims = ["groups", "compaction", "moves", "transactions", "absences", "streams", "connect"];
+  const aims = [
+    "groups",
+    "compaction",
+    "moves",
+    "transactions",
+    "absences",
+    "streams",
+    "connect",
+    "security",
+  ];
   return [...fixedSeeds(general), ...aims.flatMap((aim) => fixedSeeds(perAim, aim))];
 }
 

@@ -7,6 +7,7 @@ import { resolveConfig } from "../../services/config/node-config.ts";
 import type { PeerTap } from "../../services/peer/link-peers.ts";
 import { olderListener, olderPort } from "./older-broker.ts";
 import type { Plan } from "./plan.ts";
+import { secureListener, securePort } from "./secure-listener.ts";
 import { dataPath, kafkaPort, SimNode, type SimNodeOptions, secondPath } from "./sim-node.ts";
 
 export interface SimClusterOptions {
@@ -60,6 +61,9 @@ function configOf(plan: Plan, at: { id: number; clusterId: Uuid; directoryIds: r
     "process.roles": id <= plan.voters || plan.changesVoters ? "broker,controller" : "broker",
     listeners: `PLAINTEXT://n${id}:${kafkaPort}`,
     ...(plan.transactions?.isOlderProtocol === true ? olderListenerOf(id) : {}),
+    ...(plan.hasLogins && {
+      listeners: `PLAINTEXT://n${id}:${kafkaPort},${secureListener}://n${id}:${securePort}`,
+    }),
     "controller.quorum.voters": voters.join(","),
     "ottla.peer.listener": `n${id}:1`,
     "log.dirs": plan.directories === 2 ? `${dataPath},${secondPath}` : dataPath,

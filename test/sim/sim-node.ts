@@ -10,7 +10,7 @@ import type { NodeConfig } from "../../services/config/node-config.ts";
 import { KafkaListeners } from "../../services/kafka/listeners.ts";
 import { type RunningNode, startNode } from "../../services/node.ts";
 import { type PeerTap, peersOver, servePeers } from "../../services/peer/link-peers.ts";
-import { asOlderBroker, olderListener, olderPort } from "./older-broker.ts";
+import { asOlderBroker, olderListener } from "./older-broker.ts";
 
 export const kafkaPort = 9092;
 export const dataPath = "/data";
@@ -96,8 +96,7 @@ export class SimNode {
     this.running = node;
     servePeers(node.peer, { links, env, name, tap });
     const listeners = config.listeners.map((one) => {
-      const port = one.name === olderListener ? olderPort : kafkaPort;
-      return { name: one.name, protocol: one.protocol, host: name, port };
+      return { name: one.name, protocol: one.protocol, host: name, port: one.port };
     });
     if (node.broker !== null) {
       const security = await node.listenerSecurity();

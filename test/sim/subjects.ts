@@ -90,6 +90,19 @@ export const aimedFaults: Readonly<Record<Aim, Partial<Record<FaultKind, number>
     reset: 3,
     slowLink: 2,
   },
+  security: {
+    processCrash: 4,
+    powerCut: 2,
+    powerCutOfAll: 1,
+    isolation: 3,
+    oneWayCut: 3,
+    pause: 2,
+    gracefulStop: 2,
+    reset: 3,
+    slowLink: 2,
+    slowDisk: 1,
+    lostDisk: 1,
+  },
 };
 
 export const aims = [
@@ -104,6 +117,7 @@ export const aims = [
   "absences",
   "streams",
   "connect",
+  "security",
 ] as const;
 
 export type Aim = (typeof aims)[number];
