@@ -64,7 +64,7 @@ const named: readonly Part[] = [
   },
   {
     name: "seeds",
-    about: "simulated clusters on 60 fixed seeds, and on the seeds that once found a bug",
+    about: "simulated clusters on 66 fixed seeds, and on the seeds that once found a bug",
     files: ["test/sim/{fixed-seeds,seeds}.test.ts"],
     needs: [],
     covers: [],
