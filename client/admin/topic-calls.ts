@@ -107,7 +107,9 @@ interface TopicChange<Item, Row> {
   readonly what: string;
   readonly items: readonly Item[];
   send(items: readonly Item[]): Promise<{ readonly throttleTimeMs: number; readonly rows: readonly Row[] }>;
-  /** Throws for failed topics. `isRepeated`: an earlier attempt, whose outcome is unknown, may have worked. */
+  /**
+   * Throws for failed topics. `isRepeated`: an earlier attempt, whose outcome is unknown, may have worked.
+   */
   check(rows: readonly Row[], isRepeated: boolean): void;
 }
 

@@ -40,7 +40,8 @@ export async function handleAlterUsers(
   const before = ports.metadata.image.scramUsers;
   const { response, wasResent } = await commitChange(ports, apis.AlterUserScramCredentials, request, context);
   if (!wasResent) return response;
-  // A credential that existed when the request arrived, and is now missing, was deleted by an earlier attempt.
+  // A credential that existed when the request arrived, and is now missing, was deleted by an earlier
+  // attempt.
   const deleted = new Map(
     request.deletions.map(({ name, mechanism }) => [name, scramMechanismOf(mechanism)]),
   );
