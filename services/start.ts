@@ -29,6 +29,8 @@ export interface NodeOptions {
   configFile: string | null;
   settings: Readonly<Record<string, string>>;
   environment: Readonly<Record<string, string | undefined>>;
+  /** For ${env:...} in settings. Default: `environment`. */
+  variables?: Readonly<Record<string, string | undefined>>;
   /** Logged once, like `warnings`. */
   notes?: readonly string[];
   warnings?: readonly string[];
@@ -117,6 +119,7 @@ function readConfig(options: NodeOptions): NodeConfig {
   return resolveConfig({
     file,
     environment: options.environment,
+    variables: options.variables,
     readFile: (path) => readFileSync(path, "utf8"),
     overrides: Object.entries(options.settings).map(([name, value]) => `${name}=${value}`),
   });

@@ -94,6 +94,7 @@ async function run({ config, data }: ContainerOptions): Promise<void> {
     configFile,
     settings: {},
     environment,
+    variables: process.env,
     notes,
     warnings,
     stopAsked,

@@ -112,7 +112,7 @@ describe("a compose file for Bitnami's image", () => {
 });
 
 describe("settings that Ottla does not have", () => {
-  it("cause different messages: without effect, without security, unknown", () => {
+  it("cause different messages: without effect, unknown, unused", () => {
     const { warnings } = settingsOf({
       KAFKA_METRIC_REPORTERS: "x",
       KAFKA_SSL_KEYSTORE_FILENAME: "x",
@@ -120,8 +120,8 @@ describe("settings that Ottla does not have", () => {
     });
     expect(warnings).toEqual([
       "KAFKA_METRIC_REPORTERS has no effect in Ottla",
-      expect.stringContaining("KAFKA_SSL_KEYSTORE_FILENAME has no effect in Ottla. There is no security yet"),
       expect.stringContaining("KAFKA_CREATE_TOPICS was ignored: create.topics is not a setting"),
+      "KAFKA_SSL_KEYSTORE_FILENAME has no effect: no listener has TLS",
     ]);
   });
 });

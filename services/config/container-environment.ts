@@ -8,7 +8,14 @@ import { nearestName } from "../../base/nearest-name.ts";
 import { uuidFromBytes, uuidToBytes } from "../../base/uuid.ts";
 import { withoutEffectHere } from "./kafka-settings.ts";
 import { parseHostPort, parseListeners, parseVoters } from "./listeners.ts";
-import { definitionOf, environmentName, knownSettings, parseProperties, settingName } from "./values.ts";
+import {
+  environmentName,
+  isRead,
+  jaasFileIn,
+  knownSettings,
+  parseProperties,
+  settingName,
+} from "./values.ts";
 
 export interface ContainerFacts {
   readonly environment: Readonly<Record<string, string | undefined>>;
@@ -47,6 +54,13 @@ export function containerEnvironment(facts: ContainerFacts): ContainerSettings {
   const { given, warnings } = settingsIn(facts.environment);
   const inFile = new Map(parseProperties(facts.file ?? "").map(({ name, value }) => [name, value]));
   const textOf: TextOf = (name) => given.get(name) ?? inFile.get(name) ?? null;
+  for (const [variable, name] of Object.entries(storeVariables)) {
+    const file = facts.environment[variable];
+    if (!file) continue;
+    if (!usesTls(textOf)) warnings.push(`${variable} has no effect: no listener has TLS`);
+    else if (variable.endsWith("_FILENAME")) given.set(name, `${secretsFolder}/${file}`);
+    else given.set(name, `\${dir:${secretsFolder}:${file}}`);
+  }
   const notes: string[] = [];
   const clusterId = textOf("cluster.id");
   if (clusterId && uuidToBytes(clusterId) === null) {
@@ -85,8 +99,10 @@ function settingsIn(environment: ContainerFacts["environment"]) {
     if (value === undefined) continue;
     // Bitnami's image has KAFKA_CFG_ before the name.
     const name = settingName(variable.replace(/^KAFKA_CFG_/, "KAFKA_"));
-    if (definitionOf(name) !== null) given.set(name, value);
-    else warnings.push(...whyPassedOver(variable, name));
+    if (isRead(name)) given.set(name, value);
+    else if (variable === "KAFKA_OPTS" && jaasFileIn(value) !== null)
+      given.set("ottla.sasl.jaas.file", jaasFileIn(value)!);
+    else if (storeVariables[variable] === undefined) warnings.push(...whyPassedOver(variable, name));
   }
   const { CLUSTER_ID, KAFKA_KRAFT_CLUSTER_ID, KAFKA_LOG4J_ROOT_LOGLEVEL } = environment;
   const clusterId = CLUSTER_ID || KAFKA_KRAFT_CLUSTER_ID;
@@ -94,6 +110,28 @@ function settingsIn(environment: ContainerFacts["environment"]) {
   const level = logLevels[KAFKA_LOG4J_ROOT_LOGLEVEL?.toUpperCase() ?? ""];
   if (level !== undefined && !given.has("ottla.log.level")) given.set("ottla.log.level", level);
   return { given, warnings };
+}
+
+const secretsFolder = "/etc/kafka/secrets";
+
+/** Each names a file in `secretsFolder`: a store, or one that holds a password. */
+const storeVariables: Readonly<Record<string, string>> = {
+  KAFKA_SSL_KEYSTORE_FILENAME: "ssl.keystore.location",
+  KAFKA_SSL_TRUSTSTORE_FILENAME: "ssl.truststore.location",
+  KAFKA_SSL_KEY_CREDENTIALS: "ssl.key.password",
+  KAFKA_SSL_KEYSTORE_CREDENTIALS: "ssl.keystore.password",
+  KAFKA_SSL_TRUSTSTORE_CREDENTIALS: "ssl.truststore.password",
+};
+
+function usesTls(textOf: TextOf): boolean {
+  const itemsIn = (name: string): string[] => itemsOf(textOf(name)?.toUpperCase() ?? null);
+  const protocols = new Map(
+    itemsIn("listener.security.protocol.map").map((item) => item.split(":") as [string, string]),
+  );
+  const listeners = ["listeners", "advertised.listeners", "controller.listener.names"].flatMap(itemsIn);
+  const names = ["CONTROLLER", ...listeners.map((item) => item.split(":")[0]!)];
+  const hasTls = (name: string): boolean => /^(SASL_)?SSL$/.test(protocols.get(name) ?? name);
+  return names.some(hasTls) || textOf("ottla.http.tls")?.toLowerCase() === "true";
 }
 
 /** The levels of log4j. */

@@ -90,6 +90,12 @@ const protection = new RegExp(
     "quota\\.(producer|consumer)|client\\.quota|max\\.connection)",
 );
 
+/** Java classes that protect a cluster. To run without them would be less safe than the operator expects. */
+export const securityPlugins: readonly string[] = ["security.providers", "client.quota.callback.class"];
+
+/** How Kafka's brokers log in to each other. */
+const ownLogin = /^sasl\.(mechanism\.|login\.|client\.)/;
+
 /**
  * Returns a text about a setting that Ottla does not have; null when Kafka does not have it either. `label`
  * is the name under which the user knows it.
@@ -99,6 +105,8 @@ export function withoutEffectHere(name: string, label: string = name): string | 
   // The setting may be for one listener, and for one mechanism: listener.name.inside.plain.sasl.jaas.config
   const ofAnyListener = name.replace(/^listener\.name\.[^.]+\.([^.]+\.(?=sasl\.))?/, "");
   const text = `${label} has no effect in Ottla`;
+  if (ownLogin.test(ofAnyListener))
+    return `${text}. Nodes authenticate each other with certificates, not SASL.`;
   return protection.test(ofAnyListener) ? `${text}. ${unprotected}` : text;
 }
 

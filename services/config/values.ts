@@ -8,7 +8,7 @@ import { authorizerSettings } from "./authorizer-settings.ts";
 import { bootstrapUserSettings } from "./bootstrap-user-settings.ts";
 import { brokerSettings } from "./broker-settings.ts";
 import { groupSettings } from "./group-settings.ts";
-import { kafkaSettings, withoutEffectHere } from "./kafka-settings.ts";
+import { kafkaSettings, securityPlugins, withoutEffectHere } from "./kafka-settings.ts";
 import { loginSettings } from "./login-settings.ts";
 import { quotaSettings } from "./quota-settings.ts";
 import { type ConfigDefinition, ConfigError, plainText } from "./setting-types.ts";
@@ -64,6 +64,8 @@ export interface ConfigSources {
   readonly environment?: Readonly<Record<string, string | undefined>> | undefined;
   /** Each is name=value, as for --set. */
   readonly overrides?: readonly string[] | undefined;
+  /** For ${env:...}. Default: `environment`. */
+  readonly variables?: Readonly<Record<string, string | undefined>> | undefined;
   /** Reads the files that settings name: a JAAS file, or that of a ${file:...} variable. */
   readonly readFile?: ((path: string) => string) | undefined;
 }
@@ -98,7 +100,7 @@ export class ConfigValues {
     for (const definition of allSettings) {
       this.#entries.set(definition.name, { definition, text: definition.defaultText, source: "default" });
     }
-    const { file, environment = {}, overrides = [] } = sources;
+    const { file, environment = {}, variables = environment, overrides = [] } = sources;
     this.#readFile = sources.readFile;
     const given = [...inFile(file), ...this.#inEnvironment(environment), ...overrides.map(inOverride)];
     const classes = new Map<string, string>();
@@ -108,7 +110,7 @@ export class ConfigValues {
     }
     for (const one of given) {
       const readFile = (path: string): string => this.readFile(path, one.name);
-      this.#set(one, (text) => fillVariables(text, { classes, environment, readFile }));
+      this.#set(one, (text) => fillVariables(text, { classes, environment: variables, readFile }));
     }
     for (const entry of this.#entries.values()) this.#warnIfIdle(entry);
   }
@@ -171,8 +173,7 @@ export class ConfigValues {
     for (const [variable, text] of Object.entries(environment)) {
       if (!variable.startsWith("KAFKA_") || text === undefined) continue;
       const name = byEnvironment.get(variable)?.name ?? settingName(variable);
-      if (definitionOf(name) !== null || isProviderSetting(name))
-        given.push({ name, text, source, origin: variable });
+      if (isRead(name)) given.push({ name, text, source, origin: variable });
       else this.#warnIfMistyped(variable);
     }
     return given;
@@ -188,6 +189,8 @@ export class ConfigValues {
 
   #set({ name, text, source, origin }: GivenSetting, fill: (text: string) => string): void {
     if (isProviderSetting(name)) return;
+    if (securityPlugins.includes(name) && text.trim() !== "")
+      throw new ConfigError(`${origin}: ${name}: Ottla cannot load Java classes; remove the setting`);
     const definition = definitionOf(name);
     if (definition === null) {
       const ignored = withoutEffectHere(name);
@@ -235,8 +238,13 @@ function inOverride(override: string): GivenSetting {
 }
 
 /** These declare the names in variables such as ${file:...}. The built-in names need no declaration. */
-export function isProviderSetting(name: string): boolean {
+function isProviderSetting(name: string): boolean {
   return /^config\.providers(\.[\w-]+\.class)?$/.test(name);
+}
+
+/** Whether a setting of this name does anything, if only to stop the start. */
+export function isRead(name: string): boolean {
+  return definitionOf(name) !== null || isProviderSetting(name) || securityPlugins.includes(name);
 }
 
 /** The file in -Djava.security.auth.login.config=FILE, among options for a JVM. */
@@ -247,7 +255,7 @@ export function jaasFileIn(options: string | undefined): string | null {
 }
 
 /** Also finds settings with a listener's prefix. Null: Ottla has no such setting. */
-export function definitionOf(name: string): ConfigDefinition | null {
+function definitionOf(name: string): ConfigDefinition | null {
   return byName.get(name) ?? prefixedSetting(name);
 }
 

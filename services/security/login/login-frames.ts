@@ -7,6 +7,7 @@ import { defaultMessage } from "../../../proto/kafka/codec.ts";
 import {
   decodeRequestBody,
   decodeRequestHeader,
+  decodeResponse,
   encodeResponse,
   type RequestHead,
 } from "../../../proto/kafka/frames.ts";
@@ -76,10 +77,13 @@ export function errorResponse(head: RequestHead | null, code: number, message: s
   const api = head === null ? null : apiByKey(head.apiKey);
   if (head === null || api === null) return [];
   const body = buildErrorResponse(api, defaultMessage(api.request), { code, message });
-  if ((body as { errorCode?: number } | null)?.errorCode !== code) return [];
+  if (body === null) return [];
   const { apiVersion: version, correlationId } = head;
   try {
-    return [encodeResponse({ api, version, correlationId, body: body as object })];
+    const frame = encodeResponse({ api, version, correlationId, body: body as object });
+    // Without the error, the response would read as a success: no topics, or no committed offsets.
+    const sent = decodeResponse(api, version, frame.subarray(4)).body as { errorCode?: number };
+    return sent.errorCode === code ? [frame] : [];
   } catch {
     // This version has no field for the error.
     return [];

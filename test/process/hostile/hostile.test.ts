@@ -11,6 +11,7 @@ describe("hostile bytes", () => {
     const report = await runHostile({ count, seed: 7, onProgress: () => {} });
     expect(report).toMatchObject({ brokerDied: [], unexpected: [], broken: [], holds: true });
     expect(report.sent).toBe(count);
+    expect(report.logins).toBeGreaterThan(count / 6);
     expect(report.answered).toBeGreaterThan(count / 20);
     expect(report.closedByBroker).toBeGreaterThan(count / 20);
   });

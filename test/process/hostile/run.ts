@@ -7,10 +7,12 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { SteadyLoad } from "../../../cli/failover/steady-load.ts";
+import { freeFirstPort, portsOf } from "../../../cli/launch/ports.ts";
 import type { Admin } from "../../../client/index.ts";
 import { createTopic, type RunningCluster, runCluster } from "../running-cluster.ts";
 import { type Random, seededRandom } from "../soak/faults.ts";
 import { brokerMemory } from "../soak/memory.ts";
+import { HostileLogins, loginSettings } from "./logins.ts";
 import { mutate } from "./mutate.ts";
 import { hostileTopic, validFrames } from "./valid-frames.ts";
 
@@ -30,6 +32,8 @@ export interface HostileReport {
   closedByBroker: number;
   /** Without a response or a close in time: the broker waits for the rest of a frame, or acks was 0. */
   silent: number;
+  /** Mutated logins on a SASL listener: one for every five requests. */
+  logins: number;
   brokerDied: string[];
   /** The first errors in the broker's log. */
   unexpected: string[];
@@ -102,13 +106,16 @@ export async function runHostile(options: HostileOptions): Promise<HostileReport
   const path = mkdtempSync(join(tmpdir(), "ottla-hostile-"));
   const preload = fileURLToPath(new URL("../heap-signal.ts", import.meta.url));
   try {
+    const port = await freeFirstPort("127.0.0.1", 2);
+    const loginPort = portsOf(port, 2).kafka;
     await using running = await runCluster({
       brokers: 1,
+      firstPort: port,
       path,
-      settings: { "ottla.log.level": "warn" },
+      settings: { "ottla.log.level": "warn", ...loginSettings(path, { port, loginPort }) },
       environment: { NODE_OPTIONS: `--import=${preload}`, OTTLA_TEST_HEAP_FOLDER: path },
     });
-    return await attack(running, path, options);
+    return await attack(running, path, new HostileLogins(loginPort, topic), options);
   } finally {
     rmSync(path, { recursive: true, force: true });
   }
@@ -117,10 +124,12 @@ export async function runHostile(options: HostileOptions): Promise<HostileReport
 async function attack(
   { cluster, admin }: RunningCluster,
   path: string,
+  logins: HostileLogins,
   options: HostileOptions,
 ): Promise<HostileReport> {
   await createTopic(admin, topic, 3, 1);
   await createTopic(admin, hostileTopic, 1, 1);
+  await HostileLogins.createUser(admin);
   const brokerDied: string[] = [];
   cluster.onBrokerDied = (_id, text) => void brokerDied.push(text);
   const { pid, kafka } = cluster.broker(1);
@@ -132,10 +141,10 @@ async function attack(
   const clients = Array.from({ length: connections }, () => new HostileClient(Number(kafka.split(":")[1])));
   // Warm up first, so that one-time allocations (code, tables, buffers) do not count as growth.
   const warmUp = Math.ceil(options.count / 10);
-  await sendAll(clients, { frames, random, count: warmUp, isOver: () => brokerDied.length > 0 });
+  await sendAll(clients, { frames, logins, random, count: warmUp, isOver: () => brokerDied.length > 0 });
   await deleteOtherTopics(admin);
   const memoryBefore = await brokerMemory(path, pid);
-  const rest = { frames, random, count: options.count - warmUp, isOver: () => brokerDied.length > 0 };
+  const rest = { frames, logins, random, count: options.count - warmUp, isOver: () => brokerDied.length > 0 };
   await sendAll(clients, rest, options.onProgress);
   for (const client of clients) client.end();
   if (brokerDied.length === 0) await deleteOtherTopics(admin);
@@ -148,6 +157,8 @@ async function attack(
   const grownBy = memoryAfter === null ? null : memoryAfter - (memoryBefore ?? 0);
   const broken: string[] = [];
   if (brokerDied.length > 0) broken.push("the broker died");
+  if (logins.leaks > 0) broken.push(`${logins.leaks} connections were served without a login`);
+  if (!(await logins.isOpenToUser())) broken.push("the right password no longer logs in");
   if (!intact) broken.push("acknowledged records of the other client are lost");
   if (unexpected.length > 0) broken.push("the broker logged errors");
   if (grownBy === null || grownBy >= memoryGrowthMax) broken.push(`its memory grew by ${grownBy} bytes`);
@@ -160,6 +171,7 @@ async function attack(
     answered: sum("answered"),
     closedByBroker: sum("closedByBroker"),
     silent: sum("silent"),
+    logins: logins.sent,
     brokerDied,
     unexpected,
     memoryBefore,
@@ -188,7 +200,13 @@ async function finish(load: SteadyLoad): Promise<boolean> {
 
 async function sendAll(
   clients: readonly HostileClient[],
-  what: { frames: readonly Uint8Array[]; random: Random; count: number; isOver: () => boolean },
+  what: {
+    frames: readonly Uint8Array[];
+    logins: HostileLogins;
+    random: Random;
+    count: number;
+    isOver: () => boolean;
+  },
   onProgress: (sent: number) => void = () => {},
 ): Promise<void> {
   let taken = 0;
@@ -196,6 +214,7 @@ async function sendAll(
     while (taken < what.count && !what.isOver()) {
       taken++;
       if (taken % 1_000 === 0) onProgress(taken);
+      if (taken % 5 === 0) await what.logins.attempt(what.random);
       await client.send(mutate(what.frames, what.random));
     }
   };
