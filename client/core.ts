@@ -26,7 +26,7 @@ export {
   readOptions,
   whole,
 } from "./options/read-options.ts";
-export type { SaslOptions, SslOptions } from "./options/security-options.ts";
+export type { OAuthBearerToken, SaslOptions, SslOptions } from "./options/security-options.ts";
 export { murmur2 } from "./producer/accumulator.ts";
 export {
   type ProducerOptions,

@@ -5,6 +5,7 @@ export { createTopicIfMissing, ensureTopic } from "./admin/ensure-topic.ts";
 export type { GroupOffset, PartitionLag } from "./admin/group-offsets.ts";
 export type { NewTopic, TopicListing } from "./admin/topic-calls.ts";
 export { Cluster } from "./cluster/cluster.ts";
+export { clientTlsOf } from "./connection/open-socket.ts";
 export { type CloseOptions, ConsumerClient } from "./consumer/consumer.ts";
 export { CoordinatorConnection } from "./group/coordinator-connection.ts";
 export { ProducerClient } from "./producer/producer.ts";

@@ -102,7 +102,13 @@ it("follows a connector's override to additional clients, except for tuning opti
   using probe = probeConnections();
   const consumer = { bootstrap: "other", requestTimeoutMs: 100, groupId: "own", ...probe.option };
   const worker = { bootstrap: "home", clientId: "worker" };
-  expect(connectionOf({ producer: {}, consumer, admin: {} }, "consumer", worker)).toEqual({
+  expect(
+    connectionOf(
+      { producer: {}, consumer, admin: {}, adminSecurity: { producer: {}, consumer: {} } },
+      "consumer",
+      worker,
+    ),
+  ).toEqual({
     bootstrap: "other",
     clientId: "worker",
     ...probe.option,

@@ -18,8 +18,10 @@ import type { Connector } from "./connector.ts";
 import { ConfigError, fullMessage } from "./errors.ts";
 import { configTexts } from "./options.ts";
 import { resolveWorkerConfig } from "./real/config-providers.ts";
+import { exposureWarnings, loadRestSecurity, type RestSecurity } from "./real/rest-security.ts";
 import { ThreadHost } from "./real/thread-host.ts";
 import { loadWorkerFacts } from "./real/worker-facts.ts";
+import type { ApiRequest, Routes } from "./rest/api-error.ts";
 import { routesOf } from "./rest/routes.ts";
 import { listen, type RestServer, sendRequest } from "./rest/server.ts";
 import { Herder } from "./runtime/herder.ts";
@@ -88,16 +90,26 @@ function reachableHost(host: string): string {
   return outer?.address ?? "127.0.0.1";
 }
 
+interface RestApi {
+  readonly server: RestServer;
+  readonly routes: Routes;
+  readonly security: RestSecurity;
+}
+
 export class ConnectWorker implements AsyncDisposable {
   readonly #server: RestServer;
   readonly #herder: Herder;
-  /** The advertised address of the REST API, as `http://host:port`. */
+  readonly #routes: Routes;
+  readonly #security: RestSecurity;
+  /** The advertised address of the REST API, as `http://host:port` or `https://host:port`. */
   readonly url: string;
   /** The address of the REST API for clients on this machine. */
   readonly localUrl: string;
 
-  private constructor(server: RestServer, herder: Herder, url: string, localUrl: string) {
+  private constructor({ server, routes, security }: RestApi, herder: Herder, url: string, localUrl: string) {
     this.#server = server;
+    this.#routes = routes;
+    this.#security = security;
     this.#herder = herder;
     this.url = url;
     this.localUrl = localUrl;
@@ -121,8 +133,9 @@ export class ConnectWorker implements AsyncDisposable {
       const connectors = herder.state.configs.connectors.map(({ name }) => name);
       return lines.setLevel(logger, level, connectors);
     };
-    const server = await listen(settings);
-    const { host } = settings.listen;
+    const security = loadRestSecurity(settings, env);
+    const server = await listen(settings, security);
+    const { scheme, host } = settings.listen;
     const advertisedHost = settings.advertised.host ?? reachableHost(host);
     const workerId = `${advertisedHost}:${settings.advertised.port ?? server.port}`;
     const onError =
@@ -133,7 +146,7 @@ export class ConnectWorker implements AsyncDisposable {
       settings,
       facts,
       workerId,
-      url: `http://${workerId}`,
+      url: `${scheme}://${workerId}`,
       isRefused,
       onError,
       onLogLevel: setLogLevel,
@@ -142,13 +155,22 @@ export class ConnectWorker implements AsyncDisposable {
           ? new HereHost(env, facts)
           : new ThreadHost({ env, worker: config, connection, stopMs }),
     });
-    for (const warning of startWarnings(settings, facts, server)) env.log.warn({}, warning);
     observeWorker(env.metrics, herder);
-    const api = { herder, facts, clock: env.clock, send: sendRequest, isAlone: settings.groupId === null };
-    server.serve(
-      routesOf({ ...api, policy: settings.policy, version: connectVersion, lines, setLogLevel }, env.metrics),
+    const {
+      policy,
+      rest: { masksSecrets },
+    } = settings;
+    const send = (url: string, request: ApiRequest) => sendRequest(url, request, security.forwardTls);
+    const api = { herder, facts, clock: env.clock, send, isAlone: settings.groupId === null, scheme };
+    const routes = routesOf(
+      { ...api, policy, masksSecrets, version: connectVersion, lines, setLogLevel },
+      env.metrics,
     );
     try {
+      const ofExposure = server.isLocal ? [] : exposureWarnings(settings);
+      const warnings = [...settings.warnings.values(), ...converterWarnings(facts), ...ofExposure];
+      for (const warning of warnings) env.log.warn({}, warning);
+      server.serve(routes);
       await herder.start();
       await herder.untilReady(joinMs);
     } catch (error) {
@@ -156,8 +178,8 @@ export class ConnectWorker implements AsyncDisposable {
       await herder.stop().catch(() => {});
       throw error;
     }
-    const localUrl = `http://${isWildcard(host) ? "127.0.0.1" : host}:${server.port}`;
-    return new ConnectWorker(server, herder, `http://${workerId}`, localUrl);
+    const localUrl = `${scheme}://${isWildcard(host) ? "127.0.0.1" : host}:${server.port}`;
+    return new ConnectWorker({ server, routes, security }, herder, `${scheme}://${workerId}`, localUrl);
   }
 
   /** Creates a connector, or replaces its configuration. Rejects if the configuration is invalid. */
@@ -167,8 +189,15 @@ export class ConnectWorker implements AsyncDisposable {
     const request = isKnown
       ? { method: "PUT", path: `${path}/config`, body: config }
       : { method: "POST", path: "/connectors", body: { name, config, initial_state: initialState } };
-    const base = { params: {}, query: new URLSearchParams(), authorization: null };
-    const { status, body } = await sendRequest(this.localUrl, { ...base, ...request });
+    const route = this.#routes[isKnown ? "PUT /connectors/:name/config" : "POST /connectors"]!;
+    // The login is needed only if the request is forwarded to the leader.
+    const authorization = this.#security.logins?.writerAuthorization() ?? null;
+    const { status, body } = await route({
+      ...request,
+      params: { name },
+      query: new URLSearchParams(),
+      authorization,
+    });
     if (status >= 300) throw new Error((body as { message?: string }).message ?? `status ${status}`);
   }
 
@@ -215,12 +244,4 @@ function converterWarnings(facts: WorkerFacts): string[] {
   } catch (error) {
     return [`Connectors that do not name their own converters cannot start: ${fullMessage(error)}`];
   }
-}
-
-function startWarnings(settings: WorkerSettings, facts: WorkerFacts, server: RestServer): string[] {
-  const isExposed = !server.isLocal && settings.allowedFiles.length === 0;
-  const exposure =
-    "Anyone who can reach the REST API can read and write this machine's files through a connector. " +
-    "Set files.allowed to restrict that.";
-  return [...settings.warnings.values(), ...converterWarnings(facts), ...(isExposed ? [exposure] : [])];
 }

@@ -12,6 +12,7 @@ import type { HostPort } from "./config/listeners.ts";
 import { type NodeConfig, resolveConfig } from "./config/node-config.ts";
 import { ConfigError } from "./config/setting-types.ts";
 import { DiskSpace } from "./disk-space.ts";
+import { monitoringSecurity } from "./http/http-security.ts";
 import { type HttpServer, startHttpServer } from "./http/server.ts";
 import { KafkaListeners } from "./kafka/listeners.ts";
 import { type RunningNode, startNode } from "./node.ts";
@@ -143,9 +144,11 @@ async function openListeners(
   const security = await node.listenerSecurity();
   const notReady = (): readonly string[] => node.notReady();
   const refusals = new RefusalLog(env.clock, env.log, "refused HTTP connections: too many are open");
+  const monitoring = config.httpListener && monitoringSecurity(config, env, node.tls);
   const http = config.httpListener
     ? await startHttpServer({
         ...config.httpListener,
+        ...monitoring,
         allowedHosts: config.values.get("ottla.http.allowed.hosts") ?? [],
         ownHosts: config.listeners.map(({ advertisedHost }) => advertisedHost),
         notReady,
@@ -157,6 +160,7 @@ async function openListeners(
       })
     : null;
   if (http !== null) opened.push(http);
+  if (http?.isLocal === false && monitoring?.exposureWarning) env.log.warn({}, monitoring.exposureWarning);
   const peer = await startPeerServer({
     api: node.peer,
     nodeId: config.nodeId,

@@ -15,7 +15,7 @@ import { AdminClient } from "../client/shells.ts";
 import { StreamsDefinition } from "./dsl/definition.ts";
 import { type PlanReport, planReport } from "./inspect/plan-report.ts";
 import { draw, type PictureFormat } from "./plan/picture.ts";
-import { askInstance, serveQueries } from "./runtime/query-server.ts";
+import { queryPorts } from "./runtime/query-ports.ts";
 import { connectionOf, readStreamsOptions, type StreamsOptions } from "./runtime/run-options.ts";
 import { RunningStreams } from "./runtime/running-streams.ts";
 import { levelDisks } from "./state/level-disk.ts";
@@ -108,8 +108,8 @@ export class Streams extends StreamsDefinition {
 
   #begin(call: "run" | "start", options: StreamsOptions): RunningStreams {
     const settings = readStreamsOptions(call, options);
-    const queries = { serve: serveQueries, ask: askInstance };
-    const running = new RunningStreams(realClientEnv(), levelDisks, this, settings, queries);
+    const env = realClientEnv();
+    const running = new RunningStreams(env, levelDisks, this, settings, queryPorts(env, settings));
     const close = (): void => void running.close();
     const ignoreSignals = settings.closeOnSignal ? onStopSignal(close) : () => {};
     options.signal?.addEventListener("abort", close, { once: true });

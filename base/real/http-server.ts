@@ -1,10 +1,11 @@
 // adapter: the HTTP server behind the broker's monitoring port, Connect's REST API and Streams' queries. It
-// listens, enforces limits and turns away requests from foreign web pages. Its users supply the routes and
-// the format of errors. Every server is created in `listenHttp` and every request passes `refusalOf`, so
-// whatever concerns the transport or the caller's identity belongs in those two functions.
+// listens, enforces limits, turns away requests from foreign web pages, and adds TLS and logins. Its users
+// supply the routes and the format of errors. No request reaches a route without passing `admit`.
 import type { IncomingMessage, Server, ServerResponse } from "node:http";
 import type { AddressInfo } from "node:net";
 import { isAllowedHost, isAllowedOrigin, isLoopback } from "../host-check.ts";
+import type { ClientTls, ServerTls } from "../ports/tls.ts";
+import type { HttpCaller, HttpLogins } from "./http-logins.ts";
 
 /** A request that the server does not accept. `status` is the HTTP status to respond with. */
 export class HttpRefusal extends Error {
@@ -17,7 +18,18 @@ export class HttpRefusal extends Error {
   }
 }
 
-export interface HttpListenerOptions {
+/** The Host or Origin header is not allowed. Servers add the name of the setting that would allow it. */
+export class ForeignSiteRefusal extends HttpRefusal {}
+
+export interface HttpSecurity {
+  readonly tls?: ServerTls | null;
+  /** Without them, anyone who can connect may do everything. */
+  readonly logins?: HttpLogins | null;
+  /** Called for a failed handshake and for wrong credentials, but not for a request that has none. */
+  readonly onFailure?: (remote: string, reason: string) => void;
+}
+
+export interface HttpListenerOptions extends HttpSecurity {
   /** An IPv6 address may be in brackets. */
   readonly host: string;
   /** 0 picks a free port. */
@@ -39,9 +51,15 @@ export interface HttpListenerOptions {
   readonly receiveTimeoutMs?: number;
   readonly keepAliveMs?: number;
   readonly headerBytesMax?: number;
-  /** If it throws or rejects, the connection is closed. */
-  readonly handle: (request: IncomingMessage, response: ServerResponse) => void | Promise<void>;
-  /** Responds to a request that failed the host or origin check. */
+  /** Health checks. GET and HEAD for these paths need no login, and work without TLS on the same port. */
+  readonly openPaths?: readonly string[];
+  /** If it throws or rejects, the connection is closed. `caller` is null if no login was needed. */
+  readonly handle: (
+    request: IncomingMessage,
+    response: ServerResponse,
+    caller: HttpCaller | null,
+  ) => void | Promise<void>;
+  /** Responds to a request that was not admitted. */
   readonly refuse: (refusal: HttpRefusal, response: ServerResponse) => void;
   /** Called after closing a connection that exceeded `connectionsMax`. */
   readonly onDropped?: () => void;
@@ -56,16 +74,31 @@ export interface HttpListener {
   close(): Promise<void>;
 }
 
+const httpHandshakeMs = 10_000;
+
+/** For processes that call each other, and use the same certificates on both ends. */
+export function serverTlsOf(
+  { source, protocols, cipherSuites }: ClientTls,
+  clientAuth: ServerTls["clientAuth"],
+): ServerTls {
+  return { source, protocols, cipherSuites, clientAuth, handshakeTimeoutMs: httpHandshakeMs };
+}
+
 /** If it cannot listen, it rejects with Node's error, whose `code` is EADDRINUSE or similar. */
 export async function listenHttp(options: HttpListenerOptions): Promise<HttpListener> {
   const server = createLimitedServer(options);
+  const { tls, onFailure } = options;
+  const closeHandshakes = tls ? (await import("./http-tls.ts")).addTls(server, tls, onFailure) : null;
   let isLocal = true;
   const serve = async (request: IncomingMessage, response: ServerResponse, asksFirst: boolean) => {
     try {
-      const refusal = refusalOf(request, options, isLocal);
-      if (refusal !== null) return options.refuse(refusal, response);
+      const caller = admit(request, options, isLocal);
+      if (caller instanceof HttpRefusal) {
+        if (caller.status === 401) response.setHeader("www-authenticate", options.logins!.challenges);
+        return options.refuse(caller, response);
+      }
       if (asksFirst && declaredBytes(request) <= options.bodyBytesMax) response.writeContinue();
-      await options.handle(request, response);
+      await options.handle(request, response, caller);
     } catch {
       response.destroy();
     }
@@ -84,6 +117,7 @@ export async function listenHttp(options: HttpListenerOptions): Promise<HttpList
     new Promise((resolve) => {
       server.close(() => resolve());
       server.closeAllConnections();
+      closeHandshakes?.();
     });
   return { port, isLocal, close };
 }
@@ -105,17 +139,41 @@ function createLimitedServer(options: HttpListenerOptions): Server {
   return server;
 }
 
-function refusalOf(
+/** Returns the caller, which is null if no login is needed, or the reason to refuse the request. */
+function admit(
+  request: IncomingMessage,
+  options: HttpListenerOptions,
+  isLocal: boolean,
+): HttpCaller | HttpRefusal | null {
+  const foreign = foreignSiteRefusal(request, options, isLocal);
+  if (foreign !== null) return foreign;
+  const { tls, logins, openPaths = [], isReadOnly = false } = options;
+  const { method, url = "", headers, socket } = request;
+  const reads = method === "GET" || method === "HEAD";
+  if (reads && openPaths.includes(url.split("?", 1)[0]!)) return null;
+  if (tls && !("encrypted" in socket)) return new HttpRefusal(400, "This port requires TLS; use https://.");
+  if (!logins) return null;
+  if (headers.authorization === undefined) return new HttpRefusal(401, "A login is required.");
+  const caller = logins.identify(headers.authorization);
+  if (caller === null) {
+    options.onFailure?.(socket.remoteAddress ?? "", "its user name, password or token is wrong");
+    return new HttpRefusal(401, "The user name, password or token is wrong.");
+  }
+  if (reads || isReadOnly || caller.mayWrite) return caller;
+  return new HttpRefusal(403, `The user ${caller.name} may only read.`);
+}
+
+function foreignSiteRefusal(
   { method, headers }: IncomingMessage,
   { host, ownHosts = [], allowedHosts = [], isReadOnly = false }: HttpListenerOptions,
   isLocal: boolean,
 ): HttpRefusal | null {
   const checksHost = isLocal || allowedHosts.length > 0;
   if (checksHost && !isAllowedHost(headers.host, [host, ...ownHosts, ...allowedHosts]))
-    return new HttpRefusal(403, `The host ${headers.host} is not allowed.`);
+    return new ForeignSiteRefusal(403, `The host ${headers.host} is not allowed.`);
   const mayChange = !isReadOnly && method !== "GET" && method !== "HEAD";
   if (mayChange && !isAllowedOrigin(headers.origin, headers.host, allowedHosts))
-    return new HttpRefusal(403, `The origin ${headers.origin} may not make changes.`);
+    return new ForeignSiteRefusal(403, `The origin ${headers.origin} may not make changes.`);
   return null;
 }
 

@@ -2,7 +2,9 @@
 // often a broker was considered dead, how long main threads were busy, and the CPU time and memory of the
 // brokers. Ottla lists dead brokers in its timeline; for other systems the list of brokers is read
 // repeatedly.
+
 import { setTimeout as sleep } from "node:timers/promises";
+import { getFromNode, type HttpAccess, openAccess } from "../../base/real/http-client.ts";
 import { apis } from "../../proto/kafka/apis.ts";
 import { until } from "../interruption.ts";
 import { bootstrapAddresses } from "../load/open-socket.ts";
@@ -31,6 +33,7 @@ interface ClusterChanges {
 }
 
 export class ClusterWatch {
+  readonly #access: HttpAccess;
   readonly #cluster: BenchCluster;
   readonly #topic: string;
   /** By HTTP address. */
@@ -41,10 +44,11 @@ export class ClusterWatch {
   #missed: Promise<number> = Promise.resolve(0);
 
   constructor(cluster: BenchCluster, topic: string) {
+    this.#access = cluster.httpAccess ?? openAccess;
     this.#cluster = cluster;
     this.#topic = topic;
     const { system, metrics } = cluster;
-    this.#held = new HeldWatch(system === "ottla" ? [...(metrics?.values() ?? [])] : []);
+    this.#held = new HeldWatch(system === "ottla" ? [...(metrics?.values() ?? [])] : [], this.#access);
   }
 
   async begin(): Promise<void> {
@@ -54,7 +58,7 @@ export class ClusterWatch {
       for (const address of metrics.values()) {
         this.#timelines.set(
           address,
-          await retried(`the timeline of ${address}`, () => readTimeline(address, 0)),
+          await retried(`the timeline of ${address}`, () => readTimeline(this.#access, address, 0)),
         );
       }
     } else this.#missed = this.#watchBrokers();
@@ -67,8 +71,8 @@ export class ClusterWatch {
     let fenced = await this.#missed;
     for (const [address, { incarnation, next }] of this.#timelines) {
       const now = await retried(`the timeline of ${address}`, async () => {
-        const further = await readTimeline(address, next);
-        return further.incarnation === incarnation ? further : await readTimeline(address, 0);
+        const further = await readTimeline(this.#access, address, next);
+        return further.incarnation === incarnation ? further : await readTimeline(this.#access, address, 0);
       });
       fenced += now.events.filter(({ kind }) => kind === "fenced").length;
     }
@@ -132,10 +136,13 @@ async function retried<Answer>(what: string, read: () => Promise<Answer>): Promi
   return answer!;
 }
 
-async function readTimeline(address: string, from: number): Promise<TimelineAnswer> {
-  const answer = await fetch(`http://${address}/timeline?from=${from}`, {
-    signal: AbortSignal.timeout(timelineAnswerMs),
-  });
+async function readTimeline(access: HttpAccess, address: string, from: number): Promise<TimelineAnswer> {
+  const answer = await getFromNode(
+    access,
+    address,
+    `/timeline?from=${from}`,
+    AbortSignal.timeout(timelineAnswerMs),
+  );
   if (!answer.ok) throw new Error(`it answers ${answer.status}`);
   return (await answer.json()) as TimelineAnswer;
 }
@@ -145,13 +152,15 @@ const heldEveryMs = 15_000;
 const heldAnswerMs = 10_000;
 
 class HeldWatch {
+  readonly #access: HttpAccess;
   readonly #addresses: readonly string[];
   /** By HTTP address. */
   readonly #readings = new Map<string, HeldReading[]>();
   #timer: NodeJS.Timeout | null = null;
 
   /** Addresses of the brokers' HTTP listeners. */
-  constructor(addresses: readonly string[]) {
+  constructor(addresses: readonly string[], access: HttpAccess) {
+    this.#access = access;
     this.#addresses = addresses;
   }
 
@@ -180,7 +189,7 @@ class HeldWatch {
 
   async #read(address: string): Promise<void> {
     try {
-      const answer = await fetch(`http://${address}/metrics`, { signal: AbortSignal.timeout(heldAnswerMs) });
+      const answer = await getFromNode(this.#access, address, "/metrics", AbortSignal.timeout(heldAnswerMs));
       const reading = readHeld(await answer.text());
       if (reading === null) return;
       const readings = this.#readings.get(address) ?? [];
@@ -212,13 +221,17 @@ export class BrokerWatch {
   readonly #brokers: Watched[];
   #timer: NodeJS.Timeout | null = null;
 
-  constructor({ pids, metrics = new Map() }: Pick<BenchCluster, "pids" | "metrics">) {
+  constructor({
+    pids,
+    metrics = new Map(),
+    httpAccess,
+  }: Pick<BenchCluster, "pids" | "metrics" | "httpAccess">) {
     const local = [...pids()].map(([id, pid]): Watched => {
       const read = async () => ({ cpuSeconds: cpuSecondsOf(pid), mebibytes: residentMiBOf(pid) });
       return { id, read, readings: [] };
     });
     const remote = [...metrics].map(([id, address]): Watched => {
-      return { id, read: () => scrapeMetrics(address), readings: [] };
+      return { id, read: () => scrapeMetrics(address, httpAccess), readings: [] };
     });
     this.#brokers = local.length > 0 ? local : remote;
   }
@@ -252,9 +265,12 @@ export class BrokerWatch {
 }
 
 /** Null if there is no response, or no metrics of a process in it. */
-export async function scrapeMetrics(address: string): Promise<Omit<Reading, "atMs"> | null> {
+export async function scrapeMetrics(
+  address: string,
+  access = openAccess,
+): Promise<Omit<Reading, "atMs"> | null> {
   try {
-    const answer = await fetch(`http://${address}/metrics`, { signal: AbortSignal.timeout(loadAnswerMs) });
+    const answer = await getFromNode(access, address, "/metrics", AbortSignal.timeout(loadAnswerMs));
     return answer.ok ? readProcessMetrics(await answer.text()) : null;
   } catch {
     return null;

@@ -1,4 +1,5 @@
 // port: a cluster for benchmarks, of Ottla or of another system, and the function that starts one.
+import type { HttpAccess } from "../../base/real/http-client.ts";
 import type { ConnectionConfig } from "../../client/core.ts";
 
 /** Passed whole to every client and socket of a benchmark. It reaches child processes as JSON. */
@@ -19,6 +20,8 @@ export interface BenchCluster {
   pids(): ReadonlyMap<number, number>;
   /** HOST:PORT of the brokers' HTTP listeners, by broker id, if they have any. */
   readonly metrics?: ReadonlyMap<number, string>;
+  /** TLS and the login for those listeners. */
+  readonly httpAccess?: HttpAccess | undefined;
   kill(id: number): Promise<void>;
   /** Stops a broker gracefully (SIGTERM). Resolves when its process has ended. */
   terminate(id: number): Promise<void>;

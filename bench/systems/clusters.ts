@@ -1,6 +1,7 @@
 // adapter: running clusters that a benchmark uses but never stops or kills. Finds out which system a cluster
 // is, its flush policy, and where the CPU time and memory of its brokers can be read.
 import { existsSync } from "node:fs";
+import type { HttpAccess } from "../../base/real/http-client.ts";
 import { Admin } from "../../client/index.ts";
 import { listeningProcess } from "../measure/machine.ts";
 import { scrapeMetrics } from "../run/cluster-watch.ts";
@@ -20,6 +21,12 @@ interface KnownBroker {
   http: string;
 }
 
+interface MetricsOptions {
+  known?: readonly KnownBroker[];
+  metrics?: readonly string[];
+  httpAccess?: HttpAccess;
+}
+
 const policyName = "ottla.flush.policy";
 /** A broker that does not answer within this time counts as missing. */
 const answerMs = 10_000;
@@ -29,7 +36,7 @@ const httpAbove = 2;
 
 export async function existingCluster(
   connection: BenchConnection,
-  options: { known?: readonly KnownBroker[]; metrics?: readonly string[]; folder?: string } = {},
+  options: MetricsOptions & { folder?: string } = {},
 ): Promise<ExistingCluster> {
   await using admin = new Admin({ ...connection, apiTimeoutMs: answerMs });
   const { brokers } = await admin.describeCluster();
@@ -55,6 +62,7 @@ export async function existingCluster(
       spawnedMs: Number.NaN,
       dataFolder: null,
       metrics,
+      httpAccess: options.httpAccess,
       ...(options.folder === undefined ? {} : { diskFolder: options.folder }),
       pids: () => new Map([...pids].filter(([, pid]) => existsSync(`/proc/${pid}`))),
       kill: refuse,
@@ -84,14 +92,14 @@ function pidsOf(brokers: readonly Address[], known: readonly KnownBroker[]): Map
 
 async function metricsOf(
   brokers: readonly Address[],
-  { known = [], metrics = [] }: { known?: readonly KnownBroker[]; metrics?: readonly string[] },
+  { known = [], metrics = [], httpAccess }: MetricsOptions,
 ): Promise<Map<number, string>> {
   const found = new Map<number, string>();
   await Promise.all(
     brokers.map(async ({ id, host, port }, index) => {
       const knownAddress = metrics[index] ?? known.find((broker) => broker.id === id)?.http;
       const address = knownAddress ?? `${host}:${port + httpAbove}`;
-      if ((await scrapeMetrics(address)) !== null) found.set(id, address);
+      if ((await scrapeMetrics(address, httpAccess)) !== null) found.set(id, address);
     }),
   );
   return found.size === brokers.length ? found : new Map();

@@ -1,9 +1,11 @@
 // adapter: `ottla bench run | steady | partitions`: user-defined loads, on a new or a running cluster, alone
 // or compared with another system.
+
 import { tmpdir } from "node:os";
 import { type Command, InvalidArgumentError, Option } from "commander";
 import { measurePartitions } from "../../bench/partitions.ts";
 import { withConnection } from "../commands/connection.ts";
+import { withHttpAccess } from "../commands/http-access.ts";
 import { wholeNumber } from "../commands/options.ts";
 import { UsageError } from "../usage-error.ts";
 import { type PointsOptions, runPoints } from "./bench-points.ts";
@@ -143,7 +145,7 @@ function withReport(command: Command): Command {
     "--bootstrap <host:port,...>",
     "measure this Ottla or Kafka cluster instead of starting one",
   );
-  return withConnection(command, bootstrap)
+  return withHttpAccess(withConnection(command, bootstrap))
     .option("--metrics <host:port,...>", "HTTP listeners of remote brokers, in order of broker id")
     .option("--title <text>", "title of the report")
     .option("--name <text>", "name of the measured system in the report (Ottla)")

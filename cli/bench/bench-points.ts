@@ -1,6 +1,7 @@
 // adapter: measures a load at some points (numbers of partitions, flush policies) on one or two systems,
 // shows progress and writes the report. The exit code is 1 if a point failed or acknowledged records are
 // missing.
+
 import { existsSync } from "node:fs";
 import { fileURLToPath } from "node:url";
 import type { Command } from "commander";
@@ -16,7 +17,12 @@ import type { BenchCluster } from "../../bench/systems/bench-cluster.ts";
 import { type ExistingCluster, existingCluster } from "../../bench/systems/clusters.ts";
 import { writing } from "../../bench/warm-cluster.ts";
 import type { WarmUp } from "../../bench/warm-up.ts";
+<<<<<<< HEAD
 import { type CommandConnection, connectionOf, otherConnectionOf } from "../commands/connection.ts";
+=======
+import { type CommandConnection, connectionOf } from "../commands/connection.ts";
+import { type HttpFlags, httpAccessOf } from "../commands/http-access.ts";
+>>>>>>> b11c4af7 (wip)
 import { ClusterFolder } from "../launch/cluster-folder.ts";
 import { spanText } from "../output/amounts.ts";
 import { checkFiles, printJson, type ReportFiles, writeFiles } from "../output/print.ts";
@@ -251,6 +257,7 @@ async function existingOf(options: SystemOptions): Promise<ExistingCluster | nul
   if (at === undefined) return null;
   return await reached(connectionOf({ ...options, bootstrap: at }), {
     known: file?.brokers ?? [],
+    httpAccess: await httpAccessOf(options),
     ...(metrics === undefined ? {} : { metrics: metrics.split(",") }),
     ...(file?.bootstrap === at ? { folder: data } : {}),
   });
@@ -295,7 +302,7 @@ export interface ReportOptions {
   progress?: boolean;
 }
 
-export interface PlaceOptions {
+export interface PlaceOptions extends HttpFlags {
   bootstrap?: string;
   metrics?: string;
 }

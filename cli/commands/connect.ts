@@ -2,14 +2,17 @@
 // is loaded only by the commands that need it.
 import { type Command, Option } from "commander";
 import type { Config } from "../../connect/options.ts";
+import type { WorkerConnectionOptions } from "../../connect/worker.ts";
 import type { ConnectorFiles } from "../connect/connector-files.ts";
 import { list, logs, status } from "../connect/status.ts";
-import { askWorker, connectorPath, type UrlOptions } from "../connect/worker-client.ts";
+import { askWorker, connectorPath, type UrlOptions, workerOf } from "../connect/worker-client.ts";
 import { EndSignals } from "../launch/end-signals.ts";
 import { ottlaCommand } from "../output/ottla-command.ts";
 import { print, printJson, progress } from "../output/print.ts";
 import { visible } from "../output/visible.ts";
 import { ClusterFailure, UsageError } from "../usage-error.ts";
+import { type ConnectionFlags, connectionOf, withConnection } from "./connection.ts";
+import { withHttpAccess } from "./http-access.ts";
 import { configSetting, defaultBootstrap, wholeNumber } from "./options.ts";
 
 const defaultUrl = "http://127.0.0.1:8083";
@@ -44,7 +47,10 @@ export function addConnectCommands(program: Command): void {
     .argument("[files...]", "connector configurations, or folders of them")
     .description("run a worker until Ctrl-C, standalone or in a group (--group)")
     .option("--group <id>", "share connectors with the other workers of this group")
-    .option("--listen <host:port>", "address of the REST API (default: 127.0.0.1:8083)")
+    .option(
+      "--listen <host:port>",
+      "address of the REST API, with https:// for TLS (default: 127.0.0.1:8083)",
+    )
     .option("--allow-host <name>", "also accept requests for this host name; may be repeated", repeated)
     .action(run);
   withUrl(connect.command("list")).description("list the connectors of a worker or its group").action(list);
@@ -61,8 +67,8 @@ export function addConnectCommands(program: Command): void {
     withUrl(connect.command(name))
       .argument("<name>", "the connector's name")
       .description(description)
-      .action(async (connector: string, { url }: UrlOptions) => {
-        await askWorker(url, method, connectorPath(connector) + path);
+      .action(async (connector: string, options: UrlOptions) => {
+        await askWorker(await workerOf(options), method, connectorPath(connector) + path);
       });
   };
   control("restart", "POST", "/restart?includeTasks=true", "restart a connector and its tasks");
@@ -83,17 +89,17 @@ export function addConnectCommands(program: Command): void {
 }
 
 function withUrl(command: Command): Command {
-  return command
+  command
     .addOption(
       new Option("--url <url>", "URL of an Ottla or Kafka Connect worker")
         .env("OTTLA_CONNECT_URL")
         .default(defaultUrl),
     )
     .option("--json", "print JSON instead of a table");
+  return withHttpAccess(command);
 }
 
-interface WorkerOptions {
-  bootstrap?: string;
+interface WorkerOptions extends Partial<ConnectionFlags> {
   worker?: string;
   set?: Record<string, string>;
   connectors?: string[];
@@ -103,20 +109,21 @@ interface WorkerOptions {
 }
 
 function withWorker(command: Command): Command {
-  return command
-    .addOption(
-      new Option("--bootstrap <host:port,...>", "brokers to connect to first").env("KAFKA_BOOTSTRAP"),
-    )
+  const bootstrap = new Option("--bootstrap <host:port,...>", "brokers to connect to first");
+  return withConnection(command, bootstrap.env("KAFKA_BOOTSTRAP"))
     .option("--worker <file>", "a worker.properties file in Kafka Connect's format")
     .option("--set <name=value>", "a worker setting; may be repeated", configSetting)
     .option("--connectors <module>", "a module with your own connectors; may be repeated", repeated);
 }
 
+/** `--listen` changes the address, but must not turn off the TLS of the worker's file. */
+const schemeOf = (worker: Config): string => (/https:/i.test(worker.listeners ?? "") ? "https" : "http");
+
 /** Flags take precedence over the worker's file. Lists from both are combined. */
 async function workerConfig(options: WorkerOptions, files: ConnectorFiles): Promise<Config> {
   const { readWorkerFile } = await loadFiles();
   const ofFile = options.worker === undefined ? {} : readWorkerFile(options.worker);
-  const bootstrap = options.bootstrap ?? ofFile["bootstrap.servers"] ?? (await defaultBootstrap());
+  const bootstrap = options.bootstrap ?? ofFile["bootstrap.servers"] ?? (await defaultBootstrap(options));
   const given: Config = { ...ofFile, "bootstrap.servers": bootstrap, ...options.set };
   const combined = (key: string, more: readonly string[] = []): Config =>
     more.length === 0 ? {} : { [key]: [given[key] ?? "", ...more].join(",") };
@@ -125,8 +132,16 @@ async function workerConfig(options: WorkerOptions, files: ConnectorFiles): Prom
     ...combined("connectors", [...(options.connectors ?? []), ...files.modules]),
     ...combined("rest.allowed.hosts", options.allowHost),
     ...(options.group !== undefined && { "group.id": options.group }),
-    ...(options.listen !== undefined && { listeners: `http://${options.listen}` }),
+    ...(options.listen !== undefined && {
+      listeners: options.listen.includes("://") ? options.listen : `${schemeOf(given)}://${options.listen}`,
+    }),
   };
+}
+
+/** TLS and the login from the flags. The worker's own `security.protocol` takes precedence. */
+function flagConnection(options: WorkerOptions): WorkerConnectionOptions {
+  const { bootstrap: _, ...connection } = connectionOf({ ...options, bootstrap: "" });
+  return connection;
 }
 
 /** A user's module may hold a connection or a timer, which would keep the command from ending. */
@@ -145,7 +160,9 @@ async function preview(
   if (others.length > 0) progress(`${path} describes several connectors; this is ${visible(connector.name)}`);
   const { previewWith, previewText } = await import("../connect/preview.ts");
   const worker = await workerConfig(options, files);
-  const found = await previewWith(worker, connector.config, options.max).finally(() => exitSoon(worker));
+  const found = await previewWith(worker, flagConnection(options), connector.config, options.max).finally(
+    () => exitSoon(worker),
+  );
   if (options.json) return printJson(found);
   for (const warning of found.warnings) progress(`warning: ${visible(warning)}`);
   print(previewText(found));
@@ -159,7 +176,11 @@ async function run(paths: string[], options: WorkerOptions): Promise<void> {
   const failed = Promise.withResolvers<never>();
   failed.promise.catch(() => {});
   using _exit = { [Symbol.dispose]: () => exitSoon(settings) };
-  await using worker = await ConnectWorker.start({ settings, onError: failed.reject }).catch((error) => {
+  await using worker = await ConnectWorker.start({
+    settings,
+    connection: flagConnection(options),
+    onError: failed.reject,
+  }).catch((error) => {
     if ((error as { code?: unknown }).code !== "EADDRINUSE") throw error;
     const advice = "choose another address with --listen 127.0.0.1:8084";
     throw new ClusterFailure(`the REST API cannot listen: ${(error as Error).message}; ${advice}`);

@@ -10,9 +10,10 @@ import { flagsForCluster } from "../launch/cluster-folder.ts";
 import { checkFiles, print, printJson, progress, table, writeFiles } from "../output/print.ts";
 import { UsageError } from "../usage-error.ts";
 import { type ConnectionFlags, connectionOf, withConnection } from "./connection.ts";
+import { type HttpFlags, httpAccessOf, withHttpAccess } from "./http-access.ts";
 import { wholeNumber } from "./options.ts";
 
-interface FailoverCommandOptions extends Partial<ConnectionFlags> {
+interface FailoverCommandOptions extends Partial<ConnectionFlags>, HttpFlags {
   kill: KillChoice;
   pause?: boolean;
   isolate?: boolean;
@@ -33,7 +34,7 @@ export function addFailoverCommand(program: Command): void {
     "--bootstrap <host:port,...>",
     "with --compose: the brokers' addresses as seen from this machine",
   );
-  withConnection(program.command("failover"), bootstrap)
+  withHttpAccess(withConnection(program.command("failover"), bootstrap))
     .description("fail brokers under load, time each phase, and verify that nothing is lost")
     .requiredOption("--kill <whom>", "leader, controller, follower, random, or a broker's id", choice)
     .option("--pause", "freeze the broker instead of killing it; its connections stay open")
@@ -59,6 +60,7 @@ function choice(text: string): KillChoice {
 async function runCommand(options: FailoverCommandOptions): Promise<void> {
   const strike = strikeOf(options);
   checkFiles({ svg: options.svg });
+  const httpAccess = await httpAccessOf(options);
   using interruption = new Interruption();
   const { signal } = interruption;
   try {
@@ -70,7 +72,7 @@ async function runCommand(options: FailoverCommandOptions): Promise<void> {
       const { kill: choice, rounds, rate } = options;
       const onStruck = (id: number | null): void => void (interruption.struck = id);
       const connection = connectionOf(flagsFor(options, target));
-      const run = { connection, choice, strike, rounds, rate, progress, signal, onStruck };
+      const run = { connection, httpAccess, choice, strike, rounds, rate, progress, signal, onStruck };
       const report = await runFailovers(target, run);
       if (report.rounds.length > 0) await show(report, options);
       process.exitCode = report.held ? 0 : 1;

@@ -4,9 +4,10 @@ import { type Command, InvalidArgumentError, Option } from "commander";
 import { flagsForCluster, readCluster } from "../launch/cluster-folder.ts";
 import { UsageError } from "../usage-error.ts";
 import { type ConnectionFlags, connectionOf, withConnection } from "./connection.ts";
+import { type HttpFlags, httpAccessOf, withHttpAccess } from "./http-access.ts";
 import { defaultBootstrap, reachCluster } from "./options.ts";
 
-interface WatchCommandOptions extends Partial<ConnectionFlags> {
+interface WatchCommandOptions extends Partial<ConnectionFlags>, HttpFlags {
   data?: string;
   http?: readonly string[];
   topic?: string;
@@ -21,7 +22,7 @@ export function addWatchCommand(program: Command): void {
     "--bootstrap <host:port,...>",
     "brokers to connect to first (default: 127.0.0.1:9092)",
   ).env("KAFKA_BOOTSTRAP");
-  withConnection(program.command("watch"), bootstrap)
+  withHttpAccess(withConnection(program.command("watch"), bootstrap))
     .description("show a live view of brokers, partitions, events and write latency")
     .option("--data <dir>", "take all addresses from the data folder of an `ottla dev` cluster")
     .option(
@@ -62,6 +63,7 @@ async function run(options: WatchCommandOptions, command: Command): Promise<void
   await watch({
     connection: connectionOf(flags),
     http: http ?? file?.brokers.map((broker) => broker.http) ?? null,
+    httpAccess: await httpAccessOf(options),
     topic: topic ?? null,
     writes: canary && !once,
     json,

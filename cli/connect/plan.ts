@@ -1,14 +1,21 @@
 // adapter: `ottla connect plan` compares files with the running connectors, and `apply` makes them match.
-// Both use only routes that Kafka Connect also has.
+// Both work with Kafka Connect too.
 import type { NewConnector } from "../../connect/config/properties.ts";
-import { type Redact, redactorFor, shownValue } from "../../connect/config/secrets.ts";
+import { hidden, type Redact, redactorFor, shownValue } from "../../connect/config/secrets.ts";
 import type { ConfigValue, ValidationAnswer } from "../../connect/config/validation.ts";
 import { type Config, type OptionTable, secret } from "../../connect/options.ts";
 import { print, printJson, progress } from "../output/print.ts";
 import { visible } from "../output/visible.ts";
 import { ClusterFailure } from "../usage-error.ts";
 import { readConnectorFiles } from "./connector-files.ts";
-import { askWorker, connectorPath, type UrlOptions } from "./worker-client.ts";
+import {
+  AccessFailure,
+  askWorker,
+  connectorPath,
+  type UrlOptions,
+  type WorkerTarget,
+  workerOf,
+} from "./worker-client.ts";
 
 /** Secrets are redacted in all text. */
 interface Change {
@@ -33,14 +40,15 @@ interface Validation {
 }
 
 /** With `isOffline`, an Ottla worker does not contact the connector's external system. */
-async function validate(url: string, config: Config, isOffline: boolean): Promise<Validation> {
+async function validate(worker: WorkerTarget, config: Config, isOffline: boolean): Promise<Validation> {
   const type = encodeURIComponent(config["connector.class"]?.trim() ?? "");
   if (type === "") return { errors: ["connector.class is missing"], warnings: [], secrets: null };
   const path = `/connector-plugins/${type}/config/validate${isOffline ? "?check=false" : ""}`;
   let configs: readonly ConfigValue[];
   try {
-    ({ configs } = await askWorker<ValidationAnswer>(url, "PUT", path, config));
+    ({ configs } = await askWorker<ValidationAnswer>(worker, "PUT", path, config));
   } catch (error) {
+    if (error instanceof AccessFailure) throw error;
     return { errors: [(error as Error).message], warnings: [], secrets: null };
   }
   const secrets = configs.flatMap(({ definition }) =>
@@ -61,21 +69,33 @@ function showing(config: Config, secrets: OptionTable | null): (key: string) => 
   return (key) => (Object.hasOwn(config, key) ? shownValue(table, key, config[key]!, redact) : "(none)");
 }
 
+/** Only the worker can compare the secrets that it masks. */
+async function changedKeys(
+  worker: WorkerTarget,
+  { name, config }: NewConnector,
+  before: Config,
+): Promise<string[]> {
+  const changed = Object.keys({ ...before, ...config }).filter((key) => before[key] !== config[key]);
+  if (!changed.some((key) => before[key]?.includes(hidden))) return changed;
+  const path = `/ottla${connectorPath(name)}/differences`;
+  // If the worker cannot compare them, they count as changed.
+  return await askWorker<string[]>(worker, "POST", path, config).catch(() => changed);
+}
+
 async function compare(
-  url: string,
+  worker: WorkerTarget,
   connector: NewConnector,
   before: Config | undefined,
   isOffline: boolean,
 ): Promise<PlannedChange> {
   const { name, config } = connector;
-  const keys = before === undefined ? [] : [...new Set([...Object.keys(before), ...Object.keys(config)])];
-  const changed = keys.filter((key) => before![key] !== config[key]).sort();
+  const changed = before === undefined ? [] : (await changedKeys(worker, connector, before)).sort();
   const kind = before === undefined ? "create" : changed.length > 0 ? "change" : "same";
-  const { errors, warnings, secrets } = await validate(url, config, isOffline || kind === "same");
+  const { errors, warnings, secrets } = await validate(worker, config, isOffline || kind === "same");
   let differences: string[] = [];
   if (before !== undefined && kind === "change") {
     // The old configuration can have other secret options, such as those of a removed transform.
-    const oldSecrets = (await validate(url, before, true)).secrets;
+    const oldSecrets = (await validate(worker, before, true)).secrets;
     const both = secrets && oldSecrets && { ...secrets, ...oldSecrets };
     const showOld = showing(before, both ?? oldSecrets);
     const showNew = showing(config, both ?? secrets);
@@ -94,16 +114,16 @@ async function compare(
 }
 
 async function findChanges(
-  url: string,
+  worker: WorkerTarget,
   paths: readonly string[],
   isOffline: boolean,
 ): Promise<PlannedChange[]> {
   const { connectors } = readConnectorFiles(paths);
   type Infos = Record<string, { readonly info: { readonly config: Config } }>;
-  const running = new Map(Object.entries(await askWorker<Infos>(url, "GET", "/connectors?expand=info")));
+  const running = new Map(Object.entries(await askWorker<Infos>(worker, "GET", "/connectors?expand=info")));
   const changes: PlannedChange[] = [];
   for (const connector of connectors) {
-    changes.push(await compare(url, connector, running.get(connector.name)?.info.config, isOffline));
+    changes.push(await compare(worker, connector, running.get(connector.name)?.info.config, isOffline));
     running.delete(connector.name);
   }
   const nothing = { differences: [], errors: [], warnings: [], connector: null, redact: String };
@@ -129,7 +149,7 @@ function changeLines({ name, kind, differences, errors, warnings }: Change): str
 }
 
 export async function plan(paths: string[], options: UrlOptions & { check?: boolean }): Promise<void> {
-  const changes = await findChanges(options.url, paths, true);
+  const changes = await findChanges(await workerOf(options), paths, true);
   if (options.json) printJson(changes.map(reported));
   else print(changes.flatMap(changeLines).map(visible).join("\n"));
   if (options.check && changes.some(({ kind }) => kind !== "same")) {
@@ -137,17 +157,18 @@ export async function plan(paths: string[], options: UrlOptions & { check?: bool
   }
 }
 
-function send(url: string, { name, kind, connector }: PlannedChange): Promise<unknown> {
-  if (connector === null) return askWorker(url, "DELETE", connectorPath(name));
+function send(worker: WorkerTarget, { name, kind, connector }: PlannedChange): Promise<unknown> {
+  if (connector === null) return askWorker(worker, "DELETE", connectorPath(name));
   const { config, initialState } = connector;
   // Only POST takes an initial state, and older versions of Kafka Connect refuse the field.
   return kind === "create" && initialState !== "RUNNING"
-    ? askWorker(url, "POST", "/connectors", { name, config, initial_state: initialState })
-    : askWorker(url, "PUT", `${connectorPath(name)}/config`, config);
+    ? askWorker(worker, "POST", "/connectors", { name, config, initial_state: initialState })
+    : askWorker(worker, "PUT", `${connectorPath(name)}/config`, config);
 }
 
 export async function apply(paths: string[], options: UrlOptions & { delete?: boolean }): Promise<void> {
-  const all = await findChanges(options.url, paths, false);
+  const worker = await workerOf(options);
+  const all = await findChanges(worker, paths, false);
   const changes = all.filter(({ kind }) => kind !== "same" && (kind !== "delete" || options.delete));
   const invalid = changes.filter(({ errors }) => errors.length > 0);
   if (invalid.length > 0) {
@@ -158,7 +179,7 @@ export async function apply(paths: string[], options: UrlOptions & { delete?: bo
     for (const warning of warnings) progress(visible(`warning: ${name}: ${warning}`));
   }
   for (const change of changes) {
-    await send(options.url, change).catch((error: Error) => {
+    await send(worker, change).catch((error: Error) => {
       throw new ClusterFailure(`${visible(change.name)}: ${change.redact(error.message)}`);
     });
     if (!options.json) print(`${visible(change.name)}  ${words[change.kind].done}`);

@@ -7,16 +7,24 @@ import { resolveWorkerConfig } from "../../connect/real/config-providers.ts";
 import { loadWorkerFacts } from "../../connect/real/worker-facts.ts";
 import type { ConnectRecord } from "../../connect/record.ts";
 import { type Preview, type PreviewedRecord, previewConnector } from "../../connect/runtime/preview.ts";
+import type { WorkerConnectionOptions } from "../../connect/worker.ts";
 import { visible } from "../output/visible.ts";
 
 /** Longer text is cut. `--json` prints all of it. */
 const valueLengthMax = 110;
 const writtenLengthMax = 2_000;
 
-export async function previewWith(worker: Config, connector: Config, max: number): Promise<Preview> {
+export async function previewWith(
+  worker: Config,
+  given: WorkerConnectionOptions,
+  connector: Config,
+  max: number,
+): Promise<Preview> {
   const config = resolveWorkerConfig(worker);
-  const found = await previewConnector(realClientEnv(), await loadWorkerFacts(config), connector, max);
-  return { ...found, warnings: [...readWorkerSettings(config).warnings.values(), ...found.warnings] };
+  const settings = readWorkerSettings(config);
+  const facts = await loadWorkerFacts(config, { ...given, ...settings.connection });
+  const found = await previewConnector(realClientEnv(), facts, connector, max);
+  return { ...found, warnings: [...settings.warnings.values(), ...found.warnings] };
 }
 
 function cut(text: string, lengthMax: number): string {

@@ -3,7 +3,14 @@ import { pause } from "../../base/real/pause.ts";
 import { EndSignals } from "../launch/end-signals.ts";
 import { type Cell, print, printJson, table } from "../output/print.ts";
 import { jsonText, visible } from "../output/visible.ts";
-import { askWorker, connectorPath, type UrlOptions } from "./worker-client.ts";
+import {
+  askWorker,
+  connectorPath,
+  type UrlOptions,
+  type WorkerTarget,
+  withPeers,
+  workerOf,
+} from "./worker-client.ts";
 
 const followMs = 500;
 
@@ -22,9 +29,9 @@ interface ConnectorStatus {
 
 type Expanded = Record<string, { status?: ConnectorStatus }>;
 
-export async function list({ url, json = false }: UrlOptions): Promise<void> {
-  const all = await askWorker<Expanded>(url, "GET", "/connectors?expand=status");
-  if (json) return printJson(Object.keys(all));
+export async function list(options: UrlOptions): Promise<void> {
+  const all = await askWorker<Expanded>(await workerOf(options), "GET", "/connectors?expand=status");
+  if (options.json) return printJson(Object.keys(all));
   const rows = Object.entries(all).map(([name, { status: found }]) => [
     name,
     found?.type ?? null,
@@ -45,27 +52,28 @@ interface TaskReport {
 
 /** Kafka Connect's workers have no such reports. */
 async function taskReports(
-  url: string,
+  worker: WorkerTarget,
   workers: readonly string[],
 ): Promise<ReadonlyMap<string, TaskReport>> {
-  const { protocol } = new URL(url);
-  const urls = new Set([url, ...workers.map((worker) => `${protocol}//${worker}`)]);
   const all = await Promise.all(
-    [...urls].map((one) => askWorker<TaskReport[]>(one, "GET", "/ottla/tasks").catch(() => [])),
+    withPeers(worker, workers).map((one) =>
+      askWorker<TaskReport[]>(one, "GET", "/ottla/tasks").catch(() => []),
+    ),
   );
   return new Map(all.flat().map((report) => [`${report.connector}-${report.task}`, report]));
 }
 
-export async function status(name: string | undefined, { url, json = false }: UrlOptions): Promise<void> {
+export async function status(name: string | undefined, options: UrlOptions): Promise<void> {
+  const worker = await workerOf(options);
   const found =
     name === undefined
-      ? Object.values(await askWorker<Expanded>(url, "GET", "/connectors?expand=status")).flatMap((item) =>
-          item.status === undefined ? [] : [item.status],
+      ? Object.values(await askWorker<Expanded>(worker, "GET", "/connectors?expand=status")).flatMap(
+          (item) => (item.status === undefined ? [] : [item.status]),
         )
-      : [await askWorker<ConnectorStatus>(url, "GET", `${connectorPath(name)}/status`)];
+      : [await askWorker<ConnectorStatus>(worker, "GET", `${connectorPath(name)}/status`)];
   const workers = found.flatMap((item) => item.tasks.map((task) => task.worker_id));
-  const reports = await taskReports(url, workers);
-  if (json)
+  const reports = await taskReports(worker, workers);
+  if (options.json)
     return printJson(
       found.map((item) => ({
         ...item,
@@ -114,24 +122,25 @@ export async function logs(
   name: string | undefined,
   options: UrlOptions & { follow?: boolean },
 ): Promise<void> {
-  const { url, follow = false, json = false } = options;
+  const { follow = false, json = false } = options;
+  const worker = await workerOf(options);
   using signals = new EndSignals();
   const query = name === undefined ? "" : `&connector=${encodeURIComponent(name)}`;
-  const all = await askWorker<Expanded>(url, "GET", "/connectors?expand=status");
+  const all = await askWorker<Expanded>(worker, "GET", "/connectors?expand=status");
   const workers = Object.values(all).flatMap(
     (item) => item.status?.tasks.map((task) => task.worker_id) ?? [],
   );
-  const urls = [...new Set([url, ...workers.map((worker) => `http://${worker}`)])];
-  const after = new Map<string, number>();
+  const targets = withPeers(worker, workers);
+  const after = new Map<WorkerTarget, number>();
   const ending = new AbortController();
   void signals.asked.then(() => ending.abort());
   do {
     const found = await Promise.all(
-      urls.map(async (one) => {
+      targets.map(async (one) => {
         const path = `/ottla/logs?after=${after.get(one) ?? 0}${query}`;
         const asked = askWorker<LogLine[]>(one, "GET", path);
         // Other workers may have died, but the one at --url must respond.
-        const lines = await (one === url ? asked : asked.catch((): LogLine[] => []));
+        const lines = await (one.url === worker.url ? asked : asked.catch((): LogLine[] => []));
         after.set(one, lines.at(-1)?.id ?? after.get(one) ?? 0);
         return lines;
       }),

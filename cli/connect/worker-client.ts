@@ -1,12 +1,40 @@
 // adapter: calls the REST API of an Ottla or Kafka Connect worker.
+import { fetchWith, type HttpAccess } from "../../base/real/http-client.ts";
+import { accessProblem, type HttpFlags, httpAccessOf, loginAdvice } from "../commands/http-access.ts";
 import { ottlaCommand } from "../output/ottla-command.ts";
 import { ClusterFailure, UsageError } from "../usage-error.ts";
 
 const answerMs = 95_000;
 
-export interface UrlOptions {
+export interface UrlOptions extends HttpFlags {
   url: string;
   json?: boolean;
+}
+
+export interface WorkerTarget {
+  readonly url: string;
+  readonly access: HttpAccess;
+}
+
+/** The worker has refused the caller, so other requests would fail too. */
+export class AccessFailure extends ClusterFailure {}
+
+/** Throws UsageError. */
+export async function workerOf(options: UrlOptions): Promise<WorkerTarget> {
+  const base = URL.parse(options.url);
+  if (base === null || !/^https?:$/.test(base.protocol) || base.username + base.password !== "") {
+    throw new UsageError("--url should look like http://127.0.0.1:8083, without a user or password");
+  }
+  const access = await httpAccessOf(options);
+  if (access.tls === null || base.protocol === "https:") return { url: options.url, access };
+  return { url: options.url.replace(/^http:/i, "https:"), access };
+}
+
+/** The worker itself, and the others of its group by their ids. */
+export function withPeers(worker: WorkerTarget, ids: readonly string[]): WorkerTarget[] {
+  const { protocol } = new URL(worker.url);
+  const urls = new Set([worker.url, ...ids.map((id) => `${protocol}//${id}`)]);
+  return [...urls].map((url) => ({ ...worker, url }));
 }
 
 export function connectorPath(name: string): string {
@@ -16,21 +44,29 @@ export function connectorPath(name: string): string {
 }
 
 /** Resolves with undefined if the response has no body. Throws ClusterFailure with the worker's message. */
-export async function askWorker<T>(url: string, method: string, path: string, body?: unknown): Promise<T> {
-  const base = URL.parse(url);
-  if (base === null || !/^https?:$/.test(base.protocol) || base.username + base.password !== "") {
-    throw new UsageError("--url should look like http://127.0.0.1:8083, without a user or password");
-  }
+export async function askWorker<T>(
+  { url, access }: WorkerTarget,
+  method: string,
+  path: string,
+  body?: unknown,
+): Promise<T> {
+  const base = new URL(url);
   let response: Response;
   try {
-    response = await fetch(new URL(base.pathname.replace(/\/+$/, "") + path, base), {
+    response = await fetchWith(access, new URL(base.pathname.replace(/\/+$/, "") + path, base), {
       method,
       headers: { "content-type": "application/json" },
       signal: AbortSignal.timeout(answerMs),
       ...(body === undefined ? {} : { body: JSON.stringify(body) }),
     });
   } catch (error) {
+    const problem = accessProblem(error);
+    if (problem !== null) throw new AccessFailure(problem);
     const reason = (error as Error).cause ?? error;
+    if (/CERT|SIGNATURE/.test(String((reason as NodeJS.ErrnoException).code))) {
+      const text = `the certificate of ${url} is not accepted (${(reason as Error).message})`;
+      throw new AccessFailure(`${text}; name its CA with --http-ca`);
+    }
     const start = `start one with: ${ottlaCommand("connect run FILE")}`;
     const text = `no worker is responding at ${url} (${(reason as Error).message})`;
     throw new ClusterFailure(`${text}; ${start}, or specify another with --url`);
@@ -43,5 +79,14 @@ export async function askWorker<T>(url: string, method: string, path: string, bo
   } catch {
     // A proxy or another server responded.
   }
+  if (response.status === 401) {
+    const reason = access.authorization === null ? "requires a login" : "has refused the password or token";
+    throw new AccessFailure(`the worker at ${url} ${reason}; ${loginAdvice}`);
+  }
+  if (response.status === 400 && message.includes("requires TLS"))
+    throw new AccessFailure(
+      `the worker at ${url} requires TLS; use https:// in --url, and --http-ca for its CA`,
+    );
+  if (response.status === 403 && message !== "") throw new AccessFailure(message);
   throw new ClusterFailure(message === "" ? `${url} responded with status ${response.status}` : message);
 }

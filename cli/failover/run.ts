@@ -2,6 +2,7 @@
 // before the failure until the broker is in sync again. At the end all acknowledged records are read back.
 
 import { randomBytes } from "node:crypto";
+import { getFromNode, type HttpAccess, openAccess } from "../../base/real/http-client.ts";
 import { pause } from "../../base/real/pause.ts";
 import { gapOf, placeTopic, steadyController, writes } from "../../bench/failover/gaps.ts";
 import { PartitionWatch } from "../../bench/load/leaders.ts";
@@ -9,8 +10,9 @@ import { NumberedWrites, OneWriter } from "../../bench/load/one-writer.ts";
 import { createTopic, inSync } from "../../bench/topics.ts";
 import { Admin } from "../../client/index.ts";
 import type { NodeEvent } from "../../client/operations/timeline/events.ts";
-import { TimelineReader } from "../../client/operations/timeline/timeline-watch.ts";
+import { type AskNode, TimelineReader } from "../../client/operations/timeline/timeline-watch.ts";
 import type { CommandConnection } from "../commands/connection.ts";
+import { accessProblem } from "../commands/http-access.ts";
 import { notReady } from "../launch/broker-process.ts";
 import { ClusterFailure } from "../usage-error.ts";
 import {
@@ -28,6 +30,8 @@ import type { FailoverTarget } from "./target.ts";
 
 export interface FailoverOptions {
   readonly connection: CommandConnection;
+  /** For the brokers' timelines. */
+  readonly httpAccess?: HttpAccess;
   readonly choice: KillChoice;
   readonly strike: FailureKind;
   readonly rounds: number;
@@ -156,7 +160,9 @@ async function oneRound(run: Run, number: number, topic: string): Promise<Failov
   const watch = new PartitionWatch(connection, topic);
   const failure = new BrokerFailure(target, victim, options);
   try {
-    const readers = nodes.filter(({ id }) => id !== victim).map((node) => new TimelineReader(node));
+    const readers = nodes
+      .filter(({ id }) => id !== victim)
+      .map((node) => new TimelineReader(node, askingWith(options)));
     for (const reader of readers) await reader.read();
     const wasController = victim === controller;
     const wasLeader = victim === replicas[0];
@@ -183,6 +189,14 @@ async function oneRound(run: Run, number: number, topic: string): Promise<Failov
     // The following requests need all brokers.
     if (signal.aborted) await failure.repair();
   }
+}
+
+function askingWith({ httpAccess = openAccess }: FailoverOptions): AskNode {
+  return (http, path, signal) =>
+    getFromNode(httpAccess, http, path, signal).catch((error: unknown) => {
+      const problem = accessProblem(error);
+      throw problem === null ? error : new ClusterFailure(problem);
+    });
 }
 
 async function waitForMarks(struck: FailedBroker, readers: readonly TimelineReader[]) {

@@ -2,10 +2,12 @@
 // Kafka protocol. Each source is polled independently, so that a hanging one does not delay the others. Its
 // last data is kept until it answers again.
 
+import { getFromNode, type HttpAccess, openAccess } from "../../base/real/http-client.ts";
 import { Admin } from "../../client/index.ts";
 import type { NodeEvent } from "../../client/operations/timeline/events.ts";
 import { TimelineWatch } from "../../client/operations/timeline/timeline-watch.ts";
 import type { CommandConnection } from "../commands/connection.ts";
+import { accessProblem } from "../commands/http-access.ts";
 import { httpBeside } from "../launch/ports.ts";
 import { Canary, canaryTopic } from "./canary.ts";
 import {
@@ -29,6 +31,7 @@ export interface GatherOptions {
    * listener.
    */
   readonly http: readonly string[] | null;
+  readonly httpAccess?: HttpAccess;
   readonly topic: string | null;
   readonly writes: boolean;
   /** Time after which a broker that does not answer counts as silent. */
@@ -48,6 +51,8 @@ export class Gatherer {
     string,
     { look: MetricsReading | null; load: HttpReading["load"] | undefined }
   >();
+  /** Why HTTP listeners that are reachable do not serve their metrics. */
+  readonly #refusals = new Map<string, string>();
   readonly #timer: NodeJS.Timeout;
   readonly #busy = new Map<string, Promise<void>>();
   readonly #ends = new AbortController();
@@ -71,6 +76,7 @@ export class Gatherer {
     this.#timelines = new TimelineWatch({
       nodes: [],
       everyMs: timelineMs,
+      askNode: (http, path, signal) => getFromNode(options.httpAccess ?? openAccess, http, path, signal),
       onEvent: (event) => this.#heard(event),
     });
     for (const http of options.http ?? []) this.#watch(http);
@@ -109,7 +115,7 @@ export class Gatherer {
       events: this.events.list,
       eventsDropped: this.#timelines.dropped,
       canary: this.#canary?.state(atMs) ?? null,
-      notes: this.#notes(looks),
+      notes: [...[...this.#refusals.values()].slice(0, 1), ...this.#notes(looks)],
     };
   }
 
@@ -158,12 +164,16 @@ export class Gatherer {
   async #askHttp(http: string): Promise<void> {
     const before = this.#listeners.get(http)!.look;
     try {
-      const answer = await fetch(`http://${http}/metrics`, {
-        signal: AbortSignal.any([AbortSignal.timeout(this.#options.patienceMs), this.#ends.signal]),
-      });
+      const { patienceMs, httpAccess = openAccess } = this.#options;
+      const signal = AbortSignal.any([AbortSignal.timeout(patienceMs), this.#ends.signal]);
+      const answer = await getFromNode(httpAccess, http, "/metrics", signal);
       const look = readMetrics(await answer.text(), performance.now());
       this.#listeners.set(http, { look, load: loadOf(before, look) });
-    } catch {
+      this.#refusals.delete(http);
+    } catch (error) {
+      const refusal = accessProblem(error);
+      if (refusal === null) this.#refusals.delete(http);
+      else this.#refusals.set(http, refusal);
       this.#listeners.set(http, { look: null, load: null });
     }
   }

@@ -21,9 +21,11 @@ import {
   type Option,
   oneOf,
   readOptions,
+  secret,
   text,
   unsupported,
 } from "../options.ts";
+import { type ClientSecurity, taskSecurity } from "./client-security.ts";
 import { deliverySettingFor, isTypo } from "./undeclared-options.ts";
 
 /** Only what the configurations set. Without `bootstrap`, a client uses the worker's cluster. */
@@ -31,9 +33,11 @@ export interface ClientSettings {
   readonly producer: Partial<ProducerOptions>;
   readonly consumer: Partial<ConsumerOptions<RawTopic>> & { readonly maxPollRecords?: number };
   readonly admin: Partial<ConnectionOptions> & { readonly apiTimeoutMs?: number };
+  /** TLS and login of the admin client, which depend on the cluster in which it works. */
+  readonly adminSecurity: Readonly<Record<"producer" | "consumer", ClientSecurity>>;
 }
 
-type ClientKind = keyof ClientSettings;
+type ClientKind = "producer" | "consumer" | "admin";
 
 /** A setting of Kafka's client, with the name of the option that it becomes. */
 type Translated = Option & { readonly target?: string };
@@ -48,7 +52,8 @@ function choice(target: string, values: Readonly<Record<string, unknown>>): Tran
   return { ...option, defaultValue: null, parse: (given) => values[option.parse(given)], target };
 }
 
-const noSecurity = "Ottla's clients connect only in plain text, without TLS or SASL.";
+/** client-security.ts reads these. */
+const security = secret("", null);
 const serialization = "org.apache.kafka.common.serialization";
 const serializer = unsupported("Use a converter instead.", `${serialization}.ByteArraySerializer`);
 const deserializer = unsupported("Use a converter instead.", `${serialization}.ByteArrayDeserializer`);
@@ -61,10 +66,10 @@ const connection = {
   "retry.backoff.ms": number("retryBackoffMs"),
   "retry.backoff.max.ms": number("retryBackoffMaxMs"),
   "metadata.max.age.ms": number("metadataMaxAgeMs"),
-  "security.protocol": unsupported(noSecurity, "PLAINTEXT"),
-  "security.providers": unsupported(noSecurity, ""),
-  "ssl.*": unsupported(noSecurity, ""),
-  "sasl.*": unsupported(noSecurity, ""),
+  "security.*": security,
+  "ssl.*": security,
+  "sasl.*": security,
+  "enable.ssl.certificate.verification": security,
   "*": ignored("Ottla's client has no such setting."),
 };
 
@@ -217,7 +222,17 @@ export function readClientSettings(
     }
     return options;
   };
-  const clients = { producer: read("producer"), consumer: read("consumer"), admin: read("admin") };
+  const producer = taskSecurity(worker, connector ?? {}, "producer");
+  const consumer = taskSecurity(worker, connector ?? {}, "consumer");
+  for (const { problem } of [producer.client, consumer.client, producer.admin, consumer.admin]) {
+    if (problem !== null) problems.set(...problem);
+  }
+  const clients = {
+    producer: { ...read("producer"), ...producer.client.security },
+    consumer: { ...read("consumer"), ...consumer.client.security },
+    admin: read("admin"),
+    adminSecurity: { producer: producer.admin.security, consumer: consumer.admin.security },
+  };
   return { clients, problems, warnings };
 }
 
@@ -254,5 +269,5 @@ export function adminOptions(
   worker: ConnectionConfig,
 ): ClientSettings["admin"] & ConnectionConfig {
   const cluster = connectionOf(clients, of, worker);
-  return { ...cluster, ...clients.admin, bootstrap: cluster.bootstrap };
+  return { ...cluster, ...clients.admin, ...clients.adminSecurity[of], bootstrap: cluster.bootstrap };
 }

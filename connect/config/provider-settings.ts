@@ -5,6 +5,7 @@ import { undeclaredOptions } from "./undeclared-options.ts";
 
 export const providersOption = {
   "config.providers": list("Names of config providers in addition to file, directory and env.", []),
+  "env.denied": list("Environment variables that connectors may not read.", []),
 } satisfies OptionTable;
 
 /** These follow `config.providers.<name>.`. */

@@ -2,8 +2,9 @@
 // of tasks and the tasks themselves all start here, so they apply the same checks and hide the same secrets.
 import type { SourcePartition } from "../connector.ts";
 import { fullMessage } from "../errors.ts";
-import { type Config, type Findings, type OptionTable, readOptions } from "../options.ts";
+import { type Config, type Findings, filePath, type OptionTable, readOptions } from "../options.ts";
 import { findType, predicates } from "../transforms/known-transforms.ts";
+import { clientKinds } from "./client-settings.ts";
 import { type ConnectorSettings, readConnectorSettings } from "./connector-settings.ts";
 import { type ConnectorType, type ConnectorTypes, withClassDefaults } from "./connector-types.ts";
 import { namesIn, type WorkerContext } from "./record-steps.ts";
@@ -59,8 +60,14 @@ export function allOptions(type: ConnectorType | null, config: Config, worker: W
   return { ...type?.connector.options, ...Object.fromEntries(ofSteps) };
 }
 
-function pathProblems(table: OptionTable, config: Config, worker: ResolveContext): Map<string, string> {
+/** Key stores and certificates that a connector names for its Kafka clients. */
+const clientFiles: OptionTable = Object.fromEntries(
+  clientKinds.map((kind) => [`${kind}.override.ssl.*.location`, filePath("", null)]),
+);
+
+function pathProblems(options: OptionTable, config: Config, worker: ResolveContext): Map<string, string> {
   const problems = new Map<string, string>();
+  const table = { ...options, ...clientFiles };
   const { values } = readOptions(table, config);
   for (const [name, { pathsOf }] of Object.entries(table)) {
     if (pathsOf === undefined || values[name] === null) continue;

@@ -12,7 +12,7 @@ const embeddedLengthMin = 6;
 
 const secretWord =
   "password|passwd|pwd|passphrase|secret|token|credentials?|authorization|signature|" +
-  "(?:secret|api|access|private|customer|keystore)[._-]?key|jaas\\.config|user\\.info";
+  "(?:secret|api|access|private|customer|keystore)[._-]?key|key\\.pem|jaas\\.config|user\\.info";
 const secretName = new RegExp(`(?:${secretWord})$`, "i");
 
 /** In an HTTP URL, a user name without a password is a token. */

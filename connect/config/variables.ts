@@ -35,6 +35,10 @@ export function hasVariables(text: string): boolean {
   return text.search(variablePattern) >= 0;
 }
 
+export function variablesIn(text: string): { provider: string; reference: string }[] {
+  return [...text.matchAll(variablePattern)].map((found) => ({ provider: found[1]!, reference: found[2]! }));
+}
+
 /** Whether the text is one variable and nothing else. */
 export function isVariable(text: string): boolean {
   return text.match(variablePattern)?.[0] === text;

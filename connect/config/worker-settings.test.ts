@@ -29,6 +29,9 @@ it("accepts the worker files that come with Kafka", () => {
 
 it.each([
   ["security.protocol", "SASL_SSL"],
+  ["rest.writers", "ada"],
+  ["rest.advertised.listener", "https"],
+  ["rest.extension.classes", "com.example.SingleSignOn"],
   ["ssl.truststore.location", "/a.jks"],
   ["sasl.mechanism", "PLAIN"],
   ["rest.extension.classes", "BasicAuthSecurityRestExtension"],

@@ -10,33 +10,34 @@ import {
   type OptionsOf,
   type OptionTable,
   readOptions,
+  secret,
   text,
   throwFirstProblem,
   unsupported,
 } from "../options.ts";
+import { defaultBootstrap, workerSecurity } from "./client-security.ts";
 import { taskWorkerOptions } from "./framework-options.ts";
 import { providersOption, readProviders } from "./provider-settings.ts";
+import { type RestSecuritySettings, readRestSecurity, restSecurityOptions } from "./rest-settings.ts";
 import { readTaskPolicy, type TaskPolicy } from "./task-policy.ts";
 import { undeclaredOptions } from "./undeclared-options.ts";
 
 const replicationFactor = (topic: string) =>
   integer(`Replication factor of the ${topic} topic; -1 is the broker's default.`, -1, { min: -1 });
 
-const noSecurity = "Connect does not support TLS or SASL yet.";
 const noJava = "Java plugins are not loaded. The setting connectors lists JavaScript modules.";
 const noSignatures = "Workers write task configurations to the config topic, and do not sign requests.";
 const noCors = "The REST API sends no CORS headers, so browsers cannot call it from other origins.";
 
 const securityOptions = {
-  "security.protocol": unsupported(noSecurity, "PLAINTEXT"),
-  "ssl.*": unsupported(noSecurity, ""),
-  "sasl.*": unsupported(noSecurity, ""),
-  "listeners.https.*": unsupported("The REST API does not support HTTPS yet.", ""),
-  "rest.advertised.listener": unsupported("The REST API does not support HTTPS yet.", "http", ""),
-  "rest.extension.classes": unsupported(
-    "Java extensions cannot be loaded, so the REST API would have no authentication.",
-    "",
+  "security.protocol": text(
+    "PLAINTEXT, SSL, SASL_PLAINTEXT or SASL_SSL, for all of the worker's clients.",
+    null,
   ),
+  "ssl.*": secret("TLS settings of Kafka's client.", null),
+  "sasl.*": secret("Login settings of Kafka's client.", null),
+  "enable.ssl.certificate.verification": text("librdkafka's switch for checking certificates.", null),
+  ...restSecurityOptions,
   "admin.listeners": unsupported("/admin is always served by the main listener."),
   "response.http.headers.config": unsupported("Add response headers in a reverse proxy.", ""),
 } satisfies OptionTable;
@@ -56,7 +57,7 @@ const javaOptions = {
 } satisfies OptionTable;
 
 export const workerOptions = {
-  "bootstrap.servers": text("Comma-separated bootstrap brokers, as host:port.", "127.0.0.1:9092"),
+  "bootstrap.servers": text("Comma-separated bootstrap brokers, as host:port.", defaultBootstrap),
   "group.id": text(
     "The group of workers that share the connectors. Without it, the worker is standalone.",
     null,
@@ -70,7 +71,7 @@ export const workerOptions = {
   "offset.storage.partitions": integer("Number of partitions of the offset topic.", 25, { min: 1 }),
   "status.storage.partitions": integer("Number of partitions of the status topic.", 5, { min: 1 }),
   listeners: text(
-    "Address of the REST API, as http://host:port. The default is http://127.0.0.1:8083.",
+    "Address of the REST API, as http(s)://host:port. The default is http://127.0.0.1:8083.",
     null,
   ),
   "rest.port": integer("Port of the REST API if listeners is not set.", null, { max: 65_535 }),
@@ -103,7 +104,8 @@ export interface WorkerSettings {
   readonly topics: { readonly configs: string; readonly offsets: string; readonly statuses: string };
   readonly replicas: { readonly configs: number; readonly offsets: number; readonly statuses: number };
   readonly partitions: { readonly offsets: number; readonly statuses: number };
-  readonly listen: { readonly host: string; readonly port: number };
+  readonly listen: { readonly scheme: "http" | "https"; readonly host: string; readonly port: number };
+  readonly rest: RestSecuritySettings;
   /** Null means the same as in `listen`. */
   readonly advertised: { readonly host: string | null; readonly port: number | null };
   readonly allowedHosts: readonly string[];
@@ -126,12 +128,13 @@ const readElsewhere = /^((key|value|header)\.converter(\.|$)|(producer|consumer|
 const groupOnly = /^((config|status)\.storage\.|session\.timeout|heartbeat\.interval|scheduled\.rebalance)/;
 
 function parseListener(given: string): WorkerSettings["listen"] {
-  const [, scheme = "", host = "", port = defaultPort] =
+  const [, name = "", host = "", port = defaultPort] =
     /^(\w+):\/\/(\[[^\]]*\]|[^:/]*)(?::(\d+))?\/?$/.exec(given.trim()) ?? [];
-  if (scheme.toLowerCase() === "http" && Number(port) <= 65_535) {
-    return { host: host || "0.0.0.0", port: Number(port) };
+  const scheme = name.toLowerCase();
+  if ((scheme === "http" || scheme === "https") && Number(port) <= 65_535) {
+    return { scheme, host: host || "0.0.0.0", port: Number(port) };
   }
-  const message = `listeners has ${given.trim()}; it should be http://HOST:PORT, and https is not supported`;
+  const message = `listeners has ${given.trim()}; it should be http://HOST:PORT or https://HOST:PORT`;
   throw new ConfigError(message, "listeners");
 }
 
@@ -140,12 +143,14 @@ function readListener(
   warnings: Map<string, string>,
 ): WorkerSettings["listen"] {
   const given = (options.listeners ?? "").split(",").filter((item) => item.trim() !== "");
-  const [first, ...others] = given.map(parseListener);
+  const all = given.map(parseListener);
+  const first = all.find(({ scheme }) => scheme === "https") ?? all[0];
   if (first === undefined) {
     const host = options["rest.host.name"]?.trim() ?? "127.0.0.1";
-    return { host: host || "0.0.0.0", port: options["rest.port"] ?? defaultPort };
+    return { scheme: "http", host: host || "0.0.0.0", port: options["rest.port"] ?? defaultPort };
   }
-  if (others.length > 0) warnings.set("listeners", "Only the first address in listeners is used.");
+  if (all.length > 1)
+    warnings.set("listeners", `Only the first ${first.scheme} address in listeners is used.`);
   for (const key of ["rest.host.name", "rest.port"] as const) {
     if (options[key] !== null) warnings.set(key, `${key} has no effect, because listeners is set.`);
   }
@@ -156,6 +161,8 @@ function readListener(
 export function readWorkerSettings(config: Config): WorkerSettings {
   const read = readOptions(workerOptions, config);
   const options = read.values;
+  const { security, problem } = workerSecurity(config);
+  if (problem !== null) throw new ConfigError(problem[1], problem[0]);
   const tasks = readTaskPolicy(config);
   const findings = [
     read,
@@ -170,9 +177,10 @@ export function readWorkerSettings(config: Config): WorkerSettings {
       warnings.set(key, `${key} has no effect, because group.id is not set.`);
     }
   }
+  const listen = readListener(options, warnings);
   return {
     config,
-    connection: { bootstrap: options["bootstrap.servers"] },
+    connection: { bootstrap: options["bootstrap.servers"], ...security },
     groupId: options["group.id"],
     topics: {
       configs: options["config.storage.topic"],
@@ -188,7 +196,8 @@ export function readWorkerSettings(config: Config): WorkerSettings {
       offsets: options["offset.storage.partitions"],
       statuses: options["status.storage.partitions"],
     },
-    listen: readListener(options, warnings),
+    listen,
+    rest: readRestSecurity(config, listen.scheme),
     advertised: { host: options["rest.advertised.host.name"] || null, port: options["rest.advertised.port"] },
     allowedHosts: options["rest.allowed.hosts"],
     sessionTimeoutMs: options["session.timeout.ms"],

@@ -1,10 +1,13 @@
 // adapter: the config providers, which supply the values of ${file:...}, ${directory:...} and ${env:...}.
 import { readFileSync, statSync } from "node:fs";
-import { isAbsolute, join } from "node:path";
+import { isAbsolute, join, resolve } from "node:path";
+import type { ConnectionConfig } from "../../client/core.ts";
 import { configFileText, parseProperties } from "../config/properties.ts";
-import { type Provider, readProviders } from "../config/provider-settings.ts";
-import { type ConfigProviders, type LookUp, resolveVariables } from "../config/variables.ts";
-import { type Config, throwFirstProblem } from "../options.ts";
+import { type Provider, providersOption, readProviders } from "../config/provider-settings.ts";
+import { isWorkerSecurityKey } from "../config/rest-settings.ts";
+import { isSecretOption } from "../config/secrets.ts";
+import { type ConfigProviders, type LookUp, resolveVariables, variablesIn } from "../config/variables.ts";
+import { type Config, needOptions, throwFirstProblem } from "../options.ts";
 import { isWithin } from "./allowed-paths.ts";
 
 const fileBytesMax = 4 * 1024 * 1024;
@@ -24,11 +27,27 @@ function readAllowed(path: string, { allowedPaths }: Provider, name: string): st
 const ownValue = (values: Readonly<Record<string, string | undefined>>, key: string): string | undefined =>
   Object.hasOwn(values, key) ? values[key] : undefined;
 
-function providing(providers: ReadonlyMap<string, Provider>): ConfigProviders {
+/** The logins of Ottla's commands, which the worker inherits from the shell that starts it. */
+const commandSecrets = ["OTTLA_PASSWORD", "OTTLA_HTTP_PASSWORD", "OTTLA_HTTP_TOKEN"];
+
+interface Denied {
+  readonly files: readonly string[];
+  readonly names: readonly string[];
+}
+
+function providing(
+  providers: ReadonlyMap<string, Provider>,
+  denied: Denied = { files: [], names: [] },
+): ConfigProviders {
+  const read = (path: string, provider: Provider, name: string): string => {
+    if (isWithin(path, denied.files)) throw new Error(`${path} holds the worker's own credentials`);
+    return readAllowed(path, provider, name);
+  };
   const lookUp: LookUp = ({ provider: name, path, key }) => {
     const provider = providers.get(name)!;
-    if (provider.kind === "directory") return readAllowed(join(path, key), provider, name);
-    if (provider.kind === "file") return ownValue(parseProperties(readAllowed(path, provider, name)), key);
+    if (provider.kind === "directory") return read(join(path, key), provider, name);
+    if (provider.kind === "file") return ownValue(parseProperties(read(path, provider, name)), key);
+    if (denied.names.includes(key)) throw new Error(`${key} is reserved for the worker itself`);
     if (provider.allowedNames?.some((pattern) => pattern.test(key)) === false) {
       throw new Error(`${key} does not match the worker's config.providers.${name}.param.allowlist.pattern`);
     }
@@ -37,14 +56,25 @@ function providing(providers: ReadonlyMap<string, Provider>): ConfigProviders {
   return { providers: [...providers.keys()], lookUp };
 }
 
+/** The files with the worker's private keys and the logins of its REST API. No connector may use them. */
+export function credentialFiles(worker: Config, { ssl }: Partial<ConnectionConfig> = {}): string[] {
+  const isOwn = (key: string): boolean =>
+    /\bssl\.key(store)?\.location$|^rest\.(password|token)\.file$/.test(key);
+  const ofSettings = Object.entries(worker).flatMap(([key, path]) => (isOwn(key) ? [path.trim()] : []));
+  const ofProgram = typeof ssl === "object" ? [ssl.keyFile, ssl.keyStore?.file] : [];
+  return [...ofSettings, ...ofProgram].flatMap((path) => (path ? [resolve(path)] : []));
+}
+
 /** The providers for the configurations of connectors. */
-export function configProviders(worker: Config): ConfigProviders {
-  return providing(readProviders(worker).providers);
+export function configProviders(worker: Config, files = credentialFiles(worker)): ConfigProviders {
+  const names = [...commandSecrets, ...needOptions(providersOption, worker)["env.denied"]];
+  return providing(readProviders(worker).providers, { files, names });
 }
 
 /**
  * Resolves the variables in the worker's own settings. Their author also wrote the providers' restrictions,
- * so those do not apply. Throws ConfigError.
+ * so those do not apply. Environment variables that hold its credentials are added to `env.denied`. Throws
+ * ConfigError.
  */
 export function resolveWorkerConfig(raw: Config): Config {
   const unrestricted = [...readProviders(raw).providers].map(([name, { kind }]): [string, Provider] => [
@@ -53,5 +83,11 @@ export function resolveWorkerConfig(raw: Config): Config {
   ]);
   const { config, problems } = resolveVariables(raw, providing(new Map(unrestricted)));
   throwFirstProblem(problems);
-  return config;
+  const kinds = new Map(unrestricted);
+  const own = Object.entries(raw)
+    .filter(([key]) => isWorkerSecurityKey(key) && isSecretOption({}, key))
+    .flatMap(([, value]) => variablesIn(value))
+    .filter(({ provider }) => kinds.get(provider)?.kind === "env")
+    .map(({ reference }) => reference.split(":").at(-1));
+  return own.length === 0 ? config : { ...config, "env.denied": [config["env.denied"], ...own].join(",") };
 }

@@ -4,7 +4,8 @@
 import { Worker } from "node:worker_threads";
 import type { ClientEnv } from "../../base/ports/env.ts";
 import type { LogFields } from "../../base/ports/log.ts";
-import type { ConnectionConfig } from "../../client/core.ts";
+import type { ConnectionConfig, OAuthBearerToken } from "../../client/core.ts";
+import { fullMessage } from "../errors.ts";
 import type { Config } from "../options.ts";
 import type {
   ConnectorTaskFailure,
@@ -17,6 +18,8 @@ import type { StoredSourceOffset } from "../state/offset-table.ts";
 import { newMetrics, type TaskMetrics } from "../task/task-metrics.ts";
 
 export type ToThread =
+  | { readonly kind: "token"; readonly call: number; readonly token: OAuthBearerToken }
+  | { readonly kind: "noToken"; readonly call: number; readonly reason: string }
   | { readonly kind: "pause" | "resume" | "stop" }
   | {
       readonly kind: "offsets";
@@ -27,7 +30,7 @@ export type ToThread =
 export type FromThread =
   | { readonly kind: "running" }
   | { readonly kind: "topic"; readonly topic: string }
-  | { readonly kind: "offsets"; readonly call: number }
+  | { readonly kind: "offsets" | "token"; readonly call: number }
   | { readonly kind: "metrics"; readonly metrics: TaskMetrics }
   | {
       readonly kind: "log";
@@ -41,6 +44,8 @@ export interface ThreadData {
   readonly spec: TaskSpec;
   readonly worker: Config;
   readonly connection: ConnectionConfig;
+  /** True if the connection's `sasl` is left out, because its token provider can only run in the worker. */
+  readonly asksForTokens: boolean;
   readonly isPaused: boolean;
 }
 
@@ -51,10 +56,23 @@ const threadMain = new URL(isSource ? "./thread-main.ts" : "../../lib/connect-th
 export interface ThreadHostOptions {
   readonly env: ClientEnv;
   readonly worker: Config;
-  /** Copied to each thread, so it must not contain functions. */
+  /** Copied to each thread, so the only function in it may be `sasl.oauthBearerProvider`. */
   readonly connection: ConnectionConfig;
   /** How long a task may take to stop before its thread is terminated. */
   readonly stopMs: number;
+}
+
+async function sendToken(
+  provide: () => OAuthBearerToken | Promise<OAuthBearerToken>,
+  call: number,
+  send: (message: ToThread) => void,
+): Promise<void> {
+  try {
+    const { value, extensions } = await provide();
+    send({ kind: "token", call, token: { value, extensions } });
+  } catch (error) {
+    send({ kind: "noToken", call, reason: fullMessage(error) });
+  }
 }
 
 export class ThreadHost implements TaskHost {
@@ -67,7 +85,11 @@ export class ThreadHost implements TaskHost {
   start(spec: TaskSpec, isPaused: boolean, events: TaskEvents): HostedTask {
     const { env, worker, connection, stopMs } = this.#options;
     const metrics = newMetrics();
-    const workerData: ThreadData = { spec, worker, connection, isPaused };
+    const { sasl } = connection;
+    const provide = sasl && "oauthBearerProvider" in sasl ? sasl.oauthBearerProvider : undefined;
+    const asksForTokens = provide !== undefined;
+    const copied = asksForTokens ? { ...connection, sasl: null } : connection;
+    const workerData: ThreadData = { spec, worker, connection: copied, asksForTokens, isPaused };
     const thread = new Worker(threadMain, { workerData, execArgv: [] });
     const send = (message: ToThread): void => thread.postMessage(message);
     const { promise: exited, resolve: exit } = Promise.withResolvers<void>();
@@ -85,6 +107,7 @@ export class ThreadHost implements TaskHost {
       else if (message.kind === "metrics") Object.assign(metrics, message.metrics);
       else if (message.kind === "log") env.log[message.level](message.fields, message.message);
       else if (message.kind === "end") end(message.failure);
+      else if (message.kind === "token") void sendToken(provide!, message.call, send);
       else {
         const { call } = message;
         events.loadOffsets(spec.connector).then(

@@ -1,6 +1,7 @@
 // entry: the thread of one task.
 import { parentPort, workerData } from "node:worker_threads";
 import { realClientEnv } from "../../base/real/client-env.ts";
+import type { OAuthBearerToken } from "../../client/core.ts";
 import { redactorOf } from "../config/resolve-connector.ts";
 import { logThrough } from "../runtime/log-lines.ts";
 import { failureOf, startTask } from "../runtime/start-task.ts";
@@ -14,9 +15,11 @@ import { loadWorkerFacts } from "./worker-facts.ts";
 const metricsMs = 1_000;
 
 const port = parentPort!;
-const { spec, worker, connection, isPaused: startsPaused } = workerData as ThreadData;
+const { spec, worker, connection, asksForTokens, isPaused: startsPaused } = workerData as ThreadData;
 const send = (message: FromThread): void => port.postMessage(message);
 const calls = new Map<number, PromiseWithResolvers<readonly StoredSourceOffset[]>>();
+const tokenCalls = new Map<number, PromiseWithResolvers<OAuthBearerToken>>();
+let nextTokenCall = 0;
 const metrics = newMetrics();
 let running: RunningTask | null = null;
 // Commands can arrive while the modules are still loading.
@@ -31,7 +34,17 @@ function loadOffsets(): Promise<readonly StoredSourceOffset[]> {
   return waiting.promise;
 }
 
+function oauthBearerProvider(): Promise<OAuthBearerToken> {
+  const call = nextTokenCall++;
+  const waiting = Promise.withResolvers<OAuthBearerToken>();
+  tokenCalls.set(call, waiting);
+  send({ kind: "token", call });
+  return waiting.promise.finally(() => tokenCalls.delete(call));
+}
+
 port.on("message", (message: ToThread) => {
+  if (message.kind === "token") return tokenCalls.get(message.call)?.resolve(message.token);
+  if (message.kind === "noToken") return tokenCalls.get(message.call)?.reject(new Error(message.reason));
   if (message.kind === "offsets") {
     const waiting = calls.get(message.call);
     if (message.offsets === null) waiting?.reject(new Error("the worker could not read the offsets"));
@@ -44,7 +57,8 @@ port.on("message", (message: ToThread) => {
 });
 
 async function main(): Promise<void> {
-  const facts = await loadWorkerFacts(worker, connection);
+  const sasl = { mechanism: "oauthbearer", oauthBearerProvider } as const;
+  const facts = await loadWorkerFacts(worker, asksForTokens ? { ...connection, sasl } : connection);
   if (isStopped) return;
   // Such as an exception in a timer of the connector. Node would pass it to the worker with its secrets.
   process.on("uncaughtException", (error) => end(failureOf(error, redactorOf(facts, spec.config))));

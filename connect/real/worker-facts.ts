@@ -8,7 +8,7 @@ import type { Config } from "../options.ts";
 import type { WorkerFacts } from "../runtime/start-task.ts";
 import { transforms } from "../transforms/known-transforms.ts";
 import { isWithin } from "./allowed-paths.ts";
-import { configProviders } from "./config-providers.ts";
+import { configProviders, credentialFiles } from "./config-providers.ts";
 import { loadOwnModule, type OwnModule } from "./own-modules.ts";
 
 /** `connection` replaces the one that the settings describe. Throws ConfigError. */
@@ -20,6 +20,7 @@ export async function loadWorkerFacts(worker: Config, connection?: ConnectionCon
   // The same module can be listed twice, such as by --connectors and by a configuration file.
   const types = new Map(modules.flatMap((item) => item.types).map((type) => [type.paths?.at(-1), type]));
   const { allowedFiles } = settings;
+  const ownFiles = credentialFiles(worker, connection);
   return {
     config: worker,
     transforms: new Map([...modules.flatMap((item) => item.transforms), ...transforms]),
@@ -27,8 +28,10 @@ export async function loadWorkerFacts(worker: Config, connection?: ConnectionCon
     groupId: settings.groupId ?? "connect",
     offsetsTopic: settings.topics.offsets,
     types: knownConnectors.with([...types.values()]),
-    ...configProviders(worker),
+    ...configProviders(worker, ownFiles),
     checkPath: (path) => {
+      if (ownFiles.length > 0 && isWithin(path, ownFiles))
+        throw new ConfigError(`${path} holds the worker's own credentials`);
       if (allowedFiles.length === 0 || isWithin(path, allowedFiles)) return;
       const folders = allowedFiles.join(", ");
       throw new ConfigError(`${path} leads outside the folders in the worker's files.allowed (${folders})`);

@@ -9,6 +9,8 @@ export interface ApiRequest {
   /** Undefined if the request has none. */
   readonly body: unknown;
   readonly authorization: string | null;
+  /** True if the caller has logged in, and may not make changes. */
+  readonly isReader?: boolean;
 }
 
 export interface ApiAnswer {

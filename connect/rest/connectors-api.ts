@@ -2,6 +2,7 @@
 // restart of a task to the worker that runs it.
 import type { Clock } from "../../base/ports/clock.ts";
 import { sleep } from "../../base/with-timeout.ts";
+import { maskedConfig, withStoredSecrets } from "../config/masked-config.ts";
 import { type InitialState, readConfigObject, readInitialState } from "../config/properties.ts";
 import { allOptions, redactorOf } from "../config/resolve-connector.ts";
 import { shownValue } from "../config/secrets.ts";
@@ -26,6 +27,10 @@ export interface ApiDeps {
   /** Sends the request to another worker. */
   readonly send: (url: string, request: ApiRequest) => Promise<ApiAnswer>;
   readonly isAlone: boolean;
+  /** "http" or "https", which the workers of a group have in common. */
+  readonly scheme: string;
+  /** Whether writers get masked configurations too. Readers always do. */
+  readonly masksSecrets: boolean;
   readonly policy: TaskPolicy;
 }
 
@@ -50,10 +55,18 @@ export class ConnectorsApi {
     return entry;
   }
 
-  #info({ name, config, tasks }: ConnectorEntry): object {
-    const type = this.#deps.facts.types.find(config["connector.class"] ?? "", config)?.connector.kind;
-    const known = { name, config, tasks: tasks.map((_task, task) => ({ connector: name, task })) };
-    return { ...known, type: type ?? "unknown" };
+  #typeOf({ config }: ConnectorEntry): string {
+    return this.#deps.facts.types.find(config["connector.class"] ?? "", config)?.connector.kind ?? "unknown";
+  }
+
+  #shownConfig({ config }: ConnectorEntry, isReader = false): Config {
+    return this.#deps.masksSecrets || isReader ? maskedConfig(this.#deps.facts, config) : config;
+  }
+
+  #info(entry: ConnectorEntry, isReader = false): object {
+    const { name } = entry;
+    const tasks = entry.tasks.map((_task, task) => ({ connector: name, task }));
+    return { name, config: this.#shownConfig(entry, isReader), tasks, type: this.#typeOf(entry) };
   }
 
   #statusFields({ state, workerId, trace, version }: WorkStatus): object {
@@ -69,8 +82,7 @@ export class ConnectorsApi {
       const status = statuses.get({ connector: entry.name, task: id });
       return status === null ? [] : [{ id, ...this.#statusFields(status) }];
     });
-    const { type } = this.#info(entry) as { type: string };
-    return { name: entry.name, connector: this.#statusFields(own), tasks, type };
+    return { name: entry.name, connector: this.#statusFields(own), tasks, type: this.#typeOf(entry) };
   }
 
   /** Runs `change` if this worker is the leader, and otherwise forwards the request. */
@@ -99,13 +111,13 @@ export class ConnectorsApi {
 
   // ---- Reading ----
 
-  list = async ({ query }: ApiRequest): Promise<ApiAnswer> => {
+  list = async ({ query, isReader }: ApiRequest): Promise<ApiAnswer> => {
     const entries = this.#deps.herder.state.configs.connectors;
     const expanded = query.getAll("expand");
     if (expanded.length === 0) return ok(entries.map(({ name }) => name));
     const pairs = entries.map((entry) => {
       const parts: Record<string, object> = {};
-      if (expanded.includes("info")) parts.info = this.#info(entry);
+      if (expanded.includes("info")) parts.info = this.#info(entry, isReader);
       if (expanded.includes("status")) {
         try {
           parts.status = this.#status(entry);
@@ -119,10 +131,18 @@ export class ConnectorsApi {
     return ok(Object.fromEntries(pairs));
   };
 
-  get = async ({ params }: ApiRequest): Promise<ApiAnswer> => ok(this.#info(this.#entry(params.name!)));
+  get = async ({ params, isReader }: ApiRequest): Promise<ApiAnswer> =>
+    ok(this.#info(this.#entry(params.name!), isReader));
 
-  /** Returns secrets as they were written, because tools read a configuration, edit it and put it back. */
-  config = async ({ params }: ApiRequest): Promise<ApiAnswer> => ok(this.#entry(params.name!).config);
+  config = async ({ params, isReader }: ApiRequest): Promise<ApiAnswer> =>
+    ok(this.#shownConfig(this.#entry(params.name!), isReader));
+
+  /** The keys in which the body differs from the stored configuration. Only writers may test guesses. */
+  differences = async ({ params, body }: ApiRequest): Promise<ApiAnswer> => {
+    const { name, config: stored } = this.#entry(params.name!);
+    const given = withStoredSecrets(this.#deps.facts, readConfig(body, name), stored);
+    return ok(Object.keys({ ...stored, ...given }).filter((key) => stored[key] !== given[key]));
+  };
 
   status = async ({ params }: ApiRequest): Promise<ApiAnswer> => {
     const { herder } = this.#deps;
@@ -184,8 +204,9 @@ export class ConnectorsApi {
       const name = typeof body.name === "string" ? body.name.trim() : "";
       if (name === "") throw new ApiError(400, "the connector needs a name");
       checkName(name);
-      const config = readConfig(body.config, name);
       const { state } = this.#deps.herder;
+      const stored = state.configs.get(name)?.config;
+      const config = withStoredSecrets(this.#deps.facts, readConfig(body.config, name), stored);
       const initial = readInitialState(body.initial_state);
       if (state.configs.get(name) === null) await this.#validate(config);
       if (state.configs.get(name) !== null) throw new ApiError(409, `Connector ${name} already exists`);
@@ -227,8 +248,9 @@ export class ConnectorsApi {
       return await this.#replaceConfig(name, readConfig(Object.fromEntries(merged), name));
     });
 
-  async #replaceConfig(name: string, config: Config): Promise<ApiAnswer> {
+  async #replaceConfig(name: string, given: Config): Promise<ApiAnswer> {
     const { state } = this.#deps.herder;
+    const config = withStoredSecrets(this.#deps.facts, given, state.configs.get(name)?.config);
     if (state.configs.get(name) === null) checkName(name);
     await this.#validate(config);
     const isNew = state.configs.get(name) === null;
@@ -277,7 +299,7 @@ export class ConnectorsApi {
   }
 
   restartTask = async (request: ApiRequest): Promise<ApiAnswer> => {
-    const { herder, send } = this.#deps;
+    const { herder, send, scheme } = this.#deps;
     const { name, tasks } = this.#entry(request.params.name!);
     const task = Number(request.params.task);
     if (tasks[task] === undefined) throw notFound(`Unknown task: ${name}-${request.params.task}`);
@@ -287,7 +309,7 @@ export class ConnectorsApi {
     }
     const owner = herder.state.statuses.get({ connector: name, task })?.workerId;
     if (owner === undefined || flagOf(request.query, "forward") === false) throw new ApiError(409, conflict);
-    return await send(`http://${owner}`, forwarded(request, false));
+    return await send(`${scheme}://${owner}`, forwarded(request, false));
   };
 
   /** Only Java workers call these routes. Ottla's workers write to the config topic themselves. */

@@ -1,9 +1,10 @@
 // shell: the routes for the worker itself: its health, plugins, validation and loggers.
+import { withStoredSecrets } from "../config/masked-config.ts";
 import { readConfigObject } from "../config/properties.ts";
 import { definitionsOf, validationAnswer } from "../config/validation.ts";
 import { converterClasses, findConverter, headerClass } from "../data/converters.ts";
 import { isObject } from "../data/schema.ts";
-import type { Config, OptionTable } from "../options.ts";
+import type { OptionTable } from "../options.ts";
 import { type LoggerLevel, type LogLines, logLevels } from "../runtime/log-lines.ts";
 import { configRecords } from "../state/config-state.ts";
 import { predicates } from "../transforms/known-transforms.ts";
@@ -88,9 +89,10 @@ export class PluginsApi {
 
   /** With `?check=false`, the connector does not contact its external system. */
   validate = async ({ params, body, query }: ApiRequest): Promise<ApiAnswer> => {
-    const { facts, clock } = this.#deps;
+    const { facts, clock, herder } = this.#deps;
     const given = readConfigObject(body);
-    const config: Config = { "connector.class": params.name!, ...given };
+    const stored = herder.state.configs.get(given.name ?? "")?.config;
+    const config = withStoredSecrets(facts, { "connector.class": params.name!, ...given }, stored);
     const type = facts.types.need(config);
     if (facts.types.find(params.name!, config) !== type) {
       throw new ApiError(

@@ -3,7 +3,16 @@
 import type { IncomingMessage, ServerResponse } from "node:http";
 import { getRequestListener, type HttpBindings } from "@hono/node-server";
 import { Hono } from "hono";
-import { type HttpListener, HttpRefusal, listenHttp, readBody } from "../../base/real/http-server.ts";
+import type { ClientTls } from "../../base/ports/tls.ts";
+import { fetchWith } from "../../base/real/http-client.ts";
+import {
+  ForeignSiteRefusal,
+  type HttpListener,
+  HttpRefusal,
+  type HttpSecurity,
+  listenHttp,
+  readBody,
+} from "../../base/real/http-server.ts";
 import type { WorkerSettings } from "../config/worker-settings.ts";
 import { jsonText, parseJson } from "../data/json-text.ts";
 import { fullMessage } from "../errors.ts";
@@ -42,11 +51,13 @@ async function readJson(incoming: IncomingMessage): Promise<unknown> {
   }
 }
 
-function refuse({ status, message }: HttpRefusal, response: ServerResponse): void {
-  const remedy = "If it is yours, add its name to the worker's setting rest.allowed.hosts.";
+function refuse(refusal: HttpRefusal, response: ServerResponse): void {
+  const remedy = " If it is yours, add its name to the worker's setting rest.allowed.hosts.";
+  const { status } = refusal;
+  const message = refusal.message + (refusal instanceof ForeignSiteRefusal ? remedy : "");
   response
     .writeHead(status, { "content-type": "application/json", "x-content-type-options": "nosniff" })
-    .end(jsonText({ error_code: status, message: `${message} ${remedy}` }));
+    .end(jsonText({ error_code: status, message }));
 }
 
 function responseOf({ status, body, location }: ApiAnswer, url: string): Response {
@@ -63,7 +74,7 @@ function errorResponse(error: unknown, url: string): Response {
   return responseOf({ status, body: { error_code: status, message } }, url);
 }
 
-function createApp(routes: Routes): App {
+function createApp(routes: Routes, ofReaders: WeakSet<IncomingMessage>): App {
   const app: App = new Hono({ strict: false });
   for (const [route, handler] of Object.entries(routes)) {
     const [method = "", path = ""] = route.split(" ");
@@ -76,6 +87,7 @@ function createApp(routes: Routes): App {
         query: url.searchParams,
         body: method === "GET" ? undefined : await readJson(env.incoming),
         authorization: req.header("authorization") ?? req.header("x-connect-authorization") ?? null,
+        isReader: ofReaders.has(env.incoming),
       };
       return responseOf(await handler(request), req.url);
     });
@@ -91,33 +103,48 @@ export interface RestServer extends HttpListener {
 }
 
 /** Rejects if the address is in use. Port 0 picks a free one. */
-export async function listen(settings: ListenerSettings): Promise<RestServer> {
+export async function listen(settings: ListenerSettings, security: HttpSecurity = {}): Promise<RestServer> {
   const { host, port } = settings.listen;
-  let app = createApp({});
+  const ofReaders = new WeakSet<IncomingMessage>();
+  let app = createApp({}, ofReaders);
+  const route = getRequestListener((request, env) => app.fetch(request, env as HttpBindings));
   const listener = await listenHttp({
+    ...security,
     host,
     port,
     ownHosts: [settings.advertised.host ?? host],
     allowedHosts: settings.allowedHosts,
     bodyBytesMax,
-    handle: getRequestListener((request, env) => app.fetch(request, env as HttpBindings)),
+    openPaths: ["/health"],
+    handle: (request, response, caller) => {
+      if (caller?.mayWrite === false) ofReaders.add(request);
+      return route(request, response);
+    },
     refuse,
   });
   return {
     ...listener,
     serve: (routes) => {
-      app = createApp(routes);
+      app = createApp(routes, ofReaders);
     },
   };
 }
 
-/** Forwards a request to another worker. */
-export async function sendRequest(url: string, request: ApiRequest): Promise<ApiAnswer> {
+/** Forwards a request to another worker, with the caller's credentials. `tls` is this worker's own. */
+export async function sendRequest(
+  url: string,
+  request: ApiRequest,
+  tls: ClientTls | null = null,
+): Promise<ApiAnswer> {
   const { method, path, body, authorization } = request;
+  if (tls !== null && !url.startsWith("https:")) {
+    const advice = "Give it an https listener too, or send the request to it yourself.";
+    throw new ApiError(409, `The request is not forwarded to ${url}, which has no TLS. ${advice}`);
+  }
   try {
-    const response = await fetch(new URL(path, url), {
+    const response = await fetchWith({ tls, authorization }, new URL(path, url), {
       method,
-      headers: { "content-type": "application/json", ...(authorization !== null && { authorization }) },
+      headers: { "content-type": "application/json" },
       redirect: "error",
       signal: AbortSignal.timeout(forwardMs),
       ...(body !== undefined && { body: jsonText(body) }),

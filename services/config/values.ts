@@ -8,7 +8,12 @@ import { authorizerSettings } from "./authorizer-settings.ts";
 import { bootstrapUserSettings } from "./bootstrap-user-settings.ts";
 import { brokerSettings } from "./broker-settings.ts";
 import { groupSettings } from "./group-settings.ts";
+<<<<<<< HEAD
 import { kafkaSettings, securityPlugins, withoutEffectHere } from "./kafka-settings.ts";
+=======
+import { httpSettings } from "./http-settings.ts";
+import { kafkaSettings, withoutEffectHere } from "./kafka-settings.ts";
+>>>>>>> b11c4af7 (wip)
 import { loginSettings } from "./login-settings.ts";
 import { quotaSettings } from "./quota-settings.ts";
 import { type ConfigDefinition, ConfigError, plainText } from "./setting-types.ts";
@@ -19,6 +24,7 @@ import { fillVariables } from "./variables.ts";
 
 type Row =
   | (typeof brokerSettings)[number]
+  | (typeof httpSettings)[number]
   | (typeof topicDefaultSettings)[number]
   | (typeof groupSettings)[number]
   | (typeof bootstrapUserSettings)[number]
@@ -34,6 +40,7 @@ type ValueOf<Name extends SettingName> =
 
 export const allSettings: readonly ConfigDefinition[] = [
   ...brokerSettings,
+  ...httpSettings,
   ...topicDefaultSettings,
   ...groupSettings,
   ...transactionSettings,

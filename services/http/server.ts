@@ -3,10 +3,13 @@
 import type { IncomingMessage, ServerResponse } from "node:http";
 import { limits } from "../../base/limits.ts";
 import type { Address } from "../../base/ports/network.ts";
-import { listenHttp } from "../../base/real/http-server.ts";
+import { ForeignSiteRefusal, type HttpSecurity, listenHttp } from "../../base/real/http-server.ts";
 import { type StreamTiming, streamTiming, type TimelineSource, TimelineStreams } from "./timeline-stream.ts";
 
 export interface HttpServerOptions {
+  readonly security?: HttpSecurity;
+  /** If true, a server beyond loopback answers only health checks. */
+  readonly needsLogin?: boolean;
   readonly host: string;
   /** 0: any free port. */
   readonly port: number;
@@ -31,11 +34,14 @@ export interface HttpServerOptions {
 export interface HttpServer {
   /** Has the real port when `port` was 0. */
   readonly address: Address;
+  /** True if only this machine can connect. */
+  readonly isLocal: boolean;
   close(): Promise<void>;
 }
 
 interface RequestHandlers extends HttpServerOptions {
   readonly streams: TimelineStreams;
+  readonly isLocked: boolean;
 }
 
 interface HttpResponse {
@@ -46,15 +52,22 @@ interface HttpResponse {
 
 const text = "text/plain; charset=utf-8";
 const json = "application/json";
+const healthPaths = ["/livez", "/readyz", "/healthz"];
 const requestTimeoutMs = 10_000;
 const headerBytesMax = 8 * 1024;
+
+export const lockedReason =
+  "/metrics and /timeline show topic names, so a secured node serves them beyond loopback only with a " +
+  "login; set ottla.http.password.file or ottla.http.token.file, or else ottla.http.allow.anonymous=true";
 
 /** Rejects with an Error whose `code` is EADDRINUSE or similar when it cannot listen. */
 export async function startHttpServer(options: HttpServerOptions): Promise<HttpServer> {
   const { host, allowedHosts = [], ownHosts = [], connectionsMax = limits.httpConnectionsMax } = options;
   const streams = new TimelineStreams(options.timeline, options.streamTiming ?? streamTiming);
-  const handlers = { ...options, streams };
-  const { port, close } = await listenHttp({
+  const handlers = { ...options, streams, isLocked: options.needsLogin === true };
+  const { port, isLocal, close } = await listenHttp({
+    ...options.security,
+    openPaths: healthPaths,
     host,
     port: options.port,
     ownHosts,
@@ -66,13 +79,15 @@ export async function startHttpServer(options: HttpServerOptions): Promise<HttpS
     keepAliveMs: requestTimeoutMs,
     headerBytesMax,
     handle: (request, response) => respond(handlers, request, response),
-    refuse: ({ status }, response) => {
-      const body = "this host name is not allowed; if it is yours, add it to ottla.http.allowed.hosts\n";
-      send(response, { status, type: text, body });
+    refuse: (refusal, response) => {
+      const ofHost = "this host name is not allowed; if it is yours, add it to ottla.http.allowed.hosts";
+      const reason = refusal instanceof ForeignSiteRefusal ? ofHost : refusal.message;
+      send(response, { status: refusal.status, type: text, body: `${reason}\n` });
     },
     onDropped: () => options.onRefused?.(connectionsMax),
   });
-  return { address: { host, port }, close };
+  if (isLocal) handlers.isLocked = false;
+  return { address: { host, port }, isLocal, close };
 }
 
 async function respond(
@@ -104,6 +119,8 @@ async function routeRequest(
   if (request.method !== "GET") return { status: 405, type: text, body: "only GET is supported\n" };
   const url = URL.parse(request.url ?? "/", "http://node");
   if (url === null) return { status: 400, type: text, body: `${request.url} is not a path\n` };
+  if (options.isLocked && !healthPaths.includes(url.pathname))
+    return { status: 403, type: text, body: `${lockedReason}\n` };
   switch (url.pathname) {
     case "/livez":
       return { status: 200, type: text, body: "ok\n" };

@@ -253,6 +253,10 @@ function readResponse<T>(address: string, response: QueryResponse, read: (body: 
   const subject = `the instance at ${address}`;
   if (status === 200) throw unavailable(`${subject} sent a malformed response`);
   if (status === 404) throw unavailable(`${subject} does not support this query; upgrade Ottla there`);
+  if (status === 401) {
+    const remedy = "give all instances the same queryToken";
+    throw new StreamsError("INVALID_OPTION", `${subject} has refused the query; ${remedy}`);
+  }
   const text = `${subject} cannot answer: ${Buffer.from(body.subarray(0, 1_000)).toString().trim()}`;
   if (status === 422) throw new StreamsError("STEP_FAILED", text);
   throw status === 400 || status === 413 ? new StreamsError("INVALID_OPTION", text) : unavailable(text);

@@ -4,7 +4,8 @@
 //   POST /rows/OPERATOR   the encoded key; 200 with the encoded value, or 204. Version 0.1 knows only this
 //                         route, which cannot say which tasks a 204 covers.
 //
-//   400 malformed   409 another topology   413 too large   422 the query failed   503 try again
+//   400 malformed   401 wrong token   409 another topology   413 too large
+//   422 the query failed   503 try again
 import { StreamsError } from "../errors.ts";
 import type { QueryTarget, TargetId } from "./query-target.ts";
 

@@ -3,7 +3,14 @@
 import type { IncomingMessage, ServerResponse } from "node:http";
 import { finished } from "node:stream/promises";
 import { domainToASCII } from "node:url";
-import { HttpRefusal, listenHttp, readBody } from "../../base/real/http-server.ts";
+import { fetchWith, openAccess, urlAt } from "../../base/real/http-client.ts";
+import {
+  ForeignSiteRefusal,
+  HttpRefusal,
+  type HttpSecurity,
+  listenHttp,
+  readBody,
+} from "../../base/real/http-server.ts";
 import { StreamsError } from "../errors.ts";
 import type { QueryHandler, QueryRequest, QueryResponse } from "../queries/query-protocol.ts";
 
@@ -14,32 +21,54 @@ const responseBytesMax = 256 * 1024 * 1024;
 const connectionsMax = 4_096;
 const receiveTimeoutMs = 10_000;
 
+export interface QueryServerOptions extends HttpSecurity {
+  readonly allowedHosts?: readonly string[];
+  /** Called if the port is reachable from other machines. If it throws, the port is closed. */
+  readonly onExposed?: () => void;
+}
+
 /** Resolves once it listens, with a function that stops it. */
-export async function serveQueries(address: string, handler: QueryHandler): Promise<() => Promise<void>> {
+export async function serveQueries(
+  address: string,
+  handler: QueryHandler,
+  { onExposed, ...options }: QueryServerOptions = {},
+): Promise<() => Promise<void>> {
   const buffered = { bytes: 0 };
   const at = address.lastIndexOf(":");
   const host = address.slice(0, at);
+  const { isLocal, close } = await listenHttp({
+    ...options,
+    host,
+    port: Number(address.slice(at + 1)),
+    // The other instances send this form of the name in their Host header.
+    ownHosts: [domainToASCII(host)],
+    isReadOnly: true,
+    bodyBytesMax: requestBytesMax,
+    connectionsMax,
+    receiveTimeoutMs,
+    handle: (request, response) => respond(request, response, handler, buffered),
+    refuse,
+  }).catch((error: Error) => {
+    const remedy = error.name === "TlsError" ? "check querySsl" : "choose a free port on this machine";
+    throw new StreamsError(
+      "STORE_UNAVAILABLE",
+      `queryAddress ${address}: ${error.message}; ${remedy}`,
+      error,
+    );
+  });
   try {
-    const { close } = await listenHttp({
-      host,
-      port: Number(address.slice(at + 1)),
-      // The other instances send this form of the name in their Host header.
-      ownHosts: [domainToASCII(host)],
-      isReadOnly: true,
-      bodyBytesMax: requestBytesMax,
-      connectionsMax,
-      receiveTimeoutMs,
-      handle: (request, response) => respond(request, response, handler, buffered),
-      refuse,
-    });
-    return close;
+    if (!isLocal) onExposed?.();
   } catch (error) {
-    const text = `queryAddress ${address}: ${(error as Error).message}; choose a free port on this machine`;
-    throw new StreamsError("STORE_UNAVAILABLE", text, error);
+    await close();
+    throw error;
   }
+  return close;
 }
 
-function refuse({ status, message }: HttpRefusal, response: ServerResponse): void {
+function refuse(refusal: HttpRefusal, response: ServerResponse): void {
+  const { status } = refusal;
+  const remedy = refusal instanceof ForeignSiteRefusal ? " If it is yours, add it to queryAllowedHosts." : "";
+  const message = refusal.message + remedy;
   response.writeHead(status, { "content-type": "text/plain; charset=utf-8" }).end(`${message}\n`);
 }
 
@@ -77,14 +106,18 @@ async function respond(
   }
 }
 
-/** Rejects with `StreamsError` STORE_UNAVAILABLE if there is no response in time. */
+/**
+ * Rejects with `StreamsError` STORE_UNAVAILABLE if there is no response in time, and with INVALID_OPTION if
+ * the TLS settings of the two instances do not match.
+ */
 export async function askInstance(
   address: string,
   { path, body }: QueryRequest,
   timeoutMs: number,
+  access = openAccess,
 ): Promise<QueryResponse> {
   try {
-    const response = await fetch(`http://${address}${path}`, {
+    const response = await fetchWith(access, urlAt(access, address, path), {
       method: "POST",
       body: Buffer.from(body),
       redirect: "error",
@@ -99,7 +132,11 @@ export async function askInstance(
     }
     return { status: response.status, body: Buffer.concat(chunks) };
   } catch (error) {
-    const { message, cause } = error as Error;
+    const { name, message, cause } = error as Error;
+    if (name === "TlsError") {
+      const text = `${message}; all instances need querySsl, with certificates that the others trust`;
+      throw new StreamsError("INVALID_OPTION", text, error);
+    }
     const reason = cause instanceof Error ? cause.message : message;
     throw new StreamsError(
       "STORE_UNAVAILABLE",

@@ -1,4 +1,5 @@
 // core: the options of a running application: meaning, defaults, and the rules between them.
+import { isUsableToken, tokenForm } from "../../base/http-token.ts";
 import {
   ClientError,
   type ConnectionConfig,
@@ -14,6 +15,7 @@ import {
   policyRule,
   readOptions,
   retry,
+  type SslOptions,
   whole,
 } from "../../client/core.ts";
 import type { StreamsEvent } from "./events.ts";
@@ -130,10 +132,33 @@ export interface StreamsSettings extends Omit<ConnectionOptions, "onEvent"> {
   readonly keepsTasks: boolean;
   /**
    * Host and port at which this instance serves queries from the other instances, such as `"10.0.0.5:7070"`.
-   * Anyone who can connect to it can read all state stores. With null, it serves none.
+   * Without `queryToken`, anyone who can connect to it can read all state stores. With null, it serves none.
    * @default null
    */
   readonly queryAddress: string | null;
+  /**
+   * A secret of at least 16 characters that the instances share and demand of each other's queries. Given a
+   * list, an instance sends the first and accepts all, which lets you replace a token in rolling restarts.
+   * @default null
+   */
+  readonly queryToken: string | readonly string[] | null;
+  /**
+   * TLS for queries, in the shape of `ssl`: this instance's certificate and key, and the CA that signed those
+   * of the other instances. The certificate must name the host of `queryAddress`.
+   * @default null
+   */
+  readonly querySsl: SslOptions | null;
+  /**
+   * Allows a `queryAddress` beyond loopback without `queryToken`, which is otherwise an error for an
+   * application that uses TLS or SASL.
+   * @default false
+   */
+  readonly queryAllowAnonymous: boolean;
+  /**
+   * Further host names that the query port accepts in the Host header, such as those of a proxy.
+   * @default []
+   */
+  readonly queryAllowedHosts: readonly string[];
   /**
    * How long closing waits for async calls and the last commit, in ms. What is not committed by then is
    * processed again at the next start.
@@ -171,6 +196,33 @@ const address: OptionRule<string> = {
   problem: (value) => (typeof value === "string" && /^\S+:\d+$/.test(value) ? null : "host:port"),
 };
 
+const isStringList = (value: unknown): value is string[] =>
+  Array.isArray(value) && value.every((item) => typeof item === "string");
+
+const tokens: OptionRule<string | readonly string[]> = {
+  isSecret: true,
+  defaultValue: undefined,
+  problem: (value) => {
+    const all = [value].flat();
+    if (isStringList(all) && all.length > 0 && all.every(isUsableToken)) return null;
+    return `queryToken should be a string of ${tokenForm}, or a list of such strings`;
+  },
+};
+
+const querySsl: OptionRule<SslOptions> = {
+  isSecret: true,
+  defaultValue: undefined,
+  problem: (value) =>
+    typeof value === "object"
+      ? (connectionRules.ssl.problem(value)?.replace(/\bssl\b/g, "querySsl") ?? null)
+      : "querySsl should be an object like { certFile, keyFile, caFile }",
+};
+
+const hostNames: OptionRule<readonly string[]> = {
+  defaultValue: [],
+  problem: (value) => (isStringList(value) ? null : "a list of host names"),
+};
+
 const topicConfigs: OptionRule<TopicConfigs> = {
   defaultValue: {},
   problem: (value) => {
@@ -180,8 +232,8 @@ const topicConfigs: OptionRule<TopicConfigs> = {
   },
 };
 
-function nullOr<T>({ problem }: OptionRule<T>): OptionRule<T | null> {
-  return { defaultValue: null, problem: (value) => (value === null ? null : problem(value)) };
+function nullOr<T>(rule: OptionRule<T>): OptionRule<T | null> {
+  return { ...rule, defaultValue: null, problem: (value) => (value === null ? null : rule.problem(value)) };
 }
 
 function rulesFor(call: "run" | "start"): OptionRules<StreamsSettings> {
@@ -206,6 +258,10 @@ function rulesFor(call: "run" | "start"): OptionRules<StreamsSettings> {
     sessionTimeoutMs: whole(10, 86_400_000, 10_000),
     keepsTasks: flag(false),
     queryAddress: nullOr(address),
+    queryToken: nullOr(tokens),
+    querySsl: nullOr(querySsl),
+    queryAllowAnonymous: flag(false),
+    queryAllowedHosts: hostNames,
     closeTimeoutMs: whole(0, 3_600_000, 30_000),
     closeOnSignal: flag(call === "run"),
     onEvent: {

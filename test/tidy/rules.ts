@@ -62,10 +62,13 @@ export const bindsRealEnv = [
   "services/embedded/embedded-cluster.ts",
   "services/start.ts",
   "services/format.ts",
-  // Only the HTTP server.
+  // Only the HTTP server and its logins.
   "services/http/server.ts",
   "connect/rest/server.ts",
+  "connect/real/rest-security.ts",
   "streams/runtime/query-server.ts",
+  "streams/runtime/query-ports.ts",
+  "services/http/http-security.ts",
   // Only the TLS handshakes.
   "services/peer/tls.ts",
   // A separate thread with its own disk and codecs.

@@ -11,7 +11,13 @@ import {
   type WatchedNode,
 } from "./events.ts";
 
+/** Gets a path from the HTTP listener of a node. A caller's own function can add TLS and a login. */
+export type AskNode = (http: string, path: string, signal: AbortSignal) => Promise<Response>;
+
+const askOpenNode: AskNode = (http, path, signal) => fetch(`http://${http}${path}`, { signal });
+
 export class TimelineWatch {
+  readonly #askNode: AskNode | undefined;
   readonly #distinct = new DistinctEvents();
   readonly #readers: TimelineReader[];
   readonly #reading = new Map<TimelineReader, Promise<void>>();
@@ -23,8 +29,10 @@ export class TimelineWatch {
     nodes: readonly Pick<WatchedNode, "http">[];
     everyMs: number;
     onEvent: (event: NodeEvent) => void;
+    askNode?: AskNode;
   }) {
-    this.#readers = options.nodes.map((node) => new TimelineReader(node));
+    this.#askNode = options.askNode;
+    this.#readers = options.nodes.map((node) => new TimelineReader(node, options.askNode));
     this.#onEvent = options.onEvent;
     this.#timer = setInterval(() => void this.poll(), options.everyMs);
   }
@@ -36,7 +44,7 @@ export class TimelineWatch {
 
   /** Adds a node. */
   add(http: string): void {
-    this.#readers.push(new TimelineReader({ http }));
+    this.#readers.push(new TimelineReader({ http }, this.#askNode));
   }
 
   /** Node id as reported by the node; null until it has answered. */
@@ -83,12 +91,14 @@ export class TimelineReader {
   nodeId: number | null = null;
   /** Events that the node dropped before they were read. */
   dropped = 0;
+  readonly #askNode: AskNode;
   readonly #shift = new ClockShift();
   #incarnation = "";
   #next = 0;
 
-  constructor({ http }: Pick<WatchedNode, "http">) {
+  constructor({ http }: Pick<WatchedNode, "http">, askNode = askOpenNode) {
     this.http = http;
+    this.#askNode = askNode;
   }
 
   /** New events. Rejects if the node does not answer. */
@@ -106,9 +116,7 @@ export class TimelineReader {
 
   async #ask(from: number): Promise<TimelineAnswer> {
     const askedMs = Date.now();
-    const answer = await fetch(`http://${this.http}/timeline?from=${from}`, {
-      signal: AbortSignal.timeout(answerMs),
-    });
+    const answer = await this.#askNode(this.http, `/timeline?from=${from}`, AbortSignal.timeout(answerMs));
     const answeredMs = Date.now();
     if (!answer.ok) throw new Error(`${this.http}/timeline answers ${answer.status}`);
     const events = (await answer.json()) as TimelineAnswer;

@@ -2,11 +2,12 @@
 import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { afterAll, beforeAll, describe, expect, it } from "vitest";
+import { afterAll, beforeAll, describe, expect, it, vi } from "vitest";
 import { freeFirstPort } from "../../../cli/launch/ports.ts";
 import { int32, int64, topic } from "../../../client/index.ts";
 import { Streams, type StreamsOptions, store, tumbling } from "../../../streams/index.ts";
 import { Cluster } from "../../../testing/index.ts";
+import { PemFiles } from "../../security/pem-files.ts";
 
 const within = { timeout: 60_000 };
 const keys = Array.from({ length: 24 }, (_, at) => at - 12);
@@ -143,5 +144,45 @@ describe("queries of a running application", { timeout: 120_000 }, () => {
     expect(await statusOf("/query?topology=%", { method: "POST", body: "{" })).toBe(409);
     expect(await statusOf("/query", { method: "POST", body: Buffer.alloc(5 * 1024 * 1024) })).toBe(413);
     await expect.poll(() => running.find(counts, 3), within).toBe(1);
+  });
+});
+
+describe("secured queries", { timeout: 120_000 }, () => {
+  const older = "an-older-token-0123";
+  const newer = "a-newer-token-01234";
+
+  it("cross instances over TLS with a shared token, and fail at once with another", async () => {
+    using files = await PemFiles.create();
+    const { certFile, keyFile } = await files.issue("instance");
+    const querySsl = { certFile, keyFile, caFile: files.caFile };
+    const { counts, start, committed } = await prepare("secured");
+    const ownsSome = (running: typeof first) => () => running.tasks().length > 0;
+    await using first = await start({ querySsl, queryToken: [older, newer] });
+    await using second = await start({ querySsl, queryToken: newer });
+    await expect.poll(committed, within).toBe(keys.length);
+    for (const running of [first, second]) await expect.poll(ownsSome(running), within).toBe(true);
+    const all = (running: typeof first) => Array.fromAsync(running.findRange(counts, { timeoutMs: 60_000 }));
+    expect(await all(second)).toEqual(keys.map((key) => [key, 1]));
+    await expect
+      .poll(() => all(first).catch(String), within)
+      .toContain("give all instances the same queryToken");
+    const plain = await fetch(`http://${first.queryAddress}/query`, { method: "POST" });
+    expect([plain.status, await plain.text()]).toEqual([400, "This port requires TLS; use https://.\n"]);
+  });
+
+  it("beyond loopback without a token cause a warning, or an error if the application uses TLS", async () => {
+    using files = await PemFiles.create();
+    using warnings = vi.spyOn(process, "emitWarning").mockImplementation(() => {});
+    const { start } = await prepare("exposed");
+    const queryAddress = `0.0.0.0:${await freeFirstPort("0.0.0.0", 1)}`;
+    const { certFile, keyFile } = await files.issue("instance");
+    const problem = "can read all state stores; set queryToken";
+    await expect(start({ queryAddress, querySsl: { certFile, keyFile } })).rejects.toThrow(problem);
+    await (await start({ queryAddress })).close();
+    expect(warnings).toHaveBeenCalledWith(expect.stringContaining(problem), "OttlaSecurityWarning");
+    await expect(start({ queryToken: "hunter2" })).rejects.toThrow(
+      /^start: queryToken should be a string of/,
+    );
+    await expect(start({ querySsl: { caFile: files.caFile } })).rejects.toThrow("needs a certificate");
   });
 });

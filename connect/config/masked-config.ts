@@ -1,0 +1,43 @@
+// core: masks the literal secrets of a stored configuration for the REST API, and restores them when a tool
+// sends back what it has read.
+import { ConfigError } from "../errors.ts";
+import type { Config, OptionTable } from "../options.ts";
+import { allOptions, type ResolveContext } from "./resolve-connector.ts";
+import { hidden, redactorFor, shownValue } from "./secrets.ts";
+
+function tableOf(worker: ResolveContext, config: Config): OptionTable {
+  return allOptions(worker.types.find(config["connector.class"]?.trim() ?? "", config), config, worker);
+}
+
+/** Each value is masked by itself. Hiding a user name because it equals the password would reveal both. */
+function maskedValue(table: OptionTable, key: string, value: string): string {
+  return shownValue(table, key, value, redactorFor({ [key]: value }, table));
+}
+
+export function maskedConfig(worker: ResolveContext, config: Config): Config {
+  const table = tableOf(worker, config);
+  const entries = Object.entries(config).map(([key, value]) => [key, maskedValue(table, key, value)]);
+  return Object.fromEntries(entries);
+}
+
+const standIn = "stand-in-for-a-secret";
+
+/**
+ * Replaces each value that is the masked form of the stored one with the stored one. Throws ConfigError if a
+ * mask remains in the place of a secret, because it would be used as the password.
+ */
+export function withStoredSecrets(worker: ResolveContext, given: Config, stored: Config = {}): Config {
+  if (!Object.values(given).some((value) => value.includes(hidden))) return given;
+  const masked = maskedConfig(worker, stored);
+  const table = tableOf(worker, given);
+  const entries = Object.entries(given).map(([key, value]) => {
+    if (!value.includes(hidden)) return [key, value];
+    if (value === masked[key]) return [key, stored[key]];
+    // Elsewhere the text is ordinary, such as in the replacement of a masking transform.
+    const filled = value.replaceAll(hidden, standIn);
+    if (maskedValue(table, key, filled) === filled) return [key, value];
+    const reason = "which stands for a secret only in an unchanged value of an existing connector";
+    throw new ConfigError(`${key} contains ${hidden}, ${reason}; send the secret itself, or a variable`, key);
+  });
+  return Object.fromEntries(entries);
+}
