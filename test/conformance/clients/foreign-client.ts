@@ -60,6 +60,17 @@ export interface ForeignClient {
   stop(): Promise<void>;
 }
 
+/** TLS if there is a CA, and a login if there is a mechanism. The files are PEM. */
+export interface ClientSecurity {
+  readonly caFile?: string;
+  readonly certFile?: string;
+  readonly keyFile?: string;
+  readonly mechanism?: "PLAIN" | "SCRAM-SHA-256" | "SCRAM-SHA-512" | "OAUTHBEARER";
+  readonly user?: string;
+  readonly password?: string;
+  readonly token?: string;
+}
+
 export interface ClientKind {
   readonly name: string;
   /** What is missing to run this client; null if nothing. */

@@ -12,6 +12,15 @@ export const javaClient = {
   missing,
   codecs: ["none", "gzip", "snappy", "lz4", "zstd"],
   protocols: ["classic", "consumer"],
-  start: async (bootstrap: string) =>
-    new ProcessClient("java", [...options, ...log, "-cp", path!, "KafkaClient", bootstrap]),
+  start: async (bootstrap: string) => startJava(bootstrap),
 } satisfies ClientKind;
+
+/** `settings` are added to those of every client, but not of the tools. */
+export function startJava(
+  bootstrap: string,
+  settings: object = {},
+  vmOptions: readonly string[] = [],
+): ProcessClient {
+  const program = ["-cp", path!, "KafkaClient", bootstrap, JSON.stringify(settings)];
+  return new ProcessClient("java", [...options, ...log, ...vmOptions, ...program]);
+}

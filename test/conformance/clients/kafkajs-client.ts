@@ -1,6 +1,13 @@
 // test: kafkajs in this process. It includes gzip; the other codecs are added as in its documentation.
 import { zstdCompressSync, zstdDecompressSync } from "node:zlib";
-import kafkajsExports, { type Admin, CompressionTypes, type Consumer, Kafka, logLevel } from "kafkajs";
+import kafkajsExports, {
+  type Admin,
+  CompressionTypes,
+  type Consumer,
+  Kafka,
+  type KafkaConfig,
+  logLevel,
+} from "kafkajs";
 import { compressFrameSync, decompressFrameSync } from "lz4-napi";
 import { compressSync, uncompressSync } from "snappy";
 import { type ClientKind, FailedCall, type FoundRecord } from "./foreign-client.ts";
@@ -40,13 +47,18 @@ export const kafkajs: ClientKind = {
   missing: null,
   codecs: ["none", "gzip", "snappy", "lz4", "zstd"],
   protocols: ["classic"],
-  async start(bootstrap) {
-    const kafka = new Kafka({ brokers: bootstrap.split(","), logLevel: logLevel.ERROR });
-    const admin = kafka.admin();
-    await admin.connect();
-    return new NodeClient(callsOf(kafka, admin), nameOf, () => admin.disconnect());
-  },
+  start: (bootstrap) => startKafkajs(bootstrap),
 };
+
+export async function startKafkajs(
+  bootstrap: string,
+  options: Partial<KafkaConfig> = {},
+): Promise<NodeClient> {
+  const kafka = new Kafka({ brokers: bootstrap.split(","), logLevel: logLevel.ERROR, ...options });
+  const admin = kafka.admin();
+  await admin.connect();
+  return new NodeClient(callsOf(kafka, admin), nameOf, () => admin.disconnect());
+}
 
 function nameOf(error: unknown): string | undefined {
   const { type, errors } = error as { type?: string; errors?: { type?: string }[] };

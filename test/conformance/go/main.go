@@ -51,18 +51,21 @@ type request struct {
 }
 
 type client struct {
-	seeds   kgo.Opt
-	admin   *kadm.Client
-	members map[string]*member
+	connection []kgo.Opt
+	admin      *kadm.Client
+	members    map[string]*member
 }
 
 func main() {
-	seeds := kgo.SeedBrokers(strings.Split(os.Args[1], ",")...)
-	inner, err := kgo.NewClient(seeds)
+	connection := []kgo.Opt{kgo.SeedBrokers(strings.Split(os.Args[1], ",")...)}
+	if len(os.Args) > 2 {
+		connection = append(connection, securityOptions(os.Args[2])...)
+	}
+	inner, err := kgo.NewClient(connection...)
 	if err != nil {
 		panic(err)
 	}
-	own := client{seeds, kadm.NewClient(inner), map[string]*member{}}
+	own := client{connection, kadm.NewClient(inner), map[string]*member{}}
 	lines := bufio.NewReader(os.Stdin)
 	responses := json.NewEncoder(os.Stdout)
 	for {
@@ -86,6 +89,10 @@ func main() {
 		}
 		responses.Encode(map[string]any{"error": name, "text": err.Error()})
 	}
+}
+
+func (own *client) newClient(options ...kgo.Opt) (*kgo.Client, error) {
+	return kgo.NewClient(append(options, own.connection...)...)
 }
 
 func (own *client) run(args request) (any, error) {
@@ -157,8 +164,7 @@ func (own *client) run(args request) (any, error) {
 }
 
 func (own *client) write(ctx context.Context, args request) error {
-	inner, err := kgo.NewClient(
-		own.seeds,
+	inner, err := own.newClient(
 		kgo.ProducerBatchCompression(codecs[args.Codec]),
 		kgo.RecordPartitioner(kgo.ManualPartitioner()),
 		kgo.ProducerLinger(20*time.Millisecond),
@@ -186,8 +192,7 @@ func (own *client) write(ctx context.Context, args request) error {
 }
 
 func (own *client) read(ctx context.Context, args request) ([]record, error) {
-	inner, err := kgo.NewClient(
-		own.seeds,
+	inner, err := own.newClient(
 		kgo.ConsumeTopics(args.Topic),
 		kgo.ConsumeStartOffset(kgo.NewOffset().AtStart()),
 	)

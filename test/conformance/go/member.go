@@ -31,7 +31,6 @@ func (own *client) join(args request) (*member, error) {
 		})
 	}
 	options := []kgo.Opt{
-		own.seeds,
 		kgo.ConsumeTopics(args.Topic),
 		kgo.ConsumerGroup(args.Group),
 		kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()),
@@ -47,7 +46,7 @@ func (own *client) join(args request) (*member, error) {
 	if args.Protocol == "consumer" {
 		options = append(options, kgo.Balancers(kgo.StickyBalancer()), kgo.ServerSideBalancer())
 	}
-	inner, err := kgo.NewClient(options...)
+	inner, err := own.newClient(options...)
 	if err != nil {
 		return nil, err
 	}

@@ -39,19 +39,21 @@ public class KafkaClient {
   static final ObjectMapper json = new ObjectMapper();
   static final long readTimeoutSeconds = 20;
 
-  final String bootstrap;
+  /** `bootstrap.servers`, and the settings for TLS and a login. */
+  final Map<String, Object> connection = new HashMap<>();
   final Admin admin;
   final Map<String, Member> members = new TreeMap<>();
 
-  KafkaClient(String bootstrap) {
-    this.bootstrap = bootstrap;
-    admin = Admin.create(Map.of("bootstrap.servers", bootstrap));
+  KafkaClient(String bootstrap, JsonNode security) {
+    connection.put("bootstrap.servers", bootstrap);
+    connection.putAll(textsIn(security));
+    admin = Admin.create(connection);
   }
 
   public static void main(String[] args) throws Exception {
     PrintStream responses = System.out;
     Tools tools = new Tools(args[0]);
-    KafkaClient client = new KafkaClient(args[0]);
+    KafkaClient client = new KafkaClient(args[0], json.readTree(args.length > 1 ? args[1] : "{}"));
     var lines = new BufferedReader(new InputStreamReader(System.in, StandardCharsets.UTF_8));
     for (String line = lines.readLine(); line != null; line = lines.readLine()) {
       JsonNode request = json.readTree(line);
@@ -131,8 +133,8 @@ public class KafkaClient {
   }
 
   Object write(String topic, String codec, JsonNode records) throws Exception {
-    Map<String, Object> settings =
-        Map.of("bootstrap.servers", bootstrap, "compression.type", codec, "linger.ms", 20);
+    Map<String, Object> settings = new HashMap<>(connection);
+    settings.putAll(Map.of("compression.type", codec, "linger.ms", 20));
     try (var producer = new KafkaProducer<>(settings, new StringSerializer(), new StringSerializer())) {
       List<Future<?>> sent = new ArrayList<>();
       for (JsonNode one : records) {
@@ -148,7 +150,8 @@ public class KafkaClient {
   }
 
   KafkaConsumer<String, String> consumer(String group, String protocol) {
-    Map<String, Object> settings = new HashMap<>(Map.of("bootstrap.servers", bootstrap, "auto.offset.reset", "earliest"));
+    Map<String, Object> settings = new HashMap<>(connection);
+    settings.put("auto.offset.reset", "earliest");
     if (group != null) settings.putAll(Map.of("group.id", group, "group.protocol", protocol));
     if ("classic".equals(protocol)) settings.put("heartbeat.interval.ms", 300);
     return new KafkaConsumer<>(settings, new StringDeserializer(), new StringDeserializer());

@@ -1,4 +1,5 @@
 # test: runs the calls of the conformance tests with confluent-kafka, which uses librdkafka.
+import json
 import sys
 import time
 
@@ -13,8 +14,13 @@ from confluent_kafka.admin import (
     NewTopic,
 )
 
-bootstrap = sys.argv[1]
-admin = AdminClient({"bootstrap.servers": bootstrap})
+connection = {"bootstrap.servers": sys.argv[1], **json.loads(sys.argv[2] if len(sys.argv) > 2 else "{}")}
+token = connection.pop("token", None)
+if token is not None:
+    connection["oauth_cb"] = lambda _config: (token, time.time() + 600)
+admin = AdminClient(connection)
+# Runs the callback for the token.
+admin.poll(0)
 
 
 def done(futures):
@@ -62,7 +68,7 @@ def delete(topic):
 
 def write(topic, codec, records):
     faults = []
-    producer = Producer({"bootstrap.servers": bootstrap, "compression.type": codec, "linger.ms": 20})
+    producer = Producer({**connection, "compression.type": codec, "linger.ms": 20})
     for one in records:
         producer.produce(
             topic,
@@ -82,7 +88,7 @@ def write(topic, codec, records):
 
 def read(topic, count):
     consumer = Consumer(
-        {"bootstrap.servers": bootstrap, "group.id": "none", "enable.auto.commit": False}
+        {**connection, "group.id": "none", "enable.auto.commit": False}
     )
     partitions = admin.list_topics(topic, timeout=10).topics[topic].partitions
     consumer.assign([TopicPartition(topic, partition, 0) for partition in partitions])
@@ -109,7 +115,7 @@ def read(topic, count):
 
 def join(member, group, topic, protocol):
     settings = {
-        "bootstrap.servers": bootstrap,
+        **connection,
         "group.id": group,
         "group.protocol": protocol,
         "auto.offset.reset": "earliest",
