@@ -17,12 +17,8 @@ import type { BenchCluster } from "../../bench/systems/bench-cluster.ts";
 import { type ExistingCluster, existingCluster } from "../../bench/systems/clusters.ts";
 import { writing } from "../../bench/warm-cluster.ts";
 import type { WarmUp } from "../../bench/warm-up.ts";
-<<<<<<< HEAD
 import { type CommandConnection, connectionOf, otherConnectionOf } from "../commands/connection.ts";
-=======
-import { type CommandConnection, connectionOf } from "../commands/connection.ts";
 import { type HttpFlags, httpAccessOf } from "../commands/http-access.ts";
->>>>>>> b11c4af7 (wip)
 import { ClusterFolder } from "../launch/cluster-folder.ts";
 import { spanText } from "../output/amounts.ts";
 import { checkFiles, printJson, type ReportFiles, writeFiles } from "../output/print.ts";

@@ -8,12 +8,8 @@ import { authorizerSettings } from "./authorizer-settings.ts";
 import { bootstrapUserSettings } from "./bootstrap-user-settings.ts";
 import { brokerSettings } from "./broker-settings.ts";
 import { groupSettings } from "./group-settings.ts";
-<<<<<<< HEAD
-import { kafkaSettings, securityPlugins, withoutEffectHere } from "./kafka-settings.ts";
-=======
 import { httpSettings } from "./http-settings.ts";
-import { kafkaSettings, withoutEffectHere } from "./kafka-settings.ts";
->>>>>>> b11c4af7 (wip)
+import { kafkaSettings, securityPlugins, withoutEffectHere } from "./kafka-settings.ts";
 import { loginSettings } from "./login-settings.ts";
 import { quotaSettings } from "./quota-settings.ts";
 import { type ConfigDefinition, ConfigError, plainText } from "./setting-types.ts";
