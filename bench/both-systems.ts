@@ -3,7 +3,7 @@
 // before the first measurement.
 import type { Bench, BenchSide } from "./compare.ts";
 import type { Measurement } from "./measure/row.ts";
-import type { BenchCluster, StartBenchCluster } from "./systems/bench-cluster.ts";
+import type { BenchCluster, BenchClusterOptions, StartBenchCluster } from "./systems/bench-cluster.ts";
 import { type WarmLoad, type WarmOptions, warmCluster } from "./warm-cluster.ts";
 import { warmUpText } from "./warm-up.ts";
 
@@ -32,6 +32,7 @@ export interface WantedRounds {
   warmLoads?: readonly WarmLoad[];
   /** Server settings that exist in both systems. */
   settings?: Readonly<Record<string, string>>;
+  connection?: BenchClusterOptions["connection"];
 }
 
 export async function withSystems(
@@ -41,20 +42,25 @@ export async function withSystems(
   work: (round: SystemRound) => Promise<void>,
 ): Promise<void> {
   const { names, warmupMs } = systems;
+  const { connection } = wanted;
   for (const brokers of wanted.brokers) {
     const warm = {
       brokers,
       replicas: wanted.warmReplicas ?? brokers,
       ...(wanted.warmLoads === undefined ? {} : { loads: wanted.warmLoads }),
     };
-    const startKafka = systems.startKafka?.bind(null, { brokers, settings: wanted.settings ?? {} });
+    const startKafka = systems.startKafka?.bind(null, {
+      brokers,
+      settings: wanted.settings ?? {},
+      connection,
+    });
     const ofKafka = { ...warm, system: names?.kafka ?? "kafka", flush: null, limitMs: warmupMs.kafka };
     const kafka = startKafka ? await startWarm(bench, ofKafka, startKafka) : null;
     try {
       for (const flush of wanted.flush) {
         bench.progress(`${brokers} broker(s), flush ${flush}`);
         const settings = { ...wanted.settings, "ottla.flush.policy": flush };
-        const startOttla = systems.startOttla.bind(null, { brokers, settings });
+        const startOttla = systems.startOttla.bind(null, { brokers, settings, connection });
         const ofOttla = { ...warm, system: names?.ottla ?? "ottla", flush, limitMs: warmupMs.ottla };
         const ottla = await startWarm(bench, ofOttla, startOttla);
         try {

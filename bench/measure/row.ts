@@ -2,8 +2,10 @@
 // each other one.
 import type { SystemName } from "../systems/bench-cluster.ts";
 
-/** A system, a bare program that shows the limit of the machine, or another client. */
-export type SideName = SystemName | "bare TCP" | "bare gRPC" | "kafkajs";
+/**
+ * A system, a bare program that shows the limit of the machine, another client, or Ottla without a feature.
+ */
+export type SideName = SystemName | "bare TCP" | "bare gRPC" | "kafkajs" | "no authorizer";
 
 export interface Measurement {
   /** The figure of the row, in its unit. */

@@ -41,7 +41,7 @@ const fixedSettings = { "log.segment.delete.delay.ms": "1000", "log.initial.task
  * temporary folder inside `dataFolder`.
  */
 export function kafkaFrom(scripts: string | null, dataFolder: string): StartBenchCluster {
-  return async ({ brokers, settings, environment, isColdStart }) => {
+  return async ({ brokers, settings, environment, isColdStart, connection: access }) => {
     if (scripts === null) await kafkaLibs();
     const data = mkdtempSync(join(dataFolder, "kafka-bench-"));
     const port = await freeAnchorPort(brokers);
@@ -60,7 +60,7 @@ export function kafkaFrom(scripts: string | null, dataFolder: string): StartBenc
     await call("up.sh", [String(brokers), ...given], { PREPARE_ONLY: "1" });
     const spawnedMs = performance.now();
     await Promise.all(ids.map((id) => call("node.sh", ["start", String(id)])));
-    const connection = { bootstrap: ids.map((id) => `127.0.0.1:${port + id}`).join(",") };
+    const connection = { ...access, bootstrap: ids.map((id) => `127.0.0.1:${port + id}`).join(",") };
     if (!isColdStart) await waitForNodes(connection, brokers);
     return {
       system: "kafka",

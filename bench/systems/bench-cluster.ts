@@ -34,6 +34,8 @@ export interface BenchClusterOptions {
   brokers: number;
   /** Server settings, with the names of the system that is started. */
   settings: Readonly<Record<string, string>>;
+  /** What clients need besides the address, such as `ssl`. */
+  connection?: Omit<ConnectionConfig, "bootstrap"> | undefined;
   /** Additional environment variables of the processes. */
   environment?: Readonly<Record<string, string>>;
   /** Resolves as soon as the processes are started, without waiting until they are ready. */

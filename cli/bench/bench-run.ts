@@ -202,7 +202,7 @@ export function ottlaFrom(options: { data: string; isBuilt: boolean }): StartBen
   if (options.isBuilt && import.meta.url.endsWith(".ts") && !existsSync(built)) {
     throw new UsageError("--built: there is no build; run npm run build first");
   }
-  return async ({ brokers, settings, environment: further, isColdStart }) => {
+  return async ({ brokers, settings, environment: further, isColdStart, connection }) => {
     const path = { temporary: "ottla-bench-", within: options.data };
     const firstPort = await freeFirstPort("127.0.0.1", brokers);
     const environment: Record<string, string> = {
@@ -224,7 +224,7 @@ export function ottlaFrom(options: { data: string; isBuilt: boolean }): StartBen
     }
     const handle: BenchCluster = {
       system: "ottla",
-      connection: { bootstrap: cluster.bootstrap },
+      connection: { ...connection, bootstrap: cluster.bootstrap },
       spawnedMs,
       dataFolder: cluster.folder.path,
       metrics: new Map([...cluster.running.keys()].map((id) => [id, cluster.broker(id).http])),

@@ -26,6 +26,7 @@ import {
   withBench,
   withFlush,
 } from "./bench-run.ts";
+import { addSecurityCommand } from "./bench-security.ts";
 import { addStreamsBenchCommand } from "./bench-streams.ts";
 import { addTransactionsCommand } from "./bench-transactions.ts";
 
@@ -75,6 +76,7 @@ export function addBenchCommand(program: Command): void {
   addPackageCommands(bench);
   addGroupsCommand(bench);
   addTransactionsCommand(bench);
+  addSecurityCommand(bench);
   addStreamsBenchCommand(bench);
   addConnectBenchCommand(bench);
   addCatchUpCommand(bench);
