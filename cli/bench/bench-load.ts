@@ -128,6 +128,7 @@ function withSystems(command: Command): void {
     .addOption(
       new Option("--against <host:port,...>", "compare with this running cluster").conflicts("kafka"),
     )
+    .option("--against-config <file>", "client.properties with the TLS and login settings for --against")
     .addOption(kafkaOption())
     .option(
       "--data <folder>",
@@ -149,7 +150,6 @@ function withReport(command: Command): Command {
     .option("--metrics <host:port,...>", "HTTP listeners of remote brokers, in order of broker id")
     .option("--title <text>", "title of the report")
     .option("--name <text>", "name of the measured system in the report (Ottla)")
-    .option("--against-config <file>", "client.properties with the TLS and login settings for --against")
     .option("--against-name <text>", "name of the other system in the report (Apache Kafka)")
     .option("--html <file>", "also write an HTML report with charts")
     .option("--progress", "show progress on standard error even with --json");
