@@ -6,6 +6,7 @@ import { bootstrapUserSettings } from "../services/config/bootstrap-user-setting
 import { brokerSettings } from "../services/config/broker-settings.ts";
 import { dynamicNames } from "../services/config/dynamic-settings.ts";
 import { groupSettings } from "../services/config/group-settings.ts";
+import { loginSettings } from "../services/config/login-settings.ts";
 import { quotaSettings } from "../services/config/quota-settings.ts";
 import type { ConfigDefinition } from "../services/config/setting-types.ts";
 import { tlsSettings } from "../services/config/tls-settings.ts";
@@ -31,8 +32,9 @@ A node takes each setting from the first of these sources that has it:
 4. The default.
 
 Apache Kafka's broker settings that are not on this page are ignored with a warning. Any other unknown name is
-an error, except in the environment, which other programs share. Ottla has no authentication or encryption
-yet, so a listener without a host binds to the loopback address.
+an error, except in the environment, which other programs share. A listener without a host binds to the
+loopback address. Values can contain
+[variables](../operate/security/logins.md#keeping-passwords-out-of-the-configuration).
 `;
 
 const dynamicIntroduction = `## Changing settings at run time
@@ -129,6 +131,9 @@ export function configDoc(): string {
     `${settingsTable(groupSettings)}\n`,
     "## Transactions\n",
     `${settingsTable(transactionSettings)}\n`,
+    "## Logins\n",
+    "See [Logins](../operate/security/logins.md), also for settings of one listener or mechanism.\n",
+    `${settingsTable(loginSettings)}\n`,
     "## TLS\n",
     "See [TLS](../operate/security/tls.md). `listener.name.<listener>.` may precede the names with `ssl.`.\n",
     `${settingsTable(tlsSettings)}\n`,

@@ -90,6 +90,7 @@ describe("the page of promises", () => {
       "Transactions",
       "Streams",
       "Connect",
+      "Security",
       "Scaling and upgrades",
       "Limits and recovery",
       "Operations and the command line",

@@ -93,8 +93,7 @@ export const brokerSettings = [
     "listener.security.protocol.map",
     list,
     "PLAINTEXT:PLAINTEXT,SSL:SSL,SASL_PLAINTEXT:SASL_PLAINTEXT,SASL_SSL:SASL_SSL",
-    "The security protocol for each listener name. Only PLAINTEXT is supported so far, including on the " +
-      "controller listener.",
+    "The security protocol for each listener name: PLAINTEXT, SSL, SASL_PLAINTEXT or SASL_SSL.",
   ),
   setting(
     "controller.listener.names",

@@ -46,13 +46,13 @@ describe("a server.properties made for Kafka", () => {
     expect(resolve("node.id=1", "ssl.key.password=secret").warnings.join()).not.toContain("secret");
   });
 
-  it("causes a warning that there is no security", () => {
+  it("causes a warning that a security setting protects nothing", () => {
     const protecting = ["quota.producer.default=10485760"];
     const { warnings } = resolve("node.id=1", ...protecting);
     expect(warnings).toHaveLength(protecting.length);
-    for (const warning of warnings) expect(warning).toContain("There is no security yet");
+    for (const warning of warnings) expect(warning).toContain("It protects nothing");
     const harmless = ["security.inter.broker.protocol=PLAINTEXT", "replication.quota.window.num=11"];
-    expect(resolve("node.id=1", ...harmless).warnings.join()).not.toContain("no security");
+    expect(resolve("node.id=1", ...harmless).warnings.join()).not.toContain("protects nothing");
   });
 
   it("with an unknown name is refused", () => {

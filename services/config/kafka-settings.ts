@@ -12,7 +12,7 @@ import {
 } from "./setting-types.ts";
 
 /** Explains that a security setting of Kafka has no effect, and what to do instead. */
-const unprotected = "There is no security yet. Listen on the loopback address or on a private network.";
+const unprotected = "It protects nothing; docs/reference/config.md lists the security settings.";
 
 const later = "Ottla does not have this feature yet.";
 const ours = "Ottla works differently and does not need it.";

@@ -43,7 +43,7 @@ describe("settings with a listener's prefix", () => {
         KAFKA_LISTENER_NAME_CLIENTS_SASL_ENABLED_MECHANISMS: "PLAIN,SCRAM-SHA-256,scram-sha-512",
         KAFKA_LISTENER_NAME_CLIENTS_SCRAM___SHA___256_CONNECTIONS_MAX_REAUTH_MS: "3",
         KAFKA_LISTENER_NAME_CLIENTS_SCRAM_SHA_512_CONNECTIONS_MAX_REAUTH_MS: "4",
-        KAFKA_LISTENER_NAME_OUT__SIDE_PLAIN_SASL_JAAS_CONFIG: `${plain} required username=x user_bob="hunter2";`,
+        KAFKA_LISTENER_NAME_OUT__SIDE_PLAIN_SASL_JAAS_CONFIG: `${plain} required user_bob="hunter2";`,
       },
     );
     const lifetimes = (name: string) => config.sasl.get(name)!.mechanisms.map(({ lifetimeMs }) => lifetimeMs);

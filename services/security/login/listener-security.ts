@@ -206,7 +206,7 @@ export class BrokerSecurity {
     return null;
   }
 
-  /** The first request counts as the login, so that the audit log shows who uses a listener, and no probes. */
+  /** The first request counts as the login, so the audit log shows a listener's clients but no probes. */
   #withoutLogin({ name, protocol }: ListenerConfig, { host }: Address, principal: string): Session {
     let isAudited = false;
     return {

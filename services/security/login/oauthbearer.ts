@@ -1,4 +1,4 @@
-// core: the server's side of OAUTHBEARER (RFC 7628).
+// shell: the server's side of OAUTHBEARER (RFC 7628).
 import { type Mechanism, otherIdentity } from "./mechanism.ts";
 
 export type TokenVerdict =

@@ -24,7 +24,7 @@ class PlainLogins {
   readonly #hashes: Hashes;
   readonly #users: ScramUsers;
   readonly #key: Uint8Array;
-  /** Keyed hashes of the passwords in the JAAS text, which have one length and so compare in constant time. */
+  /** Keyed hashes of the JAAS text's passwords. They have one length, so they compare in constant time. */
   readonly #configured: ReadonlyMap<string, Uint8Array>;
   /**
    * Checks against SCRAM credentials that succeeded or are in progress, by a keyed hash of credential, name

@@ -160,7 +160,8 @@ export class SaslSession implements Session {
     const frame = state.kind === "exchanging" && state.isBare ? bareToken(bytes) : readLoginFrame(bytes);
     if (state.kind !== "exchanging") return this.#greet(frame);
     if (frame.kind === "token") return this.#exchange(state, frame);
-    const reason = `the client sent ${frame.kind === "other" ? frame.name : "SaslHandshake"} during its login`;
+    const name = frame.kind === "other" ? frame.name : "SaslHandshake";
+    const reason = `the client sent ${name} during its login`;
     const response = errorResponse(frame.head, ErrorCode.ILLEGAL_SASL_STATE, "the login is not complete");
     if (state.refusal !== null) return this.#end({ response, closes: true });
     return this.#refuseFrame(state.mechanism, reason, response);
