@@ -15,5 +15,7 @@ export async function secureDevCluster(clusterPath: string, bootstrap: string): 
   const folder = new SecretsFolder(join(clusterPath, "security"));
   const { node } = await folder.issue({ hosts: ["127.0.0.1", "localhost"], days: 365, bootstrap });
   folder.write("node.pem", `${node.key}${node.certificate}`);
-  return { settings: nodeSettings(folder.path), commandConfig: folder.at("client.properties") };
+  // Without a controller listener, this setting gives the connections between nodes mutual TLS.
+  const settings = { ...nodeSettings(folder.path), "inter.broker.listener.name": "SASL_SSL" };
+  return { settings, commandConfig: folder.at("client.properties") };
 }

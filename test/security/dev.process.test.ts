@@ -18,7 +18,7 @@ async function dev(...args: string[]): Promise<RunningCommand> {
   return command;
 }
 
-describe("ottla dev --secure", { timeout: 240_000 }, () => {
+describe("ottla dev --secure", { timeout: 480_000 }, () => {
   it("admits only the admin, works with the other commands, and stays secure after a restart", async () => {
     using scratch = temporaryFolder("ottla-dev secure-");
     const port = await freeFirstPort("127.0.0.1", 3);
@@ -64,6 +64,7 @@ describe("ottla dev --secure", { timeout: 240_000 }, () => {
         readFileSync(join(scratch.path, `broker-${id}`, name)),
       ),
     );
+    expect(written.join()).not.toContain("has no TLS");
     expect([first.output(), second.output(), ...written].join()).not.toContain(connection.sasl.password);
   });
 

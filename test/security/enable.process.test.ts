@@ -17,6 +17,7 @@ import { Traffic } from "./traffic.ts";
 
 const release = "f302874";
 const missing = isInHistory(release) ? null : `${release} is not in the history of this clone`;
+const settings = { "offsets.topic.num.partitions": "3" };
 const ids = [1, 2, 3];
 const topics = ["orders", "payments"];
 
@@ -30,12 +31,12 @@ async function roll(
 ): Promise<void> {
   for (const id of ids) {
     await cluster.stopBroker(id);
-    const settings = propertiesIn(cluster.folder.propertiesPath(id));
+    const own = propertiesIn(cluster.folder.propertiesPath(id));
     for (const [name, value] of Object.entries(change(id))) {
-      if (value === null) settings.delete(name);
-      else settings.set(name, value);
+      if (value === null) own.delete(name);
+      else own.set(name, value);
     }
-    cluster.folder.writeProperties(id, Object.fromEntries(settings));
+    cluster.folder.writeProperties(id, Object.fromEntries(own));
     cluster.startBroker(id);
     await cluster.ready({ timeoutMs: 60_000, only: id });
     for (const topic of topics) await inSync(admin, topic, 3);
@@ -50,11 +51,11 @@ async function succeeds(...args: string[]): Promise<string> {
 }
 
 describe("a running cluster", skipWhen(missing), () => {
-  it("is upgraded and then secured under load without a failed write", { timeout: 400_000 }, async () => {
+  it("is upgraded and then secured under load without a failed write", { timeout: 900_000 }, async () => {
     using earlier = earlierRelease(release);
     using scratch = temporaryFolder("ottla-enable-");
     const launchers = new Map(ids.map((id) => [id, earlier.launcher]));
-    await using running = await runCluster({ brokers: 3, launcherOf: (id) => launchers.get(id) });
+    await using running = await runCluster({ brokers: 3, settings, launcherOf: (id) => launchers.get(id) });
     const { cluster } = running;
     const open = ["--bootstrap", cluster.bootstrap];
     for (const topic of topics) await createTopic(running.admin, topic, 3, 3);

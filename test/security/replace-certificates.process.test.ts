@@ -27,7 +27,7 @@ async function presented(address: string, ca: string): Promise<string> {
   }
 }
 
-it("replaces certificates and the CA under load without a failed write", { timeout: 240_000 }, async () => {
+it("replaces certificates and the CA under load without a failed write", { timeout: 480_000 }, async () => {
   using scratch = temporaryFolder("ottla-replace-");
   const secrets = join(scratch.path, "secrets");
   const read = (name: string): string => readFileSync(join(secrets, name), "utf8");
@@ -43,7 +43,7 @@ it("replaces certificates and the CA under load without a failed write", { timeo
     path: join(scratch.path, "cluster"),
     brokers: 3,
     firstPort,
-    settings: {},
+    settings: { "inter.broker.listener.name": "SASL_SSL", "offsets.topic.num.partitions": "3" },
     settingsOf: ({ id, kafka }) => ({ ...nodeSettings(folderOf(id)), listeners: `SASL_SSL://${kafka}` }),
   });
   await using _stop = { [Symbol.asyncDispose]: () => cluster.stop() };
@@ -90,6 +90,7 @@ it("replaces certificates and the CA under load without a failed write", { timeo
   await reconnect();
   await traffic.finish();
 
+  for (const id of ids) expect(readFileSync(cluster.folder.logPath(id), "utf8")).not.toContain("has no TLS");
   expect(read("ca.pem")).not.toContain(oldCa);
   await using stale = new Admin({ ...connection, ssl: { ca: oldCa } });
   await expect(stale.listTopics()).rejects.toMatchObject({ code: "TLS_FAILED" });

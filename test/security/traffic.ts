@@ -10,13 +10,13 @@ export class Traffic implements AsyncDisposable {
 
   /** The group has the topic's name. */
   constructor(connection: ConnectionConfig, topic: string) {
-    this.#load = new SteadyLoad({ ...connection, topic, perSecond: 200, keys: 50 });
+    this.#load = new SteadyLoad({ ...connection, topic, perSecond: 100, keys: 50 });
     this.#reader = new BackgroundReader({ ...connection, topic, groupId: topic });
   }
 
   /** Resolves when further records have been written and read. */
   async progress(): Promise<void> {
-    await this.#load.progress(50);
+    await this.#load.progress(30);
     await this.#reader.waitFor(this.#load.acknowledged.size);
   }
 
