@@ -78,8 +78,10 @@ export async function alterUsers(calls: AdminCalls, changes: readonly UserChange
   if (twice !== undefined)
     throw new ClientError("INVALID_OPTION", `alter users: ${quote(twice)} is given twice`);
   const deleted = new Set<string>();
-  // A request can change only one credential of each user.
-  for (const mechanism of allMechanisms) {
+  // A request can change only one credential of each user. This client's own mechanism comes last, because
+  // changing its own credential can lock it out, which would leave the other one as it was.
+  const isOwnFirst = calls.settings.sasl?.mechanism.toUpperCase() === allMechanisms[0];
+  for (const mechanism of isOwnFirst ? allMechanisms.toReversed() : allMechanisms) {
     const concerned = changes.filter(({ mechanisms = allMechanisms }) => mechanisms.includes(mechanism));
     for (const some of inRequests(concerned))
       for (const name of await alterCredentials(calls, some, mechanism)) deleted.add(name);

@@ -28,14 +28,21 @@ export async function commitChange<Req, Res>(
     clientId,
     body: encodeMessage(api.request, apiVersion, request),
   };
-  const { body, metadataEnd, wasResent } = await ports.controller.forwardChange(
-    { ...call, timeoutMs: until.leftMs() },
-    signal,
-  );
+  const { body, metadataEnd, wasResent } = await ports.controller
+    .forwardChange({ ...call, timeoutMs: until.leftMs() }, signal)
+    .catch(explainOlderController);
   await waitForImage(ports, ({ end }) => end >= metadataEnd, until.leftMs());
   if (ports.metadata.image.end < metadataEnd) {
     const text = `${api.name}: the change is committed, but broker ${ports.nodeId} has not applied it yet`;
     throw new BrokerError("REQUEST_TIMED_OUT", text);
   }
   return { response: decodeMessage(api.response, apiVersion, body), wasResent };
+}
+
+/** During a rolling upgrade, the active controller may not know these APIs. */
+function explainOlderController(error: unknown): never {
+  if (!(error instanceof BrokerError && error.errorName === "UNSUPPORTED_VERSION")) throw error;
+  const text =
+    "the active controller runs an older release: upgrade all nodes, then run: ottla cluster upgrade";
+  throw new BrokerError("UNSUPPORTED_VERSION", text);
 }

@@ -26,7 +26,7 @@ function setUp() {
   const { world, env } = virtualEnv({ seed: 1 });
   const { clock, random } = env;
   const harness = DecisionHarness.withBrokers(1);
-  const faults = { lostResponses: 0, applyAfterMs: 300, leader: 2 };
+  const faults = { lostResponses: 0, applyAfterMs: 300, leader: 2, isOlder: false };
   const watchers = new Set<() => void>();
   const watch = (watcher: () => void) => {
     watchers.add(watcher);
@@ -34,6 +34,8 @@ function setUp() {
   };
   const metadata = { image: harness.image, isComplete: true, isCurrent: true, watch };
   const forward = async (request: ForwardRequest) => {
+    if (faults.isOlder)
+      return { errorCode: ErrorCode.UNSUPPORTED_VERSION, body: new Uint8Array(0), metadataEnd: 0 };
     const context = { settings: harness.settings, random, hashes: blockingHashes, quorum: () => [] };
     const body = harness.commit(prepareForwarded(request, context)!(harness.image));
     const { image } = harness;
@@ -85,6 +87,12 @@ describe("a change of ACLs, users or quotas", () => {
       errorName: "REQUEST_TIMED_OUT",
       message: "CreateAcls: the change is committed, but broker 1 has not applied it yet",
     });
+  });
+
+  it("is refused with the remedy by a controller of an older release", async () => {
+    const { faults, call } = setUp();
+    faults.isOlder = true;
+    await expect(call(handleCreateAcls, creationOf([aclWith()]))).rejects.toThrow("upgrade all nodes");
   });
 
   it("is not sent to the controller after its client has gone", async () => {
