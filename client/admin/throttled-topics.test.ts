@@ -5,6 +5,11 @@ import { FakeCluster } from "../../test/fakes/fake-cluster.ts";
 import { AdminClient } from "./admin.ts";
 
 const throttleTimeMs = 3_000;
+const rowFields: Record<string, string> = {
+  CreateTopics: "topics",
+  DeleteTopics: "responses",
+  CreatePartitions: "results",
+};
 
 /** Each request admits one topic and throttles the others. `codes` has the errors of admitted topics. */
 function setUp(api: string, codes: Record<string, number> = {}, apiTimeoutMs = 20_000) {
@@ -17,7 +22,7 @@ function setUp(api: string, codes: Record<string, number> = {}, apiTimeoutMs = 2
     const rows = names.map((name, index) => {
       return { name, errorCode: index > 0 ? ErrorCode.THROTTLING_QUOTA_EXCEEDED : (codes[name] ?? 0) };
     });
-    const field = { CreateTopics: "topics", DeleteTopics: "responses" }[api] ?? "results";
+    const field = rowFields[api]!;
     return { kind: "answer", body: { throttleTimeMs: names.length > 1 ? throttleTimeMs : 0, [field]: rows } };
   };
   const admin = new AdminClient(cluster.client, { bootstrap: cluster.bootstrap, apiTimeoutMs });

@@ -44,7 +44,7 @@ it.each([
   expect(sent.map(({ deletions }) => deletions[0]!.mechanism)).toEqual(order);
 });
 
-it("deleting a missing user fails, unless an attempt whose response was lost may have deleted it", async () => {
+it("deleting a missing user fails, unless an earlier attempt may have deleted it", async () => {
   const errorCode = ErrorCode.RESOURCE_NOT_FOUND;
   const deletion = [{ name: "alice", delete: true }] as const;
   await expect(alterUsers(setUp({ errorCode }).calls, deletion)).rejects.toMatchObject({ code: errorCode });

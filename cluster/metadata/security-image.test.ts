@@ -49,7 +49,13 @@ describe("ACLs, users and quotas in the metadata", () => {
   });
 
   it("survive a snapshot, whose bytes do not depend on the order of the records", () => {
-    const records = [acl, { ...acl, host: "::1" }, user, { ...user, mechanism: 1 }, { ...user, name: "b" }];
+    const records: NewRecord[] = [
+      acl,
+      { ...acl, host: "::1" },
+      user,
+      { ...user, mechanism: 1 },
+      { ...user, name: "b" },
+    ];
     records.push(quota, { ...quota, key: "producer_byte_rate", value: 2 });
     const image = apply(emptyImage, records);
     expect(areEqual(decodeImage(encodeImage(image)), image)).toBe(true);

@@ -22,6 +22,10 @@ import { handleCreateAcls, handleDeleteAcls } from "./acls.ts";
 import { handleAlterQuotas, handleDescribeQuotas } from "./quotas.ts";
 import { handleAlterUsers, handleDescribeUsers } from "./users.ts";
 
+function mutationQuota(): never {
+  throw new Error("these requests do not count as mutations");
+}
+
 function setUp() {
   const { world, env } = virtualEnv({ seed: 1 });
   const { clock, random } = env;
@@ -36,7 +40,13 @@ function setUp() {
   const forward = async (request: ForwardRequest) => {
     if (faults.isOlder)
       return { errorCode: ErrorCode.UNSUPPORTED_VERSION, body: new Uint8Array(0), metadataEnd: 0 };
-    const context = { settings: harness.settings, random, hashes: blockingHashes, quorum: () => [] };
+    const context = {
+      settings: harness.settings,
+      random,
+      hashes: blockingHashes,
+      quorum: () => [],
+      mutationQuota,
+    };
     const body = harness.commit(prepareForwarded(request, context)!(harness.image));
     const { image } = harness;
     clock.after(faults.applyAfterMs, () => {
