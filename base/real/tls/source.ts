@@ -46,6 +46,7 @@ export function loadTlsSource(spec: TlsSpec, checkEveryMs: number = limits.tlsRe
       checkedAtMs = monotonicMs();
       try {
         if (reload()) spec.onReload?.(null);
+        reported = null;
       } catch (error) {
         const { message } = error as Error;
         if (message !== reported) spec.onReload?.(error as Error);

@@ -23,8 +23,18 @@ interface JksEntry {
   readonly protectedPrivateKey?: Buffer;
 }
 
+/** node-forge's form of a key or certificate, and of an ASN.1 element. */
+interface Pkcs12Bag {
+  readonly cert?: { readonly tbsCertificate: Asn1; readonly signature: string } | null;
+}
+
+interface Asn1 {
+  readonly type: number;
+  readonly value: readonly Asn1[];
+}
+
 interface Pkcs12Parser {
-  parse(): object[];
+  parse(): Pkcs12Bag[];
   toPem(bags: object[]): Record<string, { readonly ca?: string; readonly key?: string }>;
 }
 
@@ -32,6 +42,7 @@ const load = createRequire(import.meta.url);
 const jksMagic = "feedfeed";
 const jceksMagic = "cececece";
 const derSequence = 0x30;
+const asn1Types = { bitString: 3, sequence: 16 };
 
 /** Throws TlsError. */
 export function readStore(file: StoreFile, password: string | undefined): Store {
@@ -144,7 +155,9 @@ function readPkcs12(file: StoreFile, password: string | undefined): Store {
   let entries: { readonly ca?: string; readonly key?: string }[];
   try {
     // `toPem` demands an alias and keeps one certificate for each, so every bag gets its own.
-    const bags = parser.parse().map((bag, at) => ({ ...bag, attributes: { friendlyName: [at] } }));
+    const bags = parser
+      .parse()
+      .map((bag, at) => ({ ...withExactCertificate(bag), attributes: { friendlyName: [at] } }));
     entries = Object.values(parser.toPem(bags));
   } catch (error) {
     throw storeError(file, pkcs12Problem(String(error), password));
@@ -155,6 +168,25 @@ function readPkcs12(file: StoreFile, password: string | undefined): Store {
   };
 }
 
+/**
+ * node-forge takes RSA certificates apart, and gets the parameters of an RSA-PSS signature wrong when it puts
+ * them together again. The signed part has a copy of them.
+ */
+function withExactCertificate(bag: Pkcs12Bag): object {
+  if (!bag.cert) return bag;
+  const { tbsCertificate: signed, signature } = bag.cert;
+  const algorithm = signed.value.find(({ type }) => type === asn1Types.sequence);
+  const bits = { tagClass: 0, type: asn1Types.bitString, value: `\0${signature}` };
+  const asn1 = {
+    tagClass: 0,
+    type: asn1Types.sequence,
+    constructed: true,
+    composed: true,
+    value: [signed, algorithm, bits],
+  };
+  return { ...bag, cert: null, asn1 };
+}
+
 function pkcs12Problem(error: string, password: string | undefined): string {
   if (/MAC could not be verified/.test(error))
     return password === undefined
@@ -162,6 +194,6 @@ function pkcs12Problem(error: string, password: string | undefined): string {
       : "the store password is wrong";
   return (
     "it cannot be read as PKCS12: it is damaged, uses an unsupported algorithm, or has a password that is " +
-    "not ASCII. To convert it to PEM: openssl pkcs12 -in OLD -out NEW.pem -noenc"
+    "wrong or not ASCII. To convert it to PEM: openssl pkcs12 -in OLD -out NEW.pem -noenc"
   );
 }

@@ -4,9 +4,9 @@
 import type { Env } from "../../../base/ports/env.ts";
 import type { Counter, Gauge } from "../../../base/ports/metrics.ts";
 import type { Address, Socket } from "../../../base/ports/network.ts";
-import type { ServerTls } from "../../../base/ports/tls.ts";
 import { RefusalLog } from "../../../base/refusal-log.ts";
 import { anonymousPrincipal } from "../../../proto/security/acl.ts";
+import type { ListenerTls } from "../../config/listener-tls.ts";
 import { hasSasl, hasTls, type ListenerConfig } from "../../config/listeners.ts";
 import type { MechanismConfig, SaslConfig } from "../../config/login-config.ts";
 import type { NodeConfig } from "../../config/node-config.ts";
@@ -26,12 +26,6 @@ export interface SecurityOptions {
   readonly metadata: UserMetadata;
   readonly audit: Audit;
   readonly tls: { ofListener(name: string, options: { hasSasl: boolean }): ListenerTls };
-}
-
-interface ListenerTls {
-  readonly tls: ServerTls;
-  /** The user name for a certificate's subject. Null: no mapping rule matches. */
-  userOf(subject: string): string | null;
 }
 
 /** A user name in a log is the client's text, of any length. */
