@@ -72,9 +72,9 @@ export interface Network {
   /** Rejects with an Error whose `code` is EADDRINUSE (or another) when it cannot listen. */
   listen(options: ListenOptions): Promise<Listener>;
   /**
-   * Rejects when the connection is refused or not established within `timeoutMs`, and with a TlsError when the
-   * handshake fails. In TLS 1.3 a server judges the client's certificate after the client has finished its
-   * handshake, so that TlsError arrives through `onClose`.
+   * Rejects when the connection is refused or not established within `timeoutMs`, and with a TlsError when
+   * the handshake fails. In TLS 1.3 a server judges the client's certificate after the client has finished
+   * its handshake, so that TlsError arrives through `onClose`.
    */
   connect(options: ConnectOptions): Promise<Socket>;
   /** Reads keys and certificates for this network. Throws TlsError. Files are read again when they change. */

@@ -75,6 +75,8 @@ export interface ClientTls extends TlsParameters {
 export interface ServerTls extends TlsParameters {
   readonly clientAuth: "none" | "requested" | "required";
   readonly handshakeTimeoutMs: number;
+  /** A reason to refuse the holder of a valid certificate, as if it were not valid. Null: there is none. */
+  readonly refusalOf?: ((subject: string) => string | null) | undefined;
   /** The application protocol to agree on, such as "h2". */
   readonly alpn?: string | undefined;
 }

@@ -53,6 +53,8 @@ export function shakeHands(
   const sent = server.clientAuth === "none" ? null : ofClient;
   if (sent === null ? server.clientAuth === "required" : !trusts(server.source, sent))
     return fail("client-certificate", "requires a client certificate from an authority that it trusts");
+  const refusal = sent === null ? null : (server.refusalOf?.(sent.subject) ?? null);
+  if (refusal !== null) return fail("client-certificate", `refuses the client certificate: ${refusal}`);
   const serverSubject = client.verify === "none" ? null : (ofServer?.subject ?? null);
   return { error: null, clientSubject: sent?.subject ?? null, serverSubject };
 }

@@ -48,10 +48,15 @@ export function listenerTls(
   const cipherSuites = values.need("ssl.cipher.suites");
   const protocols = values.need("ssl.enabled.protocols");
   const parameters = { cipherSuites, protocols: protocols.length === 0 ? undefined : protocols };
+  // With SASL the subject is not the principal, so it needs no rule.
+  const refusalOf = (subject: string): string | null =>
+    options.hasSasl === true || userOf(subject) !== null
+      ? null
+      : `no rule of ${values.nameOf(rules)} matches the certificate's subject ${JSON.stringify(subject)}`;
   try {
     const source = options.load({ ...spec, ...parameters });
     const timeoutMs = options.handshakeTimeoutMs ?? handshakeTimeoutMs;
-    return { tls: { source, ...parameters, clientAuth, handshakeTimeoutMs: timeoutMs }, userOf };
+    return { tls: { source, ...parameters, clientAuth, refusalOf, handshakeTimeoutMs: timeoutMs }, userOf };
   } catch (error) {
     throw error instanceof TlsError ? new ConfigError(`the listener ${listener}: ${error.message}`) : error;
   }

@@ -33,7 +33,9 @@ export function peerSecurityOf(values: ConfigValues, clients: readonly ListenerC
   }
   const mode = values.need("ottla.peer.tls.mode");
   if (name !== undefined && hasTls(protocol)) {
-    const warning = `the port for other nodes still accepts plain text: ${bypass}; remove ottla.peer.tls.mode once all nodes connect with TLS`;
+    const warning =
+      `the port for other nodes still accepts plain text: ${bypass}; ` +
+      "remove ottla.peer.tls.mode once all nodes connect with TLS";
     return { tlsListener: name, warnings: mode === "require" ? [] : [warning] };
   }
   for (const setting of ["ottla.peer.tls.mode", "ottla.peer.principals"] as const) {
@@ -44,6 +46,7 @@ export function peerSecurityOf(values: ConfigValues, clients: readonly ListenerC
     clients.some((listener) => listener.protocol !== "PLAINTEXT") ||
     values.need("authorizer.class.name") ||
     interBroker !== "PLAINTEXT";
-  const warning = `the port for other nodes, which also carries replicated records, has no TLS: ${bypass}; ${remedy}`;
+  const port = "the port for other nodes, which also carries replicated records,";
+  const warning = `${port} has no TLS: ${bypass}; ${remedy}`;
   return { tlsListener: null, warnings: expectsSecurity ? [warning] : [] };
 }

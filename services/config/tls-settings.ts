@@ -49,7 +49,8 @@ export const tlsSettings = [
     "ssl.truststore.location",
     string,
     null,
-    "The file with the trusted certificates. Reloaded when it changes. Public authorities are never trusted by default.",
+    "The file with the trusted certificates. Reloaded when it changes. Public authorities are never " +
+      "trusted by default.",
     perListener,
   ),
   setting("ssl.truststore.type", string, "JKS", byContent, perListener),
@@ -71,14 +72,16 @@ export const tlsSettings = [
     "ssl.client.auth",
     choice("required", "requested", "none"),
     "none",
-    "Whether clients must present a certificate. Applies to a SASL_SSL listener only with that listener's prefix.",
+    "Whether clients must present a certificate. Applies to a SASL_SSL listener only with that " +
+      "listener's prefix.",
     perListener,
   ),
   setting(
     "ssl.principal.mapping.rules",
     string,
     "DEFAULT",
-    "Rules that turn the subject of a certificate into a user name: `RULE:pattern/replacement/` or `DEFAULT`.",
+    "Rules that turn the subject of a certificate into a user name: `RULE:pattern/replacement/` or " +
+      "`DEFAULT`.",
     perListener,
   ),
   setting(
@@ -113,7 +116,8 @@ export const tlsSettings = [
     "security.inter.broker.protocol",
     string,
     "PLAINTEXT",
-    "Without `controller.listener.names` and `inter.broker.listener.name`, nodes use the TLS of the listener with this name.",
+    "Without `controller.listener.names` and `inter.broker.listener.name`, nodes use the TLS of the " +
+      "listener with this name.",
   ),
   setting(
     "ottla.peer.principals",
@@ -125,6 +129,7 @@ export const tlsSettings = [
     "ottla.peer.tls.mode",
     choice("accept", "prefer", "require"),
     "require",
-    "For turning on TLS between running nodes. `accept` and `prefer` accept both TLS and plain text; `accept` connects in plain text, and `prefer` with TLS.",
+    "For turning on TLS between running nodes. `accept` and `prefer` accept both TLS and plain text; " +
+      "`accept` connects in plain text, and `prefer` with TLS.",
   ),
 ] as const;

@@ -26,14 +26,13 @@ export async function listenWithTls(
   { host, port }: Address,
   tls: PeerTls,
 ): Promise<{ port: number; close(): void }> {
-  const server: ServerTls = { ...tls.server, alpn };
+  const server: ServerTls = { ...tls.server, alpn, refusalOf: tls.refusalOf };
   const acceptor = new TlsAcceptor(server, limits.peerHandshakesMax);
   const injector = grpc.createConnectionInjector(ServerCredentials.createInsecure());
   const inject = (socket: Socket): void => injector.injectConnection(socket);
   const listener = createServer({ noDelay: true, pauseOnConnect: true }, (raw) => {
     const remote = remoteOf(raw);
     acceptor.accept(raw, {
-      refusalOf: tls.refusalOf,
       onSecure: inject,
       onPlain: tls.acceptsPlainText ? inject : undefined,
       onFailure: (reason, isSilent) => void (isSilent || tls.onRefused(remote, reason)),

@@ -30,7 +30,8 @@ export function peerTlsOf(
     if (subject === own) return null;
     if (!user) return `no rule of ssl.principal.mapping.rules applies to ${JSON.stringify(subject)}`;
     if (listed.has(`User:${user}`) || (own !== undefined && user === userOf(own))) return null;
-    return `${JSON.stringify(`User:${user}`)} is not a known node; if it is one, add it to ottla.peer.principals`;
+    const principal = JSON.stringify(`User:${user}`);
+    return `${principal} is not a known node; if it is one, add it to ottla.peer.principals`;
   };
 
   const mode = values.need("ottla.peer.tls.mode");

@@ -44,7 +44,8 @@ describe("stores", { ...skipWhen(missing), timeout: 120_000 }, () => {
 
   const exportPkcs12 = (name: string, to: string, more = "") =>
     openssl(
-      `pkcs12 -export -inkey ${name}.key -in ${name}.pem -certfile ca.pem -out ${to} -passout pass:${password}${more}`,
+      `pkcs12 -export -inkey ${name}.key -in ${name}.pem -certfile ca.pem -out ${to} ` +
+        `-passout pass:${password}${more}`,
     );
 
   it.each([

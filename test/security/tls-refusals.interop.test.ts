@@ -8,7 +8,7 @@ import { skipWhen } from "../parts/missing.ts";
 import { TlsNode } from "./tls-node.ts";
 
 describe("Kafka's Java client", { ...skipWhen(javaClient.missing), timeout: 180_000 }, () => {
-  it("logs in with a certificate, and is told at once of an expired or missing one, or of a plain port", async () => {
+  it("fails at once with an expired or missing certificate, or on a plain port", async () => {
     await using node = await TlsNode.launch();
     await node.logged("node started");
     const toSecure = await javaClient.start(node.secure);

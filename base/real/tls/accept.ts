@@ -20,8 +20,6 @@ import { certificateProblem, serverHandshakeProblem } from "./failures.ts";
 
 /** Exactly one of `onSecure`, `onFailure` and `onPlain` is called. */
 export interface HandshakeEvents {
-  /** A reason to refuse a client whose certificate, if it sent one, is valid. */
-  refusalOf?: ((subject: string | null) => string | null) | undefined;
   /** `subject` is that of a verified certificate. */
   onSecure(socket: TLSSocket, subject: string | null): void;
   onFailure(reason: string, isSilent: boolean): void;
@@ -156,7 +154,7 @@ class Handshake {
       this.#refuse(alerts.badCertificate, (error as Error).message);
       return;
     }
-    const refusal = this.#events.refusalOf?.(subject) ?? null;
+    const refusal = subject === null ? null : (this.#tls.refusalOf?.(subject) ?? null);
     if (refusal !== null) this.#refuse(alerts.badCertificate, refusal);
     // What `tls.Server` does. An HTTP/2 session would otherwise wait for the handshake.
     else if (this.#settle())

@@ -38,8 +38,8 @@ export function connectTls(options: ConnectOptions, tls: ClientTls): Promise<Soc
 }
 
 /**
- * Resolves with the result of `adopt`. That runs as soon as the handshake is done, because the server's refusal
- * may arrive in the same read.
+ * Resolves with the result of `adopt`. That runs as soon as the handshake is done, because the server's
+ * refusal may arrive in the same read.
  */
 export function shakeHands<T>(
   options: HandshakeOptions,
@@ -96,8 +96,8 @@ export function shakeHands<T>(
   });
 }
 
-/** For a socket that has finished its handshake without `rejectUnauthorized`. Close it if there is a problem. */
-export function judgeServer(
+/** For a socket that has finished its handshake without `rejectUnauthorized`. */
+function judgeServer(
   node: TLSSocket,
   verify: ClientTls["verify"],
   name: string,

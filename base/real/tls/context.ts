@@ -1,5 +1,5 @@
-// adapter: turns TLS material and parameters into Node's secure contexts. Node's TLS module is loaded on first
-// use, so that a process without TLS does not pay for it.
+// adapter: turns TLS material and parameters into Node's secure contexts. Node's TLS module is loaded on
+// first use, so that a process without TLS does not pay for it.
 import type { SecureContext, SecureContextOptions, SecureVersion } from "node:tls";
 import type { ClientTls, TlsMaterial } from "../../ports/tls.ts";
 import { TlsError } from "../../tls-error.ts";

@@ -98,7 +98,8 @@ function refusedCertificateError(server: string, own: TlsMaterial): TlsError {
   const invalid = validityProblem(info);
   const problem =
     invalid === null
-      ? `it probably does not trust the issuer ${quoted(info.issuer)}; the server's log has the reason`
+      ? `it probably does not trust the issuer ${quoted(info.issuer)}, or does not know the subject; ` +
+        "its log says which"
       : `the certificate ${invalid}; renew it`;
   return new TlsError(
     "client-certificate",

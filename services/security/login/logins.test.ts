@@ -406,8 +406,9 @@ describe("a listener with TLS", () => {
     });
     expect(await (await connectAs(stage, "CN=Orders,O=Shop")).principal()).toBe("User:orders");
     expect(await (await connectAs(stage, null)).principal()).toBe("User:ANONYMOUS");
-    expect(await (await connectAs(stage, "CN=Orders,O=Other")).principal()).toBeNull();
-    expect(stage.audit.at(-1)).toMatchObject({ kind: "loginFailed", user: "CN=Orders,O=Other" });
+    await expect(connectAs(stage, "CN=Orders,O=Other")).rejects.toThrow("no rule of");
+    const reason = expect.stringContaining("CN=Orders,O=Other");
+    expect(stage.audit.at(-1)).toMatchObject({ kind: "loginFailed", reason });
   });
 
   it("takes the principal from the login on SASL_SSL, whatever the certificate says", async () => {
