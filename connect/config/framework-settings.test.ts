@@ -18,7 +18,7 @@ describe("a connector", () => {
   it.each<Case>([
     ["sink", "tasks.max", "2147483647"],
     ["sink", "topics", "a b"],
-    ["sink", "consumer.override.security.protocol", "SSL"],
+    ["sink", "consumer.override.security.protocol", "SASL_SSL"],
     ["sink", "consumer.override.isolation.level", "committed"],
     ["sink", "consumer.override.group.id", "workers", {}, { "group.id": "workers" }],
     ["sink", "admin.override.sasl.jaas.config", "secret"],

@@ -1,12 +1,21 @@
 // core: masks the literal secrets of a stored configuration for the REST API, and restores them when a tool
 // sends back what it has read.
 import { ConfigError } from "../errors.ts";
-import type { Config, OptionTable } from "../options.ts";
+import { type Config, type OptionTable, secret, text } from "../options.ts";
 import { allOptions, type ResolveContext } from "./resolve-connector.ts";
 import { hidden, redactorFor, shownValue } from "./secrets.ts";
 
+/** Any option of a connector that this worker lacks may be a secret. */
+const unknownOptions: OptionTable = {
+  "*": secret(""),
+  ...Object.fromEntries(
+    ["name", "connector.class", "transforms*", "predicates*"].map((key) => [key, text("")]),
+  ),
+};
+
 function tableOf(worker: ResolveContext, config: Config): OptionTable {
-  return allOptions(worker.types.find(config["connector.class"]?.trim() ?? "", config), config, worker);
+  const type = worker.types.find(config["connector.class"]?.trim() ?? "", config);
+  return { ...(type === null && unknownOptions), ...allOptions(type, config, worker) };
 }
 
 /** Each value is masked by itself. Hiding a user name because it equals the password would reveal both. */
@@ -32,7 +41,9 @@ export function withStoredSecrets(worker: ResolveContext, given: Config, stored:
   const table = tableOf(worker, given);
   const entries = Object.entries(given).map(([key, value]) => {
     if (!value.includes(hidden)) return [key, value];
-    if (value === masked[key]) return [key, stored[key]];
+    // The second form comes from a worker of the group that lacks the connector.
+    const isMask = value === masked[key] || value === maskedValue(unknownOptions, key, stored[key] ?? "");
+    if (isMask) return [key, stored[key]];
     // Elsewhere the text is ordinary, such as in the replacement of a masking transform.
     const filled = value.replaceAll(hidden, standIn);
     if (maskedValue(table, key, filled) === filled) return [key, value];

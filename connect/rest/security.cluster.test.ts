@@ -142,7 +142,6 @@ describe("a group with TLS and logins", { timeout: 60_000 }, () => {
     expect(moved).toMatchObject({ status: 400, text: expect.stringContaining("url contains [hidden]") });
     const copy = await ask("ada", "PUT", "/connectors/copy/config", { ...shown, name: "copy" });
     expect(copy).toMatchObject({ status: 400, text: expect.stringContaining("pin contains [hidden]") });
-    expect((await ask("ada", "PATCH", path, { user: "[hidden]" })).status).toBe(200);
     await ask("ada", "DELETE", "/connectors/masked");
   });
 

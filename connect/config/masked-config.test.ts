@@ -1,0 +1,47 @@
+// test: masking a stored configuration, and restoring its secrets.
+import { expect, it } from "vitest";
+import { secret, source, text } from "../index.ts";
+import { loadWorkerFacts } from "../real/worker-facts.ts";
+import { maskedConfig, withStoredSecrets } from "./masked-config.ts";
+
+const lacking = await loadWorkerFacts({});
+const connector = source({ options: { pin: secret(""), user: text("") }, async *read() {} });
+const type = { name: "vault", className: "vault", aliases: [], version: "1", connector };
+const worker = { ...lacking, types: lacking.types.with([type]) };
+
+const stored = {
+  name: "one",
+  "connector.class": "vault",
+  user: "ada",
+  pin: "1234",
+  "api.token": `\${env:TOKEN}`,
+  "producer.override.sasl.jaas.config": 'Module required password="jaas-secret";',
+  "producer.override.ssl.key.pem": "a key",
+};
+
+it("masks literal secrets, including those of client overrides, and shows variables", () => {
+  expect(maskedConfig(worker, stored)).toEqual({
+    ...stored,
+    pin: "[hidden]",
+    "producer.override.sasl.jaas.config": "[hidden]",
+    "producer.override.ssl.key.pem": "[hidden]",
+  });
+});
+
+it("masks every option of a connector that the worker lacks, which another worker can still restore", () => {
+  const masked = maskedConfig(lacking, stored);
+  expect(masked).toMatchObject({
+    name: "one",
+    "connector.class": "vault",
+    user: "[hidden]",
+    pin: "[hidden]",
+  });
+  expect(withStoredSecrets(worker, masked, stored)).toEqual(stored);
+});
+
+it("takes a new secret, and leaves the mask's text alone where it stands for none", () => {
+  const given = { ...stored, pin: "5678", "transforms.mask.replacement": "[hidden]" };
+  expect(withStoredSecrets(worker, given, { ...stored, "transforms.mask.replacement": "***" })).toEqual(
+    given,
+  );
+});
