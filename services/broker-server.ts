@@ -1,6 +1,6 @@
 // shell: the parts of a node that only a broker has, created in the order in which they need each other:
 //
-//   topic settings -> logs -> replicas -> coordinators -> directory reports -> registration -> handlers -> gate
+//   settings -> logs -> replicas -> coordinators -> directory reports -> registration -> handlers -> gate
 //
 // It follows the metadata: each image changes the replicas first, then the other parts.
 import type { Env } from "../base/ports/env.ts";

@@ -235,7 +235,9 @@ class Reader {
     return { topic: requested.topic, topicId: this.#byId ? requested.topicId : zeroUuid, partitions };
   }
 
-  /** The right to read is checked before a name is looked up, so that hidden and missing topics look alike. */
+  /**
+   * The right to read is checked before a name is looked up, so that hidden and missing topics look alike.
+   */
   #readableTopic(requested: RequestedTopic): TopicImage {
     needStarted(this.#ports);
     const { image } = this.#ports.metadata;

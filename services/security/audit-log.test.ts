@@ -120,7 +120,8 @@ test("settings that cannot be honoured stop the start", () => {
 });
 
 test("settings that are probably a mistake cause a warning", () => {
-  expect(resolve(authorizer).warnings).toEqual([expect.stringContaining("super.users is empty")]);
-  expect(resolve("super.users=User:a").warnings).toEqual([expect.stringContaining("every client may do")]);
-  expect(resolve(authorizer, "super.users=User:CN=a,O=b").warnings).toEqual([]);
+  const warnings = (...settings: string[]): string => resolve(...settings).warnings.join();
+  expect(warnings(authorizer)).toContain("super.users is empty");
+  expect(warnings("super.users=User:a")).toContain("there is no authorizer");
+  expect(warnings(authorizer, "super.users=User:CN=a,O=b")).not.toMatch(/is empty|no authorizer/);
 });

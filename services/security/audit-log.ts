@@ -1,9 +1,9 @@
 // shell: the audit log of a broker: one JSON line per event, in a file or in the node's log.
 //
 // Clients decide how many events there are, so everything is bounded. The first occurrence of an event is
-// written in the same turn; its repeats are counted, and written as one line when the interval ends. Each kind
-// has its own budget of distinct events per interval, so failed logins cannot crowd out denials. Changes are
-// always written. The file is not synced: a power cut may lose its last lines.
+// written in the same turn; its repeats are counted, and written as one line when the interval ends. Each
+// kind has its own budget of distinct events per interval, so failed logins cannot crowd out denials. Changes
+// are always written. The file is not synced: a power cut may lose its last lines.
 import type { Timer } from "../../base/ports/clock.ts";
 import type { DiskFile } from "../../base/ports/disk.ts";
 import type { Env } from "../../base/ports/env.ts";
@@ -39,10 +39,8 @@ export function openAudit(
   env: AuditLogOptions["env"],
 ): Audit & { close(): void } {
   const path = values.get("ottla.audit.log.file");
-  const protocols = values.need("listener.security.protocol.map");
-  const isPlaintext = ({ name }: { name: string }): boolean =>
-    !protocols.some((entry) => entry.toUpperCase().startsWith(`${name}:S`)) && !/^(SSL|SASL_)/.test(name);
-  const isSecured = values.need("authorizer.class.name") || !listeners.every(isPlaintext);
+  const isSecured =
+    values.need("authorizer.class.name") || listeners.some(({ protocol }) => protocol !== "PLAINTEXT");
   if (!isBroker || (path === null && !isSecured)) return { add: () => {}, close: () => {} };
   return new AuditLog({ env, nodeId, path, fileBytesMax: values.need("ottla.audit.log.max.bytes") });
 }

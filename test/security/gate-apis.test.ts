@@ -1,8 +1,7 @@
-// test: every offered API is sent in every version: without rights, with exactly the rights that it needs, and
-// with each of them missing or denied.
+// test: every offered API is sent in every version: without rights, with exactly the rights that it needs,
+// and with each of them missing or denied.
 import { beforeAll, expect, test } from "vitest";
-import type { ServedApiName } from "../../proto/kafka/apis.ts";
-import { apiByKey, apis } from "../../proto/kafka/apis.ts";
+import { apiByKey, apis, isLoginApi, type ServedApiName } from "../../proto/kafka/apis.ts";
 import type { Acl } from "../../proto/security/acl.ts";
 import { type GateCase, gateCases } from "./gate-cases.ts";
 import { allow, deny, errorsIn, GateStage, type Need } from "./gate-stage.ts";
@@ -22,9 +21,9 @@ const cases = Object.entries(gateCases).flatMap(([name, ofApi]) =>
 
 test("every offered API has a case", async () => {
   const { apiKeys } = (await stage.send("ApiVersions", {}, 0))!;
-  const names = apiKeys.map(({ apiKey }) => apiByKey(apiKey)!.name);
+  const offered = apiKeys.map(({ apiKey }) => apiByKey(apiKey)!);
   // The connection itself answers the requests of a login.
-  const gated = names.filter((name) => name !== "SaslHandshake" && name !== "SaslAuthenticate");
+  const gated = offered.filter((api) => !isLoginApi(api)).map(({ name }) => name);
   expect(gated.sort()).toEqual([...new Set(cases.map(({ name }) => name))].sort());
 });
 

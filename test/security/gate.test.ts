@@ -1,5 +1,5 @@
-// test: the gate hides what a client may not see, serves the allowed parts of a request, and follows changes of
-// the ACLs and of its mode.
+// test: the gate hides what a client may not see, serves the allowed parts of a request, and follows changes
+// of the ACLs and of its mode.
 import { beforeEach, describe, expect, test, vi } from "vitest";
 import { zeroUuid } from "../../base/uuid.ts";
 import { anonymousPrincipal } from "../../proto/security/acl.ts";
@@ -118,6 +118,8 @@ describe("hidden resources", () => {
       "t",
       "a",
     ]);
+    // In version 0, an empty list asks for all topics.
+    expect((await stage.send("Metadata", { topics: [] }, 0))!.topics).toHaveLength(2);
     expect((await stage.send("ListGroups", {}))!.groups).toMatchObject([{ groupId: "g" }]);
     expect((await stage.send("ListTransactions", {}))!.transactionStates).toMatchObject([
       { transactionalId: "g" },
@@ -135,7 +137,7 @@ describe("hidden resources", () => {
     expect((await stage.send("ListGroups", {}))!.groups).toHaveLength(2);
   });
 
-  test("a new topic's settings need DESCRIBE_CONFIGS, and a collision does not name the other topic", async () => {
+  test("CreateTopics hides settings without DESCRIBE_CONFIGS, and the name of a colliding topic", async () => {
     await stage.createTopics("se.cret");
     await stage.setAcls([allow(onCluster("CREATE")), allow(onTopic("DESCRIBE_CONFIGS", "b"))]);
     const topics = ["a", "b", "se_cret"].map((name) => ({ name, numPartitions: 1, replicationFactor: 1 }));
@@ -298,7 +300,7 @@ describe("consumer groups", () => {
     }
   });
 
-  test("members with different rights do not rebalance forever, and one that leaves reveals nothing", async () => {
+  test("members with different rights do not rebalance forever, and leaving reveals nothing", async () => {
     await stage.setAcls([allow(onGroup("READ")), allow(onTopic("READ"))]);
     await heartbeat("a", anonymousPrincipal);
     await heartbeat("b", admin);
@@ -329,7 +331,7 @@ describe("consumer groups", () => {
 });
 
 describe("modes", () => {
-  test("audit mode serves what it would refuse and records the narrowest right, until it is enforced", async () => {
+  test("audit mode serves what it would refuse, and records the narrowest missing right", async () => {
     await setMode("audit");
     expect(errorsIn(await stage.send("Produce", produce("t")))).toEqual([]);
     const topics = [{ name: "new", numPartitions: 1, replicationFactor: 1 }];

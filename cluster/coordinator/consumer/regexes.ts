@@ -140,9 +140,9 @@ export function updateRegexes(draft: ConsumerDraft, context: ConsumerContext): b
 }
 
 /**
- * With an authorizer, an expression matches only the topics that a member may describe. The member that brings
- * it into the group decides first, and then its subscriber with the lowest id: if every member did, members
- * with different rights would rebalance the group forever.
+ * With an authorizer, an expression matches only the topics that a member may describe. The member that
+ * brings it into the group decides first, and then its subscriber with the lowest id: if every member did,
+ * members with different rights would rebalance the group forever.
  */
 function visibleMatches(
   regex: string,

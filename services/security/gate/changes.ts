@@ -108,7 +108,7 @@ function aclText(fields: AclFields): string {
   const acl = aclFromFields(fields);
   if (typeof acl === "string") return `with ${acl}`;
   const { permission, principal, host, operation, resourceType, patternType, resourceName } = acl;
-  return `${permission} ${principal} from ${host} ${operation} ${resourceType} ${patternType} ${resourceName}`;
+  return [permission, principal, "from", host, operation, resourceType, patternType, resourceName].join(" ");
 }
 
 function entityText(parts: readonly EntityPart[]): string {

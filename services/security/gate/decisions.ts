@@ -1,5 +1,5 @@
-// core: the authorizer of a broker. It follows the ACLs and the mode in the metadata, and caches its decisions
-// until the ACLs change.
+// core: the authorizer of a broker. It follows the ACLs and the mode in the metadata, and caches its
+// decisions until the ACLs change.
 import type { MetadataImage } from "../../../cluster/metadata/image.ts";
 import {
   type Access,
