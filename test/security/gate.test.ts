@@ -385,6 +385,16 @@ describe("modes", () => {
   );
 });
 
+test("the client's probe for node.id is refused without an audit event, unlike any wider request", async () => {
+  for (const configurationKeys of [["node.id"], ["node.id", "super.users"]]) {
+    const resources = [{ resourceType: 4, resourceName: "1", configurationKeys }];
+    expect(errorsIn(await stage.send("DescribeConfigs", { resources }))).toEqual([
+      "CLUSTER_AUTHORIZATION_FAILED",
+    ]);
+    expect(stage.denials()).toHaveLength(configurationKeys.length - 1);
+  }
+});
+
 test("changes are recorded with their author, and without secrets, failures or dry runs", async () => {
   await stage.setAcls([allow(onTopic("READ"))]);
   const topic = { numPartitions: 1, replicationFactor: 1 };

@@ -1,9 +1,11 @@
 // core: the rules for the APIs about the cluster, its settings, users, ACLs and quotas.
 import type { Rights } from "../../../proto/broker-api.ts";
+import { ErrorCode } from "../../../proto/errors.ts";
 import type { RequestError } from "../../../proto/kafka/api.ts";
+import type { RequestOf } from "../../../proto/kafka/apis.ts";
 import { clusterResourceName } from "../../../proto/security/acl.ts";
 import { operationsNotRequested } from "../../broker/metadata.ts";
-import { clusterDenial, onCluster, type Rules, serveAllowed } from "./rule.ts";
+import { type CallOf, clusterDenial, onCluster, type Rules, serveAllowed } from "./rule.ts";
 
 export const modeSetting = "ottla.authorizer.mode";
 
@@ -28,7 +30,8 @@ export const clusterRules = {
     serveAllowed(call, {
       from: "resources",
       to: "results",
-      denial: (resource) => configDenial(call.rights, "DESCRIBE_CONFIGS", resource),
+      denial: (resource) =>
+        isProbe(resource) ? probeDenial(call) : configDenial(call.rights, "DESCRIBE_CONFIGS", resource),
     }),
 
   // Audit mode allows everything, so changing the mode needs the same right as changing ACLs.
@@ -92,6 +95,23 @@ function configDenial(
   if (resourceType === configResources.topic) return rights.denial(operation, "TOPIC", resourceName);
   if (resourceType === configResources.group) return rights.denial(operation, "GROUP", resourceName);
   return clusterDenial(rights, operation);
+}
+
+/**
+ * Ottla's client asks for `node.id` to learn which broker is behind an address, and works without the answer.
+ * If that were recorded, every application would seem to need DESCRIBE_CONFIGS on the cluster.
+ */
+function isProbe({
+  resourceType,
+  configurationKeys: keys,
+}: RequestOf<"DescribeConfigs">["resources"][number]): boolean {
+  return resourceType === configResources.broker && keys?.length === 1 && keys[0] === "node.id";
+}
+
+function probeDenial({ rights, context }: CallOf<"DescribeConfigs">): RequestError | null {
+  if (rights.allows("DESCRIBE_CONFIGS", "CLUSTER", clusterResourceName)) return null;
+  const message = `${context.principal} is not allowed to DESCRIBE_CONFIGS the cluster`;
+  return { code: ErrorCode.CLUSTER_AUTHORIZATION_FAILED, message };
 }
 
 function namesMode({ configs }: { readonly configs: readonly { readonly name: string }[] }): boolean {
