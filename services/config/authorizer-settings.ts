@@ -2,6 +2,8 @@
 import { parseSuperUsers } from "../../proto/security/authorizer.ts";
 import { boolean, ConfigError, choice, long, setting, string, type ValueType } from "./setting-types.ts";
 
+export const modeSetting = "ottla.authorizer.mode";
+
 export const standardAuthorizer = "org.apache.kafka.metadata.authorizer.StandardAuthorizer";
 /** The same rules, in Kafka's releases with ZooKeeper. */
 const aclAuthorizer = "kafka.security.authorizer.AclAuthorizer";
@@ -48,7 +50,7 @@ export const authorizerSettings = [
     "Whether everyone may use a resource that no ACL of any principal matches.",
   ),
   setting(
-    "ottla.authorizer.mode",
+    modeSetting,
     choice("enforce", "audit"),
     "enforce",
     "With `audit`, requests that the ACLs do not allow are served, and recorded in the audit log.",

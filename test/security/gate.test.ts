@@ -137,7 +137,7 @@ describe("hidden resources", () => {
     expect((await stage.send("ListGroups", {}))!.groups).toHaveLength(2);
   });
 
-  test("CreateTopics hides settings without DESCRIBE_CONFIGS, and the name of a colliding topic", async () => {
+  test("CreateTopics hides settings, and the name of a colliding topic", async () => {
     await stage.createTopics("se.cret");
     await stage.setAcls([allow(onCluster("CREATE")), allow(onTopic("DESCRIBE_CONFIGS", "b"))]);
     const topics = ["a", "b", "se_cret"].map((name) => ({ name, numPartitions: 1, replicationFactor: 1 }));
@@ -385,7 +385,7 @@ describe("modes", () => {
   );
 });
 
-test("the client's probe for node.id is refused without an audit event, unlike any wider request", async () => {
+test("only the client's probe for node.id is refused without an audit event", async () => {
   for (const configurationKeys of [["node.id"], ["node.id", "super.users"]]) {
     const resources = [{ resourceType: 4, resourceName: "1", configurationKeys }];
     expect(errorsIn(await stage.send("DescribeConfigs", { resources }))).toEqual([

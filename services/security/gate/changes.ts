@@ -4,8 +4,9 @@ import type { RequestContext } from "../../../proto/broker-api.ts";
 import { BrokerError, ErrorCode } from "../../../proto/errors.ts";
 import type { RequestOf, ResponseOf, ServedApiName } from "../../../proto/kafka/apis.ts";
 import { type AclFields, aclFromFields, type EntityPart } from "../../../proto/security/admin-codes.ts";
+import { modeSetting } from "../../config/authorizer-settings.ts";
 import type { Audit } from "../audit-event.ts";
-import { configResources, modeSetting } from "./cluster-rules.ts";
+import { configResources } from "./cluster-rules.ts";
 import { hostOf } from "./request-rights.ts";
 
 type Operation = (request: unknown, context: RequestContext) => Promise<unknown>;

@@ -1,13 +1,12 @@
-// core: the rules for the APIs about the cluster, its settings, users, ACLs and quotas.
+// shell: the rules for the APIs about the cluster, its settings, users, ACLs and quotas.
 import type { Rights } from "../../../proto/broker-api.ts";
 import { ErrorCode } from "../../../proto/errors.ts";
 import type { RequestError } from "../../../proto/kafka/api.ts";
 import type { RequestOf } from "../../../proto/kafka/apis.ts";
 import { clusterResourceName } from "../../../proto/security/acl.ts";
 import { operationsNotRequested } from "../../broker/metadata.ts";
+import { modeSetting } from "../../config/authorizer-settings.ts";
 import { type CallOf, clusterDenial, onCluster, type Rules, serveAllowed } from "./rule.ts";
-
-export const modeSetting = "ottla.authorizer.mode";
 
 /** The numbers of Kafka's ConfigResource.Type. All others belong to the cluster. */
 export const configResources = { topic: 2, broker: 4, group: 32 } as const;

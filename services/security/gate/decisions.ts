@@ -8,9 +8,9 @@ import {
   type ResourceType,
 } from "../../../proto/security/acl.ts";
 import { Authorizer, type AuthorizerOptions } from "../../../proto/security/authorizer.ts";
+import { modeSetting } from "../../config/authorizer-settings.ts";
 import { dynamicText } from "../../config/dynamic-settings.ts";
 import type { NodeConfig } from "../../config/node-config.ts";
-import { modeSetting } from "./cluster-rules.ts";
 
 /** Clients choose the names, so the cache is emptied at this size, and long names are not kept. */
 const cachedMax = 50_000;

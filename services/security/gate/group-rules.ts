@@ -1,4 +1,4 @@
-// core: the rules for the APIs of consumer groups and their committed offsets.
+// shell: the rules for the APIs of consumer groups and their committed offsets.
 import type { Rights } from "../../../proto/broker-api.ts";
 import { ErrorCode } from "../../../proto/errors.ts";
 import type { RequestError } from "../../../proto/kafka/api.ts";

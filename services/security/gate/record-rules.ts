@@ -1,4 +1,4 @@
-// core: the rules for the APIs that write, read and delete records.
+// shell: the rules for the APIs that write, read and delete records.
 import { isInternalTopic } from "../../../cluster/metadata/internal-topics.ts";
 import { adminClientId } from "../../broker/produce.ts";
 import { clusterDenial, demand, type Rules, serveAllowed } from "./rule.ts";

@@ -1,4 +1,4 @@
-// core: what a rule of the gate is, and the parts that rules are made of. A rule checks a request before the
+// shell: what a rule of the gate is, and the parts that rules are made of. A rule checks a request before the
 // handler looks anything up, so a refusal is the same whether or not the resource exists.
 import type { MetadataImage } from "../../../cluster/metadata/image.ts";
 import type { RequestContext, Rights } from "../../../proto/broker-api.ts";

@@ -1,4 +1,4 @@
-// core: the rules for the APIs that describe, create, change and delete topics.
+// shell: the rules for the APIs that describe, create, change and delete topics.
 import { type Uuid, zeroUuid } from "../../../base/uuid.ts";
 import type { Rights } from "../../../proto/broker-api.ts";
 import { ErrorCode } from "../../../proto/errors.ts";

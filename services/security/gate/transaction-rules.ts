@@ -1,4 +1,4 @@
-// core: the rules for the APIs of idempotent and transactional producers.
+// shell: the rules for the APIs of idempotent and transactional producers.
 import type { Rights } from "../../../proto/broker-api.ts";
 import { ErrorCode } from "../../../proto/errors.ts";
 import { clusterResourceName } from "../../../proto/security/acl.ts";
