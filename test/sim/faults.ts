@@ -27,6 +27,7 @@ const aimedTopics: Readonly<Record<Aim, string | null>> = {
   absences: compactedTopic,
   streams: transactionsTopic,
   connect: transactionsTopic,
+  security: null,
 };
 
 function isHoldUp(kind: FaultKind): kind is (typeof holdUpKinds)[number] {

@@ -41,7 +41,7 @@ async function main(commit: string | undefined, number: string | undefined): Pro
   const api = { ...(await load("client/index.ts")), ...(await load("streams/index.ts")) };
   const { path } = folder;
   {
-    const settings = storedSettings;
+    const settings = storedSettings(1);
     await using running = await runCluster({
       brokers: 1,
       path,
