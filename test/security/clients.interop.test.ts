@@ -113,7 +113,7 @@ describe("Kafka's command line tools", { ...skipWhen(javaClient.missing), timeou
   const acls = (line: string) => run("org.apache.kafka.tools.AclCommand", line);
   const configs = (line: string) => run("kafka.admin.ConfigCommand", line);
 
-  it("kafka-configs and kafka-acls create a user who can log in, and grant and revoke its rights", async () => {
+  it("kafka-configs and kafka-acls create a user, and grant and revoke its rights", async () => {
     const entity = "--entity-type users --entity-name ada";
     await configs(`--alter ${entity} --add-config SCRAM-SHA-256=[iterations=8192,password=ada-secret]`);
     expect(await configs(`--describe ${entity}`)).toContain("SCRAM-SHA-256=iterations=8192");

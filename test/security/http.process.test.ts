@@ -33,7 +33,7 @@ function adminFlags(): string[] {
 }
 
 describe("the HTTP port", { timeout: 120_000 }, () => {
-  it("serves metrics and the timeline only over TLS and with the token, and health checks to anyone", async () => {
+  it("needs TLS and the token for everything but health checks", async () => {
     const tls = clientTlsOf(realClientEnv(), { caFile: node.files.caFile });
     const authorization = `Bearer ${httpToken}`;
     const get = (access: object, path: string) =>
@@ -92,7 +92,7 @@ describe("Connect", { timeout: 180_000 }, () => {
     await expect.poll(() => countIn("by-token"), within).toBe(1);
   });
 
-  it("logs in with Kafka's settings, and writes to another cluster only with the connector's own", async () => {
+  it("logs in with Kafka's settings, and does not take them to another cluster", async () => {
     await using other = await Cluster.start({ brokers: 1 });
     await using worker = await ConnectWorker.start({
       settings: {

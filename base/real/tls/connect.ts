@@ -97,7 +97,7 @@ export function shakeHands<T>(
 }
 
 /** For a socket that has finished its handshake without `rejectUnauthorized`. */
-function judgeServer(
+export function judgeServer(
   node: TLSSocket,
   verify: ClientTls["verify"],
   name: string,
