@@ -5,7 +5,7 @@ import { type AclFile, type AclPlan, aclsWithout } from "../../client/operations
 import { aclLine, aclLines, sortedAcls } from "../../client/operations/access/acl-text.ts";
 import { whyNeverMatches } from "../../client/operations/access/never-matches.ts";
 import { parseRole, roleAcls, roleHelp, roleWarnings } from "../../client/operations/access/roles.ts";
-import { type Acl, type AclFilter, clusterResourceName } from "../../proto/security/acl.ts";
+import { type Access, type Acl, type AclFilter, clusterResourceName } from "../../proto/security/acl.ts";
 import { Authorizer } from "../../proto/security/authorizer.ts";
 import { progress } from "../output/print.ts";
 import { visible } from "../output/visible.ts";
@@ -53,6 +53,11 @@ export function warn(text: string): void {
   progress(`warning: ${visible(text)}`);
 }
 
+/** No topic name has a space, so it stands for all the names with a prefix. */
+export function typicalAccess(acl: Acl): Access {
+  return acl.patternType === "PREFIXED" ? { ...acl, resourceName: `${acl.resourceName} ` } : acl;
+}
+
 /** `acls` are those of the cluster after the change. */
 export async function warnAbout(admin: Admin, wanted: AclFile, acls: readonly Acl[]): Promise<void> {
   if (wanted.roles.length > 0) {
@@ -62,7 +67,7 @@ export async function warnAbout(admin: Admin, wanted: AclFile, acls: readonly Ac
   }
   const denials = new Authorizer(acls.filter(({ permission }) => permission === "DENY"));
   for (const acl of wanted.acls) {
-    const found = acl.permission === "ALLOW" ? denials.explain(acl) : null;
+    const found = acl.permission === "ALLOW" ? denials.explain(typicalAccess(acl)) : null;
     if (found?.reason === "denyAcl") warn(`"${aclLine(found.acl)}" overrides "${aclLine(acl)}"`);
   }
 }

@@ -8,7 +8,7 @@ it.each([
   ["user add bob --role consumr:a", "did you mean consumer?"],
   ["user add bob --ask-password", "needs a terminal"],
   ["user add bob --new-password-env OTTLA_NO_SUCH_VARIABLE", "--new-password-env is not set"],
-  ["user add bob --new-password-file no-such-file", "--new-password-file no-such-file"],
+  ["user add bob --new-password-file no-such-file", "cannot read the file (ENOENT)"],
   ["user add bob --new-password-file -", "must be one line"],
   ["user add bob --new-password-file - --ask-password", "cannot be used with"],
   ["acl add bob", "specify operations and a resource"],

@@ -6,7 +6,6 @@ import { Writable } from "node:stream";
 import { buffer } from "node:stream/consumers";
 import { type Command, Option } from "commander";
 import { textOf } from "../../base/formats/encoding.ts";
-import { checkReadable } from "../../base/formats/read-input.ts";
 import { UsageError } from "../usage-error.ts";
 
 export interface PasswordFlags {
@@ -55,13 +54,12 @@ async function askPassword(): Promise<string> {
 }
 
 async function readPasswordFile(path: string): Promise<string> {
-  if (path !== "-") await checkReadable(path, `--new-password-file ${path}`);
-  const bytes = path === "-" ? await buffer(process.stdin) : readFileSync(path);
   try {
-    return textOf(bytes).replace(/\r?\n$/, "");
-  } catch {
-    // The decoder's message quotes the text.
-    throw new UsageError(`--new-password-file ${path} is not text in UTF-8`);
+    return textOf(path === "-" ? await buffer(process.stdin) : readFileSync(path)).replace(/\r?\n$/, "");
+  } catch (error) {
+    // The error's message may quote the content, and the path may be a password that was given by mistake.
+    const reason = (error as NodeJS.ErrnoException).code ?? "it is not UTF-8";
+    throw new UsageError(`--new-password-file: cannot read the file (${reason})`);
   }
 }
 
@@ -77,7 +75,7 @@ export async function newPassword(flags: PasswordFlags): Promise<NewPassword> {
     if (/[\0\r\n]/.test(password)) throw new UsageError(`${source} must be one line of text`);
     return { password, isGenerated: false };
   };
-  if (file !== undefined) return checked(await readPasswordFile(file), `--new-password-file ${file}`);
+  if (file !== undefined) return checked(await readPasswordFile(file), "the file of --new-password-file");
   // The name is not repeated: `--new-password-env $SECRET` passes the password itself.
   if (variable !== undefined) return checked(process.env[variable], "the variable of --new-password-env");
   if (flags.askPassword) return checked(await askPassword(), "the password");

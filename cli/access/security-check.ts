@@ -58,8 +58,8 @@ export async function readCertificate({ host, port }: Endpoint): Promise<Certifi
 }
 
 /**
- * The client listeners with TLS. If a broker's settings do not show the address that it advertises for its only
- * listener, that is the address in the metadata.
+ * The client listeners with TLS. If a broker's settings do not show the address that it advertises for its
+ * only listener, that is the address in the metadata.
  */
 function tlsEndpoints(settings: BrokerSettings, reached: Endpoint): (Endpoint & { listener: string })[] {
   const listeners = listenersOf(settings).filter(({ isForClients }) => isForClients);

@@ -34,6 +34,7 @@ import {
   readAcls,
   repeated,
   rolesHelp,
+  typicalAccess,
   warn,
   warnAbout,
 } from "../access/acl-changes.ts";
@@ -202,7 +203,7 @@ async function remove(
     }
     const authorizer = new Authorizer(aclsAfter(existing, changes));
     for (const acl of extra.filter(({ permission }) => permission === "ALLOW")) {
-      const found = authorizer.explain(acl);
+      const found = authorizer.explain(typicalAccess(acl));
       if (found.reason === "allowAcl") warn(`"${aclLine(found.acl)}" still covers "${aclLine(acl)}"`);
     }
   });

@@ -103,7 +103,9 @@ function settingsFor(user: Credentials, password: string, options: ConnectionFla
   return clientProperties(connection, { name: user.name, password, mechanism });
 }
 
-/** The file is written first, so that a generated password cannot be lost after the cluster has accepted it. */
+/**
+ * The file is written first, so that a generated password cannot be lost after the cluster has accepted it.
+ */
 async function storePassword(
   admin: Admin,
   user: Credentials,

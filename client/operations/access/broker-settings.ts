@@ -90,15 +90,20 @@ export function listenersOf(settings: BrokerSettings): DescribedListener[] {
   });
 }
 
-/** Peers use the controller listener or, without one, the protocol of the inter-broker listener. */
+/** Where other nodes connect: the controller listener or, without one, the inter-broker listener. */
 export function peerListenerOf(settings: BrokerSettings): Pick<DescribedListener, "protocol" | "host"> {
   const listeners = listenersOf(settings);
-  const interBroker = settings.get("inter.broker.listener.name")?.toUpperCase() ?? listeners[0]?.name ?? "";
-  const name = controllerNames(settings)[0] ?? interBroker;
+  const named = settings.get("inter.broker.listener.name") ?? settings.get("security.inter.broker.protocol");
+  const name = controllerNames(settings)[0] ?? named?.toUpperCase();
+  const listener = listeners.find((one) => one.name === name);
+  // A node that is only a broker has a controller listener's name, but not the listener.
+  const isKnown = name !== undefined && (listener !== undefined || controllerNames(settings).length > 0);
   const own = settings.get("ottla.peer.listener");
-  const listener = listeners.find((one) => one.name === name) ?? listeners[0];
-  const host = typeof own === "string" ? endpointOf(own).host : listener?.host;
-  return { protocol: protocolOf(settings, name), host: host || defaultHost(settings) };
+  const host = typeof own === "string" ? endpointOf(own).host : (listener ?? listeners[0])?.host;
+  return {
+    protocol: isKnown ? protocolOf(settings, name) : "PLAINTEXT",
+    host: host || defaultHost(settings),
+  };
 }
 
 export function isLoopback(host: string): boolean {

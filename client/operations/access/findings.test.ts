@@ -35,6 +35,8 @@ it.each([
   [{ ...protocols("PLAINTEXT"), listeners: "clients://[::1]:9092" }, /^note: .* \(on loopback\)/],
   [protocols("SASL_SSL", "PLAINTEXT"), /^problem: .* peer port bypasses every ACL/],
   [{ "listener.security.protocol.map": "CLIENTS:SASL_SSL" }, /^problem: .* peer port/],
+  [{ "controller.listener.names": "", listeners: "CLIENTS://:9092" }, /^problem: .* peer port/],
+  [{ "ottla.peer.tls.mode": "prefer" }, /^problem: .* still accepts plain text/],
   [{ "authorizer.class.name": "" }, /^problem: .* no authorizer/],
   [{ "ottla.authorizer.mode": "audit" }, /^problem: .* audit mode/],
   [{ "super.users": "User:a; User:ANONYMOUS" }, /^problem: .* User:ANONYMOUS is in super.users/],

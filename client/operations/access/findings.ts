@@ -72,7 +72,11 @@ function peerFindings(settings: BrokerSettings): SecurityFinding[] {
     const text = "nodes talk to each other without TLS, and whoever reaches the peer port bypasses every ACL";
     return [exposed(`${text}; give the controller listener the protocol SSL`)];
   }
-  return [];
+  const mode = settings.get("ottla.peer.tls.mode")?.toLowerCase() ?? "require";
+  if (mode === "require") return [];
+  return [
+    exposed("the peer port still accepts plain text, which bypasses every ACL; remove ottla.peer.tls.mode"),
+  ];
 }
 
 function authorizerFindings(settings: BrokerSettings): SecurityFinding[] {

@@ -42,15 +42,15 @@ const generatedPart = /(?<![a-z\d])(?:[\da-f]{8}(?:-[\da-f]{4}){3}-[\da-f]{12}|(
 const prefixLengthMin = 3;
 
 /**
- * The part of a name that stays the same from one start to the next; null if all of it does. Topics hold data,
- * so only the internal topics of a Streams application, whose id is its group's name, get a prefix.
+ * The part of a name that stays the same from one start to the next; null if all of it does. Topics hold
+ * data, so only the internal topics of a Streams application, whose id is its group's name, get a prefix.
  */
 function stablePrefix({ resourceType, resourceName }: Access, groups: readonly string[]): string | null {
-  if (resourceType === "TOPIC") {
-    if (!/.-(changelog|repartition|ottla-manifest)$/.test(resourceName)) return null;
-    const group = groups.find((name) => resourceName.startsWith(`${name}-`));
-    return group === undefined ? null : `${group}-`;
-  }
+  const group = groups.find((name) => resourceName.startsWith(`${name}-`));
+  const isInternal =
+    resourceType === "TOPIC" && /.-(changelog|repartition|ottla-manifest)$/.test(resourceName);
+  // Streams, Connect and pipelines name their transactional ids after their group.
+  if (group !== undefined && (isInternal || resourceType === "TRANSACTIONAL_ID")) return `${group}-`;
   if (resourceType !== "GROUP" && resourceType !== "TRANSACTIONAL_ID") return null;
   // Transactional ids are numbered by task or instance, and the next run may have more of them.
   const numbered = resourceType === "TRANSACTIONAL_ID" ? /(?<=[-_.])\d+$/.exec(resourceName) : null;

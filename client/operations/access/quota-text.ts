@@ -1,4 +1,5 @@
-// core: whom a quota applies to, as people type it: `user:alice client:reports`, `default-user`, `ip:10.0.0.7`.
+// core: whom a quota applies to, as people type it: `user:alice client:reports`, `default-user`,
+// `ip:10.0.0.7`.
 import { FormatError } from "../../../base/formats/format-error.ts";
 import { canonicalAddress } from "../../../proto/security/host-address.ts";
 import { type QuotaEntity, type QuotaKey, quotaKeys } from "../../../proto/security/quota.ts";

@@ -19,6 +19,7 @@ it.each([
     "streams-app:shop,in=a,in=logs-*,out=b",
     [
       "read group:shop",
+      "describe group:shop-*",
       "read,describe-configs topic:a",
       "write,create,describe-configs topic:a-dlq",
       "write,describe-configs topic:b",

@@ -71,7 +71,10 @@ function consumerGrants(role: Role, principal: string): Grant[] {
   ];
 }
 
-/** Streams reads the settings of its topics to check records before it sends them. */
+/**
+ * Streams reads the settings of its topics to check records before it sends them. It also looks at groups
+ * such as "shop-v2", to make sure that it does not take over another application's topics.
+ */
 function streamsGrants(role: Role): Grant[] {
   const inputs = valuesOf(role, "in");
   const deadLetters = inputs.filter((name) => !isPattern(name)).map((name) => `${name}-dlq`);
@@ -81,6 +84,7 @@ function streamsGrants(role: Role): Grant[] {
     ...on("TOPIC", deadLetters, "CREATE", "WRITE", "DESCRIBE_CONFIGS"),
     ...on("TOPIC", [`${role.subject}-*`], "ALL"),
     ...on("GROUP", [role.subject], "READ"),
+    ...on("GROUP", [`${role.subject}-*`], "DESCRIBE"),
     ...on("TRANSACTIONAL_ID", [`${role.subject}-*`], "WRITE"),
   ];
 }

@@ -1,6 +1,7 @@
 // core: explains why an access is allowed or denied, and which change would allow it.
 import type { Access, Acl } from "../../../proto/security/acl.ts";
 import { Authorizer, type Explanation, type NearMiss } from "../../../proto/security/authorizer.ts";
+import { canonicalAddress } from "../../../proto/security/host-address.ts";
 import { aclLine, resourceText, wordOf } from "./acl-text.ts";
 import type { AuthorizerSettings } from "./broker-settings.ts";
 
@@ -48,7 +49,8 @@ export function explainAccess(
   }
 
   const notes: string[] = [];
-  const hosts = question.host === undefined ? new Set(acls.map(({ host }) => host)) : [];
+  const hosts =
+    question.host === undefined ? new Set(acls.flatMap(({ host }) => canonicalAddress(host) ?? [])) : [];
   const others = [...hosts].filter((host) => authorizer.isAllowed({ ...access, host }) !== found.isAllowed);
   if (others.length > 0)
     notes.push(`it is ${found.isAllowed ? "denied" : "allowed"} from ${others.join(", ")}`);
