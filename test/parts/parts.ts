@@ -214,7 +214,7 @@ const named: readonly Part[] = [
     about: "other clients against a secured Ottla, and Ottla's client against a secured Apache Kafka",
     files: ["test/security/**/*.interop.test.ts"],
     needs: ["kcat", "clients"],
-    covers: ["services/security/", "proto/security/", "client/connection/"],
+    covers: ["services/security/", "proto/security/", "client/connection/", "test/conformance/"],
     seconds: 200,
   },
   {

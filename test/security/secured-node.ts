@@ -3,7 +3,7 @@
 import { exportJWK, generateKeyPair, SignJWT } from "jose";
 import { vi } from "vitest";
 import { freeFirstPort } from "../../cli/launch/ports.ts";
-import { Admin, type ConnectionOptions } from "../../client/index.ts";
+import { Admin } from "../../client/index.ts";
 import { runCommand } from "../process/command.ts";
 import { PemFiles } from "./pem-files.ts";
 
@@ -54,7 +54,7 @@ export async function startSecuredNode(settings: Readonly<Record<string, string>
   const command = runCommand(["start", "--config", files.write("server.properties", lines.join(""))]);
   const sasl = { mechanism: "scram-sha-512", username: "admin", password: adminPassword } as const;
   const connection = { bootstrap: addresses.SASL_SSL, ssl: { caFile: files.caFile }, sasl };
-  const admin = new Admin(connection satisfies Partial<ConnectionOptions>);
+  const admin = new Admin(connection);
   const stop = async (): Promise<void> => {
     await admin.close();
     await command.stop();
