@@ -131,6 +131,13 @@ export async function reachCluster(options: ConnectionFlags): Promise<void> {
   );
 }
 
+/** Rejects if the login or TLS is refused, but not if the cluster is down. */
+export async function checkLogin(options: ConnectionFlags): Promise<void> {
+  const { realClientEnv } = await import("../../base/real/client-env.ts");
+  const contact = await import("../contact/wait-for-cluster.ts");
+  await contact.checkLogin(realClientEnv(), connectionOf(options));
+}
+
 /** Also waits for an active controller. */
 export async function reachController(options: ConnectionFlags): Promise<void> {
   await reachCluster(options);

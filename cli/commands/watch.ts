@@ -5,7 +5,7 @@ import { flagsForCluster, readCluster } from "../launch/cluster-folder.ts";
 import { UsageError } from "../usage-error.ts";
 import { type ConnectionFlags, connectionOf, withConnection } from "./connection.ts";
 import { type HttpFlags, httpAccessOf, withHttpAccess } from "./http-access.ts";
-import { defaultBootstrap, reachCluster } from "./options.ts";
+import { checkLogin, defaultBootstrap, reachCluster } from "./options.ts";
 
 interface WatchCommandOptions extends Partial<ConnectionFlags>, HttpFlags {
   data?: string;
@@ -58,7 +58,7 @@ async function run(options: WatchCommandOptions, command: Command): Promise<void
       ? { ...options, bootstrap: options.bootstrap ?? (await defaultBootstrap(options)) }
       : flagsForCluster(data, options);
   // The live view waits for a cluster to start; a single snapshot needs a running one.
-  if (once) await reachCluster(flags);
+  await (once ? reachCluster(flags) : checkLogin(flags));
   const { watch } = await import("../watch/run.ts");
   await watch({
     connection: connectionOf(flags),

@@ -137,7 +137,7 @@ export class Connection {
       socket = await openSocket(env, address, settings);
     } catch (error) {
       const { cause } = asError(error);
-      if (!(cause instanceof TlsError && cause.kind === "closed")) throw error;
+      if (!settings.ssl || !(cause instanceof TlsError && cause.kind === "closed")) throw error;
       // A listener without TLS closes the connection, but so does a proxy whose broker is down. Asking for
       // the versions in plain text tells them apart, and reveals nothing.
       const plain = { ...settings, clientId: softwareName, ssl: false, sasl: null };

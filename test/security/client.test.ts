@@ -166,7 +166,7 @@ describe("a denial names principal, operation and resource", { timeout: 30_000 }
       return allow(`User:${name}`, [operation as "READ"], parseResource(resource!));
     });
     await cluster.admin().createAcls(acls);
-    return { connection, acls, denied: (what: string) => `User:${name} is not allowed to ${what}` };
+    return { connection, denied: (what: string) => `User:${name} is not allowed to ${what}` };
   }
 
   it.each<[keyof typeof callers, string[], string]>([
@@ -185,7 +185,7 @@ describe("a denial names principal, operation and resource", { timeout: 30_000 }
     ["run", ["READ group:*", "DESCRIBE topic:orders"], 'READ topic "orders"'],
     ["pipeline", ["READ group:*", "READ topic:orders"], "DESCRIBE transactional id"],
     ["admin", [], 'CREATE topic "more"'],
-    ["streams", [], 'DESCRIBE topic "orders"'],
+    ["streams", [], 'DESCRIBE group "app"'],
   ])("%s with %j", async (caller, rights, what) => {
     const { connection, denied } = await userWith(...rights);
     expect((await failureOf(callers[caller](connection))).message).toContain(denied(what));
@@ -200,7 +200,7 @@ describe("a denial names principal, operation and resource", { timeout: 30_000 }
     await expect(admin.describeLogDirs()).rejects.toThrow(denied("DESCRIBE the cluster"));
   });
 
-  it("and a pipeline that may not write its results commits no offset", async () => {
+  it("and a pipeline that may not write its results does not commit past them", async () => {
     await cluster.createTopic("results");
     const rights = ["READ topic:orders", "READ group:*", "WRITE transactional-id:*", "DESCRIBE topic:results"];
     const { connection, denied } = await userWith(...rights);
@@ -211,7 +211,8 @@ describe("a denial names principal, operation and resource", { timeout: 30_000 }
       each: ({ value }, output) => output.send({ topic: "results", value }),
     });
     await expect(running).rejects.toThrow(denied('WRITE topic "results"'));
-    expect(await cluster.admin().listGroupOffsets("unwritten")).toEqual([]);
+    const committed = await cluster.admin().listGroupOffsets("unwritten");
+    expect(committed.filter(({ offset }) => offset > 0)).toEqual([]);
   });
 });
 

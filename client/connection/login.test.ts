@@ -1,0 +1,223 @@
+// test: in virtual time: logins and their renewal, servers that misbehave, transient TLS and token failures,
+// throttling and idle connections.
+import { describe, expect, it } from "vitest";
+import type { ClientEnv } from "../../base/ports/env.ts";
+import { TlsError } from "../../base/tls-error.ts";
+import { ErrorCode } from "../../proto/errors.ts";
+import { apis } from "../../proto/kafka/apis.ts";
+import { FakeCluster } from "../../test/fakes/fake-cluster.ts";
+import { AdminClient } from "../admin/admin.ts";
+import { type ConnectionConfig, readConnection } from "../options/connection-options.ts";
+import type { SaslOptions } from "../options/security-options.ts";
+import { ProducerClient } from "../producer/producer.ts";
+import { Connection } from "./connection.ts";
+import { refusalPatienceMs } from "./connection-pool.ts";
+
+const plain = { mechanism: "plain", username: "alice", password: "s3cret" } as const;
+const scram = { ...plain, mechanism: "scram-sha-256" } as const;
+
+/** A broker that accepts every login, unless `reply` says otherwise. */
+function stage(sessionLifetimeMs = 0) {
+  const login = { messages: [] as string[], reply: (_: string): object => ({}) };
+  const fake = new FakeCluster({
+    more: {
+      SaslHandshake: () => ({}),
+      SaslAuthenticate: ({ body }) => {
+        login.messages.push(Buffer.from(body.authBytes).toString());
+        return { sessionLifetimeMs, ...login.reply(login.messages.at(-1)!) };
+      },
+    },
+  });
+  fake.addTopic("t");
+  const { world, bootstrap } = fake;
+  const open = (options: Partial<ConnectionConfig>, env: ClientEnv = fake.client) =>
+    world.run(Connection.open(env, { host: "b1", port: 9092 }, readConnection("t", { bootstrap, ...options })));
+  const nowMs = () => fake.client.clock.monotonicMs();
+  return { fake, world, bootstrap, login, open, nowMs };
+}
+
+const metadata = (connection: Connection) => connection.request(apis.Metadata, { topics: [] });
+const bytes = (text: string) => ({ authBytes: Buffer.from(text) });
+
+describe("a login is renewed", () => {
+  it("between requests, which keep their order, and not before 85% of the session", async () => {
+    const { fake, world, open } = stage(10_000);
+    const connection = await open({ sasl: plain });
+    await world.runFor(8_400);
+    fake.requests.length = 0;
+    fake.fault = () => ({ kind: "delay", ms: 1_500 });
+    const slow = connection.request(apis.DescribeCluster, {});
+    await world.runFor(1_200);
+    fake.fault = () => null;
+    const held = [metadata(connection), connection.request(apis.InitProducerId, {})];
+    expect(connection.inFlight).toBe(3);
+    await world.run(Promise.all([slow, ...held]));
+    const order = ["DescribeCluster", "SaslHandshake", "SaslAuthenticate", "Metadata", "InitProducerId"];
+    expect(fake.requests.map(({ api }) => api)).toEqual(order);
+  });
+
+  it("or else its held requests fail as retriable and unsent", async () => {
+    const { world, open, login } = stage(10_000);
+    const connection = await open({ sasl: plain });
+    await world.runFor(20_000);
+    login.reply = () => ({ errorCode: ErrorCode.SASL_AUTHENTICATION_FAILED });
+    const failure = { code: "CONNECTION_LOST", retriable: true, mayHaveBeenWritten: false };
+    await expect(world.run(metadata(connection))).rejects.toMatchObject(failure);
+  });
+
+  it.each(["all", 0] as const)("without losing a record with acks %s, even on a new connection", async (acks) => {
+    const { fake, world, bootstrap, login } = stage(1_000);
+    let tokens = 0;
+    const sasl = { mechanism: "oauthbearer", oauthBearerProvider: () => ({ value: `t${++tokens}` }) } as const;
+    const producer = new ProducerClient(fake.client, { bootstrap, sasl, acks, idempotent: acks !== 0 });
+    for (let sent = 0; sent < 20; sent++) {
+      // As when the renewed token is of another principal.
+      if (sent === 10) {
+        login.reply = () => {
+          login.reply = () => ({});
+          return { errorCode: ErrorCode.SASL_AUTHENTICATION_FAILED };
+        };
+      }
+      await world.run(producer.send({ topic: "t", value: "x" }));
+      await world.runFor(400);
+    }
+    expect(fake.count("Produce")).toBe(20);
+    expect(tokens).toBeGreaterThan(6);
+    expect(login.messages.at(-1)).toBe(`n,,\x01auth=Bearer t${tokens}\x01\x01`);
+  });
+});
+
+describe("the client refuses a SCRAM server", () => {
+  const challenge = (first: string, rest: string) => bytes(`r=${first.split("r=")[1]}more,s=c2FsdA==,${rest}`);
+  it.each<[string, (message: string) => object, string]>([
+    ["with another nonce", () => bytes("r=other,s=c2FsdA==,i=4096"), "belongs to another login"],
+    ["with too few iterations", (first) => challenge(first, "i=1"), "asks for 1 iterations"],
+    ["with too many iterations", (first) => challenge(first, "i=999999999"), "asks for 999999999 iterations"],
+    ["with a wrong signature", (one) => (one[0] === "n" ? challenge(one, "i=4096") : bytes("v=AAAA")), "not prove"],
+    ["without a signature", (one) => (one[0] === "n" ? challenge(one, "i=4096") : {}), "not prove"],
+  ])("%s", async (_, reply, message) => {
+    const { open, login } = stage();
+    login.reply = reply;
+    await expect(open({ sasl: scram })).rejects.toMatchObject({
+      code: "AUTHENTICATION_FAILED",
+      message: expect.stringContaining(message),
+    });
+  });
+});
+
+it("a broker's explanation is left out if it repeats the password", async () => {
+  const { open, login } = stage();
+  login.reply = (message) => ({ errorCode: ErrorCode.SASL_AUTHENTICATION_FAILED, errorMessage: message });
+  await expect(open({ sasl: plain })).rejects.toThrow("refused the login (SASL_AUTHENTICATION_FAILED)");
+});
+
+describe("tokens", () => {
+  it.each<[string, () => unknown, string]>([
+    ["throws", () => Promise.reject(new Error("no role")), "no token from oauthBearerProvider: no role"],
+    ["never answers", () => new Promise(() => {}), "no answer within 10000 ms"],
+    ["returns a string", () => "s3cret", "a provider returns { value: token }"],
+    ["returns a header", () => ({ value: "Bearer s3cret" }), '"Bearer" prefix'],
+    ["returns a bad extension", () => ({ value: "s3cret", extensions: { auth: "x" } }), "extensions should"],
+  ])("a provider that %s fails the login", async (_, oauthBearerProvider, message) => {
+    const failure = stage().open({ sasl: { mechanism: "oauthbearer", oauthBearerProvider } as SaslOptions });
+    await expect(failure).rejects.toThrow(message);
+    await expect(failure).rejects.not.toThrow("s3cret");
+  });
+
+  it("of an endpoint are reused for most of their lifetime, unless the broker refuses them", async () => {
+    const { fake, world, open, login } = stage();
+    let [asked, status] = [0, 200];
+    const postForm = async () => {
+      const body = { access_token: `t${++asked}`, expires_in: 100, error: "invalid_client" };
+      return { status, body: JSON.stringify(body) };
+    };
+    const env = { ...fake.client, tokens: { postForm, readFile: async () => "" } };
+    const sasl = { mechanism: "oauthbearer", tokenEndpoint: "https://id.test", clientId: "a", clientSecret: "b" } as const;
+    for (const [waitMs, expected] of [[0, 1], [79_000, 1], [2_000, 2]] as const) {
+      await world.runFor(waitMs);
+      await open({ sasl }, env);
+      expect(asked).toBe(expected);
+    }
+    login.reply = () => bytes('{"status":"invalid_token"}');
+    await expect(open({ sasl }, env)).rejects.toThrow("the broker refused the token");
+    status = 401;
+    await expect(open({ sasl }, env)).rejects.toThrow("HTTP status 401 (invalid_client); check the client id");
+  });
+});
+
+describe("a TLS failure", () => {
+  function faulty(kind: TlsError["kind"]) {
+    const { fake, world, bootstrap, nowMs } = stage();
+    const state = { isBroken: false };
+    const { network } = fake.client;
+    const connect: typeof network.connect = ({ tls: _, ...target }) =>
+      state.isBroken ? Promise.reject(new TlsError(kind, "it is broken")) : network.connect(target);
+    const env = { ...fake.client, network: { connect, listen: network.listen, loadTls: network.loadTls } };
+    const producer = new ProducerClient(env, { bootstrap, ssl: true });
+    const send = () => producer.send({ topic: "t", value: "x" });
+    const breakFor = (ms: number): void => {
+      state.isBroken = true;
+      fake.cutAll(1);
+      fake.client.clock.after(ms, () => Object.assign(state, { isBroken: false }));
+    };
+    return { world, send, breakFor, nowMs };
+  }
+
+  it("fails a new client at once", async () => {
+    const { world, send, breakFor } = faulty("server-certificate");
+    breakFor(1_000);
+    await expect(world.run(send())).rejects.toMatchObject({ code: "TLS_FAILED", retriable: false });
+  });
+
+  it("is survived by a running client, and reported as what it is if it lasts", async () => {
+    const { world, send, breakFor, nowMs } = faulty("server-certificate");
+    await world.run(send());
+    breakFor(refusalPatienceMs - 2_000);
+    expect(await world.run(send())).toMatchObject({ offset: 1 });
+    const startMs = nowMs();
+    breakFor(refusalPatienceMs * 2);
+    await expect(world.run(send())).rejects.toMatchObject({ code: "TLS_FAILED" });
+    expect(nowMs() - startMs).toBeGreaterThanOrEqual(refusalPatienceMs);
+  });
+
+  it("is an outage if the server just closes every connection, as a proxy does", async () => {
+    const { world, send, breakFor } = faulty("closed");
+    breakFor(refusalPatienceMs + 10_000);
+    expect(await world.run(send())).toMatchObject({ offset: 0 });
+  });
+});
+
+describe("a throttle time", () => {
+  const throttled = (throttleTimeMs: number) => ({ kind: "answer", body: { throttleTimeMs } }) as const;
+
+  it("holds back any request, for at most the request timeout", async () => {
+    const { fake, world, open, nowMs } = stage();
+    const connection = await open({ requestTimeoutMs: 5_000 });
+    for (const [throttleMs, waitMs] of [[2_000, 2_000], [2 ** 31 - 1, 5_000]] as const) {
+      fake.fault = () => throttled(throttleMs);
+      await world.run(metadata(connection));
+      fake.fault = () => null;
+      const startMs = nowMs();
+      await world.run(metadata(connection));
+      expect(Math.floor((nowMs() - startMs) / 100) * 100).toBe(waitMs);
+    }
+  });
+
+  it("does not count toward the timeout of requests that were already sent", async () => {
+    const { fake, world, open } = stage();
+    const connection = await open({ requestTimeoutMs: 1_000 });
+    fake.fault = ({ api }) => (api === "Metadata" ? throttled(4_000) : { kind: "delay", ms: 4_000 });
+    await world.run(Promise.all([metadata(connection), connection.request(apis.DescribeCluster, {})]));
+    expect(connection.isOpen).toBe(true);
+  });
+});
+
+it("an idle connection is replaced, and a used one is kept", async () => {
+  const { fake, world, bootstrap } = stage();
+  const admin = new AdminClient(fake.client, { bootstrap, maxIdleMs: 60_000 });
+  for (const [waitMs, connections] of [[0, 1], [59_000, 1], [59_000, 1], [61_000, 2]] as const) {
+    await world.runFor(waitMs);
+    await world.run(admin.describeCluster());
+    expect(fake.count("ApiVersions")).toBe(connections);
+  }
+});
