@@ -316,8 +316,9 @@ export class HandlerError extends ClientError {
 }
 
 /**
- * The error for a code that a broker returned. `action` says what was tried. `detail` is the broker's message,
- * or the part of the response that has the code, from which a denial gets its principal and resource.
+ * The error for a code that a broker returned. `action` says what was tried. `detail` is the broker's
+ * message, or the part of the response that has the code, from which a denial gets its principal and
+ * resource.
  */
 export function brokerError(
   action: string,

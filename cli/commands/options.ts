@@ -55,7 +55,9 @@ async function fillBootstrap(command: Command): Promise<void> {
   command.setOptionValueWithSource("bootstrap", await defaultBootstrap(command.opts()), "default");
 }
 
-/** The servers in --command-config; else the default address, or other brokers of its cluster if it is down. */
+/**
+ * The servers in --command-config; else the default address, or other brokers of its cluster if it is down.
+ */
 export async function defaultBootstrap(flags: Partial<ServerFlags> = {}): Promise<string> {
   const { bootstrap } = securityOf(flags);
   if (bootstrap !== undefined) return String(bootstrap);

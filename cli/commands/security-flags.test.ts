@@ -92,7 +92,10 @@ it("wrong flags and files are usage errors that show no secret", async () => {
     [["--user", "a", "--sasl-mechanism", "gssapi"], "--sasl-mechanism should be one of"],
     [["--user", "a", "--token-file", config], "cannot be combined"],
     [["--command-config", join(folder, "none")], "--command-config: cannot read"],
-    [["--command-config", write("bad.properties", jaas)], "bad.properties: sasl.jaas.config: invalid JAAS text"],
+    [
+      ["--command-config", write("bad.properties", jaas)],
+      "bad.properties: sasl.jaas.config: invalid JAAS text",
+    ],
   ];
   for (const [flags, message] of cases) {
     const { code, err } = await runMain(["topic", "list", "--bootstrap", cluster.bootstrap, ...flags]);
@@ -103,7 +106,9 @@ it("wrong flags and files are usage errors that show no secret", async () => {
 
 it("OTTLA_TLS=false does not turn TLS on, and a suggested command keeps the flags", async () => {
   vi.stubEnv("OTTLA_TLS", "false");
-  expect((await runMain(["whoami", "--bootstrap", cluster.bootstrap])).err).toContain("this port requires TLS");
+  expect((await runMain(["whoami", "--bootstrap", cluster.bootstrap])).err).toContain(
+    "this port requires TLS",
+  );
   expect(connectionArguments({ bootstrap: "a:1", tls: true, user: "bob" }).join(" ")).toBe(
     "--bootstrap a:1 --tls --user bob",
   );
@@ -116,7 +121,9 @@ it("the load generator's raw connections use TLS and log in", async () => {
   const head = Promise.withResolvers<number>();
   const onFrame = (bytes: Uint8Array): void => head.resolve(Buffer.from(bytes).readInt32BE());
   const raw = await RawConnection.open({ connection, address, headBytes: 4, onFrame, onEnd: head.reject });
-  raw.send(encodeRequest({ api: apis.DescribeCluster, version: 0, correlationId: 77, clientId: "", body: {} }));
+  raw.send(
+    encodeRequest({ api: apis.DescribeCluster, version: 0, correlationId: 77, clientId: "", body: {} }),
+  );
   expect(await head.promise).toBe(77);
   raw.close();
   const untrusting = ask({ ...connection, ssl: true }, address, apis.DescribeCluster, 0, {});

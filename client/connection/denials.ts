@@ -126,7 +126,9 @@ export function isOwnDenialText(message: unknown): message is string {
   return typeof message === "string" && /^User:.* is not allowed to /.test(message);
 }
 
-/** Notes every denial in the response, and also puts its text into the row's `errorMessage` if there is one. */
+/**
+ * Notes every denial in the response, and also puts its text into the row's `errorMessage` if there is one.
+ */
 export function noteDenials(who: string, api: string, request: object, response: object): void {
   const path: Row[] = [request as Row];
   const visit = (row: Row): void => {

@@ -31,7 +31,9 @@ function stage(sessionLifetimeMs = 0) {
   fake.addTopic("t");
   const { world, bootstrap } = fake;
   const open = (options: Partial<ConnectionConfig>, env: ClientEnv = fake.client) =>
-    world.run(Connection.open(env, { host: "b1", port: 9092 }, readConnection("t", { bootstrap, ...options })));
+    world.run(
+      Connection.open(env, { host: "b1", port: 9092 }, readConnection("t", { bootstrap, ...options })),
+    );
   const nowMs = () => fake.client.clock.monotonicMs();
   return { fake, world, bootstrap, login, open, nowMs };
 }
@@ -65,35 +67,46 @@ describe("a login is renewed", () => {
     await expect(world.run(metadata(connection))).rejects.toMatchObject(failure);
   });
 
-  it.each(["all", 0] as const)("without losing a record with acks %s, even on a new connection", async (acks) => {
-    const { fake, world, bootstrap, login } = stage(1_000);
-    let tokens = 0;
-    const sasl = { mechanism: "oauthbearer", oauthBearerProvider: () => ({ value: `t${++tokens}` }) } as const;
-    const producer = new ProducerClient(fake.client, { bootstrap, sasl, acks, idempotent: acks !== 0 });
-    for (let sent = 0; sent < 20; sent++) {
-      // As when the renewed token is of another principal.
-      if (sent === 10) {
-        login.reply = () => {
-          login.reply = () => ({});
-          return { errorCode: ErrorCode.SASL_AUTHENTICATION_FAILED };
-        };
+  it.each(["all", 0] as const)(
+    "without losing a record with acks %s, even on a new connection",
+    async (acks) => {
+      const { fake, world, bootstrap, login } = stage(1_000);
+      let tokens = 0;
+      const sasl = {
+        mechanism: "oauthbearer",
+        oauthBearerProvider: () => ({ value: `t${++tokens}` }),
+      } as const;
+      const producer = new ProducerClient(fake.client, { bootstrap, sasl, acks, idempotent: acks !== 0 });
+      for (let sent = 0; sent < 20; sent++) {
+        // As when the renewed token is of another principal.
+        if (sent === 10) {
+          login.reply = () => {
+            login.reply = () => ({});
+            return { errorCode: ErrorCode.SASL_AUTHENTICATION_FAILED };
+          };
+        }
+        await world.run(producer.send({ topic: "t", value: "x" }));
+        await world.runFor(400);
       }
-      await world.run(producer.send({ topic: "t", value: "x" }));
-      await world.runFor(400);
-    }
-    expect(fake.count("Produce")).toBe(20);
-    expect(tokens).toBeGreaterThan(6);
-    expect(login.messages.at(-1)).toBe(`n,,\x01auth=Bearer t${tokens}\x01\x01`);
-  });
+      expect(fake.count("Produce")).toBe(20);
+      expect(tokens).toBeGreaterThan(6);
+      expect(login.messages.at(-1)).toBe(`n,,\x01auth=Bearer t${tokens}\x01\x01`);
+    },
+  );
 });
 
 describe("the client refuses a SCRAM server", () => {
-  const challenge = (first: string, rest: string) => bytes(`r=${first.split("r=")[1]}more,s=c2FsdA==,${rest}`);
+  const challenge = (first: string, rest: string) =>
+    bytes(`r=${first.split("r=")[1]}more,s=c2FsdA==,${rest}`);
   it.each<[string, (message: string) => object, string]>([
     ["with another nonce", () => bytes("r=other,s=c2FsdA==,i=4096"), "belongs to another login"],
     ["with too few iterations", (first) => challenge(first, "i=1"), "asks for 1 iterations"],
     ["with too many iterations", (first) => challenge(first, "i=999999999"), "asks for 999999999 iterations"],
-    ["with a wrong signature", (one) => (one[0] === "n" ? challenge(one, "i=4096") : bytes("v=AAAA")), "not prove"],
+    [
+      "with a wrong signature",
+      (one) => (one[0] === "n" ? challenge(one, "i=4096") : bytes("v=AAAA")),
+      "not prove",
+    ],
     ["without a signature", (one) => (one[0] === "n" ? challenge(one, "i=4096") : {}), "not prove"],
   ])("%s", async (_, reply, message) => {
     const { open, login } = stage();
@@ -132,8 +145,17 @@ describe("tokens", () => {
       return { status, body: JSON.stringify(body) };
     };
     const env = { ...fake.client, tokens: { postForm, readFile: async () => "" } };
-    const sasl = { mechanism: "oauthbearer", tokenEndpoint: "https://id.test", clientId: "a", clientSecret: "b" } as const;
-    for (const [waitMs, expected] of [[0, 1], [79_000, 1], [2_000, 2]] as const) {
+    const sasl = {
+      mechanism: "oauthbearer",
+      tokenEndpoint: "https://id.test",
+      clientId: "a",
+      clientSecret: "b",
+    } as const;
+    for (const [waitMs, expected] of [
+      [0, 1],
+      [79_000, 1],
+      [2_000, 2],
+    ] as const) {
       await world.runFor(waitMs);
       await open({ sasl }, env);
       expect(asked).toBe(expected);
@@ -141,7 +163,9 @@ describe("tokens", () => {
     login.reply = () => bytes('{"status":"invalid_token"}');
     await expect(open({ sasl }, env)).rejects.toThrow("the broker refused the token");
     status = 401;
-    await expect(open({ sasl }, env)).rejects.toThrow("HTTP status 401 (invalid_client); check the client id");
+    await expect(open({ sasl }, env)).rejects.toThrow(
+      "HTTP status 401 (invalid_client); check the client id",
+    );
   });
 });
 
@@ -193,7 +217,10 @@ describe("a throttle time", () => {
   it("holds back any request, for at most the request timeout", async () => {
     const { fake, world, open, nowMs } = stage();
     const connection = await open({ requestTimeoutMs: 5_000 });
-    for (const [throttleMs, waitMs] of [[2_000, 2_000], [2 ** 31 - 1, 5_000]] as const) {
+    for (const [throttleMs, waitMs] of [
+      [2_000, 2_000],
+      [2 ** 31 - 1, 5_000],
+    ] as const) {
       fake.fault = () => throttled(throttleMs);
       await world.run(metadata(connection));
       fake.fault = () => null;
@@ -215,7 +242,12 @@ describe("a throttle time", () => {
 it("an idle connection is replaced, and a used one is kept", async () => {
   const { fake, world, bootstrap } = stage();
   const admin = new AdminClient(fake.client, { bootstrap, maxIdleMs: 60_000 });
-  for (const [waitMs, connections] of [[0, 1], [59_000, 1], [59_000, 1], [61_000, 2]] as const) {
+  for (const [waitMs, connections] of [
+    [0, 1],
+    [59_000, 1],
+    [59_000, 1],
+    [61_000, 2],
+  ] as const) {
     await world.runFor(waitMs);
     await world.run(admin.describeCluster());
     expect(fake.count("ApiVersions")).toBe(connections);

@@ -55,8 +55,8 @@ export class TopicLookup {
 
   /**
    * Returns those of the given topics that exist, or all topics if null. Asks a second time for missing ones,
-   * since the first broker may not know a new topic yet. Rejects with ClientError, or with BrokerError if one of the
-   * `needed` topics is denied.
+   * since the first broker may not know a new topic yet. Rejects with ClientError, or with BrokerError if one
+   * of the `needed` topics is denied.
    */
   async shapes(
     names: readonly string[] | null,

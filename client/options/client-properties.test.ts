@@ -14,7 +14,10 @@ const pem = "-----BEGIN s3cret";
 
 describe("client properties", () => {
   it("without security set nothing but the servers and the client id", () => {
-    expect(read("bootstrap.servers=a:1\nclient.id=me\nacks=all")).toEqual({ bootstrap: "a:1", clientId: "me" });
+    expect(read("bootstrap.servers=a:1\nclient.id=me\nacks=all")).toEqual({
+      bootstrap: "a:1",
+      clientId: "me",
+    });
     expect(read("security.protocol=PLAINTEXT\nsasl.username=a")).toEqual({ ssl: false, sasl: null });
   });
 
@@ -53,7 +56,8 @@ describe("client properties", () => {
   });
 
   it("for OAuth, in both dialects", () => {
-    const start = "security.protocol=SASL_SSL\nsasl.mechanism=OAUTHBEARER\nsasl.oauthbearer.token.endpoint.url=";
+    const start =
+      "security.protocol=SASL_SSL\nsasl.mechanism=OAUTHBEARER\nsasl.oauthbearer.token.endpoint.url=";
     const java = `${start}https://id.example/token
       sasl.login.callback.handler.class=org.apache.kafka.common.security.oauthbearer.OAuthBearerLoginCallbackHandler
       ${jaas}.oauthbearer.OAuthBearerLoginModule required clientId="a" clientSecret="b" extension_pool="p";`;

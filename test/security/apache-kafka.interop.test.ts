@@ -25,7 +25,10 @@ const secure = (sasl: SaslOptions | null): ConnectionConfig => ({
 });
 const withToken = (subject: string, seconds: number): SaslOptions => ({
   mechanism: "oauthbearer",
-  oauthBearerProvider: async () => ({ value: await kafka.token(subject, seconds), extensions: { pool: "a" } }),
+  oauthBearerProvider: async () => ({
+    value: await kafka.token(subject, seconds),
+    extensions: { pool: "a" },
+  }),
 });
 const logins: [string, SaslOptions][] = [
   ["PLAIN", { mechanism: "plain", username: "alice", password: "alice-secret" }],
@@ -70,7 +73,10 @@ describe("a secured Apache Kafka", { ...skipWhen(java.missing), timeout: 60_000 
 
   it("writes and reads with a client certificate", async () => {
     const { certFile, keyFile } = await files.issue("client");
-    await roundTrip({ bootstrap: kafka.address.mutual, ssl: { caFile: files.caFile, certFile, keyFile } }, "tls");
+    await roundTrip(
+      { bootstrap: kafka.address.mutual, ssl: { caFile: files.caFile, certFile, keyFile } },
+      "tls",
+    );
   });
 
   it("gets its token from a token endpoint, once for all connections", async () => {
@@ -82,13 +88,20 @@ describe("a secured Apache Kafka", { ...skipWhen(java.missing), timeout: 60_000 
     }).listen(0, "127.0.0.1");
     await once(server, "listening");
     const tokenEndpoint = `http://127.0.0.1:${(server.address() as AddressInfo).port}/token`;
-    await roundTrip(secure({ mechanism: "oauthbearer", tokenEndpoint, clientId: "id", clientSecret: "s" }), "oauth");
+    await roundTrip(
+      secure({ mechanism: "oauthbearer", tokenEndpoint, clientId: "id", clientSecret: "s" }),
+      "oauth",
+    );
     expect(asked).toEqual([`Basic ${btoa("id:s")}`]);
   });
 
   it.concurrent.each(logins)("renews a login with %s without losing a connection", async (name, sasl) => {
     const events: ClientEvent["kind"][] = [];
-    const connection = { bootstrap: kafka.address.renewing, sasl, onEvent: (one: ClientEvent) => void events.push(one.kind) };
+    const connection = {
+      bootstrap: kafka.address.renewing,
+      sasl,
+      onEvent: (one: ClientEvent) => void events.push(one.kind),
+    };
     await using producer = new Producer(connection);
     await using consumer = new Consumer({ ...connection, maxWaitMs: 50 });
     await consumer.assign([{ topic: "orders", from: "latest" }]);
@@ -117,8 +130,16 @@ describe("a secured Apache Kafka", { ...skipWhen(java.missing), timeout: 60_000 
   });
 
   it.each<[string, () => ConnectionConfig | Promise<ConnectionConfig>, RegExp]>([
-    ["a wrong password", () => secure({ mechanism: "plain", username: "alice", password: "n0pe" }), /the password/],
-    ["an unknown user", () => secure({ mechanism: "scram-sha-512", username: "x", password: "n0pe" }), /user name/],
+    [
+      "a wrong password",
+      () => secure({ mechanism: "plain", username: "alice", password: "n0pe" }),
+      /the password/,
+    ],
+    [
+      "an unknown user",
+      () => secure({ mechanism: "scram-sha-512", username: "x", password: "n0pe" }),
+      /user name/,
+    ],
     ["an expired token", () => secure(withToken("service", -3_600)), /the token expired at/],
     ["no login", () => secure(null), /requires a login with .*OAUTHBEARER/],
     ["a login on an open port", () => ({ bootstrap: kafka.address.open, sasl: logins[0]![1] }), /no SASL/],
@@ -134,7 +155,8 @@ describe("a secured Apache Kafka", { ...skipWhen(java.missing), timeout: 60_000 
     ],
     [
       "a key of another certificate",
-      async () => mutual({ certFile: (await files.issue("a")).certFile, keyFile: (await files.issue("b")).keyFile }),
+      async () =>
+        mutual({ certFile: (await files.issue("a")).certFile, keyFile: (await files.issue("b")).keyFile }),
       /does not match the certificate/,
     ],
   ])("%s is an error at once", async (_, connection, message) => {
@@ -145,7 +167,9 @@ describe("a secured Apache Kafka", { ...skipWhen(java.missing), timeout: 60_000 
 
   it("a denial names principal, operation and resource", async () => {
     const alice = secure(logins[0]![1]);
-    await expect(send(alice, "hidden")).rejects.toThrow('User:alice is not allowed to DESCRIBE topic "hidden"');
+    await expect(send(alice, "hidden")).rejects.toThrow(
+      'User:alice is not allowed to DESCRIBE topic "hidden"',
+    );
     await using own = new Admin(secure(withToken("service", 600)));
     await expect(own.describeAcls()).rejects.toThrow(/User:service is not allowed to DESCRIBE the cluster$/);
     await expect(own.createTopics([{ name: "new" }])).rejects.toThrow('not allowed to CREATE topic "new"');

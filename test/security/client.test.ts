@@ -21,7 +21,10 @@ let foreignCa: string;
 beforeAll(async () => {
   // Without this, the many failures from one address would slow each other down.
   const settings = { "connection.failed.authentication.delay.ms": 0 };
-  [cluster, open] = await Promise.all([Cluster.start({ secure: true, settings }), Cluster.start({ brokers: 1 })]);
+  [cluster, open] = await Promise.all([
+    Cluster.start({ secure: true, settings }),
+    Cluster.start({ brokers: 1 }),
+  ]);
   foreignCa = (await createAuthority({ commonName: "Another CA" })).certificate;
   await cluster.createTopic(orders);
   await cluster.producer().send({ topic: orders, value: "first" });
@@ -32,7 +35,11 @@ afterAll(async () => {
   rmSync(stateFolder, { recursive: true });
 });
 
-async function readInGroup(connection: ConnectionConfig, groupProtocol: "classic" | "consumer", groupId = "g") {
+async function readInGroup(
+  connection: ConnectionConfig,
+  groupProtocol: "classic" | "consumer",
+  groupId = "g",
+) {
   await using consumer = new Consumer({ ...connection, groupId, groupProtocol, offsetReset: "earliest" });
   await consumer.subscribe(["orders"]);
   for await (const record of consumer) return record;
@@ -86,8 +93,18 @@ const login = (mechanism: "plain" | "scram-sha-256" | "scram-sha-512", username 
 describe("a refusal is an error at once", { concurrent: true, timeout: 30_000 }, () => {
   const refusals: [string, () => ConnectionConfig, string, RegExp][] = [
     ["a wrong password", () => login("scram-sha-512"), "AUTHENTICATION_FAILED", /as "admin".*the password/],
-    ["no login", () => ({ ...cluster.connection, sasl: null }), "AUTHENTICATION_FAILED", /requires a login with/],
-    ["a foreign certificate", () => ({ ...cluster.connection, ssl: { ca: foreignCa } }), "TLS_FAILED", /not trusted/],
+    [
+      "no login",
+      () => ({ ...cluster.connection, sasl: null }),
+      "AUTHENTICATION_FAILED",
+      /requires a login with/,
+    ],
+    [
+      "a foreign certificate",
+      () => ({ ...cluster.connection, ssl: { ca: foreignCa } }),
+      "TLS_FAILED",
+      /not trusted/,
+    ],
   ];
   describe.each(refusals)("%s", (_, connection, code, message) => {
     it.each(Object.entries(callers))("%s", async (name, call) => {
@@ -104,7 +121,11 @@ describe("a refusal is an error at once", { concurrent: true, timeout: 30_000 },
     ["an unknown user", () => login("scram-sha-256", "nobody"), /as "nobody" with SCRAM-SHA-256.*user name/],
     ["a wrong PLAIN password", () => login("plain"), /with PLAIN: the broker refused the login/],
     ["another mechanism", () => ({ ...cluster.connection, sasl: token }), /accepts only .*SCRAM-SHA-512/],
-    ["a login on an open port", () => ({ ...login("plain"), bootstrap: open.bootstrap, ssl: false }), /no SASL/],
+    [
+      "a login on an open port",
+      () => ({ ...login("plain"), bootstrap: open.bootstrap, ssl: false }),
+      /no SASL/,
+    ],
     ["plain text on a TLS port", () => ({ ...cluster.connection, ssl: false }), /this port requires TLS/],
     ["TLS on a plain port", () => ({ bootstrap: open.bootstrap, ssl: true }), /does not (use|speak) TLS/],
     [
@@ -128,7 +149,10 @@ it("the checks of a certificate can be turned off, one by one", async () => {
   const ssl = { ...(cluster.connection.ssl as object), servername: "other.example", verifyHostname: false };
   await callers.producer({ ...cluster.connection, ssl });
   await callers.producer({ ...cluster.connection, ssl: { ca: foreignCa, rejectUnauthorized: false } });
-  const chainOnly = callers.producer({ ...cluster.connection, ssl: { ca: foreignCa, verifyHostname: false } });
+  const chainOnly = callers.producer({
+    ...cluster.connection,
+    ssl: { ca: foreignCa, verifyHostname: false },
+  });
   await expect(chainOnly).rejects.toMatchObject({ code: "TLS_FAILED" });
 });
 
@@ -141,7 +165,10 @@ it("running clients fail when their user is deleted, and a producer recovers whe
   await cluster.createTopic("quiet");
   const producer = cluster.producer(connection);
   await producer.send({ topic: "quiet", value: "1" });
-  const [alone, member] = [cluster.consumer(connection), cluster.consumer({ ...connection, groupId: "l", offsetReset: "earliest" })];
+  const [alone, member] = [
+    cluster.consumer(connection),
+    cluster.consumer({ ...connection, groupId: "l", offsetReset: "earliest" }),
+  ];
   await alone.assign([{ topic: "quiet" }]);
   await member.subscribe(["quiet"]);
   const readers = [alone, member].map((consumer) => consumer[Symbol.asyncIterator]());
@@ -202,7 +229,12 @@ describe("a denial names principal, operation and resource", { timeout: 30_000 }
 
   it("and a pipeline that may not write its results does not commit past them", async () => {
     await cluster.createTopic("results");
-    const rights = ["READ topic:orders", "READ group:*", "WRITE transactional-id:*", "DESCRIBE topic:results"];
+    const rights = [
+      "READ topic:orders",
+      "READ group:*",
+      "WRITE transactional-id:*",
+      "DESCRIBE topic:results",
+    ];
     const { connection, denied } = await userWith(...rights);
     const running = pipeline({
       ...connection,
@@ -218,7 +250,11 @@ describe("a denial names principal, operation and resource", { timeout: 30_000 }
 
 it("inspecting or serializing a client shows no secret", async () => {
   const { password } = cluster.connection.sasl as { password: string };
-  const [producer, consumer, admin] = [cluster.producer(), cluster.consumer({ groupId: "i" }), cluster.admin()];
+  const [producer, consumer, admin] = [
+    cluster.producer(),
+    cluster.consumer({ groupId: "i" }),
+    cluster.admin(),
+  ];
   await producer.send({ topic: orders, value: "x" });
   await consumer.subscribe(["orders"]);
   await admin.listTopics();
