@@ -1,12 +1,13 @@
 // test: in virtual time: logins and their renewal, servers that misbehave, transient TLS and token failures,
 // throttling and idle connections.
-import { describe, expect, it } from "vitest";
+import { describe, expect, it, vi } from "vitest";
 import type { ClientEnv } from "../../base/ports/env.ts";
 import { TlsError } from "../../base/tls-error.ts";
 import { ErrorCode } from "../../proto/errors.ts";
 import { apis } from "../../proto/kafka/apis.ts";
 import { FakeCluster } from "../../test/fakes/fake-cluster.ts";
 import { AdminClient } from "../admin/admin.ts";
+import { ConsumerClient } from "../consumer/consumer.ts";
 import { type ConnectionConfig, readConnection } from "../options/connection-options.ts";
 import type { SaslOptions } from "../options/security-options.ts";
 import { ProducerClient } from "../producer/producer.ts";
@@ -139,7 +140,8 @@ describe("tokens", () => {
 
   it("of an endpoint are reused for most of their lifetime, unless the broker refuses them", async () => {
     const { fake, world, open, login } = stage();
-    let [asked, status] = [0, 200];
+    let asked = 0;
+    let status = 200;
     const postForm = async () => {
       const body = { access_token: `t${++asked}`, expires_in: 100, error: "invalid_client" };
       return { status, body: JSON.stringify(body) };
@@ -228,6 +230,19 @@ describe("a throttle time", () => {
       await world.run(metadata(connection));
       expect(Math.floor((nowMs() - startMs) / 100) * 100).toBe(waitMs);
     }
+  });
+
+  it("delays a consumer's fetches, and is not taken for a failure", async () => {
+    const { fake, world, bootstrap, nowMs } = stage();
+    await world.run(new ProducerClient(fake.client, { bootstrap }).send({ topic: "t", value: "x" }));
+    fake.fault = ({ api }) => (api === "Fetch" && fake.count("Fetch") <= 30 ? throttled(1_000) : null);
+    const warn = vi.spyOn(fake.client.log, "warn");
+    const consumer = new ConsumerClient(fake.client, { bootstrap });
+    await world.run(consumer.assign([{ topic: "t" }]));
+    const startMs = nowMs();
+    expect((await world.run(consumer[Symbol.asyncIterator]().next())).value).toMatchObject({ offset: 0 });
+    expect(Math.floor((nowMs() - startMs) / 1_000)).toBe(30);
+    expect(warn).not.toHaveBeenCalled();
   });
 
   it("does not count toward the timeout of requests that were already sent", async () => {

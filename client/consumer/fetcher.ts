@@ -248,8 +248,10 @@ export class RecordFetcher {
     for (const { reader, version } of plan.fetches) {
       if (!reader.endFetch(version)) continue;
       const answer = answers?.of(reader.topic, reader.partition) ?? "missing";
-      if (answer === "missing") this.#backOff(reader);
-      else if (answer === "unchanged") {
+      if (answer === "missing") {
+        // A throttled response is empty, and the connection already delays the next fetch.
+        if (response.throttleTimeMs <= 0) this.#backOff(reader);
+      } else if (answer === "unchanged") {
         // The session has sent the partition's end to an earlier reader. Only a full request repeats it.
         if (reader.highWatermark < 0) plan.session.failed();
         reader.fetched(null, isEmptyAnswer);

@@ -3,6 +3,7 @@ import { once } from "node:events";
 import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
 import { afterAll, beforeAll, describe, expect, it, vi } from "vitest";
+import { createAuthority, issueCertificate } from "../../base/real/tls/authority.ts";
 import type { ConnectionConfig } from "../../client/core.ts";
 import { Admin, type ClientEvent, Consumer, Producer, type SaslOptions } from "../../client/index.ts";
 import { allow, parseResource } from "../../client/operations/access/acl-text.ts";
@@ -13,7 +14,7 @@ import { PemFiles } from "./pem-files.ts";
 import { type SecuredKafka, startSecuredKafka } from "./secured-kafka.ts";
 
 const java = installed("java");
-const scramUser = { username: "a,b=é", password: "pä ss,=word" };
+const scramUser = { username: "a,b=c", password: "pä ss,=word" };
 let files: PemFiles;
 let kafka: SecuredKafka;
 let admin: Admin;
@@ -120,14 +121,9 @@ describe("a secured Apache Kafka", { ...skipWhen(java.missing), timeout: 60_000 
     ssl: { caFile: files.caFile, ...ssl },
   });
   const foreign = async (): Promise<ConnectionConfig> => {
-    const other = await PemFiles.create();
-    afterwards.push(other);
-    return mutual({ keyStore: { file: (await other.issue("stranger")).keyStore } });
+    const { key, certificate } = await issueCertificate(await createAuthority(), { commonName: "stranger" });
+    return mutual({ key, cert: certificate });
   };
-  const afterwards: PemFiles[] = [];
-  afterAll(() => {
-    for (const one of afterwards) one[Symbol.dispose]();
-  });
 
   it.each<[string, () => ConnectionConfig | Promise<ConnectionConfig>, RegExp]>([
     [

@@ -165,10 +165,8 @@ it("running clients fail when their user is deleted, and a producer recovers whe
   await cluster.createTopic("quiet");
   const producer = cluster.producer(connection);
   await producer.send({ topic: "quiet", value: "1" });
-  const [alone, member] = [
-    cluster.consumer(connection),
-    cluster.consumer({ ...connection, groupId: "l", offsetReset: "earliest" }),
-  ];
+  const alone = cluster.consumer(connection);
+  const member = cluster.consumer({ ...connection, groupId: "l", offsetReset: "earliest" });
   await alone.assign([{ topic: "quiet" }]);
   await member.subscribe(["quiet"]);
   const readers = [alone, member].map((consumer) => consumer[Symbol.asyncIterator]());
@@ -250,11 +248,9 @@ describe("a denial names principal, operation and resource", { timeout: 30_000 }
 
 it("inspecting or serializing a client shows no secret", async () => {
   const { password } = cluster.connection.sasl as { password: string };
-  const [producer, consumer, admin] = [
-    cluster.producer(),
-    cluster.consumer({ groupId: "i" }),
-    cluster.admin(),
-  ];
+  const producer = cluster.producer();
+  const consumer = cluster.consumer({ groupId: "i" });
+  const admin = cluster.admin();
   await producer.send({ topic: orders, value: "x" });
   await consumer.subscribe(["orders"]);
   await admin.listTopics();
