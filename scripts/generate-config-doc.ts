@@ -6,6 +6,7 @@ import { bootstrapUserSettings } from "../services/config/bootstrap-user-setting
 import { brokerSettings } from "../services/config/broker-settings.ts";
 import { dynamicNames } from "../services/config/dynamic-settings.ts";
 import { groupSettings } from "../services/config/group-settings.ts";
+import { httpSettings } from "../services/config/http-settings.ts";
 import { loginSettings } from "../services/config/login-settings.ts";
 import { quotaSettings } from "../services/config/quota-settings.ts";
 import type { ConfigDefinition } from "../services/config/setting-types.ts";
@@ -137,6 +138,9 @@ export function configDoc(): string {
     "## TLS\n",
     "See [TLS](../operate/security/tls.md). `listener.name.<listener>.` may precede the names with `ssl.`.\n",
     `${settingsTable(tlsSettings)}\n`,
+    "## HTTP security\n",
+    "See [HTTP ports](../operate/security/http.md).\n",
+    `${settingsTable(httpSettings)}\n`,
     "## ACLs and the audit log\n",
     `${settingsTable(authorizerSettings)}\n`,
     "## The first user\n",
