@@ -23,7 +23,8 @@ function write(name: string, content: string): string {
 }
 
 beforeAll(async () => {
-  cluster = await Cluster.start({ secure: true, brokers: 1 });
+  const settings = { "connection.failed.authentication.delay.ms": 0 };
+  cluster = await Cluster.start({ secure: true, brokers: 1, settings });
   ({ password } = cluster.connection.sasl as { password: string });
   const { ca } = cluster.connection.ssl as { ca: string };
   tls = ["--bootstrap", cluster.bootstrap, "--tls-ca", write("ca.pem", ca)];

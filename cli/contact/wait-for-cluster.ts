@@ -61,7 +61,7 @@ export async function waitForBootstrap(
 
 /** For a command that waits for its cluster by itself. Rejects only if the login or TLS is refused. */
 export async function checkLogin(env: ClientEnv, config: ConnectionConfig): Promise<void> {
-  const refusal = (await failuresAt(env, config, answerMs))?.map(({ error }) => error).find(isRefusal);
+  const refusal = (await failuresAt(env, config, defaultWaitMs))?.map(({ error }) => error).find(isRefusal);
   if (refusal !== undefined) throw refusalFailure(refusal, config);
 }
 

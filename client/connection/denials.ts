@@ -118,7 +118,8 @@ export function denialText(who: string, api: string, code: number, name: string 
     kind.operations[one]!.includes(api as ApiName),
   );
   const unnamed = kind.noun === "cluster" ? "the cluster" : `one of the ${kind.noun}s involved`;
-  return `${refused} ${operation ?? "use"} ${name === null ? unnamed : `${kind.noun} ${JSON.stringify(name)}`}`;
+  const resource = name === null ? unnamed : `${kind.noun} ${JSON.stringify(name)}`;
+  return `${refused} ${operation ?? "use"} ${resource}`;
 }
 
 /** Ottla's brokers word a denial themselves, and they know the principal that a certificate maps to. */

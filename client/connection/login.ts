@@ -112,7 +112,7 @@ class Login {
   async #scram(sasl: PasswordLogin): Promise<void> {
     const { hashes, random } = this.#env;
     const keys = new scram.ScramKeys(hashes, this.#mechanism as ScramMechanism);
-    const advice = `check the user name and the password, and that the user has a ${this.#mechanism} password`;
+    const advice = `check the user name and the password, and that one is set for ${this.#mechanism}`;
     const nonce = scram.scramNonce(random);
     const first = scram.formatClientFirst(sasl.username, nonce);
     const serverFirst = await this.#exchange(first.message, advice, null);

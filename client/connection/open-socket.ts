@@ -84,7 +84,8 @@ export function tlsFailure(address: Address, problem: Error | string): ClientErr
 /** For a connection that ended with `error` before the broker had sent anything. */
 export function closedEarlyError(address: Address, settings: SocketSettings, error: Error): ClientError {
   if (error.cause instanceof TlsError) return tlsFailure(address, error.cause);
-  const text = `connect to ${addressText(address)}: the connection closed before the broker sent its versions`;
+  const where = addressText(address);
+  const text = `connect to ${where}: the connection closed before the broker sent its versions`;
   const hint = settings.ssl
     ? "it may require a client certificate that it trusts"
     : "the port may require TLS";

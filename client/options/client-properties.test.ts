@@ -59,7 +59,8 @@ describe("client properties", () => {
     const start =
       "security.protocol=SASL_SSL\nsasl.mechanism=OAUTHBEARER\nsasl.oauthbearer.token.endpoint.url=";
     const java = `${start}https://id.example/token
-      sasl.login.callback.handler.class=org.apache.kafka.common.security.oauthbearer.OAuthBearerLoginCallbackHandler
+      sasl.login.callback.handler.class=\\
+        org.apache.kafka.common.security.oauthbearer.OAuthBearerLoginCallbackHandler
       ${jaas}.oauthbearer.OAuthBearerLoginModule required clientId="a" clientSecret="b" extension_pool="p";`;
     const native = `${start}https://id.example/token
       sasl.oauthbearer.method=oidc

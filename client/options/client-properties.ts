@@ -49,10 +49,11 @@ type Read = (...names: PropertyName[]) => string | undefined;
 
 const known: readonly string[] = ["security.protocol", ...tlsProperties, ...loginProperties];
 /** They tune Java or librdkafka, or state what is detected anyway. Ignoring them weakens nothing. */
-const harmless = new RegExp(
-  "^(ssl\\.((key|trust)store\\.type|protocol|(key|trust)manager\\.algorithm|secure\\.random\\.implementation)|" +
-    "sasl\\.(kerberos\\..*|login\\.(refresh|retry|connect|read)\\..*|oauthbearer\\.(method|header\\.urlencode)))$",
-);
+const harmless = [
+  /^ssl\.((key|trust)store\.type|protocol|(key|trust)manager\.algorithm|secure\.random\.implementation)$/,
+  /^sasl\.(kerberos|login\.(refresh|retry|connect|read))\./,
+  /^sasl\.oauthbearer\.(method|header\.urlencode)$/,
+];
 const protocols = ["PLAINTEXT", "SSL", "SASL_PLAINTEXT", "SASL_SSL"];
 
 /** Whether the property is about TLS or logins, so that `connectionFromProperties` uses or refuses it. */
@@ -74,7 +75,9 @@ export function connectionFromProperties(
     clientId: properties.get("client.id") || undefined,
   });
   const read: Read = (...names) => names.map((name) => properties.get(name)).find((value) => value);
-  const used = [...properties.keys()].filter((name) => isSecurityProperty(name) && !harmless.test(name));
+  const used = [...properties.keys()].filter(
+    (name) => isSecurityProperty(name) && !harmless.some((one) => one.test(name)),
+  );
   for (const name of used) {
     if (known.includes(name) || properties.get(name) === "") continue;
     const near = nearestName(name, known);
@@ -122,8 +125,8 @@ function sslOf(read: Read, hostCheck: string | undefined, resolvePath: (path: st
   const key = read("ssl.keystore.key", "ssl.key.pem", "ssl.key.location");
   if ((cert === undefined) !== (key === undefined)) {
     throw invalid(
-      "a client certificate and its key belong together: set ssl.certificate.location and ssl.key.location, " +
-        "or ssl.keystore.certificate.chain and ssl.keystore.key",
+      "a client certificate and its key belong together: set ssl.certificate.location and " +
+        "ssl.key.location, or ssl.keystore.certificate.chain and ssl.keystore.key",
     );
   }
   return withoutUndefined({

@@ -204,7 +204,7 @@ const named: readonly Part[] = [
   {
     name: "security",
     about: "secured clusters of real processes: TLS, logins, ACLs, quotas, and securing a cluster under load",
-    files: ["test/security/**/*.process.test.ts"],
+    files: ["test/security/**/*.process.test.ts", "test/security/client.test.ts"],
     needs: [],
     covers: ["services/security/", "proto/security/", "base/real/tls/", "test/security/"],
     seconds: 200,

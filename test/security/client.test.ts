@@ -107,7 +107,7 @@ describe("a refusal is an error at once", { concurrent: true, timeout: 30_000 },
     ],
   ];
   describe.each(refusals)("%s", (_, connection, code, message) => {
-    it.each(Object.entries(callers))("%s", async (name, call) => {
+    it.each(Object.entries(callers))("fails %s", async (name, call) => {
       const error = await failureOf(call(connection()));
       expect(error).toMatchObject({ retriable: false, message: expect.stringMatching(message) });
       expect(name === "transaction" ? error.cause : error).toMatchObject({ code });

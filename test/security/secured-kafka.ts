@@ -34,20 +34,23 @@ export async function startSecuredKafka(classPath: string, files: PemFiles): Pro
   const keys = [{ ...(await exportJWK(publicKey)), kid: "one", alg: "RS256", use: "sig" }];
   const jwks = pathToFileURL(files.write("jwks.json", JSON.stringify({ keys }))).href;
   const logins = ["secure", "renewing"].flatMap((name) => [
-    `listener.name.${name}.plain.sasl.jaas.config=${security}.plain.PlainLoginModule required user_alice="alice-secret";`,
+    `listener.name.${name}.plain.sasl.jaas.config=` +
+      `${security}.plain.PlainLoginModule required user_alice="alice-secret";`,
     `listener.name.${name}.scram-sha-256.sasl.jaas.config=${security}.scram.ScramLoginModule required;`,
     `listener.name.${name}.scram-sha-512.sasl.jaas.config=${security}.scram.ScramLoginModule required;`,
-    `listener.name.${name}.oauthbearer.sasl.jaas.config=${security}.oauthbearer.OAuthBearerLoginModule required;`,
+    `listener.name.${name}.oauthbearer.sasl.jaas.config=` +
+      `${security}.oauthbearer.OAuthBearerLoginModule required;`,
     `listener.name.${name}.oauthbearer.sasl.server.callback.handler.class=` +
       `${security}.oauthbearer.OAuthBearerValidatorCallbackHandler`,
   ]);
   const mechanisms = ["PLAIN", "SCRAM-SHA-256", "SCRAM-SHA-512", "OAUTHBEARER"];
+  const protocolMap = names.map((name) => `${name.toUpperCase()}:${listenerProtocols[name]}`);
   const settings = [
     "process.roles=broker,controller",
     "node.id=1",
     `controller.quorum.voters=1@${address.controller}`,
     `listeners=${names.map((name) => `${name.toUpperCase()}://${address[name]}`)}`,
-    `listener.security.protocol.map=${names.map((name) => `${name.toUpperCase()}:${listenerProtocols[name]}`)}`,
+    `listener.security.protocol.map=${protocolMap}`,
     "controller.listener.names=CONTROLLER",
     "inter.broker.listener.name=OPEN",
     `log.dirs=${join(files.folder, "log")}`,
