@@ -32,9 +32,10 @@ export async function readAcls(admin: Admin, filter: AclFilter = {}): Promise<Ac
 
 export const repeated = (value: string, before: string[] = []): string[] => [...before, value];
 
-export const rolesHelp = `\nRoles (an option may be repeated, and a name that ends in * is a prefix):\n${roleHelp
-  .map(({ usage, about }) => `  ${usage}\n      ${about}`)
-  .join("\n")}`;
+export const rolesHelp = [
+  "\nRoles (options may be repeated; a name that ends in * is a prefix):",
+  ...roleHelp.map(({ usage, about }) => `  ${usage}\n      ${about}`),
+].join("\n");
 
 export function aclsOfRoles(principal: string, texts: readonly string[]): AclFile {
   const roles = texts.map((text) => ({ principal, role: parseRole(text) }));
@@ -89,7 +90,7 @@ export function aclsAfter(existing: readonly Acl[], { missing, extra }: AclPlan)
 export function checkNoLockOut(existing: readonly Acl[], plan: AclPlan): void {
   if (!hasAdministrator(existing) || hasAdministrator(aclsAfter(existing, plan))) return;
   throw new ClusterFailure(
-    "after this change only super users could change users and ACLs; nothing was changed, add --force to do it",
+    "this would leave only super users able to change users and ACLs; add --force to do it anyway",
   );
 }
 

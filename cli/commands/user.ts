@@ -215,7 +215,7 @@ async function remove(text: string, options: DeleteOptions): Promise<void> {
   const { sasl } = connectionOf(options);
   const isOwn = sasl !== undefined && sasl !== null && "username" in sasl && sasl.username === name;
   if (isOwn && !options.force) {
-    throw new UsageError(`this command logs in as ${name}; add --force to delete that user nevertheless`);
+    throw new UsageError(`this command logs in as ${name}; add --force to delete that user anyway`);
   }
   await withAdmin(options, async (admin) => {
     if ((await mechanismsOf(admin, name)).length === 0) throw noSuchUser(name, options);

@@ -124,7 +124,8 @@ function certificateFindings(report: SecurityReport, expiryDays: number): Securi
   return report.certificates.flatMap(({ brokerId, listener, host, isForHost, names, expiresMs }) => {
     const subject = `broker ${brokerId}: the certificate of listener ${listener}`;
     const leftMs = expiresMs - report.nowMs;
-    const expiry = `${leftMs < 0 ? "expired" : "expires"} on ${new Date(expiresMs).toISOString().slice(0, 10)}`;
+    const day = new Date(expiresMs).toISOString().slice(0, 10);
+    const expiry = `${leftMs < 0 ? "expired" : "expires"} on ${day}`;
     return [
       ...(leftMs < expiryDays * dayMs ? [problem(`${subject} or one of its issuers ${expiry}`)] : []),
       ...(isForHost ? [] : [problem(`${subject} is for ${names}, but the broker advertises ${host}`)]),

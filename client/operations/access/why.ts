@@ -58,7 +58,7 @@ export function explainAccess(
     notes.push("the authorizer is in audit mode, so it only records the denial");
   }
   if (!found.isAllowed && (settings.superUsers === null || settings.allowIfNoAcl === null)) {
-    notes.push("super.users or allow.everyone.if.no.acl.found is hidden, and could allow it nevertheless");
+    notes.push("super.users or allow.everyone.if.no.acl.found is hidden, and might allow it");
   }
   return {
     isAllowed: found.isAllowed,
