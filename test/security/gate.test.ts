@@ -51,6 +51,9 @@ const setMode = (value: string) =>
     resources: [{ resourceType: 4, resourceName: "", configs: [{ name: "ottla.authorizer.mode", value }] }],
   });
 
+const changes = (): string[] =>
+  stage.events.flatMap((event) => (event.kind === "change" ? [event.what] : []));
+
 describe("hidden resources", () => {
   test("a hidden topic and a missing one get the same answers", async () => {
     const answers = async (name: string): Promise<string> =>
@@ -423,4 +426,34 @@ test("changes are recorded with their author, and without secrets, failures or d
     "changed the quota of default user: producer_byte_rate=9",
     "changed settings of all brokers: ottla.authorizer.mode=audit",
   ]);
+});
+
+test("the audit log says when the mode is reset, whatever value the request carries", async () => {
+  stage = await GateStage.start("ottla.authorizer.mode=audit");
+  const allBrokers = { resourceType: 4, resourceName: "" };
+  const configs = [{ name: "ottla.authorizer.mode", configOperation: 1, value: "enforce" }];
+  await setMode("enforce");
+  await stage.call("IncrementalAlterConfigs", { resources: [{ ...allBrokers, configs }] });
+  await setMode("enforce");
+  // The resource of an unknown type is refused, so its setting must not be recorded.
+  await stage.call("AlterConfigs", {
+    resources: [allBrokers, { resourceType: 8, resourceName: "", configs }],
+  });
+  expect(changes().slice(-3)).toEqual([
+    "changed settings of all brokers: ottla.authorizer.mode (reset)",
+    "changed settings of all brokers: ottla.authorizer.mode=enforce",
+    "reset all settings of all brokers",
+  ]);
+});
+
+test("deleted records are in the audit log even if the request does not wait for the replicas", async () => {
+  await stage.call("Produce", produce("t"));
+  const replica = stage.node.brokerServer!.replicas.partition(stage.topicId("t"), 0)!;
+  vi.spyOn(replica, "lowWatermark").mockReturnValue(0);
+  const topics = [{ name: "t", partitions: [{ offset: -1 }] }];
+  expect(errorsIn(await stage.call("DeleteRecords", { topics, timeoutMs: 0 }))).toEqual([
+    "REQUEST_TIMED_OUT",
+  ]);
+  expect(errorsIn(await stage.call("Fetch", fetchOf("t")))).toEqual(["OFFSET_OUT_OF_RANGE"]);
+  expect(changes().at(-1)).toBe("deleted records of topic t");
 });

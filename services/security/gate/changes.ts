@@ -6,11 +6,14 @@ import type { RequestOf, ResponseOf, ServedApiName } from "../../../proto/kafka/
 import { type AclFields, aclFromFields, type EntityPart } from "../../../proto/security/admin-codes.ts";
 import { modeSetting } from "../../config/authorizer-settings.ts";
 import type { Audit } from "../audit-event.ts";
-import { configResources } from "./cluster-rules.ts";
+import { type ConfigResource, configResources } from "./cluster-rules.ts";
 import { hostOf } from "./request-rights.ts";
 
 type Operation = (request: unknown, context: RequestContext) => Promise<unknown>;
 type Result = { readonly errorCode: number };
+
+/** Kafka's AlterConfigOp.DELETE, which ignores the value. */
+const deleteOperation = 1;
 
 const isDone = ({ errorCode }: Result): boolean => errorCode === ErrorCode.NONE;
 
@@ -41,15 +44,33 @@ const changesBy: {
         return `changed the quota of ${entityText(entity)}: ${limits.join(", ")}`;
       });
   },
-  AlterConfigs: configChanges,
-  IncrementalAlterConfigs: configChanges,
+  // This API also resets the settings that it does not name.
+  AlterConfigs: (request, response) =>
+    alteredResources(request.resources, response).map((resource) => {
+      const kept =
+        resource.configs.length > 0 ? `, and set ${resource.configs.map(settingText).join(", ")}` : "";
+      return `reset all settings of ${resourceText(resource)}${kept}`;
+    }),
+  IncrementalAlterConfigs: (request, response) =>
+    alteredResources(request.resources, response).map((resource) => {
+      const edits = resource.configs.map((edit) =>
+        edit.configOperation === deleteOperation ? `${edit.name} (reset)` : settingText(edit),
+      );
+      return `changed settings of ${resourceText(resource)}: ${edits.join(", ")}`;
+    }),
 
   CreateTopics: (_, { topics }) => topics.filter(isDone).map(({ name }) => `created topic ${name}`),
   DeleteTopics: (_, { responses }) =>
     responses.filter(isDone).map(({ name, topicId }) => `deleted topic ${name ?? topicId}`),
   CreatePartitions: (_, { results }) =>
     results.filter(isDone).map(({ name }) => `added partitions to topic ${name}`),
-  DeleteRecords: (_, { topics }) => ofTopics("deleted records of", topics),
+  // A partition times out after its leader has deleted the records, while it waits for the other replicas.
+  DeleteRecords: (_, { topics }) =>
+    ofTopics(
+      "deleted records of",
+      topics,
+      (one) => isDone(one) || one.errorCode === ErrorCode.REQUEST_TIMED_OUT,
+    ),
   DeleteGroups: (_, { results }) => results.filter(isDone).map(({ groupId }) => `deleted group ${groupId}`),
   OffsetDelete: ({ groupId }, { topics }) => ofTopics(`deleted offsets of group ${groupId} in`, topics),
   WriteTxnMarkers: (_, { markers }) =>
@@ -99,9 +120,10 @@ export function recordingChanges(api: ServedApiName, handle: Operation, audit: A
 function ofTopics(
   what: string,
   topics: readonly { readonly name: string; readonly partitions: readonly Result[] }[],
+  isChanged = isDone,
 ): string[] {
   return topics
-    .filter(({ partitions }) => partitions.some(isDone))
+    .filter(({ partitions }) => partitions.some(isChanged))
     .map(({ name }) => `${what} topic ${name}`);
 }
 
@@ -121,21 +143,20 @@ function entityText(parts: readonly EntityPart[]): string {
     .join(" and ");
 }
 
-function configChanges(
-  request: RequestOf<"AlterConfigs">,
+function alteredResources<Resource extends ConfigResource>(
+  resources: readonly Resource[],
   { responses }: ResponseOf<"AlterConfigs">,
-): string[] {
-  const nameOf = ({ resourceType, resourceName }: { resourceType: number; resourceName: string }): string => {
-    if (resourceType === configResources.topic) return `topic ${resourceName}`;
-    return resourceName === "" ? "all brokers" : `broker ${resourceName}`;
-  };
-  const done = new Set(responses.filter(isDone).map(nameOf));
-  return request.resources
-    .filter((resource) => done.has(nameOf(resource)))
-    .map((resource) => {
-      const names = resource.configs.map(({ name, value }) =>
-        name === modeSetting && value !== null ? `${name}=${value}` : name,
-      );
-      return `changed settings of ${nameOf(resource)}: ${names.join(", ")}`;
-    });
+): Resource[] {
+  const done = new Set(responses.filter(isDone).map(resourceText));
+  return resources.filter((resource) => done.has(resourceText(resource)));
+}
+
+function resourceText({ resourceType, resourceName }: ConfigResource): string {
+  if (resourceType === configResources.topic) return `topic ${resourceName}`;
+  if (resourceType !== configResources.broker) return `resource ${resourceName} of type ${resourceType}`;
+  return resourceName === "" ? "all brokers" : `broker ${resourceName}`;
+}
+
+function settingText({ name, value }: { readonly name: string; readonly value: string | null }): string {
+  return name === modeSetting ? `${name}=${value}` : name;
 }

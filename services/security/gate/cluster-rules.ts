@@ -11,7 +11,7 @@ import { type CallOf, clusterDenial, onCluster, type Rules, serveAllowed } from 
 /** The numbers of Kafka's ConfigResource.Type. All others belong to the cluster. */
 export const configResources = { topic: 2, broker: 4, group: 32 } as const;
 
-interface ConfigResource {
+export interface ConfigResource {
   readonly resourceType: number;
   readonly resourceName: string;
 }
