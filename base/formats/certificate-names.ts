@@ -31,6 +31,8 @@ const stringEncodings: Readonly<Record<number, string>> = {
 };
 
 const versionTag = 0xa0;
+/** Far more than any real one has. Decoding takes quadratic time, and anyone can send a certificate. */
+const oidBytesMax = 256;
 
 /** Throws when `der` is not a certificate in DER. */
 export function certificateNames(der: Uint8Array): { subject: string; issuer: string } {
@@ -62,11 +64,13 @@ function attributeText(attribute: Element): string {
   const escaped = text
     .replace(/[,+"\\<>;=#]/g, "\\$&")
     .replaceAll("\0", "\\00")
-    .replace(/^[ \r]+|[ \r]+$/g, (blanks) => blanks.replace(/[ \r]/g, "\\$&"));
+    // Without the lookbehind, a long run of blanks inside the text would take quadratic time.
+    .replace(/^[ \r]+|(?<![ \r])[ \r]+$/g, (blanks) => blanks.replace(/[ \r]/g, "\\$&"));
   return `${keyword}=${escaped}`;
 }
 
 function oidText(content: Uint8Array): string {
+  if (content.length > oidBytesMax) throw malformed();
   const arcs: bigint[] = [];
   let arc = 0n;
   for (const byte of content) {

@@ -26,10 +26,32 @@ function mapped(rules: string, subject: string): string | { error: string } {
   }
 }
 
+function element(tag: number, ...parts: Uint8Array[]): Buffer {
+  const content = Buffer.concat(parts);
+  const head = Buffer.of(tag, 0x83, 0, 0, 0);
+  head.writeUIntBE(content.length, 2, 3);
+  return Buffer.concat([head, content]);
+}
+
+/** Reads a certificate that has nothing but a subject with one attribute. */
+function subjectWith(oid: Uint8Array, text: string): string {
+  const attribute = element(0x30, element(6, oid), element(12, Buffer.from(text)));
+  const empty = element(0x30);
+  const signed = element(0x30, empty, empty, empty, empty, element(0x30, element(0x31, attribute)));
+  return certificateNames(element(0x30, signed)).subject;
+}
+
 describe("subjects", () => {
   it.each(subjectCases)("$name", ({ checks }) => {
     for (const { certificate, expected } of checks)
       expect(`User:${certificateNames(Buffer.from(certificate, "base64")).subject}`).toBe(expected);
+  });
+
+  it("are read in linear time, since an untrusted client chooses them", () => {
+    const commonName = Uint8Array.of(0x55, 4, 3);
+    const text = `a${" ".repeat(500_000)}a`;
+    expect(subjectWith(commonName, `  ${text}  `) === `CN=\\ \\ ${text}\\ \\ `).toBe(true);
+    expect(() => subjectWith(Buffer.alloc(90_000, 0xff), "a")).toThrow("not valid DER");
   });
 
   it("are never read from a truncated certificate", () => {

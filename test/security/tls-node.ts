@@ -12,6 +12,7 @@ export class TlsNode implements AsyncDisposable {
   readonly ca: KeyPair;
   readonly secure: string;
   readonly plain: string;
+  readonly peer: string;
   readonly command: ReturnType<typeof runCommand>;
 
   static async launch(settings: Readonly<Record<string, string>> = {}): Promise<TlsNode> {
@@ -29,10 +30,11 @@ export class TlsNode implements AsyncDisposable {
     this.ca = ca;
     this.secure = `127.0.0.1:${ports[0]}`;
     this.plain = `127.0.0.1:${ports[1]}`;
+    this.peer = `127.0.0.1:${ports[2]}`;
     const all = {
       "node.id": "1",
       "log.dirs": join(this.#folder.path, "data"),
-      listeners: `SSL://${this.secure},PLAINTEXT://${this.plain},CONTROLLER://127.0.0.1:${ports[2]}`,
+      listeners: `SSL://${this.secure},PLAINTEXT://${this.plain},CONTROLLER://${this.peer}`,
       "controller.listener.names": "CONTROLLER",
       "listener.security.protocol.map": "CONTROLLER:SSL",
       "ssl.keystore.location": this.file("broker.pem", own.key + own.certificate),
