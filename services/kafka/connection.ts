@@ -191,6 +191,14 @@ export class KafkaConnection {
       this.#closeAfterBadFrame(error, startsLikeTls(chunk));
       return;
     }
+    // The limits in bytes do not bound the memory of tiny frames, each of which takes an object.
+    if (loginFrameBytesMax !== null && frames.length > limits.requestsInFlightPerConnectionMax) {
+      this.#closeAfterBadFrame(
+        new ProtocolError(`${frames.length} requests arrived before the login`),
+        false,
+      );
+      return;
+    }
     for (const frame of frames) this.#accept(frame);
     this.#splitter.release();
     this.#startWaiting();

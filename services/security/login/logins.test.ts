@@ -359,6 +359,17 @@ describe("a connection that has not logged in", () => {
     expect(await (await connect()).plain("alice", "alice-secret")).toMatchObject(accepted);
   });
 
+  it("is closed at once for a flood of tiny frames, which take far more memory than bytes", async () => {
+    const { connect, world, logs } = await loginStage({
+      "connection.failed.authentication.delay.ms": 2_000,
+    });
+    const { wire } = await connect();
+    wire.send(Buffer.alloc(60_000));
+    await world.runFor(500);
+    expect(wire.isClosed).toBe(true);
+    expect(logs()).toContain("requests arrived before the login");
+  });
+
   it("waits longer for each refusal to its address, while right passwords pass at once", async () => {
     const { connect, env, world } = await loginStage(bob);
     const tenthsOf = async (password: string, host = "client"): Promise<number> => {
