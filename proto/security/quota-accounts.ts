@@ -20,6 +20,9 @@ export interface AppliedQuota {
   readonly account: string;
 }
 
+/** A client id can have 32 KiB. Under a default quota, ids that agree this far share an account. */
+const countedIdLengthMax = 256;
+
 /** Returns the most specific quota that sets `key`, or null if the client is not limited. */
 export function findQuota(quotas: Quotas, key: QuotaKey, client: QuotaClient): AppliedQuota | null {
   if (quotas.size === 0) return null;
@@ -39,7 +42,11 @@ export function findQuota(quotas: Quotas, key: QuotaKey, client: QuotaClient): A
     const limit = quotas.get(quotaEntityKey(level))?.limits[key];
     if (limit === undefined) continue;
     // A default gives each user or client id an account of its own.
-    const counted = { ...("user" in level ? { user } : {}), ...("clientId" in level ? { clientId } : {}) };
+    const countedId = level.clientId ?? clientId.slice(0, countedIdLengthMax);
+    const counted = {
+      ...("user" in level ? { user } : {}),
+      ...("clientId" in level ? { clientId: countedId } : {}),
+    };
     return { limit, account: quotaEntityKey(counted) };
   }
   return null;

@@ -118,6 +118,12 @@ describe("a broker's quotas", () => {
     expect(delays).toEqual([0, 500, 1000]);
   });
 
+  it("have accounts of bounded size, however long the client id is", () => {
+    const quotas = quotasOf("producer_byte_rate", [{ clientId: null, limit: 1000 }]);
+    const client = { principal: "User:a", clientId: "\x01".repeat(32_000) };
+    expect(findQuota(quotas, "producer_byte_rate", client)!.account.length).toBeLessThan(2_000);
+  });
+
   it("keep a debt while a client invents ids, and forget idle accounts", () => {
     const accounts = new QuotaAccounts(() => new SampledRate(windows));
     accounts.of("debtor", 0).add(20_000, 0);
