@@ -8,6 +8,7 @@ import { nearestName } from "../../base/nearest-name.ts";
 import { uuidFromBytes, uuidToBytes } from "../../base/uuid.ts";
 import { withoutEffectHere } from "./kafka-settings.ts";
 import { parseHostPort, parseListeners, parseVoters } from "./listeners.ts";
+import { restrictionLike } from "./restrictions.ts";
 import {
   environmentName,
   isRead,
@@ -38,7 +39,7 @@ export interface ContainerFacts {
 type TextOf = (name: string) => string | null;
 
 interface ContainerSettings {
-  /** KAFKA_ variables that are all settings. */
+  /** KAFKA_ variables that are settings, or misspelt restrictions. */
   readonly environment: Readonly<Record<string, string>>;
   /** Decisions made here, to be logged once. */
   readonly notes: readonly string[];
@@ -99,6 +100,8 @@ function settingsIn(environment: ContainerFacts["environment"]) {
     if (value === undefined) continue;
     // Bitnami's image has KAFKA_CFG_ before the name.
     const name = settingName(variable.replace(/^KAFKA_CFG_/, "KAFKA_"));
+    // A misspelt restriction is passed on, so that it can stop the start.
+    if (!isRead(name) && restrictionLike(name) !== null) given.set(name, value);
     if (isRead(name)) given.set(name, value);
     else if (variable === "KAFKA_OPTS" && jaasFileIn(value) !== null)
       given.set("ottla.sasl.jaas.file", jaasFileIn(value)!);

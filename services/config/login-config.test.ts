@@ -3,6 +3,7 @@ import { inspect } from "node:util";
 import { describe, expect, it } from "vitest";
 import { containerEnvironment } from "./container-environment.ts";
 import { type NodeConfig, resolveConfig } from "./node-config.ts";
+import { environmentName } from "./values.ts";
 
 const kafka = "org.apache.kafka.common.security";
 const plain = `${kafka}.plain.PlainLoginModule`;
@@ -106,6 +107,47 @@ describe("a login setting that cannot be honoured", () => {
   });
 });
 
+describe("a setting that restricts who gets in", () => {
+  const tls = "listener.security.protocol.map=CLIENTS:SSL,OUT_SIDE:SASL_SSL,ELSEWHERE:SSL,SSL:SSL";
+
+  it.each([
+    ["ssl.client.auht", "did you mean ssl.client.auth?"],
+    ["ssl.client.authentication", "did you mean ssl.client.auth?"],
+    ["listener.name.clients.ssl.clientauth", "did you mean ssl.client.auth?"],
+    ["listener.name.out_side.sasl.enabled.mechanism", "did you mean sasl.enabled.mechanisms?"],
+    ["listener.name.client.ssl.client.auth", "the listeners are CLIENTS, OUT_SIDE"],
+    ["listener.name.ssl.ssl.client.auth", "the listeners are CLIENTS, OUT_SIDE"],
+    ["listener.name.out_side.plain.ssl.client.auth", "the listeners are CLIENTS, OUT_SIDE"],
+  ])("stops the start if it is misspelt: %s", (name, message) => {
+    expect(() => resolve([tls, `${name}=required`])).toThrow(message);
+    expect(() => resolve([tls], { [environmentName(name)]: "required" })).toThrow(message);
+  });
+
+  it("only causes a warning on a node without a secured listener, or if it is for another node", () => {
+    const open = resolveConfig({ overrides: ["node.id=1", "ssl.client.auht=required"] });
+    expect(open.warnings).toEqual([expect.stringContaining("has no effect")]);
+    const shared = resolve([tls, "listener.name.elsewhere.ssl.client.auth=required"]);
+    expect(warningsOf(shared)).toEqual([expect.stringContaining("has no effect")]);
+  });
+
+  it("causes a warning if the listener's protocol ignores it", () => {
+    const map = "listener.security.protocol.map=CLIENTS:SASL_SSL,OUT_SIDE:PLAINTEXT";
+    const mechanisms = "listener.name.out_side.sasl.enabled.mechanisms";
+    expect(warningsOf(resolve([map, "ssl.client.auth=required", `${mechanisms}=PLAIN`]))).toEqual([
+      expect.stringContaining("set listener.name.clients.ssl.client.auth"),
+      expect.stringContaining("ssl.client.auth does not apply to OUT_SIDE"),
+      expect.stringContaining(`${mechanisms} does not apply to OUT_SIDE`),
+    ]);
+    expect(warningsOf(resolve([tls, "ssl.client.auth=required"]))).toEqual([]);
+  });
+});
+
+it("does not quote a line of a private key that lacks its backslashes", () => {
+  const lines = ["ssl.keystore.key=-----BEGIN PRIVATE KEY-----", "MC4CAQAwBQYDK2VwBCIEIMadeUp+MadeUp/0000"];
+  expect(() => resolve(lines)).toThrow(/line 6: .*backslash/);
+  expect(() => resolve(lines)).not.toThrow("MadeUp");
+});
+
 describe("variables", () => {
   const files = { "/secrets.properties": "bob=from-file\n", "/run/carol": "from-folder\n" };
   const variable = (text: string): string => `\${${text}}`;
@@ -185,6 +227,15 @@ describe("the variables of Kafka's images", () => {
       "key-secret",
     ]);
     expect([usersOf(config, "OUT_SIDE"), warnings]).toEqual([{ out: "b" }, []]);
+  });
+
+  it("stop the start if the authorizer's is misspelt", () => {
+    const variables = {
+      KAFKA_ADVERTISED_LISTENERS: "SASL_PLAINTEXT://kafka:9092",
+      KAFKA_SASL_ENABLED_MECHANISMS: "PLAIN",
+      KAFKA_AUTHORIZER_CLASS: "org.apache.kafka.metadata.authorizer.StandardAuthorizer",
+    };
+    expect(() => inContainer(variables)).toThrow("did you mean authorizer.class.name?");
   });
 
   it("read no password file unless a listener has TLS", () => {

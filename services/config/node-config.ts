@@ -14,6 +14,7 @@ import {
 } from "./listeners.ts";
 import { type SaslConfig, saslConfigsOf } from "./login-config.ts";
 import { peerSecurityOf } from "./peer-security.ts";
+import { checkRestrictions } from "./restriction-check.ts";
 import { ConfigError } from "./setting-types.ts";
 import { convertSynonym, topicSynonyms } from "./topic-settings.ts";
 import { type ConfigSources, ConfigValues } from "./values.ts";
@@ -27,6 +28,7 @@ export function resolveConfig(sources: ConfigSources): NodeConfig {
   const peerSecurity = peerSecurityOf(values, listeners.clients);
   const voters = votersOf(values, { nodeId, isController, listeners });
   if (isBroker) checkAuthorizerSettings(values);
+  checkRestrictions(values, listeners.clients);
   const http = values.get("ottla.http.listener");
   const logDirs = values.get("log.dirs") ?? [values.need("log.dir")];
   if (logDirs.length === 0)

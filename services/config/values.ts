@@ -98,6 +98,8 @@ export class ConfigValues {
   readonly #entries = new Map<string, SettingEntry>();
   /** Suspicious settings that are not errors. To be logged once. */
   readonly warnings: string[] = [];
+  /** The names that were given but are not settings of Ottla. */
+  readonly ignored: { readonly name: string; readonly origin: string }[] = [];
 
   constructor(sources: ConfigSources) {
     for (const definition of allSettings) {
@@ -177,14 +179,15 @@ export class ConfigValues {
       if (!variable.startsWith("KAFKA_") || text === undefined) continue;
       const name = byEnvironment.get(variable)?.name ?? settingName(variable);
       if (isRead(name)) given.push({ name, text, source, origin: variable });
-      else this.#warnIfMistyped(variable);
+      else this.#ignoreVariable(variable, name);
     }
     return given;
   }
 
   // Scripts and clients have KAFKA_ variables of their own, so only names with one wrong letter cause a
   // warning.
-  #warnIfMistyped(variable: string): void {
+  #ignoreVariable(variable: string, name: string): void {
+    this.ignored.push({ name, origin: variable });
     const meant = [...byEnvironment.keys()].find((known) => editDistance(known, variable) <= 1);
     if (meant !== undefined)
       this.warnings.push(`${variable} is not a setting and was ignored; did you mean ${meant}?`);
@@ -199,8 +202,14 @@ export class ConfigValues {
       const ignored = withoutEffectHere(name);
       if (ignored !== null) {
         this.warnings.push(`${origin}: ${ignored}`);
+        this.ignored.push({ name, origin });
         return;
       }
+      // It may be a line of a private key, so it is not quoted.
+      if (/^(?=.*[A-Z])[A-Za-z0-9+/]{16,}$/.test(name))
+        throw new ConfigError(
+          `${origin}: not a setting; to continue a value, end each line with a backslash`,
+        );
       const nearest = nearestName(name, knownSettings);
       const hint =
         nearest === null ? "docs/reference/config.md lists all settings" : `the nearest one is ${nearest}`;
