@@ -206,7 +206,14 @@ const named: readonly Part[] = [
     about: "secured clusters of real processes: TLS, logins, ACLs, quotas, and securing a cluster under load",
     files: ["test/security/**/*.process.test.ts", "test/security/client.test.ts"],
     needs: [],
-    covers: ["services/security/", "proto/security/", "base/real/tls/", "test/security/"],
+    covers: [
+      "cli/access/",
+      "client/operations/access/",
+      "services/security/",
+      "proto/security/",
+      "base/real/tls/",
+      "test/security/",
+    ],
     seconds: 200,
   },
   {

@@ -1,11 +1,17 @@
 // core: reads listeners and the authorizer's settings from what a broker of Ottla or Apache Kafka describes.
 import { parseSuperUsers } from "../../../proto/security/authorizer.ts";
-import type { ConfigEntry } from "../../admin/config-calls.ts";
 
 /** Null for a value that the broker hides. A setting without a value is missing. */
 export type BrokerSettings = ReadonlyMap<string, string | null>;
 
-export function brokerSettingsOf(configs: readonly ConfigEntry[]): BrokerSettings {
+interface DescribedSetting {
+  readonly name: string;
+  readonly value: string | null;
+  readonly source: string;
+  readonly isSensitive: boolean;
+}
+
+export function brokerSettingsOf(configs: readonly DescribedSetting[]): BrokerSettings {
   const set = configs.filter(({ value, isSensitive, source }) =>
     value === null ? isSensitive && source !== "default" : value !== "",
   );
