@@ -1,4 +1,4 @@
-// test: precedence and throttle times against what Kafka's own classes returned, and the rates of connections.
+// test: precedence and throttle times against what Kafka's classes returned, and the rates of connections.
 import { readFileSync } from "node:fs";
 import { describe, expect, it } from "vitest";
 import { limits } from "../../../base/limits.ts";
