@@ -14,9 +14,7 @@ describe("a secure cluster", () => {
   it("lets a user do what its roles allow, and nothing else", async () => {
     const producer = cluster.producer(await cluster.addUser("shop", { roles: ["producer:orders"] }));
     await producer.send({ topic: "orders", value: "a suit" });
-    await expect(producer.send({ topic: "salaries", value: "more" })).rejects.toThrow(
-      "TOPIC_AUTHORIZATION_FAILED",
-    );
+    await expect(producer.send({ topic: "salaries", value: "more" })).rejects.toThrow(/User:shop.*salaries/);
 
     const billing = await cluster.addUser("billing", { roles: ["consumer:orders"] });
     const consumer = cluster.consumer({ ...billing, groupId: "billing", offsetReset: "earliest" });
