@@ -10,7 +10,11 @@ x-secured: &secured
     # The command line in the containers logs in as the admin.
     OTTLA_COMMAND_CONFIG: /mnt/shared/config/client.properties
   volumes:
-    - ${OTTLA_SECRETS:-./secrets}/node:/mnt/shared/config:ro
+    # In this form, a missing folder is an error. The short form would create it, owned by root.
+    - type: bind
+      source: ${OTTLA_SECRETS:-./secrets}/node
+      target: /mnt/shared/config
+      read_only: true
 
 services:
   ottla-1: *secured

@@ -278,7 +278,7 @@ function checkExisting(
 ): void {
   if (existing === null) return;
   // Its metadata version may be too low for users, and without a user nobody could raise it.
-  if (secure && existing.commandConfig === undefined) {
+  if (secure && existing.formatted && existing.commandConfig === undefined) {
     throw new UsageError(
       `${folder.path} holds a cluster that was created without --secure; use another --data folder`,
     );
