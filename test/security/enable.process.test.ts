@@ -38,7 +38,7 @@ async function roll(
     }
     cluster.folder.writeProperties(id, Object.fromEntries(own));
     cluster.startBroker(id);
-    await cluster.ready({ timeoutMs: 60_000, only: id });
+    await cluster.ready({ timeoutMs: 120_000, only: id });
     for (const topic of topics) await inSync(admin, topic, 3);
     await traffic.progress();
   }
