@@ -69,7 +69,7 @@ export function isSecurityProperty(name: string): boolean {
 export function connectionFromProperties(
   properties: ReadonlyMap<string, string>,
   resolvePath: (path: string) => string = (path) => path,
-): Partial<ConnectionConfig> {
+): Partial<Pick<ConnectionConfig, "bootstrap" | "clientId" | "ssl" | "sasl">> {
   const plain = withoutUndefined({
     bootstrap: properties.get("bootstrap.servers") || undefined,
     clientId: properties.get("client.id") || undefined,

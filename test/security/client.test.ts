@@ -76,7 +76,7 @@ const callers = {
   async streams(connection: ConnectionConfig) {
     const app = new Streams("app");
     app.stream(orders).to(orders);
-    await app.run({ ...connection, stateFolder });
+    await app.run({ ...connection, onEvent: null, stateFolder });
   },
 };
 
