@@ -13,7 +13,7 @@
 // a clone installs a link to it: npm_package_resolved is "null" then, and nothing is built, because the
 // sources run as they are.
 import { spawnSync } from "node:child_process";
-import { cpSync, globSync, mkdirSync, rmSync } from "node:fs";
+import { cpSync, globSync, mkdirSync, readdirSync, rmSync } from "node:fs";
 import { dirname, join, relative } from "node:path";
 import { fileURLToPath } from "node:url";
 import { rolldown } from "rolldown";
@@ -34,6 +34,9 @@ const commonJsFiles = {
   dynamicImportInCjs: false,
   strict: true,
 };
+
+/** A secure test cluster needs these. They exist only as ES modules, so dist/cjs/ has a converted copy. */
+const converted = ["@peculiar/x509", "jose"];
 
 const root = fileURLToPath(new URL("..", import.meta.url));
 const dist = join(root, "dist");
@@ -56,7 +59,8 @@ async function putTogether(
   const bundle = await rolldown({
     input: Object.fromEntries(Object.entries(entries).map(([name, file]) => [name, join(dist, file)])),
     platform: "node",
-    external: /^[^./]/,
+    external: (id, importer = dist) =>
+      /^[^./]/.test(id) && importer.startsWith(dist) && !(format === "cjs" && converted.includes(id)),
     plugins: [
       {
         name: "where modules were",
@@ -70,7 +74,23 @@ async function putTogether(
     ],
   });
   const files = format === "cjs" ? commonJsFiles : {};
-  await bundle.write({ dir: folder, format, banner, ...files });
+  const { output } = await bundle.write({ dir: folder, format, banner, ...files });
+  const modules = output.flatMap((file) => (file.type === "chunk" ? file.moduleIds : []));
+  copyLicenses(
+    modules.filter((id) => !id.startsWith(dist)),
+    join(folder, "licenses"),
+  );
+}
+
+/** Copies the license of each package that one of `modules` belongs to. */
+function copyLicenses(modules: readonly string[], to: string): void {
+  const packageOf = /^.*node_modules[\\/]((?:@[^\\/]+[\\/])?[^\\/]+)/;
+  const found = modules.map((id) => packageOf.exec(id)).filter((match) => match !== null);
+  for (const [folder, name] of new Map(found.map((match) => [match[0], match[1]!]))) {
+    const license = readdirSync(folder).find((file) => /^licen[cs]e/i.test(file));
+    if (license === undefined) throw new Error(`build: ${name} is bundled, but has no license file`);
+    cpSync(join(folder, license), join(to, name, license));
+  }
 }
 
 rmSync(dist, { recursive: true, force: true });

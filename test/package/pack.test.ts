@@ -30,8 +30,20 @@ function project(name: string, files: string | Record<string, string>, tools: st
   return new InstalledProject(folder, { name, files, tools });
 }
 
+/** Needs `Cluster` and `Admin`, and defines `outcomes`. */
+const secureExchange = `
+  const cluster = await Cluster.start({ brokers: 1, secure: true });
+  const admin = new Admin(cluster.connection);
+  await cluster.createTopic("orders", { partitions: 1 });
+  const shop = await cluster.addUser("shop", { roles: ["producer:orders"] });
+  await cluster.producer(shop).send({ topic: "orders", value: "x" });
+  const outcomes = (await admin.listTopics()).map(({ name }) => name);
+  outcomes.push(await cluster.admin({ ssl: true }).listTopics().catch((error) => error.code));
+  await admin.close();
+  await cluster.stop();`;
+
 const jestSuite = `
-  const { ClientError, json, string, topic } = require("ottla");
+  const { Admin, ClientError, json, string, topic } = require("ottla");
   const { Cluster } = require("ottla/testing");
   const orders = topic("orders", { key: string(), value: json() });
 
@@ -65,6 +77,11 @@ const jestSuite = `
       await cluster.stop();
       jest.useRealTimers();
     }
+  }, 60000);
+
+  test("starts a secure cluster", async () => {
+    ${secureExchange}
+    expect(outcomes).toEqual(["orders", "TLS_FAILED"]);
   }, 60000);
 
   test("loads Streams", () => {
@@ -202,13 +219,23 @@ describe("the package, installed", { timeout: 120_000 }, () => {
     expect(output(mixed.node("main.js"))).toBe("true\n");
   });
 
+  it("with a secure cluster", () => {
+    const main = `
+      import { Admin } from "ottla";
+      import { Cluster } from "ottla/testing";
+      ${secureExchange}
+      console.log(outcomes.join());`;
+    const secure = project("secure", { "package.json": "{}", "main.mjs": main });
+    expect(output(secure.node("main.mjs"))).toBe("orders,TLS_FAILED\n");
+  });
+
   it("in a project with Jest, where only Connect needs a flag", { timeout: 300_000 }, () => {
     const connect = 'test("loads", () => expect(require("ottla/connect").tryOut).toBeDefined());';
     const files = { "package.json": "{}", "orders.test.js": jestSuite, "connect.test.js": connect };
     const jest = installTool(folder, "jest@30", "jest/bin/jest.js");
     const tested = project("jest", files);
-    expect(output(tested.node(jest, "orders"))).toMatch(/Tests: +4 passed/);
-    expect(output(tested.node("--experimental-vm-modules", jest))).toMatch(/Tests: +5 passed/);
+    expect(output(tested.node(jest, "orders"))).toMatch(/Tests: +5 passed/);
+    expect(output(tested.node("--experimental-vm-modules", jest))).toMatch(/Tests: +6 passed/);
   });
 
   it("loads no gRPC and no store with the client, nor with clusters in memory", () => {
