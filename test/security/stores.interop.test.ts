@@ -111,6 +111,20 @@ describe("stores", { ...skipWhen(missing), timeout: 120_000 }, () => {
     if (type === "JKS") expect(trustedIn("trust.JKS")).toEqual(expected);
   });
 
+  it.each(["JKS", "PKCS12"])(
+    "a %s trust store trusts a key's authority only if it was imported",
+    async (type) => {
+      const store = `both.${type}`;
+      await exportPkcs12("ec", "source.p12");
+      expect(trustedIn("source.p12", password)).toEqual([text("ec.pem")]);
+      const from = `-srckeystore source.p12 -srcstorepass ${password}`;
+      await keytool(`-importkeystore ${from} -destkeystore ${store} -deststoretype ${type}`);
+      expect(trustedIn(store, password)).toEqual([text("ec.pem")]);
+      await keytool(`-importcert -keystore ${store} -alias ca -file ca.pem`);
+      expect(trustedIn(store, password)).toEqual([text("ca.pem"), text("ec.pem")].toSorted());
+    },
+  );
+
   it("refuses a key that OpenSSL finds too short", async () => {
     await openssl("req -x509 -newkey rsa:512 -noenc -keyout weak.key -out weak.pem -subj /CN=weak");
     expect(() => loadTlsSource({ key: input("weak.key"), certificate: input("weak.pem") })).toThrow(

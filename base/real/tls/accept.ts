@@ -7,7 +7,6 @@
 // Node completes a handshake whatever certificate the client sends, and leaves the verdict to its caller.
 // `tls.Server` then closes silently, which clients take for a network fault and retry until they time out. So
 // this file builds the TLSSocket itself, asks OpenSSL for the verdict, and sends an alert.
-import { writeSync } from "node:fs";
 import type { Socket as NodeSocket } from "node:net";
 import type { TLSSocket } from "node:tls";
 import { limits } from "../../limits.ts";
@@ -170,7 +169,8 @@ class Handshake {
     const socket = this.#secure ?? this.#raw;
     const fd = (this.#raw as { _handle?: { fd?: number } })._handle?.fd ?? -1;
     try {
-      if (fd >= 0) writeSync(fd, Uint8Array.of(0x15, 3, 3, 0, 2, 2, alert));
+      if (fd >= 0)
+        process.getBuiltinModule("node:fs").writeSync(fd, Uint8Array.of(0x15, 3, 3, 0, 2, 2, alert));
     } catch {
       // The client has gone.
     }

@@ -3,7 +3,6 @@
 // There is no timer and nothing to close: `current()` compares the files' content, at most once a second.
 // Content rather than modification time, because Kubernetes replaces a secret by swapping a symbolic link.
 import type { KeyObject, X509Certificate } from "node:crypto";
-import { readFileSync } from "node:fs";
 import { limits } from "../../limits.ts";
 import type { TlsInput, TlsMaterial, TlsSource, TlsSpec } from "../../ports/tls.ts";
 import { monotonicMs } from "../../timers.ts";
@@ -74,7 +73,7 @@ function read(input: TlsInput): StoreFile {
     throw storeError({ label: input.name }, "it must be the path of a file, not the file's content");
   const label = `${input.name} (${input.path})`;
   try {
-    return { label, bytes: readFileSync(input.path) };
+    return { label, bytes: process.getBuiltinModule("node:fs").readFileSync(input.path) };
   } catch (error) {
     const { code = "unknown error" } = error as NodeJS.ErrnoException;
     const problems: Record<string, string> = {
@@ -90,9 +89,9 @@ function materialOf(spec: TlsSpec, files: Files): TlsMaterial {
   const own = identityOf(spec, files);
   const trusted = (spec.trust ?? []).flatMap((input) => {
     const file = files.get(input)!;
-    const { certificates } = readStore(file, spec.trustStorePassword);
-    if (certificates.length === 0) throw storeError(file, "it contains no certificate");
-    return certificates;
+    const { certificates, anchors = certificates } = readStore(file, spec.trustStorePassword);
+    if (anchors.length === 0) throw storeError(file, "it contains no certificate");
+    return anchors;
   });
   const material: TlsMaterial = {
     identity: own && hidden(own.key.export({ type: "pkcs8", format: "pem" }).toString(), own.chain.join("")),

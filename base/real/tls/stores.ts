@@ -13,6 +13,8 @@ export interface StoreFile {
 
 export interface Store {
   readonly certificates: readonly X509Certificate[];
+  /** For use as a trust store. As in Java, without the authorities that are only in a key's chain. */
+  readonly anchors?: readonly X509Certificate[];
   /** Decrypts the keys. A trust store's are never needed. */
   keys(password: string | undefined): KeyObject[];
 }
@@ -25,6 +27,7 @@ interface JksEntry {
 
 /** node-forge's form of a key or certificate, and of an ASN.1 element. */
 interface Pkcs12Bag {
+  readonly attributes: { readonly localKeyId?: unknown; readonly trustedKeyUsage?: unknown };
   readonly cert?: { readonly tbsCertificate: Asn1; readonly signature: string } | null;
 }
 
@@ -41,6 +44,8 @@ interface Pkcs12Parser {
 const load = createRequire(import.meta.url);
 const jksMagic = "feedfeed";
 const jceksMagic = "cececece";
+/** The attribute with which Java marks a trusted certificate in PKCS12. */
+const trustedKeyUsage = "2.16.840.1.113894.746875.1.1";
 const derSequence = 0x30;
 const asn1Types = { bitString: 3, sequence: 16 };
 
@@ -143,6 +148,9 @@ function readJks(file: StoreFile, password: string | undefined): Store {
     certificates: entries
       .flatMap((entry) => entry.chain ?? entry.cert ?? [])
       .map(({ value }) => certificateIn(file, value)),
+    anchors: entries
+      .flatMap((entry) => entry.chain?.[0] ?? entry.cert ?? [])
+      .map(({ value }) => certificateIn(file, value)),
     keys: (keyPassword) =>
       entries.flatMap(({ protectedPrivateKey: key }) => (key === undefined ? [] : decrypt(key, keyPassword))),
   };
@@ -152,18 +160,31 @@ function readJks(file: StoreFile, password: string | undefined): Store {
 function readPkcs12(file: StoreFile, password: string | undefined): Store {
   const Parser = load("jks-js/lib/keystore/PKCS12Parser.js") as new (b: Buffer, p?: string) => Pkcs12Parser;
   const parser = new Parser(file.bytes, password);
+  // The parser's node-forge drops the attributes for which it has no name.
+  const forge = createRequire(load.resolve("jks-js"))("node-forge") as { oids: Record<string, string> };
+  forge.oids[trustedKeyUsage] = "trustedKeyUsage";
+  let parsed: Pkcs12Bag[];
   let entries: { readonly ca?: string; readonly key?: string }[];
   try {
     // `toPem` demands an alias and keeps one certificate for each, so every bag gets its own.
-    const bags = parser
-      .parse()
-      .map((bag, at) => ({ ...withExactCertificate(bag), attributes: { friendlyName: [at] } }));
+    parsed = parser.parse();
+    const bags = parsed.map((bag, at) => ({
+      ...withExactCertificate(bag),
+      attributes: { friendlyName: [at] },
+    }));
     entries = Object.values(parser.toPem(bags));
   } catch (error) {
     throw storeError(file, pkcs12Problem(String(error), password));
   }
+  const certificatesIn = (some: typeof entries): X509Certificate[] =>
+    some.flatMap(({ ca }) => (ca === undefined ? [] : certificateIn(file, ca)));
+  // OpenSSL marks no certificate as trusted, so all count in a store without a key.
+  const hasKey = entries.some(({ key }) => key !== undefined);
+  const isAnchor = ({ attributes }: Pkcs12Bag): boolean =>
+    !hasKey || "localKeyId" in attributes || "trustedKeyUsage" in attributes;
   return {
-    certificates: entries.flatMap(({ ca }) => (ca === undefined ? [] : certificateIn(file, ca))),
+    certificates: certificatesIn(entries),
+    anchors: certificatesIn(entries.filter((_, at) => isAnchor(parsed[at]!))),
     keys: () => entries.flatMap(({ key }) => (key === undefined ? [] : keyIn(file, key, undefined))),
   };
 }
