@@ -62,7 +62,8 @@ function splitListeners(values: ConfigValues): SplitListeners {
   for (const { name } of clients) {
     if (protocols.has(name)) continue;
     throw new ConfigError(
-      `listeners: ${name} is not in listener.security.protocol.map; add ${name}:PLAINTEXT or ${name}:SASL_SSL there`,
+      `listeners: ${name} is not in listener.security.protocol.map; ` +
+        `add ${name}:PLAINTEXT or ${name}:SASL_SSL there`,
     );
   }
   return { clients, controllers: all.filter(isController), controllerNames };

@@ -1,4 +1,5 @@
-// test: quotas on a running cluster: they slow clients down, whether or not those cooperate, and lose nothing.
+// test: quotas on a running cluster: they slow clients down, whether or not those cooperate, and lose
+// nothing.
 import { expect, it } from "vitest";
 import { ErrorCode } from "../../proto/errors.ts";
 import { Cluster } from "../../testing/index.ts";

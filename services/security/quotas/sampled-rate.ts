@@ -34,7 +34,9 @@ export class SampledRate {
     this.#samples.push({ startMs: nowMs, lastMs: nowMs, sum: amount });
   }
 
-  /** How long it takes until the rate, with `extra` added, is down to `limit` per second. 0 if it is within. */
+  /**
+   * How long it takes until the rate, with `extra` added, is down to `limit` per second. 0 if it is within.
+   */
   delayMs(limit: number, nowMs: number, extra = 0): number {
     this.#expire(nowMs);
     const { count, sizeMs } = this.#windows;
