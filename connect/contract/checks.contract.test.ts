@@ -71,6 +71,26 @@ describe.concurrent("the contract suite", { timeout: 300_000 }, () => {
     expect((await checkOwnSource("good-source", "offset.line")).changes).toBeGreaterThan(20);
   });
 
+  it("works on a secured cluster", async () => {
+    await using secured = await Cluster.start({ brokers: 1, secure: true });
+    const { ssl, sasl } = secured.connection;
+    const worker = {
+      "security.protocol": "SASL_SSL",
+      "ssl.ca.pem": ssl!.ca,
+      "sasl.mechanism": sasl!.mechanism,
+      "sasl.username": sasl!.username,
+      "sasl.password": sasl!.password,
+    };
+    const body = `async write(records) {
+      appendFileSync(file, records.map(({ value }) => JSON.stringify(value) + "\\n").join(""));
+    }`;
+    const { file, options } = ownConnector("secured-sink", "sink", body);
+    const lines = (): string[] => readFileSync(file, "utf8").split("\n").slice(0, -1);
+    const read = () => lines().map((line) => JSON.parse(line) as ContractChange);
+    const { changes } = await checkSink({ ...options, ...secured.connection, worker, read });
+    expect(changes).toBeGreaterThan(20);
+  });
+
   it("passes a correct sink", async () => {
     expect((await checkOwnSink("good-sink", 'throw new Error("read-only")')).changes).toBeGreaterThan(20);
   });

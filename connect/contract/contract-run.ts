@@ -1,8 +1,10 @@
 // adapter: one run of the contract suite. It feeds generated changes to a connector while it stops the
 // connector, makes the external system reject it, cuts it off and kills it, in that order. The phases that
 // must not repeat anything come first, so that any repetition in them is the connector's fault.
+
 import { setTimeout as sleep } from "node:timers/promises";
 import { SeededRandom } from "../../base/virtual/seeded-random.ts";
+import type { ConnectionOptions } from "../../client/core.ts";
 import { ChangeModel, type ContractChange, type ContractChanges, type Expectation } from "./change-model.ts";
 import type { WorkerProcess } from "./worker-process.ts";
 
@@ -12,7 +14,8 @@ export interface ContractFault {
   end(): unknown;
 }
 
-export interface ContractOptions {
+/** `ssl` and `sasl` are for the suite's own clients. The worker takes its login from `worker`. */
+export interface ContractOptions extends Partial<Pick<ConnectionOptions, "ssl" | "sasl">> {
   /** Brokers, for example `cluster.bootstrap` of `ottla/testing`. */
   readonly bootstrap: string;
   /** The suite creates this topic, and gives the connector the same name. */
