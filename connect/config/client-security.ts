@@ -102,6 +102,14 @@ function resolve(layers: readonly Layer[], bootstrap: string): SecurityFinding {
   }
 }
 
+/** The file that a client reads because of this setting, which may have a prefix. Empty if there is none. */
+export function filesOfSetting(key: string, value: string): string[] {
+  const text = value.trim();
+  if (key.endsWith("sasl.oauthbearer.token.endpoint.url"))
+    return text.startsWith("file:") ? [text.replace(/^file:(\/\/)?/, "")] : [];
+  return text === "" ? [] : [text];
+}
+
 /** The worker's `security.protocol`, `ssl.*` and `sasl.*`. A program may add what they leave off. */
 export function workerSecurity(worker: Config): SecurityFinding {
   const layer = layerOf(worker, "", defaultBootstrap);

@@ -3,7 +3,8 @@
 import { ConfigError } from "../errors.ts";
 import { type Config, type OptionTable, secret, text } from "../options.ts";
 import { allOptions, type ResolveContext } from "./resolve-connector.ts";
-import { hidden, redactorFor, shownValue } from "./secrets.ts";
+import { hidden, redactorFor, redactTree, shownValue } from "./secrets.ts";
+import { resolveVariables } from "./variables.ts";
 
 /** Any option of a connector that this worker lacks may be a secret. */
 const unknownOptions: OptionTable = {
@@ -13,7 +14,8 @@ const unknownOptions: OptionTable = {
   ),
 };
 
-function tableOf(worker: ResolveContext, config: Config): OptionTable {
+/** The options by which the secrets of a configuration are recognized. */
+export function maskingTable(worker: ResolveContext, config: Config): OptionTable {
   const type = worker.types.find(config["connector.class"]?.trim() ?? "", config);
   return { ...(type === null && unknownOptions), ...allOptions(type, config, worker) };
 }
@@ -24,9 +26,15 @@ function maskedValue(table: OptionTable, key: string, value: string): string {
 }
 
 export function maskedConfig(worker: ResolveContext, config: Config): Config {
-  const table = tableOf(worker, config);
+  const table = maskingTable(worker, config);
   const entries = Object.entries(config).map(([key, value]) => [key, maskedValue(table, key, value)]);
   return Object.fromEntries(entries);
+}
+
+/** Hides a connector's secrets wherever they occur, such as in its offsets. */
+export function maskedTree(worker: ResolveContext, raw: Config, value: unknown): unknown {
+  const { config, variables } = resolveVariables(raw, worker);
+  return redactTree(value, redactorFor(config, maskingTable(worker, raw), variables));
 }
 
 const standIn = "stand-in-for-a-secret";
@@ -38,7 +46,7 @@ const standIn = "stand-in-for-a-secret";
 export function withStoredSecrets(worker: ResolveContext, given: Config, stored: Config = {}): Config {
   if (!Object.values(given).some((value) => value.includes(hidden))) return given;
   const masked = maskedConfig(worker, stored);
-  const table = tableOf(worker, given);
+  const table = maskingTable(worker, given);
   const entries = Object.entries(given).map(([key, value]) => {
     if (!value.includes(hidden)) return [key, value];
     // The second form comes from a worker of the group that lacks the connector.

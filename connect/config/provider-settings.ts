@@ -6,6 +6,7 @@ import { undeclaredOptions } from "./undeclared-options.ts";
 export const providersOption = {
   "config.providers": list("Names of config providers in addition to file, directory and env.", []),
   "env.denied": list("Environment variables that connectors may not read.", []),
+  "files.denied": list("Files and folders that connectors may not use, even through a variable.", []),
 } satisfies OptionTable;
 
 /** These follow `config.providers.<name>.`. */

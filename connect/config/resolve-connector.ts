@@ -4,6 +4,7 @@ import type { SourcePartition } from "../connector.ts";
 import { fullMessage } from "../errors.ts";
 import { type Config, type Findings, filePath, type OptionTable, readOptions } from "../options.ts";
 import { findType, predicates } from "../transforms/known-transforms.ts";
+import { filesOfSetting } from "./client-security.ts";
 import { clientKinds } from "./client-settings.ts";
 import { type ConnectorSettings, readConnectorSettings } from "./connector-settings.ts";
 import { type ConnectorType, type ConnectorTypes, withClassDefaults } from "./connector-types.ts";
@@ -60,9 +61,14 @@ export function allOptions(type: ConnectorType | null, config: Config, worker: W
   return { ...type?.connector.options, ...Object.fromEntries(ofSteps) };
 }
 
-/** Key stores and certificates that a connector names for its Kafka clients. */
+/** Key stores, certificates and token files that a connector names for its Kafka clients. */
 const clientFiles: OptionTable = Object.fromEntries(
-  clientKinds.map((kind) => [`${kind}.override.ssl.*.location`, filePath("", null)]),
+  clientKinds.flatMap((kind) =>
+    ["ssl.*.location", "sasl.oauthbearer.token.endpoint.url"].map((name) => [
+      `${kind}.override.${name}`,
+      { ...filePath("", null), pathsOf: (value: string) => filesOfSetting(name, value) },
+    ]),
+  ),
 );
 
 function pathProblems(options: OptionTable, config: Config, worker: ResolveContext): Map<string, string> {

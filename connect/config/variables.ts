@@ -35,8 +35,13 @@ export function hasVariables(text: string): boolean {
   return text.search(variablePattern) >= 0;
 }
 
-export function variablesIn(text: string): { provider: string; reference: string }[] {
-  return [...text.matchAll(variablePattern)].map((found) => ({ provider: found[1]!, reference: found[2]! }));
+function nameOf(provider: string, reference: string): VariableName {
+  const colon = reference.lastIndexOf(":");
+  return { provider, path: reference.slice(0, Math.max(0, colon)), key: reference.slice(colon + 1) };
+}
+
+export function variablesIn(text: string): VariableName[] {
+  return [...text.matchAll(variablePattern)].map((found) => nameOf(found[1]!, found[2]!));
 }
 
 /** Whether the text is one variable and nothing else. */
@@ -49,9 +54,7 @@ function lookUpValue({ providers, lookUp }: ConfigProviders, provider: string, r
     const known = `the worker has ${providers.join(", ")}, and its setting config.providers adds others`;
     throw new Error(`there is no config provider ${provider}; ${known}`);
   }
-  const colon = reference.lastIndexOf(":");
-  const path = reference.slice(0, Math.max(0, colon));
-  const key = reference.slice(colon + 1);
+  const { path, key } = nameOf(provider, reference);
   const value = lookUp({ provider, path, key });
   if (value === undefined) throw new Error(`${path || "the environment"} has no ${key}`);
   return value;

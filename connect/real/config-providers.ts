@@ -2,6 +2,7 @@
 import { readFileSync, statSync } from "node:fs";
 import { isAbsolute, join, resolve } from "node:path";
 import type { ConnectionConfig } from "../../client/core.ts";
+import { filesOfSetting } from "../config/client-security.ts";
 import { configFileText, parseProperties } from "../config/properties.ts";
 import { type Provider, providersOption, readProviders } from "../config/provider-settings.ts";
 import { isWorkerSecurityKey } from "../config/rest-settings.ts";
@@ -51,18 +52,22 @@ function providing(
     if (provider.allowedNames?.some((pattern) => pattern.test(key)) === false) {
       throw new Error(`${key} does not match the worker's config.providers.${name}.param.allowlist.pattern`);
     }
-    return ownValue(process.env, key);
+    // `process.env` itself ignores what follows a NUL in a name, and on Windows also the case.
+    return ownValue({ ...process.env }, key);
   };
   return { providers: [...providers.keys()], lookUp };
 }
 
-/** The files with the worker's private keys and the logins of its REST API. No connector may use them. */
-export function credentialFiles(worker: Config, { ssl }: Partial<ConnectionConfig> = {}): string[] {
-  const isOwn = (key: string): boolean =>
-    /\bssl\.key(store)?\.location$|^rest\.(password|token)\.file$/.test(key);
-  const ofSettings = Object.entries(worker).flatMap(([key, path]) => (isOwn(key) ? [path.trim()] : []));
-  const ofProgram = typeof ssl === "object" ? [ssl.keyFile, ssl.keyStore?.file] : [];
-  return [...ofSettings, ...ofProgram].flatMap((path) => (path ? [resolve(path)] : []));
+/** The files with the worker's private keys, passwords and tokens. No connector may use them. */
+export function credentialFiles(worker: Config, { ssl, sasl }: Partial<ConnectionConfig> = {}): string[] {
+  const own = /\bssl\.key(store)?\.location$|\.token\.endpoint\.url$|^rest\.(password|token)\.file$/;
+  const paths = [
+    ...needOptions(providersOption, worker)["files.denied"],
+    ...Object.entries(worker).flatMap(([key, value]) => (own.test(key) ? filesOfSetting(key, value) : [])),
+    ...(typeof ssl === "object" ? [ssl.keyFile, ssl.keyStore?.file] : []),
+    ...(sasl && "tokenFile" in sasl ? [sasl.tokenFile] : []),
+  ];
+  return paths.flatMap((path) => (path ? [resolve(path)] : []));
 }
 
 /** The providers for the configurations of connectors. */
@@ -73,7 +78,7 @@ export function configProviders(worker: Config, files = credentialFiles(worker))
 
 /**
  * Resolves the variables in the worker's own settings. Their author also wrote the providers' restrictions,
- * so those do not apply. Environment variables that hold its credentials are added to `env.denied`. Throws
+ * so those do not apply. The sources of its credentials are added to `env.denied` and `files.denied`. Throws
  * ConfigError.
  */
 export function resolveWorkerConfig(raw: Config): Config {
@@ -86,8 +91,13 @@ export function resolveWorkerConfig(raw: Config): Config {
   const kinds = new Map(unrestricted);
   const own = Object.entries(raw)
     .filter(([key]) => isWorkerSecurityKey(key) && isSecretOption({}, key))
-    .flatMap(([, value]) => variablesIn(value))
-    .filter(({ provider }) => kinds.get(provider)?.kind === "env")
-    .map(({ reference }) => reference.split(":").at(-1));
-  return own.length === 0 ? config : { ...config, "env.denied": [config["env.denied"], ...own].join(",") };
+    .flatMap(([, value]) => variablesIn(value));
+  const denied = { ...config };
+  for (const { provider, path, key } of own) {
+    const { kind } = kinds.get(provider)!;
+    const setting = kind === "env" ? "env.denied" : "files.denied";
+    const source = { env: key, file: path, directory: join(path, key) }[kind];
+    denied[setting] = denied[setting] ? `${denied[setting]},${source}` : source;
+  }
+  return denied;
 }

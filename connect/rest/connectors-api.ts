@@ -2,7 +2,7 @@
 // restart of a task to the worker that runs it.
 import type { Clock } from "../../base/ports/clock.ts";
 import { sleep } from "../../base/with-timeout.ts";
-import { maskedConfig, withStoredSecrets } from "../config/masked-config.ts";
+import { maskedConfig, maskingTable, withStoredSecrets } from "../config/masked-config.ts";
 import { type InitialState, readConfigObject, readInitialState } from "../config/properties.ts";
 import { allOptions, redactorOf } from "../config/resolve-connector.ts";
 import { shownValue } from "../config/secrets.ts";
@@ -151,10 +151,11 @@ export class ConnectorsApi {
     return ok(this.#status(entry));
   };
 
-  tasks = async ({ params }: ApiRequest): Promise<ApiAnswer> => {
-    const { facts } = this.#deps;
+  tasks = async ({ params, isReader }: ApiRequest): Promise<ApiAnswer> => {
+    const { facts, masksSecrets } = this.#deps;
     const { name, config: own, tasks } = this.#entry(params.name!);
-    const table = allOptions(facts.types.find(own["connector.class"] ?? "", own), own, facts);
+    const type = facts.types.find(own["connector.class"] ?? "", own);
+    const table = masksSecrets || isReader ? maskingTable(facts, own) : allOptions(type, own, facts);
     const redact = redactorOf(facts, own);
     const shown = (config: Config): Config =>
       Object.fromEntries(

@@ -5,6 +5,7 @@ import { hasBrokerCode } from "../../client/core.ts";
 import { AdminClient } from "../../client/shells.ts";
 import { adminOptions } from "../config/client-settings.ts";
 import type { ConnectorSettings } from "../config/connector-settings.ts";
+import { maskedTree } from "../config/masked-config.ts";
 import { redactorOf, resolveConnector } from "../config/resolve-connector.ts";
 import type { SourceOffset, SourcePartition } from "../connector.ts";
 import { isObject } from "../data/schema.ts";
@@ -66,12 +67,17 @@ export class OffsetsApi {
     this.#deps = deps;
   }
 
-  /** Errors of the clients can quote the connector's settings, with their variables resolved. */
+  /**
+   * Offsets and the clients' errors can quote the connector's settings, with their variables resolved.
+   * Writers get the offsets as they are, because they send them back to alter them.
+   */
   redacted(handle: Routes[string]): Routes[string] {
     return async (request) => {
       const { config } = this.#entry(request.params.name!);
       try {
-        return await handle(request);
+        const answer = await handle(request);
+        if (!request.isReader) return answer;
+        return { ...answer, body: maskedTree(this.#deps.facts, config, answer.body) };
       } catch (error) {
         const { status, message } = apiErrorOf(error);
         throw new ApiError(status, redactorOf(this.#deps.facts, config)(message));

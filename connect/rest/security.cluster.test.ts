@@ -8,7 +8,7 @@ import { runMain } from "../../test/commands/run-main.ts";
 import { soon, TestWorker, untilAborted } from "../../test/connect/test-worker.ts";
 import { PemFiles } from "../../test/security/pem-files.ts";
 import { Cluster } from "../../testing/index.ts";
-import { ConnectWorker, filePath, secret, source, text } from "../index.ts";
+import { ConnectWorker, type ConnectWorkerOptions, filePath, secret, source, text } from "../index.ts";
 import { logThrough } from "../runtime/log-lines.ts";
 
 const files = await PemFiles.create();
@@ -41,6 +41,14 @@ const vault = source({
     yield* [];
   },
 });
+const feed = source({
+  options: { url: text("") },
+  start: { url: "" },
+  async *read({ options, offset, signal }) {
+    if (offset.url === "") yield [{ value: "row", offset: { url: options.url } }];
+    await untilAborted(signal);
+  },
+});
 const config = {
   "connector.class": "vault",
   topic: "vault",
@@ -54,7 +62,10 @@ let leader: ConnectWorker;
 let follower: ConnectWorker;
 const logged: string[] = [];
 
-function start(settings: Record<string, string>): Promise<ConnectWorker> {
+function start(
+  settings: Record<string, string>,
+  connectors: ConnectWorkerOptions["connectors"] = { vault, feed },
+): Promise<ConnectWorker> {
   const log = logThrough((level, fields, message) =>
     logged.push(`${level} ${message} ${JSON.stringify(fields)}`),
   );
@@ -62,7 +73,7 @@ function start(settings: Record<string, string>): Promise<ConnectWorker> {
   return ConnectWorker.start({
     settings: { "bootstrap.servers": cluster.bootstrap, ...sizes, ...settings },
     tasks: "here",
-    connectors: { vault },
+    connectors,
     env: { ...realClientEnv(), log },
   });
 }
@@ -145,6 +156,14 @@ describe("a group with TLS and logins", { timeout: 60_000 }, () => {
     await ask("ada", "DELETE", "/connectors/masked");
   });
 
+  it("hides the secrets in a source's offsets from readers", async () => {
+    const { url } = config;
+    await follower.put({ name: "feed", config: { "connector.class": "feed", topic: "feed", url } });
+    await soon(async () => (await ask("ada", "GET", "/connectors/feed/offsets")).text).toContain(url);
+    expect((await ask("bob", "GET", "/connectors/feed/offsets")).text).toContain("app:[hidden]@db");
+    await ask("ada", "DELETE", "/connectors/feed");
+  });
+
   it.each([
     [{ pin: `\${env:STORE_PASSWORD}` }, "reserved for the worker itself"],
     [{ pin: `\${file:${logins["rest.password.file"]}:ada}` }, "the worker's own credentials"],
@@ -201,6 +220,23 @@ describe("a single worker", { timeout: 60_000 }, () => {
       await worker.put("vault", config);
       expect(await worker.ask("GET", "/connectors/vault/config")).toMatchObject({ pin });
     }
+  });
+
+  it("masks the task configurations of a connector that it lacks", async () => {
+    const topics = ["config", "offset", "status"].map((kind) => [`${kind}.storage.topic`, `lacking-${kind}`]);
+    const settings = {
+      "group.id": "lacking",
+      listeners: "http://127.0.0.1:0",
+      ...Object.fromEntries(topics),
+    };
+    const tasksAt = async ({ url }: ConnectWorker) => (await fetch(`${url}/connectors/a/tasks`)).text();
+    {
+      await using first = await start(settings);
+      await first.put({ name: "a", config });
+      await soon(() => tasksAt(first)).toContain('"pin"');
+    }
+    await using second = await start({ ...settings, "rest.mask.secrets": "true" }, {});
+    expect(await tasksAt(second)).toContain('"pin":"[hidden]"');
   });
 
   it("beyond loopback without logins warns, and refuses to start if it is otherwise secured", async () => {

@@ -1,0 +1,85 @@
+// test: a connector's configuration reaches neither the worker's credentials nor files outside files.allowed.
+import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { afterAll, afterEach, expect, it, vi } from "vitest";
+import type { ConnectionConfig } from "../../client/core.ts";
+import { resolveConnector } from "../config/resolve-connector.ts";
+import type { Config } from "../options.ts";
+import { resolveWorkerConfig } from "./config-providers.ts";
+import { loadWorkerFacts } from "./worker-facts.ts";
+
+const folder = mkdtempSync(join(tmpdir(), "ottla-worker-facts-"));
+const allowed = join(folder, "allowed");
+const secret = join(folder, "secret");
+const other = join(folder, "other");
+mkdirSync(allowed);
+for (const file of [secret, other]) writeFileSync(file, "password=hunter2");
+const ownCredentials = "holds the worker's own credentials";
+
+afterEach(() => void vi.unstubAllEnvs());
+afterAll(() => rmSync(folder, { recursive: true }));
+
+async function problemsOf(worker: Config, connector: Config, connection?: ConnectionConfig): Promise<string> {
+  const facts = await loadWorkerFacts(resolveWorkerConfig(worker), connection);
+  const file = join(allowed, "in");
+  const config = { name: "c", "connector.class": "file-source", topic: "t", file, ...connector };
+  return [...resolveConnector(facts, config).problems.values()].join("\n");
+}
+
+const tokenLogin = (prefix: string, url: string): Config => ({
+  [`${prefix}security.protocol`]: "SASL_PLAINTEXT",
+  [`${prefix}sasl.mechanism`]: "OAUTHBEARER",
+  [`${prefix}sasl.oauthbearer.token.endpoint.url`]: url,
+});
+
+const passwordLogin = (password: string): Config => ({
+  "security.protocol": "SASL_PLAINTEXT",
+  "sasl.mechanism": "PLAIN",
+  "sasl.username": "worker",
+  "sasl.password": password,
+});
+
+it.each(["producer", "consumer", "admin"])("checks the token file of the %s", async (kind) => {
+  const withUrl = (url: string) =>
+    problemsOf({ "files.allowed": allowed }, tokenLogin(`${kind}.override.`, url));
+  for (const scheme of ["file:", "file://", " file:"])
+    expect(await withUrl(scheme + secret)).toContain("leads outside the folders");
+  expect(await withUrl(`file:${allowed}/token`)).toBe("");
+});
+
+it("keeps the worker's token file from connectors", async () => {
+  const worker = tokenLogin("", `file://${secret}`);
+  expect(await problemsOf(worker, { file: secret })).toContain(ownCredentials);
+  expect(await problemsOf(worker, tokenLogin("producer.override.", `file:${secret}`))).toContain(
+    ownCredentials,
+  );
+  const sasl = { mechanism: "oauthbearer", tokenFile: secret } as const;
+  expect(await problemsOf({}, { file: secret }, { bootstrap: "localhost", sasl })).toContain(ownCredentials);
+});
+
+it.each([` ${secret}`, `${secret} `])("checks a key store's path without its spaces: %#", async (path) => {
+  const worker = { "security.protocol": "SSL", "ssl.keystore.location": secret };
+  const connector = {
+    "producer.override.bootstrap.servers": "localhost:1",
+    "producer.override.ssl.keystore.location": path,
+  };
+  expect(await problemsOf(worker, connector)).toContain(ownCredentials);
+});
+
+it.each([`\${file:${secret}:password}`, `\${directory:${folder}:secret}`])(
+  "keeps the file with the worker's password from connectors: %#",
+  async (variable) => {
+    const worker = passwordLogin(variable);
+    expect(await problemsOf(worker, { topic: `\${file:${secret}:password}` })).toContain(ownCredentials);
+    expect(await problemsOf(worker, { topic: `\${directory:${folder}:secret}` })).toContain(ownCredentials);
+    expect(await problemsOf(worker, { file: secret })).toContain(ownCredentials);
+    expect(await problemsOf(worker, { topic: `\${file:${other}:password}` })).toBe("");
+  },
+);
+
+it("finds an environment variable only by its exact name", async () => {
+  vi.stubEnv("WORKER_PASSWORD", "hunter2");
+  const worker = passwordLogin(`\${env:WORKER_PASSWORD}`);
+  expect(await problemsOf(worker, { topic: `\${env:WORKER_PASSWORD\0}` })).toContain("has no value");
+});
