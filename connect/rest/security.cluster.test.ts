@@ -158,7 +158,11 @@ describe("a group with TLS and logins", { timeout: 60_000 }, () => {
 
   it("hides the secrets in a source's offsets from readers", async () => {
     const { url } = config;
-    await follower.put({ name: "feed", config: { "connector.class": "feed", topic: "feed", url } });
+    await follower.put({
+      name: "feed",
+      config: { "connector.class": "feed", topic: "feed", url },
+      initialState: "RUNNING",
+    });
     await soon(async () => (await ask("ada", "GET", "/connectors/feed/offsets")).text).toContain(url);
     expect((await ask("bob", "GET", "/connectors/feed/offsets")).text).toContain("app:[hidden]@db");
     await ask("ada", "DELETE", "/connectors/feed");
@@ -232,7 +236,7 @@ describe("a single worker", { timeout: 60_000 }, () => {
     const tasksAt = async ({ url }: ConnectWorker) => (await fetch(`${url}/connectors/a/tasks`)).text();
     {
       await using first = await start(settings);
-      await first.put({ name: "a", config });
+      await first.put({ name: "a", config, initialState: "RUNNING" });
       await soon(() => tasksAt(first)).toContain('"pin"');
     }
     await using second = await start({ ...settings, "rest.mask.secrets": "true" }, {});
