@@ -5,6 +5,9 @@ import { undeclaredOptions } from "./undeclared-options.ts";
 
 export const providersOption = {
   "config.providers": list("Names of config providers in addition to file, directory and env.", []),
+} satisfies OptionTable;
+
+export const deniedOptions = {
   "env.denied": list("Environment variables that connectors may not read.", []),
   "files.denied": list("Files and folders that connectors may not use, even through a variable.", []),
 } satisfies OptionTable;
@@ -39,6 +42,12 @@ export interface ProviderSettings {
   readonly providers: ReadonlyMap<string, Provider>;
   readonly problems: ReadonlyMap<string, string>;
   readonly warnings: ReadonlyMap<string, string>;
+}
+
+/** What no connector may read, whatever the providers allow. */
+export function readDenied(worker: Config): { names: readonly string[]; files: readonly string[] } {
+  const options = needOptions(deniedOptions, worker);
+  return { names: options["env.denied"], files: options["files.denied"] };
 }
 
 /** Throws ConfigError for an invalid pattern. */

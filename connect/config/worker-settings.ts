@@ -17,7 +17,7 @@ import {
 } from "../options.ts";
 import { defaultBootstrap, workerSecurity } from "./client-security.ts";
 import { taskWorkerOptions } from "./framework-options.ts";
-import { providersOption, readProviders } from "./provider-settings.ts";
+import { deniedOptions, providersOption, readProviders } from "./provider-settings.ts";
 import { type RestSecuritySettings, readRestSecurity, restSecurityOptions } from "./rest-settings.ts";
 import { readTaskPolicy, type TaskPolicy } from "./task-policy.ts";
 import { undeclaredOptions } from "./undeclared-options.ts";
@@ -90,6 +90,7 @@ export const workerOptions = {
   ...taskWorkerOptions,
   connectors: list("Modules with your own connectors and transforms, as paths or package names.", []),
   ...providersOption,
+  ...deniedOptions,
   "files.allowed": list("Folders that connectors may read and write. If empty, all are allowed.", []),
   ...securityOptions,
   ...javaOptions,

@@ -4,11 +4,11 @@ import { isAbsolute, join, resolve } from "node:path";
 import type { ConnectionConfig } from "../../client/core.ts";
 import { filesOfSetting } from "../config/client-security.ts";
 import { configFileText, parseProperties } from "../config/properties.ts";
-import { type Provider, providersOption, readProviders } from "../config/provider-settings.ts";
+import { type Provider, readDenied, readProviders } from "../config/provider-settings.ts";
 import { isWorkerSecurityKey } from "../config/rest-settings.ts";
 import { isSecretOption } from "../config/secrets.ts";
 import { type ConfigProviders, type LookUp, resolveVariables, variablesIn } from "../config/variables.ts";
-import { type Config, needOptions, throwFirstProblem } from "../options.ts";
+import { type Config, throwFirstProblem } from "../options.ts";
 import { isWithin } from "./allowed-paths.ts";
 
 const fileBytesMax = 4 * 1024 * 1024;
@@ -62,7 +62,7 @@ function providing(
 export function credentialFiles(worker: Config, { ssl, sasl }: Partial<ConnectionConfig> = {}): string[] {
   const own = /\bssl\.key(store)?\.location$|\.token\.endpoint\.url$|^rest\.(password|token)\.file$/;
   const paths = [
-    ...needOptions(providersOption, worker)["files.denied"],
+    ...readDenied(worker).files,
     ...Object.entries(worker).flatMap(([key, value]) => (own.test(key) ? filesOfSetting(key, value) : [])),
     ...(typeof ssl === "object" ? [ssl.keyFile, ssl.keyStore?.file] : []),
     ...(sasl && "tokenFile" in sasl ? [sasl.tokenFile] : []),
@@ -72,7 +72,7 @@ export function credentialFiles(worker: Config, { ssl, sasl }: Partial<Connectio
 
 /** The providers for the configurations of connectors. */
 export function configProviders(worker: Config, files = credentialFiles(worker)): ConfigProviders {
-  const names = [...commandSecrets, ...needOptions(providersOption, worker)["env.denied"]];
+  const names = [...commandSecrets, ...readDenied(worker).names];
   return providing(readProviders(worker).providers, { files, names });
 }
 

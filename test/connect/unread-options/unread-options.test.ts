@@ -1,6 +1,7 @@
 // test: every declared option is read by code, or is declared as `ignored` or `unsupported`.
 import { beforeAll, expect, it } from "vitest";
 import { frameworkTable } from "../../../connect/config/framework-options.ts";
+import { deniedOptions } from "../../../connect/config/provider-settings.ts";
 import { workerOptions } from "../../../connect/config/worker-settings.ts";
 import { knownConnectors } from "../../../connect/connectors/known-connectors.ts";
 import { converterClasses, findConverter } from "../../../connect/data/converters.ts";
@@ -22,7 +23,13 @@ const selectors = [
 /** A source may declare these to give them a default or to require them. The framework applies them. */
 const ofEverySource = ["topic", "poll.interval.ms"];
 
+/** The client's parser gets these as raw properties, and refuses those that it does not know. */
+const ofClient = /^(security\.protocol|(listeners\.https\.)?ssl\.\*|sasl\.\*|enable\.ssl\..*)$/;
+
 function isExempt({ place, callee }: OptionOwner, name: string): boolean {
+  if (/(worker|rest)-settings\.ts/.test(place) && ofClient.test(name)) return true;
+  // The worker only lists these. `readDenied` reads them, and is checked itself.
+  if (place.endsWith("readWorkerSettings") && name in deniedOptions) return true;
   if (callee === "source") return ofEverySource.includes(name);
   return place.includes("framework-settings.ts") && selectors.includes(name);
 }
