@@ -153,7 +153,9 @@ export class TransactionSession implements SenderTransaction {
       // With the older protocol, it could count for the next transaction. A new epoch fences it.
       if (!this.isNewProtocol && (open.isInDoubt || open.hasLateRequest)) this.#state = "needs an identity";
     } catch (error) {
-      if (error instanceof BrokerError || hasClientCode(error, "PRODUCER_FENCED")) throw error;
+      // A denial says nothing about what an earlier request has done.
+      const isDenied = hasBrokerCode(error, "TRANSACTIONAL_ID_AUTHORIZATION_FAILED");
+      if ((error instanceof BrokerError && !isDenied) || hasClientCode(error, "PRODUCER_FENCED")) throw error;
       open.isUnreachable = true;
       if (!open.isInDoubt) throw error;
       this.#open = null;

@@ -138,6 +138,27 @@ describe.each(["newer", "older"] as const)("a transaction in the %s protocol", (
     expect(stage.isOpen()).toBe(false);
   });
 
+  it("is not reported as aborted if a repeated commit is denied", async () => {
+    const stage = new TransactionStage(protocol);
+    const denial = { errorCode: ErrorCode.TRANSACTIONAL_ID_AUTHORIZATION_FAILED };
+    let attempts = 0;
+    stage.cluster.fault = ({ api }) => {
+      if (api !== "EndTxn") return null;
+      return attempts++ === 0 ? { kind: "silence", carriedOut: true } : { kind: "answer", body: denial };
+    };
+    const producer = stage.producer({ requestTimeoutMs: 500 });
+    await stage.run(async () => {
+      const transaction = producer.beginTransaction();
+      transaction.send(record("a"));
+      const error = await failure(transaction.commit());
+      expect(stage.committed()).toEqual(["a"]);
+      expect(error).toMatchObject({ code: "COMMIT_UNCERTAIN", mayHaveBeenWritten: true });
+      stage.cluster.fault = () => null;
+      await transaction.commit();
+    });
+    expect(stage.committed()).toEqual(["a"]);
+  });
+
   it("can be run again after the coordinator has aborted it for its timeout", async () => {
     const stage = new TransactionStage(protocol);
     const producer = stage.producer({ transactionTimeoutMs: 1_000 });
