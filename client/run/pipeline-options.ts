@@ -126,7 +126,16 @@ export function readPipelineOptions<T extends AnyTopic>(options: PipelineOptions
     if (!Object.hasOwn(settings.consumer, name)) continue;
     fail(`consumer.${name} is ${quote(Reflect.get(settings.consumer, name))}; pipeline sets it itself`);
   }
-  return { ...settings, connection: pickConnection(options) };
+  const consumer = withoutUnset(settings.consumer);
+  const producer = withoutUnset(settings.producer);
+  return { ...settings, consumer, producer, connection: pickConnection(options) };
+}
+
+/** An undefined `ssl` or `sasl` would override the pipeline's own, and so turn it off. */
+function withoutUnset<Options extends object>(options: Options): Options {
+  const isSet = ([name, value]: [string, unknown]): boolean =>
+    value !== undefined || !(name in connectionRules);
+  return Object.fromEntries(Object.entries(options).filter(isSet)) as Options;
 }
 
 function fail(text: string): never {
