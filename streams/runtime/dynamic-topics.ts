@@ -4,7 +4,7 @@
 // `onError`. The same happens when the producer finds that such a topic has been deleted.
 import type { Clock } from "../../base/ports/clock.ts";
 import { sleep } from "../../base/with-timeout.ts";
-import { hasClientCode, quote } from "../../client/core.ts";
+import { hasBrokerCode, hasClientCode, isRetriable, quote } from "../../client/core.ts";
 import type { AdminClient } from "../../client/shells.ts";
 import { StepError } from "../errors.ts";
 import type { OutputRecord } from "../topology/operator.ts";
@@ -68,6 +68,7 @@ export class DynamicTopics {
     const deleted = [...this.#limits].filter(
       ([name, { topicId }]) => existing.get(name)?.topicId !== topicId,
     );
+    await this.#checkVisible(deleted.map(([name]) => name).filter((name) => !existing.has(name)));
     for (const [name] of deleted) {
       this.#limits.delete(name);
       if (!existing.has(name)) this.#missing.add(name);
@@ -102,6 +103,7 @@ export class DynamicTopics {
       await sleep(this.#clock, lookupRetryMs);
       missing = await this.#lookUp(missing);
     }
+    await this.#checkVisible(missing);
     for (const name of missing) this.#missing.add(name);
     for (const name of names) this.#unverified.delete(name);
     for (const { topic, records } of outputs.filter((output) => names.has(output.topic))) {
@@ -109,6 +111,18 @@ export class DynamicTopics {
         const refusal = this.#refusalOf(topic, record);
         if (refusal !== null) throw new RefusedOutputError(`write to ${topic}: ${refusal}`);
       }
+    }
+  }
+
+  /**
+   * Rejects if a topic is denied. The list of topics omits those too, but the error policy must not skip
+   * their records as if the topic did not exist.
+   */
+  async #checkVisible(names: readonly string[]): Promise<void> {
+    for (const name of names) {
+      await this.#admin.describeTopics([name]).catch((error: unknown) => {
+        if (hasBrokerCode(error, "TOPIC_AUTHORIZATION_FAILED") || isRetriable(error)) throw error;
+      });
     }
   }
 
