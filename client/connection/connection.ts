@@ -256,6 +256,16 @@ export class Connection {
     this.#submit(this.#encode(api, body, options), null, this.#env.clock.monotonicMs());
   }
 
+  /** Whether more is waiting for the broker to read it than the operating system accepts. */
+  get isBackedUp(): boolean {
+    return this.#socket.pendingBytes() > limits.socketHighWaterBytes;
+  }
+
+  /** Resolves once the broker has read every request so far, or the connection has ended. Never rejects. */
+  async caughtUp(timeoutMs: number): Promise<void> {
+    await this.request(apis.Metadata, { topics: [] }, { timeoutMs }).catch(() => {});
+  }
+
   /** Ends the connection at once. Its requests are rejected with `error`. */
   close(error?: Error): void {
     this.#end(error ?? this.#connectionLost(null));

@@ -327,6 +327,9 @@ export class ProducerClient implements AsyncDisposable {
     this.#sender.close();
     for (const records of this.#awaitingTopic.values()) this.#reject(records, closedError());
     this.#awaitingTopic.clear();
+    const restMs = untilMs - clock.monotonicMs();
+    if (this.#settings.acks === 0 && restMs > 0)
+      await withTimeout(clock, restMs, this.#sender.handOver(restMs));
     this.#cluster.close();
   }
 

@@ -52,7 +52,7 @@ export interface SenderTransaction {
   identityFor(partition: TopicPartition): ProducerIdentity | null;
 }
 
-const renewalPollMs = 5;
+const readyPollMs = 5;
 
 export class Sender {
   readonly #env: ClientEnv;
@@ -67,6 +67,8 @@ export class Sender {
   readonly #connecting = new Set<number>();
   /** By broker id: why the last attempt to connect failed. */
   readonly #connectProblems = new Map<number, Error>();
+  /** By broker id: the last connection that carried records with acks 0. */
+  readonly #unacknowledged = new Map<number, Connection>();
   readonly #timer: DueTimer;
   readonly #transaction: SenderTransaction | null;
   /** Callers waiting until no request is in flight. */
@@ -177,6 +179,11 @@ export class Sender {
     return new Promise((resolve) => this.#waitingForIdle.push(resolve));
   }
 
+  /** Waits until the brokers have read the records with acks 0, which closing a connection would discard. */
+  async handOver(timeoutMs: number): Promise<void> {
+    await Promise.all([...this.#unacknowledged.values()].map((one) => one.caughtUp(timeoutMs)));
+  }
+
   #drain(): void {
     const nowMs = this.#env.clock.monotonicMs();
     const byLeader = new Map<number, PartitionQueue[]>();
@@ -234,8 +241,11 @@ export class Sender {
     }
     if (connection.throttledUntilMs > nowMs) return connection.throttledUntilMs;
     // These records count as delivered once they are sent, so the connection must not hold them back.
-    if (this.#settings.acks === 0 && !connection.isReady(nowMs)) return nowMs + renewalPollMs;
+    const isUnacknowledged = this.#settings.acks === 0;
+    if (isUnacknowledged && !connection.isReady(nowMs)) return nowMs + readyPollMs;
     while (connection.isOpen && connection.inFlight < this.#settings.maxInFlight) {
+      // Without responses, this is the only sign that the broker throttles the client.
+      if (isUnacknowledged && connection.isBackedUp) return nowMs + readyPollMs;
       const batches: QueuedBatch[] = [];
       let bytes = 0;
       for (let index = 0; index < queues.length; index++) {
@@ -299,6 +309,7 @@ export class Sender {
     if (acks === 0) {
       try {
         connection.sendWithoutAnswer(produceApi, body, options);
+        this.#unacknowledged.set(broker.id, connection);
         for (const item of batches) this.#complete(item, -1, -1);
         this.wake();
       } catch (error) {
