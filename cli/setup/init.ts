@@ -62,7 +62,7 @@ export async function initSecurity(
   return { folder: folder.path, for: target.for, isRenewal, hosts, expires, next };
 }
 
-/** Null for a folder that is missing or empty. Any other folder is refused: its mode and files would change. */
+/** Null for a missing or empty folder. Somebody else's is refused, because its mode would change. */
 function readTarget(path: string): Target | null {
   if (!existsSync(path)) return null;
   if (!statSync(path).isDirectory()) throw new UsageError(`${path} is a file; name a new or empty folder`);

@@ -1,4 +1,4 @@
-// test: kcat and Kafka's tools log in with the files that `ottla dev --secure` and `ottla security init` write.
+// test: kcat and Kafka's tools log in with the files that `dev --secure` and `security init` write.
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { DevCluster } from "../../cli/launch/dev-cluster.ts";

@@ -1,5 +1,5 @@
-// test: `ottla security init` renews the nodes' certificate and replaces the CA while clients keep writing and
-// reading. The nodes get each change one by one, as they would on separate machines.
+// test: `ottla security init` renews the nodes' certificate and replaces the CA while clients keep writing
+// and reading. The nodes get each change one by one, as they would on separate machines.
 import { X509Certificate } from "node:crypto";
 import { once } from "node:events";
 import { copyFileSync, cpSync, readFileSync, renameSync } from "node:fs";

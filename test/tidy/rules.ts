@@ -60,6 +60,8 @@ export const bindsRealEnv = [
   "connect/worker.ts",
   "connect/real/thread-main.ts",
   "services/embedded/embedded-cluster.ts",
+  // Only to create certificates.
+  "services/embedded/cluster-security.ts",
   "services/start.ts",
   "services/format.ts",
   // Only the HTTP server and its logins.
