@@ -95,6 +95,8 @@ export class LeaderRoutes {
 /** A version that has leader epochs and that both systems support. */
 const metadataVersion = 7;
 const roundMs = 50;
+/** A TLS handshake and a login can take many rounds. */
+const securedOpenMs = 2_000;
 const clock = realClock({ keepsAlive: true });
 
 export interface PartitionNow {
@@ -109,6 +111,8 @@ export class PartitionWatch {
   readonly #topic: string;
   readonly #addresses: readonly string[];
   readonly #wires = new Map<string, BrokerWire>();
+  readonly #opening = new Map<string, Promise<BrokerWire>>();
+  #isClosed = false;
   #topicError = 0;
 
   constructor(connection: BenchConnection, topic: string) {
@@ -134,15 +138,26 @@ export class PartitionWatch {
   }
 
   close(): void {
+    this.#isClosed = true;
     for (const wire of this.#wires.values()) wire.close();
+  }
+
+  /** Later rounds share an attempt that is still in progress. */
+  async #open(address: string): Promise<BrokerWire> {
+    const pending = this.#opening.get(address);
+    if (pending !== undefined) return await pending;
+    const { ssl, sasl } = this.#connection;
+    const opening = BrokerWire.open(this.#connection, address, ssl || sasl ? securedOpenMs : roundMs);
+    this.#opening.set(address, opening);
+    const wire = await opening.finally(() => this.#opening.delete(address));
+    this.#wires.set(address, wire);
+    if (this.#isClosed) wire.close();
+    return wire;
   }
 
   async #ask(address: string): Promise<PartitionNow> {
     let wire = this.#wires.get(address);
-    if (wire === undefined || wire.isOver) {
-      wire = await BrokerWire.open(this.#connection, address, roundMs);
-      this.#wires.set(address, wire);
-    }
+    if (wire === undefined || wire.isOver) wire = await this.#open(address);
     const { brokers, topics } = await wire.ask(apis.Metadata, metadataVersion, {
       topics: [{ name: this.#topic }],
       allowAutoTopicCreation: false,

@@ -5,7 +5,7 @@ import { DevCluster } from "../../cli/launch/dev-cluster.ts";
 import { freeFirstPort } from "../../cli/launch/ports.ts";
 import { Admin } from "../../client/index.ts";
 import { javaClient } from "../conformance/clients/java-client.ts";
-import { kcatClient } from "../conformance/clients/kcat-client.ts";
+import { kcat } from "../conformance/clients/kcat-client.ts";
 import { runToEnd } from "../deploy/chart.ts";
 import { skipWhen } from "../parts/missing.ts";
 
@@ -21,7 +21,7 @@ describe("the generated client files", { timeout: 120_000 }, () => {
   }, 120_000);
   afterAll(() => cluster?.stop(), 60_000);
 
-  it("work for kcat", skipWhen(kcatClient.missing), async () => {
+  it("work for kcat", skipWhen(kcat.missing), async () => {
     const file = join(cluster.folder.path, "security", "kcat.conf");
     const { stdout, stderr } = await runToEnd("kcat", ["-F", file, "-L", "-m", "30"], {});
     expect(stdout, stderr).toContain('topic "orders"');
