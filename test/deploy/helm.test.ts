@@ -129,7 +129,7 @@ describe("the chart", skipWhen(missingHelm), () => {
         controlledShutdown: true,
         warnings: [],
       });
-      const listener = { name: "PLAINTEXT", host: "0.0.0.0", port: 9092 };
+      const listener = { name: "PLAINTEXT", protocol: "PLAINTEXT", host: "0.0.0.0", port: 9092 };
       expect(config.listeners).toEqual([{ ...listener, advertisedHost: host(id), advertisedPort: 9092 }]);
     }
   });
