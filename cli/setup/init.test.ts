@@ -92,6 +92,11 @@ describe("security init", () => {
     }
   });
 
+  it("does not claim to have dropped a CA that was never replaced", async () => {
+    await init();
+    expect((await init({}, "finish")).next.at(-1)).toContain("start with --replace-ca trust");
+  });
+
   it("does not renew with a CA that is missing, damaged, untrusted or expired", async () => {
     await init();
     const certificate = read("node/node.pem");

@@ -53,11 +53,16 @@ export async function initSecurity(
   const folder = new SecretsFolder(path);
   const isRenewal = existsSync(folder.at("ca.pem"));
   folder.write("setup.json", `${JSON.stringify(target, null, 2)}\n`);
+  const trustedBefore = isRenewal ? readFileSync(folder.at("ca.pem"), "utf8") : null;
   const secrets = await folder.issue({ hosts, days, bootstrap, caStep });
   if (target.for === "helm") writeHelmFiles(folder, secrets, target);
   else writeNodeFolder(folder, secrets, target.for);
   const next = nextSteps(folder, target, isRenewal);
-  if (caStep !== undefined) next.push(afterCaStep[caStep]);
+  if (caStep === "finish" && secrets.trusted === trustedBefore) {
+    next.push(
+      "ca.pem held only the current CA, so none was dropped. To replace it, start with --replace-ca trust.",
+    );
+  } else if (caStep !== undefined) next.push(afterCaStep[caStep]);
   const expires = secrets.expires.toISOString();
   return { folder: folder.path, for: target.for, isRenewal, hosts, expires, next };
 }
