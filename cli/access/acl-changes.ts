@@ -66,6 +66,11 @@ export async function warnAbout(admin: Admin, wanted: AclFile, acls: readonly Ac
     for (const { principal, role } of wanted.roles)
       roleWarnings(principal, role, { acls, topics }).forEach(warn);
   }
+  // Apache Kafka can have other types, through a principal builder.
+  for (const principal of new Set(wanted.acls.map((acl) => acl.principal))) {
+    if (principal.startsWith("User:")) continue;
+    warn(`${principal} matches no login or certificate; for a user of that name, write User:${principal}`);
+  }
   const denials = new Authorizer(acls.filter(({ permission }) => permission === "DENY"));
   for (const acl of wanted.acls) {
     const found = acl.permission === "ALLOW" ? denials.explain(typicalAccess(acl)) : null;

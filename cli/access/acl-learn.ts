@@ -4,10 +4,16 @@ import { createInterface } from "node:readline";
 import { checkReadable } from "../../base/formats/read-input.ts";
 import { aclsWithout } from "../../client/operations/access/acl-file.ts";
 import { aclLines, parsePrincipal } from "../../client/operations/access/acl-text.ts";
-import { accessInLine, type LoggedAccess, proposeAcls } from "../../client/operations/access/learn.ts";
+import {
+  accessInLine,
+  type LoggedAccess,
+  overreach,
+  proposeAcls,
+} from "../../client/operations/access/learn.ts";
 import { whyNeverMatches } from "../../client/operations/access/never-matches.ts";
 import { type ExecuteOptions, isExecuted, notExecuted, withAdmin } from "../commands/options.ts";
 import { print, printJson, progress } from "../output/print.ts";
+import { visible } from "../output/visible.ts";
 import { ClusterFailure, UsageError } from "../usage-error.ts";
 import { changeAcls, countOfAcls, readAcls, warn, warnAbout } from "./acl-changes.ts";
 
@@ -42,7 +48,7 @@ function nothingFound(all: readonly LoggedAccess[], principal: string | null): C
   const others = [...new Set(all.map((access) => access.principal))].slice(0, 10);
   return new ClusterFailure(
     others.length > 0
-      ? `the logs have no denials of ${principal}, only of ${others.join("; ")}`
+      ? `the logs have no denials of ${principal}, only of ${visible(others.join("; "))}`
       : "the logs have no denials as JSON lines; start the brokers with ottla.audit.log.file and " +
           "ottla.authorizer.mode=audit, run the application, and pass the file of every broker",
   );
@@ -72,6 +78,12 @@ export async function learn(name: string | undefined, options: LearnOptions): Pr
     await withAdmin(options, async (admin) => {
       const existing = await readAcls(admin);
       const missing = aclsWithout(acls, existing);
+      const topics = (await admin.listTopics()).map((topic) => topic.name);
+      const beyond = overreach(missing, accesses, { acls: existing, topics });
+      if (beyond.length > 0) {
+        const remedy = 'add --exact, or save the lines, edit them and run "ottla acl apply"';
+        throw new ClusterFailure([...beyond.map(visible), `nothing was added; ${remedy}`].join("\n"));
+      }
       await warnAbout(admin, { acls, roles: [] }, existing);
       await changeAcls(admin, { missing, extra: [] });
       progress(`added ${countOfAcls(missing.length)}`);

@@ -201,12 +201,28 @@ async function remove(
     for (const line of aclLines(aclsWithout(named.map(withCanonicalHost), extra.map(withCanonicalHost)))) {
       warn(`"${line}" did not exist`);
     }
-    const authorizer = new Authorizer(aclsAfter(existing, changes));
-    for (const acl of extra.filter(({ permission }) => permission === "ALLOW")) {
-      const found = authorizer.explain(typicalAccess(acl));
-      if (found.reason === "allowAcl") warn(`"${aclLine(found.acl)}" still covers "${aclLine(acl)}"`);
-    }
+    // Whoever removes a DENY by name means to open something.
+    const revoked = extra.filter(({ permission }) => options.all || permission === "ALLOW");
+    warnIfAllowed(revoked, aclsAfter(existing, changes));
   });
+}
+
+function warnIfAllowed(removed: readonly Acl[], remaining: readonly Acl[]): void {
+  const authorizer = new Authorizer(remaining);
+  const everyHost = [...new Set(["*", ...remaining.map(({ host }) => host)])];
+  for (const acl of removed) {
+    const found = (acl.host === "*" ? everyHost : [acl.host])
+      .map((host) => authorizer.explain({ ...typicalAccess(acl), host }))
+      .find(({ reason }) => reason === "allowAcl");
+    if (found?.reason !== "allowAcl") continue;
+    const gone = aclLine(acl);
+    const other = aclLine(found.acl);
+    warn(
+      acl.permission === "ALLOW"
+        ? `"${other}" still covers "${gone}"`
+        : `without "${gone}", "${other}" applies`,
+    );
+  }
 }
 
 /** Reading ACLs needs DESCRIBE on the cluster, but reading settings needs DESCRIBE_CONFIGS. */

@@ -134,6 +134,25 @@ describe("ottla acl", () => {
     await stage.out("topic delete app-input");
   });
 
+  it("says when a revocation leaves an access open, or opens one", async () => {
+    await stage.out("acl add bob read topic:orders");
+    await stage.out("acl add bob read topic:orders --host 10.0.0.7");
+    expect(await stage.run("acl remove bob read topic:orders")).toMatchObject(
+      failure(0, '"User:bob allow read topic:orders from 10.0.0.7" still'),
+    );
+    await stage.out("acl add User:* read topic:*");
+    await stage.out("acl add bob read topic:salaries --deny");
+    expect(await stage.run("acl remove bob --all")).toMatchObject(
+      failure(0, 'without "User:bob deny read topic:salaries", "User:* allow read topic:*" applies'),
+    );
+  });
+
+  it("warns when a name with a colon is taken for another type of principal", async () => {
+    expect(await stage.run("acl add svc:billing read topic:orders --deny")).toMatchObject(
+      failure(0, "write User:svc:billing"),
+    );
+  });
+
   it("keeps the last administrator unless it is forced", async () => {
     await stage.addUser("boss", "admin");
     const other = stage.write("other.txt", "ann allow read topic:a");
@@ -192,6 +211,31 @@ describe("ottla acl", () => {
     expect([denied.code, reason, remedy.length]).toEqual([1, "denyAcl", 3]);
     for (const command of remedy) await stage.out(command.replace(/^(npx )?ottla /, "").replaceAll("'", ""));
     await stage.out("acl why bob write topic:orders");
+  });
+
+  it("does not add a learned prefix that covers other topics", async () => {
+    await stage.cluster.createTopic("pay-salaries", { partitions: 1 });
+    const event = { kind: "wouldDeny", principal: "User:eve", host: "10.0.0.7", operation: "READ" };
+    const events = [
+      { ...event, resourceType: "GROUP", resourceName: "pay" },
+      { ...event, resourceType: "TOPIC", resourceName: "pay-x-changelog" },
+    ];
+    const log = stage.write("eve.log", events.map((one) => JSON.stringify(one)).join("\n"));
+    expect(await stage.run("acl learn eve --execute --log", log)).toMatchObject(failure(1, "pay-salaries"));
+    expect(await stage.out("acl list")).toBe("");
+    expect(await stage.run("acl learn eve --log", log)).toMatchObject(failure(0, "every topic in pay-*"));
+    await stage.out("acl learn eve --exact --execute --log", log);
+    expect(await stage.out("acl list")).not.toContain("*");
+    await stage.out("topic delete pay-salaries");
+  });
+
+  it("does not add a learned prefix that covers another principal's transactional id", async () => {
+    await stage.out("acl add ann write transactional-id:txn-billing");
+    const event = { kind: "wouldDeny", principal: "User:eve", host: "10.0.0.7", operation: "WRITE" };
+    const line = JSON.stringify({ ...event, resourceType: "TRANSACTIONAL_ID", resourceName: "txn-1" });
+    expect(await stage.run("acl learn eve --execute --log", stage.write("txn.log", line))).toMatchObject(
+      failure(1, "User:ann allow write transactional-id:txn-billing"),
+    );
   });
 
   it("learns from enforced denials only on request", async () => {

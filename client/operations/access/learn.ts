@@ -1,8 +1,17 @@
 // core: proposes ACLs from the brokers' audit logs. In audit mode a broker records each access that it would
 // deny, so these events are exactly what an application lacks.
 import { type Access, type Acl, aclOperationCodes, resourceTypeCodes } from "../../../proto/security/acl.ts";
-import { allowCovers } from "../../../proto/security/authorizer.ts";
-import { allow, coversName, type ResourcePattern, resourceText, sortedAcls, wordOf } from "./acl-text.ts";
+import { Authorizer, allowCovers } from "../../../proto/security/authorizer.ts";
+import {
+  aclLines,
+  allow,
+  coversName,
+  type ResourcePattern,
+  resourceText,
+  sortedAcls,
+  wordOf,
+} from "./acl-text.ts";
+import { othersWithin, type Surroundings, someOf } from "./roles.ts";
 
 export interface LoggedAccess extends Access {
   readonly kind: "denied" | "wouldDeny";
@@ -38,6 +47,8 @@ export interface Proposal {
 /** A UUID, a hash or a timestamp. */
 const generatedPart = /(?<![a-z\d])(?:[\da-f]{8}(?:-[\da-f]{4}){3}-[\da-f]{12}|(?=[a-f]*\d)[\da-f]{8,})/i;
 
+const internalTopic = /.-(changelog|repartition|ottla-manifest)$/;
+
 /** A shorter prefix would cover too much of what belongs to others. */
 const prefixLengthMin = 3;
 
@@ -47,8 +58,7 @@ const prefixLengthMin = 3;
  */
 function stablePrefix({ resourceType, resourceName }: Access, groups: readonly string[]): string | null {
   const group = groups.find((name) => resourceName.startsWith(`${name}-`));
-  const isInternal =
-    resourceType === "TOPIC" && /.-(changelog|repartition|ottla-manifest)$/.test(resourceName);
+  const isInternal = resourceType === "TOPIC" && internalTopic.test(resourceName);
   // Streams, Connect and pipelines name their transactional ids after their group.
   if (group !== undefined && (isInternal || resourceType === "TRANSACTIONAL_ID")) return `${group}-`;
   if (resourceType !== "GROUP" && resourceType !== "TRANSACTIONAL_ID") return null;
@@ -97,6 +107,9 @@ function proposeFor(principal: string, accesses: readonly Access[], isExact: boo
     }
     const prefix = isExact ? null : stablePrefix(access, groups);
     if (prefix !== null) {
+      if (resourceType === "TOPIC") {
+        warnings.add(`${principal} gets rights on every topic in ${prefix}*; --exact names each topic`);
+      }
       return allow(principal, [operation], { resourceType, resourceName: prefix, patternType: "PREFIXED" });
     }
     if (!isExact && resourceType !== "TOPIC" && generatedPart.test(resourceName)) {
@@ -116,4 +129,34 @@ export function proposeAcls(accesses: readonly Access[], { isExact = false } = {
     acls: sortedAcls(proposals.flatMap(({ acls }) => acls)),
     warnings: proposals.flatMap(({ warnings }) => warnings),
   };
+}
+
+/**
+ * What the prefixes among `proposed` would open besides `accesses`. The client chose the names from which
+ * they were derived, so they may cover what belongs to others.
+ */
+export function overreach(
+  proposed: readonly Acl[],
+  accesses: readonly Access[],
+  { acls, topics }: Surroundings,
+): string[] {
+  const asked = accesses.filter(({ resourceType }) => resourceType === "TOPIC");
+  const own = new Set(
+    asked.map(({ resourceName }) => resourceName).filter((name) => internalTopic.test(name)),
+  );
+  const literal = asked.map(
+    (one): Acl => ({ ...one, host: "*", permission: "ALLOW", patternType: "LITERAL" }),
+  );
+  const without = new Authorizer([...acls, ...literal]);
+  const found = proposed
+    .filter(({ patternType }) => patternType === "PREFIXED")
+    .flatMap((acl) => {
+      const opened = (acl.resourceType === "TOPIC" ? topics : []).filter(
+        (name) =>
+          coversName(acl, name) && !own.has(name) && !without.isAllowed({ ...acl, resourceName: name }),
+      );
+      const others = [...opened, ...aclLines(othersWithin(acl.principal, acl, acls))];
+      return others.length === 0 ? [] : [`${resourceText(acl)} also covers ${someOf(others)}`];
+    });
+  return [...new Set(found)];
 }

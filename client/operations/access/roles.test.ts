@@ -92,3 +92,17 @@ it("warns when the prefix of a Streams application covers what belongs to others
     expect.stringContaining("dead-letter topics of a*"),
   ]);
 });
+
+it.each([
+  ["streams-app:shop", "consumer:shop-orders", "User:ann allow read topic:shop-orders"],
+  ["streams-app:connect", "connect-worker:etl", "topic:connect-configs"],
+  ["connect-worker:etl", "streams-app:etl-v2", "transactional-id:etl-v2-*"],
+  ["connect-worker:etl", "consumer:a,group=connect-four", "group:connect-four"],
+  ["connect-worker:etl", "connect-worker:other", "connect-configs also holds the connectors of User:ann"],
+])("warns that %s reaches into %s", (role, other, text) => {
+  const warnings = (of: string) =>
+    roleWarnings("User:bob", parseRole(role), { topics: [], acls: roleAcls("User:ann", of) });
+  expect(warnings(other).join()).toContain(text);
+  // A second user for the same application, as when a password is changed.
+  expect([...warnings(role), ...warnings("observer")]).toEqual([]);
+});

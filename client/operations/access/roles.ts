@@ -4,11 +4,13 @@ import { FormatError } from "../../../base/formats/format-error.ts";
 import type { Acl, AclOperation, ResourceType } from "../../../proto/security/acl.ts";
 import {
   aclLine,
+  aclLines,
   allow,
   clusterPattern,
   coversName,
   patternOf,
   type ResourcePattern,
+  resourceText,
   sortedAcls,
   unknownWord,
 } from "./acl-text.ts";
@@ -89,11 +91,13 @@ function streamsGrants(role: Role): Grant[] {
   ];
 }
 
+const workerTopics = (role: Role): string[] =>
+  ["configs", "offsets", "status"].flatMap((name) => valuesOf(role, name, [`connect-${name}`]));
+
 /** Resetting the offsets of a sink deletes its group. */
 function connectGrants(role: Role): Grant[] {
-  const own = ["configs", "offsets", "status"].flatMap((name) => valuesOf(role, name, [`connect-${name}`]));
   return [
-    ...on("TOPIC", own, "CREATE", "READ", "WRITE", "DESCRIBE_CONFIGS"),
+    ...on("TOPIC", workerTopics(role), "CREATE", "READ", "WRITE", "DESCRIBE_CONFIGS"),
     ...on("TOPIC", valuesOf(role, "in"), "READ"),
     ...on("TOPIC", valuesOf(role, "out"), "CREATE", "WRITE", "DESCRIBE_CONFIGS"),
     ...on("GROUP", [role.subject], "READ"),
@@ -205,13 +209,53 @@ export interface Surroundings {
 
 const examplesMax = 3;
 
-function someOf(names: readonly string[]): string {
+export function someOf(names: readonly string[]): string {
   const more = names.length > examplesMax ? ` and ${names.length - examplesMax} more` : "";
   return `${names.slice(0, examplesMax).join("; ")}${more}`;
 }
 
+/**
+ * The ALLOWs of other principals for names that start with the prefix. Those for the same prefix are left
+ * out.
+ */
+export function othersWithin(principal: string, prefix: ResourcePattern, acls: readonly Acl[]): Acl[] {
+  return acls.filter(
+    (acl) =>
+      acl.principal !== principal &&
+      acl.permission === "ALLOW" &&
+      acl.resourceType === prefix.resourceType &&
+      coversName(prefix, acl.resourceName) &&
+      (acl.patternType === "LITERAL" || acl.resourceName !== prefix.resourceName),
+  );
+}
+
+function reachWarnings(principal: string, prefix: ResourcePattern, acls: readonly Acl[]): string[] {
+  const others = aclLines(othersWithin(principal, prefix, acls));
+  if (others.length === 0) return [];
+  return [`${principal} gets ${resourceText(prefix)}, which others use too (${someOf(others)})`];
+}
+
+function connectWarnings(principal: string, role: Role, acls: readonly Acl[]): string[] {
+  const holders = (type: ResourceType, name: string, operation: AclOperation): string[] =>
+    acls
+      .filter((acl) => acl.resourceType === type && acl.resourceName === name && acl.operation === operation)
+      .filter((acl) => acl.permission === "ALLOW")
+      .map((acl) => acl.principal);
+  const sameCluster = new Set([principal, ...holders("GROUP", role.subject, "READ")]);
+  const foreign = acls.filter((acl) => !sameCluster.has(acl.principal));
+  const configs = workerTopics(role)[0]!;
+  const sharing = holders("TOPIC", configs, "WRITE").filter((other) => !sameCluster.has(other));
+  const advice = "give each Connect cluster its own configs=, offsets= and status=";
+  return [
+    ...(sharing.length > 0 ? [`${configs} also holds the connectors of ${someOf(sharing)}; ${advice}`] : []),
+    ...reachWarnings(principal, patternOf("GROUP", "connect-*"), foreign),
+    ...reachWarnings(principal, patternOf("TRANSACTIONAL_ID", `${role.subject}-*`), foreign),
+  ];
+}
+
 /** Where a role gives more or less than its name suggests. The prefix "shop-" also covers "shop-v2". */
 export function roleWarnings(principal: string, role: Role, { acls, topics }: Surroundings): string[] {
+  if (role.name === "connect-worker") return connectWarnings(principal, role, acls);
   if (role.name !== "streams-app") return [];
   const prefix = `${role.subject}-`;
   const own = patternOf("TOPIC", `${prefix}*`);
@@ -234,6 +278,9 @@ export function roleWarnings(principal: string, role: Role, { acls, topics }: Su
   if (overlapping.length > 0) {
     const advice = "choose application ids of which neither is a prefix of the other";
     warnings.push(`${prefix}* overlaps another application (${someOf(overlapping.map(aclLine))}); ${advice}`);
+  } else {
+    const ids = patternOf("TRANSACTIONAL_ID", `${prefix}*`);
+    warnings.push(...[own, ids].flatMap((pattern) => reachWarnings(principal, pattern, acls)));
   }
   for (const input of valuesOf(role, "in").filter(isPattern)) {
     const advice = "allow create and write on each TOPIC-dlq, or name one topic in deadLetter({ topic })";
