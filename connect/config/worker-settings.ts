@@ -158,6 +158,17 @@ function readListener(
   return first;
 }
 
+/** On a secured worker, an unknown key of these families was probably meant to restrict something. */
+function refuseUnknownRestrictions(unknown: Iterable<string>): void {
+  for (const key of unknown) {
+    const family = /^(rest|listeners|files|env)[._-]/i.exec(key)?.[1]?.toLowerCase();
+    if (family === undefined) continue;
+    const known = Object.keys(workerOptions).filter((name) => name.startsWith(`${family}.`));
+    const remedy = `Remove it, or use one of ${known.join(", ")}.`;
+    throw new ConfigError(`${key} is not a setting, so it would protect nothing. ${remedy}`, key);
+  }
+}
+
 /** Throws ConfigError. */
 export function readWorkerSettings(config: Config): WorkerSettings {
   const read = readOptions(workerOptions, config);
@@ -165,12 +176,8 @@ export function readWorkerSettings(config: Config): WorkerSettings {
   const { security, problem } = workerSecurity(config);
   if (problem !== null) throw new ConfigError(problem[1], problem[0]);
   const tasks = readTaskPolicy(config);
-  const findings = [
-    read,
-    tasks,
-    undeclaredOptions(workerOptions, config, "", (key) => readElsewhere.test(key)),
-    readProviders(config),
-  ];
+  const undeclared = undeclaredOptions(workerOptions, config, "", (key) => readElsewhere.test(key));
+  const findings = [read, tasks, undeclared, readProviders(config)];
   for (const { problems } of findings) throwFirstProblem(problems);
   const warnings = new Map(findings.flatMap((item) => [...item.warnings]));
   if (options["group.id"] === null) {
@@ -179,6 +186,9 @@ export function readWorkerSettings(config: Config): WorkerSettings {
     }
   }
   const listen = readListener(options, warnings);
+  const rest = readRestSecurity(config, listen.scheme);
+  if (rest.passwordFile !== null || rest.tokenFile !== null || rest.ssl !== null)
+    refuseUnknownRestrictions(undeclared.warnings.keys());
   return {
     config,
     connection: { bootstrap: options["bootstrap.servers"], ...security },
@@ -198,7 +208,7 @@ export function readWorkerSettings(config: Config): WorkerSettings {
       statuses: options["status.storage.partitions"],
     },
     listen,
-    rest: readRestSecurity(config, listen.scheme),
+    rest,
     advertised: { host: options["rest.advertised.host.name"] || null, port: options["rest.advertised.port"] },
     allowedHosts: options["rest.allowed.hosts"],
     sessionTimeoutMs: options["session.timeout.ms"],

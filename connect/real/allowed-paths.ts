@@ -29,12 +29,26 @@ function tryPhysicalPath(path: string): string | null {
   }
 }
 
-/** False also if the path cannot be examined. */
+/** "link/../x" is one file for the operating system, and another for code that normalizes the path first. */
+function targetsOf(path: string): (string | null)[] {
+  return [...new Set([path, resolve(path)])].map(tryPhysicalPath);
+}
+
+function isUnder(target: string | null, roots: readonly (string | null)[]): boolean {
+  return roots.some((root) => root !== null && (target === root || target?.startsWith(join(root, sep))));
+}
+
+/** For allowed folders: every reading of the path must be inside. False if it cannot be examined. */
 export function isWithin(path: string, folders: readonly string[]): boolean {
-  const roots = folders.flatMap((folder) => tryPhysicalPath(folder) ?? []);
-  // "link/../x" is one file for the operating system, and another for code that normalizes the path first.
-  return [...new Set([path, resolve(path)])].every((spelling) => {
-    const target = tryPhysicalPath(spelling);
-    return roots.some((root) => target === root || target?.startsWith(join(root, sep)));
-  });
+  const roots = folders.map(tryPhysicalPath);
+  return targetsOf(path).every((target) => isUnder(target, roots));
+}
+
+/** On Linux, these hold the environment variables and the arguments of a process or thread. */
+const processSecrets = /^\/proc\/\d+\/(task\/\d+\/)?(environ|cmdline)$/;
+
+/** For denied files and folders: one reading of the path is enough. */
+export function isDenied(path: string, denied: readonly string[]): boolean {
+  const roots = denied.flatMap(targetsOf);
+  return targetsOf(path).some((target) => isUnder(target, roots) || processSecrets.test(target ?? ""));
 }

@@ -1,6 +1,6 @@
 // adapter: the config providers, which supply the values of ${file:...}, ${directory:...} and ${env:...}.
 import { readFileSync, statSync } from "node:fs";
-import { isAbsolute, join, resolve } from "node:path";
+import { isAbsolute, join, sep } from "node:path";
 import type { ConnectionConfig } from "../../client/core.ts";
 import { filesOfSetting } from "../config/client-security.ts";
 import { configFileText, parseProperties } from "../config/properties.ts";
@@ -9,7 +9,7 @@ import { isWorkerSecurityKey } from "../config/rest-settings.ts";
 import { isSecretOption } from "../config/secrets.ts";
 import { type ConfigProviders, type LookUp, resolveVariables, variablesIn } from "../config/variables.ts";
 import { type Config, throwFirstProblem } from "../options.ts";
-import { isWithin } from "./allowed-paths.ts";
+import { isDenied, isWithin } from "./allowed-paths.ts";
 
 const fileBytesMax = 4 * 1024 * 1024;
 
@@ -41,7 +41,7 @@ function providing(
   denied: Denied = { files: [], names: [] },
 ): ConfigProviders {
   const read = (path: string, provider: Provider, name: string): string => {
-    if (isWithin(path, denied.files)) throw new Error(`${path} holds the worker's own credentials`);
+    if (isDenied(path, denied.files)) throw new Error(`${path} holds the worker's own credentials`);
     return readAllowed(path, provider, name);
   };
   const lookUp: LookUp = ({ provider: name, path, key }) => {
@@ -67,7 +67,8 @@ export function credentialFiles(worker: Config, { ssl, sasl }: Partial<Connectio
     ...(typeof ssl === "object" ? [ssl.keyFile, ssl.keyStore?.file] : []),
     ...(sasl && "tokenFile" in sasl ? [sasl.tokenFile] : []),
   ];
-  return paths.flatMap((path) => (path ? [resolve(path)] : []));
+  // `resolve` would remove a ".." before the links in front of it are followed.
+  return paths.flatMap((path) => (path ? [isAbsolute(path) ? path : process.cwd() + sep + path] : []));
 }
 
 /** The providers for the configurations of connectors. */

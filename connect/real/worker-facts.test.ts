@@ -1,9 +1,10 @@
 // test: a connector's configuration reaches neither the worker's credentials nor files outside files.allowed.
-import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, afterEach, expect, it, vi } from "vitest";
 import type { ConnectionConfig } from "../../client/core.ts";
+import { skipWhen } from "../../test/parts/missing.ts";
 import { resolveConnector } from "../config/resolve-connector.ts";
 import type { Config } from "../options.ts";
 import { resolveWorkerConfig } from "./config-providers.ts";
@@ -15,6 +16,10 @@ const secret = join(folder, "secret");
 const other = join(folder, "other");
 mkdirSync(allowed);
 for (const file of [secret, other]) writeFileSync(file, "password=hunter2");
+// The operating system takes `link/..` to be `folder`, and `path.resolve` takes it to be `allowed`.
+mkdirSync(join(folder, "target"));
+symlinkSync(join(folder, "target"), join(allowed, "link"));
+const secretBehindLink = `${allowed}/link/../secret`;
 const ownCredentials = "holds the worker's own credentials";
 
 afterEach(() => void vi.unstubAllEnvs());
@@ -83,3 +88,31 @@ it("finds an environment variable only by its exact name", async () => {
   const worker = passwordLogin(`\${env:WORKER_PASSWORD}`);
   expect(await problemsOf(worker, { topic: `\${env:WORKER_PASSWORD\0}` })).toContain("has no value");
 });
+
+it.each([
+  [secret, secretBehindLink],
+  [secretBehindLink, secret],
+  [secret, `${allowed}/link/../../secret`],
+  [folder, secretBehindLink],
+])("denies a file however the worker or the connector spells its path: %#", async (denied, path) => {
+  const worker = { "files.denied": denied };
+  expect(await problemsOf(worker, { topic: `\${file:${path}:password}` })).toContain(ownCredentials);
+  expect(await problemsOf(worker, { file: path })).toContain(ownCredentials);
+});
+
+const withProc = skipWhen(process.platform === "linux" ? null : "Linux");
+
+it("denies the files that list the worker's environment and arguments", withProc, async () => {
+  for (const id of ["self", "thread-self", process.pid])
+    for (const name of ["environ", "cmdline"])
+      expect(await problemsOf({}, { file: `/proc/${id}/${name}` })).toContain(ownCredentials);
+  expect(await problemsOf({}, { file: "/proc/self/status" })).toBe("");
+});
+
+it.each(["rest.readers", "rest.write.users", "REST_WRITERS", "files.deny", "env.deny"])(
+  "does not start with logins and the unknown restriction %s",
+  async (key) => {
+    await expect(loadWorkerFacts({ "rest.password.file": secret, [key]: "bob" })).rejects.toThrow(key);
+    await expect(loadWorkerFacts({ [key]: "bob" })).resolves.toBeDefined();
+  },
+);

@@ -7,7 +7,7 @@ import { ConfigError } from "../errors.ts";
 import type { Config } from "../options.ts";
 import type { WorkerFacts } from "../runtime/start-task.ts";
 import { transforms } from "../transforms/known-transforms.ts";
-import { isWithin } from "./allowed-paths.ts";
+import { isDenied, isWithin } from "./allowed-paths.ts";
 import { configProviders, credentialFiles } from "./config-providers.ts";
 import { loadOwnModule, type OwnModule } from "./own-modules.ts";
 
@@ -30,8 +30,7 @@ export async function loadWorkerFacts(worker: Config, connection?: ConnectionCon
     types: knownConnectors.with([...types.values()]),
     ...configProviders(worker, ownFiles),
     checkPath: (path) => {
-      if (ownFiles.length > 0 && isWithin(path, ownFiles))
-        throw new ConfigError(`${path} holds the worker's own credentials`);
+      if (isDenied(path, ownFiles)) throw new ConfigError(`${path} holds the worker's own credentials`);
       if (allowedFiles.length === 0 || isWithin(path, allowedFiles)) return;
       const folders = allowedFiles.join(", ");
       throw new ConfigError(`${path} leads outside the folders in the worker's files.allowed (${folders})`);
