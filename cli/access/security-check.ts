@@ -1,6 +1,7 @@
 // adapter: `ottla security check` reads every broker's settings and certificates, and the ACLs.
 import { isIP } from "node:net";
 import type { DetailedPeerCertificate } from "node:tls";
+import { realClientEnv } from "../../base/real/client-env.ts";
 import { asError } from "../../client/errors.ts";
 import type { Admin } from "../../client/index.ts";
 import {
@@ -14,6 +15,8 @@ import {
   type SeenCertificate,
   securityFindings,
 } from "../../client/operations/access/findings.ts";
+import { askCluster } from "../../client/operations/status/ask-cluster.ts";
+import { connectionOf } from "../commands/connection.ts";
 import { type ConnectionFlags, withReader } from "../commands/options.ts";
 import { print, printJson } from "../output/print.ts";
 import { visible } from "../output/visible.ts";
@@ -73,7 +76,7 @@ function tlsEndpoints(settings: BrokerSettings, reached: Endpoint): (Endpoint & 
     });
 }
 
-async function gather(admin: Admin): Promise<SecurityReport> {
+async function gather(admin: Admin, flags: ConnectionFlags): Promise<SecurityReport> {
   const failedChecks: string[] = [];
   const unread: string[] = [];
   const failed = (what: string, list: string[]) => (error: unknown) => {
@@ -94,6 +97,11 @@ async function gather(admin: Admin): Promise<SecurityReport> {
     return { id, settings, certificates: certificates.filter((one) => one !== null) };
   };
   const cluster = await admin.describeCluster();
+  // That list lacks fenced brokers, which may come back with any settings.
+  for (const { id } of (await askCluster(realClientEnv(), connectionOf(flags))).brokers) {
+    if (cluster.brokers.some((broker) => broker.id === id)) continue;
+    failedChecks.push(`broker ${id} could not be checked: it is down or fenced; check again when it is up`);
+  }
   const read = await Promise.all(
     cluster.brokers.map((broker) => readBroker(broker).catch(failed(`broker ${broker.id}`, failedChecks))),
   );
@@ -109,7 +117,7 @@ async function gather(admin: Admin): Promise<SecurityReport> {
 }
 
 export async function check(options: ConnectionFlags & { expiryDays: number }): Promise<void> {
-  const report = await withReader(options, gather);
+  const report = await withReader(options, (admin) => gather(admin, options));
   const findings = securityFindings(report, options.expiryDays);
   const textsOf = (wanted: string): string[] =>
     findings.filter(({ kind }) => kind === wanted).map(({ text }) => text);

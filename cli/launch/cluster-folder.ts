@@ -1,7 +1,7 @@
 // adapter: the folder of a development cluster: cluster.json, and for each broker a folder with its
 // properties, data and log. Through it other processes find, signal and start the brokers of an `ottla dev`.
 
-import { existsSync, mkdirSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
+import { chmodSync, existsSync, mkdirSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { pause } from "../../base/real/pause.ts";
 import { ottlaCommand } from "../output/ottla-command.ts";
@@ -83,6 +83,11 @@ export class ClusterFolder {
     mkdirSync(this.brokerPath(id), { recursive: true });
     const lines = Object.entries(properties).map(([name, value]) => `${name}=${value}`);
     writeFileSync(this.propertiesPath(id), `${lines.join("\n")}\n`);
+  }
+
+  /** Keeps other users of this machine from the broker's records, credentials and log. */
+  makePrivate(id: number): void {
+    chmodSync(this.brokerPath(id), 0o700);
   }
 
   /** Asks the running `ottla dev` to start a broker that is down. */

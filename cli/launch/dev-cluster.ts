@@ -86,6 +86,7 @@ export class DevCluster {
       if (options.secure || file.commandConfig !== undefined) await cluster.#secure();
       if (!file.formatted) await format(folder, file);
       cluster.#writeProperties();
+      if (file.commandConfig !== undefined) for (const id of ids) folder.makePrivate(id);
       for (const id of ids) cluster.startBroker(id);
     } catch (error) {
       await cluster.stop().catch(() => undefined);

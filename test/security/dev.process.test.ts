@@ -3,7 +3,7 @@ import { readdirSync, readFileSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { describe, expect, it } from "vitest";
 import { freeFirstPort } from "../../cli/launch/ports.ts";
-import { Producer } from "../../client/index.ts";
+import { Admin, Producer } from "../../client/index.ts";
 import { ottla, ottlaJson, type RunningCommand, runCommand } from "../process/command.ts";
 import { temporaryFolder } from "../process/running-cluster.ts";
 
@@ -38,6 +38,15 @@ describe("ottla dev --secure", { timeout: 480_000 }, () => {
     expect(await ottlaJson(["security", "check", ...asAdmin])).toMatchObject({ problems: [] });
 
     await ottlaJson(["chaos", "kill", "2", ...data]);
+    const listed = async () => {
+      await using admin = new Admin(connection);
+      return (await admin.describeCluster()).brokers.length;
+    };
+    await expect.poll(listed, { timeout: 30_000 }).toBe(2);
+    expect(await ottla(["security", "check", ...asAdmin])).toMatchObject({
+      code: 1,
+      err: expect.stringContaining("broker 2 could not be checked"),
+    });
     await using producer = new Producer(connection);
     await producer.send({ topic: "orders", value: "a suit" });
     await producer.close();
@@ -59,6 +68,7 @@ describe("ottla dev --secure", { timeout: 480_000 }, () => {
 
     for (const name of readdirSync(at(".")).filter((one) => one !== "ca.pem"))
       expect(statSync(at(name)).mode & 0o777, name).toBe(0o600);
+    for (const id of [1, 2, 3]) expect(statSync(join(scratch.path, `broker-${id}`)).mode & 0o777).toBe(0o700);
     const written = [1, 2, 3].flatMap((id) =>
       ["broker.log", "server.properties"].map((name) =>
         readFileSync(join(scratch.path, `broker-${id}`, name)),
