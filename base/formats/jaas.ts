@@ -51,10 +51,16 @@ export function parseJaasFile(text: string): Map<string, JaasEntry[]> {
   return sections;
 }
 
-/** Writes one login module so that `parseJaas` and Java read the same options back. */
+/**
+ * Writes one login module so that `parseJaas` and Java read the same options back. A brace after a dollar
+ * sign becomes an octal escape, so that a worker or broker does not take it for a variable.
+ */
 export function formatJaas({ module, options }: JaasEntry): string {
   const quote = (text: string): string =>
-    `"${text.replaceAll(/["\\]/g, "\\$&").replaceAll("\n", "\\n").replaceAll("\r", "\\r")}"`;
+    `"${text.replaceAll(/["\\]/g, "\\$&").replaceAll("\n", "\\n").replaceAll("\r", "\\r")}"`.replaceAll(
+      /(?<=\$)\{/g,
+      "\\173",
+    );
   const pairs = [...options].map(
     ([key, value]) => ` ${/^[A-Za-z_][\w.-]*$/.test(key) ? key : quote(key)}=${quote(value)}`,
   );

@@ -131,3 +131,8 @@ it("never quotes a malformed JAAS line", () => {
   expect(problems).toMatch(/^consumer.override.sasl.jaas.config: /);
   expect(problems).not.toContain("hunter2");
 });
+
+it.each([" pw ", " pw \n"])("keeps the spaces of the password %j", (password) => {
+  const { connection } = readWorkerSettings({ ...secured, "sasl.username": "a ", "sasl.password": password });
+  expect(connection.sasl).toMatchObject({ username: "a", password: " pw " });
+});

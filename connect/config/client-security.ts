@@ -40,10 +40,14 @@ const portable = /^(security\.protocol$|sasl\.mechanisms?$|ssl\.(truststore|ca)\
 
 const isOfConnector = ({ prefix }: Layer): boolean => prefix.endsWith(".override.");
 
+/** Spaces can be part of a secret. The line break that ends a secret's file is not. */
+const trimmed = (key: string, value: string): string =>
+  /\.(password|secret)$/.test(key) ? value.replace(/\r?\n$/, "") : value.trim();
+
 function layerOf(config: Config, prefix: string, inheritedBootstrap: string): Layer {
   const entries = Object.entries(config)
     .filter(([key]) => key.startsWith(prefix) && isSecurityProperty(key.slice(prefix.length)))
-    .map(([key, value]) => [key.slice(prefix.length), value.trim()] as const);
+    .map(([key, value]) => [key.slice(prefix.length), trimmed(key, value)] as const);
   const bootstrap = config[`${prefix}bootstrap.servers`] ?? inheritedBootstrap;
   return { prefix, properties: new Map(entries), bootstrap };
 }
