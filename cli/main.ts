@@ -48,7 +48,11 @@ export async function commandTree(names: readonly string[] = []): Promise<Comman
     .helpCommand("help [command]", "show help for a command")
     .configureHelp({ formatItem: helpItem, minWidthToWrap: 10 })
     .showHelpAfterError("(ottla help lists the commands)")
-    .configureOutput({ writeErr: (text) => void process.stderr.write(visibleText(text)) })
+    .configureOutput({
+      writeErr: (text) => void process.stderr.write(visibleText(text)),
+      // The value of an unknown option may be a secret, as in --password=...
+      outputError: (text, write) => write(text.replace(/^(error: unknown option '[^=]*)=.*'/s, "$1'")),
+    })
     .exitOverride();
   const named = names.filter((name) => Object.hasOwn(commands, name));
   for (const name of named.length > 0 ? named : Object.keys(commands)) {

@@ -87,6 +87,10 @@ it.each([["topic", "list"], ["cluster", "status"], ["consume", "orders"], ["grou
 it("wrong flags and files are usage errors that show no secret", async () => {
   const jaas = 'security.protocol=SASL_SSL\nsasl.jaas.config=x.PlainLoginModule required password="s3cret"';
   const cases: [string[], string][] = [
+    [["--password=s3cret's3cret"], "unknown option '--password'"],
+    [["--command-config", write("client.json", '{\n"password": "s3cret"\n}')], "not a properties file"],
+    [["--command-config", write("secret", "s3cret\n")], "not a properties file"],
+    [["--command-config", join(folder, "ca.pem")], "not a properties file"],
     [["--tls-cert", "a"], "--tls-cert and --tls-key belong together"],
     [["--user", "a", "--password-file", "s3cret"], "--password-file: cannot read the file (ENOENT)"],
     [["--password-file", config], "--password-file needs --user"],

@@ -70,10 +70,20 @@ export function readCommandConfig(flag: string, path: string): Partial<Connectio
   const text = readText(flag, path);
   try {
     const properties = new Map(parseProperties(text).map(({ name, value }) => [name, value]));
+    checkIsProperties(properties);
     return connectionFromProperties(properties, (file) => resolve(dirname(path), file));
   } catch (error) {
     throw new UsageError(`${path}: ${(error as Error).message}`);
   }
+}
+
+/** Almost any text parses as properties, also JSON, a certificate or a password. The error quotes nothing. */
+function checkIsProperties(properties: ReadonlyMap<string, string>): void {
+  const [first] = properties.keys();
+  if (first === undefined) return;
+  const hasSetting = [...properties].some(([name, value]) => value !== "" || name.includes("."));
+  if (/^[A-Za-z][\w.-]*$/.test(first) && hasSetting) return;
+  throw new Error("this is not a properties file; name one with name=value lines, such as client.properties");
 }
 
 function sslOf({ tls, tlsCa, tlsCert, tlsKey }: SecurityFlags, fromFile: SslOptions): SslOptions | null {
