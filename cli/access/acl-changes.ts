@@ -54,6 +54,18 @@ export function warn(text: string): void {
   progress(`warning: ${visible(text)}`);
 }
 
+/**
+ * Points out a likely typo. Certificates, tokens and JAAS files need no user, so this is not an error, and
+ * nothing is said if the cluster has no users or does not show them.
+ */
+export async function noteUnknownUser(admin: Admin, name: string): Promise<void> {
+  if (name === "*" || name === "ANONYMOUS" || /\bCN=/.test(name)) return;
+  const users = await admin.describeUsers().catch(() => []);
+  if (users.length === 0 || users.some((user) => user.name === name)) return;
+  const unless = "that is fine if it logs in with a certificate, a token or a JAAS file";
+  progress(visible(`note: there is no user ${JSON.stringify(name)}; ${unless}`));
+}
+
 /** No topic name has a space, so it stands for all the names with a prefix. */
 export function typicalAccess(acl: Acl): Access {
   return acl.patternType === "PREFIXED" ? { ...acl, resourceName: `${acl.resourceName} ` } : acl;

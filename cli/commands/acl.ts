@@ -31,6 +31,7 @@ import {
   checkCanMatch,
   checkNoLockOut,
   forceHelp,
+  noteUnknownUser,
   readAcls,
   repeated,
   rolesHelp,
@@ -156,13 +157,15 @@ async function add(
   options: RuleOptions,
 ): Promise<void> {
   const host = parseHost(options.host ?? "*");
-  const wanted = namedAcls(parsePrincipal(name), operations, resources, { ...options, host });
+  const principal = parsePrincipal(name);
+  const wanted = namedAcls(principal, operations, resources, { ...options, host });
   checkCanMatch(wanted.acls);
   await withAdmin(options, async (admin) => {
     const existing = await readAcls(admin);
     const changes = { missing: aclsWithout(wanted.acls, existing), extra: [] };
     if (!options.force) checkNoLockOut(existing, changes);
     await warnAbout(admin, wanted, aclsAfter(existing, changes));
+    if (principal.startsWith("User:")) await noteUnknownUser(admin, principal.slice("User:".length));
     await changeAcls(admin, changes);
     if (options.json) printJson({ added: changes.missing });
     else print(changeLines(changes).join("\n") || "these ACLs already exist");

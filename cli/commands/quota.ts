@@ -13,6 +13,7 @@ import {
   quotaEntityKey,
   quotaKeys,
 } from "../../proto/security/quota.ts";
+import { noteUnknownUser } from "../access/acl-changes.ts";
 import { parseBytes } from "../output/amounts.ts";
 import { print, printJson, progress, table } from "../output/print.ts";
 import { visible } from "../output/visible.ts";
@@ -99,7 +100,10 @@ async function set(words: string[], options: SetOptions): Promise<void> {
   if (rest.length === 0) throw new UsageError("specify a quota, such as producer_byte_rate=10M");
   const limits: Quota["limits"] = Object.fromEntries(rest.map((word) => parseLimit(word, entity)));
   const validateOnly = options.validateOnly ?? false;
-  await withAdmin(options, (admin) => admin.alterQuotas([{ entity, set: limits }], { validateOnly }));
+  await withAdmin(options, async (admin) => {
+    await admin.alterQuotas([{ entity, set: limits }], { validateOnly });
+    if (typeof entity.user === "string") await noteUnknownUser(admin, entity.user);
+  });
   const pairs = Object.entries(limits).map(([key, limit]) => `${key}=${limit}`);
   if (options.json) printJson({ entity, set: limits, validateOnly });
   else

@@ -209,6 +209,8 @@ describe("ottla acl", () => {
     const denied = await stage.run("acl why bob write topic:orders --json");
     const { reason, remedy } = JSON.parse(denied.out) as { reason: string; remedy: string[] };
     expect([denied.code, reason, remedy.length]).toEqual([1, "denyAcl", 3]);
+    const given = await stage.run("acl why eve write topic:a --bootstrap", stage.cluster.bootstrap);
+    expect(given.out).toContain(`--bootstrap ${stage.cluster.bootstrap}`);
     for (const command of remedy) await stage.out(command.replace(/^(npx )?ottla /, "").replaceAll("'", ""));
     await stage.out("acl why bob write topic:orders");
   });
@@ -266,6 +268,33 @@ it("ottla quota sets, lists and deletes quotas", async () => {
     { entity: { user: "bob", clientId: "a=b" }, limits: { consumer_byte_rate: 2_000_000 } },
   ]);
   expect(await stage.run("quota delete user:bob")).toMatchObject(failure(1, "user:bob has no quota"));
+});
+
+it("quotas take a principal, and a user that does not exist gets a note", async () => {
+  await stage.addUser("known");
+  expect(await stage.run("quota set user:User:known producer_byte_rate=1M")).toMatchObject({
+    code: 0,
+    err: "",
+  });
+  await stage.out("quota delete user:known");
+  for (const line of [
+    "quota set user:knwon producer_byte_rate=1M --validate-only",
+    "acl add knwon read topic:a",
+  ])
+    expect(await stage.run(line)).toMatchObject(failure(0, 'there is no user "knwon"'));
+});
+
+it("the Connect workers of two teams cannot touch each other's groups and topics", async () => {
+  const of = (team: string): string =>
+    `connect-worker:${team},sinks=${team}-*,configs=${team}.c,offsets=${team}.o,status=${team}.s`;
+  await using red = new Admin(await stage.addUser("red", of("red")));
+  expect((await stage.run("user add blue --role", of("blue"))).err).not.toContain("warning");
+  await expect(red.deleteGroups(["connect-blue-sink"])).rejects.toThrow(/User:red/);
+  await expect(red.describeTopics(["blue.c"])).rejects.toThrow(/User:red/);
+  for (const line of ["user add green", "acl add green"]) {
+    const end = await stage.run(`${line} --role connect-worker:green`);
+    expect(end).toMatchObject(failure(0, "User:blue allow read,delete group:connect-blue-*"));
+  }
 });
 
 describe("ottla security check", () => {

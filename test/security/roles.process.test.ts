@@ -167,7 +167,9 @@ it.each([
   const data = `${name}.data`;
   const dead = `${name}.dead`;
   const own = ["configs", "offsets", "status"].map((kind) => `${kind}=${name}-${kind}`);
-  const role = [`connect-worker:${group}`, ...own, `in=${data}`, `out=${name}.*`].join(",");
+  const role = [`connect-worker:${group}`, ...own, `in=${data}`, `out=${name}.*`, `sinks=${name}-*`].join(
+    ",",
+  );
   const { bootstrap: _bootstrap, ...login } = await stage.addUser(name, role);
   const stored: unknown[] = [];
   const connectors = {

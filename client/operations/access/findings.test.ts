@@ -90,3 +90,14 @@ it("reports a host that is not an address, and accepts unusual ACLs that do matc
 it("fails if a broker could not be checked, but not for a listener on another network", () => {
   expect(found({}, { failedChecks: ["a"], unreadCertificates: ["b"] })).toEqual(["problem: a", "note: b"]);
 });
+
+it("notes Connect clusters that share groups or topics", () => {
+  const withRoles = (one: string, other: string): string[] =>
+    found({}, parseAclFile(`ann role connect-worker:${one}\nbob role connect-worker:${other}`));
+  expect(withRoles("a", "b")).toEqual([
+    expect.stringMatching(/^note: .*User:ann and User:bob.*connect-configs/),
+  ]);
+  const apart = "b,configs=c,offsets=o,status=s,in=x,sinks=b-*";
+  expect(withRoles("a", apart)).toEqual([expect.stringContaining("overlap in group:connect-b-*;")]);
+  expect([...withRoles("a,in=x,sinks=a-*", apart), ...withRoles("a", "a,in=x")]).toEqual([]);
+});

@@ -10,6 +10,7 @@ import {
   peerListenerOf,
 } from "./broker-settings.ts";
 import { whyNeverMatches } from "./never-matches.ts";
+import { sharedByWorkers } from "./overlaps.ts";
 
 export interface SeenCertificate {
   readonly brokerId: number;
@@ -146,6 +147,7 @@ function aclFindings(acls: readonly Acl[]): SecurityFinding[] {
     resourceType === "CLUSTER" && (operation === "ALTER" || operation === "ALL");
   return [
     ...findings,
+    ...sharedByWorkers(acls).map(note),
     ...aclLines(open.filter(isTakeOver)).map((line) =>
       problem(`"${line}" lets anyone create users and ACLs`),
     ),

@@ -14,9 +14,11 @@ export const entityForms = "user:NAME, client:ID, ip:ADDRESS, default-user, defa
 export function takeEntity(words: readonly string[]): { entity: QuotaEntity; rest: string[] } {
   const entity: Partial<Record<keyof QuotaEntity, string | null>> = {};
   for (const word of words) {
-    const [, defaultKind, namedKind, name = null] = entityWord.exec(word) ?? [];
+    const [, defaultKind, namedKind, given = null] = entityWord.exec(word) ?? [];
     const kind = (defaultKind ?? namedKind)?.toLowerCase() as keyof typeof fields | undefined;
     if (kind === undefined) continue;
+    // ACLs take a principal, so "User:bob" is accepted for "bob".
+    const name = kind === "user" && given !== null ? given.replace(/^User:/, "") : given;
     if (fields[kind] in entity) throw new FormatError(`${word}: a quota is for only one ${kind}`);
     if (name === "") throw new FormatError(`${word} needs a name after the colon`);
     if (name === "*") throw new FormatError(`${word}: quotas have no wildcards; use default-${kind}`);

@@ -98,11 +98,26 @@ it.each([
   ["streams-app:connect", "connect-worker:etl", "topic:connect-configs"],
   ["connect-worker:etl", "streams-app:etl-v2", "transactional-id:etl-v2-*"],
   ["connect-worker:etl", "consumer:a,group=connect-four", "group:connect-four"],
-  ["connect-worker:etl", "connect-worker:other", "connect-configs also holds the connectors of User:ann"],
+  ["connect-worker:etl", "connect-worker:other", "topic:connect-configs"],
+  ["connect-worker:etl", "connect-worker:other,configs=c,offsets=o,status=s", "group:connect-*"],
+  ["connect-worker:etl,sinks=a-*", "connect-worker:other,configs=c,offsets=o,status=s", "group:connect-*"],
+  ["connect-worker:etl,configs=c,sinks=a", "connect-worker:other,sinks=b", "topic:connect-offsets"],
+  ["connect-worker:etl,configs=c", "connect-worker:etl", "group:etl"],
+  ["connect-worker:etl", "consumer:connect-*", "topic:connect-*"],
+  ["consumer:a,group=connect-four", "connect-worker:etl", "group:connect-*"],
+  ["producer:a,transactional-id=etl-1", "connect-worker:etl", "transactional-id:etl-*"],
 ])("warns that %s reaches into %s", (role, other, text) => {
   const warnings = (of: string) =>
     roleWarnings("User:bob", parseRole(role), { topics: [], acls: roleAcls("User:ann", of) });
   expect(warnings(other).join()).toContain(text);
   // A second user for the same application, as when a password is changed.
   expect([...warnings(role), ...warnings("observer")]).toEqual([]);
+});
+
+it("does not warn about workers that share only their input, or about administrators", () => {
+  const of = (team: string): string =>
+    `connect-worker:${team},in=x,sinks=${team}-*,configs=${team}.c,offsets=${team}.o,status=${team}.s`;
+  const acls = [...roleAcls("User:ann", of("a")), ...roleAcls("User:root", "admin")];
+  expect(roleWarnings("User:bob", parseRole(of("b")), { topics: [], acls })).toEqual([]);
+  expect(roleWarnings("User:bob", parseRole("admin"), { topics: [], acls })).toEqual([]);
 });

@@ -14,6 +14,7 @@ import {
   sortedAcls,
   unknownWord,
 } from "./acl-text.ts";
+import { connectAdvice, overlapsWith } from "./overlaps.ts";
 
 export interface Role {
   readonly text: string;
@@ -96,12 +97,13 @@ const workerTopics = (role: Role): string[] =>
 
 /** Resetting the offsets of a sink deletes its group. */
 function connectGrants(role: Role): Grant[] {
+  const sinkGroups = valuesOf(role, "sinks", ["*"]).map((name) => `connect-${name}`);
   return [
     ...on("TOPIC", workerTopics(role), "CREATE", "READ", "WRITE", "DESCRIBE_CONFIGS"),
     ...on("TOPIC", valuesOf(role, "in"), "READ"),
     ...on("TOPIC", valuesOf(role, "out"), "CREATE", "WRITE", "DESCRIBE_CONFIGS"),
     ...on("GROUP", [role.subject], "READ"),
-    ...on("GROUP", ["connect-*"], "READ", "DELETE"),
+    ...on("GROUP", sinkGroups, "READ", "DELETE"),
     ...on("TRANSACTIONAL_ID", [`${role.subject}-*`], "WRITE"),
   ];
 }
@@ -131,10 +133,12 @@ const roleKinds = {
     grants: streamsGrants,
   },
   "connect-worker": {
-    usage: "connect-worker:GROUP[,in=TOPIC][,out=TOPIC][,configs=TOPIC][,offsets=TOPIC][,status=TOPIC]",
+    usage:
+      "connect-worker:GROUP[,in=TOPIC][,out=TOPIC][,sinks=NAME]" +
+      "[,configs=TOPIC][,offsets=TOPIC][,status=TOPIC]",
     about: "runs Connect workers, whose sinks read `in` and whose sources write `out`",
     hasSubject: true,
-    options: ["in", "out", "configs", "offsets", "status"],
+    options: ["in", "out", "sinks", "configs", "offsets", "status"],
     grants: connectGrants,
   },
   observer: {
@@ -235,31 +239,31 @@ function reachWarnings(principal: string, prefix: ResourcePattern, acls: readonl
   return [`${principal} gets ${resourceText(prefix)}, which others use too (${someOf(others)})`];
 }
 
-function connectWarnings(principal: string, role: Role, acls: readonly Acl[]): string[] {
-  const holders = (type: ResourceType, name: string, operation: AclOperation): string[] =>
-    acls
-      .filter((acl) => acl.resourceType === type && acl.resourceName === name && acl.operation === operation)
-      .filter((acl) => acl.permission === "ALLOW")
-      .map((acl) => acl.principal);
-  const sameCluster = new Set([principal, ...holders("GROUP", role.subject, "READ")]);
-  const foreign = acls.filter((acl) => !sameCluster.has(acl.principal));
-  const configs = workerTopics(role)[0]!;
-  const sharing = holders("TOPIC", configs, "WRITE").filter((other) => !sameCluster.has(other));
-  const advice = "give each Connect cluster its own configs=, offsets= and status=";
-  return [
-    ...(sharing.length > 0 ? [`${configs} also holds the connectors of ${someOf(sharing)}; ${advice}`] : []),
-    ...reachWarnings(principal, patternOf("GROUP", "connect-*"), foreign),
-    ...reachWarnings(principal, patternOf("TRANSACTIONAL_ID", `${role.subject}-*`), foreign),
-  ];
+/** Applications share their input and output topics on purpose, but not these resources. */
+function overlapWarnings(principal: string, role: Role, acls: readonly Acl[]): string[] {
+  if (role.name === "admin") return [];
+  const isWorker = role.name === "connect-worker";
+  const internal = isWorker ? workerTopics(role) : [];
+  const own = roleAcls(principal, role).filter(({ resourceType, resourceName, operation }) => {
+    if (operation.startsWith("DESCRIBE")) return false;
+    if (resourceType === "TOPIC") return internal.includes(resourceName);
+    // The prefix of a Streams application has its own warnings.
+    return resourceType === "GROUP" || role.name !== "streams-app";
+  });
+  const byType = Map.groupBy(overlapsWith(own, acls), ({ resourceType }) => resourceType);
+  return [...byType].map(([type, others]) => {
+    const risk = type === "TOPIC" ? ", and a worker's topics hold its connectors' secrets" : "";
+    const text = `the role of ${principal} overlaps other users' ACLs (${someOf(aclLines(others))})${risk}`;
+    return isWorker ? `${text}; ${connectAdvice}` : text;
+  });
 }
 
 /** Where a role gives more or less than its name suggests. The prefix "shop-" also covers "shop-v2". */
 export function roleWarnings(principal: string, role: Role, { acls, topics }: Surroundings): string[] {
-  if (role.name === "connect-worker") return connectWarnings(principal, role, acls);
-  if (role.name !== "streams-app") return [];
+  const warnings = overlapWarnings(principal, role, acls);
+  if (role.name !== "streams-app") return warnings;
   const prefix = `${role.subject}-`;
   const own = patternOf("TOPIC", `${prefix}*`);
-  const warnings: string[] = [];
   const isGenerated = (name: string): boolean => /-(changelog|repartition|dlq|ottla-manifest)$/.test(name);
   const foreign = topics.filter((name) => coversName(own, name) && !isGenerated(name));
   if (foreign.length > 0) {
