@@ -286,6 +286,8 @@ export async function waitForTopic(calls: AdminCalls, name: string, timeoutMs: n
   const notReady = (why: string): ClientError => new ClientError("NO_LEADER", `topic ${name}: ${why}`);
   const attempt = async (): Promise<void> => {
     const [topic] = await fetchMetadata(calls, [name]);
+    if (topic?.errorCode === ErrorCode.TOPIC_AUTHORIZATION_FAILED)
+      throw brokerError(`wait for topic ${name}`, topic.errorCode, topic);
     if (topic?.errorCode !== ErrorCode.NONE) throw notReady("no broker knows it yet");
     for (const { id } of calls.cluster.cache.brokers) {
       const body = { topics: [{ name }], allowAutoTopicCreation: false };

@@ -9,6 +9,7 @@ import { type ManifestEntry, manifestName, resetKey } from "../plan/manifest.ts"
 import { internalName } from "../plan/plan.ts";
 import {
   type ClusterAccess,
+  checkVisible,
   createManifest,
   findOwnership,
   isRecorded,
@@ -82,6 +83,9 @@ export async function planApplicationReset(
   const listed = await listTopics(access.admin);
   const traces = await readTraces(access, application, listed);
   const recorded = traces.manifest.topics;
+  // A hidden changelog would survive the reset, and the input would be processed again on top of its state.
+  const unlisted = [manifestName(application), ...recorded.keys()].filter((name) => !listed.has(name));
+  await checkVisible(access.admin, unlisted);
   const isIncomplete =
     traces.offsets.length > 0 && [...recorded.values()].every(({ isLeftover }) => isLeftover);
   const hasLeftovers = [...recorded.values()].some(({ isLeftover }) => isLeftover);

@@ -58,7 +58,8 @@ export async function prepareTopics(deps: TopicDeps): Promise<PreparedTopics> {
   // Logged at once: creating the topics and updating the manifest removes the evidence.
   for (const loss of storeLosses(check.plan, check)) env.log.warn({ application: app.id }, loss);
   const sources = sourceTopicsOf(app, check.plan);
-  const external = await readConfigs(admin, [...sources, ...outsideTopics(app).written]);
+  const denied = new Set<string>();
+  const external = await readConfigs(admin, [...sources, ...outsideTopics(app).written], denied);
   const sourceBytes = Math.max(
     defaultMessageBytes,
     ...sources.map((name) => messageBytesOf(external.get(name))),
@@ -67,11 +68,12 @@ export async function prepareTopics(deps: TopicDeps): Promise<PreparedTopics> {
   while (await createMissing(deps, check, sourceBytes)) check = await checkOrThrow(deps);
   await updateManifest(deps, check);
   const { plan, topics } = check;
-  const configs = new Map([...external, ...(await updateConfigs(deps, plan, sourceBytes))]);
+  const configs = new Map([...external, ...(await updateConfigs(deps, plan, sourceBytes, denied))]);
   const warnings = [...warningsFor(app, plan, configs), ...offsetResetWarnings(deps, plan)];
   for (const warning of warnings) env.log.warn({ application: app.id }, warning);
   const written = [...outsideTopics(app).written, ...plan.internalTopics.map(({ name }) => name)];
-  return { plan, topics, limits: new Map(written.map((name) => [name, limitsFrom(configs.get(name))])) };
+  const limits = new Map(written.map((name) => [name, limitsFrom(configs.get(name), denied.has(name))]));
+  return { plan, topics, limits };
 }
 
 function offsetResetWarnings({ settings }: TopicDeps, { subTopologies }: Plan): string[] {
@@ -144,10 +146,12 @@ async function updateConfigs(
   { env, admin, settings }: TopicDeps,
   { internalTopics }: Plan,
   sourceBytes: number,
+  denied: Set<string>,
 ): Promise<Map<string, TopicConfigs>> {
   const configs = await readConfigs(
     admin,
     internalTopics.map(({ name }) => name),
+    denied,
   );
   await Promise.all(
     internalTopics.map(async (topic) => {
@@ -168,9 +172,10 @@ async function updateConfigs(
   return configs;
 }
 
-function limitsFrom(configs: TopicConfigs | undefined): TopicLimits {
+/** If the configuration is denied, the broker decides: a guess could send good records to `onError`. */
+function limitsFrom(configs: TopicConfigs | undefined, isDenied: boolean): TopicLimits {
   return {
-    recordBytesMax: messageBytesOf(configs),
+    recordBytesMax: isDenied ? Number.POSITIVE_INFINITY : messageBytesOf(configs),
     needsKey: isCompacted(configs),
     ...timestampLimitsOf(configs),
   };
@@ -181,6 +186,7 @@ export async function findTopicLimits(
   admin: AdminClient,
   topics: readonly string[],
 ): Promise<(topic: string) => TopicLimits> {
-  const configs = await readConfigs(admin, topics);
-  return (topic) => limitsFrom(configs.get(topic));
+  const denied = new Set<string>();
+  const configs = await readConfigs(admin, topics, denied);
+  return (topic) => limitsFrom(configs.get(topic), denied.has(topic));
 }

@@ -4,14 +4,14 @@
 // `onError`. The same happens when the producer finds that such a topic has been deleted.
 import type { Clock } from "../../base/ports/clock.ts";
 import { sleep } from "../../base/with-timeout.ts";
-import { hasBrokerCode, hasClientCode, isRetriable, quote } from "../../client/core.ts";
+import { hasClientCode, quote } from "../../client/core.ts";
 import type { AdminClient } from "../../client/shells.ts";
 import { StepError } from "../errors.ts";
 import type { OutputRecord } from "../topology/operator.ts";
 import { findTopicLimits } from "./cluster-topics.ts";
 import type { TopicLimits } from "./output-buffer.ts";
 import { refusalOf, timestampRefusalOf } from "./record-limits.ts";
-import { listTopics } from "./topic-owners.ts";
+import { checkVisible, listTopics } from "./topic-owners.ts";
 import type { TopicOutput } from "./writes.ts";
 
 /** A new topic takes a moment to reach all brokers, so it counts as missing only after several lookups. */
@@ -68,7 +68,10 @@ export class DynamicTopics {
     const deleted = [...this.#limits].filter(
       ([name, { topicId }]) => existing.get(name)?.topicId !== topicId,
     );
-    await this.#checkVisible(deleted.map(([name]) => name).filter((name) => !existing.has(name)));
+    await checkVisible(
+      this.#admin,
+      deleted.map(([name]) => name).filter((name) => !existing.has(name)),
+    );
     for (const [name] of deleted) {
       this.#limits.delete(name);
       if (!existing.has(name)) this.#missing.add(name);
@@ -103,7 +106,7 @@ export class DynamicTopics {
       await sleep(this.#clock, lookupRetryMs);
       missing = await this.#lookUp(missing);
     }
-    await this.#checkVisible(missing);
+    await checkVisible(this.#admin, missing);
     for (const name of missing) this.#missing.add(name);
     for (const name of names) this.#unverified.delete(name);
     for (const { topic, records } of outputs.filter((output) => names.has(output.topic))) {
@@ -111,18 +114,6 @@ export class DynamicTopics {
         const refusal = this.#refusalOf(topic, record);
         if (refusal !== null) throw new RefusedOutputError(`write to ${topic}: ${refusal}`);
       }
-    }
-  }
-
-  /**
-   * Rejects if a topic is denied. The list of topics omits those too, but the error policy must not skip
-   * their records as if the topic did not exist.
-   */
-  async #checkVisible(names: readonly string[]): Promise<void> {
-    for (const name of names) {
-      await this.#admin.describeTopics([name]).catch((error: unknown) => {
-        if (hasBrokerCode(error, "TOPIC_AUTHORIZATION_FAILED") || isRetriable(error)) throw error;
-      });
     }
   }
 

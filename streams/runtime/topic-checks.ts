@@ -1,6 +1,6 @@
 // shell: compares what an application needs with what the cluster has. It changes nothing, so `plan` reports
 // exactly the problems that would prevent a start.
-import { type FailurePolicy, hasClientCode, isRetriable } from "../../client/core.ts";
+import { type FailurePolicy, hasBrokerCode, hasClientCode, isRetriable } from "../../client/core.ts";
 import type { AdminClient } from "../../client/shells.ts";
 import type { StreamsDefinition } from "../dsl/definition.ts";
 import { StreamsError } from "../errors.ts";
@@ -9,6 +9,7 @@ import { changelogName, type InternalTopic, outsideTopics, type Plan, planFor } 
 import { isCompacted, retentionWarning, type TopicConfigs } from "../plan/topic-configs.ts";
 import {
   type ClusterAccess,
+  checkVisible,
   claims,
   isDeleted,
   isRecorded,
@@ -53,6 +54,11 @@ export async function checkTopics(
     const text = `${app.id} is being reset, or its reset was interrupted`;
     problems.push(new StreamsError("STATE_UNUSABLE", `${text}; finish it with: ${resetCommand(app.id)}`));
   } else if (plan !== null) {
+    const unlisted = plan.internalTopics.map(({ name }) => name).filter((name) => !topics.has(name));
+    await checkVisible(
+      access.admin,
+      unlisted.filter((name) => traces.manifest.topics.has(name)),
+    );
     const collisions = await findCollisions(access, plan, topics, traces);
     for (const topic of plan.internalTopics) {
       const problem =
@@ -230,10 +236,11 @@ async function hasRecords(admin: AdminClient, topic: string): Promise<boolean> {
   return (await admin.listOffsets({ topic, at: "latest" })).some(({ offset }) => offset > 0);
 }
 
-/** Leaves out topics that do not exist, and those whose configuration this client may not read. */
+/** Leaves out missing topics, and those whose configuration is denied, which it adds to `denied`. */
 export async function readConfigs(
   admin: AdminClient,
   topics: Iterable<string>,
+  denied = new Set<string>(),
 ): Promise<Map<string, TopicConfigs>> {
   const found = new Map<string, TopicConfigs>();
   await Promise.all(
@@ -242,6 +249,7 @@ export async function readConfigs(
         const [described] = await admin.describeConfigs([{ type: "topic", name }]);
         found.set(name, Object.fromEntries(described!.configs.map((each) => [each.name, each.value ?? ""])));
       } catch (error) {
+        if (hasBrokerCode(error, "TOPIC_AUTHORIZATION_FAILED")) denied.add(name);
         if (hasClientCode(error, "CLOSED")) throw error;
         if (isRetriable(error) && !hasClientCode(error, "UNKNOWN_TOPIC")) throw error;
       }

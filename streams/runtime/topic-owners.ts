@@ -1,7 +1,7 @@
 // shell: reads and writes manifests, and finds out which application owns an internal topic. A name proves
 // nothing: "shop-v2-counts-changelog" can belong to "shop", to "shop-v2", or to neither.
 import type { ClientEnv } from "../../base/ports/env.ts";
-import { type ConnectionConfig, hasBrokerCode } from "../../client/core.ts";
+import { type ConnectionConfig, hasBrokerCode, hasClientCode, isRetriable } from "../../client/core.ts";
 import {
   type AdminClient,
   ensureTopic,
@@ -26,6 +26,16 @@ export type TopicListings = ReadonlyMap<string, TopicListing>;
 
 export async function listTopics(admin: AdminClient): Promise<TopicListings> {
   return new Map((await admin.listTopics({ internal: true })).map((topic) => [topic.name, topic]));
+}
+
+/** Rejects if a topic is denied. The list of topics omits those, so call this before treating one as gone. */
+export async function checkVisible(admin: AdminClient, names: readonly string[]): Promise<void> {
+  for (const name of names) {
+    await admin.describeTopics([name]).catch((error: unknown) => {
+      if (hasClientCode(error, "UNKNOWN_TOPIC")) return;
+      if (hasBrokerCode(error, "TOPIC_AUTHORIZATION_FAILED") || isRetriable(error)) throw error;
+    });
+  }
 }
 
 /** Returns an empty manifest if the application has none. */

@@ -2,17 +2,20 @@
 // deletions.
 
 import { sleep } from "../../base/with-timeout.ts";
-import { asError, hasClientCode } from "../../client/core.ts";
+import { asError, hasBrokerCode, hasClientCode } from "../../client/core.ts";
 import { StreamsError } from "../errors.ts";
 import { matchPatterns, outsideTopics, type Plan, planFor } from "../plan/plan.ts";
 import type { PreparedTopics, TopicDeps } from "./cluster-topics.ts";
 import { lostTopicError, partitionCountsOf, partitionsError } from "./topic-checks.ts";
-import { isDeleted, listTopics } from "./topic-owners.ts";
+import { checkVisible, isDeleted, listTopics } from "./topic-owners.ts";
 
 const pollMaxMs = 5_000;
 const recheckMaxMs = 500;
 /** A broker's metadata can be stale, so a deletion counts only after this many polls in a row. */
 const missesUntilDeleted = 3;
+
+/** An internal topic that seemed deleted is denied. `cause` is the denial. */
+class HiddenTopicError extends Error {}
 
 type Shapes = ReadonlyMap<string, { readonly topicId: string; readonly partitions: number }>;
 
@@ -33,7 +36,8 @@ export async function watchTopics(
     try {
       if (!signal.aborted && (await watcher.isOutOfDate())) return;
     } catch (error) {
-      if (error instanceof StreamsError && !signal.aborted) throw error;
+      const isFatal = error instanceof StreamsError || error instanceof HiddenTopicError;
+      if (isFatal && !signal.aborted) throw error instanceof HiddenTopicError ? error.cause : error;
       env.log.debug({ reason: asError(error).message }, "topic metadata is not available");
     }
   }
@@ -114,7 +118,14 @@ class TopicWatcher {
     this.#misses.delete(name);
     this.#absent.delete(name);
     const internal = this.#plan.internalTopics.find((topic) => topic.name === name);
-    if (internal !== undefined) throw lostTopicError(app.id, internal);
+    if (internal !== undefined) {
+      await checkVisible(admin, [name]).catch((cause: unknown) => {
+        throw hasBrokerCode(cause, "TOPIC_AUTHORIZATION_FAILED")
+          ? new HiddenTopicError(name, { cause })
+          : cause;
+      });
+      throw lostTopicError(app.id, internal);
+    }
     if (now !== undefined) this.#known.set(name, now);
     else if (!outsideTopics(app).read.includes(name)) this.#known.delete(name);
     else {
