@@ -367,6 +367,8 @@ export class BrokerError extends Error {
   readonly errorName: ErrorName;
   /** True if the same call may succeed later. */
   readonly retriable: boolean;
+  /** Set by a producer if the broker rejected a retry, and an earlier attempt may have written the record. */
+  declare mayHaveBeenWritten?: true;
 
   /** `message` defaults to a general explanation of the error. */
   constructor(name: ErrorName, message?: string) {

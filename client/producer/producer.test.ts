@@ -163,6 +163,23 @@ describe("a producer", () => {
     expect(values(cluster)).toEqual(["v0", ...numbers(10)]);
   });
 
+  it("says that a record may be in the log if its retry is denied", async () => {
+    const { cluster, producer, world } = setUp({ producer: { requestTimeoutMs: 300 } });
+    let attempts = 0;
+    cluster.fault = ({ api }) => {
+      if (api !== "Produce") return null;
+      if (attempts++ === 0) return { kind: "silence", carriedOut: true };
+      return { kind: "code", code: ErrorCode.TOPIC_AUTHORIZATION_FAILED };
+    };
+    const send = (value: string) => world.run(producer.send({ topic: "t", value }).catch((error) => error));
+    expect(await send("v0")).toMatchObject({
+      errorName: "TOPIC_AUTHORIZATION_FAILED",
+      mayHaveBeenWritten: true,
+    });
+    expect((await send("v1")).mayHaveBeenWritten).toBeUndefined();
+    expect(values(cluster)).toEqual(["v0"]);
+  });
+
   it("reports that a record was never sent", async () => {
     const { cluster, producer, world } = setUp({
       producer: { deliveryTimeoutMs: 1_000, requestTimeoutMs: 300 },

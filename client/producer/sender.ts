@@ -373,7 +373,9 @@ export class Sender {
       const denial = isOwnDenialText(errorMessage)
         ? null
         : denialText(connection.who, "Produce", errorCode, resource);
-      this.#fail(item, brokerError(action, errorCode, denial ?? outcome.message));
+      const error = brokerError(action, errorCode, denial ?? outcome.message);
+      if (batch.mayHaveBeenWritten) error.mayHaveBeenWritten = true;
+      this.#fail(item, error);
       return;
     }
     batch.lastError = brokerError(action, errorCode, errorMessage);
