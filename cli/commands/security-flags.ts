@@ -7,6 +7,8 @@ import { parseProperties } from "../../base/formats/properties.ts";
 import { connectionFromProperties } from "../../client/options/client-properties.ts";
 import type { ConnectionConfig } from "../../client/options/connection-options.ts";
 import type { PasswordLogin, SaslOptions, SslOptions } from "../../client/options/security-options.ts";
+import { progress } from "../output/print.ts";
+import { visible } from "../output/visible.ts";
 import { UsageError } from "../usage-error.ts";
 
 export interface SecurityFlags {
@@ -65,13 +67,25 @@ export function securityOf(flags: SecurityFlags): Partial<ConnectionConfig> {
   return { ...fromFile, ...(ssl && { ssl }), ...(sasl && { sasl }) };
 }
 
+const warned = new Set<string>();
+
+/** A command reads its properties file several times. */
+function warnOnce(text: string): void {
+  if (!warned.has(text)) progress(`warning: ${visible(text)}`);
+  warned.add(text);
+}
+
 /** Paths in the file are relative to its folder. */
 export function readCommandConfig(flag: string, path: string): Partial<ConnectionConfig> {
   const text = readText(flag, path);
   try {
     const properties = new Map(parseProperties(text).map(({ name, value }) => [name, value]));
     checkIsProperties(properties);
-    return connectionFromProperties(properties, (file) => resolve(dirname(path), file));
+    return connectionFromProperties(
+      properties,
+      (file) => resolve(dirname(path), file),
+      (text) => warnOnce(`${path}: ${text}`),
+    );
   } catch (error) {
     throw new UsageError(`${path}: ${(error as Error).message}`);
   }

@@ -21,6 +21,19 @@ describe("client properties", () => {
     expect(read("security.protocol=PLAINTEXT\nsasl.username=a")).toEqual({ ssl: false, sasl: null });
   });
 
+  it.each([
+    ["SSL", [expect.stringMatching(/^security.protocol is SSL, so .* sasl.password are ignored$/)]],
+    ["SASL_PLAINTEXT", [expect.stringContaining("not encrypted and ssl.ca.location is ignored")]],
+    ["PLAINTEXT", [expect.stringContaining("sasl.username"), expect.stringContaining("ssl.ca.location")]],
+    ["SASL_SSL", []],
+  ])("that %s leaves unused cause a warning", (protocol, expected) => {
+    const login = { "sasl.mechanism": "PLAIN", "sasl.username": "a", "sasl.password": "s3cret" };
+    const properties = { "security.protocol": protocol, "ssl.ca.location": "ca.pem", ...login };
+    const warnings: string[] = [];
+    connectionFromProperties(new Map(Object.entries(properties)), undefined, (text) => warnings.push(text));
+    expect(warnings).toEqual(expected);
+  });
+
   it("of Java", () => {
     const text = `security.protocol=SASL_SSL
       sasl.mechanism=SCRAM-SHA-512

@@ -63,12 +63,13 @@ export function isSecurityProperty(name: string): boolean {
 
 /**
  * Reads `bootstrap.servers`, `client.id`, `security.protocol`, `ssl.*` and `sasl.*`. The result has `ssl` and
- * `sasl` only if `security.protocol` is set. `resolvePath` is applied to the locations of files. Throws
- * ClientError INVALID_OPTION.
+ * `sasl` only if `security.protocol` is set. `resolvePath` is applied to the locations of files.
+ * `onWarning` is called if the protocol leaves properties unused. Throws ClientError INVALID_OPTION.
  */
 export function connectionFromProperties(
   properties: ReadonlyMap<string, string>,
   resolvePath: (path: string) => string = (path) => path,
+  onWarning: (message: string) => void = () => {},
 ): Partial<Pick<ConnectionConfig, "bootstrap" | "clientId" | "ssl" | "sasl">> {
   const plain = withoutUndefined({
     bootstrap: properties.get("bootstrap.servers") || undefined,
@@ -98,6 +99,14 @@ export function connectionFromProperties(
   const sasl = protocol.startsWith("SASL") ? saslOf(read) : null;
   const problem = sslRule.problem(ssl) ?? saslRule.problem(sasl);
   if (problem !== null) throw invalid(`the properties do not make a valid connection: ${problem}`);
+  const warnOfUnused = (prefix: string, effect: string): void => {
+    const names = used.filter((name) => name.startsWith(prefix) && properties.get(name) !== "");
+    if (names.length === 0) return;
+    const ignored = `${names.join(", ")} ${names.length === 1 ? "is" : "are"} ignored`;
+    onWarning(`security.protocol is ${protocol}, so ${effect} and ${ignored}`);
+  };
+  if (sasl === null) warnOfUnused("sasl.", "the client does not use SASL");
+  if (!ssl) warnOfUnused("ssl.", "the connection is not encrypted");
   return { ...plain, ssl, sasl };
 }
 

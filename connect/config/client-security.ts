@@ -84,10 +84,14 @@ function merge(layers: readonly Layer[], bootstrap: string) {
   return { properties, withheld };
 }
 
-function resolve(layers: readonly Layer[], bootstrap: string): SecurityFinding {
+function resolve(
+  layers: readonly Layer[],
+  bootstrap: string,
+  onWarning?: (message: string) => void,
+): SecurityFinding {
   const { properties, withheld } = merge(layers, bootstrap);
   try {
-    const { ssl = false, sasl = null } = connectionFromProperties(properties);
+    const { ssl = false, sasl = null } = connectionFromProperties(properties, undefined, onWarning);
     return { security: { ssl, sasl }, problem: null };
   } catch (error) {
     const { message } = asError(error);
@@ -115,9 +119,9 @@ export function filesOfSetting(key: string, value: string): string[] {
 }
 
 /** The worker's `security.protocol`, `ssl.*` and `sasl.*`. A program may add what they leave off. */
-export function workerSecurity(worker: Config): SecurityFinding {
+export function workerSecurity(worker: Config, onWarning?: (message: string) => void): SecurityFinding {
   const layer = layerOf(worker, "", defaultBootstrap);
-  const { security, problem } = resolve([layer], layer.bootstrap);
+  const { security, problem } = resolve([layer], layer.bootstrap, onWarning);
   const { ssl, sasl } = security;
   return { security: { ...(ssl && { ssl }), ...(sasl && { sasl }) }, problem };
 }

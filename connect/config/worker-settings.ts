@@ -173,13 +173,15 @@ function refuseUnknownRestrictions(unknown: Iterable<string>): void {
 export function readWorkerSettings(config: Config): WorkerSettings {
   const read = readOptions(workerOptions, config);
   const options = read.values;
-  const { security, problem } = workerSecurity(config);
+  const unused: string[] = [];
+  const { security, problem } = workerSecurity(config, (message) => unused.push(message));
   if (problem !== null) throw new ConfigError(problem[1], problem[0]);
   const tasks = readTaskPolicy(config);
   const undeclared = undeclaredOptions(workerOptions, config, "", (key) => readElsewhere.test(key));
   const findings = [read, tasks, undeclared, readProviders(config)];
   for (const { problems } of findings) throwFirstProblem(problems);
   const warnings = new Map(findings.flatMap((item) => [...item.warnings]));
+  if (unused.length > 0) warnings.set("security.protocol", `${unused.join("; ")}.`);
   if (options["group.id"] === null) {
     for (const key of Object.keys(config).filter((name) => groupOnly.test(name))) {
       warnings.set(key, `${key} has no effect, because group.id is not set.`);
