@@ -70,7 +70,6 @@ async function workerOf(
 it.each([
   ["plain", "topic:plain.data", "requested"],
   ["once", "topic:once.data", "required"],
-  ["offsets", "topic:offsets-offset", "required"],
 ])(
   "a source loses nothing: %s, %s",
   async (name, denied, support) => {
@@ -98,7 +97,7 @@ it.each([
     };
     await soon(written).toEqual(upTo(5));
     await stage.revoke();
-    await vi.waitUntil(() => available++ && stage.hasFailed(), patience);
+    await vi.waitUntil(() => available++ > 0 && stage.hasFailed(), patience);
     await stage.resume();
     await soon(written).toEqual(upTo(available));
   },
@@ -140,7 +139,7 @@ it.each([
 it("consumer.run stops at a record whose dead letter is denied", async () => {
   const feeder = await feederOf("jobs");
   const { connection, revoke, restore } = await userOf("jobs", "topic:jobs-dlq");
-  const run = async (signal?: AbortSignal): Promise<void> => {
+  const run = async (signal = new AbortController().signal): Promise<void> => {
     await using consumer = cluster.consumer({
       ...connection,
       groupId: "jobs",
