@@ -1,5 +1,4 @@
 // adapter: `ottla watch`: a live view of a cluster on the terminal.
-
 import { type Command, InvalidArgumentError, Option } from "commander";
 import { flagsForCluster, readCluster } from "../launch/cluster-folder.ts";
 import { UsageError } from "../usage-error.ts";
@@ -46,6 +45,18 @@ function addresses(text: string): string[] {
   return all;
 }
 
+/** A signal is the normal end of the live view, also this early, when there is nothing to close yet. */
+async function checkLoginUntilSignal(flags: ConnectionFlags): Promise<void> {
+  const signals = ["SIGINT", "SIGTERM", "SIGHUP"] as const;
+  const end = (): never => process.exit(0);
+  for (const signal of signals) process.on(signal, end);
+  try {
+    await checkLogin(flags);
+  } finally {
+    for (const signal of signals) process.off(signal, end);
+  }
+}
+
 async function run(options: WatchCommandOptions, command: Command): Promise<void> {
   const { data, http, topic, canary, json = false, plain = false, once = false } = options;
   if (data !== undefined && command.getOptionValueSource("bootstrap") === "cli")
@@ -57,13 +68,14 @@ async function run(options: WatchCommandOptions, command: Command): Promise<void
     data === undefined
       ? { ...options, bootstrap: options.bootstrap ?? (await defaultBootstrap(options)) }
       : flagsForCluster(data, options);
-  // The live view waits for a cluster to start; a single snapshot needs a running one.
-  await (once ? reachCluster(flags) : checkLogin(flags));
+  const httpAccess = await httpAccessOf(options);
   const { watch } = await import("../watch/run.ts");
+  // The live view waits for a cluster to start; a single snapshot needs a running one.
+  await (once ? reachCluster(flags) : checkLoginUntilSignal(flags));
   await watch({
     connection: connectionOf(flags),
     http: http ?? file?.brokers.map((broker) => broker.http) ?? null,
-    httpAccess: await httpAccessOf(options),
+    httpAccess,
     topic: topic ?? null,
     writes: canary && !once,
     json,

@@ -80,10 +80,17 @@ describe("bytes that are not Kafka requests", () => {
     ["an unsupported version", header(apis.Metadata.key, 99)],
     ["a body that ends early", header(apis.Metadata.key, 9, [0])],
     ["garbage", Buffer.alloc(4_096, 0xa5)],
-    ["a TLS hello", Buffer.from("16030100c8010000c40303".padEnd(400, "0"), "hex")],
     ["an HTTP request", Buffer.from("GET / HTTP/1.1\r\nHost: localhost\r\n\r\n")],
   ])("%s: closes the connection, and the broker keeps running", async (_name, bytes) => {
     expect(await reactionTo(bytes)).toBe("closed");
+    await stillServes();
+  });
+
+  it("answers a TLS hello with an alert, and closes the connection", async () => {
+    const socket = await opened();
+    socket.write(Buffer.from("16030100c8010000c40303".padEnd(400, "0"), "hex"));
+    const answer = Buffer.concat(await socket.toArray());
+    expect([answer[0], answer.length]).toEqual([0x15, 7]);
     await stillServes();
   });
 
