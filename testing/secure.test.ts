@@ -50,6 +50,22 @@ describe("a secure cluster", () => {
     expect(await admin.describeUsers(["till"])).toHaveLength(1);
   });
 
+  it("closes the connections of a user that was deleted and added again during a partition", async () => {
+    const login = await cluster.addUser("leaver");
+    const cutOff = cluster.brokers.find(({ id }) => id !== cluster.controllerId())!;
+    const others = cluster.brokers.filter((broker) => broker !== cutOff).map(({ address }) => address);
+    await using leaver = new Admin({ ...login, bootstrap: cutOff.address });
+    await leaver.describeFeatures(cutOff.id);
+    await cutOff.isolate({ from: "brokers" });
+    await using admin = new Admin({ ...cluster.connection, bootstrap: others.join(",") });
+    await vi.waitUntil(async () => (await admin.describeCluster()).brokers.length === 2, 10_000);
+    await admin.alterUsers([{ name: "leaver", delete: true }]);
+    await admin.alterUsers([{ name: "leaver", password: "for somebody else" }]);
+    await cutOff.heal();
+    await cluster.waitForReady();
+    await expect(leaver.describeFeatures(cutOff.id)).rejects.toMatchObject({ code: "AUTHENTICATION_FAILED" });
+  });
+
   it("refuses a malformed role before it creates the user", async () => {
     const refusal = { code: "INVALID_OPTION" };
     await expect(cluster.addUser("typo", { roles: ["producr:orders"] })).rejects.toMatchObject(refusal);

@@ -28,6 +28,17 @@ type SecurityRecord = Extract<
   { type: `${"Remove" | ""}${"AccessControlEntry" | "UserScramCredential"}` | "ClientQuota" }
 >;
 
+/** Shared by a credential and those that replaced it. It is not stored, so a snapshot starts new ones. */
+const lineages = new WeakMap<ScramCredential, object>();
+
+/**
+ * Whether `later` is known to have replaced `earlier` without a deletion in between. Two images do not show
+ * that, because a broker that catches up applies many records at once.
+ */
+export function hasSameLineage(earlier: ScramCredential, later: ScramCredential): boolean {
+  return lineages.get(earlier) === lineages.get(later);
+}
+
 /** Like ImageDraft, it copies each map at its first change, so a batch of records copies it at most once. */
 export class SecurityDraft {
   readonly #base: SecurityImage;
@@ -86,6 +97,8 @@ export class SecurityDraft {
     assert(mechanism !== undefined, `a SCRAM record has the unknown mechanism ${record.mechanism}`);
     this.#scramUsers ??= new Map(this.#base.scramUsers);
     const credentials = new Map(this.#scramUsers.get(record.name));
+    const replaced = credentials.get(mechanism);
+    if (credential !== null) lineages.set(credential, (replaced && lineages.get(replaced)) ?? {});
     if (credential !== null) credentials.set(mechanism, credential);
     else assert(credentials.delete(mechanism), "a record removes a SCRAM credential that does not exist");
     if (credentials.size === 0) this.#scramUsers.delete(record.name);

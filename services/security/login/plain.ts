@@ -58,7 +58,7 @@ class PlainLogins {
     if (matches === null) return { kind: "undecided", reason: "too many passwords are being checked" };
     const { isReal, isOutdated } = found;
     if (matches && isReal && !isOutdated())
-      return { kind: "accepted", user, bytes: empty, exists: () => this.#users.has(user, stored) };
+      return { kind: "accepted", user, bytes: empty, exists: this.#users.follow(user, stored) };
     const reason = isReal || configured !== undefined ? "wrong password" : "no such user";
     return { kind: "refused", user, message: wrongPassword, reason, isOutdated };
   }

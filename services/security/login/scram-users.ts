@@ -3,6 +3,7 @@
 import type { Clock } from "../../../base/ports/clock.ts";
 import type { Hashes } from "../../../base/ports/hashes.ts";
 import { waitForChange } from "../../../base/with-timeout.ts";
+import { hasSameLineage } from "../../../cluster/metadata/security-image.ts";
 import { scramHashNames, scramIterations } from "../../../proto/security/scram.ts";
 import type { ScramCredential, ScramMechanism } from "../../../proto/security/scram-credential.ts";
 
@@ -53,9 +54,22 @@ export class ScramUsers {
     return true;
   }
 
-  /** Whether the user has a credential for one of these mechanisms. */
-  has(name: string, mechanisms: readonly ScramMechanism[]): boolean {
-    return this.#first(name, mechanisms) !== null;
+  /**
+   * Returns a function that tells whether the user still has a credential for one of these mechanisms. A new
+   * password counts, but a new user of the same name does not.
+   */
+  follow(name: string, mechanisms: readonly ScramMechanism[]): () => boolean {
+    let known = this.#metadata.image.scramUsers.get(name);
+    return () => {
+      const current = this.#metadata.image.scramUsers.get(name);
+      const remains = mechanisms.some((mechanism) => {
+        const [earlier, later] = [known?.get(mechanism), current?.get(mechanism)];
+        if (earlier === undefined || later === undefined) return false;
+        return hasSameLineage(earlier, later) || this.#hashes.areEqual(earlier.storedKey, later.storedKey);
+      });
+      if (remains) known = current;
+      return remains;
+    };
   }
 
   /** The user's credential for the first of these mechanisms that it has, or an invented one. */

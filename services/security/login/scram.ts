@@ -72,5 +72,5 @@ function checkProof(
     return { kind: "refused", user, message: wrongPassword, reason, isOutdated };
   }
   const bytes = Buffer.from(formatServerFinal(keys.serverSignature(credential.serverKey, transcript)));
-  return { kind: "accepted", user, bytes, exists: () => users.has(user, [mechanism]) };
+  return { kind: "accepted", user, bytes, exists: users.follow(user, [mechanism]) };
 }
