@@ -2,13 +2,15 @@
 // unregisters it.
 import { setTimeout } from "node:timers/promises";
 import type { Command } from "commander";
+import { hasBrokerCode, hasClientCode } from "../../client/core.ts";
 import type { Admin } from "../../client/index.ts";
 import { type BalancePlan, planBalance } from "../../client/operations/balance/plan.ts";
 import { type ClusterPicture, pictureOf } from "../../client/operations/balance/reassignment.ts";
 import { portsOf } from "../launch/ports.ts";
 import { ottlaCommand } from "../output/ottla-command.ts";
 import { print, printJson } from "../output/print.ts";
-import { ClusterFailure } from "../usage-error.ts";
+import { ClusterFailure, UsageError } from "../usage-error.ts";
+import { connectionOf } from "./connection.ts";
 import { type ConnectionFlags, configSetting, wholeNumber, withAdmin, withCluster } from "./options.ts";
 import { type MoveOptions, runPlan, showPlan, withMoves } from "./rebalance.ts";
 
@@ -134,7 +136,11 @@ function addJoinCommand(broker: Command): void {
 }
 
 async function join(id: number, options: JoinOptions): Promise<void> {
-  const known = await withAdmin(options, (admin) => settingsFrom(admin, id));
+  const known = await withAdmin(options, async (admin) => {
+    const settings = await settingsFrom(admin, id);
+    await refuseOpenBroker(admin, options);
+    return settings;
+  });
   const { host, data, rack } = options;
   const ports = portsOf(options.port, 1);
   const { collectForBuffers } = await import("../../base/real/garbage-collection.ts");
@@ -155,6 +161,31 @@ async function join(id: number, options: JoinOptions): Promise<void> {
     },
     environment: process.env,
   });
+}
+
+/** Each broker enforces logins and ACLs by its own settings, so one open broker opens the whole cluster. */
+async function refuseOpenBroker(admin: Admin, options: JoinOptions): Promise<void> {
+  const { ssl, sasl } = connectionOf(options);
+  const missing: string[] = [];
+  if ((ssl || sasl) && !options.set?.listeners) missing.push("--set listeners=...");
+  const authorizer = options.set?.["authorizer.class.name"] ?? process.env.KAFKA_AUTHORIZER_CLASS_NAME;
+  if (!authorizer?.trim() && (await hasAuthorizer(admin))) missing.push("--set authorizer.class.name=...");
+  if (missing.length === 0) return;
+  throw new UsageError(
+    "the cluster is secured, but the new broker would let anyone in; give it the security settings of the " +
+      `other brokers, including ${missing.join(" and ")}`,
+  );
+}
+
+async function hasAuthorizer(admin: Admin): Promise<boolean> {
+  try {
+    await admin.describeAcls({ resourceType: "CLUSTER" });
+    return true;
+  } catch (error) {
+    if (hasBrokerCode(error, "SECURITY_DISABLED") || hasClientCode(error, "UNSUPPORTED_BY_BROKER"))
+      return false;
+    throw error;
+  }
 }
 
 /** Cluster id and voters for the new broker's settings. Throws ClusterFailure if the id is taken. */

@@ -63,7 +63,8 @@ export class ScramUsers {
     return () => {
       const current = this.#metadata.image.scramUsers.get(name);
       const remains = mechanisms.some((mechanism) => {
-        const [earlier, later] = [known?.get(mechanism), current?.get(mechanism)];
+        const earlier = known?.get(mechanism);
+        const later = current?.get(mechanism);
         if (earlier === undefined || later === undefined) return false;
         return hasSameLineage(earlier, later) || this.#hashes.areEqual(earlier.storedKey, later.storedKey);
       });
