@@ -86,11 +86,11 @@ describe("bytes that are not Kafka requests", () => {
     await stillServes();
   });
 
-  it("answers a TLS hello with an alert, and closes the connection", async () => {
+  it("answers a TLS hello with a line of text, and closes the connection", async () => {
     const socket = await opened();
     socket.write(Buffer.from("16030100c8010000c40303".padEnd(400, "0"), "hex"));
     const answer = Buffer.concat(await socket.toArray());
-    expect([answer[0], answer.length]).toEqual([0x15, 7]);
+    expect(answer.toString()).toMatch(/^the client .*TLS.*\n$/);
     await stillServes();
   });
 
