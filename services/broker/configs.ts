@@ -149,8 +149,9 @@ function brokerConfigs(ports: BrokerPorts, resourceType: number, resourceName: s
   if (!isDefaults) dynamic.unshift([`broker:${resourceName}`, configSource.dynamicBroker]);
   const changeable = dynamicNames(isDefaults ? "allBrokers" : "broker");
   if (!isDefaults && resourceName !== String(ports.nodeId)) {
+    // Clients learn from this wording which broker has answered (client/cluster/advertised-address.ts).
     const text =
-      `the settings of broker "${resourceName}" were requested from broker ${ports.nodeId}; ` +
+      `the settings of broker "${resourceName}" were asked for at broker ${ports.nodeId}; ` +
       "ask that broker";
     throw new BrokerError("INVALID_REQUEST", text);
   }
