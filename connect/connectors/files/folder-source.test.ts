@@ -170,6 +170,16 @@ describe("which files", () => {
 });
 
 describe("cleanup", () => {
+  test.each(["MOVE", "DELETE"])("%s spares a denied file that the offset lists as read", async (policy) => {
+    const { left, source } = watch({ "a.csv": "id\n1\n" }, { "cleanup.policy": policy }, { done: ["a.csv"] });
+    source.checkPath = (path) => {
+      if (path.endsWith("a.csv")) throw new ConfigError("it is denied");
+    };
+    expect(await source.poll()).toEqual([]);
+    expect(left()).toEqual(["a.csv"]);
+    expect(source.stalled).toContain("it is denied");
+  });
+
   test("a file is deleted only after its offset is stored", async () => {
     const { left, source } = watch({ "a.csv": "id\n1\n" }, { "cleanup.policy": "DELETE" });
     source.stores = false;

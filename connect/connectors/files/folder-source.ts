@@ -216,6 +216,8 @@ class Poll {
 
   async #remove(file: FoundFile): Promise<void> {
     const { options, checkPath } = this.#context;
+    // An altered offset can list a file as read that was never opened, and so never checked.
+    checkPath(file.path);
     const policy = options["cleanup.policy"];
     const hasFailed = this.#progress.get(file.name)?.state === "failed";
     if (policy === "DELETE" && !hasFailed) return await rm(file.path, { force: true });
