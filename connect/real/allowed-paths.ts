@@ -4,14 +4,18 @@ import { basename, dirname, isAbsolute, join, resolve, sep } from "node:path";
 
 /** Linux's limit. */
 const linksMax = 40;
+/** Linux's limit. Following a much longer path step by step would overflow the stack. */
+const pathLengthMax = 4_096;
 
-/** Where opening or creating `path` would lead. Unlike `realpath`, it also follows dangling links. */
+/**
+ * Where opening or creating `path` would lead. Unlike `realpath`, it also follows dangling links, and paths
+ * such as "file/." that the operating system refuses but SQLite opens.
+ */
 function physicalPath(path: string, links = 0): string {
   try {
     return realpathSync.native(path);
   } catch (error) {
-    const isMissing = (error as NodeJS.ErrnoException).code === "ENOENT";
-    if (!isMissing || links > linksMax || dirname(path) === path) throw error;
+    if (links > linksMax || dirname(path) === path) throw error;
   }
   const folder = physicalPath(dirname(path), links);
   const entry = join(folder, basename(path));
@@ -49,6 +53,7 @@ const processSecrets = /^\/proc\/\d+\/(task\/\d+\/)?(environ|cmdline)$/;
 
 /** For denied files and folders: one reading of the path is enough. */
 export function isDenied(path: string, denied: readonly string[]): boolean {
+  if (path.length > pathLengthMax) return true;
   const roots = denied.flatMap(targetsOf);
   return targetsOf(path).some((target) => isUnder(target, roots) || processSecrets.test(target ?? ""));
 }

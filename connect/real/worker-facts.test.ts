@@ -94,10 +94,18 @@ it.each([
   [secretBehindLink, secret],
   [secret, `${allowed}/link/../../secret`],
   [folder, secretBehindLink],
+  // The operating system refuses these, but SQLite resolves paths itself and opens them.
+  [secret, `${secretBehindLink}/.`],
+  [secret, `${folder}${"/allowed/link/..".repeat(50)}/secret`],
 ])("denies a file however the worker or the connector spells its path: %#", async (denied, path) => {
   const worker = { "files.denied": denied };
   expect(await problemsOf(worker, { topic: `\${file:${path}:password}` })).toContain(ownCredentials);
   expect(await problemsOf(worker, { file: path })).toContain(ownCredentials);
+});
+
+it("denies a path that is too long to examine", async () => {
+  const file = `${folder}${"/missing/..".repeat(20_000)}/allowed/link/../secret`;
+  expect(await problemsOf({ "files.denied": secret }, { file })).toMatch(/^file: /);
 });
 
 const withProc = skipWhen(process.platform === "linux" ? null : "Linux");
