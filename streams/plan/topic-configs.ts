@@ -103,6 +103,12 @@ export function configsToChange(
   return Object.fromEntries(wanted.filter(([name, value]) => current[name] !== value));
 }
 
+/** True if the application's options choose the topic's `max.message.bytes`. */
+export function setsMessageBytes({ kind }: InternalTopic, settings: InternalTopicSettings): boolean {
+  const given = kind === "changelog" ? settings.changelogConfigs : settings.repartitionConfigs;
+  return settings.maxRecordBytes !== null || Object.hasOwn(given, "max.message.bytes");
+}
+
 export function messageBytesOf(configs: TopicConfigs | undefined): number {
   const bytes = Number(configs?.["max.message.bytes"]);
   return bytes > 0 ? bytes : defaultMessageBytes;

@@ -150,7 +150,8 @@ async function readTombstoneRetention(admin: AdminClient, topic: string): Promis
     const setting = described?.configs.find(({ name }) => name === "delete.retention.ms");
     return Number(setting?.value ?? defaultTombstoneRetentionMs);
   } catch (error) {
-    if (hasBrokerCode(error, "TOPIC_AUTHORIZATION_FAILED")) return defaultTombstoneRetentionMs;
+    // It may be shorter than the default, and a missed tombstone would bring a deleted entry back.
+    if (hasBrokerCode(error, "TOPIC_AUTHORIZATION_FAILED")) return 0;
     throw error;
   }
 }

@@ -13,6 +13,7 @@ import {
   type InternalTopicSettings,
   isCompacted,
   messageBytesOf,
+  setsMessageBytes,
   type TopicConfigs,
   timestampLimitsOf,
 } from "../plan/topic-configs.ts";
@@ -72,6 +73,9 @@ export async function prepareTopics(deps: TopicDeps): Promise<PreparedTopics> {
   const warnings = [...warningsFor(app, plan, configs), ...offsetResetWarnings(deps, plan)];
   for (const warning of warnings) env.log.warn({ application: app.id }, warning);
   const written = [...outsideTopics(app).written, ...plan.internalTopics.map(({ name }) => name)];
+  // The size limit of the internal topics then rests on a guess.
+  if (settings.maxRecordBytes === null && sources.some((name) => denied.has(name)))
+    for (const { name } of plan.internalTopics) denied.add(name);
   const limits = new Map(written.map((name) => [name, limitsFrom(configs.get(name), denied.has(name))]));
   return { plan, topics, limits };
 }
@@ -157,7 +161,9 @@ async function updateConfigs(
     internalTopics.map(async (topic) => {
       const { name } = topic;
       const current = configs.get(name) ?? {};
-      const set = configsToChange(topic, settings, sourceBytes, current);
+      const set = { ...configsToChange(topic, settings, sourceBytes, current) };
+      // The current limit may be higher.
+      if (denied.has(name) && !setsMessageBytes(topic, settings)) delete set["max.message.bytes"];
       if (Object.keys(set).length === 0) return;
       try {
         await admin.alterConfigs([{ subject: { type: "topic", name }, set }]);

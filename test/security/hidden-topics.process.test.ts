@@ -9,13 +9,13 @@ import { allow, parseResource } from "../../client/operations/access/acl-text.ts
 import { Streams } from "../../streams/index.ts";
 import { planApplicationReset } from "../../streams/inspect/reset.ts";
 import { Cluster } from "../../testing/index.ts";
-import { recordsOf, soon } from "../connect/test-worker.ts";
+import { recordsOf, soon, valuesOf } from "../connect/test-worker.ts";
 
 const stateFolder = mkdtempSync(join(tmpdir(), "ottla-hidden-topics-"));
 let cluster: Cluster;
 
 beforeAll(async () => {
-  cluster = await Cluster.start({ brokers: 1, secure: true });
+  cluster = await Cluster.start({ brokers: 1, secure: true, settings: { "log.cleaner.backoff.ms": 50 } });
 }, 60_000);
 
 afterAll(async () => {
@@ -105,4 +105,52 @@ it("a record that fits its topic is not skipped if the topic's settings are deni
     .alterConfigs([{ subject: { type: "topic", name: output.name }, set: { "max.message.bytes": "100" } }]);
   await cluster.producer().send({ topic: input, value: "2000000" });
   await expect(app.run(options)).rejects.toThrow(/MESSAGE_TOO_LARGE|too large/);
+}, 60_000);
+
+it("a record that fits its source is not skipped if the source's settings are denied", async () => {
+  const input = topic("in.wide", { key: string(), value: string() });
+  await cluster.createTopic(input, { partitions: 1, configs: { "max.message.bytes": "5000000" } });
+  const user = await cluster.addUser("wide", { roles: ["streams-app:wide,in=in.wide"] });
+  await deny("wide", "DESCRIBE_CONFIGS", input.name);
+  const producer = cluster.producer({ maxRequestBytes: 5_000_000 });
+  for (const value of ["x".repeat(2_000_000), "x"]) await producer.send({ topic: input, key: "a", value });
+  const app = new Streams("wide");
+  app.stream(input).toTable("latest");
+  const options = { ...user, stateFolder, onError: skip() };
+  const run = app.run({ ...options, signal: AbortSignal.timeout(20_000) });
+  await expect(run).rejects.toThrow(/MESSAGE_TOO_LARGE|too large/);
+  await using _running = await app.start({ ...options, maxRecordBytes: 5_000_000 });
+  await soon(async () => (await recordsOf(cluster, "wide-latest-changelog")).length).toBeGreaterThan(0);
+}, 60_000);
+
+it("the size limit of a changelog is not lowered if its settings are denied", async () => {
+  const { running, start } = await startCounting("limit");
+  await running.close();
+  const admin = cluster.admin();
+  const subject = { type: "topic", name: "limit-counts-changelog" } as const;
+  await admin.alterConfigs([{ subject, set: { "max.message.bytes": "5000000" } }]);
+  await admin.createAcls(allow("User:limit", ["ALTER_CONFIGS"], parseResource(`topic:${subject.name}`)));
+  await deny("limit", "DESCRIBE_CONFIGS", subject.name);
+  await (await start()).close();
+  const { configs } = (await admin.describeConfigs([subject]))[0]!;
+  expect(configs.find(({ name }) => name === "max.message.bytes")?.value).toBe("5000000");
+}, 60_000);
+
+it("state that is behind is rebuilt if the changelog's tombstone retention is denied", async () => {
+  const { running, start } = await startCounting("stale");
+  await running.close();
+  const name = "stale-counts-changelog";
+  const set = { "delete.retention.ms": "50", "segment.ms": "50", "min.cleanable.dirty.ratio": "0" };
+  await cluster.admin().alterConfigs([{ subject: { type: "topic", name }, set }]);
+  const producer = cluster.producer();
+  await producer.send({ topic: name, key: "a", value: null });
+  await soon(async () => {
+    await producer.send({ topic: name, key: "filler", value: "1" });
+    return (await recordsOf(cluster, name)).map(({ key }) => String(key));
+  }).not.toContain("a");
+  await deny("stale", "DESCRIBE_CONFIGS", name);
+  await producer.send({ topic: "in.stale", key: "a", value: "a" });
+  await using _running = await start();
+  await soon(() => recordsOf(cluster, "out.stale")).toHaveLength(2);
+  expect(await valuesOf(cluster, "out.stale")).toEqual([1, 1]);
 }, 60_000);
