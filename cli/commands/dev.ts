@@ -143,9 +143,7 @@ const verbs = [
 ] as const;
 
 export function addChaosCommands(program: Command): void {
-  const chaos = program
-    .command("chaos")
-    .description("kill, pause and restart the brokers of an `ottla dev` cluster");
+  const chaos = program.command("chaos").description("kill, pause and restart `ottla dev` brokers");
   for (const verb of verbs) {
     addTarget(chaos.command(verb.name).description(verb.text)).action((id: number, options: ChaosOptions) => {
       const { pid } = signalBroker(options.data, id, verb.signal);

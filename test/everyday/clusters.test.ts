@@ -1,15 +1,7 @@
 // test: ten simulated clusters, for every change.
 import { describe, expect, it } from "vitest";
 import { runSeeds } from "../sim/runner.ts";
-import { fixedSeeds } from "../sim/seed-names.ts";
-
-const seeds = [
-  ...fixedSeeds(6),
-  ...fixedSeeds(1, "groups"),
-  ...fixedSeeds(1, "compaction"),
-  ...fixedSeeds(1, "moves"),
-  ...fixedSeeds(1, "absences"),
-];
+import { everydaySeeds as seeds } from "../sim/seed-names.ts";
 
 describe("simulated clusters", () => {
   it(`violate no invariant on ${seeds.length} seeds`, { timeout: 1_200_000 }, async () => {

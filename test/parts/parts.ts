@@ -39,7 +39,7 @@ export const everyday: Part = {
   command: ["npm", "test"],
   needs: ["kcat", "clients", "databases"],
   covers: [],
-  seconds: 200,
+  seconds: 310,
   isAlwaysRun: true,
 };
 
@@ -50,7 +50,7 @@ const named: readonly Part[] = [
     command: ["npm", "run", "build", "--", "--check"],
     needs: [],
     covers: [],
-    seconds: 25,
+    seconds: 50,
     isAlwaysRun: true,
   },
   {
@@ -64,11 +64,11 @@ const named: readonly Part[] = [
   },
   {
     name: "seeds",
-    about: "simulated clusters on 66 fixed seeds, and on the seeds that once found a bug",
+    about: "simulated clusters on twelve more fixed seeds, and on the seeds that once found a bug",
     files: ["test/sim/{fixed-seeds,seeds}.test.ts"],
     needs: [],
     covers: [],
-    seconds: 380,
+    seconds: 340,
     isAlwaysRun: true,
   },
   {
@@ -85,7 +85,7 @@ const named: readonly Part[] = [
     ],
     needs: ["databases"],
     covers: [],
-    seconds: 60,
+    seconds: 80,
     isAlwaysRun: true,
   },
   {
@@ -172,7 +172,7 @@ const named: readonly Part[] = [
     files: ["test/manual/samples.test.ts"],
     needs: [],
     covers: ["README.md", "docs/guide/", "client/", "streams/", "testing/", "test/manual/"],
-    seconds: 70,
+    seconds: 150,
   },
   {
     name: "type-matrix",
@@ -214,7 +214,7 @@ const named: readonly Part[] = [
       "base/real/tls/",
       "test/security/",
     ],
-    seconds: 200,
+    seconds: 300,
   },
   {
     name: "security-clients",
@@ -281,7 +281,7 @@ const named: readonly Part[] = [
     files: ["test/package/*.test.ts"],
     needs: [],
     covers: ["package.json", "scripts/build.ts", "bin/", "examples/"],
-    seconds: 70,
+    seconds: 200,
   },
   {
     name: "releases",
@@ -308,8 +308,16 @@ const named: readonly Part[] = [
     seconds: 480,
   },
   {
+    name: "more-seeds",
+    about: "simulated clusters on 44 further fixed seeds",
+    files: ["test/sim/more-seeds.test.ts"],
+    needs: [],
+    covers: ["cluster/", "client/", "services/"],
+    seconds: 220,
+  },
+  {
     name: "simulation",
-    about: "simulated clusters on 205 fixed seeds, which must cover every fault and invariant",
+    about: "simulated clusters on over 200 fixed seeds, which must cover every fault and invariant",
     files: ["test/sim/sim.test.ts"],
     needs: [],
     covers: ["cluster/", "client/", "services/"],

@@ -1,9 +1,9 @@
-// test: the fixed seeds that every run of CI simulates. sim.test.ts runs a longer list.
+// test: the fixed seeds that every run of CI simulates, besides those of `npm test`.
 import { describe, expect, it } from "vitest";
 import { runSeeds } from "./runner.ts";
-import { mixedSeeds } from "./seed-names.ts";
+import { everydaySeeds, mixedSeeds } from "./seed-names.ts";
 
-const seeds = mixedSeeds(18, 6);
+const seeds = mixedSeeds(6, 2).filter((seed) => !everydaySeeds.includes(seed));
 
 describe("simulated clusters", () => {
   it(`violate no invariant on ${seeds.length} fixed seeds`, { timeout: 1_800_000 }, async () => {

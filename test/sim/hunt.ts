@@ -61,7 +61,8 @@ async function main(): Promise<number> {
     console.log(usage);
     return 0;
   }
-  const signal = minutes === null ? new AbortController().signal : AbortSignal.timeout(minutes * 60_000);
+  const signal =
+    minutes === null ? new AbortController().signal : AbortSignal.timeout(Math.ceil(minutes * 60_000));
   using tree = new MutantTree();
   let code = 0;
   for (const [index, mutant] of mutants.entries()) {

@@ -62,7 +62,8 @@ async function run(given: ReturnType<typeof options>): Promise<number> {
     else if (outcome.failure !== null) console.error(`${failureText(outcome)}\n`);
     if (process.stderr.isTTY) process.stderr.write(`\r${done} of ${seeds.length} `);
   };
-  const limit = given.minutes === null ? {} : { signal: AbortSignal.timeout(given.minutes * 60_000) };
+  const limit =
+    given.minutes === null ? {} : { signal: AbortSignal.timeout(Math.ceil(given.minutes * 60_000)) };
   const outcomes = await runSeeds({ seeds, jobs: given.jobs, onOutcome, ...limit });
   const { text, failures, missing } = reportOf(outcomes);
   if (!given.json) console.log(text);

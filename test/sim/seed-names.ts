@@ -21,6 +21,15 @@ export function mixedSeeds(general: number, perAim: number): string[] {
   return [...fixedSeeds(general), ...aims.flatMap((aim) => fixedSeeds(perAim, aim))];
 }
 
+/** The seeds of `npm test`. */
+export const everydaySeeds: string[] = [
+  ...fixedSeeds(6),
+  ...fixedSeeds(1, "groups"),
+  ...fixedSeeds(1, "compaction"),
+  ...fixedSeeds(1, "moves"),
+  ...fixedSeeds(1, "absences"),
+];
+
 /** The seeds PREFIX-0, PREFIX-1, ... */
 export function numberedSeeds(count: number, prefix: string): string[] {
   return Array.from({ length: count }, (_, index) => `${prefix}-${index}`);
