@@ -38,7 +38,7 @@ export default defineConfig({
         extends: true,
         test: {
           name: "everyday",
-          include: ["{base,services,connect,testing,testcontainers,cli,bench,test}/**/*.test.ts"],
+          include: ["{base,services,connect,testing,testcontainers,console,cli,bench,test}/**/*.test.ts"],
           exclude: ["**/node_modules/**", ...other, ...sharing],
           experimental: native,
         },

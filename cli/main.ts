@@ -33,6 +33,7 @@ const commands: Readonly<Record<string, () => Promise<AddCommand>>> = {
   quota: async () => (await import("./commands/quota.ts")).addQuotaCommands,
   security: async () => (await import("./commands/security.ts")).addSecurityCommands,
   whoami: async () => (await import("./commands/whoami.ts")).addWhoamiCommand,
+  console: async () => (await import("./commands/console.ts")).addConsoleCommand,
   watch: async () => (await import("./commands/watch.ts")).addWatchCommand,
   failover: async () => (await import("./commands/failover.ts")).addFailoverCommand,
   chaos: async () => (await import("./commands/dev.ts")).addChaosCommands,

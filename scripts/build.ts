@@ -14,7 +14,7 @@
 // sources run as they are.
 import { spawnSync } from "node:child_process";
 import { cpSync, globSync, mkdirSync, readdirSync, rmSync } from "node:fs";
-import { dirname, join, relative } from "node:path";
+import { dirname, join, relative, resolve } from "node:path";
 import { fileURLToPath } from "node:url";
 import { rolldown } from "rolldown";
 
@@ -42,7 +42,7 @@ const root = fileURLToPath(new URL("..", import.meta.url));
 const dist = join(root, "dist");
 
 function run(command: string, args: string[]): void {
-  const done = spawnSync(join(root, "node_modules/.bin", command), args, { cwd: root, stdio: "inherit" });
+  const done = spawnSync(resolve(root, "node_modules/.bin", command), args, { cwd: root, stdio: "inherit" });
   if (done.status !== 0) {
     process.stderr.write(`build: ${command} ${args.join(" ")} ended with ${done.status}\n`);
     process.exit(1);
@@ -102,6 +102,7 @@ for (const file of globSync(["proto/**/*.proto", "bench/kafka/*.{sh,xml}", "benc
   mkdirSync(dirname(target), { recursive: true });
   cpSync(join(root, file), target);
 }
+run(process.execPath, ["scripts/build-console.ts", "dist/console/static"]);
 await putTogether("run", { main: "cli/main.js" });
 const library = {
   client: "client/index.js",

@@ -53,13 +53,13 @@ describe("the tree", () => {
     expect(wrong).toEqual([]);
   });
 
-  it("imports the client into Streams and Connect only through its entry files", () => {
+  it("imports the client into Streams, Connect and the console only through its entry files", () => {
     const wrong = Object.entries(rules.clientEntries).flatMap(([folder, entries]) =>
       tree
         .filter((file) => file.path.startsWith(`${folder}/`) && !isTestFile(file))
         .flatMap((file) =>
           file.imports
-            .filter((to) => to.startsWith("client/") && !entries.includes(to))
+            .filter((to) => to.startsWith("client/") && !entries.some((entry) => to.startsWith(entry)))
             .map((to) => `${file.path} -> ${to}`),
         ),
     );
@@ -69,10 +69,7 @@ describe("the tree", () => {
   it("imports only files that exist", () => {
     const wrong = tree.flatMap((file) =>
       file.imports
-        .filter(
-          (to) =>
-            !byPath.has(to) && !to.includes("/generated/") && !to.endsWith(".mjs") && !to.endsWith(".js"),
-        )
+        .filter((to) => !byPath.has(to) && !to.includes("/generated/") && !/\.(m?js|css|svg)$/.test(to))
         .map((to) => `${file.path} -> ${to}`),
     );
     expect(wrong).toEqual([]);
@@ -151,7 +148,7 @@ describe("the tree", () => {
       const name = file.path
         .split("/")
         .at(-1)!
-        .replace(/(\.test)?\.ts$/, "");
+        .replace(/(\.test)?\.tsx?$/, "");
       const found: string[] = [];
       if (name.split(/[-.]/).some((part) => rules.bannedNameParts.includes(part)))
         found.push(`${file.path}: name`);

@@ -1,5 +1,5 @@
-// adapter: the HTTP server behind the broker's monitoring port, Connect's REST API and Streams' queries. It
-// listens, enforces limits, turns away requests from foreign web pages, and adds TLS and logins. Its users
+// adapter: the HTTP server behind the monitoring port, Connect's REST API, Streams' queries and the console.
+// It listens, enforces limits, turns away requests from foreign web pages, and adds TLS and logins. Its users
 // supply the routes and the format of errors. No request reaches a route without passing `admit`.
 import type { IncomingMessage, Server, ServerResponse } from "node:http";
 import type { AddressInfo } from "node:net";
@@ -41,6 +41,8 @@ export interface HttpListenerOptions extends HttpSecurity {
    * loopback. On other interfaces the server cannot know all its names, so it checks only if this is set.
    */
   readonly allowedHosts?: readonly string[];
+  /** Checks the Host header on every interface, even without `allowedHosts`. */
+  readonly alwaysChecksHost?: boolean;
   /** True if no request changes anything. Otherwise other origins may only send GET and HEAD. */
   readonly isReadOnly?: boolean;
   /** A client that asks before it sends a larger body is not invited to send it. See also `readBody`. */
@@ -165,10 +167,10 @@ function admit(
 
 function foreignSiteRefusal(
   { method, headers }: IncomingMessage,
-  { host, ownHosts = [], allowedHosts = [], isReadOnly = false }: HttpListenerOptions,
+  { host, ownHosts = [], allowedHosts = [], alwaysChecksHost, isReadOnly = false }: HttpListenerOptions,
   isLocal: boolean,
 ): HttpRefusal | null {
-  const checksHost = isLocal || allowedHosts.length > 0;
+  const checksHost = isLocal || alwaysChecksHost || allowedHosts.length > 0;
   if (checksHost && !isAllowedHost(headers.host, [host, ...ownHosts, ...allowedHosts]))
     return new ForeignSiteRefusal(403, `The host ${headers.host} is not allowed.`);
   const mayChange = !isReadOnly && method !== "GET" && method !== "HEAD";

@@ -6,6 +6,11 @@ export const examples: Readonly<Record<string, readonly string[]>> = {
   start: ["ottla start --config cluster/broker-1/server.properties"],
   container: ["CLUSTER_ID=test KAFKA_NODE_ID=1 ottla container --data /tmp/ottla"],
   demo: ["ottla demo", "ottla demo streams", "ottla demo --input orders.csv"],
+  console: [
+    "ottla console",
+    "ottla console --data cluster",
+    "ottla console --read-only --listen 0.0.0.0:9095",
+  ],
   whoami: ["ottla whoami", "ottla whoami --json"],
   completion: [
     "source <(ottla completion bash)    # in ~/.bashrc",

@@ -1,6 +1,6 @@
 // adapter: the flags with which a command logs in to HTTP ports: a Connect worker's, or the brokers'.
 import { readFileSync } from "node:fs";
-import { type Command, Option } from "commander";
+import { type Command, InvalidArgumentError, Option } from "commander";
 import type { ClientTls } from "../../base/ports/tls.ts";
 import { type HttpAccess, HttpAccessError } from "../../base/real/http-client.ts";
 import { TlsError } from "../../base/tls-error.ts";
@@ -28,7 +28,16 @@ export function withHttpAccess(command: Command): Command {
   return command;
 }
 
-function readSecret(flag: string, path: string): string {
+/** Parses the list of `--http`. */
+export function httpAddresses(text: string): string[] {
+  const all = text.split(",").map((address) => address.trim().replace(/^http:\/\//, ""));
+  for (const address of all)
+    if (!/^\S+:\d{1,5}$/.test(address))
+      throw new InvalidArgumentError(`"${address}" should be HOST:PORT, such as 127.0.0.1:9094.`);
+  return all;
+}
+
+export function readSecret(flag: string, path: string): string {
   try {
     return readFileSync(path, "utf8").replace(/\r?\n$/, "");
   } catch (error) {

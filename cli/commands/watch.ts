@@ -1,9 +1,9 @@
 // adapter: `ottla watch`: a live view of a cluster on the terminal.
-import { type Command, InvalidArgumentError, Option } from "commander";
+import { type Command, Option } from "commander";
 import { flagsForCluster, readCluster } from "../launch/cluster-folder.ts";
 import { UsageError } from "../usage-error.ts";
 import { type ConnectionFlags, connectionOf, withConnection } from "./connection.ts";
-import { type HttpFlags, httpAccessOf, withHttpAccess } from "./http-access.ts";
+import { type HttpFlags, httpAccessOf, httpAddresses, withHttpAccess } from "./http-access.ts";
 import { checkLogin, defaultBootstrap, reachCluster } from "./options.ts";
 
 interface WatchCommandOptions extends Partial<ConnectionFlags>, HttpFlags {
@@ -27,7 +27,7 @@ export function addWatchCommand(program: Command): void {
     .option(
       "--http <host:port,...>",
       "the brokers' HTTP listeners (ottla.http.listener; default: each client port + 2)",
-      addresses,
+      httpAddresses,
     )
     .option("--topic <name>", "show only this topic's partitions and events")
     .option("--no-canary", "do not write the ten small test records per second to __ottla_canary")
@@ -35,14 +35,6 @@ export function addWatchCommand(program: Command): void {
     .option("--plain", "print events line by line (the default without a terminal)")
     .option("--json", "print a line of JSON every second, or just one with --once")
     .action(run);
-}
-
-function addresses(text: string): string[] {
-  const all = text.split(",").map((address) => address.trim().replace(/^http:\/\//, ""));
-  for (const address of all)
-    if (!/^\S+:\d{1,5}$/.test(address))
-      throw new InvalidArgumentError(`"${address}" should be HOST:PORT, such as 127.0.0.1:9094.`);
-  return all;
 }
 
 /** A signal is the normal end of the live view, also this early, when there is nothing to close yet. */

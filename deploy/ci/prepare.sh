@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Installs missing test prerequisites. Run it as root on Debian.
 #
-#   deploy/ci/prepare.sh kcat|clients|databases|servers|disk-faults|systemd|helm|containers [PID]
+#   deploy/ci/prepare.sh kcat|clients|databases|servers|disk-faults|systemd|chromium|helm|containers [PID]
 #   deploy/ci/prepare.sh done [PID]      stops the Docker daemon that `containers` may have started for PID
 #
 # Prints the environment variables that the tests read, one per line. If a prerequisite cannot be installed, it exits
@@ -52,8 +52,9 @@ case ${1:-} in
     ;;
   disk-faults) packages fiu-run:fiu-utils strace:strace ;;
   systemd) packages systemd-analyze:systemd ;;
+  chromium) packages chromium:chromium ;;
   helm) bash deploy/ci/helm.sh ;;
   containers) containers ;;
   done) bash deploy/ci/daemon.sh stop "$cache/docker" "$user" ;;
-  *) die "usage: deploy/ci/prepare.sh kcat|clients|databases|servers|disk-faults|systemd|helm|containers|done [PID]" ;;
+  *) die "usage: deploy/ci/prepare.sh kcat|clients|databases|servers|disk-faults|systemd|chromium|helm|containers|done [PID]" ;;
 esac

@@ -14,7 +14,8 @@ export type Need =
   | "helm"
   | "containers"
   | "databases"
-  | "servers";
+  | "servers"
+  | "chromium";
 
 export interface Part {
   readonly name: string;
@@ -234,6 +235,22 @@ const named: readonly Part[] = [
     needs: [],
     covers: ["cli/", "bench/", "bin/"],
     seconds: 150,
+  },
+  {
+    name: "console",
+    about: "the console's API on real clusters: searches, changes, denied requests, brokers that are down",
+    files: ["test/console/**/*.api.test.ts"],
+    needs: [],
+    covers: ["console/server/", "cli/console/", "client/operations/", "test/console/"],
+    seconds: 120,
+  },
+  {
+    name: "console-browser",
+    about: "the console in Chromium: a failover, a search, a reset, a benchmark; axe and the keyboard",
+    files: ["test/console/**/*.browser.test.ts"],
+    needs: ["chromium"],
+    covers: ["console/", "cli/console/", "test/console/"],
+    seconds: 240,
   },
   {
     name: "scaling",

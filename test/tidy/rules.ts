@@ -24,7 +24,10 @@ export const mayImport: Readonly<Record<string, readonly string[]>> = {
   connect: ["client", "proto", "base"],
   testing: ["services", "client", "base"],
   testcontainers: [],
-  cli: ["services", "client", "streams", "connect", "proto", "base", "bench"],
+  console: ["client", "streams", "connect", "proto", "base"],
+  // From the server they may import only types; test/console/build.test.ts checks that.
+  "console/pages": ["console", "base"],
+  cli: ["services", "client", "streams", "connect", "console", "proto", "base", "bench"],
   bench: ["services", "client", "streams", "connect", "testing", "proto", "base"],
   scripts: ["services", "cluster", "client", "connect", "proto", "base", "cli", "bench"],
   test: [
@@ -37,23 +40,26 @@ export const mayImport: Readonly<Record<string, readonly string[]>> = {
     "connect",
     "testing",
     "testcontainers",
+    "console",
     "cli",
     "bench",
     "scripts",
   ],
 };
 
-/** The only files through which these folders, apart from their tests, import the client. */
+/** The only files and folders through which these folders, apart from their tests, import the client. */
 export const clientEntries: Readonly<Record<string, readonly string[]>> = {
   streams: ["client/core.ts", "client/shells.ts"],
   // The contract checks for connector authors run real clients.
   connect: ["client/core.ts", "client/shells.ts", "client/index.ts"],
+  console: ["client/core.ts", "client/shells.ts", "client/index.ts", "client/operations/"],
 };
 
 /** Files that may use the real environment. */
 export const bindsRealEnv = [
   "cli/",
   "bench/",
+  "console/server/",
   "client/index.ts",
   "streams/index.ts",
   "connect/index.ts",

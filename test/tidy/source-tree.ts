@@ -28,10 +28,10 @@ export interface SourceFile {
 }
 
 const folders =
-  "base,proto,cluster,services,client,streams,connect,testing,testcontainers,cli,bench,scripts,test";
+  "base,proto,cluster,services,client,streams,connect,testing,testcontainers,console,cli,bench,scripts,test";
 
 export function readTree(): SourceFile[] {
-  const paths = globSync(`{${folders}}/**/*.ts`, {
+  const paths = globSync(`{${folders}}/**/*.{ts,tsx}`, {
     cwd: root,
     exclude: (name) => name.includes("node_modules"),
   });

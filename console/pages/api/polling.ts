@@ -1,0 +1,49 @@
+// adapter: polls the API while a page is visible, and keeps the last answer when a poll fails.
+import { QueryCache, QueryClient, type UseQueryResult, useQuery } from "@tanstack/react-query";
+import { ApiError, json } from "./client.ts";
+
+export const queryClient: QueryClient = new QueryClient({
+  // The browser's idea of being offline says nothing about a server on this machine.
+  defaultOptions: {
+    queries: { retry: false, networkMode: "always", gcTime: 60_000 },
+    mutations: { networkMode: "always" },
+  },
+  queryCache: new QueryCache({
+    onError(error, { queryKey }) {
+      // The server has been restarted with a new token: the frame asks for it.
+      if (error instanceof ApiError && error.kind === "token" && queryKey[0] !== "session")
+        void queryClient.invalidateQueries({ queryKey: ["session"] });
+    },
+  }),
+});
+
+export type Polled<T> = UseQueryResult<T>;
+
+export interface PollOptions {
+  /** False asks only once. */
+  readonly everyMs?: number | false;
+  readonly isEnabled?: boolean;
+  /** Keeps showing the answer for the previous key until the new one has arrived. */
+  readonly keepsPrevious?: boolean;
+}
+
+/** `key` must hold everything that the call depends on. */
+export function usePolled<T>(
+  key: readonly unknown[],
+  call: () => Promise<{ json(): Promise<T> }>,
+  { everyMs = 2_000, isEnabled = true, keepsPrevious = false }: PollOptions = {},
+): Polled<T> {
+  return useQuery<T>({
+    queryKey: key,
+    queryFn: () => json(call()),
+    refetchInterval: everyMs,
+    refetchOnWindowFocus: everyMs !== false,
+    enabled: isEnabled,
+    ...(keepsPrevious && { placeholderData: (previous) => previous }),
+  });
+}
+
+/** Polls everything on the page again, after a change. */
+export function refreshPage(): void {
+  void queryClient.invalidateQueries();
+}

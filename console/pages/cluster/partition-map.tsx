@@ -1,0 +1,6 @@
+// adapter: the map of partitions.
+import type { ReactNode } from "react";
+
+export function PartitionMap(): ReactNode {
+  return null;
+}

@@ -1,0 +1,212 @@
+// adapter: the table of every page. It sorts, opens rows in place, and of a long list keeps only the rows
+// near the screen in the document.
+import "./table.css";
+import { useWindowVirtualizer } from "@tanstack/react-virtual";
+import {
+  type MouseEvent,
+  type ReactNode,
+  useEffect,
+  useLayoutEffect,
+  useMemo,
+  useRef,
+  useState,
+} from "react";
+import { Icon } from "./icon.tsx";
+
+export interface Column<Row> {
+  readonly title: string;
+  readonly cell: (row: Row) => ReactNode;
+  /** In pixels. Columns without a width share the rest. */
+  readonly width?: number;
+  /** Aligns it to the right. */
+  readonly isNumber?: boolean;
+  /** Hides it in a narrow window. */
+  readonly isMinor?: boolean;
+  /** Lets the text wrap instead of cutting it off. */
+  readonly wraps?: boolean;
+  /** Buttons: aligned to the right, under a title that only screen readers get. */
+  readonly isActions?: boolean;
+  readonly sortBy?: (row: Row) => string | number | null;
+}
+
+interface TableProps<Row> {
+  readonly label: string;
+  readonly columns: readonly Column<Row>[];
+  readonly rows: readonly Row[];
+  readonly keyOf: (row: Row) => string | number;
+  /** Shown instead of the table if there are no rows. */
+  readonly empty: ReactNode;
+  /** What an opened row shows below itself. */
+  readonly details?: (row: Row) => ReactNode;
+  /** Reports the rows in the document, so that costly figures are loaded only for those. */
+  readonly onShown?: (rows: readonly Row[]) => void;
+}
+
+interface Order {
+  readonly title: string;
+  readonly isDescending: boolean;
+}
+
+const rowHeight = 35;
+/** Up to here, all rows are in the document, so that the browser's own search finds them. */
+const wholeMax = 60;
+const collator = new Intl.Collator("en", { numeric: true });
+
+function sorted<Row>(
+  rows: readonly Row[],
+  sortBy: Column<Row>["sortBy"],
+  isDescending: boolean,
+): readonly Row[] {
+  if (sortBy === undefined) return rows;
+  return rows.toSorted((one, other) => {
+    const a = sortBy(one);
+    const b = sortBy(other);
+    if (a === null || b === null) return Number(a === null) - Number(b === null);
+    const order = typeof a === "number" && typeof b === "number" ? a - b : collator.compare(`${a}`, `${b}`);
+    return isDescending ? -order : order;
+  });
+}
+
+function classOf<Row>({ isNumber, isMinor, wraps, isActions }: Column<Row>): string {
+  return [isNumber && "number", isMinor && "minor", wraps && "wraps", isActions && "buttons"]
+    .filter(Boolean)
+    .join(" ");
+}
+
+export function Table<Row>(props: TableProps<Row>): ReactNode {
+  const { label, columns, keyOf, empty, details, onShown } = props;
+  const [order, setOrder] = useState<Order | null>(null);
+  const [opened, setOpened] = useState<ReadonlySet<string | number>>(new Set());
+  const sortBy = columns.find(({ title }) => title === order?.title)?.sortBy;
+  const rows = useMemo(
+    () => sorted(props.rows, sortBy, order?.isDescending ?? false),
+    [props.rows, sortBy, order],
+  );
+  const table = useRef<HTMLTableElement>(null);
+  const [top, setTop] = useState(0);
+  useLayoutEffect(() => setTop(Math.round((table.current?.getBoundingClientRect().top ?? 0) + scrollY)));
+  const virtualizer = useWindowVirtualizer({
+    count: rows.length,
+    estimateSize: () => rowHeight,
+    getItemKey: (index) => keyOf(rows[index]!),
+    overscan: rows.length <= wholeMax ? wholeMax : 10,
+    scrollMargin: top,
+    useFlushSync: false,
+  });
+  const items = virtualizer.getVirtualItems();
+  const shownKeys = JSON.stringify(items.map(({ key }) => key));
+  // biome-ignore lint/correctness/useExhaustiveDependencies: only other rows are worth a report.
+  useEffect(() => onShown?.(items.map(({ index }) => rows[index]!)), [shownKeys]);
+  if (rows.length === 0) return empty;
+  const above = (items[0]?.start ?? top) - top;
+  const below = virtualizer.getTotalSize() - ((items.at(-1)?.end ?? top) - top);
+  return (
+    <table ref={table} className="table" aria-label={label}>
+      <thead>
+        <tr>
+          {details && (
+            <th className="opener">
+              <span className="unseen">Details</span>
+            </th>
+          )}
+          {columns.map((column) => (
+            <Heading key={column.title} column={column} order={order} onOrder={setOrder} />
+          ))}
+        </tr>
+      </thead>
+      <Gap height={above} />
+      {items.map(({ key, index }) => {
+        const id = keyOf(rows[index]!);
+        const toggle = (): void => setOpened(opened.symmetricDifference(new Set([id])));
+        return (
+          <tbody key={key} data-index={index} ref={virtualizer.measureElement}>
+            <Cells
+              row={rows[index]!}
+              columns={columns}
+              details={details}
+              isOpen={opened.has(id)}
+              toggle={toggle}
+            />
+          </tbody>
+        );
+      })}
+      <Gap height={below} />
+    </table>
+  );
+}
+
+function Gap({ height }: { height: number }): ReactNode {
+  return height > 0 && <tbody className="gap" style={{ height }} />;
+}
+
+interface HeadingProps<Row> {
+  readonly column: Column<Row>;
+  readonly order: Order | null;
+  readonly onOrder: (order: Order) => void;
+}
+
+function Heading<Row>({ column, order, onOrder }: HeadingProps<Row>): ReactNode {
+  const { title, width, isNumber = false, isActions, sortBy } = column;
+  const isDescending = order?.title === title ? order.isDescending : null;
+  const direction = isDescending ? "descending" : "ascending";
+  const sort = (): void => onOrder({ title, isDescending: isDescending === null ? isNumber : !isDescending });
+  return (
+    <th
+      scope="col"
+      className={classOf(column)}
+      style={{ width }}
+      aria-sort={isDescending === null ? undefined : direction}
+    >
+      {sortBy ? (
+        <button type="button" onClick={sort}>
+          {title}
+        </button>
+      ) : (
+        <span className={isActions ? "unseen" : undefined}>{title}</span>
+      )}
+    </th>
+  );
+}
+
+interface CellsProps<Row> {
+  readonly row: Row;
+  readonly columns: readonly Column<Row>[];
+  readonly details: TableProps<Row>["details"];
+  readonly isOpen: boolean;
+  readonly toggle: () => void;
+}
+
+function Cells<Row>({ row, columns, details, isOpen, toggle }: CellsProps<Row>): ReactNode {
+  const onClick = ({ target }: MouseEvent): void => {
+    const isElsewhere = (target as Element).closest("a, button, input, select, label, dialog") !== null;
+    if (!isElsewhere && getSelection()?.isCollapsed !== false) toggle();
+  };
+  return (
+    <>
+      <tr className={details && "opens"} onClick={details && onClick}>
+        {details && (
+          <td className="opener">
+            <button type="button" aria-label="Details" aria-expanded={isOpen} onClick={toggle}>
+              <Icon name="right" />
+            </button>
+          </td>
+        )}
+        {columns.map((column) => (
+          <td key={column.title} className={classOf(column)}>
+            {column.cell(row)}
+          </td>
+        ))}
+      </tr>
+      {details && isOpen && (
+        <tr className="details">
+          <td colSpan={columns.filter(({ isMinor }) => !(isMinor && narrow.matches)).length + 1}>
+            {details(row)}
+          </td>
+        </tr>
+      )}
+    </>
+  );
+}
+
+/** As in table.css. */
+const narrow = matchMedia("(max-width: 960px)");

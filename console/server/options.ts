@@ -1,0 +1,50 @@
+// port: what `ottla console` gives to the server. Every address that the console calls comes from here or
+// from the cluster's broker list, never from a request.
+import type { ServerTls } from "../../base/ports/tls.ts";
+import type { HttpAccess } from "../../base/real/http-client.ts";
+import type { ConnectionConfig } from "../../client/core.ts";
+import type { DevControls } from "./dev-controls.ts";
+
+export interface ConsoleOptions {
+  readonly host: string;
+  /** 0 picks a free port. */
+  readonly port: number;
+  readonly tls: ServerTls | null;
+  /** Names that the Host header may have, besides `localhost` and IP addresses. */
+  readonly allowedHosts: readonly string[];
+  /** Every request to the API must carry it. */
+  readonly token: string;
+  readonly isReadOnly: boolean;
+  /** The one login with which the console talks to the brokers. */
+  readonly connection: ConnectionConfig & { readonly bootstrap: string };
+  /** The brokers' HTTP listeners as HOST:PORT. Null means two ports above each Kafka listener. */
+  readonly http: readonly string[] | null;
+  readonly httpAccess: HttpAccess;
+  readonly connect: ConnectTarget | null;
+  /** Null unless the console watches a cluster of `ottla dev`. */
+  readonly dev: DevControls | null;
+  readonly commandLine: CommandLine;
+  /** The folder with the built pages. Null serves the API alone. */
+  readonly pages: string | null;
+  /** Receives failures that are the console's own fault. */
+  readonly onBug: (error: unknown) => void;
+}
+
+export interface ConnectTarget {
+  readonly url: string;
+  readonly access: HttpAccess;
+  /** Whether visitors may create connectors and change their settings. */
+  readonly mayEdit: boolean;
+}
+
+/** How the commands that the pages show reach the same cluster. None of these words is a secret. */
+export interface CommandLine {
+  /** `ottla` or `npx ottla`. */
+  readonly program: readonly string[];
+  /** `--bootstrap` and the login's flags. */
+  readonly cluster: readonly string[];
+  /** `--data DIR` on a dev cluster. */
+  readonly data: readonly string[];
+  /** `--url` and the login's flags for the Connect worker. */
+  readonly connect: readonly string[];
+}
