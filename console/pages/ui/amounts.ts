@@ -24,7 +24,8 @@ export const rate = known((value) => `${compact.format(Math.round(value * 10) / 
 /** 12.3 MB, in powers of 1,000 like the command line. */
 export const bytes = known((value) => {
   const power = Math.min(4, Math.max(0, Math.floor(Math.log10(Math.max(1, value * 1.0005)) / 3)));
-  return `${rounded.format(power === 0 ? Math.round(value) : value / 1_000 ** power)} ${["B", "kB", "MB", "GB", "TB"][power]}`;
+  const unit = ["B", "kB", "MB", "GB", "TB"][power];
+  return `${rounded.format(power === 0 ? Math.round(value) : value / 1_000 ** power)} ${unit}`;
 });
 
 export const byteRate = known((value) => `${bytes(value)}/s`);

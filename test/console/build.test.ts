@@ -1,0 +1,45 @@
+// test: the size of the built pages, and what the browser and the brokers may load of the console.
+import { readdirSync, readFileSync } from "node:fs";
+import { dirname, join } from "node:path";
+import { gzipSync } from "node:zlib";
+import { parseSync } from "oxc-parser";
+import { expect, it } from "vitest";
+import { builtPages } from "../../console/built-pages.ts";
+import { root } from "../tidy/source-tree.ts";
+
+/** The project's files that load with `entry`. Imports of types alone and `import()` do not count. */
+function loadedWith(entry: string): string[] {
+  const loaded = new Set([entry]);
+  for (const path of loaded) {
+    if (!/\.tsx?$/.test(path)) continue;
+    for (const node of parseSync(path, readFileSync(join(root, path), "utf8")).program.body) {
+      if (!("source" in node) || !node.source?.value.startsWith(".")) continue;
+      const kind = "importKind" in node ? node.importKind : node.exportKind;
+      if (kind !== "type") loaded.add(join(dirname(path), node.source.value));
+    }
+  }
+  return [...loaded];
+}
+
+it("builds pages of at most 700 KB, and 200 KB with gzip", async () => {
+  const folder = await builtPages();
+  const names = readdirSync(folder);
+  expect(names).toEqual(expect.arrayContaining(["index.html", "licenses.txt"]));
+  const files = names.map((name) => readFileSync(join(folder, name)));
+  expect(files.reduce((sum, file) => sum + file.length, 0)).toBeLessThan(700_000);
+  expect(files.reduce((sum, file) => sum + gzipSync(file).length, 0)).toBeLessThan(200_000);
+});
+
+it("gives the browser only types from the server", () => {
+  const loaded = loadedWith("console/pages/main.tsx");
+  expect(loaded).toContain("console/pages/shell/menu.ts");
+  // A clone rebuilds the pages only after a change in these places.
+  expect(loaded.filter((path) => !/^(console\/(pages|commands)\/|base\/[^/]+$)/.test(path))).toEqual([]);
+});
+
+it.each(["cli/main.ts", "cli/commands/start.ts", "cli/commands/dev.ts", "services/start.ts"])(
+  "loads nothing of the console with %s",
+  (entry) => {
+    expect(loadedWith(entry).filter((path) => path.startsWith("console/"))).toEqual([]);
+  },
+);

@@ -1,0 +1,74 @@
+// test: the frame around the pages: the token, the menu by keyboard, a path prefix, and a cluster that is down.
+import { once } from "node:events";
+import { createServer, request } from "node:http";
+import type { AddressInfo } from "node:net";
+import { describe, expect, it } from "vitest";
+import { builtPages } from "../../console/built-pages.ts";
+import { Cluster } from "../../testing/index.ts";
+import { skipWhen } from "../parts/missing.ts";
+import { testConsole, testToken } from "./api-client.ts";
+import { missingChromium, openConsole } from "./browser.ts";
+
+/** Serves `target` below /tools/ottla/ and nothing else. */
+async function reverseProxy(target: string): Promise<{ url: string } & Disposable> {
+  const server = createServer((incoming, outgoing) => {
+    const path = /^\/tools\/ottla(\/.*)$/.exec(incoming.url!)?.[1];
+    if (path === undefined) return void outgoing.writeHead(404).end();
+    const passed = request(target + path, { method: incoming.method, headers: incoming.headers }, (answer) =>
+      answer.pipe(outgoing.writeHead(answer.statusCode!, answer.headers)),
+    );
+    incoming.pipe(passed.on("error", () => outgoing.destroy()));
+  }).listen(0, "127.0.0.1");
+  await once(server, "listening");
+  return {
+    url: `http://127.0.0.1:${(server.address() as AddressInfo).port}/tools/ottla/`,
+    [Symbol.dispose]: () => server.close().closeAllConnections(),
+  };
+}
+
+describe("the console's frame", { ...skipWhen(missingChromium), timeout: 240_000 }, () => {
+  it("asks for the token, and works by keyboard under a path prefix", async () => {
+    await using cluster = await Cluster.start({ brokers: 1 });
+    await cluster.createTopic("orders");
+    await using served = await testConsole({ connection: cluster.connection, pages: await builtPages() });
+    using proxy = await reverseProxy(served.url);
+    await using tab = await openConsole(`${proxy.url}#/topics`);
+    const { page } = tab;
+    await page.getByLabel("Token").focus();
+    await tab.check();
+    await tab.screenshot("frame-token");
+    await page.keyboard.type(testToken);
+    await page.keyboard.press("Enter");
+    await page.getByRole("heading", { name: "Topics", level: 1 }).waitFor();
+
+    const links = page.getByRole("navigation", { name: "Pages" }).getByRole("link");
+    const titles = await links.allInnerTexts();
+    expect(titles).toHaveLength(10);
+    await page.getByRole("link", { name: "Ottla", exact: true }).focus();
+    for (const [at, title] of titles.entries()) {
+      await page.keyboard.press("Tab");
+      await page.keyboard.press("Enter");
+      await page.getByRole("heading", { name: title, level: 1 }).waitFor();
+      await page.locator("main:focus").waitFor();
+      await links.nth(at).focus();
+    }
+    await tab.screenshot("frame-menu");
+  });
+
+  it("shows the reason on every page when no broker answers", async () => {
+    await using cluster = await Cluster.start({ brokers: 1 });
+    await cluster.broker(1).kill();
+    await using served = await testConsole({ connection: cluster.connection, pages: await builtPages() });
+    await using tab = await openConsole(`${served.url}/#token=${testToken}`);
+    expect(tab.page.url()).not.toContain(testToken);
+    const lists = ["", "failover", "brokers", "topics", "groups", "transactions", "streams", "access"];
+    const items = ["broker?name=1", "topic?name=orders", "group?name=billing", "application?name=delays"];
+    for (const view of [...lists, ...items]) {
+      await tab.go(view);
+      await tab.page.reload();
+      await tab.page.locator("main .notice:is(.bad, .warning)").first().waitFor();
+      await tab.screenshot(`down-${view.split("?")[0] || "overview"}`);
+    }
+    await tab.check();
+  });
+});
