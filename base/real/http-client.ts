@@ -47,7 +47,7 @@ export async function getFromNode(
   path: string,
   signal: AbortSignal,
 ): Promise<Response> {
-  const response = await fetchWith(access, urlAt(access, address, path), { signal });
+  const response = await fetchWith(access, urlAt(access, address, path), { signal, redirect: "error" });
   if (![400, 401, 403].includes(response.status)) return response;
   const [line = ""] = (await response.text()).split("\n", 1);
   const reason = line.slice(0, 300).replace(/\p{Cc}|\.$/gu, "");

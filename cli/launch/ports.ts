@@ -1,5 +1,6 @@
 // adapter: the ports of a development cluster.
 import { portsInUse } from "../../base/real/free-ports.ts";
+import { httpAboveKafka } from "../../client/operations/status/node-metrics.ts";
 
 export interface ListenerPorts {
   kafka: number;
@@ -9,15 +10,6 @@ export interface ListenerPorts {
 
 /** Defaults of `ottla dev`. */
 export const devDefaults = { host: "127.0.0.1", firstPort: 9092, brokers: 3 } as const;
-
-const httpAboveKafka = 2;
-
-/**
- * The HTTP address of a broker if it is not known: `ottla dev` puts HTTP two ports above the Kafka listener.
- */
-export function httpBeside({ host, port }: { host: string; port: number }): string {
-  return `${host}:${port + httpAboveKafka}`;
-}
 
 /**
  * Broker `id` (from 1) uses firstPort + 10 * (id - 1) for clients and the next two ports for brokers and

@@ -4,23 +4,25 @@
 
 import { getFromNode, type HttpAccess, openAccess } from "../../base/real/http-client.ts";
 import { Admin } from "../../client/index.ts";
+import {
+  httpBeside,
+  loadOf,
+  type MetricsReading,
+  readMetrics,
+} from "../../client/operations/status/node-metrics.ts";
 import type { NodeEvent } from "../../client/operations/timeline/events.ts";
 import { TimelineWatch } from "../../client/operations/timeline/timeline-watch.ts";
 import type { CommandConnection } from "../commands/connection.ts";
 import { accessProblem } from "../commands/http-access.ts";
-import { httpBeside } from "../launch/ports.ts";
 import { Canary, canaryTopic } from "./canary.ts";
 import {
   brokerRows,
   type ControllerNow,
   controllerNow,
   type HttpReading,
-  loadOf,
   longTransactionNote,
-  type MetricsReading,
   noController,
   RecentEvents,
-  readMetrics,
 } from "./observations.ts";
 import type { PartitionRow, WatchState } from "./state.ts";
 

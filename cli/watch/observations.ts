@@ -1,6 +1,7 @@
 // core: derives what `ottla watch` shows from its sources: rows of brokers from metrics and metadata, the
 // controller, a list of events, and the waits of the canary.
 
+import { longTransactionSeconds, type NodeLoad } from "../../client/operations/status/node-metrics.ts";
 import { eventText, type NodeEvent } from "../../client/operations/timeline/events.ts";
 import { spanText } from "../output/amounts.ts";
 import type { BrokerRow, CanarySlot, CanaryState, ShownEvent } from "./state.ts";
@@ -9,11 +10,8 @@ export interface HttpReading {
   /** As reported by the node; null if it has never answered. */
   readonly id: number | null;
   /** Null if the last request failed. */
-  readonly load: Omit<BrokerRow, "id" | "state" | "isController"> | null;
+  readonly load: NodeLoad | null;
 }
-
-/** The default timeout of transactions. A producer that needs longer has asked for it, or is stuck. */
-const longTransactionSeconds = 60;
 
 /** One note, or none. */
 export function longTransactionNote(looks: readonly HttpReading[]): string[] {
@@ -79,73 +77,6 @@ export function controllerNow(before: ControllerNow, { kind, detail }: NodeEvent
 /** Keeps the term, so that older events are ignored. */
 export function noController({ term }: ControllerNow): ControllerNow {
   return { id: -1, term };
-}
-
-export interface MetricsReading {
-  readonly atMs: number;
-  readonly sums: ReadonlyMap<string, number | null>;
-}
-
-const names = {
-  term: "kafka_server_raft_metrics_current_epoch",
-  leads: "kafka_server_replicamanager_leadercount",
-  replicas: "kafka_server_replicamanager_partitioncount",
-  lag: "kafka_server_replicafetchermanager_maxlag",
-  bytesIn: "kafka_server_brokertopicmetrics_bytesin_total",
-  bytesOut: "kafka_server_brokertopicmetrics_bytesout_total",
-  cpu: "process_cpu_seconds_total",
-  memory: "process_resident_memory_bytes",
-  transaction: "ottla_transactions_oldest_open_seconds",
-} as const;
-
-export function readMetrics(text: string, atMs: number): MetricsReading {
-  return { atMs, sums: sumsOf(text, Object.values(names)) };
-}
-
-export function loadOf(
-  before: MetricsReading | null,
-  now: MetricsReading,
-): Omit<BrokerRow, "id" | "state" | "isController"> {
-  const value = (name: keyof typeof names): number | null => now.sums.get(names[name]) ?? null;
-  const rate = (name: keyof typeof names): number | null => {
-    const was = before?.sums.get(names[name]) ?? null;
-    const is = value(name);
-    const seconds = before === null ? 0 : (now.atMs - before.atMs) / 1_000;
-    return was === null || is === null || is < was || seconds <= 0 ? null : (is - was) / seconds;
-  };
-  const cpu = rate("cpu");
-  return {
-    term: value("term"),
-    leads: value("leads"),
-    replicas: value("replicas"),
-    lag: value("lag"),
-    inBytesPerSecond: rate("bytesIn"),
-    outBytesPerSecond: rate("bytesOut"),
-    cpuPercent: cpu === null ? null : cpu * 100,
-    memoryBytes: value("memory"),
-    transactionSeconds: value("transaction"),
-  };
-}
-
-/** Sums all series of each metric. NaN counts as 0. Null if the metric does not exist. */
-export function sumsOf(text: string, names: readonly string[]): Map<string, number | null> {
-  const sums = new Map<string, number | null>(names.map((name) => [name, null]));
-  for (const line of text.split("\n")) {
-    if (line === "" || line.startsWith("#")) continue;
-    const nameEnd = line.search(/[{ ]/);
-    const name = line.slice(0, nameEnd);
-    const before = sums.get(name);
-    if (before === undefined) continue;
-    // Values of labels can contain braces, so the last one counts.
-    const value = Number(
-      line
-        .slice(Math.max(nameEnd, line.lastIndexOf("}") + 1))
-        .trim()
-        .split(" ")[0],
-    );
-    sums.set(name, (before ?? 0) + (Number.isNaN(value) ? 0 : value));
-  }
-  return sums;
 }
 
 const keptMax = 500;

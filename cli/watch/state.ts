@@ -1,6 +1,7 @@
 // port: what `ottla watch` shows at one moment. This is also the JSON of --json.
+import type { NodeLoad } from "../../client/operations/status/node-metrics.ts";
 
-export interface BrokerRow {
+export interface BrokerRow extends NodeLoad {
   readonly id: number;
   /**
    * up: in the metadata that clients get. fenced: answers, but is not in the metadata. silent: does not
@@ -8,19 +9,6 @@ export interface BrokerRow {
    */
   readonly state: "up" | "fenced" | "silent";
   readonly isController: boolean;
-  /** Term of the metadata quorum on this broker. In this and the following fields null means unknown. */
-  readonly term: number | null;
-  readonly leads: number | null;
-  readonly replicas: number | null;
-  /** The highest replica lag on this broker, in records. */
-  readonly lag: number | null;
-  readonly inBytesPerSecond: number | null;
-  readonly outBytesPerSecond: number | null;
-  /** Percent of one core. */
-  readonly cpuPercent: number | null;
-  readonly memoryBytes: number | null;
-  /** Age of the oldest open transaction that this broker coordinates; 0: none is open. */
-  readonly transactionSeconds: number | null;
 }
 
 export interface PartitionRow {

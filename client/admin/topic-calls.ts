@@ -264,7 +264,7 @@ export async function fetchDescriptions(
   });
 }
 
-function toDescription(topic: MetadataResponseMetadataResponseTopic): TopicDescription {
+export function toDescription(topic: MetadataResponseMetadataResponseTopic): TopicDescription {
   const partitions = topic.partitions.map((row) => ({
     partition: row.partitionIndex,
     leader: row.leaderId,

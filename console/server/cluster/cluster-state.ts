@@ -1,0 +1,29 @@
+// adapter: what several pages need to know about the cluster. It comes from whichever brokers answer, so it
+// stays current while the bootstrap server or the controller is dead or paused.
+import { realClientEnv } from "../../../base/real/client-env.ts";
+import type { QuorumDescription, TopicDescription } from "../../../client/index.ts";
+import { ClusterProbe, type ProbedCluster } from "../../../client/operations/status/cluster-probe.ts";
+import type { ConsoleContext } from "../context.ts";
+import { Source } from "../source.ts";
+
+/** Short, so that a page can follow a failover. */
+const freshMs = 400;
+
+export class ClusterState {
+  readonly probe: ClusterProbe;
+  /** Has data even if the whole cluster is down; see `unreachable`. Rejects if the login is refused. */
+  readonly brokers: Source<ProbedCluster>;
+  /** All topics that the login may describe, including internal ones, sorted by name. */
+  readonly topics: Source<readonly TopicDescription[]>;
+  /** Its `leaderId` is the active controller. Null if brokers answer, but no controller does. */
+  readonly quorum: Source<QuorumDescription | null>;
+
+  constructor(context: ConsoleContext) {
+    const probe = new ClusterProbe(realClientEnv(), context.options.connection);
+    context.onClose(() => probe.close());
+    this.probe = probe;
+    this.brokers = new Source(() => probe.brokers(), freshMs);
+    this.topics = new Source(() => probe.topics(), freshMs);
+    this.quorum = new Source(() => probe.quorum(), freshMs);
+  }
+}
