@@ -10,13 +10,15 @@ export function addConsoleCommand(program: Command): void {
     "--bootstrap <host:port,...>",
     "brokers to connect to first (default: 127.0.0.1:9092)",
   ).env("KAFKA_BOOTSTRAP");
-  withHttpAccess(withConnection(program.command("console"), bootstrap))
+  withWorkerLogin(withHttpAccess(withConnection(program.command("console"), bootstrap)))
     .description("serve the web console for an Ottla or Apache Kafka cluster")
     .addOption(
       new Option("--listen <host:port>", "where to serve the console; port 0 picks a free one")
         .argParser(listenAddress)
         .default({ host: "127.0.0.1", port: 9095 }, "127.0.0.1:9095"),
     )
+    .option("--listen-cert <file>", "serve the console over HTTPS, with this PEM certificate")
+    .option("--listen-key <file>", "that certificate's PEM key")
     .option("--data <dir>", "watch the `ottla dev` cluster in this folder, with buttons to fail its brokers")
     .option(
       "--http <host:port,...>",
@@ -32,12 +34,49 @@ export function addConsoleCommand(program: Command): void {
       "file with the token that visitors need (or set OTTLA_CONSOLE_TOKEN; default: a new one at each start)",
     )
     .action(async (flags: ConsoleFlags, command: Command) => {
-      if (flags.data !== undefined && command.getOptionValueSource("bootstrap") === "cli")
-        throw new UsageError(
-          "--bootstrap and --data cannot be combined: the folder already has the brokers' addresses",
-        );
+      checkFlags(command);
       await (await import("../console/run.ts")).runConsole(flags);
     });
+}
+
+const workerLogin = {
+  "--connect-user <name>": "user for Basic authentication",
+  "--connect-password-file <file>": "file with that user's password (or set OTTLA_CONNECT_PASSWORD)",
+  "--connect-token-file <file>": "file with a bearer token (or set OTTLA_CONNECT_TOKEN)",
+  "--connect-ca <file>": "use HTTPS, and trust the CA in this PEM file",
+  "--connect-cert <file>": "PEM client certificate for HTTPS",
+  "--connect-key <file>": "that certificate's PEM key",
+};
+
+function withWorkerLogin(command: Command): Command {
+  for (const [flag, about] of Object.entries(workerLogin))
+    command.addOption(new Option(flag, about).helpGroup("Access to the Connect worker:"));
+  return command;
+}
+
+/** Refuses flags that would have no effect. Variables may be meant for other commands, so they pass. */
+function checkFlags(command: Command): void {
+  const given = command.options
+    .filter((option) => command.getOptionValueSource(option.attributeName()) === "cli")
+    .map((option) => option.long!);
+  const excludes = (one: string, other: string, reason = ""): void => {
+    if (given.includes(one) && given.includes(other))
+      throw new UsageError(`${one} and ${other} cannot be combined${reason}`);
+  };
+  const requires = (needed: string, flags: RegExp, reason = ""): void => {
+    const flag = given.find((one) => flags.test(one));
+    if (flag !== undefined && !given.includes(needed))
+      throw new UsageError(`${flag} requires ${needed}${reason}`);
+  };
+  excludes("--bootstrap", "--data", ": the folder already has the brokers' addresses");
+  excludes("--edit-connectors", "--read-only");
+  excludes("--http-user", "--http-token-file");
+  excludes("--connect-user", "--connect-token-file");
+  requires("--connect", /^--(connect-|edit-connectors)/);
+  const whose = ": this login is for the brokers' HTTP listeners; a worker's flags start with --connect-";
+  requires("--http", /^--http-(user|password-file|token-file)$/, whose);
+  requires("--listen-key", /^--listen-cert$/);
+  requires("--listen-cert", /^--listen-key$/);
 }
 
 function collect(name: string, names: readonly string[] = []): string[] {

@@ -51,35 +51,44 @@ function bearer(token: string, source: string): string {
   return `Bearer ${token}`;
 }
 
-async function authorizationOf(flags: HttpFlags): Promise<string | null> {
+/** How the flags and variables are named: --http-user and OTTLA_HTTP_TOKEN, or --connect-user and so on. */
+export type LoginPrefix = "http" | "connect";
+
+async function authorizationOf(flags: HttpFlags, prefix: LoginPrefix): Promise<string | null> {
   const { httpUser: user, httpPasswordFile: passwordFile, httpTokenFile: tokenFile } = flags;
+  const flag = `--${prefix}`;
+  const variable = `OTTLA_${prefix.toUpperCase()}`;
   if (tokenFile !== undefined) {
     if (passwordFile !== undefined)
-      throw new UsageError("--http-token-file and --http-password-file cannot be combined");
-    return bearer(readSecret("--http-token-file", tokenFile).trim(), tokenFile);
+      throw new UsageError(`${flag}-token-file and ${flag}-password-file cannot be combined`);
+    return bearer(readSecret(`${flag}-token-file`, tokenFile).trim(), tokenFile);
   }
   if (!user) {
-    if (passwordFile !== undefined) throw new UsageError("--http-password-file requires --http-user");
-    const token = process.env.OTTLA_HTTP_TOKEN?.trim();
-    return token ? bearer(token, "OTTLA_HTTP_TOKEN") : null;
+    if (passwordFile !== undefined) throw new UsageError(`${flag}-password-file requires ${flag}-user`);
+    const token = process.env[`${variable}_TOKEN`]?.trim();
+    return token ? bearer(token, `${variable}_TOKEN`) : null;
   }
   const password =
     passwordFile === undefined
-      ? process.env.OTTLA_HTTP_PASSWORD
-      : readSecret("--http-password-file", passwordFile);
-  if (!password) throw new UsageError("--http-user requires --http-password-file or OTTLA_HTTP_PASSWORD");
+      ? process.env[`${variable}_PASSWORD`]
+      : readSecret(`${flag}-password-file`, passwordFile);
+  if (!password) throw new UsageError(`${flag}-user requires ${flag}-password-file or ${variable}_PASSWORD`);
   return (await import("../../base/real/http-logins.ts")).basicAuthorization(user, password);
 }
 
-async function tlsOf({ httpCa, httpCert, httpKey }: HttpFlags): Promise<ClientTls | null> {
+async function tlsOf(
+  { httpCa, httpCert, httpKey }: HttpFlags,
+  prefix: LoginPrefix,
+): Promise<ClientTls | null> {
   if (!httpCa && !httpCert && !httpKey) return null;
-  if (!httpCert !== !httpKey) throw new UsageError("--http-cert and --http-key are needed together");
+  if (!httpCert !== !httpKey)
+    throw new UsageError(`--${prefix}-cert and --${prefix}-key are needed together`);
   const { loadTlsSource } = await import("../../base/real/tls/source.ts");
   try {
     const source = loadTlsSource({
-      ...(httpCa && { trust: [{ name: "--http-ca", path: httpCa }] }),
-      ...(httpCert && { certificate: { name: "--http-cert", path: httpCert } }),
-      ...(httpKey && { key: { name: "--http-key", path: httpKey } }),
+      ...(httpCa && { trust: [{ name: `--${prefix}-ca`, path: httpCa }] }),
+      ...(httpCert && { certificate: { name: `--${prefix}-cert`, path: httpCert } }),
+      ...(httpKey && { key: { name: `--${prefix}-key`, path: httpKey } }),
     });
     return { source, verify: "full" };
   } catch (error) {
@@ -88,8 +97,8 @@ async function tlsOf({ httpCa, httpCert, httpKey }: HttpFlags): Promise<ClientTl
 }
 
 /** Throws UsageError. */
-export async function httpAccessOf(flags: HttpFlags): Promise<HttpAccess> {
-  return { authorization: await authorizationOf(flags), tls: await tlsOf(flags) };
+export async function httpAccessOf(flags: HttpFlags, prefix: LoginPrefix = "http"): Promise<HttpAccess> {
+  return { authorization: await authorizationOf(flags, prefix), tls: await tlsOf(flags, prefix) };
 }
 
 export const loginAdvice = "log in with --http-user and --http-password-file, or with --http-token-file";

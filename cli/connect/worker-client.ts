@@ -1,6 +1,12 @@
 // adapter: calls the REST API of an Ottla or Kafka Connect worker.
 import { fetchWith, type HttpAccess } from "../../base/real/http-client.ts";
-import { accessProblem, type HttpFlags, httpAccessOf, loginAdvice } from "../commands/http-access.ts";
+import {
+  accessProblem,
+  type HttpFlags,
+  httpAccessOf,
+  type LoginPrefix,
+  loginAdvice,
+} from "../commands/http-access.ts";
 import { ottlaCommand } from "../output/ottla-command.ts";
 import { ClusterFailure, UsageError } from "../usage-error.ts";
 
@@ -20,12 +26,13 @@ export interface WorkerTarget {
 export class AccessFailure extends ClusterFailure {}
 
 /** Throws UsageError. */
-export async function workerOf(options: UrlOptions): Promise<WorkerTarget> {
+export async function workerOf(options: UrlOptions, prefix: LoginPrefix = "http"): Promise<WorkerTarget> {
   const base = URL.parse(options.url);
   if (base === null || !/^https?:$/.test(base.protocol) || base.username + base.password !== "") {
-    throw new UsageError("--url should look like http://127.0.0.1:8083, without a user or password");
+    const flag = prefix === "http" ? "--url" : "--connect";
+    throw new UsageError(`${flag} should look like http://127.0.0.1:8083, without a user or password`);
   }
-  const access = await httpAccessOf(options);
+  const access = await httpAccessOf(options, prefix);
   if (access.tls === null || base.protocol === "https:") return { url: options.url, access };
   return { url: options.url.replace(/^http:/i, "https:"), access };
 }

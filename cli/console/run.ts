@@ -1,26 +1,30 @@
 // adapter: turns the flags of `ottla console` into the server's options, starts it and prints its link.
 import { randomBytes } from "node:crypto";
 import { resolve } from "node:path";
+import { setTimeout } from "node:timers/promises";
+import type { ServerTls } from "../../base/ports/tls.ts";
+import { serverTlsOf } from "../../base/real/http-server.ts";
 import { builtPages } from "../../console/built-pages.ts";
 import type { ConsoleOptions } from "../../console/server/options.ts";
 import { type RunningConsole, startConsole } from "../../console/server/start.ts";
 import { type ConnectionFlags, connectionArguments, connectionOf } from "../commands/connection.ts";
-import { type HttpFlags, httpAccessOf, readSecret } from "../commands/http-access.ts";
-import { defaultBootstrap } from "../commands/options.ts";
-import { workerOf } from "../connect/worker-client.ts";
-import { flagsForCluster, readCluster } from "../launch/cluster-folder.ts";
+import { type HttpFlags, readSecret } from "../commands/http-access.ts";
+import { checkLogin, defaultBootstrap } from "../commands/options.ts";
+import { readCluster } from "../launch/cluster-folder.ts";
 import { EndSignals } from "../launch/end-signals.ts";
 import { ottlaCommand } from "../output/ottla-command.ts";
 import { print, progress } from "../output/print.ts";
 import { visibleText } from "../output/visible.ts";
 import { UsageError } from "../usage-error.ts";
 import { devControls } from "./dev-controls.ts";
+import { devLogin, listenerAccess, type WorkerFlags, withAbsolutePaths, workerLogin } from "./login-flags.ts";
 
-export interface ConsoleFlags extends Partial<ConnectionFlags>, HttpFlags {
+export interface ConsoleFlags extends Partial<ConnectionFlags>, HttpFlags, WorkerFlags {
   listen: { host: string; port: number };
   data?: string;
   http?: readonly string[];
-  connect?: string;
+  listenCert?: string;
+  listenKey?: string;
   editConnectors?: boolean;
   readOnly?: boolean;
   allowHost?: readonly string[];
@@ -31,10 +35,17 @@ export async function runConsole(flags: ConsoleFlags): Promise<void> {
   using signals = new EndSignals();
   const configured = configuredToken(flags);
   const token = configured ?? randomBytes(24).toString("base64url");
-  const running = await listen(await optionsOf(flags, token));
+  const options = await optionsOf(flags, token);
+  const running = await listen(options);
+  if (!running.isLocal && options.tls === null)
+    progress(
+      "warning: other machines can reach the console without TLS, so its token, records and passwords " +
+        "travel unencrypted; use --listen-cert and --listen-key, or a proxy that adds TLS",
+    );
+  const scheme = options.tls === null ? "http" : "https";
   const host = ["0.0.0.0", "[::]"].includes(flags.listen.host) ? "localhost" : flags.listen.host;
   // A configured token outlives this process, so it is kept out of logs.
-  print(`console http://${host}:${running.port}/${configured === null ? `#token=${token}` : ""}`);
+  print(`console ${scheme}://${host}:${running.port}/${configured === null ? `#token=${token}` : ""}`);
   await signals.asked;
   await running.close();
 }
@@ -51,32 +62,68 @@ function configuredToken({ consoleTokenFile: file }: ConsoleFlags): string | nul
 }
 
 async function optionsOf(flags: ConsoleFlags, token: string): Promise<ConsoleOptions> {
-  const { data } = flags;
-  const cluster =
-    data === undefined
-      ? { ...flags, bootstrap: flags.bootstrap ?? (await defaultBootstrap(flags)) }
-      : flagsForCluster(data, flags);
-  const worker = flags.connect === undefined ? null : await workerOf({ ...flags, url: flags.connect });
+  const tls = await tlsOf(flags);
+  const worker = await workerLogin(flags);
+  const httpAccess = await listenerAccess(flags);
+  const dev = flags.data === undefined ? null : devLogin(flags.data, flags);
+  const cluster = dev?.flags ?? { ...flags, bootstrap: flags.bootstrap ?? (await defaultBootstrap(flags)) };
+  const connection = connectionOf(cluster);
+  await checkLoginBriefly(cluster);
+  // The folder gives power over the whole cluster. Everything that uses it must depend on `data`.
+  const data = dev?.isAdmin ? flags.data : undefined;
+  if (dev?.isAdmin === false)
+    progress("note: with a login of its own, the console does not control the brokers of --data");
   return {
     ...flags.listen,
-    tls: null,
+    tls,
     allowedHosts: flags.allowHost ?? [],
     token,
     isReadOnly: flags.readOnly ?? false,
-    connection: connectionOf(cluster),
-    http: flags.http ?? (data === undefined ? null : readCluster(data).brokers.map(({ http }) => http)),
-    httpAccess: await httpAccessOf(flags),
-    connect: worker && { ...worker, mayEdit: flags.editConnectors ?? data !== undefined },
+    connection,
+    http:
+      flags.http ??
+      (flags.data === undefined ? null : readCluster(flags.data).brokers.map(({ http }) => http)),
+    httpAccess: httpAccess,
+    connect: worker && {
+      url: worker.url,
+      access: worker.access,
+      mayEdit: flags.editConnectors ?? data !== undefined,
+    },
     dev: data === undefined ? null : devControls(data),
     commandLine: {
       program: ottlaCommand("").trim().split(" "),
-      cluster: connectionArguments(cluster),
+      cluster: connectionArguments(withAbsolutePaths(cluster)),
       data: data === undefined ? [] : ["--data", resolve(data)],
-      connect: worker === null ? [] : ["--url", worker.url],
+      connect: worker?.words ?? [],
     },
     pages: await builtPages(() => progress("building the console's pages")),
     onBug: (error) => progress(visibleText(`console: ${error instanceof Error ? error.stack : error}`)),
   };
+}
+
+async function tlsOf({ listenCert, listenKey }: ConsoleFlags): Promise<ServerTls | null> {
+  if (listenCert === undefined || listenKey === undefined) return null;
+  const { loadTlsSource } = await import("../../base/real/tls/source.ts");
+  try {
+    const source = loadTlsSource({
+      certificate: { name: "--listen-cert", path: listenCert },
+      key: { name: "--listen-key", path: listenKey },
+      onReload: (error) => error && progress(`warning: the old certificate stays in use: ${error.message}`),
+    });
+    return serverTlsOf({ source, verify: "full" }, "none");
+  } catch (error) {
+    throw new UsageError((error as Error).message);
+  }
+}
+
+/** A broker that works refuses a login within this time. One that hangs must not hold up the start. */
+const loginCheckMs = 2_000;
+
+async function checkLoginBriefly(cluster: ConnectionFlags): Promise<void> {
+  const checked = checkLogin(cluster);
+  const late = setTimeout(loginCheckMs, "late", { ref: false });
+  if ((await Promise.race([checked, late])) === "late")
+    checked.catch((error: Error) => progress(visibleText(`warning: ${error.message}`)));
 }
 
 async function listen(options: ConsoleOptions): Promise<RunningConsole> {
