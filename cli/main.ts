@@ -16,7 +16,7 @@ const commands: Readonly<Record<string, () => Promise<AddCommand>>> = {
   dev: async () => (await import("./commands/dev.ts")).addDevCommand,
   start: async () => (await import("./commands/start.ts")).addStartCommand,
   container: async () => (await import("./commands/start.ts")).addContainerCommand,
-  demo: async () => (await import("./commands/dev.ts")).addDemoCommand,
+  demo: async () => (await import("./commands/demo.ts")).addDemoCommand,
   bench: async () => (await import("./bench/bench.ts")).addBenchCommand,
   topic: async () => (await import("./commands/topic.ts")).addTopicCommands,
   config: async () => (await import("./commands/config.ts")).addConfigCommands,

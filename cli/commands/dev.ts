@@ -1,11 +1,12 @@
 // adapter: `ottla dev` runs a cluster on this machine, one process per broker, until SIGINT, SIGTERM or
-// SIGHUP. `ottla chaos` kills, pauses and starts its brokers. `ottla demo` shows a failover in a minute.
+// SIGHUP. `ottla chaos` kills, pauses and starts its brokers.
 import { dirname } from "node:path";
 import { setTimeout } from "node:timers/promises";
-import { Argument, type Command } from "commander";
+import { type Command, Option } from "commander";
 import { typedCommand } from "../../base/shell-command.ts";
 import { ClusterFolder, signalBroker, startBroker } from "../launch/cluster-folder.ts";
 import { DevCluster } from "../launch/dev-cluster.ts";
+import type { DevConsole } from "../launch/dev-console.ts";
 import { EndSignals } from "../launch/end-signals.ts";
 import { devDefaults } from "../launch/ports.ts";
 import { ottlaCommand } from "../output/ottla-command.ts";
@@ -23,6 +24,8 @@ interface DevOptions {
   set?: Record<string, string>;
   restart?: boolean;
   secure?: boolean;
+  console: boolean;
+  connect?: string;
 }
 
 export function addDevCommand(program: Command): void {
@@ -47,6 +50,8 @@ export function addDevCommand(program: Command): void {
     .option("--set <name=value>", "a broker setting, for all brokers; may be repeated", configSetting)
     .option("--restart", "restart brokers that exit")
     .option("--secure", "require TLS and a login, deny by default, and write the admin's client settings")
+    .option("--no-console", "do not start the web console, which listens on PORT+3")
+    .addOption(new Option("--connect <url>", "show this Connect worker in the console").conflicts("console"))
     .action(runDev);
 }
 
@@ -63,7 +68,10 @@ async function runDev(options: DevOptions): Promise<void> {
     settings: options.set ?? {},
     restart: options.restart ?? false,
     secure: options.secure ?? false,
+    // After Ctrl-C, a benchmark of the console still needs the brokers to delete its topic from the folder.
+    isApart: options.console && options.data !== undefined,
   });
+  let webConsole: DevConsole | null = null;
   const isOver = new AbortController();
   progress(`data and logs are in ${cluster.folder.path}`);
   progress("waiting until the brokers have elected a controller and registered with it");
@@ -71,21 +79,43 @@ async function runDev(options: DevOptions): Promise<void> {
     const ready = cluster.ready({ timeoutMs: 60_000 }).then(() => "ready");
     if ((await Promise.race([ready, signals.asked])) !== "ready") return;
     announce(cluster, performance.now() - started);
-    await Promise.race([signals.asked, allGone(cluster, isOver.signal)]);
+    if (options.console) webConsole = await startConsole(cluster, options);
+    await Promise.race([signals.asked, allGone(cluster, webConsole, isOver.signal)]);
   } finally {
     isOver.abort();
     progress("stopping");
+    await webConsole?.stop();
     await cluster.stop();
+  }
+}
+
+async function startConsole(
+  { folder }: DevCluster,
+  { port, connect }: DevOptions,
+): Promise<DevConsole | null> {
+  try {
+    const { DevConsole } = await import("../launch/dev-console.ts");
+    return await DevConsole.start({ data: folder.path, firstPort: port, connect });
+  } catch (error) {
+    progress(`the console did not start: ${(error as Error).message}; the cluster keeps running`);
+    return null;
   }
 }
 
 /**
  * Rejects only after all brokers have been down for a while, because `ottla chaos start` needs this process.
+ * If one of them was killed from the console, someone is there to start it again, so there is no limit.
  */
-async function allGone({ running }: DevCluster, signal: AbortSignal): Promise<void> {
+async function allGone(
+  { running }: DevCluster,
+  webConsole: DevConsole | null,
+  signal: AbortSignal,
+): Promise<void> {
   let sinceMs = Number.NaN;
+  const lastPids = new Map<number, number>();
   while (!signal.aborted) {
-    if (running.size > 0) sinceMs = Number.NaN;
+    for (const [id, { pid }] of running) lastPids.set(id, pid);
+    if (running.size > 0 || lastPids.values().some((pid) => webConsole?.hasKilled(pid))) sinceMs = Number.NaN;
     else if (Number.isNaN(sinceMs)) {
       sinceMs = performance.now();
       progress(`no broker is running; ottla dev exits in ${aloneMs / 1_000} s unless one is started`);
@@ -173,31 +203,4 @@ async function start(id: number, options: ChaosOptions): Promise<void> {
 function printResult(options: ChaosOptions, result: { broker: number; pid: number; done: string }): void {
   if (options.json) printJson(result);
   else print(`broker ${result.broker} (pid ${result.pid}) ${result.done}`);
-}
-
-interface DemoOptions {
-  input?: string;
-  data?: string;
-  json?: boolean;
-  throughput: boolean;
-}
-
-export function addDemoCommand(program: Command): void {
-  program
-    .command("demo")
-    .description("start three brokers, kill a leader under load, and verify that nothing was lost")
-    .addArgument(
-      new Argument("[what]", "`streams` kills an instance of a Streams application instead")
-        .choices(["failover", "streams"])
-        .default("failover"),
-    )
-    .option("--input <file>", "any CSV with a header, JSON lines or text (default: 20,000 real flights)")
-    .option("--data <dir>", "keep the cluster's data here (default: a temporary folder, removed at the end)")
-    .option("--no-throughput", "skip measuring throughput by partition count")
-    .option("--json", "print the result as JSON at the end")
-    .action(async (what: "failover" | "streams", options: DemoOptions) => {
-      const { runDemo } = await import("../demo/run-demo.ts");
-      const held = await runDemo(what, options);
-      if (!held) process.exitCode = 1;
-    });
 }

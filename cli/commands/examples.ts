@@ -6,6 +6,7 @@ export const examples: Readonly<Record<string, readonly string[]>> = {
   start: ["ottla start --config cluster/broker-1/server.properties"],
   container: ["CLUSTER_ID=test KAFKA_NODE_ID=1 ottla container --data /tmp/ottla"],
   demo: ["ottla demo", "ottla demo streams", "ottla demo --input orders.csv"],
+  "demo traffic": ["ottla demo traffic", "ottla demo traffic --remove"],
   console: [
     "ottla console",
     "ottla console --data cluster",

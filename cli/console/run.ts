@@ -16,6 +16,7 @@ import { ottlaCommand } from "../output/ottla-command.ts";
 import { print, progress } from "../output/print.ts";
 import { visibleText } from "../output/visible.ts";
 import { UsageError } from "../usage-error.ts";
+import { commandRunner, reportingKills } from "./children.ts";
 import { devControls } from "./dev-controls.ts";
 import { devLogin, listenerAccess, type WorkerFlags, withAbsolutePaths, workerLogin } from "./login-flags.ts";
 
@@ -89,7 +90,8 @@ async function optionsOf(flags: ConsoleFlags, token: string): Promise<ConsoleOpt
       access: worker.access,
       mayEdit: flags.editConnectors ?? data !== undefined,
     },
-    dev: data === undefined ? null : devControls(data),
+    dev: data === undefined ? null : reportingKills(devControls(data), data),
+    runCommand: data === undefined ? null : commandRunner(connectionArguments(cluster)),
     commandLine: {
       program: ottlaCommand("").trim().split(" "),
       cluster: connectionArguments(withAbsolutePaths(cluster)),

@@ -1,7 +1,6 @@
 // adapter: `ottla demo`: runs three brokers, shows a failover with real input and checks the result, then
 // measures throughput with 1 to 96 partitions. `ottla demo streams` shows an application instead.
 
-import { fileURLToPath } from "node:url";
 import { Admin, Producer } from "../../client/index.ts";
 import type { CommandConnection } from "../commands/connection.ts";
 import { DevCluster } from "../launch/dev-cluster.ts";
@@ -9,6 +8,7 @@ import { EndSignals } from "../launch/end-signals.ts";
 import { freeFirstPort } from "../launch/ports.ts";
 import { print, printJson, table } from "../output/print.ts";
 import { UsageError } from "../usage-error.ts";
+import { dataFile } from "./data-file.ts";
 import { runFailover, Screen } from "./failover.ts";
 import { type DemoRecord, readSource } from "./source.ts";
 import { runStreamsDemo } from "./streams-demo.ts";
@@ -18,12 +18,6 @@ export interface DemoOptions {
   data?: string;
   json?: boolean;
   throughput: boolean;
-}
-
-const dataFolder = import.meta.url.endsWith(".ts") ? "../../data/" : "../../../data/";
-
-function dataFile(name: string): string {
-  return fileURLToPath(new URL(`${dataFolder}${name}`, import.meta.url));
 }
 
 /** True if every check succeeded. */

@@ -7,7 +7,7 @@ import { fileURLToPath } from "node:url";
 
 /** The built package is one folder deeper than the sources. */
 const root = import.meta.url.endsWith(".ts") ? "../.." : "../../..";
-const launcher = fileURLToPath(new URL(`${root}/bin/ottla.mjs`, import.meta.url));
+export const launcher: string = fileURLToPath(new URL(`${root}/bin/ottla.mjs`, import.meta.url));
 
 export interface BrokerExit {
   code: number | null;

@@ -36,6 +36,19 @@ export class EndSignals implements Disposable {
   }
 }
 
+/** The value of OTTLA_CHILD in a process that `startCommand` has started. */
+export const childCommandMark = "command";
+
+/** Sends SIGTERM to this process when its IPC channel closes. The channel does not keep it alive. */
+function endWithChannel(): void {
+  const end = (): void => void process.kill(process.pid, "SIGTERM");
+  // Once the parent is gone, writing to these fails.
+  for (const stream of [process.stdout, process.stderr]) stream.on("error", () => {});
+  if (!process.connected) end();
+  process.once("disconnect", end);
+  process.channel?.unref();
+}
+
 const lookMs = 250;
 /**
  * Between npm and a command there are a shell and often a program that sets variables or runs several
@@ -49,6 +62,10 @@ const depthMax = 6;
  * Without this the command would continue, and no signal would reach it.
  */
 export function endWithParent(environment: NodeJS.ProcessEnv = process.env): void {
+  if (environment.OTTLA_CHILD === childCommandMark && process.send !== undefined) {
+    endWithChannel();
+    return;
+  }
   const parents = parentsToWatch(environment);
   if (parents.length === 0) return;
   const look = (): void => {

@@ -3,6 +3,7 @@
 import type { ServerTls } from "../../base/ports/tls.ts";
 import type { HttpAccess } from "../../base/real/http-client.ts";
 import type { ConnectionConfig } from "../../client/core.ts";
+import type { RunCommand } from "./benchmark/runner.ts";
 import type { DevControls } from "./dev-controls.ts";
 
 export interface ConsoleOptions {
@@ -23,6 +24,8 @@ export interface ConsoleOptions {
   readonly connect: ConnectTarget | null;
   /** Null unless the console watches a cluster of `ottla dev`. */
   readonly dev: DevControls | null;
+  /** Null unless `dev` is set. */
+  readonly runCommand: RunCommand | null;
   readonly commandLine: CommandLine;
   /** The folder with the built pages. Null serves the API alone. */
   readonly pages: string | null;

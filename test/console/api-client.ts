@@ -33,6 +33,7 @@ export async function testConsole(
     httpAccess: openAccess,
     connect: null,
     dev: null,
+    runCommand: null,
     commandLine: { program: ["ottla"], cluster, data: [], connect: [] },
     pages: null,
     onBug: (error) => void bugs.push(error),

@@ -63,7 +63,7 @@ class Launched implements Disposable {
 }
 
 async function devArgs(...more: string[]): Promise<string[]> {
-  return ["dev", "--port", String(await freeFirstPort("127.0.0.1", 1)), ...more];
+  return ["dev", "--no-console", "--port", String(await freeFirstPort("127.0.0.1", 1)), ...more];
 }
 
 describe("ottla dev", () => {

@@ -75,7 +75,7 @@ describe("ottla failover", () => {
   it("works on the brokers of `ottla dev`, which restarts them", { timeout: 120_000 }, async () => {
     using folder = temporaryFolder("ottla-dev-");
     const port = String(await freeFirstPort("127.0.0.1", 3));
-    const args = ["dev", "--data", folder.path, "--port", port];
+    const args = ["dev", "--data", folder.path, "--port", port, "--no-console"];
     const dev = spawn(process.execPath, [program, ...args], { stdio: ["ignore", "pipe", "ignore"] });
     try {
       await once(dev.stdout, "data");

@@ -8,7 +8,7 @@ import { ottla, ottlaJson, type RunningCommand, runCommand } from "../process/co
 import { temporaryFolder } from "../process/running-cluster.ts";
 
 async function dev(...args: string[]): Promise<RunningCommand> {
-  const command = runCommand(["dev", ...args]);
+  const command = runCommand(["dev", "--no-console", ...args]);
   try {
     await expect.poll(() => command.output(), { timeout: 90_000 }).toContain("consume greetings");
   } catch (error) {

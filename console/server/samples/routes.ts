@@ -1,7 +1,107 @@
-// adapter: the API of the samples pages.
+// adapter: sample traffic on a dev cluster: `ottla demo traffic` as a child of the console.
 import { Hono } from "hono";
+import {
+  findSampleData,
+  findSampleTopics,
+  removeSampleData,
+} from "../../../client/operations/sample-data.ts";
+import { trafficCommand } from "../../commands/samples.ts";
+import type { ChildCommand } from "../benchmark/runner.ts";
 import type { ConsoleContext } from "../context.ts";
+import { body, list, text } from "../input.ts";
+import { ProblemError } from "../problem.ts";
+import { Source } from "../source.ts";
 
-export function samplesRoutes(_context: ConsoleContext) {
-  return new Hono();
+/** Topics of the cluster itself, of the canary and of a benchmark. */
+const toolTopic = /^(__|bench-\d+-\d+$)/;
+
+class Traffic {
+  /** Why it ended on its own. */
+  failure: string | null = null;
+  #child: ChildCommand | null = null;
+  #stopped: ChildCommand | null = null;
+  readonly #context: ConsoleContext;
+
+  constructor(context: ConsoleContext) {
+    this.#context = context;
+    context.onClose(() => this.stop());
+  }
+
+  get isRunning(): boolean {
+    return this.#child !== null;
+  }
+
+  start(): void {
+    const { options, closing } = this.#context;
+    if (this.#child !== null || closing.aborted) return;
+    const child = options.runCommand!(trafficCommand);
+    this.#child = child;
+    this.failure = null;
+    void child.ended.then(({ reason }) => {
+      this.#child = null;
+      if (this.#stopped !== child) this.failure = reason;
+    });
+  }
+
+  async stop(): Promise<void> {
+    this.failure = null;
+    this.#stopped = this.#child;
+    await this.#child?.stop();
+  }
+}
+
+export function samplesRoutes(context: ConsoleContext) {
+  const traffic = new Traffic(context);
+  const admin = context.newAdmin();
+  const topics = new Source(async () => {
+    const names = (await admin.listTopics()).map(({ name }) => name);
+    const { topics: own } = await findSampleTopics(admin, names);
+    const hasUserTopics = names.some((name) => !own.includes(name) && !toolTopic.test(name));
+    return { hasSamples: own.length > 0, hasUserTopics };
+  });
+  let isRemoving = false;
+  return new Hono()
+    .use("/samples/*", async (_, next) => {
+      if (context.options.runCommand === null)
+        throw new ProblemError("unsupported", "Sample traffic is only offered on a cluster of ottla dev.");
+      await next();
+    })
+    .get("/samples/status", async (c) => {
+      // The traffic can be stopped while the cluster is down.
+      const found = await topics.read().catch(() => null);
+      return c.json({ isRunning: traffic.isRunning, failure: traffic.failure, topics: found?.data ?? null });
+    })
+    .get("/samples/data", async (c) => c.json(await findSampleData(admin)))
+    .post("/samples/start", (c) => {
+      if (isRemoving) throw new ProblemError("conflict", "The sample data is being removed.");
+      traffic.start();
+      return c.json({});
+    })
+    .post("/samples/stop", async (c) => {
+      await traffic.stop();
+      topics.outdate();
+      return c.json({});
+    })
+    .post(
+      "/samples/remove",
+      body({ topics: list(text(249), 10), groups: list(text(249), 10) }),
+      async (c) => {
+        if (traffic.isRunning || isRemoving)
+          throw new ProblemError("conflict", "The sample traffic is running or being removed.");
+        const shown = c.req.valid("json");
+        isRemoving = true;
+        try {
+          const found = await findSampleData(admin);
+          await removeSampleData(admin, {
+            topics: found.topics.filter((name) => shown.topics.includes(name)),
+            groups: found.groups.filter((name) => shown.groups.includes(name)),
+          });
+          traffic.failure = null;
+        } finally {
+          isRemoving = false;
+          topics.outdate();
+        }
+        return c.json({});
+      },
+    );
 }

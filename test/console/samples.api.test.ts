@@ -1,0 +1,61 @@
+// test: sample traffic from the console of a real `ottla dev`, and the names that it must leave alone.
+import { expect, it } from "vitest";
+import { signalBroker } from "../../cli/launch/cluster-folder.ts";
+import { Admin } from "../../client/index.ts";
+import { sampleGroups, sampleTopics } from "../../client/operations/sample-data.ts";
+import { Cluster } from "../../testing/index.ts";
+import { ottla } from "../process/command.ts";
+import { temporaryFolder } from "../process/running-cluster.ts";
+import { testConsole } from "./api-client.ts";
+import { devWithConsole, patiently } from "./dev-console.ts";
+
+it("runs through a failover, resumes on its own topics, and is removed", { timeout: 280_000 }, async () => {
+  using folder = temporaryFolder("ottla-samples-");
+  await using dev = await devWithConsole(["--data", folder.path]);
+  await using admin = new Admin({ bootstrap: `127.0.0.1:${dev.port}` });
+  const { samples } = dev.api;
+  const status = async () => await (await samples.status.$get()).json();
+  const grows = async (topic: string): Promise<void> => {
+    const written = async (): Promise<number> =>
+      (await admin.listOffsets({ topic, at: "latest" })).reduce((sum, { offset }) => sum + offset, 0);
+    await expect.poll(written, patiently).toBeGreaterThan(0);
+    await expect.poll(written, patiently).toBeGreaterThan((await written()) + 20);
+  };
+  const empty = { isRunning: false, failure: null, topics: { hasSamples: false, hasUserTopics: false } };
+  expect(await status()).toEqual(empty);
+
+  await Promise.all([samples.start.$post(), samples.start.$post()]);
+  await grows(sampleTopics.delays);
+  expect(await status()).toMatchObject({ isRunning: true, topics: { hasUserTopics: false } });
+  expect((await samples.remove.$post({ json: { topics: [], groups: [] } })).status).toBe(409);
+  await samples.stop.$post();
+  expect(await status()).toMatchObject({ isRunning: false, failure: null, topics: { hasSamples: true } });
+
+  await samples.start.$post();
+  await grows(sampleTopics.flights);
+  signalBroker(folder.path, 3, "SIGKILL");
+  await grows(sampleTopics.flights);
+  await grows(sampleTopics.delays);
+  await samples.stop.$post();
+
+  await admin.createTopics([{ name: "orders", replicationFactor: 1 }]);
+  const { topics, groups } = await (await samples.data.$get()).json();
+  expect(groups).toEqual(Object.values(sampleGroups));
+  const json = { topics: [...topics, "orders"], groups: [...groups] };
+  // A member that could not leave in time stays until its session ends.
+  await expect.poll(async () => (await samples.remove.$post({ json })).status, patiently).toBe(200);
+  await expect.poll(() => admin.listTopics(), patiently).toMatchObject([{ name: "orders" }]);
+  expect(await admin.listGroups()).toEqual([]);
+});
+
+it("leaves a user's topic of the same name alone", { timeout: 120_000 }, async () => {
+  await using cluster = await Cluster.start({ brokers: 1 });
+  await cluster.createTopic(sampleTopics.flights, { partitions: 1 });
+  const command = ["demo", "traffic", "--bootstrap", cluster.bootstrap];
+  expect(await ottla(command)).toMatchObject({ code: 1, err: expect.stringContaining("is in use") });
+  expect(await ottla([...command, "--remove"])).toMatchObject({ code: 0, out: "there is no sample data\n" });
+  expect(await cluster.admin().listTopics()).toMatchObject([{ name: sampleTopics.flights }]);
+
+  await using other = await testConsole({ connection: { bootstrap: cluster.bootstrap } });
+  expect((await other.api.samples.start.$post()).status).toBe(501);
+});
