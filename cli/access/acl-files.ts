@@ -3,22 +3,15 @@
 import { readFileSync } from "node:fs";
 import { textOf } from "../../base/formats/encoding.ts";
 import { errorInFile } from "../../base/formats/format-error.ts";
+import { changeAcls } from "../../client/operations/access/access-calls.ts";
+import { aclsAfter, checkCanMatch } from "../../client/operations/access/acl-checks.ts";
 import { type AclFile, parseAclFile, planAcls } from "../../client/operations/access/acl-file.ts";
 import { parsePrincipal } from "../../client/operations/access/acl-text.ts";
 import type { Acl } from "../../proto/security/acl.ts";
 import { type ConnectionFlags, withAdmin, withReader } from "../commands/options.ts";
 import { print, printJson, progress } from "../output/print.ts";
 import { ClusterFailure, UsageError } from "../usage-error.ts";
-import {
-  aclsAfter,
-  changeAcls,
-  changeLines,
-  checkCanMatch,
-  checkNoLockOut,
-  countOfAcls,
-  readAcls,
-  warnAbout,
-} from "./acl-changes.ts";
+import { changeLines, checkNoLockOut, countOfAcls, readAcls, warnAbout } from "./acl-changes.ts";
 
 interface FileOptions extends ConnectionFlags {
   principal?: string[];

@@ -2,6 +2,7 @@
 import { createReadStream } from "node:fs";
 import { createInterface } from "node:readline";
 import { checkReadable } from "../../base/formats/read-input.ts";
+import { changeAcls } from "../../client/operations/access/access-calls.ts";
 import { aclsWithout } from "../../client/operations/access/acl-file.ts";
 import { aclLines, parsePrincipal } from "../../client/operations/access/acl-text.ts";
 import {
@@ -15,7 +16,7 @@ import { type ExecuteOptions, isExecuted, notExecuted, withAdmin } from "../comm
 import { print, printJson, progress } from "../output/print.ts";
 import { visible } from "../output/visible.ts";
 import { ClusterFailure, UsageError } from "../usage-error.ts";
-import { changeAcls, countOfAcls, readAcls, warn, warnAbout } from "./acl-changes.ts";
+import { countOfAcls, readAcls, warn, warnAbout } from "./acl-changes.ts";
 
 interface LearnOptions extends ExecuteOptions {
   log: string[];

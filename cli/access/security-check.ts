@@ -4,6 +4,7 @@ import type { DetailedPeerCertificate } from "node:tls";
 import { realClientEnv } from "../../base/real/client-env.ts";
 import { asError } from "../../client/errors.ts";
 import type { Admin } from "../../client/index.ts";
+import { aclsIfAny } from "../../client/operations/access/access-calls.ts";
 import {
   type BrokerSettings,
   brokerSettingsOf,
@@ -21,7 +22,6 @@ import { type ConnectionFlags, withReader } from "../commands/options.ts";
 import { print, printJson } from "../output/print.ts";
 import { visible } from "../output/visible.ts";
 import { ClusterFailure } from "../usage-error.ts";
-import { aclsIfAny } from "./acl-changes.ts";
 
 const handshakeMs = 5_000;
 

@@ -1,41 +1,34 @@
 // adapter: `ottla acl list | add | remove | plan | apply | why | learn`.
 import type { Command } from "commander";
 import { typedCommand } from "../../base/shell-command.ts";
-import { hasBrokerCode } from "../../client/errors.ts";
-import type { Admin } from "../../client/index.ts";
-import { type AclFile, aclsWithout } from "../../client/operations/access/acl-file.ts";
-import {
-  aclIdentity,
-  aclLine,
-  aclLines,
-  parseHost,
-  parseOperation,
-  parseOperations,
-  parsePrincipal,
-  parseResource,
-} from "../../client/operations/access/acl-text.ts";
-import {
-  type AuthorizerSettings,
-  authorizerSettings,
-  brokerSettingsOf,
-} from "../../client/operations/access/broker-settings.ts";
-import { answerLines, explainAccess } from "../../client/operations/access/why.ts";
-import type { Acl, AclFilter } from "../../proto/security/acl.ts";
-import { Authorizer } from "../../proto/security/authorizer.ts";
-import { canonicalAddress } from "../../proto/security/host-address.ts";
+import { changeAcls, readAuthorizerSettings } from "../../client/operations/access/access-calls.ts";
 import {
   aclsAfter,
   aclsOfRoles,
-  changeAcls,
-  changeLines,
+  aclsOfRule,
   checkCanMatch,
+  parseQuestion,
+  removalWarnings,
+} from "../../client/operations/access/acl-checks.ts";
+import { type AclFile, aclsWithout } from "../../client/operations/access/acl-file.ts";
+import {
+  aclIdentity,
+  aclLines,
+  parseHost,
+  parsePrincipal,
+  parseResource,
+} from "../../client/operations/access/acl-text.ts";
+import { answerLines, explainAccess } from "../../client/operations/access/why.ts";
+import type { Acl, AclFilter } from "../../proto/security/acl.ts";
+import { canonicalAddress } from "../../proto/security/host-address.ts";
+import {
+  changeLines,
   checkNoLockOut,
   forceHelp,
   noteUnknownUser,
   readAcls,
   repeated,
   rolesHelp,
-  typicalAccess,
   warn,
   warnAbout,
 } from "../access/acl-changes.ts";
@@ -143,9 +136,8 @@ function namedAcls(
   }
   if (deny && role.length > 0) throw new UsageError("--deny and --role cannot be combined");
   const permission = deny ? "DENY" : "ALLOW";
-  const given = (operations === undefined ? [] : parseOperations(operations)).flatMap((operation) =>
-    resources.map((text): Acl => ({ principal, host, operation, permission, ...parseResource(text) })),
-  );
+  const given =
+    operations === undefined ? [] : aclsOfRule({ principal, host, permission }, operations, resources);
   const { acls, roles } = aclsOfRoles(principal, role);
   return { roles, acls: [...given, ...acls.map((acl) => ({ ...acl, host }))] };
 }
@@ -206,53 +198,12 @@ async function remove(
     }
     // Whoever removes a DENY by name means to open something.
     const revoked = extra.filter(({ permission }) => options.all || permission === "ALLOW");
-    warnIfAllowed(revoked, aclsAfter(existing, changes));
+    removalWarnings(revoked, aclsAfter(existing, changes)).forEach(warn);
   });
 }
 
-function warnIfAllowed(removed: readonly Acl[], remaining: readonly Acl[]): void {
-  const authorizer = new Authorizer(remaining);
-  const everyHost = [...new Set(["*", ...remaining.map(({ host }) => host)])];
-  for (const acl of removed) {
-    const found = (acl.host === "*" ? everyHost : [acl.host])
-      .map((host) => authorizer.explain({ ...typicalAccess(acl), host }))
-      .find(({ reason }) => reason === "allowAcl");
-    if (found?.reason !== "allowAcl") continue;
-    const gone = aclLine(acl);
-    const other = aclLine(found.acl);
-    warn(
-      acl.permission === "ALLOW"
-        ? `"${other}" still covers "${gone}"`
-        : `without "${gone}", "${other}" applies`,
-    );
-  }
-}
-
-/** Reading ACLs needs DESCRIBE on the cluster, but reading settings needs DESCRIBE_CONFIGS. */
-async function readAuthorizerSettings(admin: Admin): Promise<AuthorizerSettings> {
-  const { brokers } = await admin.describeCluster();
-  try {
-    const [found] = await admin.describeConfigs([{ type: "broker", id: brokers[0]!.id }]);
-    return authorizerSettings(brokerSettingsOf(found!.configs));
-  } catch (error) {
-    if (!hasBrokerCode(error, "CLUSTER_AUTHORIZATION_FAILED")) throw error;
-    return { isOn: true, isEnforced: true, superUsers: null, allowIfNoAcl: null };
-  }
-}
-
 async function why(name: string, operation: string, resource: string, options: RuleOptions): Promise<void> {
-  const { resourceType, resourceName, patternType } = parseResource(resource);
-  if (patternType === "PREFIXED" || resourceName === "*") {
-    throw new UsageError(`${resource} is a pattern; ask about one resource, such as topic:orders`);
-  }
-  const question = {
-    principal: parsePrincipal(name),
-    operation: parseOperation(operation),
-    resourceType,
-    resourceName,
-    host: options.host === undefined ? undefined : parseHost(options.host),
-  };
-  if (question.operation === "ALL") throw new UsageError("no request needs all; ask about one operation");
+  const question = parseQuestion(name, operation, resource, options.host);
   const answer = await withReader(options, async (admin) =>
     explainAccess(question, await readAcls(admin), await readAuthorizerSettings(admin)),
   );

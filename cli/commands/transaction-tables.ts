@@ -1,22 +1,10 @@
 // adapter: transactions and their producers as tables for a terminal.
-import type {
-  HangingTransaction,
-  PartitionProducers,
-  TransactionDescription,
-  TransactionState,
-} from "../../client/index.ts";
+import type { HangingTransaction, PartitionProducers, TransactionDescription } from "../../client/index.ts";
+import { openMsOf } from "../../client/operations/transactions/open.ts";
 import { partitionNames } from "../groups/group-arguments.ts";
 import { spanText } from "../output/amounts.ts";
 import { table } from "../output/print.ts";
 import { visible } from "../output/visible.ts";
-
-/** The transaction is open, or its outcome is being written. */
-export const openStates: readonly TransactionState[] = ["Ongoing", "PrepareCommit", "PrepareAbort"];
-
-/** How long the transaction has been open; null if it has ended. */
-export function openMsOf({ state, startedAtMs }: TransactionDescription, nowMs: number): number | null {
-  return openStates.includes(state) && startedAtMs >= 0 ? Math.max(0, nowMs - startedAtMs) : null;
-}
 
 export function transactionTable(transactions: readonly TransactionDescription[], nowMs: number): string {
   const rows = transactions.map((one) => {

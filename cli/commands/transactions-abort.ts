@@ -4,6 +4,7 @@ import type { Command } from "commander";
 import type { Admin, HangingQuery, HangingTransaction, TransactionDescription } from "../../client/index.ts";
 import { listPartitions } from "../../client/operations/reset/look-up.ts";
 import type { TopicPartitions } from "../../client/operations/reset/plan.ts";
+import { isAbortable } from "../../client/operations/transactions/open.ts";
 import { parseTopicPartitions } from "../groups/group-arguments.ts";
 import { ottlaCommand } from "../output/ottla-command.ts";
 import { print, printJson, progress } from "../output/print.ts";
@@ -14,6 +15,7 @@ import {
   type ExecuteOptions,
   isExecuted,
   notExecuted,
+  wholeNumber,
   withAdmin,
   withCluster,
   withExecute,
@@ -29,6 +31,7 @@ interface HangingOptions extends ConnectionFlags, Search {}
 
 interface AbortOptions extends ExecuteOptions, Search {
   hanging?: boolean;
+  startOffset?: number;
 }
 
 export function addAbortCommands(transactions: Command): void {
@@ -39,6 +42,7 @@ export function addAbortCommands(transactions: Command): void {
     .argument("[id...]", "transactional ids; their current producers are fenced")
     .description("abort open or hanging transactions to unblock consumers")
     .option("--hanging", "abort the transactions that `ottla transactions hanging` finds")
+    .option("--start-offset <offset>", "only the hanging transaction that starts there", wholeNumber(0))
     .action(abort);
 }
 
@@ -75,6 +79,9 @@ async function abort(ids: string[], options: AbortOptions): Promise<void> {
   if (ids.length > 0 === isOfHanging) throw new UsageError("specify either transactional ids or --hanging");
   if (!isOfHanging && (options.topic !== undefined || options.idleFor !== undefined))
     throw new UsageError("--topic and --idle-for require --hanging; an id is aborted in all its partitions");
+  const partitions = options.topic?.length === 1 ? options.topic[0]!.partitions : null;
+  if (options.startOffset !== undefined && partitions?.length !== 1)
+    throw new UsageError("--start-offset requires --hanging and one partition, such as --topic orders:0");
   const executed = isExecuted(options);
   await withAdmin(options, async (admin) => {
     if (isOfHanging) await abortHanging(admin, options, executed);
@@ -89,9 +96,7 @@ async function abortIds(
   executed: boolean,
 ): Promise<void> {
   const described = await describeAll(admin, ids);
-  // Only ongoing transactions are aborted: an idle producer may continue, and a decided outcome cannot
-  // change.
-  const open = described.filter(({ state }) => state === "Ongoing");
+  const open = described.filter(isAbortable);
   if (executed && open.length > 0)
     await admin.fenceProducers(open.map(({ transactionalId }) => transactionalId));
   if (json) return printJson({ executed, transactions: open });
@@ -111,7 +116,9 @@ export async function describeAll(admin: Admin, ids: readonly string[]): Promise
 }
 
 async function abortHanging(admin: Admin, options: AbortOptions, executed: boolean): Promise<void> {
-  const found = await search(admin, options);
+  const { startOffset } = options;
+  const all = await search(admin, options);
+  const found = all.filter((one) => startOffset === undefined || one.startOffset === startOffset);
   if (executed) for (const one of found) await admin.abortTransaction(one);
   if (options.json) return printJson({ executed, transactions: found });
   if (found.length === 0) return progress("no hanging transactions");

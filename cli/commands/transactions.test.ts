@@ -112,6 +112,10 @@ describe("transactions", () => {
     expect(linesOf(found)[1]).toMatch(new RegExp(`^${topic} +0 +0 +\\d+ +\\d+ +\\d+ s$`));
     const abort = ["transactions", "abort", "--hanging", "--topic", topic, "--idle-for", "0s"];
     expect((await ottla(abort)).err).toBe("nothing was changed; add --execute to apply this\n");
+    const other = ["transactions", "abort", "--hanging", "--topic", `${topic}:0`, "--idle-for", "0s"];
+    const missed = await ottla([...other, "--start-offset", "1", "--execute"]);
+    expect(missed.err).toBe("no hanging transactions\n");
+    expect(linesOf(await ottla([...other, "--start-offset", "0"]))).toHaveLength(2);
     expect(await ottla([...abort, "--execute"])).toMatchObject({ code: 0, err: "aborted\n" });
     await cluster.producer().send({ topic, value: "after" });
     expect(await valuesIn(topic, "read_committed")).toEqual(["after"]);
@@ -135,6 +139,7 @@ describe("transactions", () => {
     [["abort", "a", "--hanging"], "specify either transactional ids or --hanging"],
     [["abort", "a", "--topic", "t"], "--topic and --idle-for require --hanging"],
     [["abort", "a", "--execute", "--dry-run"], "cannot be combined"],
+    [["abort", "--hanging", "--topic", "t", "--start-offset", "3"], "and one partition"],
     [["list", "--state", "Sleepy"], "it should be one of Ongoing"],
     [["list", "--open-for", "long"], "it should be a duration like 90s"],
   ])("refuse %j", async (args, text) => {

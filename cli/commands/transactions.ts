@@ -4,16 +4,11 @@ import type { Command } from "commander";
 import type { TransactionDescription, TransactionState } from "../../client/index.ts";
 import { listPartitions } from "../../client/operations/reset/look-up.ts";
 import type { TopicPartitions } from "../../client/operations/reset/plan.ts";
+import { openMsOf, openStates } from "../../client/operations/transactions/open.ts";
 import { parseTopicPartitions } from "../groups/group-arguments.ts";
 import { print, printJson, progress } from "../output/print.ts";
 import { type ConnectionFlags, duration, oneOf, withAdmin, withCluster } from "./options.ts";
-import {
-  openMsOf,
-  openStates,
-  producerTable,
-  transactionTable,
-  transactionText,
-} from "./transaction-tables.ts";
+import { producerTable, transactionTable, transactionText } from "./transaction-tables.ts";
 import { addAbortCommands, describeAll } from "./transactions-abort.ts";
 
 const stateNames: readonly TransactionState[] = [

@@ -4,18 +4,21 @@ import type { Command } from "commander";
 import { typedCommand } from "../../base/shell-command.ts";
 import { asError } from "../../client/errors.ts";
 import type { Admin } from "../../client/index.ts";
+import { aclsIfAny, changeAcls, mechanismsOf } from "../../client/operations/access/access-calls.ts";
+import {
+  aclsAfter,
+  aclsOfRoles,
+  aclsOfUser,
+  checkCanMatch,
+  checkUserName,
+} from "../../client/operations/access/acl-checks.ts";
 import { aclsWithout } from "../../client/operations/access/acl-file.ts";
 import { aclLines } from "../../client/operations/access/acl-text.ts";
 import { BrokerError } from "../../proto/errors.ts";
 import type { Acl } from "../../proto/security/acl.ts";
 import { type ScramMechanism, scramMechanismCodes } from "../../proto/security/scram-credential.ts";
 import {
-  aclsAfter,
-  aclsIfAny,
-  aclsOfRoles,
-  changeAcls,
   changeLines,
-  checkCanMatch,
   checkNoLockOut,
   readAcls,
   repeated,
@@ -85,11 +88,6 @@ const userName = (text: string): string => text.replace(/^User:/, "");
 const suggested = (options: ConnectionFlags, ...words: string[]): string =>
   ottlaCommand(typedCommand([...words, ...connectionArguments(options)]));
 
-async function mechanismsOf(admin: Admin, name: string): Promise<ScramMechanism[]> {
-  const [found] = await admin.describeUsers([name]);
-  return found?.credentials.map(({ mechanism }) => mechanism) ?? [];
-}
-
 interface Credentials extends NewPassword {
   readonly name: string;
   readonly mechanisms: ScramMechanism[];
@@ -157,10 +155,7 @@ function showLogin(user: Credentials, options: PasswordOptions, summary: readonl
 
 async function add(text: string, options: AddOptions): Promise<void> {
   const name = userName(text);
-  if (name === "" || name === "*" || name === "ANONYMOUS" || name !== visible(name).trim()) {
-    const rule = "*, ANONYMOUS, control characters and spaces at the ends are not allowed";
-    throw new UsageError(`${JSON.stringify(name)} cannot be the name of a user: ${rule}`);
-  }
+  checkUserName(name);
   const principal = `User:${name}`;
   const wanted = aclsOfRoles(principal, options.role ?? []);
   checkCanMatch(wanted.acls);
@@ -221,7 +216,7 @@ async function remove(text: string, options: DeleteOptions): Promise<void> {
     if ((await mechanismsOf(admin, name)).length === 0) throw noSuchUser(name, options);
     const existing = (await aclsIfAny(admin)) ?? [];
     const own = existing.filter(({ principal }) => principal === `User:${name}`);
-    const allows = own.filter(({ permission }) => permission === "ALLOW");
+    const allows = aclsOfUser(name, existing);
     if (!options.force) checkNoLockOut(existing, { missing: [], extra: allows });
     // Whichever of its own login and its own ACLs the command removed first, it could not remove the other.
     const removed: Acl[] = options.keepAcls || isOwn ? [] : allows;

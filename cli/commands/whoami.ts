@@ -1,9 +1,7 @@
 // adapter: `ottla whoami`, which shows the principal that a login or certificate maps to.
 import type { Command } from "commander";
 import { realClientEnv } from "../../base/real/client-env.ts";
-import { Connection } from "../../client/connection/connection.ts";
-import { addressText, parseBootstrap, readConnection } from "../../client/options/connection-options.ts";
-import { apis } from "../../proto/kafka/apis.ts";
+import { askOwnLogin } from "../../client/operations/access/own-login.ts";
 import { printJson } from "../output/print.ts";
 import { visibleText } from "../output/visible.ts";
 import { connectionOf } from "./connection.ts";
@@ -17,40 +15,17 @@ export function addWhoamiCommand(program: Command): void {
 
 async function whoami(options: ConnectionFlags): Promise<void> {
   await reachCluster(options);
-  const settings = readConnection("ottla", connectionOf(options));
-  const { broker, reported, assumed } = await askAny(settings);
-  const protocol = `${settings.sasl ? "SASL_" : ""}${settings.ssl ? "SSL" : "PLAINTEXT"}`;
-  const mechanism = settings.sasl?.mechanism.toUpperCase() ?? null;
-  const principal = reported || (assumed.startsWith("User:") ? assumed : null);
+  const { assumed, ...login } = await askOwnLogin(realClientEnv(), connectionOf(options));
+  const { principal, isConfirmed, broker, protocol, mechanism } = login;
   if (options.json) {
-    printJson({ principal, isConfirmed: reported !== "", broker, protocol, mechanism });
+    printJson(login);
     return;
   }
   const lines = [
     principal ?? assumed,
     `connected to ${broker} with ${protocol}${mechanism ? ` (${mechanism})` : ""}`,
   ];
-  if (reported === "")
+  if (!isConfirmed)
     lines.push("this broker does not report principals; its settings may map you to another name");
   process.stdout.write(`${lines.map(visibleText).join("\n")}\n`);
-}
-
-/** `reported` is empty unless the broker is Ottla's. */
-async function askAny(settings: ReturnType<typeof readConnection>) {
-  let problem: unknown;
-  for (const address of parseBootstrap(settings.bootstrap)) {
-    let connection: Connection | undefined;
-    try {
-      connection = await Connection.open(realClientEnv(), address, settings);
-      const answer = connection.offers(apis.DescribeCluster, 0)
-        ? await connection.request(apis.DescribeCluster, { asksForPrincipal: true })
-        : null;
-      return { broker: addressText(address), reported: answer?.principal ?? "", assumed: connection.who };
-    } catch (error) {
-      problem = error;
-    } finally {
-      connection?.close();
-    }
-  }
-  throw problem;
 }

@@ -84,7 +84,7 @@ async function optionsOf(flags: ConsoleFlags, token: string): Promise<ConsoleOpt
     http:
       flags.http ??
       (flags.data === undefined ? null : readCluster(flags.data).brokers.map(({ http }) => http)),
-    httpAccess: httpAccess,
+    httpAccess,
     connect: worker && {
       url: worker.url,
       access: worker.access,
