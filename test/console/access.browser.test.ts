@@ -103,7 +103,7 @@ it("aborts open and hanging transactions, on a cluster without an authorizer", o
   await press("Abort", /billing-1 Open/);
   await see("Its producer is fenced", "transactions-abort");
   await confirm("Abort and fence");
-  await expect(open.commit()).rejects.toThrow(/fenced/i);
+  await expect(open.commit()).rejects.toThrow(/has taken over/);
   await press("Abort", /Hanging/);
   await confirm("Abort");
   await see("No transaction holds back a partition", "transactions-empty");

@@ -41,7 +41,7 @@ it("aborts an open transaction, but not the next one of the same producer", asyn
 
   await expect.poll(async () => (await shown())[0]?.startedAtMs).toBeGreaterThan(old!.startedAtMs);
   expect((await served.api.transactions.abort.$post({ json: (await shown())[0]! })).status).toBe(200);
-  await expect(second.commit()).rejects.toThrow(/fenced/i);
+  await expect(second.commit()).rejects.toThrow(/has taken over/);
   await expect.poll(shown).toEqual([]);
 });
 
