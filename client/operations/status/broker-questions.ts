@@ -4,6 +4,7 @@
 import { ErrorCode, errorInfo } from "../../../proto/errors.ts";
 import { apis } from "../../../proto/kafka/apis.ts";
 import { type QuorumDescription, quorumRequest, readQuorum } from "../../admin/quorum.ts";
+import { listOffsetsAt } from "../../cluster/list-offsets.ts";
 import { type Connection, softwareName, softwareVersion } from "../../connection/connection.ts";
 import { brokerError } from "../../errors.ts";
 import { groupByTopic, type TopicPartition } from "../../topic-partition.ts";
@@ -102,6 +103,28 @@ export async function reassignmentsAt(
     response.topics.flatMap(({ name, partitions }) =>
       partitions.map((one) => [`${name} ${one.partitionIndex}`, [...one.addingReplicas]] as const),
     ),
+  );
+}
+
+/** The high watermarks of partitions that this broker leads. Rejects if it refuses one of them. */
+export async function endOffsetsOf(
+  connection: Connection,
+  led: readonly TopicPartition[],
+): Promise<(TopicPartition & { readonly offset: number })[]> {
+  const topics = groupByTopic(led).map(({ topic, partitions }) => ({
+    name: topic,
+    partitions: partitions.map((partitionIndex) => ({
+      partitionIndex,
+      currentLeaderEpoch: -1,
+      timestamp: listOffsetsAt.latest,
+    })),
+  }));
+  const response = await connection.request(apis.ListOffsets, { replicaId: -1, isolationLevel: 0, topics });
+  return response.topics.flatMap(({ name: topic, partitions }) =>
+    partitions.map(({ partitionIndex: partition, errorCode, offset }) => {
+      check("ListOffsets", errorCode);
+      return { topic, partition, offset };
+    }),
   );
 }
 

@@ -236,7 +236,7 @@ export class ClusterProbe {
         : isWaiting
           ? "it does not answer"
           : "it does not list this cluster's brokers";
-    return `No broker is available. ${address}: ${reason}`;
+    return `No broker can be reached. ${address}: ${reason}.`;
   }
 
   async #hedged<T>(

@@ -48,10 +48,7 @@ function brokerFindings(broker: BrokerReport, command: CommandLine): Finding[] {
     "lasts, read its log and restart it";
   return [
     ...(isCutOff ? [problem(cutOff)] : []),
-    ...broker.logDirs.flatMap((directory) => logDirFindings(broker, directory, command)),
-    ...missingLogDirs(broker).map((path) =>
-      problem(`broker ${id} has started without its log directory ${path}. Repair the disk and restart it`),
-    ),
+    ...diskFindings(broker, command),
     ...loading.map((kind) =>
       transient(
         `the ${kind} coordinator of broker ${id} has not loaded its state, and its ${kind}s are waiting. ` +
@@ -62,11 +59,23 @@ function brokerFindings(broker: BrokerReport, command: CommandLine): Finding[] {
   ];
 }
 
+export type BrokerDisks = Pick<BrokerReport, "id" | "settings" | "logDirs">;
+
+export function diskFindings(broker: BrokerDisks, command: CommandLine): Finding[] {
+  const { id, logDirs } = broker;
+  return [
+    ...logDirs.flatMap((directory) => logDirFindings(broker, directory, command)),
+    ...missingLogDirs(broker).map((path) =>
+      problem(`broker ${id} has started without its log directory ${path}. Repair the disk and restart it`),
+    ),
+  ];
+}
+
 /** Kafka's default for message.max.bytes. */
 const batchBytesDefault = 1_048_588;
 const nearlyFullShare = 0.05;
 
-function logDirFindings(broker: BrokerReport, directory: LogDirState, command: CommandLine): Finding[] {
+function logDirFindings(broker: BrokerDisks, directory: LogDirState, command: CommandLine): Finding[] {
   const { id, settings } = broker;
   const { path, usableBytes, totalBytes } = directory;
   if (directory.hasFailed) {
@@ -96,7 +105,7 @@ function logDirFindings(broker: BrokerReport, directory: LogDirState, command: C
 }
 
 /** A broker does not describe a directory that it could not open. Settings may have relative paths. */
-function missingLogDirs({ settings, logDirs }: BrokerReport): string[] {
+function missingLogDirs({ settings, logDirs }: BrokerDisks): string[] {
   const configured = (settings.get("log.dirs") ?? "").split(",").map((path) => path.trim());
   const isOpen = (path: string): boolean => {
     const ending = path.replace(/^(\.\.?\/)+|\/+$/g, "");

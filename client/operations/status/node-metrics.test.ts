@@ -16,6 +16,11 @@ describe("metrics", () => {
     expect([...sumsOf(text, ["a_total", "b", "c", "d"]).values()]).toEqual([7.5, 7, 0, null]);
   });
 
+  it("count a declared counter without series as 0", () => {
+    const sums = sumsOf("# TYPE a_total counter\n# TYPE b gauge\n", ["a_total", "b"]);
+    expect([...sums.values()]).toEqual([0, null]);
+  });
+
   it("give rates by two looks, and none across a new start", () => {
     const look = (bytes: number, cpu: number, atMs: number) =>
       readMetrics(

@@ -41,6 +41,8 @@ const names = {
   lag: "kafka_server_replicafetchermanager_maxlag",
   bytesIn: "kafka_server_brokertopicmetrics_bytesin_total",
   bytesOut: "kafka_server_brokertopicmetrics_bytesout_total",
+  recordsIn: "kafka_server_brokertopicmetrics_messagesin_total",
+  stall: "ottla_main_thread_held_max_ms",
   cpu: "process_cpu_seconds_total",
   memory: "process_resident_memory_bytes",
   transaction: "ottla_transactions_oldest_open_seconds",
@@ -50,7 +52,9 @@ export function readMetrics(text: string, atMs: number): MetricsReading {
   return { atMs, sums: sumsOf(text, Object.values(names)) };
 }
 
-export function loadOf(before: MetricsReading | null, now: MetricsReading): NodeLoad {
+type Reader = (name: keyof typeof names) => number | null;
+
+function readers(before: MetricsReading | null, now: MetricsReading): { value: Reader; rate: Reader } {
   const value = (name: keyof typeof names): number | null => now.sums.get(names[name]) ?? null;
   const rate = (name: keyof typeof names): number | null => {
     const was = before?.sums.get(names[name]) ?? null;
@@ -58,6 +62,22 @@ export function loadOf(before: MetricsReading | null, now: MetricsReading): Node
     const seconds = before === null ? 0 : (now.atMs - before.atMs) / 1_000;
     return was === null || is === null || is < was || seconds <= 0 ? null : (is - was) / seconds;
   };
+  return { value, rate };
+}
+
+export interface NodeActivity extends NodeLoad {
+  readonly inRecordsPerSecond: number | null;
+  /** The longest stall of the main thread in the last minute. */
+  readonly stallMs: number | null;
+}
+
+export function activityOf(before: MetricsReading | null, now: MetricsReading): NodeActivity {
+  const { value, rate } = readers(before, now);
+  return { ...loadOf(before, now), inRecordsPerSecond: rate("recordsIn"), stallMs: value("stall") };
+}
+
+export function loadOf(before: MetricsReading | null, now: MetricsReading): NodeLoad {
+  const { value, rate } = readers(before, now);
   const cpu = rate("cpu");
   return {
     term: value("term"),
@@ -76,6 +96,9 @@ export function loadOf(before: MetricsReading | null, now: MetricsReading): Node
 export function sumsOf(text: string, names: readonly string[]): Map<string, number | null> {
   const sums = new Map<string, number | null>(names.map((name) => [name, null]));
   for (const line of text.split("\n")) {
+    // A counter has no series until it has counted something.
+    const counter = /^# TYPE (\S+) counter$/.exec(line)?.[1];
+    if (counter !== undefined && sums.get(counter) === null) sums.set(counter, 0);
     if (line === "" || line.startsWith("#")) continue;
     const nameEnd = line.search(/[{ ]/);
     const name = line.slice(0, nameEnd);

@@ -65,7 +65,7 @@ export function awaitedMembers(
 }
 
 /** The leader's clock, which it reports as its own last fetch; -1 if it reports no times. */
-function timeOf({ voters, leaderId }: QuorumDescription): number {
+export function timeOf({ voters, leaderId }: QuorumDescription): number {
   return voters.find(({ id }) => id === leaderId)?.lastFetchMs ?? -1;
 }
 

@@ -1,7 +1,167 @@
-// adapter: the Overview page.
+// adapter: the first page: what is wrong, key figures, the brokers, traffic, partitions, lags and incidents.
 import type { ReactNode } from "react";
-import { Page } from "../ui/layout.tsx";
+import type { BrokerRow } from "../../server/cluster/overview.ts";
+import type { Overview } from "../../server/cluster/overview-watch.ts";
+import type { Traffic } from "../../server/cluster/traffic.ts";
+import { api } from "../api/client.ts";
+import { usePolled } from "../api/polling.ts";
+import { BrokerButtons } from "../failover/broker-buttons.tsx";
+import { LatestIncidents } from "../failover/latest-incidents.tsx";
+import { WorstLags } from "../groups/worst-lags.tsx";
+import { SampleTraffic } from "../samples/sample-traffic.tsx";
+import { byteRate, bytes, count, rate } from "../ui/amounts.ts";
+import { Chart } from "../ui/chart.tsx";
+import { Badge, Card, Empty, Figure, Figures, Page } from "../ui/layout.tsx";
+import { Loaded } from "../ui/loaded.tsx";
+import { seriesColor } from "../ui/theme.ts";
+import { href } from "../ui/view.ts";
+import { PartitionMap } from "./partition-map.tsx";
+import {
+  BrokerLink,
+  BrokersFigure,
+  Measured,
+  Missing,
+  percent,
+  StateBadges,
+  Troubles,
+  useOverview,
+} from "./parts.tsx";
+
+const cardsMax = 12;
 
 export function OverviewPage(): ReactNode {
-  return <Page title="Overview">{null}</Page>;
+  const polled = useOverview();
+  const traffic = usePolled(["cluster", "traffic"], () => api.cluster.traffic.$get(), { everyMs: 1_600 });
+  const now = polled.isError || polled.data?.problem ? undefined : polled.data?.data;
+  const isHealthy = now?.troubles.length === 0 && now.counts !== null;
+  const currentTraffic = traffic.isError || traffic.data?.problem ? undefined : traffic.data?.data;
+  return (
+    <Page title="Overview" status={isHealthy && <Badge tone="good">No problems found</Badge>}>
+      <Loaded from={polled}>
+        {(overview) => (
+          <>
+            <Troubles troubles={overview.troubles} />
+            <Missing what="Partitions are" problem={overview.problems.topics} />
+            <SampleTraffic />
+            <KeyFigures overview={overview} traffic={currentTraffic} />
+            <BrokerCards brokers={overview.brokers} />
+            {overview.clusterId !== null && (
+              <>
+                <div className="columns overview-middle">
+                  <Card title="Traffic" note={traffic.data?.data.origin === "offsets" && "From end offsets"}>
+                    <Loaded from={traffic}>{(data) => <TrafficChart traffic={data} />}</Loaded>
+                  </Card>
+                  <PartitionMap />
+                </div>
+                <div className="columns">
+                  <WorstLags />
+                  <LatestIncidents />
+                </div>
+              </>
+            )}
+          </>
+        )}
+      </Loaded>
+    </Page>
+  );
+}
+
+function KeyFigures({ overview, traffic }: { overview: Overview; traffic: Traffic | undefined }): ReactNode {
+  const { counts } = overview;
+  const last = traffic?.points.at(-1);
+  const hasBytes = (traffic?.origin ?? "metrics") === "metrics";
+  const partitions = counts && counts.partitions + counts.internalPartitions;
+  return (
+    <Figures>
+      <BrokersFigure overview={overview} />
+      <Figure label="Topics" note={counts && `${count(counts.partitions)} partitions`}>
+        {count(counts?.topics)}
+      </Figure>
+      <Figure
+        label="Under-replicated"
+        tone={counts?.underReplicated ? "warning" : undefined}
+        note={counts && `of ${count(partitions)}, with internal`}
+      >
+        {count(counts?.underReplicated)}
+      </Figure>
+      <Figure label="Offline" tone={counts?.offline ? "bad" : undefined} note={counts && "partitions"}>
+        {count(counts?.offline)}
+      </Figure>
+      <Figure label="Records in">{rate(last?.inRecords)}</Figure>
+      {hasBytes && <Figure label="Bytes in">{byteRate(last?.inBytes)}</Figure>}
+      {hasBytes && <Figure label="Bytes out">{byteRate(last?.outBytes)}</Figure>}
+    </Figures>
+  );
+}
+
+function BrokerCards({ brokers }: { brokers: readonly BrokerRow[] }): ReactNode {
+  if (brokers.length === 0) return null;
+  const isMany = brokers.length > cardsMax;
+  // Cards keep their places, unless that could hide one in trouble.
+  const sorted = isMany ? brokers.toSorted((a, b) => +(a.state === "up") - +(b.state === "up")) : brokers;
+  return (
+    <>
+      <div className="broker-cards">
+        {sorted.slice(0, cardsMax).map((broker) => (
+          <BrokerCard key={broker.id} broker={broker} />
+        ))}
+      </div>
+      {isMany && <a href={href("brokers")}>All {brokers.length} brokers</a>}
+    </>
+  );
+}
+
+function BrokerCard({ broker }: { broker: BrokerRow }): ReactNode {
+  const { id, state, load } = broker;
+  const measured = (text: string): ReactNode => <Measured broker={broker}>{text}</Measured>;
+  const facts = {
+    Leaders: count(broker.leaders),
+    Replicas: count(broker.replicas),
+    ...(load && { CPU: measured(percent(load.cpuPercent)), Memory: measured(bytes(load.memoryBytes)) }),
+  };
+  return (
+    <section className={`card broker-card ${state}`} aria-label={`Broker ${id}`}>
+      <div className="row">
+        <BrokerLink id={id} />
+        <StateBadges broker={broker} />
+      </div>
+      <dl>
+        {Object.entries(facts).map(([label, value]) => (
+          <div key={label}>
+            <dt>{label}</dt>
+            <dd>{value}</dd>
+          </div>
+        ))}
+      </dl>
+      <div className="actions">
+        <BrokerButtons id={id} />
+      </div>
+    </section>
+  );
+}
+
+function TrafficChart({ traffic: { origin, points } }: { traffic: Traffic }): ReactNode {
+  if (origin === "none")
+    return <Empty title="Traffic is not measured">This many partitions need the brokers' metrics.</Empty>;
+  // The axis spans at least a minute, so that the first points do not jump about.
+  const x = [Math.min(points[0]!.atMs - 1, points.at(-1)!.atMs - 60_000), ...points.map(({ atMs }) => atMs)];
+  const line = (label: string, key: "inBytes" | "outBytes" | "inRecords", color: number) => ({
+    label,
+    values: [null, ...points.map((point) => point[key])],
+    color: seriesColor(color),
+  });
+  const hasBytes = origin === "metrics";
+  return (
+    <Chart
+      label={`${hasBytes ? "Bytes written and read" : "Records written"} per second, up to 15 minutes back`}
+      x={x}
+      series={
+        hasBytes
+          ? [line("In", "inBytes", 0), line("Out", "outBytes", 1)]
+          : [line("Records in", "inRecords", 0)]
+      }
+      format={hasBytes ? byteRate : rate}
+      height={170}
+    />
+  );
 }

@@ -1,7 +1,36 @@
-// adapter: the API of the cluster pages.
+// adapter: the API of the overview, the brokers' pages and the partition map.
 import { Hono } from "hono";
+import type { Admin } from "../../../client/index.ts";
 import type { ConsoleContext } from "../context.ts";
+import { body, oneOf, optional, query } from "../input.ts";
+import { ClusterState } from "./cluster-state.ts";
+import { isLost } from "./overview.ts";
+import { OverviewWatch } from "./overview-watch.ts";
+import { LeaderMoves, partitionMap } from "./partition-map.ts";
+import { TrafficWatch } from "./traffic.ts";
 
-export function clusterRoutes(_context: ConsoleContext) {
-  return new Hono();
+export function clusterRoutes(context: ConsoleContext) {
+  const moves = new LeaderMoves();
+  let elector: Admin | undefined;
+  return new Hono()
+    .get("/cluster/overview", async (c) => c.json(await context.shared(OverviewWatch).read()))
+    .get("/cluster/traffic", async (c) => c.json(await context.shared(TrafficWatch).source.read()))
+    .get("/cluster/map", query({ internal: optional(oneOf(["true", "false"])) }), async (c) => {
+      const state = context.shared(ClusterState);
+      const [topics, cluster] = await Promise.all([state.topics.read(), state.brokers.read()]);
+      moves.see(topics.data, performance.now());
+      const hasInternal = c.req.valid("query").internal === "true";
+      const shown = topics.data.filter(({ isInternal }) => hasInternal || !isInternal);
+      const lostIds = cluster.data.brokers.filter(isLost).map(({ id }) => id);
+      return c.json({ ...topics, data: partitionMap(shown, lostIds, moves) });
+    })
+    .post("/cluster/elect-leaders", body({}), async (c) => {
+      elector ??= context.newAdmin();
+      const { topics } = context.shared(ClusterState);
+      const all = await elector.electLeaders({ election: "preferred" }).finally(() => topics.outdate());
+      // Only counts: the controller also names topics that the login may not describe.
+      const needed = all.filter(({ error }) => error?.errorName !== "ELECTION_NOT_NEEDED");
+      const elected = needed.filter(({ error }) => error === null).length;
+      return c.json({ elected, failed: needed.length - elected });
+    });
 }

@@ -1,0 +1,77 @@
+// adapter: the load of each broker, from its /metrics. Only sums over all topics are kept, because these
+// listeners know no ACLs and their labels name every topic.
+import { HttpAccessError } from "../../../base/real/http-client.ts";
+import {
+  activityOf,
+  type MetricsReading,
+  type NodeActivity,
+  readMetrics,
+} from "../../../client/operations/status/node-metrics.ts";
+import type { ConsoleContext } from "../context.ts";
+import { type Problem, ProblemError } from "../problem.ts";
+import { Source } from "../source.ts";
+import { type Glance, glance, sourcesFor } from "./glance.ts";
+import { HttpListeners } from "./http-listeners.ts";
+
+export interface Loads {
+  /** By node id. A listener that has never answered is missing. */
+  readonly byId: ReadonlyMap<number, Glance<NodeActivity>>;
+  /** Why a listener has never answered. */
+  readonly problem: Problem | null;
+}
+
+export const sampleMs = 1_500;
+/** A rate over a longer time would be an average of minutes that nobody watched. */
+export const rateSpanMaxMs = 10_000;
+const timeoutMs = 3_000;
+const bodyBytesMax = 16 * 1024 * 1024;
+/** Metrics do not name their node. A timeline does, and has no events this far ahead. */
+const identityPath = "/timeline?from=999999999999999";
+
+export class BrokerLoads {
+  readonly #listeners: HttpListeners;
+  readonly #sources = new Map<string, Source<NodeActivity & { readonly id: number }>>();
+
+  constructor(context: ConsoleContext) {
+    this.#listeners = context.shared(HttpListeners);
+  }
+
+  async read(): Promise<Loads> {
+    const addresses = await this.#listeners.addresses();
+    const sources = sourcesFor(this.#sources, addresses, (address) => this.#sourceAt(address));
+    const glances = await Promise.all(sources.map(glance));
+    return {
+      byId: new Map(glances.flatMap((one) => (one.data === undefined ? [] : [[one.data.id, one]]))),
+      problem: glances.find(({ data, problem }) => data === undefined && problem !== null)?.problem ?? null,
+    };
+  }
+
+  #sourceAt(address: string): Source<NodeActivity & { readonly id: number }> {
+    let before: MetricsReading | null = null;
+    return new Source(async () => {
+      try {
+        const { node: id } = JSON.parse(await this.#text(address, identityPath));
+        if (!Number.isSafeInteger(id)) throw new Error("it is no Ottla node");
+        const now = readMetrics(await this.#text(address, "/metrics"), performance.now());
+        const activity = activityOf(before && now.atMs - before.atMs <= rateSpanMaxMs ? before : null, now);
+        before = now;
+        return { ...activity, id };
+      } catch (error) {
+        before = null;
+        if (error instanceof HttpAccessError) throw error;
+        throw new ProblemError("unavailable", `${address} does not answer with metrics.`);
+      }
+    }, sampleMs);
+  }
+
+  async #text(address: string, path: string): Promise<string> {
+    const response = await this.#listeners.get(address, path, AbortSignal.timeout(timeoutMs));
+    let text = "";
+    for await (const part of response.body!.pipeThrough(new TextDecoderStream())) {
+      text += part;
+      if (text.length > bodyBytesMax) throw new Error("the response is too large");
+    }
+    if (!response.ok) throw new Error(`status ${response.status}`);
+    return text;
+  }
+}

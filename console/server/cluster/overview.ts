@@ -1,0 +1,141 @@
+// core: combines what the sources know into the overview: a row per broker, counts of partitions, the quorum.
+import type { QuorumDescription, TopicDescription } from "../../../client/index.ts";
+import type { ProbedBroker, ProbedCluster } from "../../../client/operations/status/cluster-probe.ts";
+import type { LogDirState, PartitionState } from "../../../client/operations/status/cluster-report.ts";
+import { troubledPartitions } from "../../../client/operations/status/findings.ts";
+import type { NodeActivity } from "../../../client/operations/status/node-metrics.ts";
+import { timeOf } from "../../../client/operations/status/quorum-findings.ts";
+import type { DevBroker } from "../dev-controls.ts";
+
+export interface BrokerFacts {
+  readonly id: number;
+  /** Null if only replica lists name the broker. */
+  readonly address: string | null;
+  readonly rack: string | null;
+  readonly state: ProbedBroker["state"];
+  readonly reason: string | null;
+}
+
+export interface BrokerRow extends BrokerFacts {
+  readonly isController: boolean;
+  /** Of the topics that the login may describe. Null without current metadata. */
+  readonly leaders: number | null;
+  readonly replicas: number | null;
+  readonly outOfSync: number | null;
+  /** Null if the broker has never served metrics. */
+  readonly load: NodeActivity | null;
+  /** Null while `load` is current. */
+  readonly loadAgeMs: number | null;
+  readonly logDirs: readonly LogDirState[] | null;
+}
+
+export const isLost = ({ state }: Pick<BrokerFacts, "state">): boolean =>
+  state === "down" || state === "silent";
+
+/** Adds the brokers that the cluster does not list, but that have replicas or belong to the dev cluster. */
+export function allBrokers(
+  cluster: ProbedCluster,
+  topics: readonly TopicDescription[],
+  dev: readonly DevBroker[],
+): BrokerFacts[] {
+  const brokers = new Map<number, BrokerFacts>();
+  const reason = cluster.unreachable === null ? "the cluster does not list it" : "it does not answer";
+  const unlisted = { address: null, rack: null, state: "down", reason } as const;
+  for (const { partitions } of topics)
+    for (const { replicas } of partitions)
+      for (const id of replicas) if (!brokers.has(id)) brokers.set(id, { ...unlisted, id });
+  for (const { id, kafka, isRunning } of dev) {
+    const state = isRunning && cluster.unreachable !== null ? "silent" : "down";
+    brokers.set(id, { ...unlisted, id, address: kafka, state });
+  }
+  for (const { host, port, ...broker } of cluster.brokers)
+    brokers.set(broker.id, { ...broker, address: `${host.includes(":") ? `[${host}]` : host}:${port}` });
+  return [...brokers.values()].sort((one, other) => one.id - other.id);
+}
+
+export function replicaCounts(
+  topics: readonly TopicDescription[],
+): Map<number, { leaders: number; replicas: number; outOfSync: number }> {
+  const counts: ReturnType<typeof replicaCounts> = new Map();
+  for (const { partitions } of topics)
+    for (const { leader, replicas, isr } of partitions)
+      for (const id of replicas) {
+        const count = counts.get(id) ?? { leaders: 0, replicas: 0, outOfSync: 0 };
+        count.replicas++;
+        if (id === leader) count.leaders++;
+        if (!isr.includes(id)) count.outOfSync++;
+        counts.set(id, count);
+      }
+  return counts;
+}
+
+export interface PartitionHealth {
+  /** Without a leader, or with one that does not answer. The other lists leave these out. */
+  readonly offline: readonly PartitionState[];
+  readonly underReplicated: readonly PartitionState[];
+  readonly underMinIsr: readonly PartitionState[];
+  /** Their preferred leader is in sync, but another replica leads. */
+  readonly notPreferred: number;
+}
+
+export function partitionHealth(known: {
+  readonly topics: readonly TopicDescription[];
+  readonly lostIds: readonly number[];
+  readonly minIsr: ReadonlyMap<string, number> | undefined;
+  /** By "topic partition": the replicas that a reassignment adds. */
+  readonly adding: ReadonlyMap<string, readonly number[]> | undefined;
+}): PartitionHealth {
+  const { lostIds, minIsr, adding } = known;
+  const topics = known.topics.map(({ name: topic, isInternal, partitions }) => ({
+    name: topic,
+    isInternal,
+    minIsr: minIsr?.get(topic) ?? 1,
+    partitions: partitions.map(({ partition, leader, replicas, isr }) => ({
+      topic,
+      partition,
+      leader: lostIds.includes(leader) ? -1 : leader,
+      replicas,
+      isr,
+      adding: adding?.get(`${topic} ${partition}`) ?? null,
+    })),
+  }));
+  const { offline, underReplicated, underMinIsr } = troubledPartitions(topics);
+  const isDisplaced = ({ leader, replicas: [first = -1], isr }: PartitionState): boolean =>
+    leader >= 0 && leader !== first && isr.includes(first) && !lostIds.includes(first);
+  return {
+    offline,
+    underReplicated: underReplicated.filter(({ leader }) => leader >= 0),
+    underMinIsr,
+    notPreferred: topics.flatMap(({ partitions }) => partitions.filter(isDisplaced)).length,
+  };
+}
+
+export interface QuorumView {
+  readonly leaderId: number;
+  readonly term: number;
+  readonly members: readonly {
+    readonly id: number;
+    readonly role: "leader" | "voter" | "observer";
+    /** Committed records of the metadata log that it lacks; null if unknown. */
+    readonly lag: number | null;
+    /** Time since the leader heard from it; null if unknown. */
+    readonly silentMs: number | null;
+  }[];
+}
+
+export function quorumView(quorum: QuorumDescription): QuorumView {
+  const { leaderId, leaderEpoch: term, highWatermark, voters, observers } = quorum;
+  const nowMs = timeOf(quorum);
+  const members = [...voters, ...observers].map(({ id, logEndOffset, lastFetchMs }, at) => ({
+    id,
+    role:
+      at >= voters.length
+        ? ("observer" as const)
+        : id === leaderId
+          ? ("leader" as const)
+          : ("voter" as const),
+    lag: logEndOffset < 0 ? null : Math.max(0, highWatermark - logEndOffset),
+    silentMs: nowMs < 0 || lastFetchMs < 0 ? null : Math.max(0, nowMs - lastFetchMs),
+  }));
+  return { leaderId, term, members };
+}
