@@ -22,3 +22,11 @@ services:
       start_period: 60s
     ports:
       - ${OTTLA_HOST:-127.0.0.1}:${OTTLA_CONNECT_PORTS:-8084-8099}:8083
+
+  # Only with --profile console.
+  console:
+    command:
+      - console
+      - --listen=0.0.0.0:9095
+      - --http=ottla-1:8080,ottla-2:8080,ottla-3:8080
+      - --connect=http://connect:8083

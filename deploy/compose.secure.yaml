@@ -20,3 +20,14 @@ services:
   ottla-1: *secured
   ottla-2: *secured
   ottla-3: *secured
+  # Only with --profile console. It logs in as the admin.
+  console:
+    <<: *secured
+    environment:
+      OTTLA_COMMAND_CONFIG: /mnt/shared/config/client.properties
+    command:
+      - console
+      - --listen=0.0.0.0:9095
+      - --http=ottla-1:8080,ottla-2:8080,ottla-3:8080
+      - --http-ca=/mnt/shared/config/ca.pem
+      - --http-token-file=/mnt/shared/config/metrics.token

@@ -32,5 +32,24 @@ services:
       - ${OTTLA_HOST:-127.0.0.1}:${OTTLA_HTTP:-8080}:8080
     volumes: ["data:/var/lib/ottla"]
 
+  # Optional: add --profile console. Its log has the link. See docs/operate/console/deploy.md.
+  console:
+    image: ${OTTLA_IMAGE:-ottla:latest}
+    profiles: [console]
+    command: ["console", "--listen=0.0.0.0:9095", "--http=ottla:8080"]
+    depends_on: [ottla]
+    restart: unless-stopped
+    environment:
+      KAFKA_BOOTSTRAP: ottla:19092
+      OTTLA_CONSOLE_TOKEN: ${OTTLA_CONSOLE_TOKEN:-}
+    healthcheck:
+      test: ["CMD", "node", "-e", "fetch('http://127.0.0.1:9095/healthz').then((r) => process.exit(r.ok ? 0 : 1))"]
+      interval: 5s
+      timeout: 3s
+      start_period: 60s
+    # Not on OTTLA_HOST: without TLS, its token must not leave this machine.
+    ports:
+      - 127.0.0.1:${OTTLA_CONSOLE_PORT:-9095}:9095
+
 volumes:
   data:

@@ -167,6 +167,8 @@ export interface RunWatcher {
   turnBegins(name: string): void;
   phase(phase: TurnPhase): void;
   rate(now: { recordsPerSecond: number; megabytesPerSecond: number }): void;
+  /** Called after each turn, with all turns so far of that system at that point. */
+  measured?(point: PointResult): void;
   turnEnds(): void;
   say(text: string): void;
   end(): void;

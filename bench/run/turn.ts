@@ -274,5 +274,6 @@ async function takeTurn(
       watcher.say(`${name}: failed: ${attempt.failed}`);
     }
   }
+  watcher.measured?.(pointResult(point, [{ name: contender.name, turns, failed: attempt.failed }]));
   watcher.turnEnds();
 }

@@ -29,7 +29,8 @@ import { ottlaFrom } from "./bench-run.ts";
 import { runMarkdown, showRun, thisMachine } from "./bench-table.ts";
 import { type KafkaOption, kafkaStarter } from "./kafka-option.ts";
 import { flushOfAll, type LoadOptions, type RunningSystem, runShapeOf } from "./load-shape.ts";
-import { ProgressBar, silentWatcher } from "./progress-bar.ts";
+import { parentWatcher } from "./parent-watcher.ts";
+import { ProgressBar } from "./progress-bar.ts";
 import { runHtml } from "./run-html.ts";
 
 type Options = Omit<PointsOptions, "replicas"> &
@@ -44,7 +45,7 @@ export async function runPoints(options: Options, command: Command, plan: Points
     ...runShapeOf({ ...options, replicas: chosen.replicas }, plan.times, contentFile()),
     ...(steady === undefined ? {} : { steady }),
   };
-  const watcher = options.json && !options.progress ? silentWatcher : new ProgressBar(process.stderr);
+  const watcher = options.json && !options.progress ? parentWatcher() : new ProgressBar(process.stderr);
   sayPlan(watcher, plan, chosen);
   if (options.touchMemory) await touchMemory();
   const date = new Date().toISOString();

@@ -112,10 +112,15 @@ async function allGone(
   signal: AbortSignal,
 ): Promise<void> {
   let sinceMs = Number.NaN;
+  let isAttended = false;
   const lastPids = new Map<number, number>();
   while (!signal.aborted) {
     for (const [id, { pid }] of running) lastPids.set(id, pid);
-    if (running.size > 0 || lastPids.values().some((pid) => webConsole?.hasKilled(pid))) sinceMs = Number.NaN;
+    const wasAttended = isAttended;
+    isAttended = running.size === 0 && lastPids.values().some((pid) => webConsole?.hasKilled(pid));
+    if (isAttended && !wasAttended)
+      progress("no broker is running; ottla dev keeps running, so that you can start one in the console");
+    if (running.size > 0 || isAttended) sinceMs = Number.NaN;
     else if (Number.isNaN(sinceMs)) {
       sinceMs = performance.now();
       progress(`no broker is running; ottla dev exits in ${aloneMs / 1_000} s unless one is started`);

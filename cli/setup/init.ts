@@ -106,6 +106,8 @@ function writeNodeFolder(folder: SecretsFolder, secrets: Secrets, kind: keyof ty
   if (kind === "compose") {
     const bootstrap = "ottla-1:19092,ottla-2:19092,ottla-3:19092";
     files["client.properties"] = javaProperties({ bootstrap, caFile: `${at}/ca.pem`, password });
+    // For the console's container.
+    files["metrics.token"] = `${folder.secret("metrics.token")}\n`;
   }
   // The containers' user is not this user, so it must be able to read what is mounted. Other users of this
   // machine cannot get past the parent folder.

@@ -16,7 +16,10 @@ export const sampleGroups = {
 } as const;
 
 export const sampleStore = "delays-by-minute";
-const changelog = `${sampleGroups.application}-${sampleStore}-changelog`;
+/** Streams creates these itself, so they have no mark. */
+const internalTopics = [`${sampleStore}-changelog`, "ottla-manifest"].map(
+  (name) => `${sampleGroups.application}-${name}`,
+);
 
 /**
  * Kafka has no labels for topics, so an odd value of a harmless setting marks those of the sample. It is set
@@ -42,7 +45,10 @@ export async function findSampleTopics(
   const isMarked = (at: number): boolean =>
     described[at]!.configs.some(({ name, value }) => name === sampleMark.name && value === sampleMark.value);
   return {
-    topics: [...named.filter((_, at) => isMarked(at)), ...existing.filter((name) => name === changelog)],
+    topics: [
+      ...named.filter((_, at) => isMarked(at)),
+      ...existing.filter((name) => internalTopics.includes(name)),
+    ],
     foreign: named.filter((_, at) => !isMarked(at)),
   };
 }

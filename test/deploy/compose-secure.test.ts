@@ -12,6 +12,7 @@ import { initSecurity } from "../../cli/setup/init.ts";
 import { ottla } from "../process/command.ts";
 import { temporaryFolder } from "../process/running-cluster.ts";
 import { runToEnd } from "./chart.ts";
+import { expectWorkingConsole } from "./console-checks.ts";
 
 const deploy = fileURLToPath(new URL("../../deploy/", import.meta.url));
 const launcher = join(deploy, "../bin/ottla.mjs");
@@ -88,6 +89,24 @@ it("the secured Compose cluster serves its health check, tools and admin", { tim
     expect(await ottla(["security", "check", ...asAdmin])).toMatchObject({ code: 0, err: "" });
     expect((await ottla(["topic", "list", "--bootstrap", bootstrap])).code).toBe(1);
     expect((await fetch(`http://127.0.0.1:${ports.get("1:8080")}/metrics`)).ok).toBe(false);
+
+    const { command, environment, volumes } = servicesIn("compose.secure.yaml").console;
+    const localized = (text: string): string =>
+      text
+        .replaceAll(/ottla-(\d):(\d+)/g, (_, node, port) => `127.0.0.1:${ports.get(`${node}:${port}`)}`)
+        .replaceAll(volumes[0].target, join(scratch.path, volumes[0].source));
+    const commandConfig = join(scratch.path, "console.properties");
+    writeFileSync(
+      commandConfig,
+      localized(readFileSync(localized(environment.OTTLA_COMMAND_CONFIG), "utf8")),
+    );
+    const { KAFKA_BOOTSTRAP, OTTLA_CONSOLE_TOKEN } = servicesIn("compose.yaml").console.environment;
+    const env = {
+      KAFKA_BOOTSTRAP: localized(KAFKA_BOOTSTRAP),
+      OTTLA_CONSOLE_TOKEN: OTTLA_CONSOLE_TOKEN ?? "",
+      OTTLA_COMMAND_CONFIG: commandConfig,
+    };
+    await expectWorkingConsole(command.map(localized), { env, topic: "flights" });
   } finally {
     await Promise.all(nodes.map((node) => node.stop()));
   }

@@ -13,6 +13,8 @@ import { Admin } from "../../client/index.ts";
 import { skipWhen } from "../parts/missing.ts";
 import { createTopic, inSync, temporaryFolder } from "../process/running-cluster.ts";
 import { chart, initSecrets, missingHelm, Pod, rendered, runToEnd } from "./chart.ts";
+import { expectWorkingConsole } from "./console-checks.ts";
+import type { Manifest, Manifests } from "./manifests.ts";
 
 const launcher = fileURLToPath(new URL("../../bin/ottla.mjs", import.meta.url));
 const replicas = 4;
@@ -74,10 +76,37 @@ describe("the cluster that the chart describes", skipWhen(missingHelm), () => {
   it("does the same with security, and its hook reads the metrics", { timeout: 240_000 }, () => roll(true));
 });
 
+/** `pod` only lends its folder. */
+async function checkConsole(at: { manifests: Manifests; secrets: Manifests; pod: Pod; first: number }) {
+  const { manifests, secrets, pod, first } = at;
+  const { containers, volumes } = manifests.one("Deployment").spec.template.spec;
+  const token = "token-of-the-visitors";
+  for (const { name, mountPath } of containers[0].volumeMounts) {
+    const { secret } = volumes.find((one: Manifest) => one.name === name);
+    for (const { key, path } of secret?.items ?? []) {
+      const text = key === "token" ? token : atob(secrets.one("Secret", secret.secretName).data[key]);
+      pod.write(`${mountPath}/${path}`, text);
+    }
+  }
+  const args = containers[0].args.map((word: string) =>
+    word.startsWith("--listen")
+      ? word
+      : localized(word, 0, first)
+          .replace("events-ottla.streams.svc.cluster.local:9092", `127.0.0.1:${first}`)
+          .replace(/\/var\/run\/.*/, (path) => pod.at(path)),
+  );
+  await expectWorkingConsole(args, { token, topic: "orders" });
+}
+
 async function roll(enabled: boolean): Promise<void> {
   using scratch = temporaryFolder("ottla-pods-");
   const first = await freeFirstPort("127.0.0.1", replicas);
-  const manifests = rendered({ replicas, rack: { source: "none" }, security: { enabled } });
+  const manifests = rendered({
+    replicas,
+    rack: { source: "none" },
+    security: { enabled },
+    console: { enabled: true },
+  });
   const pods = Array.from({ length: replicas }, (_, at) => new Pod(manifests, at, { folder: scratch.path }));
   const secrets = await initSecrets(join(scratch.path, "secrets"), ["127.0.0.1"]);
   for (const pod of pods) pod.mountSecrets(secrets);
@@ -99,6 +128,12 @@ async function roll(enabled: boolean): Promise<void> {
     const { brokers } = await admin.describeCluster();
     expect(brokers.map(({ id }) => id).sort()).toEqual([0, 1, 2, 3]);
     await createTopic(admin, "orders", 4, 3);
+    await checkConsole({
+      manifests,
+      secrets,
+      pod: new Pod(manifests, replicas, { folder: scratch.path }),
+      first,
+    });
     const load = new SteadyLoad({ ...connection, topic: "orders", perSecond: 300, keys: 20 });
     await load.progress(200);
     expect((await fetch(`http://${nodes[0]!.http}/metrics`)).ok).toBe(!enabled);

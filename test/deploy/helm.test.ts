@@ -31,6 +31,7 @@ const everything: Values = {
   extraEnv: [{ name: "KAFKA_OTTLA_LOG_LEVEL", value: "debug" }],
   metrics: { annotations: true, serviceMonitor: { enabled: true, labels: { release: "prometheus" } } },
   networkPolicy: { enabled: true },
+  console: { enabled: true, allowedHosts: ["console.example.org"] },
   image: { repository: "registry.example.org/ottla", tag: "1.2.3", pullSecrets: [{ name: "pull" }] },
   service: { annotations: { a: "b" } },
   persistence: { storageClass: "fast", annotations: { a: "b" } },

@@ -6,6 +6,7 @@ import { dirname, join } from "node:path";
 import { pathToFileURL } from "node:url";
 import { expect, it } from "vitest";
 import { temporaryFolder } from "../process/running-cluster.ts";
+import { expectConsoleIn } from "./console-pages.ts";
 import { root } from "./installed-project.ts";
 
 function run(command: string, args: readonly string[], cwd: string): string {
@@ -29,7 +30,7 @@ function cloneTo(path: string): void {
   run("git", [...author, "commit", "--quiet", "--message", "All"], path);
 }
 
-it("can be imported, required and run after an install from git", { timeout: 900_000 }, () => {
+it("can be imported, required and run after an install from git", { timeout: 900_000 }, async () => {
   using folder = temporaryFolder("ottla-git-");
   const clone = join(folder.path, "clone");
   const project = join(folder.path, "project");
@@ -46,4 +47,5 @@ it("can be imported, required and run after an install from git", { timeout: 900
   expect(run(process.execPath, ["main.js"], project)).toBe("function\n");
   expect(run(process.execPath, ["main.cjs"], project)).toBe("function\n");
   expect(run(process.execPath, ["node_modules/.bin/ottla", "help"], project)).toContain("ottla dev");
+  await expectConsoleIn(project);
 });

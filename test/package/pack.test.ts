@@ -3,6 +3,7 @@
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
+import { expectConsoleIn } from "./console-pages.ts";
 import {
   InstalledProject,
   installTool,
@@ -295,5 +296,9 @@ describe("the package, installed", { timeout: 120_000 }, () => {
   it("includes a working command", () => {
     const command = project("command", { "package.json": "{}" });
     expect(output(command.node("node_modules/ottla/bin/ottla.mjs", "help"))).toContain("ottla dev");
+  });
+
+  it("serves the console, with sample traffic and a benchmark", { timeout: 240_000 }, async () => {
+    await expectConsoleIn(project("console", { "package.json": "{}" }).path);
   });
 });

@@ -175,3 +175,24 @@ metrics:
 # Restricts the peer port to this cluster's pods. Without security.enabled, nothing else protects it.
 networkPolicy:
   enabled: false
+
+# The web console, as a Deployment with a ClusterIP service on port 9095. See docs/operate/console/deploy.md.
+console:
+  enabled: false
+  # A secret with `token`, which visitors must enter: at least 16 characters. Defaults to FULLNAME-console.
+  tokenSecret: ""
+  # Refuses every change. Visitors can still read records.
+  readOnly: true
+  # Host names under which it is opened, such as that of an Ingress. localhost and IP addresses always work.
+  allowedHosts: []
+  # The URL of a Connect worker to show.
+  connectUrl: ""
+  # With security.enabled: the user whose rights visitors have, and a secret with its `password`. Defaults to the admin.
+  user: ""
+  passwordSecret: ""
+  resources:
+    requests:
+      cpu: 50m
+      memory: 128Mi
+    limits:
+      memory: 512Mi

@@ -29,6 +29,13 @@
 {{- end -}}
 {{- end -}}
 {{- include "ottla.securityChecks" . -}}
+{{- $console := default dict .Values.console -}}
+{{- if ne (empty $console.user) (empty $console.passwordSecret) -}}
+{{- fail "console.user and console.passwordSecret belong together; set both" -}}
+{{- end -}}
+{{- if and $console.user (not .Values.security.enabled) -}}
+{{- fail "console.user is set, but security.enabled is false, so the console would have all rights; set it to true" -}}
+{{- end -}}
 {{- $ports := list .Values.ports.kafka .Values.ports.peer .Values.ports.http .Values.ports.external -}}
 {{- if ne (len (uniq $ports)) 4 -}}
 {{- fail "ports: all port numbers must be different" -}}

@@ -35,6 +35,12 @@ app.kubernetes.io/instance: {{ .Release.Name }}
 app.kubernetes.io/component: node
 {{- end -}}
 
+{{- define "ottla.consoleSelector" -}}
+app.kubernetes.io/name: {{ include "ottla.name" . }}
+app.kubernetes.io/instance: {{ .Release.Name }}
+app.kubernetes.io/component: console
+{{- end -}}
+
 {{- define "ottla.labels" -}}
 app.kubernetes.io/name: {{ include "ottla.name" . }}
 app.kubernetes.io/instance: {{ .Release.Name }}
