@@ -27,6 +27,7 @@ export {
   whole,
 } from "./options/read-options.ts";
 export type { OAuthBearerToken, SaslOptions, SslOptions } from "./options/security-options.ts";
+export { timeOf } from "./options/times.ts";
 export { murmur2 } from "./producer/accumulator.ts";
 export {
   type ProducerOptions,

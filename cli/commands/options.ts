@@ -3,7 +3,7 @@
 import { type Command, InvalidArgumentError, Option } from "commander";
 import { editDistance } from "../../base/nearest-name.ts";
 import type { Admin, AdminOptions, ClientEvent } from "../../client/index.ts";
-import { parseDuration } from "../groups/reset-target.ts";
+import { parseDuration } from "../../client/operations/reset/duration.ts";
 import { parseBytes } from "../output/amounts.ts";
 import { ottlaCommand } from "../output/ottla-command.ts";
 import { ClusterFailure, UsageError } from "../usage-error.ts";

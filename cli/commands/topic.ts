@@ -4,7 +4,7 @@ import { type Command, InvalidArgumentError } from "commander";
 import { createTopicIfMissing } from "../../client/admin/ensure-topic.ts";
 import { listPartitions } from "../../client/operations/reset/look-up.ts";
 import { print, printJson, table } from "../output/print.ts";
-import { UsageError } from "../usage-error.ts";
+import { ClusterFailure, UsageError } from "../usage-error.ts";
 import {
   type ConnectionFlags,
   configSetting,
@@ -51,6 +51,7 @@ export function addTopicCommands(program: Command): void {
     .action(describe);
   withCluster(topic.command("delete <name...>"))
     .description("delete topics with all their records")
+    .option("--id <id>", "delete the topic only if it has this id, as shown by `ottla topic describe`")
     .action(remove);
   addTopicChangeCommands(topic);
 }
@@ -106,9 +107,17 @@ async function describe(names: string[], options: ConnectionFlags): Promise<void
   });
 }
 
-async function remove(names: string[], options: ConnectionFlags): Promise<void> {
+async function remove(names: string[], options: ConnectionFlags & { id?: string }): Promise<void> {
+  const { id } = options;
+  if (id !== undefined && names.length > 1)
+    throw new UsageError("--id identifies one topic; name only that one");
   await withAdmin(options, async (admin) => {
-    await admin.deleteTopics(names);
+    if (id === undefined) await admin.deleteTopics(names);
+    else {
+      const { name, topicId } = (await admin.describeTopics(names))[0]!;
+      if (topicId !== id) throw new ClusterFailure(`topic ${name} has the id ${topicId}, not ${id}`);
+      await admin.deleteTopicById(id);
+    }
     if (options.json) printJson(names);
     else print(`deleted ${names.join(", ")}`);
   });

@@ -1,5 +1,6 @@
 // test: arguments and files that name groups, partitions and offsets, and the plan of an offset reset.
 import { describe, expect, it } from "vitest";
+import { parseDuration } from "../../client/operations/reset/duration.ts";
 import { planReset, type ResetFacts } from "../../client/operations/reset/plan.ts";
 import { UsageError } from "../usage-error.ts";
 import {
@@ -9,7 +10,7 @@ import {
   parseTopicPartitions,
   toOffsetsFile,
 } from "./group-arguments.ts";
-import { parseDuration, resetTarget } from "./reset-target.ts";
+import { resetTarget } from "./reset-target.ts";
 
 describe("a duration", () => {
   it("is read in both spellings", () => {

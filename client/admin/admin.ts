@@ -77,6 +77,7 @@ import {
   createPartitions,
   createTopics,
   deleteRecords,
+  deleteTopicById,
   deleteTopics,
   describeTopics,
   listTopics,
@@ -142,6 +143,14 @@ export class AdminClient implements AsyncDisposable {
    */
   deleteTopics(names: readonly string[]): Promise<void> {
     return deleteTopics(this.#calls, names);
+  }
+
+  /**
+   * Deletes the topic with this id, never a newer topic of the same name. Rejects with `ClientError`
+   * UNKNOWN_TOPIC if it does not exist. Requires Kafka 2.8 or later.
+   */
+  deleteTopicById(topicId: string): Promise<void> {
+    return deleteTopicById(this.#calls, topicId);
   }
 
   /**

@@ -131,27 +131,8 @@ export async function listGroups(calls: AdminCalls, filter: GroupFilter): Promis
   checkFilter(what, "states", filter.states, groupStates);
   checkFilter(what, "types", filter.types, groupTypes);
   const { states: statesFilter = [], types: typesFilter = [] } = filter;
-  const versions = { min: typesFilter.length > 0 ? 5 : statesFilter.length > 0 ? 4 : 0 };
-  const body = (version: number) => {
-    if (version < 4) return {};
-    return version < 5 ? { statesFilter } : { statesFilter, typesFilter };
-  };
-  const { cluster } = calls;
-  const attempt = async (): Promise<GroupListing[][]> =>
-    await calls.askEveryBroker(what, async (coordinatorId) => {
-      const response = await cluster.toBroker(coordinatorId, "control", apis.ListGroups, body, { versions });
-      if (response.errorCode !== ErrorCode.NONE)
-        throw brokerError(`list the groups of broker ${coordinatorId}`, response.errorCode, response);
-      return response.groups.map(
-        ({ groupId, groupType, groupState, protocolType }): GroupListing => ({
-          groupId,
-          type: groupTypeOf(groupType),
-          state: groupStateOf(groupState),
-          protocolType,
-          coordinatorId,
-        }),
-      );
-    });
+  const attempt = (): Promise<GroupListing[][]> =>
+    calls.askEveryBroker(what, (id) => listGroupsOf(calls, id, filter));
   const listings = (await calls.retry(what, attempt)).flat();
   // While a coordinator moves, two brokers may list its groups.
   const byId = new Map<string, GroupListing>();
@@ -161,6 +142,29 @@ export async function listGroups(calls: AdminCalls, filter: GroupFilter): Promis
     if (hasState && hasType) byId.set(group.groupId, group);
   }
   return [...byId.values()].sort((one, other) => compareText(one.groupId, other.groupId));
+}
+
+/** One attempt to list the groups that a broker coordinates. */
+export async function listGroupsOf(
+  { cluster }: AdminCalls,
+  coordinatorId: number,
+  { states: statesFilter = [], types: typesFilter = [] }: GroupFilter = {},
+): Promise<GroupListing[]> {
+  const versions = { min: typesFilter.length > 0 ? 5 : statesFilter.length > 0 ? 4 : 0 };
+  const body = (version: number) => {
+    if (version < 4) return {};
+    return version < 5 ? { statesFilter } : { statesFilter, typesFilter };
+  };
+  const response = await cluster.toBroker(coordinatorId, "control", apis.ListGroups, body, { versions });
+  if (response.errorCode !== ErrorCode.NONE)
+    throw brokerError(`list the groups of broker ${coordinatorId}`, response.errorCode, response);
+  return response.groups.map(({ groupId, groupType, groupState, protocolType }) => ({
+    groupId,
+    type: groupTypeOf(groupType),
+    state: groupStateOf(groupState),
+    protocolType,
+    coordinatorId,
+  }));
 }
 
 /** In the order of the ids. Rejects with BrokerError GROUP_ID_NOT_FOUND when a group does not exist. */

@@ -76,7 +76,7 @@ export async function listGroupOffsets(
 }
 
 /** Returns each group's offsets or error. */
-async function tryListOffsets(
+export async function tryListOffsets(
   calls: AdminCalls,
   groupIds: readonly string[],
   options: { readonly requireStable?: boolean } = {},
@@ -328,7 +328,7 @@ function toLag(
     const key = topicPartitionKey({ topic, partition });
     const offset = committed.get(key) ?? -1;
     const { start, stable, end } = bounds.get(key) ?? { start: -1, stable: -1, end: -1 };
-    const lag = offset < 0 || end < 0 ? -1 : Math.max(0, end - Math.max(start, offset));
+    const lag = offset < 0 || end < 0 ? -1 : lagOf(offset, start, end);
     const member = toReader(members.get(key));
     return {
       topic,
@@ -343,6 +343,11 @@ function toLag(
   });
   const lag = rows.reduce((sum, row) => sum + Math.max(0, row.lag), 0);
   return { groupId, group, lag, partitions: rows };
+}
+
+/** Deleted records do not count, and an offset past the end has no lag. */
+export function lagOf(committed: number, start: number, end: number): number {
+  return Math.max(0, end - Math.max(start, committed));
 }
 
 function toReader(member: GroupMember | undefined): PartitionLag["member"] {

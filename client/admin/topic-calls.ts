@@ -206,6 +206,26 @@ export async function deleteTopics(calls: AdminCalls, names: readonly string[]):
   });
 }
 
+export async function deleteTopicById(calls: AdminCalls, topicId: string): Promise<void> {
+  const what = `delete the topic with id ${topicId}`;
+  const body = { topics: [{ name: null, topicId }], timeoutMs: calls.brokerTimeoutMs };
+  const options = { versions: { min: 6 } };
+  let throttledAttempts = 0;
+  await calls.retry(what, async (retries) => {
+    const { throttleTimeMs, responses } = await calls.toController(apis.DeleteTopics, body, options);
+    const row = responses[0];
+    if (row === undefined) throw new ClientError("MALFORMED_ANSWER", `${what}: the response is empty`);
+    if (row.errorCode === ErrorCode.THROTTLING_QUOTA_EXCEEDED) {
+      throttledAttempts++;
+      throw new ThrottledError(what, throttleTimeMs);
+    }
+    if (row.errorCode === ErrorCode.UNKNOWN_TOPIC_ID) {
+      // An earlier attempt, whose response was lost, may have deleted it.
+      if (retries === throttledAttempts) throw unknownTopic("delete", `with id ${topicId}`);
+    } else if (row.errorCode !== ErrorCode.NONE) throw brokerError(what, row.errorCode, row.errorMessage);
+  });
+}
+
 /** Fetches all topics if `names` is null. */
 async function fetchMetadata(
   calls: AdminCalls,

@@ -1,7 +1,187 @@
 // adapter: the Group page.
 import type { ReactNode } from "react";
-import { Page } from "../ui/layout.tsx";
+import type { GroupMember } from "../../../client/index.ts";
+import type { LagRow } from "../../../client/operations/survey/lags.ts";
+import type { GroupDetail } from "../../server/groups/group-state.ts";
+import { api } from "../api/client.ts";
+import { usePolled } from "../api/polling.ts";
+import { numberColumn } from "../topics/preview.tsx";
+import { DialogButton } from "../ui/action.tsx";
+import { about, count } from "../ui/amounts.ts";
+import { Chart } from "../ui/chart.tsx";
+import { Card, Empty, Facts, Figure, Figures, Notice, Page, Tabs, useTab } from "../ui/layout.tsx";
+import { BrokerChip, TopicLink } from "../ui/links.tsx";
+import { Loaded } from "../ui/loaded.tsx";
+import { type Column, Table } from "../ui/table.tsx";
+import { Text } from "../ui/text.tsx";
+import { useParameter } from "../ui/view.ts";
+import { Lag, State } from "./cells.tsx";
+import { DeleteGroup, ResetOffsets } from "./group-dialogs.tsx";
+import { Kind } from "./kind.tsx";
+
+const tabs = { offsets: "Offsets", members: "Members" };
 
 export function GroupPage(): ReactNode {
-  return <Page title="Group">{null}</Page>;
+  const [name] = useParameter("name");
+  const tab = useTab(tabs);
+  const polled = usePolled(["group", name], () => api.read.groups.one.$post({ json: { group: name } }));
+  const current = polled.error === null ? polled.data?.data : undefined;
+  const actions = current && (
+    <>
+      <DialogButton icon="rewind" dialog={(close) => <ResetOffsets group={current} onClose={close} />}>
+        Reset offsets
+      </DialogButton>
+      <DialogButton icon="trash" dialog={(close) => <DeleteGroup group={current} onClose={close} />}>
+        Delete group
+      </DialogButton>
+    </>
+  );
+  return (
+    <Page
+      title={name || "(empty name)"}
+      parent={{ page: "groups", title: "Groups" }}
+      status={current && <State state={current.state} />}
+      actions={actions}
+    >
+      <Loaded from={polled}>
+        {(group) => (
+          <>
+            {(group.problem || group.isPartial) && (
+              <Notice tone="warning" title="Some figures are unknown.">
+                <Text>{group.problem?.message ?? "Some partitions have no leader that responds."}</Text>
+              </Notice>
+            )}
+            <Figures>
+              <Figure label="Lag">
+                <Lag {...group} />
+              </Figure>
+              <Figure label="Members">{count(group.members)}</Figure>
+              <Figure
+                label="Type"
+                note={group.assignor ? <Text>{`${group.assignor} assignor`}</Text> : undefined}
+              >
+                <Kind {...group} />
+              </Figure>
+              <Figure label="Coordinator">
+                {group.coordinatorId === null ? "–" : <BrokerChip id={group.coordinatorId} />}
+              </Figure>
+            </Figures>
+            <History {...group} />
+            <Tabs tabs={tabs} keep={{ name }} />
+            <Card isFlush>{tab === "offsets" ? <Offsets {...group} /> : <Members {...group} />}</Card>
+          </>
+        )}
+      </Loaded>
+    </Page>
+  );
+}
+
+function History({ history }: GroupDetail): ReactNode {
+  const values = history.map(({ value }) => value);
+  if (values.every((value) => value === null)) return null;
+  const x = history.map(({ atMs }) => atMs);
+  // The axis spans at least a minute, which leaves room for the first samples.
+  const isShort = x.at(-1)! - x[0]! < 60_000;
+  return (
+    <Card title="Lag over time" note="Recorded while the group is on screen">
+      <Chart
+        label="The group's total lag over time"
+        height={130}
+        x={isShort ? [x.at(-1)! - 60_000, ...x] : x}
+        series={[{ label: "Lag", values: isShort ? [null, ...values] : values }]}
+        format={about}
+      />
+    </Card>
+  );
+}
+
+const gaps = { uncommitted: "No commit", deleted: "Topic deleted", unknown: "Unknown" };
+const nameOf = ({ instanceId, clientId, memberId }: GroupMember): string =>
+  instanceId ?? (clientId || memberId);
+const unknown = <Empty icon="warning" title="The coordinator did not report them" />;
+
+function Offsets({ partitions, memberList, isPartial }: GroupDetail): ReactNode {
+  const names = new Map(memberList.map((member) => [member.memberId, nameOf(member)]));
+  const columns: Column<LagRow>[] = [
+    { title: "Topic", cell: ({ topic }) => <TopicLink name={topic} />, sortBy: ({ topic }) => topic },
+    { ...numberColumn("Partition", ({ partition }) => partition), width: 84 },
+    numberColumn("Committed", ({ committed }) => committed),
+    { ...numberColumn("End offset", ({ end }) => end), isMinor: true },
+    {
+      ...numberColumn("Lag", ({ lag }) => lag),
+      cell: ({ lag, gap }) => (gap ? <span className="muted">{gaps[gap]}</span> : count(lag)),
+    },
+    {
+      title: "Member",
+      isMinor: true,
+      cell: ({ memberId }) => <Text>{names.get(memberId ?? "") ?? "–"}</Text>,
+    },
+  ];
+  return (
+    <Table
+      label="Offsets"
+      columns={columns}
+      rows={partitions}
+      keyOf={({ topic, partition }) => `${topic} ${partition}`}
+      empty={isPartial ? unknown : <Empty title="No committed offsets" />}
+    />
+  );
+}
+
+function assignmentOf({ assignment }: GroupMember): ReactNode {
+  if (!assignment?.length) return assignment ? "None" : "–";
+  return [...Map.groupBy(assignment, ({ topic }) => topic)].map(([topic, rows]) => (
+    <div key={topic}>
+      <TopicLink name={topic} /> {rows.map(({ partition }) => partition).join(", ")}
+    </div>
+  ));
+}
+
+const memberColumns: Column<GroupMember>[] = [
+  { title: "Member", cell: (member) => <Text>{nameOf(member)}</Text>, sortBy: nameOf },
+  { title: "Host", width: 170, cell: ({ host }) => <Text>{host}</Text>, sortBy: ({ host }) => host },
+  { title: "Assigned partitions", wraps: true, cell: assignmentOf },
+];
+
+function memberFacts({
+  memberId,
+  clientId,
+  rack,
+  subscribedTopics,
+  subscribedPattern,
+}: GroupMember): ReactNode {
+  const subscription = [...subscribedTopics, ...(subscribedPattern ? [`/${subscribedPattern}/`] : [])].join(
+    ", ",
+  );
+  const facts = Object.entries({
+    "Member id": memberId,
+    "Client id": clientId,
+    Rack: rack,
+    Subscription: subscription,
+  });
+  return (
+    <Facts
+      facts={Object.fromEntries(
+        facts.map(([label, text]) => [label, text ? <Text key={label}>{text}</Text> : undefined]),
+      )}
+    />
+  );
+}
+
+function Members({ memberList, members }: GroupDetail): ReactNode {
+  const none = (
+    <Empty icon="groups" title="No members">
+      No consumer of this group is running.
+    </Empty>
+  );
+  return (
+    <Table
+      label="Members"
+      columns={memberColumns}
+      rows={memberList}
+      keyOf={({ memberId }) => memberId}
+      details={memberFacts}
+      empty={members === null ? unknown : none}
+    />
+  );
 }

@@ -1,7 +1,131 @@
-// adapter: the Groups page.
-import type { ReactNode } from "react";
-import { Page } from "../ui/layout.tsx";
+// adapter: the Groups page. Names and states come first; members and lag follow for the rows in view.
+import { type ReactNode, useMemo } from "react";
+import type { GroupListing } from "../../../client/index.ts";
+import type { GroupList } from "../../server/groups/group-state.ts";
+import { api } from "../api/client.ts";
+import { usePolled } from "../api/polling.ts";
+import { sortableMax, useFigures, useShown } from "../topics/shown.ts";
+import { count } from "../ui/amounts.ts";
+import { Sparkline } from "../ui/chart.tsx";
+import { Filter } from "../ui/controls.tsx";
+import { Card, Empty, Figure, Figures, Notice, Page } from "../ui/layout.tsx";
+import { GroupLink, TopicLink } from "../ui/links.tsx";
+import { Loaded } from "../ui/loaded.tsx";
+import { type Column, Table } from "../ui/table.tsx";
+import { Text } from "../ui/text.tsx";
+import { href, useParameter } from "../ui/view.ts";
+import { Lag, Several, State } from "./cells.tsx";
+import { Kind } from "./kind.tsx";
 
 export function GroupsPage(): ReactNode {
-  return <Page title="Groups">{null}</Page>;
+  const list = usePolled(["groups"], () => api.groups.list.$get());
+  return (
+    <Page title="Groups">
+      <Loaded from={list}>{(data) => <Groups {...data} />}</Loaded>
+    </Page>
+  );
+}
+
+function Groups({ groups, problem }: GroupList): ReactNode {
+  const [filter, setFilter] = useParameter("filter");
+  const rows = useMemo(
+    () => groups.filter(({ groupId }) => groupId.toLowerCase().includes(filter.trim().toLowerCase())),
+    [groups, filter],
+  );
+  const [shown, setShown] = useShown();
+  const columns = useColumns(shown, rows.length <= sortableMax);
+  const inState = (pattern: RegExp): string =>
+    count(groups.filter(({ state }) => pattern.test(state)).length);
+  return (
+    <>
+      {problem && (
+        <Notice tone="warning" title="Some groups may be missing.">
+          <Text>{problem.message}</Text>
+        </Notice>
+      )}
+      {groups.length > 0 ? (
+        <>
+          <Figures>
+            <Figure label="Groups">{count(groups.length)}</Figure>
+            <Figure label="Stable">{inState(/Stable/)}</Figure>
+            <Figure label="Rebalancing">{inState(/Rebalance|Assigning|Reconciling/)}</Figure>
+            <Figure label="Empty">{inState(/Empty/)}</Figure>
+          </Figures>
+          <Card isFlush actions={<Filter label="Filter groups" value={filter} onChange={setFilter} />}>
+            <Table
+              label="Groups"
+              columns={columns}
+              rows={rows}
+              keyOf={({ groupId }) => groupId}
+              empty={<Empty icon="search" title="No group matches the filter" />}
+              onShown={(some) => setShown(some.map(({ groupId }) => groupId))}
+            />
+          </Card>
+        </>
+      ) : (
+        !problem && (
+          <Card>
+            <Empty icon="groups" title="No groups yet">
+              A group appears when a consumer subscribes with a group id or commits an offset.
+            </Empty>
+          </Card>
+        )
+      )}
+    </>
+  );
+}
+
+function useColumns(shown: string[], isSortable: boolean): Column<GroupListing>[] {
+  const summaries = useFigures(
+    "group summaries",
+    shown,
+    api.read.groups.summaries.$post,
+    ({ groupId }) => groupId,
+  );
+  const of = ({ groupId }: GroupListing) => summaries.get(groupId);
+  const topics = (group: GroupListing): ReactNode => {
+    const [first, ...others] = of(group)?.topics ?? [];
+    if (first === undefined) return "–";
+    return (
+      <Several more={others.length} to={href("group", { name: group.groupId })}>
+        <TopicLink name={first} />
+      </Several>
+    );
+  };
+  return [
+    { title: "Group", cell: ({ groupId }) => <GroupLink name={groupId} />, sortBy: ({ groupId }) => groupId },
+    {
+      title: "State",
+      width: 120,
+      cell: ({ state }) => <State state={state} />,
+      sortBy: ({ state }) => state,
+    },
+    {
+      title: "Type",
+      width: 110,
+      isMinor: true,
+      cell: (group) => <Kind {...group} isStreams={of(group)?.isStreams ?? false} />,
+    },
+    { title: "Topics", isMinor: true, cell: topics },
+    {
+      title: "Members",
+      width: 90,
+      isNumber: true,
+      cell: (group) => count(of(group)?.members),
+      ...(isSortable && { sortBy: (group) => of(group)?.members ?? null }),
+    },
+    {
+      title: "Lag",
+      width: 124,
+      isNumber: true,
+      cell: (group) => <Lag lag={null} isPartial={false} {...of(group)} />,
+      ...(isSortable && { sortBy: (group) => of(group)?.lag ?? null }),
+    },
+    {
+      title: "Trend",
+      width: 94,
+      isMinor: true,
+      cell: (group) => <Sparkline values={of(group)?.trend ?? []} />,
+    },
+  ];
 }

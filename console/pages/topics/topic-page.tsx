@@ -2,18 +2,71 @@
 import type { ReactNode } from "react";
 import { api } from "../api/client.ts";
 import { usePolled } from "../api/polling.ts";
+import { TopicGroups } from "../groups/topic-groups.tsx";
 import { RecordsTab } from "../records/records-tab.tsx";
-import { Page, Tabs } from "../ui/layout.tsx";
+import { DialogButton } from "../ui/action.tsx";
+import { bytes, count, rate } from "../ui/amounts.ts";
+import { Badge, Figure, Figures, Page, Tabs, useTab } from "../ui/layout.tsx";
 import { Loaded } from "../ui/loaded.tsx";
+import { Text } from "../ui/text.tsx";
 import { useParameter } from "../ui/view.ts";
+import { Health } from "./health.tsx";
+import { Partitions } from "./partitions.tsx";
+import { Settings } from "./settings.tsx";
+import { DeleteTopic } from "./topic-dialogs.tsx";
+
+const tabs = { records: "Records", partitions: "Partitions", groups: "Groups", settings: "Settings" };
 
 export function TopicPage(): ReactNode {
   const [name] = useParameter("name");
-  const topic = usePolled(["topic", name], () => api.topics.one.$get({ query: { name } }));
+  const tab = useTab(tabs);
+  const polled = usePolled(["topic", name], () => api.topics.one.$get({ query: { name } }));
+  const polledLogs = usePolled(["topic logs", name], () => api.topics.logs.$get({ query: { name } }));
+  const current = polled.error === null ? polled.data?.data : undefined;
+  const fresh =
+    polledLogs.error === null && polledLogs.data?.problem === null ? polledLogs.data.data : undefined;
+  const logs = fresh?.topicId === current?.topicId ? fresh : undefined;
+  const remove = current?.isInternal === false && (
+    <DialogButton
+      icon="trash"
+      dialog={(close) => <DeleteTopic topic={current} logs={logs} onClose={close} />}
+    >
+      Delete topic
+    </DialogButton>
+  );
+  const status = current && (
+    <>
+      {polled.data?.problem === null && <Health topic={current} />}
+      {current.isInternal && <Badge>Internal</Badge>}
+    </>
+  );
   return (
-    <Page title={name} parent={{ page: "topics", title: "Topics" }}>
-      <Tabs tabs={{ records: "Records" }} keep={{ name }} />
-      <Loaded from={topic}>{({ partitions }) => <RecordsTab topic={name} partitions={partitions} />}</Loaded>
+    <Page title={name} parent={{ page: "topics", title: "Topics" }} status={status} actions={remove}>
+      <Loaded from={polled}>
+        {(topic) => (
+          <>
+            <Figures>
+              <Figure label="Partitions">{count(topic.partitions)}</Figure>
+              <Figure label="Replicas">{count(topic.replicas)}</Figure>
+              <Figure label="Records, at most">{count(logs?.offsets)}</Figure>
+              <Figure label="Size">{bytes(logs?.sizeBytes)}</Figure>
+              <Figure label="Records in">{rate(logs?.perSecond)}</Figure>
+              <Figure label="Cleanup">
+                <Text>{logs?.cleanup ?? "–"}</Text>
+              </Figure>
+            </Figures>
+            <Tabs tabs={tabs} keep={{ name }} />
+            {tab === "records" && (
+              <RecordsTab key={topic.topicId} topic={name} partitions={topic.partitions} />
+            )}
+            {tab === "partitions" && (
+              <Partitions topic={topic} layout={topic.layout} logs={logs?.partitions} />
+            )}
+            {tab === "groups" && <TopicGroups topic={name} />}
+            {tab === "settings" && <Settings type="topic" name={name} topicId={topic.topicId} />}
+          </>
+        )}
+      </Loaded>
     </Page>
   );
 }

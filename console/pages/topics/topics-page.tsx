@@ -1,7 +1,168 @@
-// adapter: the Topics page.
-import type { ReactNode } from "react";
-import { Page } from "../ui/layout.tsx";
+// adapter: the Topics page. Names and health come first; the other figures follow for the rows in view.
+import { type ReactNode, useMemo } from "react";
+import type { TopicRow } from "../../server/topics/topic-state.ts";
+import { api } from "../api/client.ts";
+import { usePolled } from "../api/polling.ts";
+import { Lag, Several } from "../groups/cells.tsx";
+import { SampleTraffic } from "../samples/sample-traffic.tsx";
+import { DialogButton } from "../ui/action.tsx";
+import { bytes, count, rate } from "../ui/amounts.ts";
+import { Check, Filter } from "../ui/controls.tsx";
+import { Card, Empty, Figure, Figures, Page } from "../ui/layout.tsx";
+import { GroupLink, TopicLink } from "../ui/links.tsx";
+import { Loaded } from "../ui/loaded.tsx";
+import { type Column, Table } from "../ui/table.tsx";
+import { Text } from "../ui/text.tsx";
+import { href, useParameter } from "../ui/view.ts";
+import { Health } from "./health.tsx";
+import { sortableMax, useFigures, useShown } from "./shown.ts";
+import { CreateTopic } from "./topic-dialogs.tsx";
 
 export function TopicsPage(): ReactNode {
-  return <Page title="Topics">{null}</Page>;
+  const topics = usePolled(["topics"], () => api.topics.list.$get());
+  const create = (
+    <DialogButton look="primary" icon="plus" dialog={(close) => <CreateTopic onClose={close} />}>
+      Create topic
+    </DialogButton>
+  );
+  return (
+    <Page title="Topics" actions={create}>
+      <Loaded from={topics}>{(all) => <TopicList all={all} />}</Loaded>
+    </Page>
+  );
+}
+
+const trouble = ({ offline, underReplicated }: TopicRow): number =>
+  offline > 0 ? 2 : Math.sign(underReplicated);
+
+function TopicList({ all }: { all: readonly TopicRow[] }): ReactNode {
+  const [filter, setFilter] = useParameter("filter");
+  const [internal, setInternal] = useParameter("internal");
+  const listed = useMemo(
+    () => all.filter(({ isInternal }) => internal !== "" || !isInternal),
+    [all, internal],
+  );
+  const rows = useMemo(
+    () =>
+      listed
+        .filter(({ name }) => name.toLowerCase().includes(filter.trim().toLowerCase()))
+        .sort((one, other) => trouble(other) - trouble(one)),
+    [listed, filter],
+  );
+  const [shown, setShown] = useShown();
+  const columns = useColumns(shown, rows.length <= sortableMax);
+  const total = (field: "partitions" | "offline" | "underReplicated"): number =>
+    listed.reduce((sum, topic) => sum + topic[field], 0);
+  const offline = total("offline");
+  const behind = total("underReplicated");
+  const controls = (
+    <>
+      <Filter label="Filter topics" value={filter} onChange={setFilter} />
+      <Check value={internal !== ""} onChange={(isOn) => setInternal(isOn ? "1" : "")}>
+        Show internal topics
+      </Check>
+    </>
+  );
+  const empty =
+    listed.length > 0 ? (
+      <Empty icon="search" title="No topic matches the filter" />
+    ) : (
+      <Empty icon="topics" title="No topics yet">
+        Create a topic to start writing records.
+      </Empty>
+    );
+  return (
+    <>
+      {listed.length > 0 && (
+        <Figures>
+          <Figure label="Topics">{count(listed.length)}</Figure>
+          <Figure label="Partitions">{count(total("partitions"))}</Figure>
+          <Figure label="Offline partitions" tone={offline > 0 ? "bad" : undefined}>
+            {count(offline)}
+          </Figure>
+          <Figure label="Under-replicated" tone={behind > 0 ? "warning" : undefined}>
+            {count(behind)}
+          </Figure>
+        </Figures>
+      )}
+      <Card isFlush actions={controls}>
+        <Table
+          label="Topics"
+          columns={columns}
+          rows={rows}
+          keyOf={({ name }) => name}
+          empty={empty}
+          onShown={(some) => setShown(some.map(({ name }) => name))}
+        />
+      </Card>
+      {listed.length === 0 && <SampleTraffic />}
+    </>
+  );
+}
+
+function useColumns(shown: string[], isSortable: boolean): Column<TopicRow>[] {
+  const figures = useFigures("topic figures", shown, api.read.topics.figures.$post, ({ name }) => name);
+  const readers = useFigures(
+    "topic readers",
+    shown,
+    api.read.groups["of-topics"].$post,
+    ({ topic }) => topic,
+  );
+  const figure = (
+    title: string,
+    field: "sizeBytes" | "perSecond",
+    format: typeof count,
+  ): Column<TopicRow> => ({
+    title,
+    width: 90,
+    isNumber: true,
+    isMinor: field === "perSecond",
+    cell: ({ name }) => format(figures.get(name)?.[field]),
+    ...(isSortable && { sortBy: ({ name }) => figures.get(name)?.[field] ?? null }),
+  });
+  const layout = (title: string, field: "partitions" | "replicas"): Column<TopicRow> => ({
+    title,
+    width: 84,
+    isNumber: true,
+    isMinor: field === "replicas",
+    cell: (topic) => count(topic[field]),
+    sortBy: (topic) => topic[field],
+  });
+  const readBy = ({ name }: TopicRow): ReactNode => {
+    const found = readers.get(name);
+    if (!found?.worst) return <span className="muted">{found?.isComplete ? "None" : "–"}</span>;
+    return (
+      <Several more={found.count - 1} to={href("topic", { name, tab: "groups" })}>
+        <GroupLink name={found.worst.groupId} />
+      </Several>
+    );
+  };
+  const lagOf = ({ name }: TopicRow): number | null => readers.get(name)?.worst?.lag ?? null;
+  return [
+    { title: "Topic", cell: ({ name }) => <TopicLink name={name} />, sortBy: ({ name }) => name },
+    {
+      title: "Health",
+      width: 140,
+      cell: (topic) => <Health topic={topic} />,
+      sortBy: (topic) => -trouble(topic),
+    },
+    layout("Partitions", "partitions"),
+    layout("Replicas", "replicas"),
+    figure("Size", "sizeBytes", bytes),
+    figure("Records in", "perSecond", rate),
+    {
+      title: "Cleanup",
+      width: 118,
+      isMinor: true,
+      cell: ({ name }) => <Text>{figures.get(name)?.cleanup ?? "–"}</Text>,
+    },
+    { title: "Read by", width: 170, isMinor: true, cell: readBy },
+    {
+      title: "Largest lag",
+      width: 108,
+      isNumber: true,
+      cell: (topic) => <Lag lag={lagOf(topic)} isPartial={readers.get(topic.name)?.isPartial ?? false} />,
+      ...(isSortable && { sortBy: lagOf }),
+    },
+  ];
 }

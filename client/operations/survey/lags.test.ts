@@ -1,0 +1,44 @@
+// test: a lag computed from facts with holes is exact, or marked as a lower bound, and never a false zero.
+import fc from "fast-check";
+import { expect, test } from "vitest";
+import { lagRows, type TopicLogs, totalLag } from "./lags.ts";
+
+const partition = fc.record({
+  start: fc.nat(5),
+  length: fc.nat(5),
+  committed: fc.nat(12),
+  state: fc.constantFrom("up", "up", "down", "denied", "deleted"),
+});
+
+test("the total against counting the unread offsets", () => {
+  fc.assert(
+    fc.property(fc.array(partition, { minLength: 1, maxLength: 5 }), (topics) => {
+      const logs = new Map<string, TopicLogs | Error>();
+      let unread = 0;
+      for (const [at, { start, length, committed, state }] of topics.entries()) {
+        if (state === "deleted") continue;
+        const bounds = state === "up" ? { start, end: start + length } : { start: null, end: null };
+        const topic = { topicId: "", partitions: [{ partition: 0, sizeBytes: null, ...bounds }] };
+        logs.set(`t${at}`, state === "denied" ? new Error("denied") : topic);
+        for (let offset = start; offset < start + length; offset++) if (offset >= committed) unread++;
+      }
+      const offsets = topics.map(({ committed: offset }, at) => ({
+        topic: `t${at}`,
+        partition: 0,
+        offset,
+        leaderEpoch: -1,
+        metadata: "",
+      }));
+      const facts = { groupId: "g", description: new Error("no description"), offsets };
+      const { lag, isPartial } = totalLag(facts, lagRows(facts, logs));
+      expect(isPartial).toBe(topics.some(({ state }) => state === "down" || state === "denied"));
+      if (isPartial) expect(lag === null || (lag > 0 && lag <= unread)).toBe(true);
+      else expect(lag).toBe(logs.size === 0 ? null : unread);
+    }),
+  );
+});
+
+test("a group whose coordinator is down has no lag", () => {
+  const facts = { groupId: "g", description: new Error("down"), offsets: new Error("down") };
+  expect(totalLag(facts, lagRows(facts, new Map()))).toEqual({ lag: null, isPartial: true });
+});

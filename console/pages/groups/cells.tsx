@@ -1,0 +1,66 @@
+// adapter: how the tables show a group's name, state and lag.
+import "../topics/topics.css";
+import type { ReactNode } from "react";
+import type { GroupState } from "../../../client/index.ts";
+import type { TotalLag } from "../../../client/operations/survey/lags.ts";
+import type { GroupSummary } from "../../server/groups/group-state.ts";
+import { count } from "../ui/amounts.ts";
+import { Sparkline } from "../ui/chart.tsx";
+import { Badge } from "../ui/layout.tsx";
+import { GroupLink } from "../ui/links.tsx";
+import type { Column } from "../ui/table.tsx";
+
+export function Lag({ lag, isPartial }: TotalLag): ReactNode {
+  if (!isPartial) return count(lag);
+  return <span title="The lag of some partitions is unknown.">{lag ? `≥ ${count(lag)}` : "–"}</span>;
+}
+
+export function State({ state }: { state: GroupState }): ReactNode {
+  if (state === "Stable") return <Badge tone="good">Stable</Badge>;
+  if (/Rebalance|Assigning|Reconciling/.test(state)) return <Badge tone="info">Rebalancing</Badge>;
+  return <Badge tone={state === "Unknown" ? "warning" : "plain"}>{state}</Badge>;
+}
+
+/** The first of several links, and a link to the others. */
+export function Several({
+  children,
+  more,
+  to,
+}: {
+  children: ReactNode;
+  more: number;
+  to: string;
+}): ReactNode {
+  return (
+    <span className="several">
+      {children}
+      {more > 0 && (
+        <a className="muted" href={to}>
+          +{count(more)}
+        </a>
+      )}
+    </span>
+  );
+}
+
+export const summaryColumns = {
+  group: {
+    title: "Group",
+    cell: ({ groupId }) => <GroupLink name={groupId} />,
+    sortBy: ({ groupId }) => groupId,
+  },
+  state: {
+    title: "State",
+    width: 120,
+    cell: ({ state }) => <State state={state} />,
+    sortBy: ({ state }) => state,
+  },
+  trend: { title: "Trend", width: 90, isMinor: true, cell: ({ trend }) => <Sparkline values={trend} /> },
+  lag: {
+    title: "Lag",
+    width: 124,
+    isNumber: true,
+    cell: (group) => <Lag {...group} />,
+    sortBy: ({ lag }) => lag,
+  },
+} satisfies Record<string, Column<GroupSummary>>;
