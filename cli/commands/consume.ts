@@ -1,8 +1,8 @@
 // adapter: `ottla consume`: prints records of a topic, or those that a consumer group assigns to this member.
 // With a group, an offset is committed only after its record was printed.
 
-import { isUtf8 } from "node:buffer";
 import { type Command, Option } from "commander";
+import { recordLine } from "../../base/formats/record-line.ts";
 import type { Consumer, ConsumerRecord, From, RangePlace } from "../../client/index.ts";
 import { timeOf } from "../../client/options/times.ts";
 import { type Output, printed, printNext } from "../output/print.ts";
@@ -283,7 +283,7 @@ type RecordShape =
   | { readonly kind: "raw"; readonly end: string };
 
 function recordOutput(shape: RecordShape): (record: ConsumerRecord) => Output {
-  if (shape.kind === "json") return (record) => jsonText(toJson(record));
+  if (shape.kind === "json") return (record) => jsonText(recordLine(record.topic, record.partition, record));
   if (shape.kind === "text")
     return (record) => (shape.hasTopic ? `${record.topic}-${toText(record)}` : toText(record));
   const escapes: Readonly<Record<string, string>> = { "0": "\0", n: "\n", r: "\r", t: "\t" };
@@ -299,23 +299,4 @@ function toText(record: ConsumerRecord): string {
   const key = decode(record.key);
   const value = decode(record.value) ?? "(tombstone)";
   return `${record.partition}:${record.offset}  ${time}  ${key ?? "-"}  ${value}`;
-}
-
-function toJson(record: ConsumerRecord): unknown {
-  const { topic, partition, offset, timestamp } = record;
-  return {
-    topic,
-    partition,
-    offset,
-    timestamp,
-    ...part("key", record.key),
-    ...part("value", record.value),
-    headers: record.headers.map(({ key, value }) => ({ key, ...part("value", value) })),
-  };
-}
-
-/** Bytes that are not UTF-8 are shown as base64, with a field that says so. */
-function part(name: "key" | "value", bytes: Uint8Array | null): Record<string, string | null> {
-  if (bytes === null || isUtf8(bytes)) return { [name]: decode(bytes) };
-  return { [name]: Buffer.from(bytes).toString("base64"), [`${name}Encoding`]: "base64" };
 }

@@ -25,6 +25,7 @@ interface ProduceOptions extends ConnectionFlags {
   encoding?: string;
   delimiter?: string;
   shortRows?: boolean;
+  records?: boolean;
   skip: number;
   key?: string;
   keySeparator?: string;
@@ -51,6 +52,16 @@ export function addProduceCommand(program: Command): void {
     )
     .option("--delimiter <character>", "CSV delimiter (default: detected)", oneCharacter)
     .option("--short-rows", "accept CSV rows with fewer cells than the header")
+    .addOption(
+      new Option("--records", "each line is a whole record, as ottla consume --json prints it").conflicts([
+        "format",
+        "delimiter",
+        "shortRows",
+        "key",
+        "keySeparator",
+        "header",
+      ]),
+    )
     .option("--skip <n>", "skip the first n records, to resume after a failure", wholeNumber(0), 0)
     .option("--key <column>", "column or JSON field to use as the key")
     .option("--key-separator <text>", "split each line into key and value at this text")
@@ -142,6 +153,7 @@ async function produce(topic: string, options: ProduceOptions): Promise<void> {
     skip: options.skip,
     key,
     keySeparator,
+    isRecordLines: options.records === true,
     shared: { topic, headers, ...(partition === undefined ? {} : { partition }) },
     stop: stop.signal,
     onProgress: (count) => progress(`${count} records written`),
@@ -180,7 +192,7 @@ function inputOptions(options: ProduceOptions): InputOptions {
   const isTyped = input === undefined && process.stdin.isTTY === true;
   return {
     path: input ?? null,
-    format: format ?? null,
+    format: options.records ? "jsonl" : (format ?? null),
     encoding: encoding ?? null,
     delimiter: delimiter ?? null,
     allowsShortRows: shortRows ?? false,

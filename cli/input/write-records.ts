@@ -3,6 +3,7 @@
 
 import { excerpt, type InputRecord } from "../../base/formats/lines.ts";
 import type { OpenInput } from "../../base/formats/read-input.ts";
+import { contentOfLine, type RecordContent } from "../../base/formats/record-line.ts";
 import { typedCommand } from "../../base/shell-command.ts";
 import { untilAborted } from "../../base/with-timeout.ts";
 import {
@@ -26,6 +27,8 @@ export interface Writing {
   readonly key: string | null;
   /** Text between key and value in each line, or null. */
   readonly keySeparator: string | null;
+  /** Each line holds the key, value and headers of a record. */
+  readonly isRecordLines: boolean;
   /** Fields that all records share. */
   readonly shared: Omit<ProducerRecord, "key" | "value"> & { readonly topic: string };
   /** Stops after the records that were already sent. */
@@ -149,7 +152,7 @@ async function send(
     throw new UsageError(`${input.name}, ${(error as Error).message}`);
   }
   const fail = (error: Error): void =>
-    tally.fail({ recordNumber, line, bytes: sizeOf(parts.key ?? "") + sizeOf(parts.value), error });
+    tally.fail({ recordNumber, line, bytes: sizeOf(parts.key ?? "") + sizeOf(parts.value ?? ""), error });
   try {
     const taken = (transaction ?? producer).enqueue({ ...shared, ...parts }, (error) => {
       if (error === null) tally.written++;
@@ -163,12 +166,20 @@ async function send(
 
 interface Parts {
   readonly key: Uint8Array | string | null;
-  readonly value: Uint8Array | string;
+  readonly value: Uint8Array | string | null;
+  readonly headers?: RecordContent["headers"];
 }
 
 /** Throws an error that starts with the line. */
-function partsOf(record: InputRecord, { key, keySeparator }: Writing): Parts {
+function partsOf(record: InputRecord, { key, keySeparator, isRecordLines }: Writing): Parts {
   const { line, value } = record;
+  if (isRecordLines) {
+    try {
+      return contentOfLine(JSON.parse(typeof value === "string" ? value : asBuffer(value).toString()));
+    } catch (error) {
+      throw new Error(`line ${line}: ${(error as Error).message}`);
+    }
+  }
   if (keySeparator !== null) {
     const bytes = asBuffer(value as Uint8Array);
     const at = bytes.indexOf(keySeparator);

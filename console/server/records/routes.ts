@@ -1,7 +1,176 @@
-// adapter: the API of the records pages.
+// adapter: the API of a topic's records: search, follow, read, download and write.
 import { Hono } from "hono";
+import { contentOfLine, type RecordContent, recordLine } from "../../../base/formats/record-line.ts";
+import type { TopicLog } from "../../../client/operations/records/topic-log.ts";
 import type { ConsoleContext } from "../context.ts";
+import {
+  body,
+  digits,
+  flag,
+  list,
+  object,
+  oneOf,
+  optional,
+  query,
+  refuse,
+  type Shape,
+  text,
+  type ValueOf,
+  whole,
+} from "../input.ts";
+import { ProblemError } from "../problem.ts";
+import { compileFilter, conditionShape, operandOf } from "./filter.ts";
+import { Follow, type FollowLine, positionsShape } from "./follow.ts";
+import { Patterns } from "./patterns.ts";
+import { chosenPartitions, Readings, type Send } from "./reading.ts";
+import { wholeOf } from "./rows.ts";
+import { Search, type SearchLine } from "./search.ts";
+import { cursorShape, findRange, partitionsMax } from "./search-range.ts";
+import { recordAt, recordsAt, writeRecord } from "./whole-records.ts";
 
-export function recordsRoutes(_context: ConsoleContext) {
-  return new Hono();
+const topic: Shape<string> = (value, place) => text(249)(value, place) || refuse(place, "a topic's name");
+const topicId = text(64);
+const partition = whole(0, 2 ** 31 - 1);
+const bytesMax = 64 * 1024 * 1024;
+const msMax = 5_000;
+
+const selection = {
+  topic,
+  partitions: optional(list(partition, partitionsMax)),
+  /** Reads only the partition to which the key of a "key equals" condition hashes. */
+  isByKeyHash: optional(flag),
+  isCommittedOnly: optional(flag),
+  conditions: optional(list(conditionShape, 10)),
+};
+
+const searchFields = {
+  ...selection,
+  from: optional(oneOf(["newest", "oldest", "time", "offset"])),
+  at: optional(whole()),
+  /** Takes the place of the start, the partitions and the isolation. */
+  cursor: optional(cursorShape),
+  matchesMax: optional(whole(1, 500)),
+  bytesMax: optional(whole(1, bytesMax)),
+  msMax: optional(whole(1, msMax)),
+};
+
+export type Selection = ValueOf<ReturnType<typeof object<typeof selection>>>;
+export type SearchQuery = ValueOf<ReturnType<typeof object<typeof searchFields>>>;
+
+/** In the form of `ottla produce --records`. */
+const recordShape: Shape<object> = (value, place) =>
+  typeof value === "object" && value !== null ? value : refuse(place, "a JSON object");
+
+const lines = { "content-type": "application/x-ndjson", "x-accel-buffering": "no" };
+const attachment = {
+  "content-type": "application/octet-stream",
+  "content-disposition": 'attachment; filename="records.jsonl"',
+};
+const wholeRecords = "reads and writes of whole records";
+
+export function recordsRoutes(context: ConsoleContext) {
+  const readings = context.shared(Readings);
+  const places = list(object({ partition, offset: whole() }), 10_000);
+  const target = object({ topic, partition: optional(partition) });
+  return new Hono()
+    .post("/read/records/search", body(searchFields), async (c) => {
+      const stream = await readings.stream<SearchLine>("searches", c.req.raw, (send, signal) =>
+        search(readings, c.req.valid("json"), send, signal),
+      );
+      return c.body(stream, 200, lines);
+    })
+    .post("/read/records/follow", body({ ...selection, positions: optional(positionsShape) }), async (c) => {
+      const { positions, ...given } = c.req.valid("json");
+      const stream = await readings.stream<FollowLine>("live views", c.req.raw, async (send, signal) => {
+        const filter = compileFilter(given.conditions ?? [], new Patterns(signal));
+        const log = await readings.open({ ...given, topicId: positions?.topicId }, signal);
+        await new Follow(log, filter, signal).run(partitionsOf(log, given), positions, send);
+      });
+      return c.body(stream, 200, lines);
+    })
+    .post("/read/records/download", body({ topic, topicId, places }), async (c) => {
+      const given = c.req.valid("json");
+      if (given.places.length === 0) refuse("places", "a list of at least one record");
+      const stream = await readings.stream<object>(wholeRecords, c.req.raw, async (send, signal) => {
+        const log = await readings.open(given, signal);
+        for (const [number, group] of Map.groupBy(given.places, (place) => place.partition)) {
+          const offsets = group.map(({ offset }) => offset);
+          for await (const record of recordsAt(log, number, offsets))
+            await send(recordLine(log.name, number, record));
+        }
+      });
+      return c.body(stream, 200, attachment);
+    })
+    .get("/records/one", query({ topic, topicId, partition: digits(), offset: digits() }), async (c) => {
+      const given = c.req.valid("query");
+      const record = await readings.run(wholeRecords, c.req.raw, async (signal) =>
+        recordAt(await readings.open(given, signal), given.partition, given.offset),
+      );
+      return c.json(wholeOf(given.partition, record));
+    })
+    .post("/records/write", body({ to: target, record: recordShape }), async (c) => {
+      const { to, record } = c.req.valid("json");
+      const content = checkedContent(record);
+      return c.json(await readings.run(wholeRecords, c.req.raw, () => writeRecord(context, to, content)));
+    })
+    .post("/records/copy", body({ topic, topicId, partition, offset: whole(), to: target }), async (c) => {
+      const given = c.req.valid("json");
+      const written = await readings.run(wholeRecords, c.req.raw, async (signal) => {
+        const record = await recordAt(await readings.open(given, signal), given.partition, given.offset);
+        // The client decodes the names of headers, and replaces bytes that are not UTF-8.
+        if (record.headers.some(({ key }) => key.includes("\uFFFD")))
+          throw new ProblemError("conflict", "A header's name is not UTF-8, so a copy would not be exact.");
+        return await writeRecord(context, given.to, record);
+      });
+      return c.json(written);
+    });
+}
+
+function checkedContent(record: object): RecordContent {
+  try {
+    return contentOfLine(record);
+  } catch (error) {
+    throw new ProblemError("invalid", `The record cannot be written: ${(error as Error).message}.`);
+  }
+}
+
+function partitionsOf(log: TopicLog, { partitions, isByKeyHash, conditions = [] }: Selection): number[] {
+  if (partitions?.length === 0) refuse("partitions", "left out, or have at least one");
+  if (!isByKeyHash) return chosenPartitions(log, partitions);
+  const exact = conditions.find(({ field, operator }) => field === "key" && operator === "equals");
+  if (exact === undefined || partitions !== undefined)
+    refuse("isByKeyHash", 'used with a "key equals" condition and without partitions');
+  return [log.partitionOf(operandOf(exact))];
+}
+
+async function search(
+  readings: Readings,
+  given: SearchQuery,
+  send: Send<SearchLine>,
+  signal: AbortSignal,
+): Promise<void> {
+  const { from = "newest", at, cursor: resumed } = given;
+  if ((from === "time" || from === "offset") !== (at !== undefined))
+    refuse("at", "given for a search from a time or an offset, and only then");
+  const filter = compileFilter(given.conditions ?? [], new Patterns(signal));
+  const isCommittedOnly = resumed?.isCommittedOnly ?? given.isCommittedOnly ?? false;
+  const log = await readings.open({ topic: given.topic, topicId: resumed?.topicId, isCommittedOnly }, signal);
+  const resumedPartitions = resumed?.spans.map(([number]) => number) ?? [];
+  if (chosenPartitions(log, resumedPartitions).length < resumedPartitions.length)
+    refuse("cursor", "free of repeated partitions");
+  const range = resumed
+    ? { spans: resumed.spans, leftOut: [], held: 0 }
+    : await findRange(log, partitionsOf(log, given), { from, at: at ?? 0 });
+  const cursor = resumed ?? {
+    topicId: log.id,
+    isBackward: from === "newest",
+    isCommittedOnly,
+    spans: range.spans,
+  };
+  const limits = {
+    matches: given.matchesMax ?? 100,
+    bytes: given.bytesMax ?? bytesMax,
+    ms: given.msMax ?? msMax,
+  };
+  await new Search({ log, filter, cursor, range, limits, send, signal }).run();
 }

@@ -1,0 +1,74 @@
+// core: a whole record as one line of JSON. `ottla consume --json` and the console's download write this
+// form, and `ottla produce --records` reads it back with the same bytes.
+import { isUtf8 } from "node:buffer";
+
+export interface RecordContent {
+  readonly key: Uint8Array | null;
+  readonly value: Uint8Array | null;
+  readonly headers: readonly { readonly key: string; readonly value: Uint8Array | null }[];
+}
+
+export function recordLine(
+  topic: string,
+  partition: number,
+  record: RecordContent & { readonly offset: number; readonly timestamp: number },
+): object {
+  return {
+    topic,
+    partition,
+    offset: record.offset,
+    timestamp: record.timestamp,
+    ...written("key", record.key),
+    ...written("value", record.value),
+    headers: record.headers.map(({ key, value }) => ({ key, ...written("value", value) })),
+  };
+}
+
+/** Bytes that are not UTF-8 are written as base64, with a field that says so. */
+function written(name: "key" | "value", bytes: Uint8Array | null): Record<string, string | null> {
+  if (bytes === null) return { [name]: null };
+  const buffer = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length);
+  if (isUtf8(bytes)) return { [name]: buffer.toString("utf8") };
+  return { [name]: buffer.toString("base64"), [`${name}Encoding`]: "base64" };
+}
+
+const headerFields = ["key", "value", "valueEncoding"];
+const recordFields = [...headerFields, "keyEncoding", "headers", "topic", "partition", "offset", "timestamp"];
+
+/** Takes a parsed line. Its topic, partition, offset and timestamp are ignored. Throws if it is no record. */
+export function contentOfLine(line: unknown): RecordContent {
+  const record = fieldsOf(line, "a record", recordFields);
+  const { headers = [] } = record;
+  if (!Array.isArray(headers)) throw new Error("headers should be a list");
+  return {
+    key: record.key === undefined ? null : read(record, "key"),
+    value: read(record, "value"),
+    headers: headers.map((given) => {
+      const header = fieldsOf(given, "a header", headerFields);
+      if (typeof header.key !== "string" || !header.key.isWellFormed())
+        throw new Error("the key of a header should be text");
+      return { key: header.key, value: read(header, "value") };
+    }),
+  };
+}
+
+function fieldsOf(value: unknown, what: string, known: readonly string[]): Record<string, unknown> {
+  if (typeof value !== "object" || value === null || Array.isArray(value))
+    throw new Error(`${what} should be a JSON object`);
+  const unknown = Object.keys(value).find((name) => !known.includes(name));
+  if (unknown !== undefined) throw new Error(`${what} has no field ${JSON.stringify(unknown.slice(0, 50))}`);
+  return value as Record<string, unknown>;
+}
+
+function read(fields: Record<string, unknown>, name: "key" | "value"): Uint8Array | null {
+  const text = fields[name];
+  const encoding = fields[`${name}Encoding`];
+  if (text === null) return null;
+  if (typeof text !== "string" || !text.isWellFormed()) throw new Error(`${name} should be text or null`);
+  if (encoding === undefined) return Buffer.from(text);
+  if (encoding !== "base64") throw new Error(`${name}Encoding should be "base64", or left out`);
+  const bytes = Buffer.from(text, "base64");
+  // Node skips what it cannot decode.
+  if (bytes.toString("base64") !== text) throw new Error(`${name} is not valid base64`);
+  return bytes;
+}

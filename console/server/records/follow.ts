@@ -1,0 +1,168 @@
+// adapter: follows the end of a topic. Every record is read and examined, but at most 100 a second are sent.
+// When more arrive, the oldest that wait are dropped and counted.
+import { pause } from "../../../base/real/pause.ts";
+import type { LogAnswer, TopicLog } from "../../../client/operations/records/topic-log.ts";
+import type { ReadRecord } from "../../../proto/batch/read.ts";
+import { list, object, text, type ValueOf, whole } from "../input.ts";
+import type { Filter } from "./filter.ts";
+import { type Offline, type Send, Turns } from "./reading.ts";
+import { type Row, rowOf } from "./rows.ts";
+import { partitionsMax } from "./search-range.ts";
+
+/** An offset of -1 stands for the end of a partition that could not be reached yet. */
+export const positionsShape = object({
+  topicId: text(64),
+  offsets: list(object({ partition: whole(), offset: whole(-1) }), partitionsMax),
+});
+
+export type Positions = ValueOf<typeof positionsShape>;
+
+export interface FollowLine {
+  /** Since the last line, oldest first. */
+  readonly rows: readonly Row[];
+  /** Matches that were dropped since the last line, and offsets that were deleted before they were read. */
+  readonly skipped: number;
+  readonly deleted: number;
+  readonly offline: readonly Offline[];
+  /** Where to resume: after all that was sent or counted. */
+  readonly positions: Positions;
+}
+
+const tickMs = 200;
+const rowsPerTick = 20;
+const quietMs = 2_000;
+const retryMs = 1_000;
+/** How many matches may wait: a second's worth, or all that a page keeps while it catches up after a pause. */
+const waitingMax = { live: 100, resumed: 1_000 };
+
+export class Follow {
+  readonly #log: TopicLog;
+  readonly #filter: Filter;
+  readonly #signal: AbortSignal;
+  readonly #turns: Turns;
+  readonly #offsets = new Map<number, number>();
+  readonly #offline = new Map<number, string>();
+  #waiting: Row[] = [];
+  #waitingMax = waitingMax.live;
+  #skipped = 0;
+  #deleted = 0;
+  #hasOverflowed = false;
+  #rotation = 0;
+
+  constructor(log: TopicLog, filter: Filter, signal: AbortSignal) {
+    this.#log = log;
+    this.#filter = filter;
+    this.#signal = signal;
+    this.#turns = new Turns(signal);
+  }
+
+  /** Ends only by rejecting. A partition that `resumed` lacks is new, and is read from its start. */
+  async run(partitions: number[], resumed: Positions | undefined, send: Send<FollowLine>): Promise<void> {
+    const known = new Map(resumed?.offsets.map(({ partition, offset }) => [partition, offset]));
+    for (const partition of partitions)
+      this.#offsets.set(partition, known.get(partition) ?? (resumed ? 0 : -1));
+    if (resumed) this.#waitingMax = waitingMax.resumed;
+    await this.#findEnds();
+    await send(this.#line());
+    for (let sentMs = performance.now(), retriedMs = sentMs; ; ) {
+      const retries = this.#offline.size > 0 && performance.now() - retriedMs > retryMs;
+      if (retries) {
+        await this.#log.refresh();
+        await this.#findEnds();
+      }
+      const isAtEnd = await this.#read(retries);
+      if (retries) retriedMs = performance.now();
+      if (isAtEnd && (this.#hasOverflowed || this.#waiting.length <= waitingMax.live))
+        this.#waitingMax = waitingMax.live;
+      const sinceMs = performance.now() - sentMs;
+      const hasNews = retries || this.#waiting.length + this.#skipped + this.#deleted > 0;
+      if (sinceMs >= (hasNews ? tickMs : quietMs)) {
+        await send(this.#line());
+        sentMs = performance.now();
+      }
+      if (isAtEnd) await pause(tickMs, this.#signal);
+      await this.#turns.giveWay();
+    }
+  }
+
+  async #findEnds(): Promise<void> {
+    const unknown = [...this.#offsets].filter(([, offset]) => offset < 0).map(([partition]) => partition);
+    for (const [partition, end] of await this.#log.offsets(unknown, "readable", 500)) {
+      if (typeof end === "number") this.#offsets.set(partition, end);
+      else this.#offline.set(partition, end.message);
+    }
+  }
+
+  /** Resolves with true if little or nothing more can be read now. */
+  async #read(retries: boolean): Promise<boolean> {
+    const bytes = 1024 * 1024;
+    const asks = [...this.#offsets]
+      .filter(([partition, offset]) => offset >= 0 && (retries || !this.#offline.has(partition)))
+      .map(([partition, offset]) => ({ partition, offset, bytes }));
+    // Brokers fill a response in the order of the request.
+    const first = this.#rotation++ % Math.max(1, asks.length);
+    const answers = await this.#log.fetch([...asks.slice(first), ...asks.slice(0, first)]);
+    let isAtEnd = true;
+    for (const [partition, answer] of answers) {
+      if (answer.kind === "failed") this.#offline.set(partition, answer.error.message);
+      else this.#offline.delete(partition);
+      if (answer.kind === "deleted") {
+        this.#deleted += answer.start - this.#offsets.get(partition)!;
+        this.#offsets.set(partition, answer.start);
+      }
+      if (answer.kind === "crowded" || answer.kind === "deleted") isAtEnd = false;
+      if (answer.kind !== "batches") continue;
+      if (answer.batches.bytes > bytes / 16) isAtEnd = false;
+      await this.#examine(partition, answer);
+    }
+    return isAtEnd;
+  }
+
+  async #examine(partition: number, { batches }: LogAnswer & { kind: "batches" }): Promise<void> {
+    let matches: ReadRecord[] = [];
+    while (batches.bytes > 0) {
+      const offset = this.#offsets.get(partition)!;
+      const { records, nextOffset } = batches.take(offset, null)!;
+      for (const record of records) {
+        const verdict = this.#filter(record);
+        if (verdict === true || (verdict !== false && (await verdict))) matches.push(record);
+        if (this.#turns.isOver) await this.#turns.giveWay();
+      }
+      matches = this.#newest(matches);
+      this.#offsets.set(partition, Math.max(offset, nextOffset));
+    }
+    this.#waiting = this.#newest([...this.#waiting, ...matches.map((record) => rowOf(partition, record))]);
+  }
+
+  #newest<T>(matches: T[]): T[] {
+    const excess = matches.length - this.#waitingMax;
+    if (excess <= 0) return matches;
+    this.#skipped += excess;
+    this.#hasOverflowed = true;
+    return matches.slice(excess);
+  }
+
+  #line(): FollowLine {
+    this.#waiting = byTime(this.#waiting);
+    const rows = this.#waiting.splice(0, rowsPerTick);
+    const resumeAt = new Map(this.#offsets);
+    for (const { partition, offset } of this.#waiting.toReversed()) resumeAt.set(partition, offset);
+    const offsets = [...resumeAt].map(([partition, offset]) => ({ partition, offset }));
+    const offline = [...this.#offline].map(([partition, reason]) => ({ partition, reason }));
+    const counts = { skipped: this.#skipped, deleted: this.#deleted };
+    this.#skipped = 0;
+    this.#deleted = 0;
+    return { rows, ...counts, offline, positions: { topicId: this.#log.id, offsets } };
+  }
+}
+
+/** Sorts by timestamp without changing the order within a partition. */
+function byTime(rows: readonly Row[]): Row[] {
+  const latest = new Map<number, number>();
+  const ranked = rows.map((row) => {
+    const rank = Math.max(row.timestamp, latest.get(row.partition) ?? row.timestamp);
+    latest.set(row.partition, rank);
+    return { row, rank };
+  });
+  return ranked.sort((a, b) => a.rank - b.rank).map(({ row }) => row);
+}

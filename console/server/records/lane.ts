@@ -1,0 +1,124 @@
+// core: one partition of a search: the offsets that are left, and the records that are loaded but not yet
+// examined. A lane is finished by its position, never by counting, since compaction and transaction markers
+// leave gaps.
+//
+// Brokers only read forwards. So a backward lane loads a window that ends at its position, and hands out
+// nothing until it has the whole window. The window doubles each time, up to about one fetch.
+import type { LogAsk } from "../../../client/operations/records/topic-log.ts";
+import type { ReadRecord } from "../../../proto/batch/read.ts";
+
+/** What is left to read: a partition, the first offset, and the offset after the last. */
+export type Span = [partition: number, low: number, high: number];
+
+const fetchBytesMin = 16 * 1024;
+const fetchBytesMax = 2 * 1024 * 1024;
+
+export class Lane {
+  readonly partition: number;
+  readonly #isBackward: boolean;
+  low: number;
+  high: number;
+  /** True if `next` has been examined and matches. */
+  hasMatch = false;
+  /** The timestamp at which the lane stands. Null before its first record. */
+  time: number | null = null;
+  /** Why the last fetch failed. */
+  failure: Error | null = null;
+  /** Consecutive responses that had room for records and contained none. */
+  emptyAnswers = 0;
+  /** The next record is the last. */
+  #loaded: ReadRecord[] = [];
+  /** The position once all loaded records have been passed. */
+  #loadedTo = 0;
+  #windowOffsets: number;
+  #window: { from: number; next: number; records: ReadRecord[] } | null = null;
+  #fetchBytes = fetchBytesMin;
+
+  constructor([partition, low, high]: Span, isBackward: boolean, firstWindow: number) {
+    this.partition = partition;
+    this.low = low;
+    this.high = high;
+    this.#isBackward = isBackward;
+    this.#windowOffsets = firstWindow;
+  }
+
+  get isFinished(): boolean {
+    return this.low >= this.high;
+  }
+
+  get next(): ReadRecord | undefined {
+    return this.#loaded[this.#loaded.length - 1];
+  }
+
+  /** Moves the position past `next`. */
+  pass(): void {
+    const { offset, timestamp } = this.#loaded.pop()!;
+    this.hasMatch = false;
+    this.time = timestamp;
+    this.#moveTo(this.#loaded.length === 0 ? this.#loadedTo : this.#isBackward ? offset : offset + 1);
+  }
+
+  get ask(): LogAsk {
+    const back = this.#window?.next ?? Math.max(this.low, this.high - this.#windowOffsets);
+    return { partition: this.partition, offset: this.#isBackward ? back : this.low, bytes: this.#fetchBytes };
+  }
+
+  askForMore(): void {
+    this.#fetchBytes = Math.min(fetchBytesMax, this.#fetchBytes * 4);
+  }
+
+  /**
+   * Takes the answer to `ask`: all visible records before `reached`, which took `storedBytes` in the log. The
+   * first batch can begin before the offset that was asked for.
+   */
+  load(records: ReadRecord[], reached: number, storedBytes: number): void {
+    if (!this.#isBackward) {
+      this.askForMore();
+      this.#setLoaded(records.reverse(), reached);
+      return;
+    }
+    const { offset } = this.ask;
+    const first = Math.min(offset, records[0]?.offset ?? offset);
+    const before = this.#window;
+    const from = before?.from ?? first;
+    const all = before?.records.concat(records.filter((record) => record.offset >= offset)) ?? records;
+    const covered = Math.max(1, reached - first);
+    const bytesPerOffset = storedBytes / covered;
+    this.#window = null;
+    if (reached >= this.high) {
+      const fitting = Math.floor((0.8 * fetchBytesMax) / bytesPerOffset);
+      this.#windowOffsets = Math.max(1, Math.min(2 * (this.high - from), fitting));
+      this.#setLoaded(all, from);
+    } else if (this.high - reached > 2 * (reached - offset) && this.#isTooWide(reached, bytesPerOffset)) {
+      // The records are larger than expected. A smaller window keeps memory bounded.
+      const fitting = Math.floor(fetchBytesMax / bytesPerOffset);
+      this.#windowOffsets = Math.max(1, Math.min(fitting, Math.floor((this.high - reached) / 2)));
+    } else this.#window = { from, next: reached, records: all };
+    const wanted = this.#window === null ? this.#windowOffsets : this.high - reached;
+    this.#fetchBytes = Math.min(fetchBytesMax, Math.ceil(1.1 * wanted * bytesPerOffset) + fetchBytesMin);
+  }
+
+  /** The log now begins at `start`. Returns how many offsets of the lane are lost. */
+  cutAt(start: number): number {
+    const lost = Math.min(start, this.high) - this.low;
+    this.low += lost;
+    this.#window = null;
+    return lost;
+  }
+
+  /** Whether the rest of the window needs more than one further fetch. */
+  #isTooWide(reached: number, bytesPerOffset: number): boolean {
+    return this.#fetchBytes > fetchBytesMin || (this.high - reached) * bytesPerOffset > fetchBytesMax;
+  }
+
+  #setLoaded(records: ReadRecord[], to: number): void {
+    this.#loaded = records;
+    this.#loadedTo = to;
+    if (records.length === 0) this.#moveTo(to);
+  }
+
+  #moveTo(position: number): void {
+    if (this.#isBackward) this.high = position;
+    else this.low = position;
+  }
+}

@@ -1,0 +1,68 @@
+// adapter: records as the pages get them. Bytes travel as base64, so nothing is decoded on the way.
+import type { ReadRecord } from "../../../proto/batch/read.ts";
+import { asBuffer } from "./filter.ts";
+
+export interface Part {
+  /** Of the whole key or value, even if `base64` has only its start. */
+  readonly size: number;
+  readonly base64: string;
+}
+
+export interface Row {
+  readonly partition: number;
+  readonly offset: number;
+  readonly timestamp: number;
+  readonly key: Part | null;
+  readonly value: Part | null;
+}
+
+/** Where a dead letter was first read. Anyone who can write to the topic can set these headers. */
+export interface Origin {
+  readonly topic: string;
+  readonly partition: number | null;
+}
+
+export interface WholeRecord extends Row {
+  readonly headers: readonly { readonly key: string; readonly value: Part | null }[];
+  readonly origin: Origin | null;
+}
+
+const previewBytes = 2_048;
+
+function partOf(bytes: Uint8Array | null, bytesMax?: number): Part | null {
+  return bytes && { size: bytes.length, base64: asBuffer(bytes).toString("base64", 0, bytesMax) };
+}
+
+export function rowOf(partition: number, { offset, timestamp, key, value }: ReadRecord): Row {
+  return { partition, offset, timestamp, key: partOf(key, previewBytes), value: partOf(value, previewBytes) };
+}
+
+export function wholeOf(partition: number, record: ReadRecord): WholeRecord {
+  const { offset, timestamp, key, value } = record;
+  const headers = record.headers.map((header) => ({ key: header.key, value: partOf(header.value) }));
+  const origin = originOf(record);
+  return { partition, offset, timestamp, key: partOf(key), value: partOf(value), headers, origin };
+}
+
+const originHeader = /^(ottla-error-|__connect\.errors\.|__streams\.errors\.)topic$/;
+
+/** A record that failed more than once can have several origins. The last is the latest. */
+function originOf({ headers }: ReadRecord): Origin | null {
+  // Connect writes this stub in place of a record that is too large or gone.
+  if (headers.some(({ key }) => key === "__ottla.omitted")) return null;
+  const prefix = headers.findLast(({ key }) => originHeader.test(key))?.key.slice(0, -"topic".length);
+  if (prefix === undefined) return null;
+  const textOf = (name: string): string =>
+    Buffer.from(headers.findLast(({ key }) => key === prefix + name)?.value ?? []).toString();
+  const topic = textOf("topic");
+  const partition = textOf("partition");
+  if (!/^[\w.-]{1,249}$/.test(topic)) return null;
+  return { topic, partition: /^\d{1,9}$/.test(partition) ? Number(partition) : null };
+}
+
+/** About what the record takes in an uncompressed batch. */
+export function sizeOf({ key, value, headers }: ReadRecord): number {
+  let size = 8 + (key?.length ?? 0) + (value?.length ?? 0);
+  for (const header of headers) size += 2 + header.key.length + (header.value?.length ?? 0);
+  return size;
+}

@@ -1,0 +1,259 @@
+// adapter: one request of a search. It loads records into a lane per partition, examines them up to each
+// lane's next match, and sends the matches merged by timestamp, until it reaches a limit.
+import { pause } from "../../../base/real/pause.ts";
+import type { LogAnswer, TopicLog } from "../../../client/operations/records/topic-log.ts";
+import type { ReadRecord } from "../../../proto/batch/read.ts";
+import type { Filter } from "./filter.ts";
+import { Lane, type Span } from "./lane.ts";
+import { type Offline, type Send, Turns } from "./reading.ts";
+import { type Row, rowOf, sizeOf } from "./rows.ts";
+import type { Cursor, Range } from "./search-range.ts";
+
+export interface Limits {
+  readonly matches: number;
+  readonly bytes: number;
+  readonly ms: number;
+}
+
+/** Each line stands for itself: after any of them, the search can continue from `cursor`. */
+export interface SearchLine extends Omit<Range, "spans"> {
+  /** The matches since the last line. */
+  readonly rows: readonly Row[];
+  /** Records that this request has examined, and the unpacked bytes that it has loaded. */
+  readonly scanned: number;
+  readonly bytes: number;
+  /** Offsets that are still to be read. Not every offset has a record. */
+  readonly left: number;
+  /** Offsets that were deleted before this request could read them. */
+  readonly deleted: number;
+  /** Partitions that are in the cursor and cannot be read at present. */
+  readonly offline: readonly Offline[];
+  readonly cursor: Cursor;
+  /** Why the request has ended. Null except in the last line. */
+  readonly reason: keyof Limits | "end" | "offline" | null;
+}
+
+export interface SearchPlan {
+  readonly log: TopicLog;
+  readonly filter: Filter;
+  readonly cursor: Cursor;
+  readonly range: Omit<Range, "spans">;
+  readonly limits: Limits;
+  readonly send: Send<SearchLine>;
+  readonly signal: AbortSignal;
+}
+
+const progressMs = 200;
+/** How long partitions that fail are retried, once nothing else is left. */
+const offlineMs = 2_500;
+const lanesPerFetch = 200;
+/** A highly compressed response is unpacked only this far. */
+const unpackedBytesPerLane = 16 * 1024 * 1024;
+/** As for a consumer: one empty response does not prove a gap, since tiered storage may just be slow. */
+const emptyAnswersAtGap = 3;
+
+export class Search {
+  readonly #plan: SearchPlan;
+  readonly #lanes: Lane[];
+  readonly #turns: Turns;
+  readonly #leftAtStart: number;
+  readonly #timeIsUp = new AbortController();
+  #rows: Row[] = [];
+  #matches = 0;
+  #scanned = 0;
+  #bytes = 0;
+  #deleted = 0;
+  #sentMs = 0;
+  #offlineSinceMs: number | null = null;
+
+  constructor(plan: SearchPlan) {
+    const { spans, isBackward } = plan.cursor;
+    const firstWindow = Math.ceil(plan.limits.matches / Math.max(1, spans.length)) + 1;
+    this.#plan = plan;
+    this.#lanes = spans.map((span) => new Lane(span, isBackward, firstWindow));
+    this.#turns = new Turns(plan.signal);
+    this.#leftAtStart = this.#left();
+  }
+
+  async run(): Promise<void> {
+    const timer = setTimeout(() => this.#timeIsUp.abort(), this.#plan.limits.ms);
+    try {
+      await this.#report(null);
+      await this.#report(await this.#search());
+    } finally {
+      clearTimeout(timer);
+    }
+  }
+
+  async #search(): Promise<SearchLine["reason"]> {
+    for (;;) {
+      await this.#merge(false);
+      const reason = this.#reasonToEnd();
+      if (reason !== null) {
+        await this.#merge(true);
+        return this.#left() === 0 ? "end" : this.#matches === this.#plan.limits.matches ? "matches" : reason;
+      }
+      await this.#breathe();
+      await this.#load();
+    }
+  }
+
+  #reasonToEnd(): SearchLine["reason"] {
+    if (this.#left() === 0) return "end";
+    if (this.#matches === this.#plan.limits.matches) return "matches";
+    if (this.#isLate()) return "ms";
+    if (this.#isFull()) return "bytes";
+    const sinceMs = this.#offlineSinceMs;
+    return sinceMs !== null && performance.now() - sinceMs > offlineMs ? "offline" : null;
+  }
+
+  /** The limits apply only once the cursor has moved. Otherwise a search could never pass a large record. */
+  #hasMoved(): boolean {
+    return this.#scanned > 0 || this.#left() < this.#leftAtStart;
+  }
+
+  #isLate(): boolean {
+    return this.#timeIsUp.signal.aborted && this.#hasMoved();
+  }
+
+  #isFull(): boolean {
+    if (this.#bytes < this.#plan.limits.bytes) return false;
+    return this.#hasMoved() || this.#lanes.some((lane) => lane.next !== undefined);
+  }
+
+  #left(): number {
+    return this.#lanes.reduce((sum, { low, high }) => sum + high - low, 0);
+  }
+
+  /** Takes matches in order, until a lane that has to load first could have the next one. */
+  async #merge(isLast: boolean): Promise<void> {
+    for (const lane of this.#lanes) if (lane.next !== undefined) await this.#examine(lane);
+    while (this.#matches < this.#plan.limits.matches) {
+      let first: Lane | null = null;
+      for (const lane of this.#lanes) {
+        const isWaitedFor = !isLast && !lane.isFinished && lane.failure === null;
+        if ((lane.hasMatch || isWaitedFor) && (first === null || this.#rank(lane) < this.#rank(first)))
+          first = lane;
+      }
+      if (first === null || !first.hasMatch) return;
+      this.#rows.push(rowOf(first.partition, first.next!));
+      this.#matches++;
+      this.#scanned++;
+      first.pass();
+      if (this.#matches < this.#plan.limits.matches) await this.#examine(first);
+    }
+  }
+
+  #rank(lane: Lane): number {
+    const time = lane.hasMatch ? lane.next!.timestamp : lane.time;
+    if (time === null) return Number.NEGATIVE_INFINITY;
+    return this.#plan.cursor.isBackward ? -time : time;
+  }
+
+  /** Passes the lane's loaded records up to its next match. */
+  async #examine(lane: Lane): Promise<void> {
+    const { filter } = this.#plan;
+    if (this.#isLate()) return;
+    for (let record = lane.next; record !== undefined && !lane.hasMatch; record = lane.next) {
+      const verdict = filter(record);
+      const isMatch = typeof verdict === "boolean" ? verdict : await this.#inTime(verdict);
+      if (isMatch === null) return;
+      if (isMatch) lane.hasMatch = true;
+      else {
+        lane.pass();
+        this.#scanned++;
+      }
+      if (!this.#turns.isOver) continue;
+      await this.#breathe();
+      if (this.#isLate()) return;
+    }
+  }
+
+  /** Null if the request's time ends first. The next request then begins with that record. */
+  #inTime(verdict: Promise<boolean>): Promise<boolean | null> {
+    if (!this.#hasMoved()) return verdict;
+    const { signal } = this.#timeIsUp;
+    return new Promise((resolve, reject) => {
+      const giveUp = (): void => resolve(null);
+      signal.addEventListener("abort", giveUp);
+      verdict.then(resolve, reject).finally(() => signal.removeEventListener("abort", giveUp));
+      if (signal.aborted) giveUp();
+    });
+  }
+
+  async #load(): Promise<void> {
+    const { log, signal } = this.#plan;
+    const needy = this.#lanes.filter((lane) => !lane.isFinished && lane.next === undefined);
+    let lanes = needy.filter(({ failure }) => failure === null);
+    if (lanes.length > 0) this.#offlineSinceMs = null;
+    else {
+      // A silent broker delays every fetch that includes it, so failed lanes wait until the others are done.
+      this.#offlineSinceMs ??= performance.now();
+      await pause(100, signal);
+      await log.refresh();
+      lanes = needy;
+    }
+    lanes = lanes.sort((a, b) => this.#rank(a) - this.#rank(b) || 0).slice(0, lanesPerFetch);
+    const answers = await log.fetch(lanes.map(({ ask }) => ask));
+    for (const lane of lanes) if (!this.#isFull()) await this.#accept(lane, answers.get(lane.partition)!);
+  }
+
+  async #accept(lane: Lane, answer: LogAnswer): Promise<void> {
+    lane.failure = answer.kind === "failed" ? answer.error : null;
+    if (lane.failure === null && answer.kind !== "empty") this.#offlineSinceMs = null;
+    if (answer.kind === "deleted") this.#deleted += lane.cutAt(answer.start);
+    else if (answer.kind === "crowded") lane.askForMore();
+    else if (answer.kind === "empty") {
+      if (answer.end < lane.high) lane.failure = new Error(`it can only be read up to offset ${answer.end}`);
+      else if (++lane.emptyAnswers >= emptyAnswersAtGap) lane.load([], lane.high, 0);
+    } else if (answer.kind === "batches") {
+      const { batches } = answer;
+      const { offset } = lane.ask;
+      const storedBytes = batches.bytes;
+      const bytesMax = this.#bytes + unpackedBytesPerLane;
+      const records: ReadRecord[] = [];
+      let reached = offset;
+      while (reached < lane.high && batches.bytes > 0) {
+        const batch = batches.take(lane.low, lane.high)!;
+        if (batch.nextOffset <= offset) continue;
+        reached = Math.min(batch.nextOffset, lane.high);
+        for (const record of batch.records) {
+          records.push(record);
+          this.#bytes += sizeOf(record);
+        }
+        const isFull = !this.#plan.cursor.isBackward && this.#bytes >= this.#plan.limits.bytes;
+        if (isFull || this.#bytes >= bytesMax) break;
+        if (this.#turns.isOver) await this.#breathe();
+      }
+      lane.emptyAnswers = 0;
+      lane.load(records, reached, storedBytes - batches.bytes);
+    }
+  }
+
+  async #breathe(): Promise<void> {
+    if (performance.now() - this.#sentMs > progressMs) await this.#report(null);
+    await this.#turns.giveWay();
+  }
+
+  async #report(reason: SearchLine["reason"]): Promise<void> {
+    const { cursor, range, send } = this.#plan;
+    const open = this.#lanes.filter((lane) => !lane.isFinished);
+    const rows = this.#rows;
+    this.#rows = [];
+    await send({
+      rows,
+      scanned: this.#scanned,
+      bytes: this.#bytes,
+      left: this.#left(),
+      deleted: this.#deleted,
+      leftOut: range.leftOut,
+      held: range.held,
+      offline: open.flatMap(({ partition, failure }) =>
+        failure ? [{ partition, reason: failure.message }] : [],
+      ),
+      cursor: { ...cursor, spans: open.map(({ partition, low, high }): Span => [partition, low, high]) },
+      reason,
+    });
+    this.#sentMs = performance.now();
+  }
+}
