@@ -6,7 +6,7 @@ import { usePolled } from "../api/polling.ts";
 import { DialogButton } from "../ui/action.tsx";
 import { Figure, Figures, Notice, Page, Tabs, useTab } from "../ui/layout.tsx";
 import { Text } from "../ui/text.tsx";
-import { Acls, useAcls } from "./acls.tsx";
+import { Acls, useAcls, useAuthorizer } from "./acls.tsx";
 import { GrantDialog } from "./grant-dialog.tsx";
 import { QuotaDialog, Quotas } from "./quotas.tsx";
 import { PasswordDialog, Users } from "./users.tsx";
@@ -22,9 +22,8 @@ const parts = {
 export function AccessPage(): ReactNode {
   const tab = useTab(tabs);
   const { Body, Dialog, label } = parts[tab];
-  const rarely = { everyMs: 10_000 };
-  const login = usePolled(["login"], () => api.access.login.$get(), rarely).data?.data;
-  const settings = usePolled(["authorizer"], () => api.access.authorizer.$get(), rarely).data?.data;
+  const login = usePolled(["login"], () => api.access.login.$get(), { everyMs: 10_000 }).data?.data;
+  const settings = useAuthorizer();
   const acls = useAcls().data?.data;
   const isOpen = acls === null;
   // A login that may not read the brokers' settings cannot tell audit mode from enforcement.
@@ -54,7 +53,7 @@ export function AccessPage(): ReactNode {
           {login?.protocol ?? "–"}
         </Figure>
         <Figure label="Authorizer" tone={isAudit ? "warning" : undefined}>
-          {isOpen ? "Off" : isAudit ? "Audit mode" : acls ? "On" : "–"}
+          {isOpen ? "Off" : isAudit ? "Audit mode" : acls || settings?.isOn ? "On" : "–"}
         </Figure>
       </Figures>
       {isOpen && (

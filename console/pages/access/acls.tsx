@@ -21,6 +21,12 @@ export function useAcls(): Polled<Reading<AclRow[] | null>> {
   return usePolled(["acls"], () => api.access.acls.$get(), { everyMs: 5_000 });
 }
 
+export function useAuthorizer():
+  | { isOn: boolean; isEnforced: boolean; superUsers: readonly string[] | null }
+  | undefined {
+  return usePolled(["authorizer"], () => api.access.authorizer.$get(), { everyMs: 10_000 }).data?.data;
+}
+
 function textColumn(title: string, textOf: (row: AclRow) => string): Column<AclRow> {
   return { title, cell: (row) => <Text>{textOf(row)}</Text>, sortBy: textOf };
 }

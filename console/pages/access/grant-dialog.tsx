@@ -62,7 +62,7 @@ export function GrantDialog({ close, to = "" }: { close: () => void; to?: string
       {needs && (
         <Field
           label={subjects.get(needs) ?? "Name"}
-          hint={`May be followed by ${options!.replaceAll("][", " ").slice(1, -1)}`}
+          hint={`Options follow after commas: ${options!.replaceAll("][,", ", ").slice(2, -1)}`}
         >
           <Input value={subject} onChange={setSubject} />
         </Field>

@@ -11,7 +11,7 @@ import { Loaded } from "../ui/loaded.tsx";
 import { type Column, Table } from "../ui/table.tsx";
 import { Text } from "../ui/text.tsx";
 import { href, useParameter } from "../ui/view.ts";
-import { useAcls } from "./acls.tsx";
+import { useAcls, useAuthorizer } from "./acls.tsx";
 import { ChangeDialog, LockOut } from "./change-dialog.tsx";
 import { GrantDialog } from "./grant-dialog.tsx";
 
@@ -24,6 +24,7 @@ interface User {
 export function Users(): ReactNode {
   const users = usePolled(["users"], () => api.access.users.$get(), { everyMs: 5_000 });
   const acls = useAcls().data?.data;
+  const superUsers = useAuthorizer()?.superUsers;
   const byPrincipal = Map.groupBy(acls ?? [], ({ acl }) => acl.principal);
   const [filter, setFilter] = useParameter("filter");
   const [dialog, setDialog] = useState<ReactNode>(null);
@@ -34,7 +35,9 @@ export function Users(): ReactNode {
     </Button>
   );
   const aclsOf = ({ name }: User): ReactNode =>
-    acls ? (
+    acls && superUsers?.includes(`User:${name}`) ? (
+      "Super user"
+    ) : acls ? (
       <a href={href("access", { tab: "acls", filter: `User:${name}` })}>
         {counted(byPrincipal.get(`User:${name}`)?.length ?? 0, "ACL")}
       </a>
@@ -56,7 +59,7 @@ export function Users(): ReactNode {
       isMinor: true,
       cell: (user) => user.credentials.map((one) => one.mechanism).join(", "),
     },
-    { title: "Rights", width: 90, isNumber: true, cell: aclsOf },
+    { title: "Rights", width: 104, isNumber: true, cell: aclsOf },
     {
       title: "Actions",
       isActions: true,

@@ -34,6 +34,10 @@ export function TransactionsPage(): ReactNode {
   const found = blockers.data?.data;
   const matches = (one: OpenRow): boolean =>
     one.transactionalId.includes(filter) || one.partitions.some(({ topic }) => topic.includes(filter));
+  // If the cluster is down, one notice is enough.
+  const waiting = (all !== undefined || found !== undefined) && (
+    <Loaded from={blockers}>{(data) => <Waiting data={data} open={all} choose={setChosen} />}</Loaded>
+  );
   return (
     <Page title="Transactions">
       <Figures>
@@ -51,6 +55,7 @@ export function TransactionsPage(): ReactNode {
           No coordinator will end a hanging transaction, so consumers wait until you abort it below.
         </Notice>
       )}
+      {!!found?.hanging && waiting}
       <Loaded from={open}>
         {(rows) => (
           <Card
@@ -73,9 +78,7 @@ export function TransactionsPage(): ReactNode {
           </Card>
         )}
       </Loaded>
-      {(all !== undefined || found !== undefined) && (
-        <Loaded from={blockers}>{(data) => <Waiting data={data} open={all} choose={setChosen} />}</Loaded>
-      )}
+      {!found?.hanging && waiting}
       {chosen !== null && "transactionalId" in chosen && <Abort row={chosen} close={() => setChosen(null)} />}
       {chosen !== null && "topic" in chosen && <AbortHanging row={chosen} close={() => setChosen(null)} />}
     </Page>
