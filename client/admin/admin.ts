@@ -369,9 +369,16 @@ export class AdminClient implements AsyncDisposable {
     return describeGroups(this.#calls, ids);
   }
 
-  /** Returns the `userData` that each member of a classic group sent to its leader, by member id. */
-  assignorData(groupId: string): Promise<Map<string, Uint8Array>> {
-    return assignorData(this.#calls, groupId);
+  /**
+   * Returns the `userData` that each member of a classic group sent to its leader, by member id.
+   *
+   * @param options `of: "assignment"`: return what the leader sent to each member instead.
+   */
+  assignorData(
+    groupId: string,
+    options: { readonly of?: "subscription" | "assignment" } = {},
+  ): Promise<Map<string, Uint8Array>> {
+    return assignorData(this.#calls, groupId, options.of);
   }
 
   /**

@@ -197,7 +197,11 @@ export async function tryDescribeGroups(
 }
 
 /** By member id. Empty for groups of the consumer protocol, and if the group does not exist. */
-export async function assignorData(calls: AdminCalls, groupId: string): Promise<Map<string, Uint8Array>> {
+export async function assignorData(
+  calls: AdminCalls,
+  groupId: string,
+  of: "subscription" | "assignment" = "subscription",
+): Promise<Map<string, Uint8Array>> {
   const query = { kind: "group", what: `look up the members of ${groupId}`, ids: [groupId] } as const;
   const found = await askCoordinators(calls, query, async ({ ids, send }) => {
     const response = await send(apis.DescribeGroups, { groups: ids });
@@ -205,8 +209,10 @@ export async function assignorData(calls: AdminCalls, groupId: string): Promise<
       response.groups.map((group) => {
         const isOfConsumers = group.protocolType === consumerProtocolType;
         const data = new Map<string, Uint8Array>();
-        for (const { memberId, memberMetadata } of isOfConsumers ? group.members : []) {
-          const { userData = null } = decodeSubscription(memberMetadata) ?? {};
+        for (const { memberId, memberMetadata, memberAssignment } of isOfConsumers ? group.members : []) {
+          const decoded =
+            of === "assignment" ? decodeAssignment(memberAssignment) : decodeSubscription(memberMetadata);
+          const userData = decoded?.userData ?? null;
           if (userData !== null) data.set(memberId, userData);
         }
         return [group.groupId, data];

@@ -67,29 +67,46 @@ export async function describeApplication(
   };
 }
 
+export interface TaskPartitions {
+  readonly task: string;
+  readonly topics: readonly string[];
+  readonly partitions: readonly PartitionLag[];
+}
+
+/** `subTopologies` has the input topics of each. */
+export function partitionsByTask(
+  subTopologies: readonly (readonly string[])[],
+  partitions: readonly PartitionLag[],
+): TaskPartitions[] {
+  const byTopic = Map.groupBy(partitions, ({ topic }) => topic);
+  return subTopologies.flatMap((topics, subTopology) => {
+    const own = topics.flatMap((topic) => byTopic.get(topic) ?? []);
+    return [...Map.groupBy(own, ({ partition }) => partition)]
+      .sort(([a], [b]) => a - b)
+      .map(([number, all]) => ({ task: `${subTopology}_${number}`, topics, partitions: all }));
+  });
+}
+
 function tasksOf(
   info: MemberInfo | null,
   partitions: readonly PartitionLag[],
 ): (Omit<TaskSummary, "instance"> & { readonly memberId: string | null })[] {
-  const topics = [...new Set(partitions.map(({ topic }) => topic))];
-  const subTopologies = info?.parts ?? topics.map((topic) => [topic]);
-  return subTopologies.flatMap((names, subTopology) => {
-    const own = partitions.filter(({ topic }) => names.includes(topic));
-    const numbers = [...new Set(own.map(({ partition }) => partition))].sort((a, b) => a - b);
-    return numbers.map((number) => {
-      const all = own.filter(({ partition }) => partition === number);
-      const sum = (of: (one: PartitionLag) => number): number =>
-        all.reduce((total, one) => total + Math.max(0, of(one)), 0);
-      return {
-        task: `${subTopology}_${number}`,
-        topics: names,
-        memberId: all.find(({ member }) => member !== null)?.member?.memberId ?? null,
-        committed: sum(({ committed }) => committed),
-        // Without a committed offset, the whole partition counts as lag.
-        lag: sum(({ committed, lag, logEndOffset, logStartOffset }) =>
-          committed < 0 ? logEndOffset - logStartOffset : lag,
-        ),
-      };
-    });
+  const names = [...new Set(partitions.map(({ topic }) => topic))];
+  const subTopologies = info?.parts ?? names.map((topic) => [topic]);
+  return partitionsByTask(subTopologies, partitions).map(({ task, topics, partitions: all }) => {
+    const sum = (of: (one: PartitionLag) => number): number =>
+      all.reduce((total, one) => total + Math.max(0, of(one)), 0);
+    return {
+      task,
+      topics,
+      memberId: all.find(({ member }) => member !== null)?.member?.memberId ?? null,
+      committed: sum(({ committed }) => committed),
+      lag: sum(backlogOf),
+    };
   });
+}
+
+/** Without a committed offset, the whole partition counts as lag. Returns -1 if it has no leader. */
+export function backlogOf({ committed, lag, logEndOffset, logStartOffset }: PartitionLag): number {
+  return committed < 0 && logEndOffset >= 0 ? logEndOffset - logStartOffset : lag;
 }

@@ -22,6 +22,8 @@ const box = { width: 230, height: 34, gapX: 70, gapY: 18, margin: 20 } as const;
 const charactersMax = 36;
 const colors = { topic: "#dbeafe", operator: "#f3f4f6", line: "#64748b", text: "#0f172a" } as const;
 
+export type BoxSizes = Readonly<Record<keyof typeof box, number>>;
+
 interface Placed {
   readonly box: Box;
   readonly x: number;
@@ -29,7 +31,7 @@ interface Placed {
 }
 
 export function svgOf({ boxes, arrows }: Drawing): string {
-  const placed = place({ boxes, arrows });
+  const placed = place({ boxes, arrows }, box);
   const right = Math.max(0, ...[...placed.values()].map(({ x }) => x + box.width));
   const bottom = Math.max(0, ...[...placed.values()].map(({ y }) => y + box.height));
   const width = right + box.margin;
@@ -44,7 +46,7 @@ export function svgOf({ boxes, arrows }: Drawing): string {
 }
 
 /** Places each box to the right of all its inputs. */
-function place({ boxes, arrows }: Drawing): Map<string, Placed> {
+export function place({ boxes, arrows }: Drawing, box: BoxSizes): Map<string, Placed> {
   const columns = new Map(boxes.map(({ id }) => [id, 0]));
   for (const _ of boxes) {
     for (const { from, to } of arrows) columns.set(to, Math.max(columns.get(to)!, columns.get(from)! + 1));

@@ -78,7 +78,7 @@ function actionOf({ kind, label, source, sink }: Operator): string {
 }
 
 /** These operators only forward records, so they get no box. */
-const passThroughKinds = new Set(["merge", "toStream", "gate", "source"]);
+export const passThroughKinds: ReadonlySet<string> = new Set(["merge", "toStream", "gate", "source"]);
 
 function drawOperators({ graph }: StreamsDefinition, factsOf: FactsOf): Drawing {
   const boxes: Box[] = [];

@@ -166,6 +166,7 @@ export class ActiveTasks {
       },
     );
     drops.track(task.dropped);
+    slot.startedMs = env.clock.wallMs();
     return task;
   }
 

@@ -5,6 +5,7 @@
 //     h  the same, if `s` would be too large: by a hash of the name, and relative to the task's own time
 //     c  the ends of the task's changelogs, so that a restore does not depend on the end that a broker
 //        reports. In Apache Kafka, a leader that does not know it has been replaced reports an old one.
+//     d  a note for observers, which task-note.ts adds
 import { StreamsError } from "../errors.ts";
 
 /**
@@ -23,7 +24,7 @@ export interface CommittedTimes {
   readonly operators: ReadonlyMap<string, number>;
 }
 
-const bytesMax = 4_000;
+export const metadataBytesMax = 4_000;
 const ownTime = "";
 const hashModulus = 2 ** 41 - 21;
 
@@ -62,7 +63,7 @@ export function encodeMetadata(
   const ends = Object.keys(changelogEnds).length === 0 ? {} : { c: changelogEnds };
   const encode = (fields: object): string | null => {
     const text = JSON.stringify({ v: 1, t: time, s: { [ownTime]: own }, ...fields });
-    return Buffer.byteLength(text) <= bytesMax ? text : null;
+    return Buffer.byteLength(text) <= metadataBytesMax ? text : null;
   };
   const plain = encode({ s: Object.fromEntries([[ownTime, own], ...others]), ...ends });
   if (plain !== null) return plain;

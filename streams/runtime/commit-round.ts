@@ -7,6 +7,7 @@ import type { StateDisk } from "../state/state-disk.ts";
 import type { InputQueue } from "../task/input-queue.ts";
 import type { RunningSlot } from "./active-tasks.ts";
 import { type ChangelogEnds, type CommittedTimes, encodeMetadata } from "./commit-metadata.ts";
+import { memberMark, type TaskNote, withNote } from "./task-note.ts";
 import type { StoreCommit, StoreReplica } from "./task-state.ts";
 import type { ChangelogOutput, Writes } from "./writes.ts";
 
@@ -27,6 +28,7 @@ interface TaskOffset extends OffsetCommit {
   readonly topicId?: string | undefined;
   readonly times: CommittedTimes;
   readonly stores: readonly StoreReplica[];
+  readonly note: TaskNote;
 }
 
 /** The records of a partition before this offset are no longer needed. */
@@ -43,6 +45,7 @@ export class CommitRound {
   readonly #stores: readonly StoreCommit[];
   readonly #consumer: ConsumerClient;
   readonly #last: LastCommits;
+  readonly #member: string;
 
   /** Takes what the tasks have changed since the last round. They must have no pending work. */
   constructor(
@@ -53,6 +56,7 @@ export class CommitRound {
   ) {
     this.#consumer = consumer;
     this.#last = last;
+    this.#member = memberMark(consumer.groupMetadata().memberId);
     this.#stores = slots.flatMap(({ state }) => state.stores.flatMap((store) => store.take() ?? []));
     const assigned = topicPartitionKeys(consumer.assignment());
     const changed = new Set(
@@ -68,13 +72,16 @@ export class CommitRound {
   }
 
   /** Adds the task's offsets that have moved. If none has, one is repeated whenever its metadata is new. */
-  #addOffsets({ task, state }: RunningSlot, assigned: ReadonlySet<string>, isNeeded: boolean): void {
+  #addOffsets(slot: RunningSlot, assigned: ReadonlySet<string>, isNeeded: boolean): void {
+    const { task, state } = slot;
     const { queues, times } = task;
     const stores = state.stores.filter(({ spec }) => spec.changelog === "own");
+    const drops = task.dropped.all.map(({ step, reason, count }) => [step, reason, count] as const);
+    const note = { task: slot.name, member: this.#member, sinceMs: slot.startedMs, drops };
     const count = this.offsets.length;
     const add = (queue: InputQueue, commit: OffsetCommit | undefined): void => {
       if (commit !== undefined)
-        this.offsets.push({ ...commit, times: { time: queue.time, operators: times }, stores });
+        this.offsets.push({ ...commit, times: { time: queue.time, operators: times }, stores, note });
     };
     for (const queue of queues) add(queue, this.#movedOffset(queue, assigned, times));
     for (const queue of queues) {
@@ -109,11 +116,11 @@ export class CommitRound {
   async commit(writes: Writes, onEndsOmitted: () => void): Promise<void> {
     await writes.commit(this.#stores.flatMap(changelogOutputOf), () => {
       const written = new Map(this.#stores.map(({ entries, nextOffset }) => [entries, nextOffset]));
-      return this.offsets.map(({ times, stores, ...offset }) => {
+      return this.offsets.map(({ times, stores, note, ...offset }) => {
         const ends: ChangelogEnds = Object.fromEntries(
           stores.map((store) => [store.changelogId, Math.max(store.offset, written.get(store) ?? -1)]),
         );
-        return { ...offset, metadata: encodeMetadata(times, ends, onEndsOmitted) };
+        return { ...offset, metadata: withNote(encodeMetadata(times, ends, onEndsOmitted), note) };
       });
     });
   }

@@ -5,6 +5,7 @@ import { ConsumerClient } from "../../client/shells.ts";
 import type { StreamsDefinition } from "../dsl/definition.ts";
 import { describeOperators } from "../plan/picture.ts";
 import type { Plan } from "../plan/plan.ts";
+import { publishedSteps } from "../plan/published-steps.ts";
 import { type MemberOrders, viewOf } from "./member-data.ts";
 import type { StreamsSettings } from "./run-options.ts";
 import type { StateFolder } from "./state-folder.ts";
@@ -36,6 +37,7 @@ export function createMember(deps: MemberDeps): ConsumerClient {
   const { env, connection, isolation, app, plan, folder, settings, onChange } = deps;
   const { copies, sessionTimeoutMs, offsetReset, queryAddress } = settings;
   const { hash, text } = describeOperators(app);
+  const steps = publishedSteps(app);
   const inputs = new Map(plan.subTopologies.flatMap(({ topics }) => [...topics]));
   const view = {
     topology: hash,
@@ -51,6 +53,7 @@ export function createMember(deps: MemberDeps): ConsumerClient {
       endpoint: queryAddress,
       tasks: folder.storedTasks(plan),
       picture: text,
+      steps,
     }),
     onJoin: () => {
       joinedEmpty = consumer.assignment().length === 0;

@@ -1,6 +1,7 @@
 // core: what the members of an application's group exchange during a rebalance. It is JSON, so that later
 // releases can add fields. Existing fields must keep their names and meanings.
 import { hashOf } from "../plan/picture.ts";
+import type { PublishedSteps } from "../plan/published-steps.ts";
 
 /** What a member sends to the leader. */
 export interface MemberInfo {
@@ -15,6 +16,8 @@ export interface MemberInfo {
   readonly tasks: Readonly<Record<string, number>>;
   /** The topology as text, for `ottla streams describe`. */
   readonly picture?: string;
+  /** The topology as data, for the console; null if it is too large. Check it with `readSteps`. */
+  readonly steps?: PublishedSteps | null;
   /** The input topics of each sub-topology. A task has one partition of each. */
   readonly parts?: readonly (readonly string[])[];
   /** The partition counts of these topics, as far as the member has noticed them. */

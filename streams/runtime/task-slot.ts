@@ -20,6 +20,8 @@ export class TaskSlot {
   readonly state: TaskState;
   /** Null while the stores are being restored. */
   task: Task | null = null;
+  /** The wall-clock time at which `task` was created. */
+  startedMs = 0;
   /** True once the task has been revoked, lost or replaced by a restart. */
   isClosed = false;
 

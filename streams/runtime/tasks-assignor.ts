@@ -41,7 +41,7 @@ interface Candidate {
 }
 
 /** Every release uses this name, so that a rolling upgrade stays in one group. */
-const name = "ottla-streams";
+export const assignorName = "ottla-streams";
 
 export function tasksAssignor(plan: Plan, ports: AssignorPorts): Assignor {
   let last: Assignment | null = null;
@@ -49,7 +49,7 @@ export function tasksAssignor(plan: Plan, ports: AssignorPorts): Assignor {
   let infos = new Map<string, MemberInfo | null>();
   let handingOver = new Set<string>();
   return {
-    name,
+    name: assignorName,
     rebalance: "cooperative",
     userData: () => {
       ports.onJoin();

@@ -19,7 +19,13 @@ async function deletionsWith(topicIdNow: string): Promise<unknown[]> {
   const describeTopics = vi.fn().mockResolvedValue([{ name: repartition, topicId: topicIdNow }]);
   const plan = { internalTopics: [{ name: repartition, kind: "repartition" }] } as unknown as Plan;
   const cleaner = new TopicCleaner(clock, { describeTopics, deleteRecords }, plan);
-  const position = { topicId: "first", partition: 0, offset: 5, stores: [] };
+  const position = {
+    topicId: "first",
+    partition: 0,
+    offset: 5,
+    stores: [],
+    note: { task: "0_0", member: "", sinceMs: 0, drops: [] },
+  };
   const times = { time: 0, operators: new Map() };
   const offsets = ["source", repartition].map((topic) => ({ topic, ...position, times }));
   cleaner.committed({ offsets, takeExpired: () => [] });

@@ -149,7 +149,7 @@ export async function readRivals(
 }
 
 /** The metadata that Streams commits with an offset; null for an offset of another consumer. */
-function commitMetadataOf({ metadata }: GroupOffset): { readonly c?: object } | null {
+export function commitMetadataOf({ metadata }: GroupOffset): { readonly c?: object } | null {
   try {
     const fields = JSON.parse(metadata) as { t?: unknown; s?: unknown; c?: object };
     return typeof fields.t === "number" && typeof fields.s === "object" ? fields : null;

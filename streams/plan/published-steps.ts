@@ -1,0 +1,87 @@
+// core: the topology as data, which members publish to their group so that the console can draw it. It takes
+// no part in the topology hash or the assignment.
+import type { StreamsDefinition } from "../dsl/definition.ts";
+import type { Operator } from "../topology/operator.ts";
+import { passThroughKinds } from "./picture.ts";
+import { internalName } from "./plan.ts";
+
+/**
+ * `kind` is that of an operator, or one of `topicKinds`. `inputs` are the positions of earlier steps of the
+ * same sub-topology, so there are no cycles: a topic that is written and read appears twice.
+ */
+export type Step = readonly [
+  kind: string,
+  name: string,
+  inputs: readonly number[],
+  stores: readonly string[],
+];
+
+export const topicKinds: readonly string[] = ["source", "pattern", "sink", "late"];
+
+export interface PublishedSteps {
+  readonly subTopologies: readonly (readonly Step[])[];
+  /** The topics of its global tables. */
+  readonly globals: readonly string[];
+}
+
+/** The group's coordinator stores the data of all members in one record, so this must stay small. */
+export const stepsBytesMax = 8_192;
+const nameLengthMax = 300;
+
+/** Null if the topology is too large to publish. */
+export function publishedSteps({ id, graph }: StreamsDefinition): PublishedSteps | null {
+  const steps = {
+    subTopologies: graph.topology.subTopologies().map(({ operators }) => stepsOf(id, operators)),
+    globals: graph.globalTables.map(({ topic }) => topic.name),
+  };
+  return readSteps(steps);
+}
+
+function stepsOf(application: string, operators: readonly Operator[]): Step[] {
+  const steps: Step[] = [];
+  const outputs = new Map<Operator, readonly number[]>();
+  const add = (...step: Step): number => steps.push(step) - 1;
+  const named = (topic: string, isInternal: boolean): string =>
+    isInternal ? internalName(application, topic) : topic;
+  for (const operator of operators) {
+    const { kind, label, source, sink, lateTopic } = operator;
+    const inputs = [...new Set(operator.inputs.flatMap((input) => outputs.get(input) ?? []))];
+    const stores = operator.stores.map(({ name }) => name);
+    let own = inputs;
+    if (source?.pattern) own = [add("pattern", String(source.pattern), [], stores)];
+    else if (source)
+      own = source.topics.map((one) => add("source", named(one, source.isInternal), [], stores));
+    else if (sink?.name) own = [add("sink", named(sink.name, sink.repartition !== null), inputs, stores)];
+    else if (!passThroughKinds.has(kind) || stores.length > 0) own = [add(kind, label, inputs, stores)];
+    outputs.set(operator, own);
+    if (lateTopic !== null) add("late", lateTopic, own, []);
+  }
+  return steps;
+}
+
+const isName = (value: unknown): boolean => typeof value === "string" && value.length <= nameLengthMax;
+
+function isListOf(value: unknown, isItem: (item: unknown, at: number) => boolean): boolean {
+  return Array.isArray(value) && value.every(isItem);
+}
+
+function isStep(value: unknown, at: number): boolean {
+  if (!Array.isArray(value)) return false;
+  const [kind, name, inputs, stores] = value as unknown[];
+  const isEarlier = (input: unknown): boolean => Number.isInteger(input) && +input! >= 0 && +input! < at;
+  return isName(kind) && isName(name) && isListOf(inputs, isEarlier) && isListOf(stores, isName);
+}
+
+/** Checks what a member has published, which may be anything. The size also bounds the nodes and edges. */
+export function readSteps(value: unknown): PublishedSteps | null {
+  const { subTopologies, globals } = Object(value) as PublishedSteps;
+  if (!isListOf(subTopologies, (steps) => isListOf(steps, isStep)) || !isListOf(globals, isName)) return null;
+  const known = {
+    // Later releases may append fields to a step.
+    subTopologies: subTopologies.map((steps) =>
+      steps.map(([kind, name, inputs, stores]): Step => [kind, name, [...new Set(inputs)], stores]),
+    ),
+    globals,
+  };
+  return Buffer.byteLength(JSON.stringify(known)) <= stepsBytesMax ? known : null;
+}
