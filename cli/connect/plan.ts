@@ -1,21 +1,16 @@
 // adapter: `ottla connect plan` compares files with the running connectors, and `apply` makes them match.
 // Both work with Kafka Connect too.
+
 import type { NewConnector } from "../../connect/config/properties.ts";
 import { hidden, type Redact, redactorFor, shownValue } from "../../connect/config/secrets.ts";
 import type { ConfigValue, ValidationAnswer } from "../../connect/config/validation.ts";
 import { type Config, type OptionTable, secret } from "../../connect/options.ts";
+import type { WorkerTarget } from "../../connect/rest/worker-client.ts";
 import { print, printJson, progress } from "../output/print.ts";
 import { visible } from "../output/visible.ts";
 import { ClusterFailure } from "../usage-error.ts";
 import { readConnectorFiles } from "./connector-files.ts";
-import {
-  AccessFailure,
-  askWorker,
-  connectorPath,
-  type UrlOptions,
-  type WorkerTarget,
-  workerOf,
-} from "./worker-client.ts";
+import { AccessFailure, askWorker, connectorPath, type UrlOptions, workerOf } from "./worker-client.ts";
 
 /** Secrets are redacted in all text. */
 interface Change {

@@ -1,16 +1,11 @@
 // adapter: `ottla connect list`, `status` and `logs`.
+
 import { pause } from "../../base/real/pause.ts";
+import type { WorkerTarget } from "../../connect/rest/worker-client.ts";
 import { EndSignals } from "../launch/end-signals.ts";
 import { type Cell, print, printJson, table } from "../output/print.ts";
 import { jsonText, visible } from "../output/visible.ts";
-import {
-  askWorker,
-  connectorPath,
-  type UrlOptions,
-  type WorkerTarget,
-  withPeers,
-  workerOf,
-} from "./worker-client.ts";
+import { askWorker, connectorPath, type UrlOptions, withPeers, workerOf } from "./worker-client.ts";
 
 const followMs = 500;
 

@@ -1,5 +1,12 @@
 // adapter: calls the REST API of an Ottla or Kafka Connect worker.
-import { fetchWith, type HttpAccess } from "../../base/real/http-client.ts";
+
+import {
+  callWorker,
+  pathSegment,
+  refusalOf,
+  type WorkerResponse,
+  type WorkerTarget,
+} from "../../connect/rest/worker-client.ts";
 import {
   accessProblem,
   type HttpFlags,
@@ -15,11 +22,6 @@ const answerMs = 95_000;
 export interface UrlOptions extends HttpFlags {
   url: string;
   json?: boolean;
-}
-
-export interface WorkerTarget {
-  readonly url: string;
-  readonly access: HttpAccess;
 }
 
 /** The worker has refused the caller, so other requests would fail too. */
@@ -45,9 +47,9 @@ export function withPeers(worker: WorkerTarget, ids: readonly string[]): WorkerT
 }
 
 export function connectorPath(name: string): string {
-  // A URL would resolve these to another route.
-  if (/^\.{0,2}$/.test(name)) throw new UsageError(`"${name}" is not the name of a connector`);
-  return `/connectors/${encodeURIComponent(name.toWellFormed())}`;
+  const segment = pathSegment(name);
+  if (segment === null) throw new UsageError(`"${name}" is not the name of a connector`);
+  return `/connectors/${segment}`;
 }
 
 /** Resolves with undefined if the response has no body. Throws ClusterFailure with the worker's message. */
@@ -57,15 +59,12 @@ export async function askWorker<T>(
   path: string,
   body?: unknown,
 ): Promise<T> {
-  const base = new URL(url);
-  let response: Response;
+  let response: WorkerResponse;
   try {
-    response = await fetchWith(access, new URL(base.pathname.replace(/\/+$/, "") + path, base), {
-      method,
-      headers: { "content-type": "application/json" },
-      signal: AbortSignal.timeout(answerMs),
-      ...(body === undefined ? {} : { body: JSON.stringify(body) }),
-    });
+    response = await callWorker(
+      { url, access },
+      { method, path, body, signal: AbortSignal.timeout(answerMs) },
+    );
   } catch (error) {
     const problem = accessProblem(error);
     if (problem !== null) throw new AccessFailure(problem);
@@ -78,14 +77,9 @@ export async function askWorker<T>(
     const text = `no worker is responding at ${url} (${(reason as Error).message})`;
     throw new ClusterFailure(`${text}; ${start}, or specify another with --url`);
   }
-  const text = await response.text();
+  const { text } = response;
   if (response.ok) return (text === "" ? undefined : JSON.parse(text)) as T;
-  let message = text;
-  try {
-    message = (JSON.parse(text) as { message?: string }).message ?? text;
-  } catch {
-    // A proxy or another server responded.
-  }
+  const message = refusalOf(response);
   if (response.status === 401) {
     const reason = access.authorization === null ? "requires a login" : "has refused the password or token";
     throw new AccessFailure(`the worker at ${url} ${reason}; ${loginAdvice}`);

@@ -73,6 +73,7 @@ export const bindsRealEnv = [
   // Only the HTTP server and its logins.
   "services/http/server.ts",
   "connect/rest/server.ts",
+  "connect/rest/worker-client.ts",
   "connect/real/rest-security.ts",
   "streams/runtime/query-server.ts",
   "streams/runtime/query-ports.ts",
