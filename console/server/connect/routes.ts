@@ -1,7 +1,64 @@
-// adapter: the API of the connect pages.
+// adapter: the API of the Connect pages. Each route makes fixed calls to the worker of `--connect`.
 import { Hono } from "hono";
 import type { ConsoleContext } from "../context.ts";
+import { body, flag, list, nullable, object, oneOf, query, text } from "../input.ts";
+import { ProblemError } from "../problem.ts";
+import { Source, Sources } from "../source.ts";
+import { Connectors, type Control, controls, type Draft, type Verdict } from "./connectors.ts";
+import { Worker } from "./worker.ts";
 
-export function connectRoutes(_context: ConsoleContext) {
-  return new Hono();
+const name = text(1_000);
+const draft = { name, isNew: flag, changes: list(object({ name, value: nullable(text()) }), 500) };
+
+export function connectRoutes({ options: { connect }, closing }: ConsoleContext) {
+  const connectors = connect && new Connectors(new Worker(connect, closing));
+  const need = (): Connectors => {
+    if (connectors !== null) return connectors;
+    throw new ProblemError("unsupported", "The console was started without --connect URL.");
+  };
+  const all = new Source(() => need().list());
+  const views = new Sources((one) => need().describe(one));
+  const offsets = new Sources((one) => need().offsets(one));
+  const logs = new Sources((one) => need().logs(one));
+  /** A change that fails may still have been made. */
+  const changing = <T>(one: string, change: Promise<T>): Promise<T> =>
+    change.finally(() => {
+      all.outdate();
+      for (const sources of [views, offsets, logs]) sources.outdate(one);
+    });
+  /** Validation alone makes the worker read files and call URLs. */
+  const submit = (given: Draft, isSaved: boolean): Promise<Verdict> => {
+    if (connect?.mayEdit !== false) return need().submit(given, isSaved);
+    throw new ProblemError(
+      "denied",
+      "To create and edit connectors, start the console with --edit-connectors.",
+    );
+  };
+  return new Hono()
+    .get("/connect/list", async (c) => c.json(await all.read()))
+    .get("/connect/connector", query({ name }), async (c) =>
+      c.json(await views.read(c.req.valid("query").name)),
+    )
+    .get("/connect/offsets", query({ name }), async (c) =>
+      c.json(await offsets.read(c.req.valid("query").name)),
+    )
+    .get("/connect/logs", query({ name }), async (c) => c.json(await logs.read(c.req.valid("query").name)))
+    .get("/connect/plugins", async (c) => c.json(await need().plugins.list.read()))
+    .get("/connect/options", query({ name }), async (c) =>
+      c.json(await need().plugins.options.read(c.req.valid("query").name)),
+    )
+    .post(
+      "/connect/control",
+      body({ name, control: oneOf(Object.keys(controls) as Control[]) }),
+      async (c) => {
+        const given = c.req.valid("json");
+        await changing(given.name, need().control(given.name, given.control));
+        return c.json({});
+      },
+    )
+    .post("/connect/validate", body(draft), async (c) => c.json(await submit(c.req.valid("json"), false)))
+    .post("/connect/save", body(draft), async (c) => {
+      const given = c.req.valid("json");
+      return c.json(await changing(given.name, submit(given, true)));
+    });
 }

@@ -1,0 +1,257 @@
+// adapter: reads and changes the connectors of the worker. Nothing leaves this file unmasked.
+import type { Redact } from "../../../connect/config/secrets.ts";
+import { jsonText } from "../../../connect/data/json-text.ts";
+import type { Config } from "../../../connect/options.ts";
+import { ProblemError, problemOf } from "../problem.ts";
+import {
+  type Change,
+  type Finding,
+  redactorOf,
+  refusalsOf,
+  type Setting,
+  settingsOf,
+  withChanges,
+} from "./masking.ts";
+import { Plugins } from "./plugins.ts";
+import { fieldsOf, itemsOf, numberOf, pathOf, textOf, textsOf, type Worker } from "./worker.ts";
+
+/** The connector's own instance, or one of its tasks. */
+export interface Work {
+  /** Null until the worker reports one. */
+  readonly state: string | null;
+  readonly worker: string | null;
+  readonly trace: string | null;
+}
+
+/** The figures are known only for tasks on the Ottla worker that the console calls. */
+export interface TaskRow extends Work {
+  readonly id: number;
+  readonly records: number | null;
+  readonly lag: number | null;
+  readonly skipped: number | null;
+  /** Why a running task makes no progress. */
+  readonly trouble: string | null;
+}
+
+export interface ConnectorRow extends Work {
+  readonly name: string;
+  readonly type: string | null;
+  readonly className: string;
+  readonly tasks: readonly TaskRow[];
+}
+
+export interface ConnectorView extends ConnectorRow {
+  readonly settings: readonly Setting[];
+  /** Null if the worker does not track them. */
+  readonly topics: readonly string[] | null;
+}
+
+export interface LogLine {
+  readonly id: number;
+  readonly time: string;
+  readonly level: string;
+  readonly task: number | null;
+  readonly message: string;
+}
+
+export interface Draft {
+  readonly name: string;
+  readonly isNew: boolean;
+  readonly changes: readonly Change[];
+}
+
+export interface Verdict {
+  readonly findings: readonly Finding[];
+  /** The whole configuration, if nothing in it is masked. */
+  readonly open: readonly Setting[] | null;
+}
+
+export const controls = {
+  pause: ["PUT", "/pause"],
+  resume: ["PUT", "/resume"],
+  stop: ["PUT", "/stop"],
+  restart: ["POST", "/restart?includeTasks=true"],
+  delete: ["DELETE", ""],
+} as const;
+
+export type Control = keyof typeof controls;
+
+const traceMax = 20_000;
+const summaryMax = 300;
+const linesMax = 500;
+const offsetsMax = 2_000;
+
+function configOf(value: unknown): Config {
+  const entries = Object.entries(fieldsOf(value)).filter(([, item]) => item !== null);
+  return Object.fromEntries(entries.map(([name, item]) => [name, textOf(item) ?? jsonText(item)]));
+}
+
+/** For a part that a worker may lack, refuse, or not have yet. */
+function absent(error: unknown): null {
+  if (problemOf(error).kind === "unavailable") throw error;
+  return null;
+}
+
+type Reports = ReadonlyMap<string, Readonly<Record<string, unknown>>>;
+
+function rowOf(name: string, config: Config, status: unknown, reports: Reports, shown: Redact): ConnectorRow {
+  const safe = (value: unknown): string | null => (typeof value === "string" ? shown(value) : null);
+  const workOf = ({ state, worker_id, trace }: Readonly<Record<string, unknown>>): Work => ({
+    state: textOf(state),
+    worker: textOf(worker_id),
+    trace: safe(trace),
+  });
+  const { type, connector, tasks } = fieldsOf(status);
+  return {
+    name,
+    type: textOf(type),
+    className: config["connector.class"] ?? "",
+    ...workOf(fieldsOf(connector)),
+    tasks: itemsOf(tasks)
+      .map(fieldsOf)
+      .map((task, at) => {
+        const id = numberOf(task.id) ?? at;
+        const { recordsWritten, lag, skipped, trouble } = reports.get(`${name}-${id}`) ?? {};
+        const figures = { records: numberOf(recordsWritten), lag: numberOf(lag), skipped: numberOf(skipped) };
+        return { id, ...workOf(task), ...figures, trouble: safe(trouble) };
+      }),
+  };
+}
+
+export class Connectors {
+  readonly plugins: Plugins;
+  readonly #worker: Worker;
+
+  constructor(worker: Worker) {
+    this.#worker = worker;
+    this.plugins = new Plugins(worker);
+  }
+
+  /** Kafka Connect has no such reports. */
+  async #reports(): Promise<Reports> {
+    const all = itemsOf(await this.#worker.ask("/ottla/tasks").catch(() => null)).map(fieldsOf);
+    return new Map(all.map((report) => [`${textOf(report.connector)}-${numberOf(report.task)}`, report]));
+  }
+
+  async #stored(name: string) {
+    const path = pathOf("connectors", name);
+    const config = configOf(await this.#worker.ask(`${path}/config`));
+    const types = await this.plugins.typesOf(config);
+    return { path, config, types, redact: redactorOf(types, config) };
+  }
+
+  /** Of each error, only the first line. */
+  async list(): Promise<ConnectorRow[]> {
+    const [all, reports] = await Promise.all([
+      this.#worker.ask("/connectors?expand=status&expand=info"),
+      this.#reports(),
+    ]);
+    const rows = Object.entries(fieldsOf(all)).map(async ([name, parts]) => {
+      const { info, status } = fieldsOf(parts);
+      const config = configOf(fieldsOf(info).config);
+      // Most connectors have no error, and need no redactor.
+      let hasText = false;
+      const row = rowOf(name, config, status, reports, () => {
+        hasText = true;
+        return "";
+      });
+      if (!hasText || info === undefined) return row;
+      const redact = redactorOf(await this.plugins.typesOf(config), config);
+      return rowOf(name, config, status, reports, (text) =>
+        redact(text).split("\n", 1)[0]!.slice(0, summaryMax),
+      );
+    });
+    return await Promise.all(rows);
+  }
+
+  async describe(name: string): Promise<ConnectorView> {
+    const { path, config, types, redact } = await this.#stored(name);
+    const [status, tracked, reports] = await Promise.all([
+      this.#worker.ask(`${path}/status`, { redact }).catch(absent),
+      this.#worker.ask(`${path}/topics`, { redact }).catch(() => null),
+      this.#reports(),
+    ]);
+    return {
+      ...rowOf(name, config, status, reports, (text) => redact(text).slice(0, traceMax)),
+      settings: settingsOf(types, config).sort((one, other) => one.name.localeCompare(other.name, "en")),
+      topics: tracked === null ? null : textsOf(fieldsOf(Object.values(fieldsOf(tracked))[0]).topics).sort(),
+    };
+  }
+
+  /** As JSON text, so that long numbers stay exact. */
+  async offsets(name: string): Promise<{ total: number; rows: { partition: string; offset: string }[] }> {
+    const { path, redact } = await this.#stored(name);
+    const all = itemsOf(fieldsOf(await this.#worker.ask(`${path}/offsets`, { redact })).offsets);
+    const shown = (value: unknown): string => redact(jsonText(value ?? null)).slice(0, traceMax);
+    const rows = all.slice(0, offsetsMax).map(fieldsOf);
+    return {
+      total: all.length,
+      rows: rows.map(({ partition, offset }) => ({ partition: shown(partition), offset: shown(offset) })),
+    };
+  }
+
+  /** Newest first. Null if the worker does not serve its log. */
+  async logs(name: string): Promise<LogLine[] | null> {
+    const { redact } = await this.#stored(name);
+    const path = `/ottla/logs?connector=${encodeURIComponent(name)}`;
+    const all = await this.#worker.ask(path, { redact }).catch((error: unknown) => {
+      if (problemOf(error).kind !== "missing") throw error;
+      return null;
+    });
+    if (all === null) return null;
+    const lines = itemsOf(all).slice(-linesMax).map(fieldsOf);
+    return lines.reverse().map((line, at) => ({
+      id: numberOf(line.id) ?? at,
+      time: textOf(line.time) ?? "",
+      level: textOf(line.level) ?? "",
+      task: numberOf(line.task),
+      message: redact(textOf(line.message) ?? "").slice(0, traceMax),
+    }));
+  }
+
+  async control(name: string, control: Control): Promise<void> {
+    const { path, redact } = await this.#stored(name);
+    const [method, route] = controls[control];
+    await this.#worker.ask(path + route, { method, redact });
+  }
+
+  /** The page sends only what it changes, so a mask never travels back. Saves nothing if there is an error. */
+  async submit({ name, isNew, changes }: Draft, isSaved: boolean): Promise<Verdict> {
+    const path = pathOf("connectors", name);
+    if (name !== name.trim()) throw new ProblemError("invalid", "A name cannot begin or end with a space.");
+    const stored = isNew
+      ? { config: {}, types: new Map<string, string>(), redact: String }
+      : await this.#stored(name);
+    const refusals = refusalsOf(stored.types, stored.config, changes);
+    if (refusals.length > 0) return { findings: refusals, open: null };
+    const config: Config = { ...withChanges(stored.config, changes), name };
+    const types = await this.plugins.typesOf(config);
+    const ofNew = redactorOf(types, config);
+    const redact: Redact = (text) => ofNew(stored.redact(text));
+    const findings = await this.#validate(config, redact);
+    if (isSaved && !findings.some(({ isError }) => isError)) {
+      if (isNew) await this.#worker.ask("/connectors", { method: "POST", body: { name, config }, redact });
+      else await this.#worker.ask(`${path}/config`, { method: "PUT", body: config, redact });
+    }
+    const settings = settingsOf(types, config);
+    const isOpen = ![...settings, ...settingsOf(stored.types, stored.config)].some(
+      ({ isMasked }) => isMasked,
+    );
+    return { findings, open: isOpen ? settings : null };
+  }
+
+  async #validate(config: Config, redact: Redact): Promise<Finding[]> {
+    const path = `${pathOf("connector-plugins", config["connector.class"]?.trim() ?? "")}/config/validate`;
+    const answer = fieldsOf(await this.#worker.ask(path, { method: "PUT", body: config, redact }));
+    return itemsOf(answer.configs).flatMap((entry) => {
+      const { name, errors, warnings } = fieldsOf(fieldsOf(entry).value);
+      const findings = (messages: unknown, isError: boolean): Finding[] =>
+        [...new Set(textsOf(messages))].map((message) => ({
+          name: textOf(name) ?? "",
+          message: redact(message).slice(0, traceMax),
+          isError,
+        }));
+      return [...findings(errors, true), ...findings(warnings, false)];
+    });
+  }
+}

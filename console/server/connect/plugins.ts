@@ -1,0 +1,68 @@
+// adapter: the worker's plugins and their options, which tell the console what is secret.
+import type { Config } from "../../../connect/options.ts";
+import { Source, Sources } from "../source.ts";
+import type { OptionTypes } from "./masking.ts";
+import { fieldsOf, itemsOf, pathOf, textOf, type Worker } from "./worker.ts";
+
+export interface Plugin {
+  readonly className: string;
+  /** "source" or "sink". */
+  readonly type: string;
+}
+
+export interface PluginOption {
+  readonly name: string;
+  readonly type: string;
+  readonly isRequired: boolean;
+  readonly isImportant: boolean;
+  readonly usual: string | null;
+  readonly help: string;
+}
+
+const freshMs = 60_000;
+const stepsMax = 30;
+
+export class Plugins {
+  readonly list: Source<Plugin[]>;
+  /** By class. */
+  readonly options: Sources<PluginOption[]>;
+
+  constructor(worker: Worker) {
+    this.list = new Source(async () => {
+      const all = itemsOf(await worker.ask("/connector-plugins")).map(fieldsOf);
+      const plugins = all.map((one) => ({
+        className: textOf(one.class) ?? "",
+        type: textOf(one.type) ?? "",
+      }));
+      // Kafka Connect lists each installed version.
+      return [...new Map(plugins.map((plugin) => [plugin.className, plugin])).values()];
+    }, freshMs);
+    this.options = new Sources(async (name) => {
+      const all = itemsOf(await worker.ask(`${pathOf("connector-plugins", name)}/config`));
+      return all.map(fieldsOf).map((one) => ({
+        name: textOf(one.name) ?? "",
+        type: textOf(one.type) ?? "PASSWORD",
+        isRequired: one.required === true,
+        isImportant: one.importance === "HIGH",
+        usual: one.type === "PASSWORD" ? null : textOf(one.default_value),
+        help: textOf(one.documentation)?.slice(0, 1_000) ?? "",
+      }));
+    }, freshMs);
+  }
+
+  /** Never rejects. The options of a plugin that the worker does not describe are missing, and so hidden. */
+  async typesOf(config: Config): Promise<OptionTypes> {
+    const steps = Object.entries(config).flatMap(([name, plugin]) => {
+      const found = /^((?:transforms|predicates)\.[^.]+)\.type$|^((?:key|value|header)\.converter)$/.exec(
+        name,
+      );
+      return found === null ? [] : [[`${found[1] ?? found[2]}.`, plugin] as const];
+    });
+    const plugins = [["", config["connector.class"] ?? ""] as const, ...steps.slice(0, stepsMax)];
+    const declared = plugins.map(async ([prefix, plugin]) => {
+      const { data } = await this.options.read(plugin.trim()).catch(() => ({ data: [] }));
+      return data.map(({ name, type }) => [prefix + name, type] as const);
+    });
+    return new Map((await Promise.all(declared)).flat());
+  }
+}

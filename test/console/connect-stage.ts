@@ -1,0 +1,11 @@
+// test: a sink for the console's tests, with a secret whose name does not give it away.
+import { secret, sink, text } from "../../connect/index.ts";
+
+/** It fails if its address is "broken". */
+export const vault = sink({
+  options: { address: text("Where the records go."), pin: secret("Opens the vault.") },
+  open({ options }) {
+    if (options.address === "broken") throw new Error(`the vault refused the PIN ${options.pin}`);
+    return { write: async () => {} };
+  },
+});

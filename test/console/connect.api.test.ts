@@ -1,0 +1,167 @@
+// test: the console with a real Connect worker, and with a server that responds like Kafka Connect or worse.
+import { once } from "node:events";
+import { createServer, type ServerResponse } from "node:http";
+import type { AddressInfo } from "node:net";
+import { afterAll, beforeAll, describe, expect, it } from "vitest";
+import { openAccess } from "../../base/real/http-client.ts";
+import type { Verdict } from "../../console/server/connect/connectors.ts";
+import { Cluster } from "../../testing/index.ts";
+import { soon, TestWorker } from "../connect/test-worker.ts";
+import { type TestConsole, testConsole } from "./api-client.ts";
+import { vault } from "./connect-stage.ts";
+
+const password = "correct-horse-9";
+let cluster: Cluster;
+
+beforeAll(async () => {
+  cluster = await Cluster.start({ brokers: 1 });
+  await cluster.createTopic("orders", { partitions: 1 });
+  await cluster.producer().send({ topic: "orders", value: "{}" });
+});
+afterAll(() => cluster[Symbol.asyncDispose]());
+
+const consoleFor = (url: string, mayEdit = true) =>
+  testConsole({
+    connection: { bootstrap: cluster.bootstrap },
+    connect: { url, access: openAccess, mayEdit },
+  });
+
+const draftOf = (name: string, isNew: boolean, changes: Record<string, string | null>) => ({
+  json: { name, isNew, changes: Object.entries(changes).map(([key, value]) => ({ name: key, value })) },
+});
+
+/** All that a visitor can read about a connector. */
+async function everything({ api: { connect } }: TestConsole, name: string): Promise<string> {
+  const routes = [connect.connector, connect.offsets, connect.logs];
+  const answers = await Promise.all([
+    connect.list.$get(),
+    ...routes.map((one) => one.$get({ query: { name } })),
+  ]);
+  return (await Promise.all(answers.map((answer) => answer.text()))).join("\n");
+}
+
+describe("with an Ottla worker", { timeout: 60_000 }, () => {
+  it.for([false, true])("creates, edits and controls a connector (worker masks: %s)", async (masks) => {
+    await using worker = await TestWorker.start(cluster, { vault }, { "rest.mask.secrets": masks });
+    await using shown = await consoleFor(worker.worker.localUrl);
+    const { connect } = shown.api;
+    const name = `a/../b?c#%2F ${masks}`;
+    const save = async (isNew: boolean, changes: Record<string, string | null>): Promise<Verdict> =>
+      await (await connect.save.$post(draftOf(name, isNew, changes))).json();
+    const stored = () => worker.worker.herder.state.configs.get(name)?.config;
+    const view = async () => (await (await connect.connector.$get({ query: { name } })).json()).data;
+    const settings = { "connector.class": "vault", topics: "orders", address: "db", pin: password };
+
+    expect(await save(true, { ...settings, address: null })).toMatchObject({
+      findings: [{ name: "address", isError: true }],
+    });
+    expect(stored()).toBeUndefined();
+    expect(await save(true, settings)).toEqual({ findings: [], open: null });
+    expect((await connect.save.$post(draftOf(name, true, settings))).status).toBe(409);
+    await soon(view).toMatchObject({ state: "RUNNING", topics: ["orders"], tasks: [{ records: 1 }] });
+    await soon(() => everything(shown, name)).toContain("kafka_offset");
+    expect(await everything(shown, name)).not.toContain(password);
+
+    expect((await save(false, { "tasks.max": "2" })).findings).toEqual([]);
+    for (const change of [{ address: "elsewhere" }, { pin: "[hidden]" }])
+      expect((await save(false, change)).findings).toMatchObject([{ name: "pin", isError: true }]);
+    expect(stored()).toMatchObject({ "tasks.max": "2", address: "db", pin: password });
+
+    for (const [control, state] of [
+      ["pause", "PAUSED"],
+      ["stop", "STOPPED"],
+      ["resume", "RUNNING"],
+      ["restart", "RUNNING"],
+    ] as const) {
+      expect((await connect.control.$post({ json: { name, control } })).status).toBe(200);
+      await soon(view).toMatchObject({ state });
+    }
+    await save(false, { address: "broken", pin: `${password}0` });
+    await soon(() => everything(shown, name)).toContain("refused the PIN [hidden]");
+    expect(await everything(shown, name)).not.toContain(password);
+    await connect.control.$post({ json: { name, control: "delete" } });
+    expect((await connect.connector.$get({ query: { name } })).status).toBe(404);
+    expect((await connect.save.$post(draftOf(name, false, settings))).status).toBe(404);
+  });
+});
+
+async function fakeWorker(respond: (path: string, response: ServerResponse) => unknown) {
+  const calls: string[] = [];
+  const server = createServer((request, response) => {
+    calls.push(`${request.method} ${request.url}`);
+    const body = respond(request.url!, response);
+    if (response.headersSent) return;
+    response
+      .writeHead(body === undefined ? 404 : 200)
+      .end(JSON.stringify(body ?? { message: "HTTP 404 Not Found" }));
+  }).listen(0, "127.0.0.1");
+  await once(server, "listening");
+  const url = `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
+  return { url, calls, [Symbol.asyncDispose]: () => server[Symbol.asyncDispose]() };
+}
+
+describe("with another server", { timeout: 30_000 }, () => {
+  it.for([true, false])(
+    "masks what Kafka Connect returns, and calls no peer (options known: %s)",
+    async (isKnown) => {
+      await using peer = await fakeWorker(() => []);
+      const config = { "connector.class": "x.Sink", pin: password };
+      const task = {
+        id: 0,
+        state: "FAILED",
+        worker_id: new URL(peer.url).host,
+        trace: `Bad ${password}\n\tat x`,
+      };
+      const status = { type: "sink", connector: { state: "RUNNING" }, tasks: [task] };
+      const answers = new Map<string, unknown>([
+        ["/connectors?expand=status&expand=info", { a: { status, info: { config } } }],
+        ["/connectors/a/config", config],
+        ["/connectors/a/status", status],
+        [
+          "/connectors/a/offsets",
+          { offsets: [{ partition: { url: `http://h/${password}` }, offset: null }] },
+        ],
+        ["/connector-plugins/x.Sink/config", isKnown ? [{ name: "pin", type: "PASSWORD" }] : undefined],
+      ]);
+      await using worker = await fakeWorker((path) => answers.get(path));
+      await using shown = await consoleFor(worker.url);
+      const text = await everything(shown, "a");
+      expect(text).toContain('"trace":"Bad [hidden]","records":null,"lag":null');
+      expect(text).toContain("http://h/[hidden]");
+      expect(text).not.toContain(password);
+      expect((await (await shown.api.connect.logs.$get({ query: { name: "a" } })).json()).data).toBeNull();
+      expect(peer.calls).toEqual([]);
+    },
+  );
+
+  it("follows no redirect, and refuses responses that are huge or not JSON", async () => {
+    await using other = await fakeWorker(() => ({}));
+    await using worker = await fakeWorker((path, response) => {
+      if (path.includes("moved")) return response.writeHead(307, { location: other.url }).end();
+      return response.writeHead(200).end(path.includes("huge") ? `"${"x".repeat(9_000_000)}"` : password);
+    });
+    await using shown = await consoleFor(worker.url);
+    for (const [name, reason] of [
+      ["moved", "redirect"],
+      ["huge", "more than"],
+      ["text", "JSON"],
+    ] as const) {
+      const answer = await shown.api.connect.connector.$get({ query: { name } });
+      expect([answer.status, await answer.text()]).toEqual([503, expect.stringContaining(reason)]);
+    }
+    expect(other.calls).toEqual([]);
+  });
+
+  it("calls nothing for a name that would change the route, or for an edit that is not allowed", async () => {
+    await using worker = await fakeWorker(() => ({}));
+    await using shown = await consoleFor(worker.url, false);
+    const { connect } = shown.api;
+    for (const name of ["", ".", ".."]) {
+      expect((await connect.control.$post({ json: { name, control: "delete" } })).status).toBe(400);
+      expect((await connect.options.$get({ query: { name } })).status).toBe(400);
+    }
+    for (const route of [connect.validate, connect.save])
+      expect((await route.$post(draftOf("a", true, { "connector.class": "b" }))).status).toBe(403);
+    expect(worker.calls).toEqual([]);
+  });
+});

@@ -1,0 +1,83 @@
+// test: the Connect pages in a browser, with a real worker.
+import { expect, it } from "vitest";
+import { openAccess } from "../../base/real/http-client.ts";
+import { builtPages } from "../../console/built-pages.ts";
+import { Cluster } from "../../testing/index.ts";
+import { TestWorker } from "../connect/test-worker.ts";
+import { skipWhen } from "../parts/missing.ts";
+import { testConsole, testToken } from "./api-client.ts";
+import { missingChromium, openConsole } from "./browser.ts";
+import { vault } from "./connect-stage.ts";
+
+const pin = "correct-horse-9";
+
+it("creates, edits, pauses and deletes a connector", {
+  ...skipWhen(missingChromium),
+  timeout: 180_000,
+}, async () => {
+  await using cluster = await Cluster.start({ brokers: 1 });
+  await cluster.createTopic("orders", { partitions: 1 });
+  await cluster.producer().send({ topic: "orders", value: "{}" });
+  await using worker = await TestWorker.start(cluster, { vault });
+  await using shown = await testConsole({
+    connection: { bootstrap: cluster.bootstrap },
+    connect: { url: worker.worker.localUrl, access: openAccess, mayEdit: true },
+    pages: await builtPages(),
+  });
+  await using tab = await openConsole(`${shown.url}/#token=${testToken}`);
+  const { page } = tab;
+  const press = (name: string) => page.getByRole("button", { name, exact: true }).click();
+  const field = (name: string) => page.getByLabel(new RegExp(`^${name}`));
+  const look = async (name: string): Promise<void> => {
+    await tab.screenshot(`connect-${name}`);
+    await tab.check();
+    expect(await page.locator("body").innerText()).not.toContain(pin);
+  };
+  await tab.go("connect");
+  await page.getByText("No connectors").waitFor();
+  await tab.screenshot("connect-empty");
+
+  await press("Create connector");
+  await field("Name").fill("archive");
+  await field("Plugin").selectOption({ label: "vault (sink)" });
+  await field("topics").fill("orders");
+  await field("pin").fill(pin);
+  await press("Validate");
+  await page.locator("[aria-invalid=true]").waitFor();
+  await look("create");
+  await field("address").fill("db");
+  await press("Create");
+  await page.getByRole("link", { name: "orders" }).waitFor();
+  for (const name of ["Settings", "Offsets", "Log"]) {
+    await page.getByRole("link", { name, exact: true }).click();
+    await page.getByRole("table", { name }).waitFor();
+    await look(name.toLowerCase());
+  }
+  await press("Pause");
+  await press("Resume");
+
+  await press("Edit");
+  await field("address").fill("broken");
+  await press("Save and restart");
+  await page.getByText("Enter this value again.").waitFor();
+  await look("edit");
+  await field("pin").fill(pin);
+  await press("Save and restart");
+  await page.getByRole("link", { name: "Tasks", exact: true }).click();
+  await page.getByText("Error of task 0").waitFor();
+  await look("failed");
+  await worker.put("billing", { "connector.class": "vault", topics: "orders", address: "db", pin });
+  await tab.go("connect");
+  await page.getByRole("link", { name: "billing" }).waitFor();
+  await look("list");
+  await tab.go("connect?tab=workers");
+  await page.getByRole("table", { name: "Workers" }).waitFor();
+  await tab.check();
+
+  await tab.go("connector?name=archive");
+  await press("Delete");
+  await tab.check();
+  await press("Delete connector");
+  await page.getByText("Deleted archive.").waitFor();
+  expect(await worker.ask("GET", "/connectors")).toEqual(["billing"]);
+});

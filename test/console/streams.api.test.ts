@@ -1,0 +1,86 @@
+// test: the console's view of real Streams applications.
+import { join } from "node:path";
+import { expect, it } from "vitest";
+import * as client from "../../client/index.ts";
+import * as streams from "../../streams/index.ts";
+import { Cluster } from "../../testing/index.ts";
+import { temporaryFolder } from "../process/running-cluster.ts";
+import { testConsole } from "./api-client.ts";
+import { wordCount } from "./streams-stage.ts";
+
+const soon = <T>(read: () => T) => expect.poll(read, { timeout: 30_000, interval: 100 });
+
+it("shows the graph, tasks, standbys and drops, and what remains after a stop", {
+  timeout: 90_000,
+}, async () => {
+  using folder = temporaryFolder("ottla-console-streams-");
+  await using cluster = await Cluster.start({ brokers: 1 });
+  const { bootstrap } = cluster;
+  for (const name of ["lines", "totals"]) await cluster.createTopic(name, { partitions: 2 });
+  await using shown = await testConsole({ connection: { bootstrap } });
+  const get = (name: string) => shown.api.streams.application.$get({ query: { name } });
+  const view = async () => (await (await get("words")).json()).data;
+  const start = (name: string) =>
+    wordCount({ ...client, ...streams }).start({
+      bootstrap,
+      stateFolder: join(folder.path, name),
+      copies: 1,
+      keepsTasks: false,
+    });
+  await using one = await start("one");
+  await using two = await start("two");
+  await soon(view).toMatchObject({
+    instances: Array(2).fill({
+      tasks: [expect.any(String), expect.any(String)],
+      standbys: [expect.any(String)],
+    }),
+    tasks: Array(4).fill({ state: "running", dropped: 0 }),
+  });
+  const producer = cluster.producer();
+  for (const partition of [0, 1])
+    await producer.send({ topic: "lines", key: "k", partition, value: "a - b -" });
+  const drops = [{ reason: "no key", count: 4 }];
+  await soon(view).toMatchObject({ library: "ottla", state: "running", lag: 0, drops });
+  await soon(async () => (await view()).rate).toBeGreaterThan(0);
+  const { graph, inputs } = await view();
+  const topics = graph!.subTopologies.map(({ nodes }) =>
+    nodes.flatMap(({ name, isTopic }) => (isTopic ? name : [])),
+  );
+  const repartition = inputs[1]!.topic;
+  expect(topics).toEqual([
+    ["lines", repartition],
+    [repartition, "totals"],
+  ]);
+  expect(graph!.subTopologies[1]!.nodes.flatMap(({ stores }) => stores)).toEqual(["counts"]);
+
+  await Promise.all([one.close(), two.close()]);
+  await producer.send({ topic: "lines", key: "k", value: "c" });
+  await soon(view).toMatchObject({
+    state: "stopped",
+    graph: null,
+    lag: 1,
+    tasks: Array(4).fill({ state: "unassigned" }),
+  });
+  expect((await get("nobody")).status).toBe(404);
+});
+
+it("tells stopped applications, Kafka Streams and plain groups apart", { timeout: 60_000 }, async () => {
+  await using cluster = await Cluster.start({ brokers: 1 });
+  await cluster.createTopic("lines", { partitions: 1 });
+  const groups = { plain: "", java: "AgAAAaMYXFAAAAAAAA==", earlier: '{"v":1,"t":0,"s":{"":0}}' };
+  for (const [groupId, metadata] of Object.entries(groups)) {
+    await using consumer = cluster.consumer({ groupId, groupProtocol: "classic", autoCommit: false });
+    await consumer.subscribe(["lines"]);
+    await soon(() => consumer.assignment()).toHaveLength(1);
+    await consumer.commit([{ topic: "lines", partition: 0, offset: 0, metadata }]);
+  }
+  await using shown = await testConsole({ connection: { bootstrap: cluster.bootstrap } });
+  const { applications, unchecked } = (await (await shown.api.streams.list.$get()).json()).data;
+  expect(unchecked).toBe(0);
+  expect(applications).toMatchObject([
+    { name: "earlier", library: "ottla", state: "stopped", lag: 0, rate: null },
+    { name: "java", library: "java", state: "stopped" },
+  ]);
+  const plain = await shown.api.streams.application.$get({ query: { name: "plain" } });
+  expect((await plain.json()).data.library).toBeNull();
+});
