@@ -10,6 +10,7 @@ import { sortPartitions, type TopicPartition, topicPartitionKey } from "../topic
 import type { AdminCalls } from "./admin-calls.ts";
 import { askCoordinator, askCoordinators, type CoordinatorRequest, checkId } from "./coordinator-requests.ts";
 import { type GroupDescription, type GroupMember, tryDescribeGroups } from "./group-calls.ts";
+import { lagOf } from "./lag.ts";
 
 export interface GroupOffset extends TopicPartition {
   /** Offset of the next record that the group will read. */
@@ -343,11 +344,6 @@ function toLag(
   });
   const lag = rows.reduce((sum, row) => sum + Math.max(0, row.lag), 0);
   return { groupId, group, lag, partitions: rows };
-}
-
-/** Deleted records do not count, and an offset past the end has no lag. */
-export function lagOf(committed: number, start: number, end: number): number {
-  return Math.max(0, end - Math.max(start, committed));
 }
 
 function toReader(member: GroupMember | undefined): PartitionLag["member"] {

@@ -1,12 +1,17 @@
 // core: a group's lag from facts that may have holes. What is unknown is null and never counts as zero.
-import type { GroupDescription } from "../../admin/group-calls.ts";
-import { type GroupOffset, lagOf } from "../../admin/group-offsets.ts";
+import { lagOf } from "../../admin/lag.ts";
 import { sortPartitions, type TopicPartition, topicPartitionKey } from "../../topic-partition.ts";
+
+interface Reader {
+  readonly memberId: string;
+  readonly subscribedTopics: readonly string[];
+  readonly assignment: readonly TopicPartition[] | null;
+}
 
 export interface GroupFacts {
   readonly groupId: string;
-  readonly description: GroupDescription | Error;
-  readonly offsets: readonly GroupOffset[] | Error;
+  readonly description: { readonly members: readonly Reader[] } | Error;
+  readonly offsets: readonly (TopicPartition & { readonly offset: number })[] | Error;
 }
 
 /** Null where the partition has no leader, or its leader did not report the figure. */

@@ -6,7 +6,12 @@ import { ErrorCode } from "../../../proto/errors.ts";
 import { apis } from "../../../proto/kafka/apis.ts";
 import { AdminCalls, type AdminOptions, readAdminOptions } from "../../admin/admin-calls.ts";
 import { checkId } from "../../admin/coordinator-requests.ts";
-import { type GroupListing, listGroupsOf, tryDescribeGroups } from "../../admin/group-calls.ts";
+import {
+  type GroupDescription,
+  type GroupListing,
+  listGroupsOf,
+  tryDescribeGroups,
+} from "../../admin/group-calls.ts";
 import { tryListOffsets } from "../../admin/group-offsets.ts";
 import { listOffsetsAt } from "../../cluster/list-offsets.ts";
 import { asError, brokerError } from "../../errors.ts";
@@ -15,6 +20,10 @@ import type { GroupFacts, PartitionLog, TopicLogs } from "./lags.ts";
 export interface GroupsOfBroker {
   readonly broker: number;
   readonly groups: readonly GroupListing[] | Error;
+}
+
+export interface SurveyedGroup extends GroupFacts {
+  readonly description: GroupDescription | Error;
 }
 
 type Filling = { -readonly [Field in keyof PartitionLog]: PartitionLog[Field] };
@@ -47,9 +56,9 @@ export class Survey {
   }
 
   /** In the order of the ids. */
-  async groups(groupIds: readonly string[]): Promise<GroupFacts[]> {
+  async groups(groupIds: readonly string[]): Promise<SurveyedGroup[]> {
     const calls = this.#calls;
-    const facts = new Map<string, GroupFacts>();
+    const facts = new Map<string, SurveyedGroup>();
     const fail = (groupId: string, error: Error): void =>
       void facts.set(groupId, { groupId, description: error, offsets: error });
     for (const id of groupIds) {

@@ -1,9 +1,8 @@
 // adapter: how the tables show a group's name, state and lag.
 import "../topics/topics.css";
 import type { ReactNode } from "react";
-import type { GroupState } from "../../../client/index.ts";
-import type { TotalLag } from "../../../client/operations/survey/lags.ts";
 import type { GroupSummary } from "../../server/groups/group-state.ts";
+import type { GroupState, TotalLag } from "../../server/topics/client-types.ts";
 import { count } from "../ui/amounts.ts";
 import { Sparkline } from "../ui/chart.tsx";
 import { Badge } from "../ui/layout.tsx";

@@ -1,8 +1,7 @@
 // adapter: the Group page.
 import type { ReactNode } from "react";
-import type { GroupMember } from "../../../client/index.ts";
-import type { LagRow } from "../../../client/operations/survey/lags.ts";
 import type { GroupDetail } from "../../server/groups/group-state.ts";
+import type { GroupMember, LagRow } from "../../server/topics/client-types.ts";
 import { api } from "../api/client.ts";
 import { usePolled } from "../api/polling.ts";
 import { numberColumn } from "../topics/preview.tsx";
@@ -10,7 +9,7 @@ import { DialogButton } from "../ui/action.tsx";
 import { about, count } from "../ui/amounts.ts";
 import { Chart } from "../ui/chart.tsx";
 import { Card, Empty, Facts, Figure, Figures, Notice, Page, Tabs, useTab } from "../ui/layout.tsx";
-import { BrokerChip, TopicLink } from "../ui/links.tsx";
+import { TopicLink } from "../ui/links.tsx";
 import { Loaded } from "../ui/loaded.tsx";
 import { type Column, Table } from "../ui/table.tsx";
 import { Text } from "../ui/text.tsx";
@@ -63,7 +62,7 @@ export function GroupPage(): ReactNode {
                 <Kind {...group} />
               </Figure>
               <Figure label="Coordinator">
-                {group.coordinatorId === null ? "–" : <BrokerChip id={group.coordinatorId} />}
+                {group.coordinatorId === null ? "–" : `Broker ${group.coordinatorId}`}
               </Figure>
             </Figures>
             <History {...group} />
@@ -89,7 +88,7 @@ function History({ history }: GroupDetail): ReactNode {
         height={130}
         x={isShort ? [x.at(-1)! - 60_000, ...x] : x}
         series={[{ label: "Lag", values: isShort ? [null, ...values] : values }]}
-        format={about}
+        format={(lag) => (lag === null || Number.isInteger(lag) ? about(lag) : "")}
       />
     </Card>
   );

@@ -1,7 +1,7 @@
 // adapter: the Groups page. Names and states come first; members and lag follow for the rows in view.
 import { type ReactNode, useMemo } from "react";
-import type { GroupListing } from "../../../client/index.ts";
 import type { GroupList } from "../../server/groups/group-state.ts";
+import type { GroupListing } from "../../server/topics/client-types.ts";
 import { api } from "../api/client.ts";
 import { usePolled } from "../api/polling.ts";
 import { sortableMax, useFigures, useShown } from "../topics/shown.ts";

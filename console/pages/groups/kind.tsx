@@ -1,6 +1,6 @@
 // adapter: a group's type, as a link if it belongs to Streams or Connect.
 import type { ReactNode } from "react";
-import type { GroupListing } from "../../../client/index.ts";
+import type { GroupListing } from "../../server/topics/client-types.ts";
 import { useSession } from "../api/session.ts";
 import { href } from "../ui/view.ts";
 

@@ -1,8 +1,7 @@
 // adapter: a topic's partitions, and the dialog that deletes their records.
 import { type ReactNode, useState } from "react";
-import type { PartitionDescription } from "../../../client/index.ts";
-import type { PartitionLog } from "../../../client/operations/survey/lags.ts";
 import { deleteRecordsCommand } from "../../commands/topics.ts";
+import type { PartitionDescription, PartitionLog } from "../../server/topics/client-types.ts";
 import type { TopicRow } from "../../server/topics/topic-state.ts";
 import { api } from "../api/client.ts";
 import { ActionDialog, DialogButton } from "../ui/action.tsx";

@@ -1,7 +1,7 @@
 // adapter: the settings of a topic or a broker. Values stay text from end to end, so long numbers are exact.
 import { type ReactNode, useState } from "react";
-import type { ConfigEntry, ConfigSource } from "../../../client/index.ts";
 import { lossOf, settingCommand } from "../../commands/topics.ts";
+import type { ConfigEntry, ConfigSource } from "../../server/topics/client-types.ts";
 import { api } from "../api/client.ts";
 import { usePolled } from "../api/polling.ts";
 import { ActionDialog } from "../ui/action.tsx";
@@ -46,7 +46,7 @@ function valueCell({ name, value, isSensitive }: ConfigEntry): ReactNode {
       <span className="mono">
         <Text>{value}</Text>
       </span>{" "}
-      <span className="muted">{meaning(name, value)}</span>
+      {meaning(name, value) && <span className="muted">({meaning(name, value)})</span>}
     </>
   );
 }

@@ -10,7 +10,7 @@ import {
   topicsOf,
   totalLag,
 } from "../../../client/operations/survey/lags.ts";
-import type { Survey } from "../../../client/operations/survey/survey.ts";
+import type { Survey, SurveyedGroup } from "../../../client/operations/survey/survey.ts";
 import { ClusterState } from "../cluster/cluster-state.ts";
 import type { ConsoleContext } from "../context.ts";
 import { type Problem, ProblemError, problemOf } from "../problem.ts";
@@ -52,7 +52,7 @@ export interface TopicReaders {
 }
 
 interface Measured {
-  readonly facts: GroupFacts;
+  readonly facts: SurveyedGroup;
   readonly rows: readonly LagRow[];
   readonly samples: readonly Sample[];
   readonly summary: GroupSummary;

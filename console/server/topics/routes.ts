@@ -55,8 +55,9 @@ async function deleteRecords(
   const failures = outcomes.filter((outcome) => outcome.status === "rejected");
   if (failures.length === 0) return;
   const { kind, message } = problemOf(failures[0]!.reason);
-  const done = `\nRecords were deleted in ${outcomes.length - failures.length} of ${outcomes.length} partitions.`;
-  throw new ProblemError(kind, failures.length < outcomes.length ? message + done : message);
+  const succeeded = outcomes.length - failures.length;
+  const done = `\nRecords were deleted in ${succeeded} of ${outcomes.length} partitions.`;
+  throw new ProblemError(kind, succeeded > 0 ? message + done : message);
 }
 
 export function topicsRoutes(context: ConsoleContext) {

@@ -1,0 +1,10 @@
+// adapter: the client's types that the API passes on, for the pages, which may not import the client.
+export type {
+  ConfigEntry,
+  ConfigSource,
+  GroupListing,
+  GroupMember,
+  GroupState,
+  PartitionDescription,
+} from "../../../client/index.ts";
+export type { LagRow, PartitionLog, TotalLag } from "../../../client/operations/survey/lags.ts";

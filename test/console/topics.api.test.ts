@@ -1,0 +1,80 @@
+// test: the topics and settings routes on a real cluster.
+import { expect, test } from "vitest";
+import { Cluster } from "../../testing/index.ts";
+import { testConsole } from "./api-client.ts";
+
+const patiently = { timeout: 20_000 };
+const read = async <T>(call: Promise<{ json(): Promise<{ data: T }> }>): Promise<T> =>
+  (await (await call).json()).data;
+
+test("a topic is created, measured, grown, cut and configured", async () => {
+  await using cluster = await Cluster.start({ brokers: 1 });
+  await using shown = await testConsole({ connection: cluster.connection });
+  const { api } = shown;
+  const name = "__proto__";
+  const settings = [{ name: "segment.ms", value: "3600000" }];
+  expect((await api.topics.create.$post({ json: { name, partitions: 2, settings } })).status).toBe(200);
+  expect((await api.topics.create.$post({ json: { name, settings } })).status).toBe(409);
+  const { topicId } = await read(api.topics.one.$get({ query: { name } }));
+  const producer = cluster.producer();
+  const write = (): Promise<unknown> =>
+    Promise.all([1, 2, 3].map(() => producer.send({ topic: name, partition: 0, value: "v" })));
+  await write();
+  const figures = await read(api.read.topics.figures.$post({ json: { names: [name, "absent"] } }));
+  expect(figures).toMatchObject([{ name, offsets: 3, cleanup: "delete", perSecond: null }]);
+  expect(figures[0]!.sizeBytes).toBeGreaterThan(0);
+
+  await write();
+  await api.topics["delete-records"].$post({
+    json: { name, topicId, partitions: [{ partition: 0, before: 3 }] },
+  });
+  await api.topics["add-partitions"].$post({ json: { name, topicId, partitions: 3 } });
+  await expect
+    .poll(async () => (await read(api.topics.logs.$get({ query: { name } }))).partitions, patiently)
+    .toMatchObject([{ start: 3, end: 6 }, { end: 0 }, { end: 0 }]);
+
+  const owner = { type: "topic", name } as const;
+  const own = async (): Promise<string[]> =>
+    (await read(api.settings.list.$get({ query: owner })))
+      .filter(({ source }) => source === "topic")
+      .map((one) => `${one.name}=${one.value}`)
+      .sort();
+  const change = (value: string | null) =>
+    api.settings.change.$post({ json: { ...owner, topicId, setting: "retention.ms", value } });
+  await change("9223372036854775807");
+  await expect.poll(own, patiently).toEqual(["retention.ms=9223372036854775807", "segment.ms=3600000"]);
+  expect((await change("soon")).status).toBe(400);
+  await change(null);
+  await expect.poll(own, patiently).toEqual(["segment.ms=3600000"]);
+
+  const broker = { type: "broker", name: "1" } as const;
+  await api.settings.change.$post({ json: { ...broker, setting: "log.retention.ms", value: "777777" } });
+  await expect
+    .poll(() => read(api.settings.list.$get({ query: broker })), patiently)
+    .toContainEqual(
+      expect.objectContaining({ name: "log.retention.ms", value: "777777", source: "dynamicBroker" }),
+    );
+});
+
+test("no change reaches a newer topic of the same name", async () => {
+  await using cluster = await Cluster.start({ brokers: 1 });
+  await using shown = await testConsole({ connection: cluster.connection });
+  const { api } = shown;
+  const admin = cluster.admin();
+  const old = { name: "orders", topicId: (await cluster.createTopic("orders")).topicId };
+  await admin.deleteTopicById(old.topicId);
+  const { topicId } = await cluster.createTopic("orders");
+  await expect(admin.deleteTopicById(old.topicId)).rejects.toMatchObject({ code: "UNKNOWN_TOPIC" });
+  const refusals = await Promise.all([
+    api.topics.delete.$post({ json: old }),
+    api.topics["add-partitions"].$post({ json: { ...old, partitions: 9 } }),
+    api.topics["delete-records"].$post({ json: { ...old, partitions: [{ partition: 0, before: 0 }] } }),
+    api.settings.change.$post({ json: { ...old, type: "topic", setting: "retention.ms", value: "1" } }),
+  ]);
+  expect(refusals.map(({ status }) => status)).toEqual([409, 409, 409, 409]);
+  expect(await read(api.topics.list.$get())).toMatchObject([{ topicId, partitions: 1 }]);
+  expect((await api.topics.delete.$post({ json: { ...old, topicId } })).status).toBe(200);
+  await expect
+    .poll(async () => (await api.topics.one.$get({ query: { name: "orders" } })).status, patiently)
+    .toBe(404);
+});

@@ -1,0 +1,148 @@
+// test: the topics and groups pages in Chromium.
+import { expect, test } from "vitest";
+import { builtPages } from "../../console/built-pages.ts";
+import { Cluster } from "../../testing/index.ts";
+import { skipWhen } from "../parts/missing.ts";
+import { testConsole, testToken } from "./api-client.ts";
+import { type ConsoleTab, missingChromium, openConsole } from "./browser.ts";
+
+const patiently = { timeout: 30_000 };
+
+function driver(tab: ConsoleTab) {
+  const { page } = tab;
+  return {
+    press: (name: string) => page.getByRole("button", { name, exact: true }).click(),
+    see: (text: string | RegExp) => page.getByText(text).first().waitFor(),
+    async confirm(name: string): Promise<void> {
+      await page.getByRole("dialog").getByRole("button", { name, exact: true }).click();
+      await page.getByRole("dialog").waitFor({ state: "detached" });
+    },
+    async inspect(name: string): Promise<void> {
+      await tab.screenshot(name);
+      await tab.check();
+    },
+  };
+}
+
+test("a topic is created, configured, cut and deleted", skipWhen(missingChromium), async () => {
+  await using cluster = await Cluster.start({ brokers: 1 });
+  await using shown = await testConsole({ connection: cluster.connection, pages: await builtPages() });
+  await using tab = await openConsole(`${shown.url}/#token=${testToken}`);
+  const { page } = tab;
+  const { press, see, confirm, inspect } = driver(tab);
+  const admin = cluster.admin();
+  await tab.go("groups");
+  await see("No groups yet");
+  await tab.go("topics");
+  await see("No topics yet");
+  await tab.screenshot("topics-empty");
+  await press("Create topic");
+  await page.getByLabel(/^Name/).fill("orders");
+  await page.getByLabel("Partitions").fill("2");
+  await inspect("topics-create");
+  await confirm("Create");
+
+  await page.getByRole("link", { name: "Settings" }).click();
+  await press("Change retention.ms");
+  await page.getByLabel("New value").fill("60000");
+  await see("This can delete data.");
+  await inspect("topics-setting");
+  await page.getByLabel("New value").fill("9223372036854775807");
+  await confirm("Change");
+  await page.getByRole("row", { name: /^retention.ms 9223372036854775807 This topic/ }).waitFor();
+  await inspect("topics-settings");
+
+  const producer = cluster.producer();
+  const write = () =>
+    Promise.all([0, 0, 1].map((partition) => producer.send({ topic: "orders", partition, value: "v" })));
+  await write();
+  await page.getByRole("link", { name: "Partitions" }).click();
+  await page.locator(".figure", { hasText: /Records, at most3$/ }).waitFor();
+  await press("Delete records");
+  await see("deletes up to 3 records");
+  await write();
+  await inspect("topics-delete-records");
+  await confirm("Delete");
+  expect(await admin.listOffsets({ topic: "orders", at: "earliest" })).toMatchObject([
+    { offset: 2 },
+    { offset: 1 },
+  ]);
+  await press("Add partitions");
+  await inspect("topics-add-partitions");
+  await confirm("Add");
+  await page.getByRole("heading", { name: "3 partitions" }).waitFor();
+
+  await press("Delete topic");
+  expect(await page.getByRole("button", { name: "Delete", exact: true }).isDisabled()).toBe(true);
+  await page.getByLabel("Type the topic's name").fill("orders");
+  await inspect("topics-delete");
+  await confirm("Delete");
+  await see("No topics yet");
+  await tab.go("topic?name=orders");
+  await see("Not found.");
+});
+
+test(
+  "a group is reset as previewed and deleted, and a dead leader shows",
+  skipWhen(missingChromium),
+  async () => {
+    await using cluster = await Cluster.start({ brokers: 3 });
+    const admin = cluster.admin();
+    await cluster.createTopic("orders", { partitions: 3, replicationFactor: 3 });
+    await cluster.createTopic("clicks", { replicaAssignments: [[1], [3]] });
+    const producer = cluster.producer();
+    const places = ["orders", "clicks"].flatMap((topic) => [0, 1].map((partition) => ({ topic, partition })));
+    await Promise.all(
+      places.flatMap((place) => Array.from({ length: 50 }, () => producer.send({ ...place, value: "v" }))),
+    );
+    const odd = "<b>a/b</b>";
+    for (const id of [odd, "billing"])
+      await admin.alterGroupOffsets(
+        id,
+        places.map((place) => ({ ...place, offset: 20 })),
+      );
+    await cluster.consumer({ groupId: "shipping", clientId: "shipper" }).subscribe(["orders"]);
+    await using shown = await testConsole({ connection: cluster.connection, pages: await builtPages() });
+    await using tab = await openConsole(`${shown.url}/#token=${testToken}`);
+    const { page } = tab;
+    const { press, see, confirm, inspect } = driver(tab);
+    await tab.go("group?name=shipping&tab=members");
+    await see("0, 1, 2");
+    await press("Details");
+    await inspect("groups-members");
+    await tab.go("topic?name=orders&tab=groups");
+    await page.getByRole("row", { name: /billing.* 60$/ }).waitFor();
+    await inspect("topics-groups");
+    await tab.go("groups");
+    await page.getByRole("row", { name: /billing.* 120/ }).waitFor();
+    await inspect("groups-busy");
+
+    await page.getByRole("link", { name: odd }).click();
+    await press("Reset offsets");
+    await see("read up to 80 records again");
+    await page.getByLabel("Move to").selectOption("shift");
+    await page.getByLabel("Offsets to move").fill("-5");
+    await see("read up to 20 records again");
+    await inspect("groups-reset");
+    await confirm("Reset");
+    expect((await admin.listGroupOffsets(odd)).map(({ offset }) => offset)).toEqual([15, 15, 15, 15]);
+    await page.locator(".figure", { hasText: "Lag140" }).waitFor();
+    await inspect("groups-group");
+    await press("Delete group");
+    await inspect("groups-delete");
+    await confirm("Delete");
+    await expect.poll(async () => (await admin.listGroups()).length, patiently).toBe(2);
+
+    await cluster.broker(3).kill();
+    await tab.go("topics");
+    await page.getByRole("row", { name: /clicks 1 offline.*≥ 30/ }).waitFor();
+    await inspect("topics-failing");
+    await tab.screenshot("topics-narrow", { isDark: true, isNarrow: true });
+    await tab.go("topic?name=orders&tab=partitions");
+    await see("2 of 3");
+    await inspect("topics-partitions");
+    await tab.go("group?name=billing");
+    await see("≥ 90");
+    await tab.screenshot("groups-failing");
+  },
+);
