@@ -16,6 +16,7 @@ import { ottlaCommand } from "../output/ottla-command.ts";
 import { print, progress } from "../output/print.ts";
 import { visibleText } from "../output/visible.ts";
 import { UsageError } from "../usage-error.ts";
+import { startCanary } from "../watch/canary.ts";
 import { commandRunner, reportingKills } from "./children.ts";
 import { devControls } from "./dev-controls.ts";
 import { devLogin, listenerAccess, type WorkerFlags, withAbsolutePaths, workerLogin } from "./login-flags.ts";
@@ -98,6 +99,7 @@ async function optionsOf(flags: ConsoleFlags, token: string): Promise<ConsoleOpt
       data: data === undefined ? [] : ["--data", resolve(data)],
       connect: worker?.words ?? [],
     },
+    startCanary,
     pages: await builtPages(() => progress("building the console's pages")),
     onBug: (error) => progress(visibleText(`console: ${error instanceof Error ? error.stack : error}`)),
   };

@@ -1,8 +1,8 @@
 // core: draws a run of failovers as SVG: the phases of each round as stacked bars, and the distribution of
 // the gaps. It is legible on light and dark backgrounds.
 import { escaped, niceTop } from "../../base/svg.ts";
+import { failoverPhases, type PhaseName } from "../../client/operations/timeline/phases.ts";
 import { type FailoverReport, type FailoverRound, phaseTitles } from "./report.ts";
-import { failoverPhases, type PhaseName } from "./round.ts";
 
 const size = { width: 760, height: 430 };
 const bars = { left: 60, right: 500, top: 70, bottom: 350 };

@@ -10,6 +10,7 @@ import { NumberedWrites, OneWriter } from "../../bench/load/one-writer.ts";
 import { createTopic, inSync } from "../../bench/topics.ts";
 import { Admin } from "../../client/index.ts";
 import type { NodeEvent } from "../../client/operations/timeline/events.ts";
+import { type FailedBroker, isComplete, marksOf, phasesOf } from "../../client/operations/timeline/phases.ts";
 import { type AskNode, TimelineReader } from "../../client/operations/timeline/timeline-watch.ts";
 import type { CommandConnection } from "../commands/connection.ts";
 import { accessProblem } from "../commands/http-access.ts";
@@ -24,7 +25,7 @@ import {
   roundLine,
   type TopicVerdict,
 } from "./report.ts";
-import { type FailedBroker, isComplete, type KillChoice, marksOf, phasesOf, planFailover } from "./round.ts";
+import { type KillChoice, planFailover } from "./round.ts";
 import { judgeTopic, SteadyLoad } from "./steady-load.ts";
 import type { FailoverTarget } from "./target.ts";
 

@@ -6,7 +6,8 @@ import { join, resolve } from "node:path";
 import { pause } from "../../base/real/pause.ts";
 import { ottlaCommand } from "../output/ottla-command.ts";
 import { ClusterFailure, UsageError } from "../usage-error.ts";
-import { notReady } from "./broker-process.ts";
+import { isProcessAlive, notReady } from "./broker-process.ts";
+import { describeProcess } from "./process-facts.ts";
 
 export interface BrokerEntry {
   id: number;
@@ -129,10 +130,31 @@ export function findBroker(path: string, id: number): BrokerEntry {
   throw new UsageError(`no broker ${id} in ${path}; it has ${brokers.map((one) => one.id).join(", ")}`);
 }
 
+/**
+ * An `ottla dev` that was killed leaves its process ids in cluster.json, and the system reuses them. So an id
+ * counts only while its process is a child of the launcher and was started with this broker's properties.
+ */
+export function brokerState(
+  { launcherPid }: ClusterFile,
+  { id, pid }: BrokerEntry,
+): "running" | "paused" | "stopped" {
+  if (!(pid > 0 && launcherPid > 0)) return "stopped";
+  // Windows has neither /proc nor ps, and cannot pause a process.
+  if (process.platform === "win32")
+    return isProcessAlive(launcherPid) && isProcessAlive(pid) ? "running" : "stopped";
+  const found = describeProcess(pid);
+  const properties = join(`broker-${id}`, "server.properties");
+  if (found?.parentPid !== launcherPid || !found.command.includes(properties)) return "stopped";
+  return found.isPaused ? "paused" : "running";
+}
+
 /** Returns the broker that got the signal. */
 export function signalBroker(path: string, id: number, name: NodeJS.Signals): BrokerEntry {
   const broker = findBroker(path, id);
-  if (broker.pid === 0) throw new ClusterFailure(`broker ${id} is not running`);
+  if (brokerState(readCluster(path), broker) === "stopped") {
+    if (broker.pid !== 0) checkLauncher(path);
+    throw new ClusterFailure(`broker ${id} is not running`);
+  }
   try {
     process.kill(broker.pid, name);
   } catch (error) {
@@ -143,17 +165,38 @@ export function signalBroker(path: string, id: number, name: NodeJS.Signals): Br
 
 /** Resolves when the broker is ready. */
 export async function startBroker(path: string, id: number, onSlow?: OnSlow): Promise<BrokerEntry> {
-  const folder = new ClusterFolder(path);
-  if (findBroker(path, id).pid !== 0) throw new ClusterFailure(`broker ${id} is already running`);
-  checkLauncher(path);
-  folder.requestStart(id);
+  await launchBroker(path, id);
   return await readyBroker(path, id, onSlow);
+}
+
+/** Resolves when the broker's process exists. */
+export async function launchBroker(path: string, id: number): Promise<void> {
+  const before = findBroker(path, id);
+  checkLauncher(path);
+  if (brokerState(readCluster(path), before) !== "stopped")
+    throw new ClusterFailure(`broker ${id} is already running`);
+  const deadline = performance.now() + startMs;
+  let isRequested = false;
+  for (;;) {
+    const { pid } = findBroker(path, id);
+    if (pid !== 0 && pid !== before.pid) return;
+    // The launcher ignores a request until it has noticed that the previous process ended.
+    if (pid === 0 && !isRequested) {
+      new ClusterFolder(path).requestStart(id);
+      isRequested = true;
+    }
+    if (performance.now() > deadline)
+      throw new ClusterFailure(`ottla dev has not started broker ${id} after ${startMs / 1_000} s`);
+    await pause(20);
+    checkLauncher(path);
+  }
 }
 
 /** Throws ClusterFailure if no `ottla dev` is running to start the broker. */
 function checkLauncher(path: string): void {
   const folder = new ClusterFolder(path);
-  if (readCluster(path).launcherPid) return;
+  const { launcherPid } = readCluster(path);
+  if (launcherPid > 0 && isProcessAlive(launcherPid)) return;
   const command = ottlaCommand(`dev --data ${folder.path}`);
   throw new ClusterFailure(`ottla dev is not running in ${folder.path}; start the cluster with: ${command}`);
 }

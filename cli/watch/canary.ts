@@ -1,15 +1,16 @@
-// adapter: the canary of `ottla watch`: writes a small record with acks=all ten times a second to a topic of
-// its own, one after the other, and measures how long each one waits. It creates the topic if it does not
-// exist, and again if it is deleted.
+// adapter: the canary of `ottla watch` and of the console: writes a small record with acks=all ten times a
+// second to a topic of its own, one after the other, and measures how long each one waits. It creates the
+// topic if it does not exist, and again if it is deleted.
 
 import { setTimeout as sleep } from "node:timers/promises";
 import { realCodecs } from "../../base/real/codecs.ts";
 import { makeBatch, makeProduceFrame, produceVersions } from "../../bench/load/frames.ts";
 import { OneWriter, type WriterInput } from "../../bench/load/one-writer.ts";
+import type { BenchConnection } from "../../bench/systems/bench-cluster.ts";
 import { createTopicIfMissing } from "../../client/admin/ensure-topic.ts";
-import type { Admin } from "../../client/index.ts";
+import { type Admin, BrokerError } from "../../client/index.ts";
+import type { CanaryListener, StartCanary } from "../../console/server/failover/canary-writer.ts";
 import { ErrorCode, errorName } from "../../proto/errors.ts";
-import type { CommandConnection } from "../commands/connection.ts";
 import { CanaryStrip } from "./observations.ts";
 import type { CanaryState } from "./state.ts";
 
@@ -27,7 +28,11 @@ const retryMs = { least: 5, most: 500, share: 0.05 };
 const createdPauseMs = 100;
 const notCreatedPauseMs = 1_000;
 
+export const startCanary: StartCanary = (admin, connection, listener) =>
+  new Canary(admin, connection, listener);
+
 export class Canary {
+  readonly #listener: CanaryListener | undefined;
   readonly #admin: Admin;
   readonly #strip = new CanaryStrip();
   readonly #ends = new AbortController();
@@ -36,7 +41,8 @@ export class Canary {
   #problem: string | null = null;
 
   /** `connection.bootstrap` lists every broker, because any of them may have to name the new leader. */
-  constructor(admin: Admin, connection: CommandConnection) {
+  constructor(admin: Admin, connection: BenchConnection, listener?: CanaryListener) {
+    this.#listener = listener;
     this.#admin = admin;
     this.#writer = new OneWriter(connection, canaryTopic, this.#writes());
   }
@@ -60,6 +66,9 @@ export class Canary {
       this.#problem = await this.#createTopic();
       waitMs = this.#problem === null ? createdPauseMs : notCreatedPauseMs;
     } else this.#problem = errorCode === 0 ? "no broker reports a leader" : errorName(errorCode);
+    if (this.#problem !== null) this.#listener?.refused(this.#problem);
+    if (errorCode === ErrorCode.TOPIC_AUTHORIZATION_FAILED)
+      this.#listener?.denied(`This login may not write to the topic ${canaryTopic}.`);
     await sleep(waitMs, undefined, { signal: this.#ends.signal }).catch(() => undefined);
   }
 
@@ -81,24 +90,30 @@ export class Canary {
       });
       return null;
     } catch (error) {
+      if (error instanceof BrokerError && error.errorName.endsWith("AUTHORIZATION_FAILED"))
+        this.#listener?.denied(`This login may not create the topic ${canaryTopic}.`);
       return error instanceof Error ? error.message : String(error);
     }
   }
 
   #writes(): WriterInput {
     const strip = this.#strip;
+    const listener = this.#listener;
     return {
       pauseMs,
       frame() {
         const now = Date.now();
         strip.sent(now);
+        listener?.sent(now);
         // Each record needs its own timestamp, because retention is based on it.
         const batch = makeBatch({ records: 1, valueBytes: 10 }, realCodecs, now);
         const version = produceVersions.min;
         return makeProduceFrame({ topic: canaryTopic, partition: 0, acks: -1, version, batch });
       },
       acknowledged: () => {
-        strip.acknowledged(Date.now());
+        const now = Date.now();
+        strip.acknowledged(now);
+        listener?.acknowledged(now);
         this.#refusedSinceMs = null;
         this.#problem = null;
       },

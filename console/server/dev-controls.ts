@@ -2,15 +2,18 @@
 
 export interface DevBroker {
   readonly id: number;
+  /** A paused broker counts as running. */
   readonly isRunning: boolean;
+  readonly isPaused: boolean;
   /** HOST:PORT of its listeners. */
   readonly kafka: string;
   readonly http: string;
 }
 
+/** All methods fail with ProblemError. */
 export interface DevControls {
   brokers(): DevBroker[];
   signal(id: number, signal: "SIGKILL" | "SIGSTOP" | "SIGCONT"): void;
-  /** Resolves when the broker is ready. */
+  /** Resolves when the process exists. It becomes ready only once a majority of the brokers runs. */
   start(id: number): Promise<void>;
 }

@@ -5,6 +5,7 @@ import type { HttpAccess } from "../../base/real/http-client.ts";
 import type { ConnectionConfig } from "../../client/core.ts";
 import type { RunCommand } from "./benchmark/runner.ts";
 import type { DevControls } from "./dev-controls.ts";
+import type { StartCanary } from "./failover/canary-writer.ts";
 
 export interface ConsoleOptions {
   readonly host: string;
@@ -27,6 +28,7 @@ export interface ConsoleOptions {
   /** Null unless `dev` is set. */
   readonly runCommand: RunCommand | null;
   readonly commandLine: CommandLine;
+  readonly startCanary: StartCanary;
   /** The folder with the built pages. Null serves the API alone. */
   readonly pages: string | null;
   /** Receives failures that are the console's own fault. */

@@ -1,6 +1,7 @@
 // test: starts the console's server in this process, and calls its API with the types that the pages have.
 import { hc } from "hono/client";
 import { openAccess } from "../../base/real/http-client.ts";
+import { startCanary } from "../../cli/watch/canary.ts";
 import type { Api } from "../../console/server/api.ts";
 import { tokenHeader } from "../../console/server/guard.ts";
 import type { ConsoleOptions } from "../../console/server/options.ts";
@@ -35,6 +36,7 @@ export async function testConsole(
     dev: null,
     runCommand: null,
     commandLine: { program: ["ottla"], cluster, data: [], connect: [] },
+    startCanary,
     pages: null,
     onBug: (error) => void bugs.push(error),
     ...given,

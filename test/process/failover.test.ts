@@ -10,9 +10,9 @@ import { promisify } from "node:util";
 import { describe, expect, it } from "vitest";
 import { until } from "../../bench/interruption.ts";
 import type { FailoverReport } from "../../cli/failover/report.ts";
-import { failoverPhases, type PhaseName } from "../../cli/failover/round.ts";
 import { notReady } from "../../cli/launch/broker-process.ts";
 import { freeFirstPort } from "../../cli/launch/ports.ts";
+import { failoverPhases, type PhaseName } from "../../client/operations/timeline/phases.ts";
 import { runCommand } from "./command.ts";
 import { runCluster, temporaryFolder } from "./running-cluster.ts";
 
