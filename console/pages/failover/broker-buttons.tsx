@@ -1,6 +1,43 @@
-// adapter: kills, pauses and starts a broker.
+// adapter: kills, pauses, resumes and starts a broker of a dev cluster. Elsewhere it shows nothing.
 import type { ReactNode } from "react";
+import { type ChaosAction, chaosCommand } from "../../commands/failover.ts";
+import { api } from "../api/client.ts";
+import { usePolled } from "../api/polling.ts";
+import { useSession } from "../api/session.ts";
+import { ActionButton } from "../ui/action.tsx";
 
-export function BrokerButtons(_props: { id: number }): ReactNode {
-  return null;
+const looks = {
+  kill: { label: "Kill", icon: "power", done: "was killed" },
+  pause: { label: "Pause", icon: "pause", done: "is paused" },
+  resume: { label: "Resume", icon: "play", done: "continues" },
+  start: { label: "Start", icon: "play", done: "is starting" },
+} as const;
+
+export function BrokerButtons({ id }: { id: number }): ReactNode {
+  const { processes } = api.failover;
+  const isEnabled = useSession().isDev;
+  const list = usePolled(["processes"], () => processes.list.$get(), { everyMs: 1_000, isEnabled });
+  const broker = list.data?.find((one) => one.id === id);
+  if (broker === undefined) return null;
+  const button = (action: ChaosAction): ReactNode => (
+    <ActionButton
+      isSmall
+      icon={looks[action].icon}
+      aria-label={`${looks[action].label} broker ${id}`}
+      command={chaosCommand(action, id)}
+      run={async () => {
+        await processes.change.$post({ json: { id, action } });
+        return `Broker ${id} ${looks[action].done}.`;
+      }}
+    >
+      {looks[action].label}
+    </ActionButton>
+  );
+  // Each button keeps its place when its action changes, and so the keyboard's focus.
+  return (
+    <span className="actions broker-buttons">
+      {broker.isRunning && button(broker.isPaused ? "resume" : "pause")}
+      {button(broker.isRunning ? "kill" : "start")}
+    </span>
+  );
 }

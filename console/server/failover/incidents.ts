@@ -1,0 +1,134 @@
+// core: turns each outage into an incident: how many partitions moved, the four phases, and what a producer
+// felt. An incident has counts, never names: the nodes' listeners know nothing of the login's rights.
+import type { NodeEvent } from "../../../client/operations/timeline/events.ts";
+import { marksOf, type Phases, phasesOf } from "../../../client/operations/timeline/phases.ts";
+import { between, type Gap } from "./history.ts";
+import { type Cause, findOutages, type Outage, partitionOf, type Reign } from "./outages.ts";
+import type { Wait } from "./waits.ts";
+
+export interface Incident {
+  readonly node: number;
+  readonly cause: Cause;
+  /** The first sign, unless `isStartExact`. */
+  readonly startMs: number;
+  readonly isStartExact: boolean;
+  readonly wasController: boolean;
+  readonly newController: number | null;
+  /** Partitions that got another leader. Null if the controller's decision was not seen. */
+  readonly moved: number | null;
+  /** Partitions that were left without a leader, and those that got one that may lack records. */
+  readonly offline: number;
+  readonly unclean: number;
+  /** Null if no failover took place. */
+  readonly phases: Phases | null;
+  /** The end of the last known phase. */
+  readonly endMs: number;
+  /** The canary's longest wait; null if it was off or did not have to wait. */
+  readonly waitMs: number | null;
+  readonly backMs: number | null;
+  readonly behind: number;
+  readonly caughtUpMs: number | null;
+  /** Events of its time were dropped, so the counts may be too low. */
+  readonly hasGaps: boolean;
+}
+
+export interface Observed {
+  /** In the order of their times. */
+  readonly events: readonly NodeEvent[];
+  readonly gaps: readonly Gap[];
+  /** Whether a node's listener responds now, if known. */
+  readonly answers: ReadonlyMap<number, boolean>;
+  /** The canary's long waits. */
+  readonly waits: readonly Wait[];
+  readonly nowMs: number;
+}
+
+export const incidentsMax = 50;
+/** A later write says when a producer had something to send, not when the cluster was ready for it. */
+const promptMs = 5_000;
+
+/** The latest incidents, newest first. */
+export function foldIncidents(observed: Observed): { incidents: Incident[]; reigns: Reign[] } {
+  const { outages, reigns } = findOutages(observed.events, observed.answers, observed.nowMs);
+  const incidents = outages.slice(-incidentsMax).map((outage, at, all) => {
+    const next = all.slice(at + 1).find(({ node, cause }) => node === outage.node && cause !== "moved");
+    return incidentOf(outage, next?.startMs ?? Number.POSITIVE_INFINITY, observed);
+  });
+  return { incidents: incidents.reverse(), reigns };
+}
+
+function incidentOf(outage: Outage, nextMs: number, observed: Observed): Incident {
+  const { isFenced, isRestarted, ...shown } = outage;
+  const { node, cause, startMs } = outage;
+  const backMs = cause === "moved" ? startMs : outage.backMs;
+  const untilMs = Math.min(nextMs, backMs ?? nextMs);
+  const events = cause === "moved" ? [] : between(observed.events, startMs, untilMs);
+  const moves = events.filter(({ kind, detail }) => kind === "leader-moved" && detail.from === node);
+  const led = new Set(moves.map(partitionOf));
+  const distinct = (some: readonly NodeEvent[]): number => new Set(some.map(partitionOf)).size;
+  const later = between(observed.events, startMs, Math.min(nextMs, untilMs + promptMs));
+  const isUnnoticed = backMs !== null && !isFenced && outage.newController === null && cause !== "died";
+  const { phases, endMs, waitMs } = measure(outage, led, later, observed.waits);
+  const lastMs = Math.max(endMs, outage.caughtUpMs ?? Math.min(nextMs, observed.nowMs));
+  return {
+    ...shown,
+    backMs,
+    // The process lived on, so something else closed its connections.
+    cause: cause === "died" && backMs !== null && !isRestarted && isWitness(node, events) ? "silent" : cause,
+    moved: isFenced ? distinct(moves.filter(({ detail }) => detail.to !== -1 && detail.to !== node)) : null,
+    offline: distinct(moves.filter(({ detail }) => detail.to === -1)),
+    unclean: distinct(events.filter((one) => one.kind === "unclean-election" && led.has(partitionOf(one)))),
+    ...(cause === "moved" || isUnnoticed ? { phases: null, endMs: backMs! } : { phases, endMs }),
+    waitMs,
+    hasGaps:
+      cause !== "moved" && observed.gaps.some(({ fromMs, toMs }) => fromMs <= lastMs && toMs >= startMs),
+  };
+}
+
+const isWitness = (node: number, events: readonly NodeEvent[]): boolean =>
+  events.some((event) => event.node === node);
+
+function measure(
+  { node, startMs, wasController }: Outage,
+  led: ReadonlySet<string>,
+  events: readonly NodeEvent[],
+  waits: readonly Wait[],
+): { phases: Phases; endMs: number; waitMs: number | null } {
+  const followed = followedPartition(node, led, events);
+  const struck = {
+    victim: node,
+    wallMs: startMs,
+    wasController,
+    wasLeader: led.size > 0,
+    topic: String(followed?.detail.topic),
+    partition: Number(followed?.detail.partition),
+  };
+  const seen = marksOf(struck, events);
+  const isPrompt = (seen.firstWrite ?? 0) - (seen.published ?? 0) <= promptMs;
+  const marks = isPrompt ? seen : { ...seen, firstWrite: null };
+  const decidedMs = startMs + Math.max(marks.published ?? 0, marks.elected ?? 0, marks.givenUp ?? 0);
+  // The canary pauses between records, so its wait can begin a little after the failure.
+  const felt = waits
+    .filter(({ sentMs, waitMs }) => sentMs <= Math.max(decidedMs, startMs + 200) && sentMs + waitMs > startMs)
+    .reduce<Wait | null>((most, one) => (one.waitMs > (most?.waitMs ?? 0) ? one : most), null);
+  const all = phasesOf(struck, marks, felt === null ? 0 : felt.sentMs + felt.waitMs - startMs);
+  // If no leader changed, only the canary can show when writes continued.
+  const phases = struck.wasLeader || felt !== null ? all : { ...all, firstWrite: null };
+  const endMs = Math.max(decidedMs, startMs + (marks.published ?? 0) + (phases.firstWrite ?? 0));
+  return { phases, endMs, waitMs: felt?.waitMs ?? null };
+}
+
+/** An event of the partition whose phases are shown: the first that was written to under its new leader. */
+function followedPartition(
+  node: number,
+  led: ReadonlySet<string>,
+  events: readonly NodeEvent[],
+): NodeEvent | undefined {
+  if (led.size === 0)
+    return events.find(
+      ({ kind, detail }) => kind === "in-sync-shrunk" && [detail.left].flat().includes(node),
+    );
+  const first = (kind: string): NodeEvent | undefined =>
+    events.find((event) => event.kind === kind && event.node !== node && led.has(partitionOf(event)));
+  return first("first-acknowledged-write") ?? first("became-leader");
+}

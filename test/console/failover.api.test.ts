@@ -1,0 +1,52 @@
+// test: the Failover page's API on a cluster without HTTP listeners, like Apache Kafka: the canary and its limits.
+import { expect, it } from "vitest";
+import { canaryTopic, startCanary } from "../../cli/watch/canary.ts";
+import type { StartCanary } from "../../console/server/failover/canary-writer.ts";
+import { Cluster } from "../../testing/index.ts";
+import { type TestConsole, testConsole } from "./api-client.ts";
+
+const patiently = { timeout: 30_000 };
+const lanesOf = async ({ api }: TestConsole) =>
+  (await (await api.failover.lanes.$get({ query: { spanMs: "60000" } })).json()).data;
+const renew = async ({ api }: TestConsole) =>
+  await (await api.failover.canary.renew.$post({ json: {} })).json();
+
+it("runs one canary, only when it is on and a page is open", { timeout: 60_000 }, async () => {
+  await using cluster = await Cluster.start();
+  let started = 0;
+  const counting: StartCanary = (...given) => {
+    started++;
+    return startCanary(...given);
+  };
+  await using served = await testConsole({ connection: cluster.connection, startCanary: counting });
+  const { failover } = served.api;
+  expect(await renew(served)).toMatchObject({ isOn: false, isWriting: false });
+  expect(await lanesOf(served)).toMatchObject({ nodes: [], incidents: [], waits: [] });
+  expect((await failover.processes.list.$get()).status).toBe(404);
+  expect((await failover.processes.change.$post({ json: { id: 1, action: "kill" } })).status).toBe(404);
+
+  await Promise.all([1, 2].map(() => failover.canary.$post({ json: { isOn: true } })));
+  expect(started).toBe(1);
+  const written = async (): Promise<number> => (await renew(served)) && (await lanesOf(served)).waits.length;
+  await expect.poll(written, patiently).toBeGreaterThan(1);
+  await expect
+    .poll(async () => (await lanesOf(served)).canary, patiently)
+    .toMatchObject({ isWriting: false });
+  expect(await renew(served)).toMatchObject({ isOn: true, isWriting: true });
+});
+
+it("never writes from a read-only console", async () => {
+  await using cluster = await Cluster.start();
+  const dev = { brokers: () => [], signal: () => {}, start: async () => {} };
+  await using served = await testConsole({ connection: cluster.connection, dev, isReadOnly: true });
+  expect((await served.api.failover.canary.$post({ json: { isOn: true } })).status).toBe(403);
+  expect((await lanesOf(served)).canary).toMatchObject({ isOn: false, isWriting: false });
+});
+
+it("switches the canary off if the login may not write", { timeout: 60_000 }, async () => {
+  await using cluster = await Cluster.start({ secure: true });
+  await using served = await testConsole({ connection: await cluster.addUser("visitor") });
+  await served.api.failover.canary.$post({ json: { isOn: true } });
+  const problem = { kind: "denied", message: expect.stringContaining(canaryTopic) };
+  await expect.poll(() => renew(served), patiently).toMatchObject({ isOn: false, isWriting: false, problem });
+});

@@ -1,0 +1,83 @@
+// test: the Failover page on real processes: kill the controller, see the incident, start it again, and pause.
+import { expect, it } from "vitest";
+import { signalBroker } from "../../cli/launch/cluster-folder.ts";
+import { DevCluster } from "../../cli/launch/dev-cluster.ts";
+import { freeFirstPort } from "../../cli/launch/ports.ts";
+import { builtPages } from "../../console/built-pages.ts";
+import { Cluster } from "../../testing/index.ts";
+import { skipWhen } from "../parts/missing.ts";
+import { ottla, runCommand } from "../process/command.ts";
+import { testConsole, testToken } from "./api-client.ts";
+import { missingChromium, openConsole } from "./browser.ts";
+
+const options = { ...skipWhen(missingChromium), timeout: 240_000 };
+const patiently = { timeout: 90_000, interval: 200 };
+
+it("shows the failover of a killed controller, and of a paused broker", options, async () => {
+  const firstPort = await freeFirstPort("127.0.0.1", 3);
+  const path = { temporary: "ottla-console-" };
+  const cluster = await DevCluster.start({ path, brokers: 3, firstPort, settings: {} });
+  await using _stop = { [Symbol.asyncDispose]: () => cluster.stop() };
+  await cluster.ready({ timeoutMs: 90_000 });
+  await ottla(["topic", "create", "orders", "--partitions", "24", "--bootstrap", cluster.bootstrap]);
+  await using served = runCommand(["console", "--data", cluster.folder.path, "--listen", "127.0.0.1:0"]);
+  await expect.poll(() => served.output(), patiently).toMatch(/#token=\S+\n/);
+  await using tab = await openConsole(/http:\S+/.exec(served.output())![0]);
+  const { page } = tab;
+  const button = (name: string) => page.getByRole("button", { name });
+  const incident = (text: string) => page.locator(".incidents > li", { hasText: text }).first();
+  const tile = (id: number) => page.getByRole("listitem", { name: `Broker ${id}` });
+
+  await tab.go("failover");
+  await page.locator(".waits > text.name", { hasText: /\d/ }).first().waitFor();
+  await tab.screenshot("failover-empty");
+  const controller = page.locator(".broker-tiles > li", { hasText: "Controller" });
+  const id = Number((await controller.getAttribute("aria-label"))!.split(" ")[1]);
+  await button(`Kill broker ${id}`).click();
+  await page.getByText(`ottla chaos kill ${id} --data`).waitFor();
+  const killed = incident(`Broker ${id} was killed`);
+  await killed.getByText(/partitions moved/).waitFor();
+  await killed.getByText(/became controller.*The producer waited/).waitFor();
+  const measured = Array(4).fill(expect.stringMatching(/^[\d.]+ m?s$/));
+  await expect.poll(() => killed.locator("dd").allTextContents(), patiently).toEqual(measured);
+  await tab.screenshot("failover-failing");
+
+  await button(`Start broker ${id}`).click();
+  await killed.getByText("Recovered").waitFor();
+  await killed.getByRole("link").click();
+  await page.locator(".band").first().waitFor();
+  await tab.screenshot("failover-zoomed");
+  await page.locator(".notes > summary").click();
+  await page.locator(".notes").getByText(`broker ${id} fenced`).waitFor();
+  await tab.check();
+  await button("Back to live").click();
+
+  await button(`Pause broker ${id}`).click();
+  await incident(`Broker ${id} was paused`).getByText("It led no partition").waitFor();
+  await button(`Resume broker ${id}`).click();
+  await incident(`Broker ${id} was paused`).getByText("Recovered").waitFor();
+
+  // As `ottla chaos pause` does it, without the console.
+  const other = (id % 3) + 1;
+  signalBroker(cluster.folder.path, other, "SIGSTOP");
+  await tile(other).getByText("Paused").waitFor();
+  await incident(`Broker ${other} was paused`).getByText(/moved/).waitFor();
+  await tab.screenshot("failover-narrow", { isDark: true, isNarrow: true });
+  await button(`Resume broker ${other}`).click();
+  await incident(`Broker ${other} was paused`).getByText("Recovered").waitFor();
+  await tab.screenshot("failover-busy", { isDark: true });
+  await tab.check();
+});
+
+it("says why there are no lanes without HTTP listeners, and still runs the canary", options, async () => {
+  await using cluster = await Cluster.start();
+  await using served = await testConsole({ connection: cluster.connection, pages: await builtPages() });
+  await using tab = await openConsole(`${served.url}/#token=${testToken}`);
+  await tab.go("failover");
+  await tab.page.getByText("No timeline can be read").waitFor();
+  expect(await tab.page.getByRole("button", { name: /Kill/ }).count()).toBe(0);
+  await tab.page.getByRole("switch", { name: "Canary", checked: false }).click();
+  await tab.page.locator(".waits > text.name", { hasText: /\d/ }).first().waitFor();
+  await tab.screenshot("failover-no-timelines");
+  await tab.check();
+});
