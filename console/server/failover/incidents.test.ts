@@ -42,10 +42,10 @@ describe("recorded failures", () => {
     expect(incidents.map(({ phases }) => Object.values(phases!))).toEqual([
       [181, 65, 298, 24],
       [226, 0, 10, 16],
-      [635, 34, 271, null],
+      [635, 34, 272, null],
       [1_028, 0, 9, 64],
       [15, 0, 0, 47],
-      [8, 0, 0, null],
+      [8, 0, 1, null],
     ]);
   });
 
@@ -57,7 +57,7 @@ describe("recorded failures", () => {
     }
   });
 
-  it("start at the signal if the console sent it, and end with the canary's write if no leader moved", () => {
+  it("start at the signal if the console sent it, and end with the canary's write if moved partitions are idle", () => {
     const signals = [at(3_210, 1, "process-killed"), at(17_122, 2, "process-paused")];
     const waits = [{ sentMs: 17_200, waitMs: 1_405 }];
     const [killed, , paused, ...rest] = fold([...recorded, ...signals], { waits });
@@ -70,7 +70,7 @@ describe("recorded failures", () => {
     expect(killed!.backMs).toBe(8_732);
     expect(paused).toMatchObject({
       cause: "paused",
-      phases: { notice: 1_172, firstWrite: 6 },
+      phases: { notice: 1_172, firstWrite: 5 },
       waitMs: 1_405,
     });
     expect(rest).toHaveLength(3);
@@ -111,10 +111,10 @@ describe("recorded failures", () => {
 });
 
 describe("after a first start", () => {
-  const after = (...events: NodeEvent[]): NodeEvent[] => [...until(3_000), ...events];
+  const startedThen = (...events: NodeEvent[]): NodeEvent[] => [...until(3_000), ...events];
 
   it("a missed heartbeat is an incident only while the node does not answer", () => {
-    const events = after(at(5_000, 1, "heartbeat-missed", { broker: 2 }));
+    const events = startedThen(at(5_000, 1, "heartbeat-missed", { broker: 2 }));
     expect(fold(events, { nowMs: 60_000 })).toEqual([]);
     expect(fold(events, { answers: new Map([[2, false]]) })).toMatchObject([{ node: 2, cause: "silent" }]);
     const death = [
@@ -125,18 +125,18 @@ describe("after a first start", () => {
   });
 
   it("a failure that no majority can act on has unknown phases", () => {
-    const events = after(at(5_000, 3, "peer-connection-lost", { node: 3, peer: 2 }));
+    const events = startedThen(at(5_000, 3, "peer-connection-lost", { node: 3, peer: 2 }));
     const phases = { notice: null, elect: null, publish: null, firstWrite: null };
     expect(fold(events, { nowMs: 9_000 })).toMatchObject([{ node: 2, phases, backMs: null }]);
   });
 
   it("a short pause is no failover", () => {
-    const events = after(at(5_000, 2, "process-paused"), at(5_300, 2, "process-resumed"));
+    const events = startedThen(at(5_000, 2, "process-paused"), at(5_300, 2, "process-resumed"));
     expect(fold(events)).toMatchObject([{ cause: "paused", phases: null, backMs: 5_300, caughtUpMs: 5_300 }]);
   });
 
   it("a new controller without a failure is an incident of its own", () => {
-    const events = after(at(5_000, 2, "elected", { node: 2, term: 2 }));
+    const events = startedThen(at(5_000, 2, "elected", { node: 2, term: 2 }));
     expect(fold(events)).toMatchObject([{ node: 1, cause: "moved", newController: 2, phases: null }]);
   });
 });

@@ -46,6 +46,8 @@ export interface Observed {
 export const incidentsMax = 50;
 /** A later write says when a producer had something to send, not when the cluster was ready for it. */
 const promptMs = 5_000;
+/** Brokers learn of a decision at slightly different times. */
+const closeMs = 50;
 
 /** The latest incidents, newest first. */
 export function foldIncidents(observed: Observed): { incidents: Incident[]; reigns: Reign[] } {
@@ -111,9 +113,10 @@ function measure(
   const felt = waits
     .filter(({ sentMs, waitMs }) => sentMs <= Math.max(decidedMs, startMs + 200) && sentMs + waitMs > startMs)
     .reduce<Wait | null>((most, one) => (one.waitMs > (most?.waitMs ?? 0) ? one : most), null);
-  const all = phasesOf(struck, marks, felt === null ? 0 : felt.sentMs + felt.waitMs - startMs);
-  // If no leader changed, only the canary can show when writes continued.
-  const phases = struck.wasLeader || felt !== null ? all : { ...all, firstWrite: null };
+  const gapMs = felt === null ? 0 : felt.sentMs + felt.waitMs - startMs;
+  // If no moved partition is written to, only a canary that waited for this failover shows when it ended.
+  const hasWaited = felt !== null && gapMs >= (marks.published ?? 0) - closeMs;
+  const phases = phasesOf({ ...struck, wasLeader: !hasWaited }, marks, gapMs);
   const endMs = Math.max(decidedMs, startMs + (marks.published ?? 0) + (phases.firstWrite ?? 0));
   return { phases, endMs, waitMs: felt?.waitMs ?? null };
 }
