@@ -213,12 +213,13 @@ export class ClusterProbe {
     const peer = this.#peers.get(addressText(broker));
     const outcome = peer?.outcome ?? null;
     const waitedMs = peer?.asking ? this.#env.clock.monotonicMs() - peer.asking.sinceMs : 0;
-    if (outcome === null || waitedMs >= silentMs || hasClientCode(outcome, "REQUEST_TIMED_OUT"))
-      return { ...broker, state: "silent", reason: "it does not answer" };
-    if (outcome instanceof Error)
+    if (outcome instanceof Error && !hasClientCode(outcome, "REQUEST_TIMED_OUT"))
       return { ...broker, state: "down", reason: whyNoAnswer(broker, outcome, timeoutMs).reason };
+    if (outcome === null || outcome instanceof Error || waitedMs >= silentMs)
+      return { ...broker, state: "silent", reason: "it does not answer" };
     if (outcome.brokers.length > 0 && outcome.clusterId !== this.#listing?.clusterId)
       return { ...broker, state: "down", reason: "another cluster answers at its address" };
+    // The controller has just fenced it, and it is late too.
     if (isFenced && peer?.asking) return { ...broker, state: "silent", reason: "it does not answer" };
     return { ...broker, state: isFenced || outcome.brokers.length === 0 ? "fenced" : "up", reason: null };
   }

@@ -10,7 +10,16 @@ import { Loaded } from "../ui/loaded.tsx";
 import { type Column, Table } from "../ui/table.tsx";
 import { Text, visible } from "../ui/text.tsx";
 import { useParameter } from "../ui/view.ts";
-import { DiskBar, Measured, MissingMetrics, percent, StateBadges, Troubles, useOverview } from "./parts.tsx";
+import {
+  DiskBar,
+  Measured,
+  MissingMetrics,
+  percent,
+  roles,
+  StateBadges,
+  Troubles,
+  useOverview,
+} from "./parts.tsx";
 
 const size = (value: number): string => bytes(value < 0 ? null : value);
 const dirColumns: readonly Column<NonNullable<BrokerRow["logDirs"]>[number]>[] = [
@@ -79,13 +88,13 @@ function Broker({ broker, overview }: { broker: BrokerRow; overview: Overview })
         {figure("Longest stall", duration(load?.stallMs), "in the last minute")}
       </Figures>
       <MissingMetrics problem={load === null && reason === null ? problems.metrics : null} />
-      <div className="columns">
+      <div className="columns level">
         <Card title="Node">
           <Facts
             facts={{
               Address: <Text>{address ?? "–"}</Text>,
               Rack: <Text>{rack ?? "–"}</Text>,
-              Quorum: member ? `${member.role}, ${count(member.lag)} metadata records behind` : "–",
+              Quorum: member ? roles[member.role] : "–",
             }}
           />
         </Card>

@@ -19,6 +19,7 @@ import {
   Missing,
   MissingMetrics,
   percent,
+  roles,
   StateBadges,
   Troubles,
   useOverview,
@@ -64,7 +65,7 @@ function columnsFor(brokers: readonly BrokerRow[]): Column<BrokerRow>[] {
     measured("Out", "outBytesPerSecond", byteRate, 92),
     measured("CPU", "cpuPercent", percent, 66),
     measured("Memory", "memoryBytes", bytes, 84),
-    measured("Stall, 1 min", "stallMs", duration, 104),
+    measured("Longest stall", "stallMs", duration, 112),
   ];
   return [
     { title: "Broker", cell: ({ id }) => <BrokerLink id={id} />, sortBy: ({ id }) => id },
@@ -77,7 +78,6 @@ function columnsFor(brokers: readonly BrokerRow[]): Column<BrokerRow>[] {
   ];
 }
 
-const roles = { leader: "Active controller", voter: "Voter", observer: "Observer" };
 const memberColumns: readonly Column<QuorumView["members"][number]>[] = [
   { title: "Node", width: 90, cell: ({ id }) => <BrokerChip id={id} /> },
   { title: "Role", cell: ({ role }) => roles[role] },

@@ -3,14 +3,15 @@ import type { ReactNode } from "react";
 import type { BrokerRow } from "../../server/cluster/overview.ts";
 import type { Overview } from "../../server/cluster/overview-watch.ts";
 import type { Traffic } from "../../server/cluster/traffic.ts";
+import type { Rates } from "../../server/cluster/traffic-history.ts";
 import { api } from "../api/client.ts";
 import { usePolled } from "../api/polling.ts";
 import { BrokerButtons } from "../failover/broker-buttons.tsx";
 import { LatestIncidents } from "../failover/latest-incidents.tsx";
 import { WorstLags } from "../groups/worst-lags.tsx";
 import { SampleTraffic } from "../samples/sample-traffic.tsx";
-import { byteRate, bytes, count, rate } from "../ui/amounts.ts";
-import { Chart } from "../ui/chart.tsx";
+import { byteRate, bytes, count, counted, rate } from "../ui/amounts.ts";
+import { Chart, Sparkline } from "../ui/chart.tsx";
 import { Badge, Card, Empty, Figure, Figures, Page } from "../ui/layout.tsx";
 import { Loaded } from "../ui/loaded.tsx";
 import { seriesColor } from "../ui/theme.ts";
@@ -47,13 +48,13 @@ export function OverviewPage(): ReactNode {
             <BrokerCards brokers={overview.brokers} />
             {overview.clusterId !== null && (
               <>
-                <div className="columns overview-middle">
+                <div className="columns level">
                   <Card title="Traffic" note={traffic.data?.data.origin === "offsets" && "From end offsets"}>
                     <Loaded from={traffic}>{(data) => <TrafficChart traffic={data} />}</Loaded>
                   </Card>
                   <PartitionMap />
                 </div>
-                <div className="columns">
+                <div className="columns level">
                   <WorstLags />
                   <LatestIncidents />
                 </div>
@@ -68,28 +69,29 @@ export function OverviewPage(): ReactNode {
 
 function KeyFigures({ overview, traffic }: { overview: Overview; traffic: Traffic | undefined }): ReactNode {
   const { counts } = overview;
-  const last = traffic?.points.at(-1);
+  const recent = traffic?.points.slice(-40) ?? [];
+  const flow = (label: string, key: keyof Rates, format: typeof rate): ReactNode => (
+    <Figure label={label} note={<Sparkline values={recent.flatMap((point) => point[key] ?? [])} />}>
+      {format(recent.at(-1)?.[key])}
+    </Figure>
+  );
   const hasBytes = (traffic?.origin ?? "metrics") === "metrics";
-  const partitions = counts && counts.partitions + counts.internalPartitions;
+  const share = counts && `of ${counted(counts.partitions, "partition")}`;
   return (
     <Figures>
       <BrokersFigure overview={overview} />
-      <Figure label="Topics" note={counts && `${count(counts.partitions)} partitions`}>
+      <Figure label="Topics" note={counts?.internalTopics ? `and ${counts.internalTopics} internal` : null}>
         {count(counts?.topics)}
       </Figure>
-      <Figure
-        label="Under-replicated"
-        tone={counts?.underReplicated ? "warning" : undefined}
-        note={counts && `of ${count(partitions)}, with internal`}
-      >
+      <Figure label="Under-replicated" tone={counts?.underReplicated ? "warning" : undefined} note={share}>
         {count(counts?.underReplicated)}
       </Figure>
-      <Figure label="Offline" tone={counts?.offline ? "bad" : undefined} note={counts && "partitions"}>
+      <Figure label="Offline" tone={counts?.offline ? "bad" : undefined} note={share}>
         {count(counts?.offline)}
       </Figure>
-      <Figure label="Records in">{rate(last?.inRecords)}</Figure>
-      {hasBytes && <Figure label="Bytes in">{byteRate(last?.inBytes)}</Figure>}
-      {hasBytes && <Figure label="Bytes out">{byteRate(last?.outBytes)}</Figure>}
+      {flow("Records in", "inRecords", rate)}
+      {hasBytes && flow("Bytes in", "inBytes", byteRate)}
+      {hasBytes && flow("Bytes out", "outBytes", byteRate)}
     </Figures>
   );
 }
@@ -145,11 +147,13 @@ function TrafficChart({ traffic: { origin, points } }: { traffic: Traffic }): Re
     return <Empty title="Traffic is not measured">This many partitions need the brokers' metrics.</Empty>;
   // The axis spans at least a minute, so that the first points do not jump about.
   const x = [Math.min(points[0]!.atMs - 1, points.at(-1)!.atMs - 60_000), ...points.map(({ atMs }) => atMs)];
-  const line = (label: string, key: "inBytes" | "outBytes" | "inRecords", color: number) => ({
+  const line = (label: string, key: keyof Rates, color: number) => ({
     label,
     values: [null, ...points.map((point) => point[key])],
     color: seriesColor(color),
   });
+  if (points.every(({ inRecords, inBytes }) => inRecords === null && inBytes === null))
+    return <Empty icon="benchmark" title="No measurements yet" />;
   const hasBytes = origin === "metrics";
   return (
     <Chart

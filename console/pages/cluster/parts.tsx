@@ -26,6 +26,8 @@ const states = {
   down: ["bad", "Down"],
 } as const;
 
+export const roles = { leader: "Active controller", voter: "Voter", observer: "Observer" } as const;
+
 export function StateBadges({ broker }: { broker: BrokerRow }): ReactNode {
   const [tone, label] = states[broker.state];
   return (

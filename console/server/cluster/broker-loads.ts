@@ -16,6 +16,8 @@ import { HttpListeners } from "./http-listeners.ts";
 export interface Loads {
   /** By node id. A listener that has never answered is missing. */
   readonly byId: ReadonlyMap<number, Glance<NodeActivity>>;
+  /** True until the first request to each listener has ended. */
+  readonly isPending: boolean;
   /** Why a listener has never answered. */
   readonly problem: Problem | null;
 }
@@ -42,6 +44,7 @@ export class BrokerLoads {
     const glances = await Promise.all(sources.map(glance));
     return {
       byId: new Map(glances.flatMap((one) => (one.data === undefined ? [] : [[one.data.id, one]]))),
+      isPending: glances.some(({ data, problem }) => data === undefined && problem === null),
       problem: glances.find(({ data, problem }) => data === undefined && problem !== null)?.problem ?? null,
     };
   }

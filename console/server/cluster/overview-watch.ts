@@ -25,11 +25,11 @@ export interface Overview {
   readonly troubles: readonly Trouble[];
   readonly brokers: readonly BrokerRow[];
   readonly quorum: QuorumView | "none" | "unknown";
-  /** Null without current metadata. `topics` and `partitions` leave out internal topics. */
+  /** Null without current metadata. Only `topics` leaves out internal topics. */
   readonly counts: {
     readonly topics: number;
+    readonly internalTopics: number;
     readonly partitions: number;
-    readonly internalPartitions: number;
     readonly offline: number;
     readonly underReplicated: number;
     readonly notPreferred: number;
@@ -76,7 +76,8 @@ export class OverviewWatch {
     const disks = diskGlances.flatMap((one) => current(one, 3 * disksMs) ?? []);
     const replicas = described && replicaCounts(described);
     const brokers = allBrokers(cluster, topics.data ?? [], this.#devBrokers()).map((broker): BrokerRow => {
-      const load = loads.byId.get(broker.id);
+      const last = loads.byId.get(broker.id);
+      const load = last && (broker.state !== "down" || current(last)) ? last : undefined;
       const none = replicas === undefined ? null : 0;
       return {
         ...broker,
@@ -141,10 +142,8 @@ export class OverviewWatch {
   }
 }
 
-function sizesOf(topics: readonly TopicDescription[]) {
-  const partitionsIn = (some: readonly TopicDescription[]): number =>
-    some.reduce((sum, { partitions }) => sum + partitions.length, 0);
-  const own = topics.filter(({ isInternal }) => !isInternal);
-  const partitions = partitionsIn(own);
-  return { topics: own.length, partitions, internalPartitions: partitionsIn(topics) - partitions };
+function sizesOf(all: readonly TopicDescription[]) {
+  const internalTopics = all.filter(({ isInternal }) => isInternal).length;
+  const partitions = all.reduce((sum, topic) => sum + topic.partitions.length, 0);
+  return { topics: all.length - internalTopics, internalTopics, partitions };
 }

@@ -22,7 +22,7 @@ export interface BrokerRow extends BrokerFacts {
   readonly leaders: number | null;
   readonly replicas: number | null;
   readonly outOfSync: number | null;
-  /** Null if the broker has never served metrics. */
+  /** Null if the broker has never served metrics, or is down. */
   readonly load: NodeActivity | null;
   /** Null while `load` is current. */
   readonly loadAgeMs: number | null;
@@ -134,7 +134,9 @@ export function quorumView(quorum: QuorumDescription): QuorumView {
         : id === leaderId
           ? ("leader" as const)
           : ("voter" as const),
-    lag: logEndOffset < 0 ? null : Math.max(0, highWatermark - logEndOffset),
+    // A new leader knows nothing about a member until that one has fetched.
+    lag:
+      logEndOffset < 0 || (nowMs >= 0 && lastFetchMs < 0) ? null : Math.max(0, highWatermark - logEndOffset),
     silentMs: nowMs < 0 || lastFetchMs < 0 ? null : Math.max(0, nowMs - lastFetchMs),
   }));
   return { leaderId, term, members };

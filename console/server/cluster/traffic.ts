@@ -45,9 +45,12 @@ export class TrafficWatch {
   }
 
   async #rates(): Promise<Rates> {
-    const [{ data }, { byId }] = await Promise.all([this.#state.brokers.read(), this.#loads.read()]);
+    const [{ data }, { byId, isPending }] = await Promise.all([
+      this.#state.brokers.read(),
+      this.#loads.read(),
+    ]);
     const upIds = data.brokers.filter(({ state }) => state === "up").map(({ id }) => id);
-    if (upIds.length === 0) return unknownRates;
+    if (upIds.length === 0 || isPending) return unknownRates;
     if (!upIds.every((id) => byId.has(id))) {
       this.#origin = "offsets";
       // A leader that is moving or silent leaves a gap in the chart.
