@@ -28,7 +28,7 @@ export interface Writing {
   /** Text between key and value in each line, or null. */
   readonly keySeparator: string | null;
   /** Each line holds the key, value and headers of a record. */
-  readonly isRecordLines: boolean;
+  readonly isRecordLines?: boolean;
   /** Fields that all records share. */
   readonly shared: Omit<ProducerRecord, "key" | "value"> & { readonly topic: string };
   /** Stops after the records that were already sent. */
