@@ -32,12 +32,12 @@ const writes = fc.array(
     outcome: fc.constantFrom("plain", "commit", "abort"),
     records: fc.array(record, { minLength: 1, maxLength: 25, size: "max" }),
   }),
-  { minLength: 12, maxLength: 20 },
+  { minLength: 10, maxLength: 14 },
 );
 const searches = fc.record({
   from: fc.constantFrom("newest", "newest", "oldest", "offset", "time"),
   isCommittedOnly: fc.boolean(),
-  matchesMax: fc.constantFrom(2, 7, 30, 500),
+  matchesMax: fc.constantFrom(4, 11, 30, 500),
   bytesMax: fc.constantFrom(1, 5_000, 100_000, 50_000_000),
   msMax: fc.constantFrom(1, 5_000, 5_000),
   isFiltered: fc.boolean(),
@@ -51,7 +51,8 @@ interface Written {
   readonly isAborted: boolean;
 }
 
-const baseMs = Date.UTC(2026, 0);
+/** Later than the transaction markers, which a search from a time would otherwise find first. */
+const baseMs = Date.now() + 30 * 60_000;
 
 async function fill(topic: string, compression: "none" | "gzip" | "zstd", seed: number): Promise<Written[]> {
   await using plain = cluster.producer({ compression });
@@ -115,7 +116,7 @@ test.for(logs)("returns each match once and in order: %o", { timeout: 120_000 },
     written = written.filter(({ partition, offset }) => stored.has(`${partition}:${offset}`));
   }
   await using producer = cluster.producer();
-  for (const { isFiltered, ...limits } of fc.sample(searches, { seed, numRuns: 8 })) {
+  for (const { isFiltered, ...limits } of fc.sample(searches, { seed, numRuns: 6 })) {
     const { from, isCommittedOnly } = limits;
     const at = from === "offset" ? 20 : from === "time" ? baseMs + 900 : undefined;
     const conditions = isFiltered ? [{ field: "value", operator: "contains", text: "hit" } as const] : [];

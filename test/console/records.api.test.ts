@@ -103,35 +103,30 @@ test("says what an open transaction holds back", slow, async () => {
   await transaction.abort();
 });
 
-test(
-  "slow patterns on 10 MB leave the server free; a fifth search waits for one to leave",
-  slow,
-  async () => {
-    await filled("slow", ["a".repeat(10_000_000)]);
-    const conditions = [
-      { field: "value", operator: "matches", text: String.raw`(\B[ab]?){900}\b\d` } as const,
-    ];
-    const stop = new AbortController();
-    const start = () =>
-      web.api.read.records.search.$post(
-        { json: { topic: "slow", conditions } },
-        { init: { signal: stop.signal } },
-      );
-    const running = await Promise.all([start(), start(), start(), start()]);
-    expect(running.map(({ status }) => status)).toEqual([200, 200, 200, 200]);
-    const { topicId } = (await cluster.admin().describeTopics(["slow"]))[0]!;
-    const whole = await web.api.records.one.$get({
-      query: { topic: "slow", topicId, partition: "0", offset: "0" },
-    });
-    expect((await whole.json()).value!.size).toBe(10_000_000);
-    expect((await start()).status).toBe(429);
-    stop.abort();
-    const quick = [{ field: "value", operator: "matches", text: "^a{3}" } as const];
-    await expect
-      .poll(() => searchPage(web, { topic: "slow", conditions: quick }), patiently)
-      .toMatchObject({ rows: [{ offset: 0 }] });
-  },
-);
+test("slow patterns leave the server free; a fifth search is refused", slow, async () => {
+  await filled("slow", ["a".repeat(10_000_000)]);
+  const conditions = [{ field: "value", operator: "matches", text: String.raw`(\B[ab]?){900}\b\d` } as const];
+  const stop = new AbortController();
+  const start = () =>
+    web.api.read.records.search.$post(
+      { json: { topic: "slow", conditions } },
+      { init: { signal: stop.signal } },
+    );
+  const running = await Promise.all([start(), start(), start(), start()]);
+  expect((await start()).status).toBe(429);
+  const { topicId } = (await cluster.admin().describeTopics(["slow"]))[0]!;
+  const whole = await web.api.records.one.$get({
+    query: { topic: "slow", topicId, partition: "0", offset: "0" },
+  });
+  expect((await whole.json()).value!.size).toBe(10_000_000);
+  // Node closes a response that is collected as garbage, so they are used up to here.
+  expect(running.map(({ status }) => status)).toEqual([200, 200, 200, 200]);
+  stop.abort();
+  const quick = [{ field: "value", operator: "matches", text: "^a{3}" } as const];
+  await expect
+    .poll(() => searchPage(web, { topic: "slow", conditions: quick }), patiently)
+    .toMatchObject({ rows: [{ offset: 0 }] });
+});
 
 async function follow(
   topic: string,

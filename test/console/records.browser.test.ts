@@ -64,6 +64,7 @@ async function findOneInAMillion(tab: ConsoleTab, cluster: Cluster): Promise<voi
 
 async function writeAndOpen(tab: ConsoleTab, cluster: Cluster): Promise<void> {
   const { button, field, sees, saved } = controls(tab);
+  await cluster.createTopic("invoices");
   await cluster.createTopic("letters", { configs: { "max.message.bytes": 20_000_000 } });
   await tab.go("topic?name=letters");
   await sees("No records");
@@ -74,7 +75,7 @@ async function writeAndOpen(tab: ConsoleTab, cluster: Cluster): Promise<void> {
   await tab.page.getByRole("textbox", { name: "Value" }).fill("\uFEFFtea \u202Egnp.exe");
   await button("Add a header").click();
   await field("Header 1 name").fill("ottla-error-topic");
-  await tab.page.getByRole("textbox", { name: "Header 1 value" }).fill("orders");
+  await tab.page.getByRole("textbox", { name: "Header 1 value" }).fill("invoices");
   await tab.check();
   await tab.screenshot("records-write");
   await button("Write").click();
@@ -87,11 +88,11 @@ async function writeAndOpen(tab: ConsoleTab, cluster: Cluster): Promise<void> {
   await tab.screenshot("records-opened");
   await tab.screenshot("records-narrow", { isDark: true, isNarrow: true });
   await button("Write to its origin").click();
-  expect(await field("Topic").inputValue()).toBe("orders");
+  expect(await field("Topic").inputValue()).toBe("invoices");
   await tab.check();
   await tab.screenshot("records-origin");
   await button("Write").click();
-  await sees(/Wrote the record to orders/);
+  await sees(/Wrote the record to invoices/);
   const large = JSON.stringify(Array.from({ length: 1_400_000 }, (_, at) => at));
   await using producer = cluster.producer({ maxRequestBytes: 20_000_000 });
   await producer.send({ topic: "letters", key: "", value: large });
@@ -141,7 +142,7 @@ test("finds, shows, writes and follows records", {
   await using cluster = await Cluster.start({ brokers: 1 });
   await using web = await testConsole({ connection: cluster.connection, pages: await builtPages() });
   await using tab = await openConsole(`${web.url}/#token=${testToken}`);
-  await findOneInAMillion(tab, cluster);
   await writeAndOpen(tab, cluster);
   await followAndFail(tab, cluster);
+  await findOneInAMillion(tab, cluster);
 });

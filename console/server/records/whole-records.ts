@@ -1,6 +1,7 @@
 // adapter: reads whole records by partition and offset, and writes single records.
 import type { RecordContent } from "../../../base/formats/record-line.ts";
 import { pause } from "../../../base/real/pause.ts";
+import { hasClientCode } from "../../../client/core.ts";
 import { Producer } from "../../../client/index.ts";
 import type { TopicLog } from "../../../client/operations/records/topic-log.ts";
 import type { ReadRecord } from "../../../proto/batch/read.ts";
@@ -28,7 +29,7 @@ export async function* recordsAt(
     const answer = (await log.fetch([ask])).get(partition)!;
     if (answer.kind === "failed") {
       if (++failures === attemptsMax || performance.now() - sinceMs > patience.apiTimeoutMs)
-        throw answer.error;
+        throw hasClientCode(answer.error, "LOG_TRUNCATED") ? missing() : answer.error;
       await pause(200);
       await log.refresh();
       continue;
