@@ -27,8 +27,8 @@ export async function expectWorkingConsole(
     const get = async (path: string): Promise<string> => await (await fetch(url + path, { headers })).text();
     expect(await get("/healthz")).toBe("ok\n");
     await expect.poll(() => get("/api/topics/list"), patiently).toContain(`"${topic}"`);
-    // The CPU use comes from the brokers' HTTP listeners.
-    await expect.poll(() => get("BROKERS"), patiently).toMatch(/CPU/);
+    // This needs the HTTP listeners of all brokers.
+    await expect.poll(() => get("/api/cluster/traffic"), patiently).toContain('"origin":"metrics"');
   } finally {
     child.kill("SIGTERM");
   }
