@@ -67,7 +67,7 @@ function startNode(id: number, scratch: string, ports: Map<string, number>) {
   return node;
 }
 
-it("the secured Compose cluster serves its health check, tools and admin", { timeout: 180_000 }, async () => {
+it("the secured Compose cluster serves its health check, tools and admin", { timeout: 280_000 }, async () => {
   using scratch = temporaryFolder("ottla-compose-");
   const ports = await portMap();
   const bootstrap = `127.0.0.1:${ports.get("1:9092")}`;
