@@ -9,6 +9,7 @@ import { type BatchName, measureLatency, measureThroughput } from "../../bench/p
 import { wholeNumber } from "../commands/options.ts";
 import { addAllCommand } from "./bench-all.ts";
 import { addConnectBenchCommand } from "./bench-connect.ts";
+import { addConsoleBenchCommand } from "./bench-console.ts";
 import { addGroupsCommand } from "./bench-groups.ts";
 import { addPartitionsCommand, addRunCommand, addSteadyCommand } from "./bench-load.ts";
 import {
@@ -77,6 +78,7 @@ export function addBenchCommand(program: Command): void {
   addGroupsCommand(bench);
   addTransactionsCommand(bench);
   addSecurityCommand(bench);
+  addConsoleBenchCommand(bench);
   addStreamsBenchCommand(bench);
   addConnectBenchCommand(bench);
   addCatchUpCommand(bench);

@@ -163,6 +163,7 @@ export const examples: Readonly<Record<string, readonly string[]>> = {
   "bench security": ["ottla bench security --quick --cases acls", "ottla bench security --cases tls --kafka"],
   "bench transactions": ["ottla bench transactions --quick --cases interval,read"],
   "bench streams": ["ottla bench streams --quick"],
+  "bench console": ["ottla bench console --quick"],
   "bench connect": ["ottla bench connect --quick"],
   "bench catch-up": ["ottla bench catch-up --behind 64 --ottla-warmup 10"],
   "bench cleaning": ["ottla bench cleaning --quick"],
