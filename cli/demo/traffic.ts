@@ -6,13 +6,8 @@ import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { defaultInput, openInput } from "../../base/formats/read-input.ts";
 import { Admin, Consumer, Producer, skip } from "../../client/index.ts";
-import {
-  findSampleData,
-  removeSampleData,
-  sampleGroups,
-  sampleMark,
-  sampleTopics,
-} from "../../client/operations/sample-data.ts";
+import { findSampleData, removeSampleData, sampleMark } from "../../client/operations/sample-data.ts";
+import { sampleGroups, sampleTopics } from "../../client/operations/sample-names.ts";
 import { createTopicIfMissing } from "../../client/shells.ts";
 import { Streams } from "../../streams/index.ts";
 import type { CommandConnection } from "../commands/connection.ts";

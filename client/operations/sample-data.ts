@@ -1,21 +1,9 @@
-// shell: the topics and groups of `ottla demo traffic`: their names, and how to find and remove them without
-// touching anything else that has the same name.
+// shell: the topics and groups of `ottla demo traffic`: how to find and remove them without touching
+// anything else that has the same name.
 import { BrokerError } from "../../proto/errors.ts";
 import type { AdminClient } from "../admin/admin.ts";
+import { sampleGroups, sampleStore, sampleTopics } from "./sample-names.ts";
 
-export const sampleTopics = {
-  flights: "sample-flights",
-  airports: "sample-airports",
-  delays: "sample-delays",
-} as const;
-
-export const sampleGroups = {
-  steady: "sample-departure-board",
-  lagging: "sample-billing",
-  application: "sample-flight-delays",
-} as const;
-
-export const sampleStore = "delays-by-minute";
 /** Streams creates these itself, so they have no mark. */
 const internalTopics = [`${sampleStore}-changelog`, "ottla-manifest"].map(
   (name) => `${sampleGroups.application}-${name}`,

@@ -1,6 +1,11 @@
 // port: runs `ottla` commands as children of the console, on a dev cluster: a benchmark, or sample traffic.
 // The server builds each command from checked numbers and fixed words. No shell is involved.
-import type { OttlaCommand } from "../../commands/ottla-command.ts";
+
+/** The flags of the cluster and its login are added. */
+interface CommandWords {
+  readonly name: readonly string[];
+  readonly flags?: readonly string[];
+}
 
 export interface CommandEnd {
   /** Null if a signal ended it. */
@@ -19,4 +24,4 @@ export interface ChildCommand {
 }
 
 /** The child has the console's own login and ends with the console. `onMessage` gets its IPC messages. */
-export type RunCommand = (command: OttlaCommand, onMessage?: (message: unknown) => void) => ChildCommand;
+export type RunCommand = (command: CommandWords, onMessage?: (message: unknown) => void) => ChildCommand;
