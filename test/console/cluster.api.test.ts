@@ -1,4 +1,4 @@
-// test: the overview, the map and the traffic while brokers die, pause and return, and with a restricted login.
+// test: overview, map and traffic while brokers die, pause and return, and with a restricted login.
 import { once } from "node:events";
 import { createServer, type RequestListener } from "node:http";
 import type { AddressInfo } from "node:net";
@@ -103,7 +103,7 @@ describe("the cluster's API", { timeout: 120_000 }, () => {
     expect(reached).toEqual([]);
   });
 
-  it("shows a restricted login only its topics, and keeps the load of a listener that falls silent", async () => {
+  it("shows a restricted login only its topics, and keeps the load of a silent listener", async () => {
     await using cluster = await Cluster.start({ brokers: 1, secure: true });
     for (const name of ["orders", "salaries"]) await cluster.createTopic(name, { partitions: 2 });
     let written = 0;

@@ -18,26 +18,9 @@ import { compareText } from "../../topic-partition.ts";
 import { probeSettings, type RegisteredBroker, registeredBrokers } from "./ask-cluster.ts";
 import { levelsOf, quorumAt } from "./broker-questions.ts";
 import { whyNoAnswer } from "./cluster-problems.ts";
+import type { ProbedBroker, ProbedCluster } from "./probed-cluster.ts";
 
-export interface ProbedBroker {
-  readonly id: number;
-  readonly host: string;
-  readonly port: number;
-  readonly rack: string | null;
-  /** fenced: answers, but may not lead. silent: does not answer in time. down: the connection fails. */
-  readonly state: "up" | "fenced" | "silent" | "down";
-  /** Why it is silent or down. */
-  readonly reason: string | null;
-}
-
-export interface ProbedCluster {
-  /** Null until a broker has answered. */
-  readonly clusterId: string | null;
-  /** The registered brokers, sorted by id. If none answers, those of the last answer. */
-  readonly brokers: readonly ProbedBroker[];
-  /** Why no broker lists the cluster; null if one does. */
-  readonly unreachable: string | null;
-}
+export type { ProbedBroker, ProbedCluster };
 
 interface Answer {
   readonly clusterId: string;

@@ -12,7 +12,7 @@ export class HttpListeners {
     this.#context = context;
   }
 
-  /** HOST:PORT of each, also of brokers that are down. Without `--http`, empty until a broker has answered. */
+  /** HOST:PORT of each, also of dead brokers. Without `--http`, empty until a broker has answered. */
   async addresses(): Promise<readonly string[]> {
     const { http } = this.#context.options;
     if (http !== null) return http;

@@ -1,9 +1,13 @@
 // core: combines what the sources know into the overview: a row per broker, counts of partitions, the quorum.
-import type { QuorumDescription, TopicDescription } from "../../../client/index.ts";
-import type { ProbedBroker, ProbedCluster } from "../../../client/operations/status/cluster-probe.ts";
+import type { QuorumDescription } from "../../../client/core.ts";
 import type { LogDirState, PartitionState } from "../../../client/operations/status/cluster-report.ts";
 import { troubledPartitions } from "../../../client/operations/status/findings.ts";
 import type { NodeActivity } from "../../../client/operations/status/node-metrics.ts";
+import type {
+  ProbedBroker,
+  ProbedCluster,
+  ProbedTopic,
+} from "../../../client/operations/status/probed-cluster.ts";
 import { timeOf } from "../../../client/operations/status/quorum-findings.ts";
 import type { DevBroker } from "../dev-controls.ts";
 
@@ -35,7 +39,7 @@ export const isLost = ({ state }: Pick<BrokerFacts, "state">): boolean =>
 /** Adds the brokers that the cluster does not list, but that have replicas or belong to the dev cluster. */
 export function allBrokers(
   cluster: ProbedCluster,
-  topics: readonly TopicDescription[],
+  topics: readonly ProbedTopic[],
   dev: readonly DevBroker[],
 ): BrokerFacts[] {
   const brokers = new Map<number, BrokerFacts>();
@@ -54,7 +58,7 @@ export function allBrokers(
 }
 
 export function replicaCounts(
-  topics: readonly TopicDescription[],
+  topics: readonly ProbedTopic[],
 ): Map<number, { leaders: number; replicas: number; outOfSync: number }> {
   const counts: ReturnType<typeof replicaCounts> = new Map();
   for (const { partitions } of topics)
@@ -79,7 +83,7 @@ export interface PartitionHealth {
 }
 
 export function partitionHealth(known: {
-  readonly topics: readonly TopicDescription[];
+  readonly topics: readonly ProbedTopic[];
   readonly lostIds: readonly number[];
   readonly minIsr: ReadonlyMap<string, number> | undefined;
   /** By "topic partition": the replicas that a reassignment adds. */

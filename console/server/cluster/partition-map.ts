@@ -1,5 +1,5 @@
 // core: the data of the partition map: a cell per partition, or counts per topic if those would be too many.
-import type { TopicDescription } from "../../../client/index.ts";
+import type { ProbedTopic } from "../../../client/operations/status/probed-cluster.ts";
 
 /** Pairs of a broker id and how many partitions it leads, sorted by id. */
 export type LeaderCounts = readonly (readonly [id: number, partitions: number])[];
@@ -44,7 +44,7 @@ export class LeaderMoves {
   #topics = new Map<string, { readonly leaders: number[]; readonly movedMs: number[] }>();
   #seenMs = Number.NEGATIVE_INFINITY;
 
-  see(topics: readonly TopicDescription[], nowMs: number): void {
+  see(topics: readonly ProbedTopic[], nowMs: number): void {
     const known = nowMs - this.#seenMs <= watchedMs ? this.#topics : null;
     this.#seenMs = nowMs;
     this.#topics = new Map(
@@ -61,12 +61,12 @@ export class LeaderMoves {
   }
 
   /** By partition, as of the last `see`. */
-  recent(topic: TopicDescription): boolean[] {
+  recent(topic: ProbedTopic): boolean[] {
     return this.#topics.get(keyOf(topic))?.movedMs.map((ms) => this.#seenMs - ms < highlightMs) ?? [];
   }
 }
 
-const keyOf = ({ name, topicId }: TopicDescription): string => `${topicId} ${name}`;
+const keyOf = ({ name, topicId }: ProbedTopic): string => `${topicId} ${name}`;
 
 function countsOf(leaders: readonly number[], marks: readonly number[]): MapCounts {
   const marked = (bit: number): number => marks.filter((mark) => mark & bit).length;
@@ -85,7 +85,7 @@ function countsOf(leaders: readonly number[], marks: readonly number[]): MapCoun
 
 /** `lostIds` are the brokers that do not answer. Without a controller, the metadata still names them. */
 export function partitionMap(
-  topics: readonly TopicDescription[],
+  topics: readonly ProbedTopic[],
   lostIds: readonly number[],
   moves: LeaderMoves,
 ): PartitionMap {

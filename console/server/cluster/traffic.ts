@@ -17,7 +17,7 @@ import {
 } from "./traffic-history.ts";
 
 export interface Traffic {
-  /** Offsets give only the records written. "none": no metrics, and too many partitions to ask for offsets. */
+  /** Offsets give only the records written. "none": no metrics, and too many partitions for offsets. */
   readonly origin: "metrics" | "offsets" | "none";
   /** Oldest first; never empty. */
   readonly points: readonly TrafficPoint[];
