@@ -1,4 +1,4 @@
-// test: the Failover page's API on a cluster without HTTP listeners, like Apache Kafka: the canary and its limits.
+// test: the canary and its limits, on a cluster that has no HTTP listeners, like Apache Kafka.
 import { expect, it } from "vitest";
 import { canaryTopic, startCanary } from "../../cli/watch/canary.ts";
 import type { StartCanary } from "../../console/server/failover/canary-writer.ts";

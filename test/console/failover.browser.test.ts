@@ -1,4 +1,4 @@
-// test: the Failover page on real processes: kill the controller, see the incident, start it again, and pause.
+// test: the Failover page on real processes: kill the controller, see the incident, start it, and pause.
 import { expect, it } from "vitest";
 import { signalBroker } from "../../cli/launch/cluster-folder.ts";
 import { DevCluster } from "../../cli/launch/dev-cluster.ts";

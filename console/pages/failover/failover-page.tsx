@@ -76,7 +76,7 @@ export function FailoverPage(): ReactNode {
               {data.incidents.length === 0 && data.nodes.length > 0 && (
                 <Empty icon="failover" title="No incidents">
                   {isDev
-                    ? "Kill or pause a broker, and see how the others notice, elect a leader and take over."
+                    ? "Kill or pause a broker, and watch the others take over."
                     : "When a broker fails or the controller changes, it appears here with its phases."}
                 </Empty>
               )}

@@ -147,7 +147,8 @@ export function NoTimelines({ unread }: Pick<Folded, "unread">): ReactNode {
   return (
     <Empty icon="failover" title="No timeline can be read">
       Incidents come from the HTTP listeners of Ottla's nodes. Set <code>ottla.http.listener</code> on each
-      node, and give the console the addresses with <code>--http</code>. Apache Kafka has no timelines.{" "}
+      node, and give the console the addresses with <code className="flag">--http</code>. Apache Kafka has no
+      timelines.{" "}
       {tried.length > 0 && (
         <Text>{`Tried: ${tried.join(", ")}${unread.length > 3 ? " and more" : ""}.`}</Text>
       )}

@@ -2,6 +2,7 @@
 import { type ReactNode, useLayoutEffect, useRef, useState } from "react";
 import type { Incident } from "../../server/failover/incidents.ts";
 import type { Lanes } from "../../server/failover/routes.ts";
+import type { Wait } from "../../server/failover/waits.ts";
 import { clock, duration, moment } from "../ui/amounts.ts";
 import { visible } from "../ui/text.tsx";
 import { brokerColor } from "../ui/theme.ts";
@@ -202,14 +203,12 @@ function WaitLane({ data, x }: Scale): ReactNode {
     const to = Math.max(x(endMs), x(fromMs) + 1);
     return `M${x(fromMs)} ${waitsHeight}V${y(fromMs - sentMs)}L${to} ${y(endMs - sentMs)}V${waitsHeight}z`;
   });
-  let takenFrom = Number.POSITIVE_INFINITY;
-  const peaks = waits.toReversed().filter(({ sentMs, waitMs }) => {
-    const isShown =
-      waitMs >= longest / 4 && (waitMs >= 150 || waitMs === longest) && x(sentMs + waitMs) < takenFrom;
-    if (isShown && waitMs >= 150) takenFrom = x(sentMs + waitMs) - 50;
-    else if (isShown) takenFrom = 0;
-    return isShown;
-  });
+  const peaks: Wait[] = [];
+  for (const wait of waits.toSorted((a, b) => b.waitMs - a.waitMs)) {
+    if (peaks.length > 0 && wait.waitMs < Math.max(150, longest / 4)) break;
+    const endX = x(wait.sentMs + wait.waitMs);
+    if (peaks.every(({ sentMs, waitMs }) => Math.abs(x(sentMs + waitMs) - endX) > 60)) peaks.push(wait);
+  }
   return (
     <g className="waits">
       <text className="name" y={waitsHeight - 24}>

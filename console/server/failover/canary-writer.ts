@@ -1,5 +1,5 @@
-// port: the canary of `ottla watch`. It writes through the load generator's own connections, which the console
-// may not import, so that a client's back-off does not add to the waits.
+// port: the canary of `ottla watch`. It writes through the load generator's own connections, which the
+// console may not import, so that a client's back-off does not add to the waits.
 import type { ConnectionConfig } from "../../../client/core.ts";
 import type { Admin } from "../../../client/index.ts";
 

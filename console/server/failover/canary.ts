@@ -1,4 +1,4 @@
-// adapter: the canary's switch, which all viewers share. It writes only while a page keeps renewing its lease.
+// adapter: the canary's switch, which all viewers share. It writes only while a page renews its lease.
 import type { Admin } from "../../../client/index.ts";
 import { ClusterState } from "../cluster/cluster-state.ts";
 import type { ConsoleContext } from "../context.ts";

@@ -57,7 +57,7 @@ describe("recorded failures", () => {
     }
   });
 
-  it("start at the signal if the console sent it, and end with the canary's write if moved partitions are idle", () => {
+  it("start at the console's signal, and end with the canary's write if moved partitions are idle", () => {
     const signals = [at(3_210, 1, "process-killed"), at(17_122, 2, "process-paused")];
     const waits = [{ sentMs: 17_200, waitMs: 1_405 }];
     const [killed, , paused, ...rest] = fold([...recorded, ...signals], { waits });

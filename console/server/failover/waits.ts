@@ -30,7 +30,7 @@ export class Waits {
     if (wait.waitMs >= longMs && this.long.push(wait) > longMax) this.long.shift();
   }
 
-  /** The longest wait of each short step. Steps are aligned to the clock, so a moving window does not flicker. */
+  /** The longest wait of each short step. Steps follow the clock, so a moving window does not flicker. */
   within(fromMs: number, toMs: number): Wait[] {
     const stepMs = Math.max(1, (toMs - fromMs) / barsMax);
     const steps = new Map<number, Wait>();
