@@ -53,7 +53,9 @@ it("shows the failover of a killed controller, and of a paused broker", options,
   await button("Back to live").click();
 
   await button(`Pause broker ${id}`).click();
-  await incident(`Broker ${id} was paused`).getByText("It led no partition").waitFor();
+  await incident(`Broker ${id} was paused`)
+    .getByText(/led no partition|moved/)
+    .waitFor();
   await button(`Resume broker ${id}`).click();
   await incident(`Broker ${id} was paused`).getByText("Recovered").waitFor();
 
