@@ -6,10 +6,11 @@ const prefersDark = matchMedia("(prefers-color-scheme: dark)");
 const listeners = new Set<() => void>();
 prefersDark.addEventListener("change", () => applyTheme());
 
-const isDark = (): boolean => (stored("theme") ?? (prefersDark.matches ? "dark" : "light")) === "dark";
+const isDark = (): boolean => document.documentElement.dataset.theme === "dark";
 
 export function applyTheme(): void {
-  document.documentElement.dataset.theme = isDark() ? "dark" : "light";
+  // Read `matches` nowhere else: Chromium sends no event for a change that a script has already seen.
+  document.documentElement.dataset.theme = stored("theme") ?? (prefersDark.matches ? "dark" : "light");
   for (const listener of listeners) listener();
 }
 
