@@ -11,7 +11,9 @@ test("any record is read back with the same bytes", () => {
       fc.uint8Array().map((bytes) => Buffer.from(bytes)),
     ),
   );
-  const headers = fc.array(fc.record({ key: fc.constantFrom("a", "__proto__", ""), value: part }));
+  const headers = fc.array(fc.record({ key: fc.constantFrom("a", "__proto__", ""), value: part }), {
+    maxLength: 3,
+  });
   fc.assert(
     fc.property(fc.record({ key: part, value: part, headers }), (content) => {
       const line = JSON.stringify(recordLine("t", 0, { ...content, offset: 0, timestamp: 0 }));

@@ -83,7 +83,7 @@ async function writeAndOpen(tab: ConsoleTab, cluster: Cluster): Promise<void> {
   await sees("\\ufefftea \\u202egnp.exe");
   await button("Details").click();
   const raw = (name: string) =>
-    saved(() => tab.page.getByRole("group", { name }).getByText("Raw bytes").click());
+    saved(() => tab.page.getByRole("group", { name }).getByRole("button", { name: "Raw bytes" }).click());
   expect(await raw("Key")).toEqual(Buffer.from([0xff, 0]));
   await tab.screenshot("records-opened");
   await tab.screenshot("records-narrow", { isDark: true, isNarrow: true });
@@ -109,6 +109,8 @@ async function followAndFail(tab: ConsoleTab, cluster: Cluster): Promise<void> {
   const hide = (isHidden: boolean) =>
     tab.page.evaluate(`Object.defineProperty(document, "hidden", { value: ${isHidden}, configurable: true });
       document.dispatchEvent(new Event("visibilitychange"))`);
+  await cluster.createTopic("letters");
+  await tab.go("topic?name=letters");
   await field("Start").selectOption("live");
   await sees("No new records yet");
   await producer.send({ topic: "letters", value: "while live" });
@@ -127,7 +129,8 @@ async function followAndFail(tab: ConsoleTab, cluster: Cluster): Promise<void> {
   await tab.check();
   await tab.screenshot("records-live");
   await field("Start").selectOption("time");
-  await sees("5 records");
+  await sees(/B read/);
+  await sees("while paused");
   await field("Operator").selectOption("matches");
   await field("Text to find").fill("(");
   await button("Search").click();
@@ -135,14 +138,16 @@ async function followAndFail(tab: ConsoleTab, cluster: Cluster): Promise<void> {
   await tab.screenshot("records-failing");
 }
 
-test("finds, shows, writes and follows records", {
-  ...skipWhen(missingChromium),
-  timeout: 280_000,
-}, async () => {
-  await using cluster = await Cluster.start({ brokers: 1 });
-  await using web = await testConsole({ connection: cluster.connection, pages: await builtPages() });
-  await using tab = await openConsole(`${web.url}/#token=${testToken}`);
-  await writeAndOpen(tab, cluster);
-  await followAndFail(tab, cluster);
-  await findOneInAMillion(tab, cluster);
-});
+const visits = [
+  { name: "finds one record in a million", visit: findOneInAMillion },
+  { name: "follows without a gap, and explains a bad condition", visit: followAndFail },
+  { name: "writes, opens and copies exact bytes", visit: writeAndOpen },
+];
+
+for (const { name, visit } of visits)
+  test(name, { ...skipWhen(missingChromium), timeout: 240_000 }, async () => {
+    await using cluster = await Cluster.start({ brokers: 1 });
+    await using web = await testConsole({ connection: cluster.connection, pages: await builtPages() });
+    await using tab = await openConsole(`${web.url}/#token=${testToken}`);
+    await visit(tab, cluster);
+  });

@@ -78,7 +78,7 @@ function PartViews({ title, part, file }: PartProps & { part: Part }): ReactNode
         <span className="muted">This is not UTF-8. Invalid bytes are shown as �; the hex view has them.</span>
       )}
       {/* biome-ignore lint/a11y/noNoninteractiveTabindex: it scrolls. */}
-      <pre tabIndex={0}>
+      <pre tabIndex={0} className={name}>
         <Text isMultiline>{text}</Text>
       </pre>
       {isCut && (

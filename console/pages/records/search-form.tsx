@@ -134,6 +134,7 @@ function ConditionFields({
         <Input
           className="mono grows"
           aria-label="Text to find"
+          placeholder="Text to find"
           value={text}
           onChange={(text) => change({ text })}
         />

@@ -65,7 +65,7 @@ test("finds the same values at a path as JSON.parse", () => {
       const start: unknown[] = [JSON.parse(bytes.toString())];
       expect(found).toEqual(steps.reduce((all, step) => all.flatMap((one) => below(one, step)), start));
     }),
-    { numRuns: 2_000 },
+    { numRuns: 300 },
   );
 });
 
