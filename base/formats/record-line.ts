@@ -1,6 +1,5 @@
 // core: a whole record as one line of JSON. `ottla consume --json` and the console's download write this
 // form, and `ottla produce --records` reads it back with the same bytes.
-import { isUtf8 } from "node:buffer";
 
 export interface RecordContent {
   readonly key: Uint8Array | null;
@@ -28,7 +27,8 @@ export function recordLine(
 function written(name: "key" | "value", bytes: Uint8Array | null): Record<string, string | null> {
   if (bytes === null) return { [name]: null };
   const buffer = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length);
-  if (isUtf8(bytes)) return { [name]: buffer.toString("utf8") };
+  const text = buffer.toString("utf8");
+  if (!text.includes("\uFFFD") || buffer.equals(Buffer.from(text))) return { [name]: text };
   return { [name]: buffer.toString("base64"), [`${name}Encoding`]: "base64" };
 }
 

@@ -1,6 +1,12 @@
 // core: the commands that read and write the same records as the records tab.
-import type { Selection } from "../server/records/routes.ts";
 import type { OttlaCommand } from "./ottla-command.ts";
+
+interface Selection {
+  readonly topic: string;
+  readonly partitions?: readonly number[] | undefined;
+  readonly conditions?: readonly unknown[] | undefined;
+  readonly isCommittedOnly?: boolean | undefined;
+}
 
 export interface Target {
   readonly topic: string;

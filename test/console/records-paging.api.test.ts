@@ -94,7 +94,7 @@ const logs = [
 test.for(logs)("returns each match once and in order: %o", { timeout: 120_000 }, async (log) => {
   const seed = testSeed + logs.indexOf(log);
   const topic = `paged-${logs.indexOf(log)}`;
-  const configs = { "segment.bytes": 2_000, "min.cleanable.dirty.ratio": 0, "retention.ms": -1 };
+  const configs = { "segment.bytes": 400, "min.cleanable.dirty.ratio": 0, "retention.ms": -1 };
   await cluster.createTopic(topic, { partitions: 3, replicationFactor: 1, configs });
   let written = await fill(topic, log.compression, seed);
   const admin = cluster.admin();
@@ -151,7 +151,7 @@ test.for(logs)("returns each match once and in order: %o", { timeout: 120_000 },
   }
 });
 
-test("the first page has the newest records of all partitions, however unevenly they are spread", async () => {
+test("the first page has the newest records, however they are spread over partitions", async () => {
   await cluster.createTopic("uneven", {
     partitions: 5,
     replicationFactor: 1,

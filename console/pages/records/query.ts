@@ -1,4 +1,4 @@
-// core: the search as the form and the URL hold it, and as the API takes it.
+// adapter: the search as the form and the URL hold it, and as the API takes it.
 import type { Condition } from "../../server/records/filter.ts";
 import type { Selection } from "../../server/records/routes.ts";
 

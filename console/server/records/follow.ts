@@ -32,7 +32,7 @@ const tickMs = 200;
 const rowsPerTick = 20;
 const quietMs = 2_000;
 const retryMs = 1_000;
-/** How many matches may wait: a second's worth, or all that a page keeps while it catches up after a pause. */
+/** How many matches may wait: a second's worth, or after a pause all that a page keeps. */
 const waitingMax = { live: 100, resumed: 1_000 };
 
 export class Follow {

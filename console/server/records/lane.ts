@@ -4,7 +4,6 @@
 //
 // Brokers only read forwards. So a backward lane loads a window that ends at its position, and hands out
 // nothing until it has the whole window. The window doubles each time, up to about one fetch.
-import type { LogAsk } from "../../../client/operations/records/topic-log.ts";
 import type { ReadRecord } from "../../../proto/batch/read.ts";
 
 /** What is left to read: a partition, the first offset, and the offset after the last. */
@@ -58,7 +57,7 @@ export class Lane {
     this.#moveTo(this.#loaded.length === 0 ? this.#loadedTo : this.#isBackward ? offset : offset + 1);
   }
 
-  get ask(): LogAsk {
+  get ask(): { partition: number; offset: number; bytes: number } {
     const back = this.#window?.next ?? Math.max(this.low, this.high - this.#windowOffsets);
     return { partition: this.partition, offset: this.#isBackward ? back : this.low, bytes: this.#fetchBytes };
   }
