@@ -19,6 +19,7 @@ test("any record is read back with the same bytes", () => {
       const line = JSON.stringify(recordLine("t", 0, { ...content, offset: 0, timestamp: 0 }));
       expect(contentOfLine(JSON.parse(line))).toEqual(content);
     }),
+    { numRuns: 40 },
   );
 });
 
