@@ -27,6 +27,7 @@ export function TopicsPage(): ReactNode {
   );
   return (
     <Page title="Topics" actions={create}>
+      <SampleTraffic />
       <Loaded from={topics}>{(all) => <TopicList all={all} />}</Loaded>
     </Page>
   );
@@ -95,7 +96,6 @@ function TopicList({ all }: { all: readonly TopicRow[] }): ReactNode {
           onShown={(some) => setShown(some.map(({ name }) => name))}
         />
       </Card>
-      {listed.length === 0 && <SampleTraffic />}
     </>
   );
 }
