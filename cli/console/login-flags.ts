@@ -2,10 +2,11 @@
 // HTTP listeners and for a Connect worker, and none is ever sent to the servers of another.
 import { dirname, join, resolve } from "node:path";
 import type { HttpAccess } from "../../base/real/http-client.ts";
+import type { WorkerTarget } from "../../connect/rest/worker-client.ts";
 import type { ConnectionFlags } from "../commands/connection.ts";
 import { type HttpFlags, httpAccessOf } from "../commands/http-access.ts";
 import { type SecurityFlags, securityArguments } from "../commands/security-flags.ts";
-import { type WorkerTarget, workerOf } from "../connect/worker-client.ts";
+import { workerOf } from "../connect/worker-client.ts";
 import { readCluster } from "../launch/cluster-folder.ts";
 import { progress } from "../output/print.ts";
 import { UsageError } from "../usage-error.ts";
