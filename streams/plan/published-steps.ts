@@ -14,6 +14,8 @@ export type Step = readonly [
   name: string,
   inputs: readonly number[],
   stores: readonly string[],
+  /** For a topic: the name of the operator that reads or writes it, under which it drops records. */
+  operator?: string,
 ];
 
 export const topicKinds: readonly string[] = ["source", "pattern", "sink", "late"];
@@ -48,10 +50,11 @@ function stepsOf(application: string, operators: readonly Operator[]): Step[] {
     const inputs = [...new Set(operator.inputs.flatMap((input) => outputs.get(input) ?? []))];
     const stores = operator.stores.map(({ name }) => name);
     let own = inputs;
-    if (source?.pattern) own = [add("pattern", String(source.pattern), [], stores)];
+    if (source?.pattern) own = [add("pattern", String(source.pattern), [], stores, label)];
     else if (source)
-      own = source.topics.map((one) => add("source", named(one, source.isInternal), [], stores));
-    else if (sink?.name) own = [add("sink", named(sink.name, sink.repartition !== null), inputs, stores)];
+      own = source.topics.map((one) => add("source", named(one, source.isInternal), [], stores, label));
+    else if (sink?.name)
+      own = [add("sink", named(sink.name, sink.repartition !== null), inputs, stores, label)];
     else if (!passThroughKinds.has(kind) || stores.length > 0) own = [add(kind, label, inputs, stores)];
     outputs.set(operator, own);
     if (lateTopic !== null) add("late", lateTopic, own, []);
@@ -67,9 +70,9 @@ function isListOf(value: unknown, isItem: (item: unknown, at: number) => boolean
 
 function isStep(value: unknown, at: number): boolean {
   if (!Array.isArray(value)) return false;
-  const [kind, name, inputs, stores] = value as unknown[];
+  const [kind, name, inputs, stores, operator = ""] = value as unknown[];
   const isEarlier = (input: unknown): boolean => Number.isInteger(input) && +input! >= 0 && +input! < at;
-  return isName(kind) && isName(name) && isListOf(inputs, isEarlier) && isListOf(stores, isName);
+  return [kind, name, operator].every(isName) && isListOf(inputs, isEarlier) && isListOf(stores, isName);
 }
 
 /** Checks what a member has published, which may be anything. The size also bounds the nodes and edges. */
@@ -79,7 +82,10 @@ export function readSteps(value: unknown): PublishedSteps | null {
   const known = {
     // Later releases may append fields to a step.
     subTopologies: subTopologies.map((steps) =>
-      steps.map(([kind, name, inputs, stores]): Step => [kind, name, [...new Set(inputs)], stores]),
+      steps.map(([kind, name, inputs, stores, operator]): Step => {
+        const step = [kind, name, [...new Set(inputs)], stores] as const;
+        return operator === undefined ? step : [...step, operator];
+      }),
     ),
     globals,
   };

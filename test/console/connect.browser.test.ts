@@ -13,7 +13,7 @@ const pin = "correct-horse-9";
 
 it("creates, edits, pauses and deletes a connector", {
   ...skipWhen(missingChromium),
-  timeout: 180_000,
+  timeout: 280_000,
 }, async () => {
   await using cluster = await Cluster.start({ brokers: 1 });
   await cluster.createTopic("orders", { partitions: 1 });

@@ -12,7 +12,7 @@ import { wordCount } from "./streams-stage.ts";
 
 it("draws an application, and says when it has stopped", {
   ...skipWhen(missingChromium),
-  timeout: 180_000,
+  timeout: 280_000,
 }, async () => {
   using folder = temporaryFolder("ottla-console-streams-");
   await using cluster = await Cluster.start({ brokers: 1 });

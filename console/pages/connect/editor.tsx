@@ -11,6 +11,7 @@ import { ApiError, api, asProblem, json } from "../api/client.ts";
 import { usePolled } from "../api/polling.ts";
 import { useSession } from "../api/session.ts";
 import { ActionDialog, DialogButton } from "../ui/action.tsx";
+import { counted } from "../ui/amounts.ts";
 import { Button, Field, Input } from "../ui/controls.tsx";
 import { Notice } from "../ui/layout.tsx";
 import { ProblemNotice } from "../ui/loaded.tsx";
@@ -145,7 +146,7 @@ function Editor({
             Validate
           </Button>
           <span role="status">
-            {errors === 0 ? "The worker accepts these settings." : errors && `Errors: ${errors}`}
+            {errors === 0 ? "The worker accepts these settings." : errors && counted(errors, "error")}
           </span>
         </Settings>
       )}

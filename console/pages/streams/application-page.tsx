@@ -14,7 +14,7 @@ import { GroupLink, TopicLink } from "../ui/links.tsx";
 import { Loaded } from "../ui/loaded.tsx";
 import { type Column, Table } from "../ui/table.tsx";
 import { Text } from "../ui/text.tsx";
-import { useParameter } from "../ui/view.ts";
+import { href, useParameter } from "../ui/view.ts";
 import { flowColumns } from "./flow-columns.ts";
 import { StateBadge } from "./states.tsx";
 import { TopicLinks } from "./topic-links.tsx";
@@ -138,14 +138,7 @@ function Application({ name, view }: { name: string; view: ApplicationView }): R
         </Notice>
       )}
       <Figures>
-        <Figure
-          label="Instances"
-          note={
-            <>
-              group <GroupLink name={name} />
-            </>
-          }
-        >
+        <Figure label="Instances" note={<a href={href("group", { name })}>Consumer group</a>}>
           {count(instances.length)}
         </Figure>
         <Figure label="Tasks" note={standbys > 0 ? `and ${counted(standbys, "standby")}` : undefined}>

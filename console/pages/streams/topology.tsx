@@ -71,7 +71,7 @@ export function Topology({ graph, view }: Props): ReactNode {
 function Box({ node, graph, view }: Props & { node: GraphNode }): ReactNode {
   const { kind, name, isTopic, stores, x, y } = node;
   const input = kind === "source" ? view.inputs.find(({ topic }) => topic === name) : undefined;
-  const drops = roles.has(kind) ? [] : view.drops.filter(({ step }) => step === name);
+  const drops = view.drops.filter(({ step }) => step === node.operator);
   const dropped = drops.reduce((sum, { count }) => sum + count, 0);
   const store = stores.length === 0 ? "" : `${stores.length === 1 ? "Store" : "Stores"} ${stores.join(", ")}`;
   const isUnnamed = name.startsWith(`${kind} `);

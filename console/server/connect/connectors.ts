@@ -215,7 +215,7 @@ export class Connectors {
     await this.#worker.ask(path + route, { method, redact });
   }
 
-  /** The page sends only what it changes, so a mask never travels back. Saves nothing if there is an error. */
+  /** A draft has only changes, so a mask never travels back. Saves nothing if there is an error. */
   async submit({ name, isNew, changes }: Draft, isSaved: boolean): Promise<Verdict> {
     const path = pathOf("connectors", name);
     if (name !== name.trim()) throw new ProblemError("invalid", "A name cannot begin or end with a space.");

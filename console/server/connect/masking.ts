@@ -17,7 +17,8 @@ export interface Setting {
 /** Settings of Connect itself, which no plugin declares. */
 const frameworkOption = new RegExp(
   "^(name|connector\\.class|tasks\\.max(\\.enforce)?|topics(\\.regex)?|transforms|predicates|" +
-    "(transforms|predicates)\\.[^.]+\\.(type|predicate|negate)|(key|value|header)\\.converter(\\.schemas\\.enable)?|" +
+    "(transforms|predicates)\\.[^.]+\\.(type|predicate|negate)|" +
+    "(key|value|header)\\.converter(\\.schemas\\.enable)?|" +
     "(errors|topic\\.creation|transaction\\.boundary|(producer|consumer|admin)\\.override)\\..+|" +
     "config\\.action\\.reload|exactly\\.once\\.support|transaction\\.boundary|offsets\\.storage\\.topic)$",
 );

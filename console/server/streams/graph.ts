@@ -8,6 +8,8 @@ export interface GraphNode {
   readonly name: string;
   /** True if `name` is that of a topic. */
   readonly isTopic: boolean;
+  /** The name under which its dropped records are counted. Null if an earlier node shows those. */
+  readonly operator: string | null;
   readonly stores: readonly string[];
   readonly inputs: readonly number[];
   readonly x: number;
@@ -31,15 +33,16 @@ const sizes = { width: 184, height: 64, gapX: 34, gapY: 20, margin: 12 } as cons
 
 /** `steps` must come from `readSteps`. */
 export function graphOf({ subTopologies, globals }: PublishedSteps): Graph {
+  const operators = new Set<string>();
   return {
     nodeWidth: sizes.width,
     nodeHeight: sizes.height,
-    subTopologies: subTopologies.map(layOut),
+    subTopologies: subTopologies.map((steps) => layOut(steps, operators)),
     globals,
   };
 }
 
-function layOut(steps: readonly Step[]): SubTopologyGraph {
+function layOut(steps: readonly Step[], seen: Set<string>): SubTopologyGraph {
   const boxes = steps.map(([kind, text], at) => ({
     id: `${at}`,
     text,
@@ -49,9 +52,11 @@ function layOut(steps: readonly Step[]): SubTopologyGraph {
     inputs.map((from) => ({ from: `${from}`, to: `${to}`, text: "" })),
   );
   const placed = place({ boxes, arrows }, sizes);
-  const nodes = steps.map(([kind, name, inputs, stores], at) => {
+  const nodes = steps.map(([kind, name, inputs, stores, label = name], at) => {
     const { box, x, y } = placed.get(`${at}`)!;
-    return { kind, name, isTopic: box.isTopic, stores, inputs, x, y };
+    const operator = kind === "late" || seen.has(label) ? null : label;
+    if (operator !== null) seen.add(operator);
+    return { kind, name, operator, isTopic: box.isTopic, stores, inputs, x, y };
   });
   return {
     width: Math.max(0, ...nodes.map(({ x }) => x + sizes.width)) + sizes.margin,
