@@ -1,6 +1,7 @@
 // core: the `ottla connect` commands for the actions on connectors.
-import type { Control } from "../server/connect/connectors.ts";
 import type { OttlaCommand } from "./ottla-command.ts";
+
+export type Control = "pause" | "resume" | "stop" | "restart" | "delete";
 
 export function controlCommand(control: Control, name: string): OttlaCommand {
   return { name: ["connect", control], operands: [name], target: "connect" };

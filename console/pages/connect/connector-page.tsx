@@ -1,7 +1,7 @@
 // adapter: one connector: its tasks, settings, offsets and log, and the actions on it.
 import type { ReactNode } from "react";
-import { controlCommand } from "../../commands/connect.ts";
-import type { ConnectorView, Control, LogLine, TaskRow } from "../../server/connect/connectors.ts";
+import { type Control, controlCommand } from "../../commands/connect.ts";
+import type { ConnectorView, LogLine, TaskRow } from "../../server/connect/connectors.ts";
 import type { Setting } from "../../server/connect/masking.ts";
 import { api } from "../api/client.ts";
 import { usePolled } from "../api/polling.ts";

@@ -43,10 +43,10 @@ export function Topology({ graph, view }: Props): ReactNode {
     <section className="topology" tabIndex={0} aria-label="Topology graph">
       {[...graph.subTopologies.entries()].map(([number, { width, height, nodes }]) => (
         <div key={number}>
-          <h3>
+          <h2>
             Sub-topology {number} ·{" "}
             {counted(view.tasks.filter(({ name }) => name.startsWith(`${number}_`)).length, "task")}
-          </h3>
+          </h2>
           <svg width={width} height={height}>
             <title>{`Sub-topology ${number}`}</title>
             <path d={nodes.flatMap((to) => to.inputs.map((from) => edge(nodes[from]!, to))).join("")} />
@@ -58,7 +58,7 @@ export function Topology({ graph, view }: Props): ReactNode {
       ))}
       {graph.globals.length > 0 && (
         <div>
-          <h3>Global tables</h3>
+          <h2>Global tables</h2>
           <p>
             <TopicLinks names={graph.globals} />
           </p>
@@ -74,7 +74,7 @@ function Box({ node, graph, view }: Props & { node: GraphNode }): ReactNode {
   const drops = view.drops.filter(({ step }) => step === node.operator);
   const dropped = drops.reduce((sum, { count }) => sum + count, 0);
   const store = stores.length === 0 ? "" : `${stores.length === 1 ? "Store" : "Stores"} ${stores.join(", ")}`;
-  const isUnnamed = name.startsWith(`${kind} `);
+  const isUnnamed = !roles.has(kind) && name.startsWith(`${kind} `);
   const role = roles.get(kind) ?? (isUnnamed ? "Processor" : kind);
   const foot = input ? `${rate(input.rate)} · lag ${about(input.lag)}` : store;
   const top = foot === "" ? 27 : 19;
@@ -89,7 +89,7 @@ function Box({ node, graph, view }: Props & { node: GraphNode }): ReactNode {
         {short(input && store ? `${role} into a store` : role, 26)}
       </text>
       <text x={12} y={top + 17} className="name">
-        {short(name, 22)}
+        {short(isUnnamed ? kind : name, 22)}
       </text>
       <text x={12} y={top + 34}>
         {short(foot, 26)}

@@ -2,6 +2,7 @@
 import type { Redact } from "../../../connect/config/secrets.ts";
 import { jsonText } from "../../../connect/data/json-text.ts";
 import type { Config } from "../../../connect/options.ts";
+import type { Control } from "../../commands/connect.ts";
 import { ProblemError, problemOf } from "../problem.ts";
 import {
   type Change,
@@ -73,8 +74,6 @@ export const controls = {
   restart: ["POST", "/restart?includeTasks=true"],
   delete: ["DELETE", ""],
 } as const;
-
-export type Control = keyof typeof controls;
 
 const traceMax = 20_000;
 const summaryMax = 300;

@@ -1,10 +1,11 @@
 // adapter: the API of the Connect pages. Each route makes fixed calls to the worker of `--connect`.
 import { Hono } from "hono";
+import type { Control } from "../../commands/connect.ts";
 import type { ConsoleContext } from "../context.ts";
 import { body, flag, list, nullable, object, oneOf, query, text } from "../input.ts";
 import { ProblemError } from "../problem.ts";
 import { Source, Sources } from "../source.ts";
-import { Connectors, type Control, controls, type Draft, type Verdict } from "./connectors.ts";
+import { Connectors, controls, type Draft, type Verdict } from "./connectors.ts";
 import { Worker } from "./worker.ts";
 
 const name = text(1_000);

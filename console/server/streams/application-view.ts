@@ -1,5 +1,5 @@
-// core: one application as its page shows it. Member data and commit metadata can be written by anyone who
-// may join the group, so every field is checked here before it is used.
+// adapter: one application as its page shows it. Anyone who may join the group can write member data and
+// commit metadata, so every field is checked here before it is used.
 import { topicPartitionKey } from "../../../client/core.ts";
 import type { GroupDescription, GroupLag, GroupOffset, PartitionLag } from "../../../client/index.ts";
 import { partitionsByTask, type TaskPartitions } from "../../../streams/inspect/application.ts";

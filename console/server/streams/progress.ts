@@ -1,4 +1,4 @@
-// core: how fast an application's committed offsets advance, from those that were seen while a page was open.
+// adapter: how fast an application's committed offsets advance, from those seen while a page was open.
 import { topicPartitionKey } from "../../../client/core.ts";
 import type { PartitionLag } from "../../../client/index.ts";
 import { backlogOf } from "../../../streams/inspect/application.ts";
