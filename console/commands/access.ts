@@ -1,5 +1,5 @@
 // core: the commands that change users, ACLs and quotas. A password is never part of one: the command asks.
-import type { Quota, QuotaEntity, QuotaKey } from "../../client/index.ts";
+import type { Quota, QuotaEntity, QuotaKey } from "../../proto/security/quota.ts";
 import type { OttlaCommand } from "./ottla-command.ts";
 
 export type { Quota, QuotaKey };

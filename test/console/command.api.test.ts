@@ -89,7 +89,7 @@ describe("as a process", { timeout: 240_000 }, () => {
     await expect.poll(() => own.output()).toContain("warning: other machines can reach the console");
   });
 
-  it("gives a login no more than its rights on a secured dev cluster, and keeps the logins apart", async () => {
+  it("gives a login no more than its rights on a dev cluster, and keeps logins apart", async () => {
     using folder = temporaryFolder("ottla-console-command-");
     const data = ["--data", folder.path];
     const port = String(await freeFirstPort("127.0.0.1", 1));

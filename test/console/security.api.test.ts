@@ -167,8 +167,9 @@ describe("requests from other sites", { timeout: 60_000 }, () => {
 
 describe("code and markup", { timeout: 60_000 }, () => {
   it("has no source that evaluates text or parses it as markup", () => {
-    const forbidden =
-      /\beval\s*\(|\bFunction\s*\(|["'](node:)?(vm|child_process)["']|\beval:|(inner|outer|Adjacent)HTML|document\.write|srcDoc|DOMParser|createContextualFragment/i;
+    const code = /\beval(\s*\(|:)|\bFunction\s*\(|["'](node:)?(vm|child_process)["']/;
+    const markup = /(inner|outer|Adjacent)HTML|document\.write|srcDoc|DOMParser|ContextualFragment/;
+    const forbidden = new RegExp(`${code.source}|${markup.source}`, "i");
     const files = globSync("console/{server,pages,commands}/**/*.{ts,tsx,html}", { cwd: root }).filter(
       (file) => !file.endsWith(".test.ts"),
     );

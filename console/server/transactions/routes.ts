@@ -2,7 +2,7 @@
 // ended since the page showed it.
 import { Hono } from "hono";
 import type { Admin, TransactionDescription } from "../../../client/index.ts";
-import { isAbortable, openMsOf, openStates } from "../../../client/operations/transactions/open.ts";
+import { isAbortable, isOpen, openMsOf, openStates } from "../../../client/operations/transactions/open.ts";
 import type { ConsoleContext } from "../context.ts";
 import { body, text, whole } from "../input.ts";
 import { ProblemError } from "../problem.ts";
@@ -20,7 +20,7 @@ async function listOpen(admin: Admin): Promise<OpenRow[]> {
   const ids = (await admin.listTransactions({ states: openStates })).map((one) => one.transactionalId);
   // A transaction can end, and its id can expire, after it was listed.
   return (await admin.describeTransactions(ids, { skipMissing: true }))
-    .filter(({ state }) => openStates.includes(state))
+    .filter(isOpen)
     .map((one) => {
       const { coordinator, ...rest } = one;
       const openMs = openMsOf(one, Date.now());
