@@ -5,8 +5,7 @@ export const examples: Readonly<Record<string, readonly string[]>> = {
   dev: ["ottla dev", "ottla dev --secure", "ottla dev --brokers 1 --data cluster --set num.partitions=6"],
   start: ["ottla start --config cluster/broker-1/server.properties"],
   container: ["CLUSTER_ID=test KAFKA_NODE_ID=1 ottla container --data /tmp/ottla"],
-  demo: ["ottla demo", "ottla demo streams", "ottla demo --input orders.csv"],
-  "demo traffic": ["ottla demo traffic", "ottla demo traffic --remove"],
+  demo: ["ottla demo", "ottla demo streams", "ottla demo traffic", "ottla demo --input orders.csv"],
   console: [
     "ottla console",
     "ottla console --data cluster",

@@ -5,6 +5,6 @@ import { removeTrafficCommand, trafficCommand } from "./samples.ts";
 
 it("writes and removes sample traffic on the console's cluster", async () => {
   const bootstrap = "127.0.0.1:9092";
-  expect((await parseCommand(trafficCommand)).flags).toEqual({ bootstrap });
-  expect((await parseCommand(removeTrafficCommand)).flags).toEqual({ bootstrap, remove: true });
+  expect(await parseCommand(trafficCommand)).toMatchObject({ operands: ["traffic"], flags: { bootstrap } });
+  expect((await parseCommand(removeTrafficCommand)).flags).toMatchObject({ bootstrap, remove: true });
 });

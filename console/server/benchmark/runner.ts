@@ -4,6 +4,7 @@
 /** The flags of the cluster and its login are added. */
 interface CommandWords {
   readonly name: readonly string[];
+  readonly operands?: readonly string[];
   readonly flags?: readonly string[];
 }
 
