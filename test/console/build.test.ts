@@ -14,7 +14,7 @@ function loadedWith(entry: string): string[] {
     if (!/\.tsx?$/.test(path)) continue;
     for (const node of parseSync(path, readFileSync(join(root, path), "utf8")).program.body) {
       if (!("source" in node) || !node.source?.value.startsWith(".")) continue;
-      const kind = "importKind" in node ? node.importKind : node.exportKind;
+      const kind = node.type === "ImportDeclaration" ? node.importKind : node.exportKind;
       if (kind !== "type") loaded.add(join(dirname(path), node.source.value));
     }
   }

@@ -1,4 +1,4 @@
-// test: the frame around the pages: the token, the menu by keyboard, a path prefix, and a cluster that is down.
+// test: the frame around the pages: the token, the keyboard, a path prefix, and a cluster that is down.
 import { once } from "node:events";
 import { createServer, request } from "node:http";
 import type { AddressInfo } from "node:net";

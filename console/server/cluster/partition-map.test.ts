@@ -70,7 +70,7 @@ describe("the partition map", () => {
 
 it("lists brokers that only replica lists or the dev cluster know", () => {
   const up = { id: 1, host: "::1", port: 9092, rack: null, state: "up", reason: null } as const;
-  const dev = [{ id: 4, isRunning: false, kafka: "localhost:9122", http: "localhost:9124" }];
+  const dev = [{ id: 4, isRunning: false, isPaused: false, kafka: "localhost:9122", http: "localhost:9124" }];
   const brokers = allBrokers({ clusterId: "c", brokers: [up], unreachable: null }, [topic("a", [1])], dev);
   expect(brokers.map(({ id, state, address }) => `${id} ${state} ${address}`)).toEqual([
     "1 up [::1]:9092",
