@@ -1,7 +1,8 @@
 // test: the admin operations of Ottla's client with three real brokers.
 import { Kafka, logLevel } from "kafkajs";
-import { afterAll, beforeAll, describe, expect, it } from "vitest";
+import { afterAll, beforeAll, describe, expect, it, vi } from "vitest";
 import { Admin, Consumer, Producer } from "../client/index.ts";
+import { Cluster } from "../client/shells.ts";
 import { EmbeddedCluster } from "./embedded/embedded-cluster.ts";
 
 let cluster: EmbeddedCluster;
@@ -61,14 +62,26 @@ describe("settings", () => {
       "log.retention.ms",
       "min.insync.replicas",
     ]);
-    for (const id of [1, 2, 3])
-      await admin.alterConfigs([{ subject: { type: "broker", id }, set: { "log.retention.ms": 2_000_000 } }]);
+    // Apache Kafka accepts a broker's settings only at that broker.
+    using requests = vi.spyOn(Cluster.prototype, "toBroker");
+    const set = { "log.retention.ms": 2_000_000 };
+    await admin.alterConfigs([1, 2, 3].map((id) => ({ subject: { type: "broker", id }, set })));
+    const sent = requests.mock.calls.filter((call) => call[2].name === "IncrementalAlterConfigs");
+    expect(sent.map(([id, , , body]) => [id, body])).toMatchObject(
+      [1, 2, 3].map((id) => [id, { resources: [{ resourceName: `${id}` }] }]),
+    );
     expect(await value(topic, "retention.ms")).toEqual(["2000000", "dynamicBroker"]);
     const [one] = await admin.describeConfigs([{ type: "broker", id: 2 }]);
     const row = one!.configs.find(({ name }) => name === "log.retention.ms");
     expect(row).toMatchObject({ value: "2000000", source: "dynamicBroker", isReadOnly: false });
     for (const id of [1, 2, 3])
       await admin.alterConfigs([{ subject: { type: "broker", id }, delete: ["log.retention.ms"] }]);
+    // A broker that is not running is left to the controller.
+    requests.mockClear();
+    await admin
+      .alterConfigs([{ subject: { type: "broker", id: 9 }, set }], { validateOnly: true })
+      .catch(() => {});
+    expect(requests.mock.calls.filter((call) => call[2].name === "IncrementalAlterConfigs")).toHaveLength(1);
     await admin.alterConfigs([{ subject: all, delete: ["log.retention.ms"] }]);
     expect((await value(topic, "retention.ms"))[1]).toBe("default");
   });

@@ -127,6 +127,18 @@ export class AdminCalls {
     return await this.#whileListed(target, cluster.toBroker(target, "control", api, body, options));
   }
 
+  /** Sends one attempt to the broker if it is running, and otherwise to the controller. */
+  async toBrokerOrController<Req, Res>(
+    brokerId: number,
+    api: ApiDefinition<Req, Res>,
+    body: RequestBody<Req>,
+  ): Promise<Res> {
+    const { cluster } = this;
+    if (cluster.cache.broker(brokerId) === null) await cluster.refreshed();
+    if (cluster.cache.broker(brokerId) === null) return await this.toController(api, body);
+    return await this.#whileListed(brokerId, cluster.toBroker(brokerId, "control", api, body));
+  }
+
   /**
    * A broker that is cut off from the controller holds a request until it times out. The request fails with
    * CONNECTION_LOST as soon as the other brokers no longer list that broker.

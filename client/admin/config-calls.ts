@@ -126,6 +126,24 @@ export async function alterConfigs(
   changes: readonly ConfigChange[],
   options: { readonly validateOnly?: boolean },
 ): Promise<void> {
+  // Apache Kafka accepts a broker's settings only at that broker, which validates and forwards them.
+  const batches = new Map<number | null, ConfigChange[]>();
+  for (const change of changes) {
+    const brokerId = change.subject.type === "broker" ? change.subject.id : null;
+    (batches.get(brokerId) ?? batches.set(brokerId, []).get(brokerId)!).push(change);
+  }
+  const outcomes = await Promise.allSettled(
+    [...batches].map(([brokerId, batch]) => alterConfigsAt(calls, brokerId, batch, options)),
+  );
+  for (const outcome of outcomes) if (outcome.status === "rejected") throw outcome.reason;
+}
+
+async function alterConfigsAt(
+  calls: AdminCalls,
+  brokerId: number | null,
+  changes: readonly ConfigChange[],
+  options: { readonly validateOnly?: boolean },
+): Promise<void> {
   const subjects = changes.map(({ subject }) => resourceOf(subject));
   const resources = changes.map((change, index) => ({
     resourceType: subjects[index]!.type,
@@ -134,7 +152,9 @@ export async function alterConfigs(
   }));
   const body = { resources, validateOnly: options.validateOnly ?? false };
   await calls.retry("alter settings", async () => {
-    const { responses } = await calls.toController(apis.IncrementalAlterConfigs, body);
+    const { responses } = await (brokerId === null
+      ? calls.toController(apis.IncrementalAlterConfigs, body)
+      : calls.toBrokerOrController(brokerId, apis.IncrementalAlterConfigs, body));
     const refused = responses.find(({ errorCode }) => errorCode !== ErrorCode.NONE);
     if (refused === undefined) return;
     const { resourceType, resourceName, errorCode, errorMessage } = refused;
