@@ -54,3 +54,7 @@ it("spells an entity so that the command reads the same one", () => {
     }),
   );
 });
+
+it("keeps the ACLs of the console's own user", async () => {
+  expect(await parseCommand(deleteUser("me", true, true))).toMatchObject({ flags: { keepAcls: true } });
+});

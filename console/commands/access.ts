@@ -27,8 +27,10 @@ export function setPassword(name: string, isNew: boolean): OttlaCommand {
   };
 }
 
-export function deleteUser(name: string, isForced: boolean): OttlaCommand {
-  return { name: ["user", "delete"], operands: [userWord(name)], flags: force(isForced) };
+/** The console keeps the ACLs of its own user. */
+export function deleteUser(name: string, isForced: boolean, isOwn = false): OttlaCommand {
+  const flags = [...(isOwn ? ["--keep-acls"] : []), ...force(isForced)];
+  return { name: ["user", "delete"], operands: [userWord(name)], flags };
 }
 
 export function changeAcl(verb: "add" | "remove", grant: Grant, isForced: boolean): OttlaCommand {

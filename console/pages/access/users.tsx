@@ -68,7 +68,7 @@ export function Users(): ReactNode {
         <>
           {acls && button("Grant", <GrantDialog to={`User:${user.name}`} close={close} />)}{" "}
           {button("Password", <PasswordDialog user={user} close={close} />)}{" "}
-          {button("Delete", <DeleteDialog name={user.name} close={close} />)}
+          {button("Delete", <DeleteDialog user={user} close={close} />)}
         </>
       ),
     },
@@ -101,14 +101,14 @@ export function Users(): ReactNode {
   );
 }
 
-function DeleteDialog({ name, close }: { name: string; close: () => void }): ReactNode {
+function DeleteDialog({ user: { name, isOwn }, close }: { user: User; close: () => void }): ReactNode {
   return (
     <ChangeDialog
       title={`Delete the user ${name}`}
       verb="Delete user"
       done={`Deleted the user ${name}.`}
       change={{ deleteUser: name }}
-      command={(isForced) => deleteUser(name, isForced)}
+      command={(isForced) => deleteUser(name, isForced, isOwn)}
       close={close}
     >
       <p>Its clients can no longer log in. ACLs that deny it something stay.</p>
