@@ -9,12 +9,13 @@ import { OneWriter, type WriterInput } from "../../bench/load/one-writer.ts";
 import type { BenchConnection } from "../../bench/systems/bench-cluster.ts";
 import { createTopicIfMissing } from "../../client/admin/ensure-topic.ts";
 import { type Admin, BrokerError } from "../../client/index.ts";
+import { canaryTopic } from "../../client/operations/canary-topic.ts";
 import type { CanaryListener, StartCanary } from "../../console/server/failover/canary-writer.ts";
 import { ErrorCode, errorName } from "../../proto/errors.ts";
 import { CanaryStrip } from "./observations.ts";
 import type { CanaryState } from "./state.ts";
 
-export const canaryTopic = "__ottla_canary";
+export { canaryTopic };
 
 const pauseMs = 100;
 /** The records are not needed later. */

@@ -1,5 +1,7 @@
 // test: the groups routes on real clusters: lag, resets, brokers that are down, and the number of requests.
 import { expect, onTestFinished, test, vi } from "vitest";
+import { realClientEnv } from "../../base/real/client-env.ts";
+import { Survey } from "../../client/operations/survey/survey.ts";
 import { Cluster as Connections } from "../../client/shells.ts";
 import type { ResetChoice } from "../../console/commands/groups.ts";
 import { Cluster } from "../../testing/index.ts";
@@ -153,6 +155,25 @@ test("a broker that is down makes only its own rows unknown", async () => {
   await expect.poll(lags, patiently).toEqual(names.map(() => [7, false]));
 });
 
+test("a paused broker makes only its own rows unknown, before any request times out", async () => {
+  const settings = { "offsets.topic.replication.factor": 1, "offsets.topic.num.partitions": 4 };
+  await using cluster = await Cluster.start({ brokers: 2, settings });
+  await cluster.createTopic("orders", { replicaAssignments: [[1], [2]] });
+  const names = ["a", "b", "c", "d"];
+  const admin = cluster.admin();
+  for (const id of names) await admin.alterGroupOffsets(id, [{ topic: "orders", partition: 0, offset: 0 }]);
+  const survey = new Survey(realClientEnv(), { ...cluster.connection, requestTimeoutMs: 600_000 });
+  onTestFinished(() => survey.close());
+  const look = () => Promise.all([survey.logs(["orders"]), survey.groups(names), survey.listGroups()]);
+  await look();
+  await cluster.broker(2).pause();
+  const [logs, groups, lists] = await look();
+  expect(logs.get("orders")).toMatchObject({ partitions: [{ end: 0 }, { end: null }] });
+  expect(new Set(groups.map(({ offsets }) => offsets instanceof Error)).size).toBe(2);
+  expect(lists.find(({ broker }) => broker === 1)!.groups).toHaveLength(2);
+  await cluster.broker(2).resume();
+}, 20_000);
+
 test("a login with few permissions sees what it may, and no false zeros", async () => {
   await using cluster = await Cluster.start({ brokers: 1, secure: true });
   const admin = cluster.admin();
@@ -183,4 +204,16 @@ test("a login with few permissions sees what it may, and no false zeros", async 
     { name: "open", offsets: 3, sizeBytes: null, cleanup: null },
   ]);
   expect((await shown.api.topics.one.$get({ query: { name: "closed" } })).status).toBe(403);
+
+  const group = "both";
+  const offsets = [
+    { topic: "open", partition: 0, offset: 3 },
+    { topic: "closed", partition: 0, offset: 0 },
+  ];
+  await admin.alterGroupOffsets(group, offsets);
+  await cluster.consumer({ groupId: group }).subscribe(["open", "closed"]);
+  await expect.poll(async () => (await admin.describeGroups([group]))[0]!.members, patiently).toHaveLength(1);
+  await expect
+    .poll(() => read(shown.api.read.groups.summaries.$post({ json: { names: [group] } })), { timeout: 5_000 })
+    .toMatchObject([{ lag: null, isPartial: true, problem: { kind: "denied" } }]);
 });

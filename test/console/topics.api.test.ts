@@ -78,3 +78,12 @@ test("no change reaches a newer topic of the same name", async () => {
     .poll(async () => (await api.topics.one.$get({ query: { name: "orders" } })).status, patiently)
     .toBe(404);
 });
+
+test("the canary's topic is listed as internal", async () => {
+  await using cluster = await Cluster.start({ brokers: 1 });
+  await using shown = await testConsole({ connection: cluster.connection });
+  await cluster.createTopic("__ottla_canary");
+  expect(await read(shown.api.topics.list.$get())).toContainEqual(
+    expect.objectContaining({ name: "__ottla_canary", isInternal: true }),
+  );
+});

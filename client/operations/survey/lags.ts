@@ -88,8 +88,13 @@ export function lagRows(facts: GroupFacts, logs: ReadonlyMap<string, TopicLogs |
   return sortPartitions([...rows.values()]);
 }
 
-export function totalLag({ offsets }: GroupFacts, rows: readonly LagRow[]): TotalLag {
-  const isPartial = offsets instanceof Error || rows.some(({ gap }) => gap === "unknown");
+/** `hasHiddenTopics`: the group also reads topics for which there are no rows. */
+export function totalLag(
+  { offsets }: GroupFacts,
+  rows: readonly LagRow[],
+  hasHiddenTopics = false,
+): TotalLag {
+  const isPartial = hasHiddenTopics || offsets instanceof Error || rows.some(({ gap }) => gap === "unknown");
   const sum = rows.reduce((total, { lag }) => total + (lag ?? 0), 0);
   const isKnown = isPartial ? sum > 0 : rows.some(({ lag }) => lag !== null);
   return { lag: isKnown ? sum : null, isPartial };

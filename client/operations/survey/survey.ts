@@ -2,6 +2,7 @@
 // to each broker, hardly retries, and returns failures per item, so a broker that is down or a topic that is
 // denied affects only its own rows.
 import type { ClientEnv } from "../../../base/ports/env.ts";
+import { withTimeout } from "../../../base/with-timeout.ts";
 import { ErrorCode } from "../../../proto/errors.ts";
 import { apis } from "../../../proto/kafka/apis.ts";
 import { AdminCalls, type AdminOptions, readAdminOptions } from "../../admin/admin-calls.ts";
@@ -14,7 +15,7 @@ import {
 } from "../../admin/group-calls.ts";
 import { tryListOffsets } from "../../admin/group-offsets.ts";
 import { listOffsetsAt } from "../../cluster/list-offsets.ts";
-import { asError, brokerError } from "../../errors.ts";
+import { asError, brokerError, ClientError } from "../../errors.ts";
 import type { GroupFacts, PartitionLog, TopicLogs } from "./lags.ts";
 
 export interface GroupsOfBroker {
@@ -30,12 +31,19 @@ type Filling = { -readonly [Field in keyof PartitionLog]: PartitionLog[Field] };
 /** The partitions that one broker leads, by topic and number. */
 type Led = Map<string, Map<number, Filling>>;
 
+/** Once a broker has answered, the others have this long. A paused one would take the request timeout. */
+const stragglerMs = 1_000;
+
+const silent = (broker: number): Error => new ClientError("TIMED_OUT", `broker ${broker} is not responding`);
+
 export class Survey {
   readonly #calls: AdminCalls;
+  readonly #clock: ClientEnv["clock"];
 
   /** `apiTimeoutMs` is how long it follows a coordinator that is moving. */
   constructor(env: ClientEnv, options: AdminOptions) {
     this.#calls = new AdminCalls(env, readAdminOptions(options));
+    this.#clock = env.clock;
   }
 
   close(): void {
@@ -44,10 +52,23 @@ export class Survey {
 
   /** Rejects only if no broker responds. */
   async listGroups(): Promise<GroupsOfBroker[]> {
-    return await this.#calls.askEveryBroker("list groups", async (broker) => ({
-      broker,
-      groups: await listGroupsOf(this.#calls, broker).catch(asError),
-    }));
+    const brokers = await this.#calls.askEveryBroker("list groups", async (broker) => broker);
+    const found = new Map<number, GroupListing[] | Error>();
+    await this.#awaitBrokers(
+      brokers.map(async (broker) => {
+        const groups = await listGroupsOf(this.#calls, broker).catch(asError);
+        found.set(broker, groups);
+        return !(groups instanceof Error);
+      }),
+    );
+    return brokers.map((broker) => ({ broker, groups: found.get(broker) ?? silent(broker) }));
+  }
+
+  /** Waits for all but stragglers. Each promise resolves with whether its broker has answered. */
+  async #awaitBrokers(asked: readonly Promise<boolean>[]): Promise<void> {
+    const all = Promise.all(asked);
+    await Promise.race([all, ...asked.map(async (one) => (await one) || all)]);
+    await withTimeout(this.#clock, stragglerMs, all);
   }
 
   /** Drops what is cached about a group that no longer exists. */
@@ -75,7 +96,9 @@ export class Survey {
       else if (batches.has(coordinator.id)) batches.get(coordinator.id)!.push(id);
       else batches.set(coordinator.id, [id]);
     }
-    const ask = async (ids: readonly string[]): Promise<void> => {
+    const ask = async ([broker, ids]: [number, string[]]): Promise<boolean> => {
+      const error = silent(broker);
+      for (const id of ids) fail(id, error);
       const [descriptions, offsets] = await Promise.all([
         tryDescribeGroups(calls, ids).catch(asError),
         tryListOffsets(calls, ids).catch(asError),
@@ -86,8 +109,9 @@ export class Survey {
           description: descriptions instanceof Error ? descriptions : descriptions.get(groupId)!,
           offsets: offsets instanceof Error ? offsets : offsets.get(groupId)!,
         });
+      return !(offsets instanceof Error);
     };
-    await Promise.all([...batches.values()].map(ask));
+    await this.#awaitBrokers([...batches].map(ask));
     return groupIds.map((id) => facts.get(id)!);
   }
 
@@ -118,12 +142,15 @@ export class Survey {
       found.set(name, { topicId, partitions: partitions.sort((a, b) => a.partition - b.partition) });
     }
     // What a leader does not report stays null.
-    await Promise.allSettled(
-      [...leaders].flatMap(([leader, led]) => [
-        this.#fillOffsets(leader, led, "start"),
-        this.#fillOffsets(leader, led, "end"),
-        withSizes && this.#fillSizes(leader, led),
-      ]),
+    await this.#awaitBrokers(
+      [...leaders].map(async ([leader, led]) => {
+        const [start] = await Promise.allSettled([
+          this.#fillOffsets(leader, led, "start"),
+          this.#fillOffsets(leader, led, "end"),
+          withSizes && this.#fillSizes(leader, led),
+        ]);
+        return start.status === "fulfilled";
+      }),
     );
     return found;
   }

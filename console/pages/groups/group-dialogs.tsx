@@ -212,7 +212,8 @@ export function DeleteGroup({ group, onClose }: GroupDialogProps): ReactNode {
     >
       <p>
         This permanently deletes the group and its committed offsets. Consumers that join it later start as a
-        new group would, so they may skip records or read them again.
+        new group would, so they may skip records or read them again. Offsets in topics that the console's
+        login may not see are deleted too, but are not counted here.
       </p>
       <Facts
         facts={{

@@ -2,12 +2,17 @@
 // stays current while the bootstrap server or the controller is dead or paused.
 import { realClientEnv } from "../../../base/real/client-env.ts";
 import type { QuorumDescription, TopicDescription } from "../../../client/index.ts";
+import { canaryTopic } from "../../../client/operations/canary-topic.ts";
 import { ClusterProbe, type ProbedCluster } from "../../../client/operations/status/cluster-probe.ts";
 import type { ConsoleContext } from "../context.ts";
 import { Source } from "../source.ts";
 
 /** Short, so that a page can follow a failover. */
 const freshMs = 400;
+
+/** To brokers it is an ordinary topic, but it holds none of the user's data. */
+const markCanary = (topic: TopicDescription): TopicDescription =>
+  topic.name === canaryTopic ? { ...topic, isInternal: true } : topic;
 
 export class ClusterState {
   readonly probe: ClusterProbe;
@@ -23,7 +28,7 @@ export class ClusterState {
     context.onClose(() => probe.close());
     this.probe = probe;
     this.brokers = new Source(() => probe.brokers(), freshMs);
-    this.topics = new Source(() => probe.topics(), freshMs);
+    this.topics = new Source(async () => (await probe.topics()).map(markCanary), freshMs);
     this.quorum = new Source(() => probe.quorum(), freshMs);
   }
 }

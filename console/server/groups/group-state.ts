@@ -134,10 +134,14 @@ export class GroupState {
     return groups.map((facts) => {
       const { groupId, description, offsets } = facts;
       const rows = lagRows(facts, logs);
-      const total = totalLag(facts, rows);
+      const topics = topicsOf(facts);
+      // Brokers silently omit the offsets of denied topics. Only the members reveal that there are some.
+      const hasHiddenTopics =
+        hasBrokerCode(description, "TOPIC_AUTHORIZATION_FAILED") ||
+        topics.some((topic) => logs.get(topic) instanceof Error);
+      const total = totalLag(facts, rows, hasHiddenTopics);
       const samples = this.#history.record(groupId, { atMs, value: total.isPartial ? null : total.lag });
       const described = description instanceof Error ? null : description;
-      const topics = topicsOf(facts);
       const failure = [offsets, description, ...topics.map((topic) => logs.get(topic))].find(isFailure);
       const recent = withGaps(samples.slice(-trendSamples), unwatchedMs).map(({ value }) => value);
       const listedState = isFailure(description) ? undefined : this.#listed.get(groupId)?.state;
