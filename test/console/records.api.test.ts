@@ -239,6 +239,26 @@ test("reads the other partitions while one has no leader, and catches up later",
     .toMatchObject({ reason: "end", rows: [{ partition: 1 }] });
 });
 
+test("waits for records that the broker has to load from its disk", slow, async () => {
+  await using own = await Cluster.start({ brokers: 1 });
+  const topics = ["opened", "searched"];
+  for (const topic of topics) {
+    await own.createTopic(topic, { partitions: 1 });
+    await using producer = own.producer();
+    for (const text of numbers(10)) await producer.send({ topic, value: text.padEnd(500_000) });
+  }
+  const broker = own.leaderOf("opened", 0);
+  await broker.stop();
+  await broker.restart();
+  for (const topic of topics) await own.admin().listOffsets({ topic, at: "latest" });
+  await using ownWeb = await testConsole({ connection: own.connection });
+  const page = await searchPage(ownWeb, { topic: "searched", from: "oldest" });
+  expect(page.rows.map((row) => textOf(row).trim())).toEqual(numbers(10));
+  const { topicId } = (await own.admin().describeTopics(["opened"]))[0]!;
+  const query = { topic: "opened", topicId, partition: "0", offset: "0" };
+  expect(await (await ownWeb.api.records.one.$get({ query })).json()).toMatchObject({ offset: 0 });
+});
+
 test("a login that may only describe a topic can neither read nor write it", slow, async () => {
   await using own = await Cluster.start({ brokers: 1, secure: true });
   await own.createTopic("secret");

@@ -141,7 +141,8 @@ export class TopicLog {
     const body = {
       replicaId: -1,
       maxWaitMs: 0,
-      minBytes: 0,
+      // With 0, a broker leaves out records that it would have to load from its disk.
+      minBytes: 1,
       maxBytes: responseBytes,
       isolationLevel: this.#settings.isolation === "readCommitted" ? 1 : 0,
       topics: [{ topic: this.name, topicId: this.#id, partitions }],
@@ -158,12 +159,25 @@ export class TopicLog {
     }
     const byPartition = new Map(rows.map((row) => [row.partitionIndex, row]));
     const hasRecords = rows.some(({ records }) => records !== null && records.length > 0);
-    return await Promise.all(
-      asks.map(async (ask) => [
-        ask.partition,
-        await this.#answerOf(ask, byPartition.get(ask.partition), hasRecords),
-      ]),
+    const answers = await Promise.all(
+      asks.map((ask) => this.#answerOf(ask, byPartition.get(ask.partition), hasRecords)),
     );
+    if (asks.length > 1) await this.#confirmGaps(leader, asks, answers);
+    return asks.map(({ partition }, at) => [partition, answers[at]!]);
+  }
+
+  /**
+   * An error or a gap in one partition makes a broker respond without waiting for its disk. So a partition
+   * counts as empty before its end only if it was fetched alone.
+   */
+  async #confirmGaps(leader: number, asks: readonly LogAsk[], answers: LogAnswer[]): Promise<void> {
+    let isDone = false;
+    for (const [at, ask] of asks.entries()) {
+      const answer = answers[at]!;
+      if (answer.kind !== "empty" || ask.offset >= answer.end) continue;
+      answers[at] = isDone ? { kind: "crowded" } : (await this.#fetchFrom(leader, [ask]))[0]![1];
+      isDone = answers[at].kind !== "empty";
+    }
   }
 
   async #answerOf(
