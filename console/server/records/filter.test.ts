@@ -81,6 +81,9 @@ test.for([
   ['{"\\u0069d":"caf\\u00e9"}', "id", "equals", "café", true],
   ['\uFEFF{"a":[{"b":"x"},{"b":"tea"}]}', "a[*].b", "matches", "^t.a$", true],
   ['{"day":"2026-03-01"}', "day", "greater", "2026-02", true],
+  ['{"day":null}', "day", "greater", "2026-02", false],
+  ['{"day":{}}', "day", "greater", "2026-02", false],
+  ['{"day":17}', "day", "less", "2026-02", false],
   ['{"id":1,', "id", "equals", "1", false],
   [null, "id", "exists", "", false],
 ] as const)("in %s, %s %s %s is %s", async ([value, name, operator, text, expected]) => {

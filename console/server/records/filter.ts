@@ -90,6 +90,8 @@ function jsonFilter(condition: Condition, test: Test): Filter {
   const number = operator === "equals" && !isHex ? parseDecimal(text) : null;
   const needle =
     operator === "contains" || (operator === "equals" && number === null) ? operandOf(condition) : null;
+  // As bytes, null would come after every date.
+  const isForStrings = (operator === "less" || operator === "greater") && (isHex || !parseDecimal(text));
   return ({ value }) => {
     if (value === null) return false;
     const bytes = asBuffer(value);
@@ -98,6 +100,7 @@ function jsonFilter(condition: Condition, test: Test): Filter {
     let verdict = false as Verdict;
     someAtPath(bytes, steps, (from, to) => {
       if (bytes[from] === 0x22) verdict = either(verdict, test, stringAt(bytes, from, to));
+      else if (isForStrings) return false;
       else if (number === null) verdict = either(verdict, test, bytes.subarray(from, to));
       else verdict = compareDecimal(bytes.toString("latin1", from, to), number) === 0;
       return verdict === true;
