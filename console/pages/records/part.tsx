@@ -18,7 +18,7 @@ export function PartLine({ part }: { part: Part | null }): ReactNode {
   if (part === null || part.size === 0) return <Badge>{part === null ? "null" : "empty"}</Badge>;
   const { text, isCut, isHex } = lineOf(part);
   return (
-    <span className="mono">
+    <span className="mono record-line">
       {isHex && (
         <>
           <Badge>hex</Badge>{" "}

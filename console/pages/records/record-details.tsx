@@ -62,7 +62,7 @@ export function RecordDetails({ place }: { place: Place }): ReactNode {
               <WholePart title={visible(key.slice(0, 300))} part={value} file={`${file}-header-${at}.bin`} />
             ) : (
               <>
-                <span className="mono muted">
+                <span className="mono muted record-line">
                   <Text>{key.length > 300 ? `${key.slice(0, 300)}…` : key}</Text>
                 </span>{" "}
                 <PartLine part={value} />
