@@ -36,6 +36,16 @@ it("shows ordinary values and variables, also one that equals a secret", () => {
   expect(settingsOf(types, config).flatMap(({ name, isMasked }) => (isMasked ? name : []))).toEqual(["pin"]);
 });
 
+it("does not keep a secret when an option that looks harmless chooses the host", () => {
+  const refusals = (url: string, name: string) =>
+    refusalsOf(new Map([...types, ["errors.url", "STRING"]]), { url, pin: secret }, [{ name, value: "b" }]);
+  const topic = "$".concat("{topic}");
+  expect(refusals(`https://${topic}/in`, "topics")).toHaveLength(1);
+  expect(refusals(`https://a/${topic}`, "topics")).toEqual([]);
+  expect(refusals("https://a", "errors.url")).toHaveLength(1);
+  expect(refusals("https://a", "errors.tolerance")).toEqual([]);
+});
+
 it("keeps a secret only while nothing changes that could redirect or unmask it", () => {
   const stored = { "connector.class": "A", url: "http://a", pin: secret };
   const refused = (changes: Record<string, string | null>): string[] =>

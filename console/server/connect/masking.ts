@@ -90,9 +90,15 @@ export function withChanges(stored: Config, changes: readonly Change[]): Config 
   return Object.fromEntries(merged);
 }
 
+/** Those of Connect itself. A plugin can have others with this prefix. */
+const errorsOption = /^errors\.(tolerance|restart|(retry|log|deadletterqueue)\..+)$/;
+
 /** True if the setting cannot decide where a secret is sent, or whether it is masked. */
-function isHarmless(types: OptionTypes, name: string): boolean {
-  if (/^(tasks\.max|topics|topics\.regex|errors\..+)$/.test(name)) return true;
+function isHarmless(types: OptionTypes, stored: Config, name: string): boolean {
+  // A sink can take its host from the topic.
+  if (name === "topics" || name === "topics.regex")
+    return !Object.values(stored).some((value) => /(:\/\/|@)[^/]{0,300}\$\{topic\}/.test(value));
+  if (name === "tasks.max" || errorsOption.test(name)) return true;
   return ["INT", "LONG", "SHORT", "DOUBLE"].includes(types.get(name) ?? "") && !/port/i.test(name);
 }
 
@@ -109,7 +115,7 @@ export function refusalsOf(types: OptionTypes, stored: Config, changes: readonly
   // A masked value is never compared, which would confirm a guess.
   const isSame = ({ name, value }: Change): boolean =>
     before.get(name)?.isMasked !== true && value === (before.get(name)?.value ?? null);
-  const risky = changes.find((change) => !isSame(change) && !isHarmless(types, change.name));
+  const risky = changes.find((change) => !isSame(change) && !isHarmless(types, stored, change.name));
   if (risky === undefined) return [];
   const changed = new Set(changes.map(({ name }) => name));
   const kept = [...before.values()].filter(({ name, isMasked }) => isMasked && !changed.has(name));
