@@ -1,6 +1,12 @@
 // shell: one commit of all tasks. Their changed entries go to the changelogs, and their offsets and stream
 // times to the group. The state folder is written last, so that it is never ahead of what is committed.
-import { type OffsetCommit, topicPartitionKey, topicPartitionKeys } from "../../client/core.ts";
+import {
+  ClientError,
+  hasBrokerCode,
+  type OffsetCommit,
+  topicPartitionKey,
+  topicPartitionKeys,
+} from "../../client/core.ts";
 import type { ConsumerClient } from "../../client/shells.ts";
 import { StreamsError } from "../errors.ts";
 import type { StateDisk } from "../state/state-disk.ts";
@@ -23,6 +29,11 @@ interface LastCommit {
 
 /** A task that restarts has new queues, and so commits everything again. */
 export type LastCommits = WeakMap<InputQueue, LastCommit>;
+
+/** Turned off once the brokers have refused a commit for its size: a note must not end an application. */
+export interface NoteSwitch {
+  isOn: boolean;
+}
 
 interface TaskOffset extends OffsetCommit {
   readonly topicId?: string | undefined;
@@ -113,16 +124,27 @@ export class CommitRound {
   }
 
   /** Rejects if anything since the last round was not written. */
-  async commit(writes: Writes, onEndsOmitted: () => void): Promise<void> {
-    await writes.commit(this.#stores.flatMap(changelogOutputOf), () => {
+  async commit(writes: Writes, notes: NoteSwitch, onEndsOmitted: () => void): Promise<void> {
+    const findOffsets = (): OffsetCommit[] => {
       const written = new Map(this.#stores.map(({ entries, nextOffset }) => [entries, nextOffset]));
       return this.offsets.map(({ times, stores, note, ...offset }) => {
         const ends: ChangelogEnds = Object.fromEntries(
           stores.map((store) => [store.changelogId, Math.max(store.offset, written.get(store) ?? -1)]),
         );
-        return { ...offset, metadata: withNote(encodeMetadata(times, ends, onEndsOmitted), note) };
+        const metadata = encodeMetadata(times, ends, onEndsOmitted);
+        return { ...offset, metadata: notes.isOn ? withNote(metadata, note, this.offsets.length) : metadata };
       });
-    });
+    };
+    try {
+      await writes.commit(this.#stores.flatMap(changelogOutputOf), findOffsets);
+    } catch (error) {
+      if (!notes.isOn || !isTooLarge(error)) throw error;
+      notes.isOn = false;
+      if (!writes.isTransactional) return await writes.commit([], findOffsets);
+      // The transaction can only be aborted.
+      const text = "the brokers have no room for the console's figures in a commit, so they are left out";
+      throw new ClientError("TRANSACTION_ABORTED", text, { cause: error, retriable: true });
+    }
   }
 
   /** Writes the committed changes to the state folder. */
@@ -153,6 +175,13 @@ export class CommitRound {
       return before === null ? [] : [{ topic: changelog!, topicId, partition, before }];
     });
   }
+}
+
+function isTooLarge(error: unknown): boolean {
+  const codes = ["OFFSET_METADATA_TOO_LARGE", "INVALID_COMMIT_OFFSET_SIZE"] as const;
+  return (
+    codes.some((code) => hasBrokerCode(error, code)) || (error instanceof Error && isTooLarge(error.cause))
+  );
 }
 
 function changelogOutputOf(store: StoreCommit): ChangelogOutput[] {

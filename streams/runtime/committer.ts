@@ -5,7 +5,7 @@ import type { Clock } from "../../base/ports/clock.ts";
 import type { ConsumerClient } from "../../client/shells.ts";
 import type { StateDisk } from "../state/state-disk.ts";
 import type { ActiveTasks } from "./active-tasks.ts";
-import { CommitRound, type LastCommits } from "./commit-round.ts";
+import { CommitRound, type LastCommits, type NoteSwitch } from "./commit-round.ts";
 import type { DropLog } from "./drop-log.ts";
 import type { Outbox } from "./outbox.ts";
 import type { Reporter } from "./reporter.ts";
@@ -47,6 +47,7 @@ interface TakenCommit {
 export class Committer {
   readonly #deps: CommitterDeps;
   readonly #last: LastCommits = new WeakMap();
+  readonly #notes: NoteSwitch = { isOn: true };
   #inFlight: Promise<void> | null = null;
   #takenAtMs = Number.NEGATIVE_INFINITY;
   /** Since the last commit, records were processed, or timers have written or stored something. */
@@ -133,7 +134,7 @@ export class Committer {
 
   async #complete({ round, keepDrops }: TakenCommit): Promise<void> {
     const { settings, disk, tasks, writes, reporter, onCommitted } = this.#deps;
-    await round.commit(writes, () => reporter.changelogEndsOmitted());
+    await round.commit(writes, this.#notes, () => reporter.changelogEndsOmitted());
     await round.save(disk);
     keepDrops();
     // Lookups fill the cache of a store that never changes, too.

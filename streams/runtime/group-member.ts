@@ -37,7 +37,6 @@ export function createMember(deps: MemberDeps): ConsumerClient {
   const { env, connection, isolation, app, plan, folder, settings, onChange } = deps;
   const { copies, sessionTimeoutMs, offsetReset, queryAddress } = settings;
   const { hash, text } = describeOperators(app);
-  const steps = publishedSteps(app);
   const inputs = new Map(plan.subTopologies.flatMap(({ topics }) => [...topics]));
   const view = {
     topology: hash,
@@ -47,13 +46,13 @@ export function createMember(deps: MemberDeps): ConsumerClient {
   let joinedEmpty = true;
   const assignor = tasksAssignor(plan, {
     copies,
+    steps: publishedSteps(app),
     info: () => ({
       ...view,
       instance: folder.instance,
       endpoint: queryAddress,
       tasks: folder.storedTasks(plan),
       picture: text,
-      steps,
     }),
     onJoin: () => {
       joinedEmpty = consumer.assignment().length === 0;

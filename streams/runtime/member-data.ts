@@ -16,8 +16,6 @@ export interface MemberInfo {
   readonly tasks: Readonly<Record<string, number>>;
   /** The topology as text, for `ottla streams describe`. */
   readonly picture?: string;
-  /** The topology as data, for the console; null if it is too large. Check it with `readSteps`. */
-  readonly steps?: PublishedSteps | null;
   /** The input topics of each sub-topology. A task has one partition of each. */
   readonly parts?: readonly (readonly string[])[];
   /** The partition counts of these topics, as far as the member has noticed them. */
@@ -39,6 +37,11 @@ export interface MemberOrders {
   readonly view: string | null;
   /** True if it has to revoke tasks and then rejoin, so that their new owners get them. */
   readonly handsOver: boolean;
+  /**
+   * The leader's topology as data, for the console. Check it with `readSteps`. Only one member gets it,
+   * because the coordinator stores the data of all members in one record.
+   */
+  readonly steps: PublishedSteps | null;
 }
 
 /** A hash of the topology and the partitions that a member knows. */
@@ -74,6 +77,7 @@ export function decodeOrders(bytes: Uint8Array | null): MemberOrders {
     endpoints: read?.endpoints ?? {},
     view: read?.view ?? null,
     handsOver: read?.handsOver ?? false,
+    steps: read?.steps ?? null,
   };
 }
 

@@ -2,7 +2,7 @@
 import fc from "fast-check";
 import { expect, it } from "vitest";
 import { decodeChangelogEnd, decodeTimes, encodeMetadata } from "./commit-metadata.ts";
-import { hasRoomForNote, memberMark, noteOf, withNote } from "./task-note.ts";
+import { memberMark, noteOf, withNote } from "./task-note.ts";
 
 it("leaves the times and changelog ends as they are, and stays within the brokers' limit", () => {
   const drop = fc.tuple(fc.constantFrom("a", 'é"}', "x".repeat(180)), fc.constant("late"), fc.nat());
@@ -13,9 +13,10 @@ it("leaves the times and changelog ends as they are, and stays within the broker
       const note = { task: "12_345", member: memberMark("a"), sinceMs: 1_800_000_000_000, drops };
       const text = withNote(plain, note);
       expect(Buffer.byteLength(text)).toBeLessThanOrEqual(Math.min(4_000, plain.length + 1_000));
+      expect(withNote(plain, note, 2_000)).toBe(plain);
       expect(decodeTimes(text)).toEqual(decodeTimes(plain));
       expect(decodeChangelogEnd(text, changelog)).toBe(42);
-      if (hasRoomForNote(plain)) expect([note, { ...note, drops: null }]).toContainEqual(noteOf(text));
+      if (plain.length <= 3_940) expect([note, { ...note, drops: null }]).toContainEqual(noteOf(text));
     }),
   );
 });

@@ -17,24 +17,23 @@ export interface TaskNote {
 }
 
 const noteBytesMax = 1_000;
-/** The size of a note without counts. */
-const bareBytesMax = 60;
+/** The coordinator writes a commit as one batch, whose size is limited. */
+const commitBytesMax = 64_000;
 
 export const memberMark = (memberId: string): string => hashOf(memberId);
 
-/** `metadata` is the result of `encodeMetadata`. */
-export function withNote(metadata: string, { task, member, sinceMs, drops }: TaskNote): string {
-  const room = Math.min(noteBytesMax, metadataBytesMax - Buffer.byteLength(metadata));
+/** `metadata` is the result of `encodeMetadata`, for one of the `offsets` of a commit. */
+export function withNote(metadata: string, { task, member, sinceMs, drops }: TaskNote, offsets = 1): string {
+  const room = Math.min(
+    noteBytesMax,
+    commitBytesMax / offsets,
+    metadataBytesMax - Buffer.byteLength(metadata),
+  );
   for (const counts of [drops, null]) {
     const field = `,"d":${JSON.stringify([task, member, sinceMs, counts])}`;
     if (Buffer.byteLength(field) <= room) return `${metadata.slice(0, -1)}${field}}`;
   }
   return metadata;
-}
-
-/** False if a note may be missing from the metadata only for lack of room. */
-export function hasRoomForNote(metadata: string): boolean {
-  return Buffer.byteLength(metadata) + bareBytesMax <= metadataBytesMax;
 }
 
 function isDropCount(value: unknown): boolean {

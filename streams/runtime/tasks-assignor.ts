@@ -12,6 +12,7 @@ import {
   topicPartitionKeys,
 } from "../../client/core.ts";
 import type { Plan } from "../plan/plan.ts";
+import type { PublishedSteps } from "../plan/published-steps.ts";
 import {
   decodeInfo,
   decodeOrders,
@@ -27,6 +28,7 @@ interface AssignorPorts {
   info(): Omit<MemberInfo, "version">;
   /** The number of standby replicas per task. */
   readonly copies: number;
+  readonly steps: PublishedSteps | null;
   onJoin(): void;
   onOrders(orders: MemberOrders, partitions: readonly TopicPartition[]): void;
 }
@@ -92,6 +94,7 @@ export function tasksAssignor(plan: Plan, ports: AssignorPorts): Assignor {
         endpoints,
         view: info === null ? null : viewOf(info),
         handsOver: handingOver.has(memberId),
+        steps: memberId === infos.keys().next().value ? ports.steps : null,
       });
     },
     onAssignment: (partitions, data) => ports.onOrders(decodeOrders(data), partitions),

@@ -51,6 +51,14 @@ it("shows the graph, tasks, standbys and drops, and what remains after a stop", 
     ["lines", repartition],
     [repartition, "totals"],
   ]);
+  // The coordinator stores the data of all members in one record, so the steps are in it only once.
+  const sent = (["subscription", "assignment"] as const).map((of) =>
+    cluster.admin().assignorData("words", { of }),
+  );
+  const texts = (await Promise.all(sent)).flatMap((all) =>
+    [...all.values()].map((one) => Buffer.from(one).toString()),
+  );
+  expect(texts.filter((text) => text.includes("subTopologies"))).toHaveLength(1);
   expect(graph!.subTopologies[1]!.nodes.flatMap(({ stores }) => stores)).toEqual(["counts"]);
 
   await Promise.all([one.close(), two.close()]);
@@ -63,6 +71,36 @@ it("shows the graph, tasks, standbys and drops, and what remains after a stop", 
   });
   expect((await get("nobody")).status).toBe(404);
 });
+
+it.for(["atLeastOnce", "exactlyOnce"] as const)(
+  "runs %s on brokers that have no room for the tasks' notes",
+  { timeout: 60_000 },
+  async (guarantee) => {
+    using folder = temporaryFolder("ottla-console-streams-");
+    await using cluster = await Cluster.start({ brokers: 1, settings: { "offset.metadata.max.bytes": 64 } });
+    const { bootstrap } = cluster;
+    for (const name of ["in", "out"]) await cluster.createTopic(name, { partitions: 1 });
+    await cluster.producer().send({ topic: "in", value: "a" });
+    const app = new streams.Streams("copy");
+    app
+      .stream(client.topic("in", { value: client.string() }))
+      .to(client.topic("out", { value: client.string() }));
+    await using running = await app.start({ bootstrap, stateFolder: folder.path, guarantee });
+    await using shown = await testConsole({ connection: { bootstrap } });
+    const view = () => shown.api.streams.application.$get({ query: { name: "copy" } });
+    await soon(async () => (await (await view()).json()).data).toMatchObject({
+      lag: 0,
+      tasks: [{ state: "assigned", dropped: null }],
+    });
+    await running.close();
+    const consumer = cluster.consumer({ isolation: "readCommitted", offsetReset: "earliest" });
+    await cluster.producer().send({ topic: "out", value: "end" });
+    await consumer.assign([{ topic: "out", partition: 0 }]);
+    const values: string[] = [];
+    for await (const { value } of consumer) if (values.push(`${value}`) === 2) break;
+    expect(values).toEqual(["a", "end"]);
+  },
+);
 
 it("tells stopped applications, Kafka Streams and plain groups apart", { timeout: 60_000 }, async () => {
   await using cluster = await Cluster.start({ brokers: 1 });

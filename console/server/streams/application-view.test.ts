@@ -32,8 +32,8 @@ function viewOf(info: object, metadata = "", orders: unknown = {}) {
 it("accepts any member data", () => {
   const any = fc.jsonValue();
   const steps = fc.oneof(any, fc.record({ subTopologies: fc.array(fc.array(any)), globals: any }));
-  const info = fc.record({ steps, parts: any, picture: any, endpoint: any, tasks: any });
-  const orders = fc.record({ copies: any, moves: any, topology: any });
+  const info = fc.record({ parts: any, picture: any, endpoint: any, tasks: any });
+  const orders = fc.record({ steps, copies: any, moves: any, topology: any });
   fc.assert(
     fc.property(info, any, orders, (given, d, sent) => {
       expect(viewOf(given, JSON.stringify({ d }), sent).instances).toHaveLength(1);
@@ -53,7 +53,7 @@ it.for<[string, Step[]]>([
   ["a long name", [["map", "a".repeat(301), [], []]]],
   ["too many steps", Array.from({ length: 1_000 }, () => ["map", "a", [], []])],
 ])("falls back to the text for %s", ([, steps]) => {
-  const view = viewOf({ picture: "text", steps: { subTopologies: [steps], globals: [] } });
+  const view = viewOf({ picture: "text" }, "", { steps: { subTopologies: [steps], globals: [] } });
   expect(view).toMatchObject({ graph: null, outline: "text" });
 });
 
@@ -75,9 +75,9 @@ it("places each step to the right of its inputs, and none on another", () => {
 it("believes only the note of a task's present owner", () => {
   const noteBy = (id: string): string =>
     JSON.stringify({ d: ["0_0", memberMark(id), 1, [["a", "late", 3]]] });
-  expect(viewOf({ steps: null }, noteBy("m")).tasks).toMatchObject([{ state: "running", dropped: 3 }]);
-  expect(viewOf({ steps: null }, noteBy("x")).tasks).toMatchObject([{ state: "restoring", dropped: null }]);
-  expect(viewOf({}, noteBy("x"))).toMatchObject({ tasks: [{ state: "assigned", dropped: null }], drops: [] });
+  expect(viewOf({}, noteBy("m")).tasks).toMatchObject([{ state: "running", dropped: 3 }]);
+  expect(viewOf({}, noteBy("x")).tasks).toMatchObject([{ state: "restoring", dropped: null }]);
+  expect(viewOf({}, "{}")).toMatchObject({ tasks: [{ state: "assigned", dropped: null }], drops: [] });
 });
 
 it("knows a rate only from two close readings, and a lag only with a leader", () => {

@@ -5,7 +5,7 @@ import type { GroupDescription, GroupLag, GroupOffset, PartitionLag } from "../.
 import { partitionsByTask, type TaskPartitions } from "../../../streams/inspect/application.ts";
 import { readSteps } from "../../../streams/plan/published-steps.ts";
 import { decodeInfo, decodeOrders, type MemberInfo } from "../../../streams/runtime/member-data.ts";
-import { hasRoomForNote, memberMark, noteOf, type TaskNote } from "../../../streams/runtime/task-note.ts";
+import { memberMark, noteOf, type TaskNote } from "../../../streams/runtime/task-note.ts";
 import { assignorName } from "../../../streams/runtime/tasks-assignor.ts";
 import { commitMetadataOf } from "../../../streams/runtime/topic-owners.ts";
 import { type Graph, graphOf } from "./graph.ts";
@@ -148,9 +148,9 @@ export function applicationView(facts: GroupFacts, flowOf: FlowOf): ApplicationV
     }),
   );
   const working = [...members.values()].flatMap((one) => (one.isOtherVersion ? [] : (one.info ?? [])));
-  const steps = working
+  const steps = members
     .values()
-    .map((info) => readSteps(info.steps))
+    .map(({ orders }) => readSteps(orders.steps))
     .find((one) => one !== null);
   const committed = new Map(facts.offsets.map((one) => [topicPartitionKey(one), one.metadata]));
   const metadataOf: MetadataOf = (partition) => committed.get(topicPartitionKey(partition));
@@ -163,7 +163,8 @@ export function applicationView(facts: GroupFacts, flowOf: FlowOf): ApplicationV
     const info = members.get(owner ?? "")?.info;
     const metadata = own.flatMap((one) => metadataOf(one) ?? []);
     const note = latestNote(metadata, owner);
-    const writesNotes = info?.steps !== undefined && metadata.every(hasRoomForNote);
+    // An earlier release commits no notes, and neither does a task that has no room for them.
+    const writesNotes = metadata.every((text) => noteOf(text) !== null);
     const silent = writesNotes ? "restoring" : "assigned";
     const view: TaskView = {
       name: task,
