@@ -1,5 +1,5 @@
-// core: the topology as data, which the leader publishes to its group so that the console can draw it. It takes
-// no part in the topology hash or the assignment.
+// core: the topology as data, which the leader publishes to its group so that the console can draw it. It
+// takes no part in the topology hash or the assignment.
 import type { StreamsDefinition } from "../dsl/definition.ts";
 import type { Operator } from "../topology/operator.ts";
 import { passThroughKinds } from "./picture.ts";

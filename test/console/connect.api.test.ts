@@ -134,6 +134,23 @@ describe("with another server", { timeout: 30_000 }, () => {
     },
   );
 
+  it("keeps the null values of Kafka Connect in an edit", async () => {
+    const config = { "connector.class": "x.Sink", kept: null, removed: null };
+    let saved = "";
+    await using worker = await fakeWorker((path, { req }) => {
+      if (path !== "/connectors/a/config") return {};
+      req.on("data", (chunk) => {
+        saved += chunk;
+      });
+      return config;
+    });
+    await using shown = await consoleFor(worker.url);
+    await shown.api.connect.save.$post(draftOf("a", false, { "tasks.max": "2", removed: null }));
+    await expect
+      .poll(() => JSON.parse(saved))
+      .toEqual({ "connector.class": "x.Sink", name: "a", kept: null, "tasks.max": "2" });
+  });
+
   it("follows no redirect, and refuses responses that are huge or not JSON", async () => {
     await using other = await fakeWorker(() => ({}));
     await using worker = await fakeWorker((path, response) => {

@@ -134,9 +134,12 @@ export class Connectors {
 
   async #stored(name: string) {
     const path = pathOf("connectors", name);
-    const config = configOf(await this.#worker.ask(`${path}/config`));
+    const given = fieldsOf(await this.#worker.ask(`${path}/config`));
+    const config = configOf(given);
+    // In Kafka Connect, null overrides an option's default.
+    const nulls = Object.entries(given).filter(([, value]) => value === null);
     const types = await this.plugins.typesOf(config);
-    return { path, config, types, redact: redactorOf(types, config) };
+    return { path, config, nulls, types, redact: redactorOf(types, config) };
   }
 
   /** Of each error, only the first line. */
@@ -219,7 +222,7 @@ export class Connectors {
     const path = pathOf("connectors", name);
     if (name !== name.trim()) throw new ProblemError("invalid", "A name cannot begin or end with a space.");
     const stored = isNew
-      ? { config: {}, types: new Map<string, string>(), redact: String }
+      ? { config: {}, nulls: [], types: new Map<string, string>(), redact: String }
       : await this.#stored(name);
     const refusals = refusalsOf(stored.types, stored.config, changes);
     if (refusals.length > 0) return { findings: refusals, open: null };
@@ -227,21 +230,23 @@ export class Connectors {
     const types = await this.plugins.typesOf(config);
     const ofNew = redactorOf(types, config);
     const redact: Redact = (text) => ofNew(stored.redact(text));
-    const findings = await this.#validate(config, redact);
+    const nulls = stored.nulls.filter(([key]) => !changes.some((change) => change.name === key));
+    const body = { ...Object.fromEntries(nulls), ...config };
+    const findings = await this.#validate(config["connector.class"] ?? "", body, redact);
     if (isSaved && !findings.some(({ isError }) => isError)) {
       if (isNew) await this.#worker.ask("/connectors", { method: "POST", body: { name, config }, redact });
-      else await this.#worker.ask(`${path}/config`, { method: "PUT", body: config, redact });
+      else await this.#worker.ask(`${path}/config`, { method: "PUT", body, redact });
     }
     const settings = settingsOf(types, config);
     const isOpen = ![...settings, ...settingsOf(stored.types, stored.config)].some(
       ({ isMasked }) => isMasked,
     );
-    return { findings, open: isOpen ? settings : null };
+    return { findings, open: isOpen && nulls.length === 0 ? settings : null };
   }
 
-  async #validate(config: Config, redact: Redact): Promise<Finding[]> {
-    const path = `${pathOf("connector-plugins", config["connector.class"]?.trim() ?? "")}/config/validate`;
-    const answer = fieldsOf(await this.#worker.ask(path, { method: "PUT", body: config, redact }));
+  async #validate(plugin: string, body: object, redact: Redact): Promise<Finding[]> {
+    const path = `${pathOf("connector-plugins", plugin.trim())}/config/validate`;
+    const answer = fieldsOf(await this.#worker.ask(path, { method: "PUT", body, redact }));
     return itemsOf(answer.configs).flatMap((entry) => {
       const { name, errors, warnings } = fieldsOf(fieldsOf(entry).value);
       const findings = (messages: unknown, isError: boolean): Finding[] =>
