@@ -50,7 +50,14 @@ export async function findSampleData(admin: AdminClient): Promise<SampleData> {
     const offsets = await admin.listGroupOffsets(group);
     found[offsets.every(({ topic }) => topics.includes(topic)) ? "groups" : "foreign"].push(group);
   }
-  return found;
+  if (!found.foreign.includes(sampleGroups.application)) return found;
+  // The topics without a mark belong to whoever owns the application.
+  const isInternal = (name: string): boolean => internalTopics.includes(name);
+  return {
+    topics: topics.filter((name) => !isInternal(name)),
+    groups: found.groups,
+    foreign: [...found.foreign, ...topics.filter(isInternal)],
+  };
 }
 
 /** Groups go first: if one still has members, the traffic is running, and its topics stay. */

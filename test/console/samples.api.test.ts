@@ -59,3 +59,13 @@ it("leaves a user's topic of the same name alone", { timeout: 120_000 }, async (
   await using other = await testConsole({ connection: { bootstrap: cluster.bootstrap } });
   expect((await other.api.samples.start.$post()).status).toBe(501);
 });
+
+it("leaves the state of a user's application of the same name alone", { timeout: 120_000 }, async () => {
+  await using cluster = await Cluster.start({ brokers: 1 });
+  const manifest = `${sampleGroups.application}-ottla-manifest`;
+  for (const name of ["orders", manifest]) await cluster.createTopic(name, { partitions: 1 });
+  const admin = cluster.admin();
+  await admin.alterGroupOffsets(sampleGroups.application, [{ topic: "orders", partition: 0, offset: 0 }]);
+  const removed = await ottla(["demo", "traffic", "--remove", "--bootstrap", cluster.bootstrap]);
+  expect(removed).toMatchObject({ code: 0, out: "there is no sample data\n" });
+});
