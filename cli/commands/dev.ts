@@ -84,6 +84,7 @@ async function runDev(options: DevOptions): Promise<void> {
   } finally {
     isOver.abort();
     progress("stopping");
+    cluster.prepareToStop();
     await webConsole?.stop();
     await cluster.stop();
   }

@@ -10,7 +10,7 @@ import { type RunningConsole, startConsole } from "../../console/server/start.ts
 import { type ConnectionFlags, connectionArguments, connectionOf } from "../commands/connection.ts";
 import { type HttpFlags, readSecret } from "../commands/http-access.ts";
 import { checkLogin, defaultBootstrap } from "../commands/options.ts";
-import { readCluster } from "../launch/cluster-folder.ts";
+import { readCluster, resumeOrphans } from "../launch/cluster-folder.ts";
 import { EndSignals } from "../launch/end-signals.ts";
 import { ottlaCommand } from "../output/ottla-command.ts";
 import { print, progress } from "../output/print.ts";
@@ -39,6 +39,9 @@ export async function runConsole(flags: ConsoleFlags): Promise<void> {
   const token = configured ?? randomBytes(24).toString("base64url");
   const options = await optionsOf(flags, token);
   const running = await listen(options);
+  // Only the console of an `ottla dev` has a channel, and it closes when that process is gone.
+  if (options.dev !== null && process.send !== undefined)
+    process.once("exit", () => process.connected || resumeOrphans(flags.data!));
   if (!running.isLocal && options.tls === null)
     progress(
       "warning: other machines can reach the console without TLS, so its token, records and passwords " +

@@ -163,6 +163,19 @@ export function signalBroker(path: string, id: number, name: NodeJS.Signals): Br
   return broker;
 }
 
+/** A broker stops when its `ottla dev` is killed, but a paused one would keep its ports for ever. */
+export function resumeOrphans(path: string): void {
+  const folder = new ClusterFolder(path);
+  try {
+    for (const { id, pid } of readCluster(path).brokers) {
+      const found = pid > 0 ? describeProcess(pid) : null;
+      if (found?.command.includes(folder.propertiesPath(id))) process.kill(pid, "SIGCONT");
+    }
+  } catch {
+    // The folder or the process is gone.
+  }
+}
+
 /** Resolves when the broker is ready. */
 export async function startBroker(path: string, id: number, onSlow?: OnSlow): Promise<BrokerEntry> {
   await launchBroker(path, id);

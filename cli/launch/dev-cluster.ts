@@ -54,6 +54,7 @@ export class DevCluster {
   #file: ClusterFile;
   #options: DevClusterOptions;
   #stopped: Promise<void> | null = null;
+  #isStopping = false;
   #secureSettings: Readonly<Record<string, string>> = {};
   #watch: NodeJS.Timeout | null = null;
 
@@ -137,7 +138,7 @@ export class DevCluster {
       if (this.running.get(id) !== child) return;
       this.running.delete(id);
       this.#note(id, 0);
-      if (this.#stopped !== null) return;
+      if (this.#isStopping) return;
       this.onBrokerDied(id, exit.signal ? `signal ${exit.signal}` : `exit code ${exit.code}`);
       // With exit codes 1 and 2 the next start would fail too.
       if (this.#options.restart && exit.code !== 1 && exit.code !== 2) this.startBroker(id);
@@ -190,6 +191,13 @@ export class DevCluster {
     await this.#child(id).stop(20_000);
   }
 
+  /** From now on no broker is reported or restarted. Paused ones continue, so that clients can finish. */
+  prepareToStop(): void {
+    this.#isStopping = true;
+    if (this.#watch) clearInterval(this.#watch);
+    for (const child of this.running.values()) child.signal("SIGCONT");
+  }
+
   /** Stops the brokers in reverse order, which moves the controller as rarely as possible. */
   stop(): Promise<void> {
     this.#stopped ??= this.#stop();
@@ -197,7 +205,7 @@ export class DevCluster {
   }
 
   async #stop(): Promise<void> {
-    if (this.#watch) clearInterval(this.#watch);
+    this.prepareToStop();
     for (const child of [...this.running.values()].reverse()) await child.stop(20_000);
     if (typeof this.#options.path !== "string") {
       process.off("exit", this.#remove);

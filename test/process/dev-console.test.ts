@@ -6,6 +6,7 @@ import { describe, expect, it } from "vitest";
 import { connectionOf } from "../../cli/commands/connection.ts";
 import { flagsForCluster, readCluster, startBroker } from "../../cli/launch/cluster-folder.ts";
 import { freeFirstPort } from "../../cli/launch/ports.ts";
+import { describeProcess } from "../../cli/launch/process-facts.ts";
 import { Admin } from "../../client/index.ts";
 import { type DevWithConsole, devWithConsole, patiently } from "../console/dev-console.ts";
 import { ottla, runCommand } from "./command.ts";
@@ -53,8 +54,22 @@ describe("the console of ottla dev", { timeout: 240_000 }, () => {
     await using dev = await devWithConsole(["--brokers", "1", "--data", folder.path], port);
     expect(new URL(dev.link).port).not.toBe(String(port + 3));
     expect(await answers(dev)).toBe(true);
+    await dev.api.failover.processes.change.$post({ json: { id: 1, action: "pause" } });
+    const { pid } = readCluster(folder.path).brokers[0]!;
+    await expect.poll(() => describeProcess(pid)?.isPaused, patiently).toBe(true);
+    expect((await dev.api.benchmark.start.$post({ json })).status).toBe(409);
     process.kill(dev.pid, "SIGKILL");
     await expect.poll(() => answers(dev), patiently).toBe(false);
+    await expect.poll(() => describeProcess(pid), patiently).toBeNull();
+  });
+
+  it("neither reports nor restarts a broker that Ctrl-C ends before the console", async () => {
+    using folder = temporaryFolder("ottla-dev-");
+    await using dev = await devWithConsole(["--brokers", "1", "--restart", "--data", folder.path]);
+    await dev.api.benchmark.start.$post({ json });
+    await expect.poll(() => topicsIn(folder.path), patiently).toHaveLength(1);
+    for (const pid of [dev.pid, readCluster(folder.path).brokers[0]!.pid]) process.kill(pid, "SIGINT");
+    expect(await dev.ended).toMatchObject({ code: 0, err: expect.not.stringContaining("start it again") });
   });
 
   it("keeps ottla dev waiting only for a broker that was killed from a page", async () => {

@@ -38,6 +38,9 @@ export function benchmarkRoutes(context: ConsoleContext) {
       const down = dev?.brokers().find(({ isRunning }) => !isRunning);
       if (down !== undefined)
         throw new ProblemError("conflict", `Broker ${down.id} is not running. Start it first.`);
+      const paused = dev?.brokers().find(({ isPaused }) => isPaused);
+      if (paused !== undefined)
+        throw new ProblemError("conflict", `Broker ${paused.id} is paused. Resume it first.`);
       latest = new BenchmarkRun({ ...given, partitions }, { runCommand, admin, closing });
       return c.json({ startedMs: latest.status.startedMs });
     })
