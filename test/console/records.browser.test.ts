@@ -86,7 +86,7 @@ async function writeAndOpen(tab: ConsoleTab, cluster: Cluster): Promise<void> {
   await button("Details").click();
   const raw = (name: string) =>
     saved(() => tab.page.getByRole("group", { name }).getByRole("button", { name: "Raw bytes" }).click());
-  expect(await tab.page.getByText("two spaces").innerText()).toBe("two  spaces");
+  expect(await tab.page.getByText("two spaces", { exact: true }).innerText()).toBe("two  spaces");
   expect(await raw("Key")).toEqual(Buffer.from([0xff, 0]));
   await tab.screenshot("records-opened");
   await tab.screenshot("records-narrow", { isDark: true, isNarrow: true });
