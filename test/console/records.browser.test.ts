@@ -72,21 +72,19 @@ async function writeAndOpen(tab: ConsoleTab, cluster: Cluster): Promise<void> {
   await button("Write a record").click();
   await field("Form of the key").selectOption("hex");
   await tab.page.getByRole("textbox", { name: "Key" }).fill("ff 00");
-  await tab.page.getByRole("textbox", { name: "Value" }).fill("\uFEFFtea \u202Egnp.exe");
+  await tab.page.getByRole("textbox", { name: "Value" }).fill("\uFEFFtea  \u202Egnp.exe");
   await button("Add a header").click();
-  await button("Add a header").click();
-  await tab.page.getByRole("textbox", { name: "Header 2 value" }).fill("two  spaces");
   await field("Header 1 name").fill("ottla-error-topic");
   await tab.page.getByRole("textbox", { name: "Header 1 value" }).fill("invoices");
   await tab.check();
   await tab.screenshot("records-write");
   await button("Write").click();
   await sees("Wrote the record to letters, partition 0, offset 0.");
-  await sees("\\ufefftea \\u202egnp.exe");
+  const line = tab.page.locator(".record-line", { hasText: "gnp.exe" });
+  expect(await line.innerText()).toBe("\\ufefftea  \\u202egnp.exe");
   await button("Details").click();
   const raw = (name: string) =>
     saved(() => tab.page.getByRole("group", { name }).getByRole("button", { name: "Raw bytes" }).click());
-  expect(await tab.page.getByText("two spaces", { exact: true }).innerText()).toBe("two  spaces");
   expect(await raw("Key")).toEqual(Buffer.from([0xff, 0]));
   await tab.screenshot("records-opened");
   await tab.screenshot("records-narrow", { isDark: true, isNarrow: true });
