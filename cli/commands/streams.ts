@@ -45,6 +45,12 @@ async function describeApplication(admin: Admin, application: string): Promise<A
   return await inspect.describeApplication(admin, application);
 }
 
+function withoutInstances({ state }: ApplicationSummary): string {
+  return ["Empty", "Dead"].includes(state)
+    ? "no instance is running"
+    : "the group is rebalancing; its instances are listed once that is over";
+}
+
 function instanceTable({ instances }: ApplicationSummary): string {
   const rows = instances.map(({ instance, host, endpoint, tasks, stored }) => [
     instance,
@@ -70,7 +76,7 @@ async function describe(application: string, options: ConnectionFlags): Promise<
     const sections = [
       `application ${visible(application)}  ${found.state}`,
       ...(found.picture === null ? [] : [visibleText(found.picture.trimEnd())]),
-      ...(found.instances.length === 0 ? ["no instance is running"] : [instanceTable(found)]),
+      found.instances.length === 0 ? withoutInstances(found) : instanceTable(found),
       table(["task", "topics", "instance", "processed", "lag"], rows),
     ];
     print(sections.join("\n\n"));
@@ -80,6 +86,9 @@ async function describe(application: string, options: ConnectionFlags): Promise<
 interface TopOptions extends ConnectionFlags {
   every: number;
 }
+
+/** While no instance reports the topology, the same task name can stand for other topics. */
+const keyOf = ({ task, topics }: Pick<ShownTask, "task" | "topics">): string => `${task} ${topics}`;
 
 async function top(application: string, options: TopOptions): Promise<void> {
   const stop = new AbortController();
@@ -92,11 +101,11 @@ async function top(application: string, options: TopOptions): Promise<void> {
       const found = await describeApplication(admin, application);
       const seconds = (performance.now() - beforeMs) / 1_000;
       const tasks = found.tasks.map((task) => {
-        const last = before.get(task.task);
+        const last = before.get(keyOf(task));
         const perSecond = last === undefined ? null : Math.round((task.committed - last) / seconds);
         return { ...task, perSecond };
       });
-      before = new Map(tasks.map(({ task, committed }) => [task, committed]));
+      before = new Map(tasks.map((task) => [keyOf(task), task.committed]));
       beforeMs = performance.now();
       show(found, tasks, options.json === true);
       await pause(options.every * 1_000, stop.signal);
@@ -124,7 +133,9 @@ function show(
   }
   const sum = tasks.reduce((total, { perSecond }) => total + (perSecond ?? 0), 0);
   const lag = tasks.reduce((total, task) => total + task.lag, 0);
-  const title = `${time}  ${visible(application)}  ${state}  ${instances.length} instances`;
+  const count =
+    instances.length === 0 && state.endsWith("Rebalance") ? "" : `  ${instances.length} instances`;
+  const title = `${time}  ${visible(application)}  ${state}${count}`;
   const rows = tasks.map(({ task, topics, instance, perSecond, lag: own }) => [
     task,
     topics.join(", "),

@@ -1,7 +1,8 @@
 // shell: describes an application from outside, through its consumer group.
-import type { AdminClient, PartitionLag } from "../../client/shells.ts";
+import type { AdminClient, GroupDescription, PartitionLag } from "../../client/shells.ts";
 import { StreamsError } from "../errors.ts";
 import { decodeInfo, type MemberInfo } from "../runtime/member-data.ts";
+import { assignorName } from "../runtime/tasks-assignor.ts";
 
 export interface InstanceSummary {
   readonly instance: string;
@@ -28,9 +29,10 @@ export interface ApplicationSummary {
   readonly application: string;
   /** The state of its consumer group. */
   readonly state: string;
+  /** Empty during a rebalance. */
   readonly instances: readonly InstanceSummary[];
   readonly tasks: readonly TaskSummary[];
-  /** Its topology as text; null if no instance is running. */
+  /** Its topology as text; null if no instance is running, and during a rebalance. */
   readonly picture: string | null;
 }
 
@@ -41,17 +43,16 @@ export async function describeApplication(
   const [lags, data] = await Promise.all([admin.groupLags([application]), admin.assignorData(application)]);
   const { group, partitions } = lags[0]!;
   const infos = new Map([...data].map(([memberId, bytes]) => [memberId, decodeInfo(bytes)]));
-  const isOther = (group?.members ?? []).some(
-    ({ memberId }) => infos.get(memberId) === null || !infos.has(memberId),
-  );
-  if (isOther) {
+  if (group !== null && isOfOthers(group)) {
     const text = `${application} is a group of plain consumers, not a Streams application`;
     throw new StreamsError("WRONG_TOPIC", `${text}; see: ottla group describe ${application}`);
   }
   const known = [...infos.values()].find((info) => info !== null) ?? null;
   const tasks = tasksOf(known, partitions);
-  const instances = (group?.members ?? []).map(({ memberId, host }): InstanceSummary => {
-    const { instance, endpoint, tasks: stored } = infos.get(memberId)!;
+  const instances = (group?.members ?? []).flatMap(({ memberId, host }): InstanceSummary | [] => {
+    const info = infos.get(memberId);
+    if (!info) return [];
+    const { instance, endpoint, tasks: stored } = info;
     const own = tasks.filter((task) => task.memberId === memberId).length;
     return { instance, host, endpoint, tasks: own, stored: Object.keys(stored).length };
   });
@@ -65,6 +66,13 @@ export async function describeApplication(
     })),
     picture: known?.picture ?? null,
   };
+}
+
+/** During a rebalance, the coordinator reports neither the assignor nor the members' data. */
+function isOfOthers({ members, assignor, protocolType }: GroupDescription): boolean {
+  return (
+    members.length > 0 && (protocolType !== "consumer" || (assignor !== "" && assignor !== assignorName))
+  );
 }
 
 export interface TaskPartitions {

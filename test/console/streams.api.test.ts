@@ -3,6 +3,7 @@ import { join } from "node:path";
 import { expect, it } from "vitest";
 import * as client from "../../client/index.ts";
 import * as streams from "../../streams/index.ts";
+import { describeApplication } from "../../streams/inspect/application.ts";
 import { Cluster } from "../../testing/index.ts";
 import { temporaryFolder } from "../process/running-cluster.ts";
 import { testConsole } from "./api-client.ts";
@@ -121,4 +122,31 @@ it("tells stopped applications, Kafka Streams and plain groups apart", { timeout
   ]);
   const plain = await shown.api.streams.application.$get({ query: { name: "plain" } });
   expect((await plain.json()).data.library).toBeNull();
+});
+
+it("describes an application during a rebalance, and refuses plain consumers", {
+  timeout: 60_000,
+}, async () => {
+  using folder = temporaryFolder("ottla-console-streams-");
+  const settings = { "group.initial.rebalance.delay.ms": 2_000 };
+  await using cluster = await Cluster.start({ brokers: 1, settings });
+  for (const name of ["lines", "totals"]) await cluster.createTopic(name, { partitions: 1 });
+  const admin = cluster.admin();
+  const app = wordCount({ ...client, ...streams });
+  const starting = app.start({ bootstrap: cluster.bootstrap, stateFolder: folder.path });
+  const plain = cluster.consumer({ groupId: "plain" });
+  await plain.subscribe(["lines"]);
+  const polled = plain[Symbol.asyncIterator]().next();
+  await soon(async () => (await admin.listGroups()).map(({ groupId }) => groupId)).toContain("words");
+  const states = new Set<string>();
+  for (let instances = 0; instances === 0; ) {
+    const found = await describeApplication(admin, "words");
+    states.add(found.state);
+    instances = found.instances.length;
+  }
+  await using _running = await starting;
+  expect(states).toContain("PreparingRebalance");
+  await soon(() => describeApplication(admin, "plain").catch(String)).toContain("plain consumers");
+  await plain.close();
+  await polled.catch(() => {});
 });
