@@ -76,6 +76,30 @@ export function object<F extends Fields>(fields: F): Shape<ObjectOf<F>> {
   };
 }
 
+const jsonValuesMax = 500_000;
+
+/** Refuses text of very many small values unparsed: that would block the process and take gigabytes. */
+export function checkJsonSize(json: string, place: string): void {
+  let values = 0;
+  let isInString = false;
+  for (let at = 0; at < json.length; at++) {
+    const char = json[at];
+    if (char === '"') isInString = !isInString;
+    else if (char === "\\") at++;
+    else if (!isInString && (char === "," || char === "[" || char === "{") && ++values > jsonValuesMax)
+      refuse(place, `JSON with at most ${jsonValuesMax} values`);
+  }
+}
+
+function jsonOf(json: string, place: string): unknown {
+  checkJsonSize(json, place);
+  try {
+    return JSON.parse(json);
+  } catch {
+    return refuse(place, "JSON");
+  }
+}
+
 type Checked<Target extends string, In, Out> = MiddlewareHandler<
   object,
   string,
@@ -86,8 +110,8 @@ type Checked<Target extends string, In, Out> = MiddlewareHandler<
 export function body<F extends Fields>(fields: F): Checked<"json", ObjectOf<F>, ObjectOf<F>> {
   const shape = object(fields);
   return async (c, next) => {
-    const value: unknown = await c.req.json().catch(() => refuse("The body", "JSON"));
-    c.req.addValidatedData("json", shape(value, ""));
+    const given = await c.req.text().catch(() => refuse("The body", "JSON"));
+    c.req.addValidatedData("json", shape(jsonOf(given, "The body"), ""));
     await next();
   };
 }

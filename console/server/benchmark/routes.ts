@@ -2,7 +2,7 @@
 import { Hono } from "hono";
 import { planLimits, pointsMax } from "../../commands/benchmark.ts";
 import type { ConsoleContext } from "../context.ts";
-import { body, digits, list, oneOf, query, refuse, text, whole } from "../input.ts";
+import { body, checkJsonSize, digits, list, oneOf, query, refuse, text, whole } from "../input.ts";
 import { ProblemError } from "../problem.ts";
 import { readResult } from "./result.ts";
 import { BenchmarkRun } from "./run.ts";
@@ -56,7 +56,9 @@ export function benchmarkRoutes(context: ConsoleContext) {
         "content-disposition": 'attachment; filename="benchmark.json"',
       });
     })
-    .post("/read/benchmark/result", body({ json: text(8_000_000) }), (c) =>
-      c.json(readResult(c.req.valid("json").json)),
-    );
+    .post("/read/benchmark/result", body({ json: text(8_000_000) }), (c) => {
+      const { json } = c.req.valid("json");
+      checkJsonSize(json, "The file");
+      return c.json(readResult(json));
+    });
 }
