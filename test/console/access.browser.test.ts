@@ -1,5 +1,6 @@
 // test: the Access and Transactions pages in Chromium: their actions, and their empty and failing states.
 import { expect, it } from "vitest";
+import { allow, patternOf } from "../../client/operations/access/acl-text.ts";
 import { builtPages } from "../../console/built-pages.ts";
 import { Cluster } from "../../testing/index.ts";
 import { skipWhen } from "../parts/missing.ts";
@@ -77,6 +78,10 @@ it("manages users, ACLs and quotas", options, async () => {
   await page.getByLabel("With what").fill("group:billing");
   await press("Explain");
   await see("no ACL allows it", "access-acls");
+  await admin.createAcls(allow("User:shop", ["READ"], patternOf("GROUP", "billing")));
+  await page.getByRole("row", { name: /group:billing/ }).waitFor();
+  await press("Explain");
+  await page.getByText("no ACL allows it").waitFor({ state: "detached", timeout: 20_000 });
   await press("Delete", /User:ops Allow all cluster/);
   await see("will lose the right", "access-lock-out");
   expect(await dialog.getByRole("button", { name: "Delete ACL" }).isDisabled()).toBe(true);

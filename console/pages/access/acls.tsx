@@ -116,7 +116,9 @@ function Revoke({ row: { acl, operation, resource }, close }: { row: AclRow; clo
 function Why(): ReactNode {
   const [fields, setFields] = useState({ principal: "", operation: "read", resource: "" });
   const [query, setQuery] = useState<typeof fields | null>(null);
-  const { data, error } = usePolled(["why", query], () => api.access.why.$get({ query: query! }), {
+  // Part of the key, so that the same question gets a new answer.
+  const [askedMs, setAskedMs] = useState(0);
+  const { data, error } = usePolled(["why", query, askedMs], () => api.access.why.$get({ query: query! }), {
     everyMs: false,
     isEnabled: query !== null,
   });
@@ -133,6 +135,7 @@ function Why(): ReactNode {
   const submit = (event: SubmitEvent): void => {
     event.preventDefault();
     setQuery(fields);
+    setAskedMs(Date.now());
   };
   return (
     <Card>
