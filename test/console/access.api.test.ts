@@ -147,3 +147,17 @@ it("says that an open cluster has no authorizer", async () => {
     kind: "unsupported",
   });
 });
+
+it("says when a change opens a resource to everyone, or closes it", async () => {
+  const settings = { "allow.everyone.if.no.acl.found": "true" };
+  await using lenient = await Cluster.start({ brokers: 1, secure: true, settings });
+  await using own = await testConsole({ connection: lenient.connection });
+  const warnings = async (change: AccessChange) => (await plan(change, own)).warnings.join("\n");
+  const grant = { principal: "eve", role: "producer:pay", host: "*" };
+  expect(await warnings({ grant })).toContain("topic:pay is open to everyone now");
+  await lenient.addUser("bob", { roles: ["producer:pay"] });
+  expect(await warnings({ grant })).not.toContain("everyone");
+  expect(await warnings({ deleteUser: "bob" })).toContain("topic:pay will be open to everyone");
+  await (await plan({ grant }, own)).apply();
+  expect(await warnings({ deleteUser: "bob" })).toBe("");
+});

@@ -11,6 +11,7 @@ import {
   parseOperations,
   parsePrincipal,
   parseResource,
+  resourceText,
   sortedAcls,
 } from "./acl-text.ts";
 import type { AuthorizerSettings } from "./broker-settings.ts";
@@ -47,7 +48,7 @@ export function checkUserName(name: string): void {
   if (
     !["", "*", "ANONYMOUS"].includes(name) &&
     name === name.trim() &&
-    !/[\p{Cc}\p{Bidi_Control}\p{Zl}\p{Zp}]/u.test(name)
+    !/[\p{Cc}\u202a-\u202e\u2066-\u2069]/u.test(name)
   )
     return;
   const rule = "*, ANONYMOUS, control characters and spaces at the ends are not allowed";
@@ -138,4 +139,22 @@ export function removalWarnings(removed: readonly Acl[], remaining: readonly Acl
       ? `"${other}" still covers "${gone}"`
       : `without "${gone}", "${other}" applies`;
   });
+}
+
+/** With allow.everyone.if.no.acl.found, a resource's first ACL closes it, and removing its last opens it. */
+export function openResourceWarnings(existing: readonly Acl[], plan: AclPlan): string[] {
+  const openAmong = (changed: readonly Acl[], acls: readonly Acl[]): string[] => {
+    const authorizer = new Authorizer(acls, { allowIfNoAcl: true });
+    const open = changed.filter((acl) => authorizer.explain(typicalAccess(acl)).reason === "noAclFound");
+    return [...new Set(open.map(resourceText))];
+  };
+  const because = "because allow.everyone.if.no.acl.found is true";
+  return [
+    ...openAmong(plan.extra, aclsAfter(existing, plan)).map(
+      (resource) => `without an ACL, ${resource} will be open to everyone, ${because}`,
+    ),
+    ...openAmong(plan.missing, existing).map(
+      (resource) => `${resource} is open to everyone now, ${because}; afterwards every user needs an ACL`,
+    ),
+  ];
 }

@@ -17,6 +17,7 @@ import {
   checkCanMatch,
   leavesOnlySuperUsers,
   locksOut,
+  openResourceWarnings,
   removalWarnings,
 } from "../../../client/operations/access/acl-checks.ts";
 import { type AclPlan, aclsWithout } from "../../../client/operations/access/acl-file.ts";
@@ -103,7 +104,10 @@ export class Planner {
     return await this.#plan(existing, { missing: [], extra: aclsOfUser(name, existing) }, []);
   }
 
-  async #plan(existing: readonly Acl[], acls: AclPlan, warnings: readonly string[]): Promise<Plan> {
+  async #plan(existing: readonly Acl[], acls: AclPlan, notes: readonly string[]): Promise<Plan> {
+    const open = openResourceWarnings(existing, acls);
+    const allowsIfNoAcl = open.length > 0 && (await readAuthorizerSettings(this.admin)).allowIfNoAcl;
+    const warnings = [...(allowsIfNoAcl ? open : []), ...notes];
     const lockOut = await this.#lockOut(existing, acls);
     return {
       acls,
