@@ -13,6 +13,7 @@ type Kind = keyof typeof atOnce;
 /** A browser that takes nothing for this long loses its place. */
 const unreadMsMax = 30_000;
 const turnMs = 8;
+const untimedBytesMax = 8_192;
 
 /** Resolves when the browser has room for more. Rejects when it is gone. */
 export type Send<Line> = (line: Line) => Promise<void>;
@@ -137,6 +138,7 @@ const gone = (): Error => new ProblemError("unavailable", "The request has ended
 export class Turns {
   readonly #signal: AbortSignal;
   #sinceMs = performance.now();
+  #untimedBytes = 0;
 
   constructor(signal: AbortSignal) {
     this.#signal = signal;
@@ -144,6 +146,14 @@ export class Turns {
 
   get isOver(): boolean {
     return performance.now() - this.#sinceMs > turnMs;
+  }
+
+  /** For a loop over records: reading the clock costs as much as examining a small one. */
+  isOverAfter(bytes: number): boolean {
+    this.#untimedBytes += bytes;
+    if (this.#untimedBytes < untimedBytesMax) return false;
+    this.#untimedBytes = 0;
+    return this.isOver;
   }
 
   /** Rejects if the request has ended. */

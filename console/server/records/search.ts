@@ -163,7 +163,7 @@ export class Search {
         lane.pass();
         this.#scanned++;
       }
-      if (!this.#turns.isOver) continue;
+      if (!this.#turns.isOverAfter(sizeOf(record))) continue;
       await this.#breathe();
       if (this.#isLate()) return;
     }
