@@ -156,7 +156,10 @@ async function produce(topic: string, options: ProduceOptions): Promise<void> {
     isRecordLines: options.records === true,
     shared: { topic, headers, ...(partition === undefined ? {} : { partition }) },
     stop: stop.signal,
-    onProgress: (count) => progress(`${count} records written`),
+    onProgress: (count) => {
+      // While the input is still on its way, a count of 0 would read like the result.
+      if (count > 0) progress(`${count} written so far`);
+    },
   }).finally(() => {
     for (const signal of ["SIGINT", "SIGTERM"]) process.removeListener(signal, end);
     input.close();

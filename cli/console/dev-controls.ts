@@ -14,6 +14,7 @@ export function devControls(path: string): DevControls {
     });
   };
   return {
+    clusterId: () => reported(() => readCluster(path).clusterId),
     brokers: () => reported(brokers),
     signal: (id, signal) => void reported(() => signalBroker(path, id, signal)),
     start: (id) => launchBroker(path, id).catch(report),

@@ -12,6 +12,8 @@ export interface DevBroker {
 
 /** All methods fail with ProblemError. */
 export interface DevControls {
+  /** Of the cluster that the folder belongs to. */
+  clusterId(): string;
   brokers(): DevBroker[];
   signal(id: number, signal: "SIGKILL" | "SIGSTOP" | "SIGCONT"): void;
   /** Resolves when the process exists. It becomes ready only once a majority of the brokers runs. */

@@ -1,8 +1,10 @@
 // adapter: turns any failure into the one form in which the API reports it, so that every page can tell a
 // denied request from a missing topic or a cluster that is down.
+
 import { HttpAccessError } from "../../base/real/http-client.ts";
 import { HttpRefusal } from "../../base/real/http-server.ts";
 import { BrokerError, ClientError } from "../../client/index.ts";
+import { plainMessage } from "./plain-message.ts";
 
 export const problemStatus = {
   /** The request, or a value in it, is wrong. */
@@ -41,7 +43,10 @@ export class ProblemError extends Error {
 }
 
 export function problemOf(error: unknown): Problem {
-  return { kind: kindOf(error), message: error instanceof Error ? error.message : String(error) };
+  return {
+    kind: kindOf(error),
+    message: plainMessage(error instanceof Error ? error.message : String(error)),
+  };
 }
 
 function kindOf(error: unknown): ProblemKind {

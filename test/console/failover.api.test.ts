@@ -37,7 +37,7 @@ it("runs one canary, only when it is on and a page is open", { timeout: 60_000 }
 
 it("never writes from a read-only console", async () => {
   await using cluster = await Cluster.start();
-  const dev = { brokers: () => [], signal: () => {}, start: async () => {} };
+  const dev = { clusterId: () => "dev", brokers: () => [], signal: () => {}, start: async () => {} };
   await using served = await testConsole({ connection: cluster.connection, dev, isReadOnly: true });
   expect((await served.api.failover.canary.$post({ json: { isOn: true } })).status).toBe(403);
   expect((await lanesOf(served)).canary).toMatchObject({ isOn: false, isWriting: false });

@@ -69,6 +69,19 @@ it("shows the failover of a killed controller, and of a paused broker", options,
   await incident(`Broker ${other} was paused`).getByText("Recovered").waitFor();
   await tab.screenshot("failover-busy", { isDark: true });
   await tab.check();
+
+  for (const one of [1, 2]) signalBroker(cluster.folder.path, one, "SIGKILL");
+  await tab.go("topic?name=orders");
+  await page.getByText(/are down, and there is no controller/).waitFor();
+  await button("Search").click();
+  await page.getByText("Nothing could be read").waitFor();
+  await tab.screenshot("banner-no-controller");
+  await tab.check();
+  signalBroker(cluster.folder.path, 3, "SIGKILL");
+  await page.getByText("The cluster is unreachable.").waitFor();
+  await tab.screenshot("banner-unreachable", { isNarrow: true });
+  for (const one of [1, 2, 3]) await button(`Start broker ${one}`).click();
+  await page.locator(".health-banner").waitFor({ state: "detached" });
 });
 
 it("says why there are no lanes without HTTP listeners, and still runs the canary", options, async () => {

@@ -60,6 +60,13 @@ async function findOneInAMillion(tab: ConsoleTab, cluster: Cluster): Promise<voi
   await sees("No match");
   await tab.page.reload();
   expect(await field("Text to find").inputValue()).toBe("9007199254740993");
+  await tab.page.goBack();
+  await expect.poll(() => field("Field").inputValue()).toBe("json");
+  await field("Operator").selectOption("greater");
+  await sees("as a number");
+  await field("Text to find").fill("1,000");
+  await sees("as text");
+  await tab.screenshot("records-comparing");
 }
 
 async function writeAndOpen(tab: ConsoleTab, cluster: Cluster): Promise<void> {
@@ -76,6 +83,9 @@ async function writeAndOpen(tab: ConsoleTab, cluster: Cluster): Promise<void> {
   await button("Add a header").click();
   await field("Header 1 name").fill("ottla-error-topic");
   await tab.page.getByRole("textbox", { name: "Header 1 value" }).fill("invoices");
+  await button("Add a header").click();
+  await field("Header 2 name").fill("ottla-error-message");
+  await tab.page.getByRole("textbox", { name: "Header 2 value" }).fill("no such customer");
   await tab.check();
   await tab.screenshot("records-write");
   await button("Write").click();
@@ -86,6 +96,7 @@ async function writeAndOpen(tab: ConsoleTab, cluster: Cluster): Promise<void> {
   const raw = (name: string) =>
     saved(() => tab.page.getByRole("group", { name }).getByRole("button", { name: "Raw bytes" }).click());
   expect(await raw("Key")).toEqual(Buffer.from([0xff, 0]));
+  await sees("Failed with: no such customer");
   await tab.screenshot("records-opened");
   await tab.screenshot("records-narrow", { isDark: true, isNarrow: true });
   await button("Write to its origin").click();

@@ -1,5 +1,5 @@
 // test: sample traffic from the console of a real `ottla dev`, and the names that it must leave alone.
-import { expect, it } from "vitest";
+import { expect, it, vi } from "vitest";
 import { signalBroker } from "../../cli/launch/cluster-folder.ts";
 import { Admin } from "../../client/index.ts";
 import { sampleGroups, sampleTopics } from "../../client/operations/sample-names.ts";
@@ -68,4 +68,20 @@ it("leaves the state of a user's application of the same name alone", { timeout:
   await admin.alterGroupOffsets(sampleGroups.application, [{ topic: "orders", partition: 0, offset: 0 }]);
   const removed = await ottla(["demo", "traffic", "--remove", "--bootstrap", cluster.bootstrap]);
   expect(removed).toMatchObject({ code: 0, out: "there is no sample data\n" });
+});
+
+it("writes nothing to another cluster at the ports of a stale folder", async () => {
+  await using cluster = await Cluster.start({ brokers: 1 });
+  const write = vi.fn();
+  const dev = { clusterId: () => "gone", brokers: () => [], signal: write, start: write };
+  const { connection } = cluster;
+  await using served = await testConsole({ connection, dev, runCommand: write, startCanary: write });
+  const { samples, benchmark, failover } = served.api;
+  const plan = { partitions: [1], seconds: 5, warmupSeconds: 1, recordBytes: 100, acks: "all" as const };
+  const refusal = { kind: "conflict", message: expect.stringContaining("Another cluster") };
+  expect(await (await samples.start.$post()).json()).toEqual(refusal);
+  expect(await (await samples.remove.$post({ json: { topics: [], groups: [] } })).json()).toEqual(refusal);
+  expect(await (await benchmark.start.$post({ json: plan })).json()).toEqual(refusal);
+  expect(await (await failover.canary.renew.$post({ json: {} })).json()).toMatchObject({ problem: refusal });
+  expect(write).not.toHaveBeenCalled();
 });

@@ -103,7 +103,7 @@ export function BrokersPage(): ReactNode {
       <Loaded from={polled}>
         {(overview) => (
           <>
-            <Troubles troubles={overview.troubles} />
+            <Troubles troubles={overview.troubles.filter(({ isInBanner }) => !isInBanner)} />
             <Figures>
               <BrokersFigure overview={overview} />
               <Figure label="Leaders to move back" note="to their preferred brokers">

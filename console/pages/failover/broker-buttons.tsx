@@ -13,7 +13,8 @@ const looks = {
   start: { label: "Start", icon: "play", done: "is starting" },
 } as const;
 
-export function BrokerButtons({ id }: { id: number }): ReactNode {
+/** `isForRecovery` offers only Start or Resume, and names the broker. */
+export function BrokerButtons({ id, isForRecovery }: { id: number; isForRecovery?: boolean }): ReactNode {
   const { processes } = api.failover;
   const isEnabled = useSession().isDev;
   const list = usePolled(["processes"], () => processes.list.$get(), { everyMs: 1_000, isEnabled });
@@ -31,8 +32,10 @@ export function BrokerButtons({ id }: { id: number }): ReactNode {
       }}
     >
       {looks[action].label}
+      {isForRecovery && ` broker ${id}`}
     </ActionButton>
   );
+  if (isForRecovery) return broker.isRunning ? broker.isPaused && button("resume") : button("start");
   // Each button keeps its place when its action changes, and so the keyboard's focus.
   return (
     <span className="actions broker-buttons">

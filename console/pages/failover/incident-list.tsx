@@ -8,7 +8,7 @@ import { Badge, Empty } from "../ui/layout.tsx";
 import { Text } from "../ui/text.tsx";
 import { href } from "../ui/view.ts";
 
-export const causes = {
+const causes = {
   killed: "was killed",
   paused: "was paused",
   died: "died",
@@ -51,7 +51,9 @@ function factsOf(incident: Incident): string {
     wasController &&
       (newController === null ? "It was the controller." : `Node ${newController} became controller.`),
     moved === 0 && offline === 0 && !incident.hasGaps && "It led no partition.",
-    phases === null && "No failover was seen.",
+    incident.lackedMajority
+      ? "The controllers had no majority, which held up the failover."
+      : phases === null && "No failover was seen.",
     waitMs !== null && `The producer waited ${duration(waitMs)}.`,
     backMs !== null && `Back after ${duration(backMs - startMs)}`,
   ].filter(Boolean);
@@ -89,7 +91,7 @@ function PhaseBar({ incident: { phases, isStartExact } }: { incident: Incident }
         {phaseTitles.map(([name, title]) => (
           <div key={name} className={`phase-${name}`}>
             <dt>{title}</dt>
-            <dd title={phases[name] === null ? "No node that could be asked saw this phase end." : undefined}>
+            <dd title={phases[name] === null ? "This phase could not be measured." : undefined}>
               {name === "notice" && phases.notice !== null && !isStartExact && "≥ "}
               {phases[name] === null ? "?" : duration(phases[name])}
             </dd>

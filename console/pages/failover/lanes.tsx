@@ -6,13 +6,20 @@ import type { Wait } from "../../server/failover/waits.ts";
 import { clock, duration, moment } from "../ui/amounts.ts";
 import { visible } from "../ui/text.tsx";
 import { brokerColor } from "../ui/theme.ts";
-import { causes, keyOf, phaseTitles, titleOf, zoomLink } from "./incident-list.tsx";
+import { keyOf, phaseTitles, titleOf, zoomLink } from "./incident-list.tsx";
 
 const left = 78;
 const laneHeight = 44;
 const waitsHeight = 86;
 /** About the width of a character of the labels. */
 const letter = 6.2;
+
+/** A span is labelled with a state, since an event would seem to happen where its label is. */
+const absences: Partial<Record<Incident["cause"], string>> = {
+  paused: "paused",
+  silent: "not responding",
+  fenced: "fenced",
+};
 
 interface Scale {
   readonly data: Lanes;
@@ -163,7 +170,13 @@ function Lane({ id, ...scale }: Scale & { id: number }): ReactNode {
           {(one.backMs ?? data.nowMs) >= data.fromMs && one.startMs <= data.toMs && (
             <a href={zoomLink(one)} aria-label={`Zoom to: ${titleOf(one)}`}>
               <title>{titleOf(one)}</title>
-              <Span {...scale} fromMs={one.startMs} toMs={one.backMs} look="away" text={causes[one.cause]} />
+              <Span
+                {...scale}
+                fromMs={one.startMs}
+                toMs={one.backMs}
+                look="away"
+                text={absences[one.cause] ?? "down"}
+              />
             </a>
           )}
         </g>

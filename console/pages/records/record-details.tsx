@@ -1,4 +1,5 @@
 // adapter: an opened record. It is fetched whole, since the list has only the start of its key and value.
+
 import { type ReactNode, useEffect, useState } from "react";
 import { recordCommand } from "../../commands/records.ts";
 import type { Problem } from "../../server/problem.ts";
@@ -8,6 +9,7 @@ import { DialogButton } from "../ui/action.tsx";
 import { moment } from "../ui/amounts.ts";
 import { Command } from "../ui/command.tsx";
 import { Button } from "../ui/controls.tsx";
+import { Notice } from "../ui/layout.tsx";
 import { Loading, ProblemNotice } from "../ui/loaded.tsx";
 import { Text, visible } from "../ui/text.tsx";
 import { PartLine, WholePart } from "./part.tsx";
@@ -35,10 +37,32 @@ export function RecordDetails({ place }: { place: Place }): ReactNode {
     return (
       <ProblemNotice problem={record} actions={<Button onClick={() => setRecord(null)}>Try again</Button>} />
     );
-  const { headers, origin, timestamp } = record;
+  const { headers, origin, failure, timestamp } = record;
   const file = `${topic}-${partition}-${offset}`;
   return (
     <div className="record">
+      <div className="row">
+        {origin && (
+          <DialogButton
+            icon="rewind"
+            dialog={(close) => <CopyDialog place={place} record={record} origin={origin} onClose={close} />}
+          >
+            Write to its origin
+          </DialogButton>
+        )}
+        <DialogButton
+          icon="copy"
+          dialog={(close) => <CopyDialog place={place} record={record} origin={null} onClose={close} />}
+        >
+          Write again
+        </DialogButton>
+        <Command command={recordCommand(topic, partition, offset)} />
+      </div>
+      {failure !== null && (
+        <Notice tone="warning" title="Failed with:">
+          <Text isMultiline>{failure}</Text>
+        </Notice>
+      )}
       <WholePart title="Value" part={record.value} file={`${file}-value.bin`} />
       <div className="stack">
         <WholePart title="Key" part={record.key} file={`${file}-key.bin`} />
@@ -70,23 +94,6 @@ export function RecordDetails({ place }: { place: Place }): ReactNode {
             )}
           </div>
         ))}
-      </div>
-      <div className="row">
-        <Command command={recordCommand(topic, partition, offset)} />
-        {origin && (
-          <DialogButton
-            icon="rewind"
-            dialog={(close) => <CopyDialog place={place} record={record} origin={origin} onClose={close} />}
-          >
-            Write to its origin
-          </DialogButton>
-        )}
-        <DialogButton
-          icon="copy"
-          dialog={(close) => <CopyDialog place={place} record={record} origin={null} onClose={close} />}
-        >
-          Write again
-        </DialogButton>
       </div>
     </div>
   );

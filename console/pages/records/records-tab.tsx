@@ -26,7 +26,7 @@ export function RecordsTab({ topic, partitions }: { topic: string; partitions: n
   const submit = (next: Draft): void => {
     setForm({ ...form, shows: keyOf(next) });
     setRuns(runs + 1);
-    setParameters(parametersOf(next));
+    setParameters(parametersOf(next), { isNewEntry: keyOf(next) !== keyOf(draft) });
   };
   const onWritten = (): void => setRuns((before) => before + Number(draft.from === "newest"));
   return (

@@ -1,5 +1,7 @@
 // adapter: the form above the records: where to start, which partitions, and the conditions.
+
 import { type ReactNode, useState } from "react";
+import { parseDecimal } from "../../../base/compare-decimal.ts";
 import { moment } from "../ui/amounts.ts";
 import { Button, Check, Input, Select } from "../ui/controls.tsx";
 import { blank, type Draft, fields, hasExactKey, operators, starts, takesHex } from "./query.ts";
@@ -138,6 +140,11 @@ function ConditionFields({
           value={text}
           onChange={(text) => change({ text })}
         />
+      )}
+      {(operator === "less" || operator === "greater") && text !== "" && (
+        <span className="muted" title="Numbers are written like 1000, -2.5 or 1e6.">
+          {isHex && takesHex(value) ? "as bytes" : parseDecimal(text) ? "as a number" : "as text"}
+        </span>
       )}
       {takesHex(value) && (
         <Check value={isHex} onChange={(isHex) => change({ isHex })}>

@@ -93,10 +93,16 @@ const reasons = {
   ms: "Paused at the limit of 5 s",
 };
 
-function summary({ matches, scanned, left }: Found, isFiltered: boolean): string {
+const isUnreadable = ({ scanned, leftOut, offline }: Found): boolean =>
+  scanned === 0 && leftOut.length + offline.length > 0;
+
+function summary(found: Found, isFiltered: boolean, hasFailed: boolean): string {
+  const { matches, scanned, left, leftOut } = found;
+  if (isUnreadable(found) || (hasFailed && scanned === 0)) return "Nothing could be read";
   const read =
     left > 0 ? `${count(scanned)} of about ${about(scanned + left)} records` : counted(scanned, "record");
-  return isFiltered ? `${counted(matches, "match", "matches")} in ${read}` : read;
+  const text = isFiltered ? `${counted(matches, "match", "matches")} in ${read}` : read;
+  return leftOut.length > 0 ? `${text}, without ${counted(leftOut.length, "partition")}` : text;
 }
 
 export function SearchResults({ query }: { query: SearchQuery }): ReactNode {
@@ -112,6 +118,10 @@ export function SearchResults({ query }: { query: SearchQuery }): ReactNode {
   const empty =
     state === "running" ? (
       <Loading>Searching…</Loading>
+    ) : isUnreadable(found) ? (
+      <Empty icon="search" title="Partitions are unavailable">
+        They may hold records. Search again when their leaders are back.
+      </Empty>
     ) : !isWhole ? (
       <Empty icon="search" title="Nothing found in the part that was read">
         {query.isByKeyHash &&
@@ -129,7 +139,7 @@ export function SearchResults({ query }: { query: SearchQuery }): ReactNode {
   return (
     <>
       <div className="records-status row">
-        <strong role="status">{summary(found, isFiltered)}</strong>
+        <strong role="status">{summary(found, isFiltered, problem !== null)}</strong>
         {left > 0 && <progress aria-label="Read" value={scanned} max={scanned + left} />}
         <span className="muted">{[why, `${bytes(found.bytes)} read`].filter(Boolean).join(" · ")}</span>
         <div className="actions">

@@ -1,7 +1,9 @@
 // adapter: offers sample traffic on an empty dev cluster, stops it, and removes what it has made.
+
 import type { ReactNode } from "react";
 import { removeTrafficCommand, trafficCommand } from "../../commands/samples.ts";
 import { api, asProblem } from "../api/client.ts";
+import { useHealth } from "../api/health.ts";
 import { refreshPage, usePolled } from "../api/polling.ts";
 import { useSession } from "../api/session.ts";
 import { ActionButton, ActionDialog, DialogButton } from "../ui/action.tsx";
@@ -25,6 +27,7 @@ export function SampleTraffic(): ReactNode {
   const { isDev, isReadOnly } = useSession();
   const isEnabled = isDev && !isReadOnly;
   const { data } = usePolled(["samples"], () => api.samples.status.$get(), { isEnabled });
+  const isStalled = useHealth()?.isStalled;
   if (data === undefined) return null;
   const { isRunning, failure, topics } = data;
   if (isRunning) {
@@ -33,6 +36,8 @@ export function SampleTraffic(): ReactNode {
         Stop
       </Button>
     );
+    if (isStalled)
+      return <Notice tone="info" title="Sample traffic is waiting for the cluster." actions={button} />;
     return (
       <Notice tone="info" title="Sample traffic is running." actions={button}>
         {topics?.hasSamples ? (

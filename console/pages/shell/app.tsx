@@ -1,4 +1,5 @@
 // adapter: the frame around every page: the token prompt, the menu, and a message if a page crashes.
+import { HealthBanner } from "./health-banner.tsx";
 import "./shell.css";
 import { Component, Fragment, type ReactNode, useEffect, useRef, useState } from "react";
 import { api, asProblem } from "../api/client.ts";
@@ -114,6 +115,7 @@ function Frame(): ReactNode {
         <SideFoot />
       </header>
       <main ref={main} tabIndex={-1}>
+        {page !== "" && page !== "failover" && <HealthBanner />}
         <CrashGuard key={identity}>
           <Shown />
         </CrashGuard>

@@ -1,6 +1,8 @@
 // adapter: the Topic page.
+
 import type { ReactNode } from "react";
 import { api } from "../api/client.ts";
+import { useHealth } from "../api/health.ts";
 import { usePolled } from "../api/polling.ts";
 import { TopicGroups } from "../groups/topic-groups.tsx";
 import { RecordsTab } from "../records/records-tab.tsx";
@@ -34,9 +36,10 @@ export function TopicPage(): ReactNode {
       Delete topic
     </DialogButton>
   );
+  const isStalled = useHealth()?.isStalled;
   const status = current && (
     <>
-      {polled.data?.problem === null && <Health topic={current} />}
+      {polled.data?.problem === null && !isStalled && <Health topic={current} />}
       {current.isInternal && <Badge>Internal</Badge>}
     </>
   );

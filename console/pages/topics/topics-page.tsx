@@ -1,7 +1,9 @@
 // adapter: the Topics page. Names and health come first; the other figures follow for the rows in view.
+
 import { type ReactNode, useMemo } from "react";
 import type { TopicRow } from "../../server/topics/topic-state.ts";
 import { api } from "../api/client.ts";
+import { useHealth } from "../api/health.ts";
 import { usePolled } from "../api/polling.ts";
 import { Lag, Several } from "../groups/cells.tsx";
 import { SampleTraffic } from "../samples/sample-traffic.tsx";
@@ -20,6 +22,7 @@ import { CreateTopic } from "./topic-dialogs.tsx";
 
 export function TopicsPage(): ReactNode {
   const topics = usePolled(["topics"], () => api.topics.list.$get());
+  const isCurrent = !useHealth()?.isStalled && topics.error === null && topics.data?.problem === null;
   const create = (
     <DialogButton look="primary" icon="plus" dialog={(close) => <CreateTopic onClose={close} />}>
       Create topic
@@ -28,7 +31,7 @@ export function TopicsPage(): ReactNode {
   return (
     <Page title="Topics" actions={create}>
       <SampleTraffic />
-      <Loaded from={topics}>{(all) => <TopicList all={all} />}</Loaded>
+      <Loaded from={topics}>{(all) => <TopicList all={all} isCurrent={isCurrent} />}</Loaded>
     </Page>
   );
 }
@@ -36,7 +39,7 @@ export function TopicsPage(): ReactNode {
 const trouble = ({ offline, underReplicated }: TopicRow): number =>
   offline > 0 ? 2 : Math.sign(underReplicated);
 
-function TopicList({ all }: { all: readonly TopicRow[] }): ReactNode {
+function TopicList({ all, isCurrent }: { all: readonly TopicRow[]; isCurrent: boolean }): ReactNode {
   const [filter, setFilter] = useParameter("filter");
   const [internal, setInternal] = useParameter("internal");
   const listed = useMemo(
@@ -51,7 +54,7 @@ function TopicList({ all }: { all: readonly TopicRow[] }): ReactNode {
     [listed, filter],
   );
   const [shown, setShown] = useShown();
-  const columns = useColumns(shown, rows.length <= sortableMax);
+  const columns = useColumns(shown, rows.length <= sortableMax, isCurrent);
   const total = (field: "partitions" | "offline" | "underReplicated"): number =>
     listed.reduce((sum, topic) => sum + topic[field], 0);
   const offline = total("offline");
@@ -78,11 +81,11 @@ function TopicList({ all }: { all: readonly TopicRow[] }): ReactNode {
         <Figures>
           <Figure label="Topics">{count(listed.length)}</Figure>
           <Figure label="Partitions">{count(total("partitions"))}</Figure>
-          <Figure label="Offline partitions" tone={offline > 0 ? "bad" : undefined}>
-            {count(offline)}
+          <Figure label="Offline partitions" tone={isCurrent && offline > 0 ? "bad" : undefined}>
+            {count(isCurrent ? offline : null)}
           </Figure>
-          <Figure label="Under-replicated" tone={behind > 0 ? "warning" : undefined}>
-            {count(behind)}
+          <Figure label="Under-replicated" tone={isCurrent && behind > 0 ? "warning" : undefined}>
+            {count(isCurrent ? behind : null)}
           </Figure>
         </Figures>
       )}
@@ -100,7 +103,7 @@ function TopicList({ all }: { all: readonly TopicRow[] }): ReactNode {
   );
 }
 
-function useColumns(shown: string[], isSortable: boolean): Column<TopicRow>[] {
+function useColumns(shown: string[], isSortable: boolean, isCurrent: boolean): Column<TopicRow>[] {
   const figures = useFigures("topic figures", shown, api.read.topics.figures.$post, ({ name }) => name);
   const readers = useFigures(
     "topic readers",
@@ -143,7 +146,7 @@ function useColumns(shown: string[], isSortable: boolean): Column<TopicRow>[] {
     {
       title: "Health",
       width: 140,
-      cell: (topic) => <Health topic={topic} />,
+      cell: (topic) => (isCurrent ? <Health topic={topic} /> : "–"),
       sortBy: (topic) => -trouble(topic),
     },
     layout("Partitions", "partitions"),

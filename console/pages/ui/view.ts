@@ -36,10 +36,11 @@ export function navigate(page: string, parameters?: Parameters): void {
   location.hash = href(page, parameters);
 }
 
-/** Changes some parameters of the current view, without a new entry in the browser's history. */
-export function setParameters(changes: Parameters): void {
+/** Changes some parameters of the current view. Only with `isNewEntry` does Back undo it. */
+export function setParameters(changes: Parameters, { isNewEntry = false } = {}): void {
   const { page, parameters } = parse(location.hash);
-  history.replaceState(null, "", href(page, { ...Object.fromEntries(parameters), ...changes }));
+  const link = href(page, { ...Object.fromEntries(parameters), ...changes });
+  history[isNewEntry ? "pushState" : "replaceState"](null, "", link);
   dispatchEvent(new HashChangeEvent("hashchange"));
 }
 

@@ -1,6 +1,8 @@
 // adapter: the API of the Benchmark page. The server keeps the latest run, so all viewers see the same one.
+
 import { Hono } from "hono";
 import { planLimits, pointsMax } from "../../commands/benchmark.ts";
+import { checkDevCluster } from "../cluster/dev-identity.ts";
 import type { ConsoleContext } from "../context.ts";
 import { body, checkJsonSize, digits, list, oneOf, query, refuse, text, whole } from "../input.ts";
 import { ProblemError } from "../problem.ts";
@@ -26,21 +28,22 @@ export function benchmarkRoutes(context: ConsoleContext) {
   };
   return new Hono()
     .get("/benchmark/status", (c) => c.json({ run: latest?.status ?? null }))
-    .post("/benchmark/start", plan, (c) => {
+    .post("/benchmark/start", plan, async (c) => {
       const { runCommand, dev } = options;
       const given = c.req.valid("json");
       const partitions = [...new Set(given.partitions)];
       if (runCommand === null)
         throw new ProblemError("unsupported", "The console runs benchmarks only on a cluster of ottla dev.");
       if (partitions.length === 0) refuse("partitions", "a list of at least one count");
-      if (latest?.isActive || closing.aborted)
-        throw new ProblemError("conflict", "A benchmark is already running.");
       const down = dev?.brokers().find(({ isRunning }) => !isRunning);
       if (down !== undefined)
         throw new ProblemError("conflict", `Broker ${down.id} is not running. Start it first.`);
       const paused = dev?.brokers().find(({ isPaused }) => isPaused);
       if (paused !== undefined)
         throw new ProblemError("conflict", `Broker ${paused.id} is paused. Resume it first.`);
+      await checkDevCluster(context);
+      if (latest?.isActive || closing.aborted)
+        throw new ProblemError("conflict", "A benchmark is already running.");
       latest = new BenchmarkRun({ ...given, partitions }, { runCommand, admin, closing });
       return c.json({ startedMs: latest.status.startedMs });
     })

@@ -1,4 +1,5 @@
 // adapter: polls the sources of the overview, each on its own, and hands what they have to overview.ts.
+
 import type { TopicDescription } from "../../../client/index.ts";
 import * as ask from "../../../client/operations/status/broker-questions.ts";
 import type { BrokerDisks } from "../../../client/operations/status/findings.ts";
@@ -8,7 +9,9 @@ import type { Problem } from "../problem.ts";
 import { type Reading, Source } from "../source.ts";
 import { BrokerLoads } from "./broker-loads.ts";
 import { ClusterState } from "./cluster-state.ts";
+import { isOtherCluster, otherCluster } from "./dev-identity.ts";
 import { current, glance, sourcesFor } from "./glance.ts";
+import { type Health, healthOf } from "./health.ts";
 import {
   allBrokers,
   type BrokerRow,
@@ -109,6 +112,19 @@ export class OverviewWatch {
       },
     };
     return { data, ageMs, problem };
+  }
+
+  /** Asks only for the brokers and the quorum, so every page can poll it. */
+  async health(): Promise<Health> {
+    const state = this.#state;
+    const [{ data: cluster }, quorum] = await Promise.all([state.brokers.read(), glance(state.quorum)]);
+    const { clusterId, unreachable } = cluster;
+    if (unreachable === null && isOtherCluster(this.#context, clusterId)) {
+      const banner = { title: "This is not the dev cluster.", text: otherCluster };
+      return { banner, isStalled: false, lostIds: [] };
+    }
+    const brokers = allBrokers(cluster, [], this.#devBrokers());
+    return healthOf({ unreachable, brokers, lacksController: current(quorum) === null });
   }
 
   async #partitions() {

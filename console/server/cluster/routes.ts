@@ -14,6 +14,7 @@ export function clusterRoutes(context: ConsoleContext) {
   let elector: Admin | undefined;
   return new Hono()
     .get("/cluster/overview", async (c) => c.json(await context.shared(OverviewWatch).read()))
+    .get("/cluster/health", async (c) => c.json(await context.shared(OverviewWatch).health()))
     .get("/cluster/traffic", async (c) => c.json(await context.shared(TrafficWatch).source.read()))
     .get("/cluster/map", query({ internal: optional(oneOf(["true", "false"])) }), async (c) => {
       const state = context.shared(ClusterState);

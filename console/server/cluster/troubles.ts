@@ -14,6 +14,8 @@ export interface Trouble {
   readonly text: string;
   /** The page that has more. */
   readonly page?: "transactions";
+  /** The health banner says it too. */
+  readonly isInBanner?: boolean;
 }
 
 export interface Observed {
@@ -30,7 +32,7 @@ const sentence = (text: string): string => `${text[0]!.toUpperCase()}${text.slic
 
 export function troublesOf({ unreachable, brokers, quorum, health, disks }: Observed): Trouble[] {
   if (unreachable !== null)
-    return [{ tone: "bad", title: "The cluster does not answer.", text: unreachable }];
+    return [{ tone: "bad", title: "The cluster does not answer.", text: unreachable, isInBanner: true }];
   const seconds = Math.max(
     0,
     ...brokers.map(({ load, loadAgeMs }) => (loadAgeMs === null ? (load?.transactionSeconds ?? 0) : 0)),
@@ -58,7 +60,8 @@ function brokerTroubles(brokers: readonly BrokerRow[]): Trouble[] {
     const who =
       some.length === 1 ? `Broker ${first.id} is` : `Brokers ${someOf(some.map(({ id }) => `${id}`))} are`;
     const text = advice ?? `${first.address ?? `Broker ${first.id}`}: ${first.reason}.`;
-    return [{ tone: state === "fenced" ? "warning" : "bad", title: `${who} ${word}.`, text }];
+    const isLost = state !== "fenced";
+    return [{ tone: isLost ? "bad" : "warning", title: `${who} ${word}.`, text, isInBanner: isLost }];
   };
   return [
     ...about("down", "down"),
@@ -70,7 +73,7 @@ function brokerTroubles(brokers: readonly BrokerRow[]): Trouble[] {
 function quorumTroubles(quorum: Observed["quorum"], brokers: readonly BrokerRow[]): Trouble[] {
   if (quorum === null) {
     const text = "Leaders and topics cannot change until a majority of the controllers is running.";
-    return [{ tone: "bad", title: "No controller answers.", text }];
+    return [{ tone: "bad", title: "No controller answers.", text, isInBanner: true }];
   }
   // A voter that is also a broker and is not up has been reported already.
   const isReported = (id: number): boolean => brokers.some((one) => one.id === id && one.state !== "up");

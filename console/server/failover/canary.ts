@@ -1,8 +1,11 @@
 // adapter: the canary's switch, which all viewers share. It writes only while a page renews its lease.
+
 import type { Admin } from "../../../client/index.ts";
 import { ClusterState } from "../cluster/cluster-state.ts";
+import { isOtherCluster, otherCluster } from "../cluster/dev-identity.ts";
+import { glance } from "../cluster/glance.ts";
 import type { ConsoleContext } from "../context.ts";
-import { type Problem, problemOf } from "../problem.ts";
+import { type Problem, ProblemError, problemOf } from "../problem.ts";
 import type { CanaryWriter } from "./canary-writer.ts";
 import { Waits } from "./waits.ts";
 
@@ -45,6 +48,10 @@ export class Canary {
   }
 
   async renew(): Promise<void> {
+    if (this.#writer !== null) {
+      const { data } = await glance(this.#context.shared(ClusterState).brokers);
+      if (isOtherCluster(this.#context, data?.clusterId ?? null)) void this.#stop();
+    }
     const bootstrap = this.#isOn && this.#writer === null ? await this.#addresses() : null;
     if (!this.#isOn || this.#context.closing.aborted) return;
     if (bootstrap !== null) this.#writer ??= this.#start(bootstrap);
@@ -55,7 +62,9 @@ export class Canary {
   /** Of all brokers, because any of them may have to name the new leader. */
   async #addresses(): Promise<string | null> {
     try {
-      const { brokers, unreachable } = (await this.#context.shared(ClusterState).brokers.read()).data;
+      const { data } = await this.#context.shared(ClusterState).brokers.read();
+      const { brokers, unreachable, clusterId } = data;
+      if (isOtherCluster(this.#context, clusterId)) throw new ProblemError("conflict", otherCluster);
       this.#problem = unreachable === null ? null : { kind: "unavailable", message: unreachable };
       return brokers.map(({ host, port }) => `${host}:${port}`).join(",") || null;
     } catch (error) {

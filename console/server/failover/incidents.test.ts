@@ -130,6 +130,27 @@ describe("after a first start", () => {
     expect(fold(events, { nowMs: 9_000 })).toMatchObject([{ node: 2, phases, backMs: null }]);
   });
 
+  it("the time without a majority is no phase", () => {
+    const kills = [1, 2, 3].map((node) => at(4_000 + 10 * node, node, "process-killed"));
+    const restart = [
+      ...[1, 2, 3].map((node) => at(64_000, node, "started")),
+      at(64_900, 2, "candidate", { term: 2 }),
+      at(65_000, 2, "controller-active"),
+      at(65_100, 2, "fenced", { broker: 1 }),
+    ];
+    const phases = { notice: null, elect: null, publish: null, firstWrite: null };
+    // In the second case, nobody saw the other two nodes end.
+    for (const seen of [kills, kills.slice(0, 1)]) {
+      const incident = fold(startedThen(...seen, ...restart)).find(({ node }) => node === 1);
+      expect(incident).toMatchObject({ phases, lackedMajority: true });
+    }
+  });
+
+  it("phases that ended before the majority was lost are kept", () => {
+    const [first] = fold([...until(6_000), at(6_001, 2, "process-killed")]);
+    expect(first).toMatchObject({ phases: fold(recorded)[0]!.phases, lackedMajority: false });
+  });
+
   it("a short pause is no failover", () => {
     const events = startedThen(at(5_000, 2, "process-paused"), at(5_300, 2, "process-resumed"));
     expect(fold(events)).toMatchObject([{ cause: "paused", phases: null, backMs: 5_300, caughtUpMs: 5_300 }]);

@@ -1,8 +1,10 @@
 // core: turns each outage into an incident: how many partitions moved, the four phases, and what a producer
 // felt. An incident has counts, never names: the nodes' listeners know nothing of the login's rights.
+
 import type { NodeEvent } from "../../../client/operations/timeline/events.ts";
 import { marksOf, type Phases, phasesOf } from "../../../client/operations/timeline/phases.ts";
 import { between, type Gap } from "./history.ts";
+import { majorityLosses } from "./majority.ts";
 import { type Cause, findOutages, type Outage, partitionOf, type Reign } from "./outages.ts";
 import type { Wait } from "./waits.ts";
 
@@ -21,6 +23,8 @@ export interface Incident {
   readonly unclean: number;
   /** Null if no failover took place. */
   readonly phases: Phases | null;
+  /** A majority of the voters was away before the failover had ended. The remaining phases are unknown. */
+  readonly lackedMajority: boolean;
   /** The end of the last known phase. */
   readonly endMs: number;
   /** The canary's longest wait; null if it was off or did not have to wait. */
@@ -52,14 +56,15 @@ const closeMs = 50;
 /** The latest incidents, newest first. */
 export function foldIncidents(observed: Observed): { incidents: Incident[]; reigns: Reign[] } {
   const { outages, reigns } = findOutages(observed.events, observed.answers, observed.nowMs);
+  const lossFrom = majorityLosses(observed.events, outages);
   const incidents = outages.slice(-incidentsMax).map((outage, at, all) => {
     const next = all.slice(at + 1).find(({ node, cause }) => node === outage.node && cause !== "moved");
-    return incidentOf(outage, next?.startMs ?? Number.POSITIVE_INFINITY, observed);
+    return incidentOf(outage, next?.startMs ?? Number.POSITIVE_INFINITY, lossFrom(outage.startMs), observed);
   });
   return { incidents: incidents.reverse(), reigns };
 }
 
-function incidentOf(outage: Outage, nextMs: number, observed: Observed): Incident {
+function incidentOf(outage: Outage, nextMs: number, lossMs: number, observed: Observed): Incident {
   const { isFenced, isRestarted, ...shown } = outage;
   const { node, cause, startMs } = outage;
   const backMs = cause === "moved" ? startMs : outage.backMs;
@@ -70,7 +75,7 @@ function incidentOf(outage: Outage, nextMs: number, observed: Observed): Inciden
   const distinct = (some: readonly NodeEvent[]): number => new Set(some.map(partitionOf)).size;
   const later = between(observed.events, startMs, Math.min(nextMs, untilMs + promptMs));
   const isUnnoticed = backMs !== null && !isFenced && outage.newController === null && cause !== "died";
-  const { phases, endMs, waitMs } = measure(outage, led, later, observed.waits);
+  const { phases, endMs, waitMs } = measure(outage, led, later, observed.waits, lossMs);
   const lastMs = Math.max(endMs, outage.caughtUpMs ?? Math.min(nextMs, observed.nowMs));
   return {
     ...shown,
@@ -81,6 +86,7 @@ function incidentOf(outage: Outage, nextMs: number, observed: Observed): Inciden
     offline: distinct(moves.filter(({ detail }) => detail.to === -1)),
     unclean: distinct(events.filter((one) => one.kind === "unclean-election" && led.has(partitionOf(one)))),
     ...(cause === "moved" || isUnnoticed ? { phases: null, endMs: backMs! } : { phases, endMs }),
+    lackedMajority: cause !== "moved" && lossMs < untilMs && phases.publish === null,
     waitMs,
     hasGaps:
       cause !== "moved" && observed.gaps.some(({ fromMs, toMs }) => fromMs <= lastMs && toMs >= startMs),
@@ -93,9 +99,11 @@ const isWitness = (node: number, events: readonly NodeEvent[]): boolean =>
 function measure(
   { node, startMs, wasController }: Outage,
   led: ReadonlySet<string>,
-  events: readonly NodeEvent[],
+  all: readonly NodeEvent[],
   waits: readonly Wait[],
+  lossMs: number,
 ): { phases: Phases; endMs: number; waitMs: number | null } {
+  const events = all.filter(({ wallMs }) => wallMs < lossMs);
   const followed = followedPartition(node, led, events);
   const struck = {
     victim: node,
@@ -115,7 +123,7 @@ function measure(
     .reduce<Wait | null>((most, one) => (one.waitMs > (most?.waitMs ?? 0) ? one : most), null);
   const gapMs = felt === null ? 0 : felt.sentMs + felt.waitMs - startMs;
   // If no moved partition is written to, only a canary that waited for this failover shows when it ended.
-  const hasWaited = felt !== null && gapMs >= (marks.published ?? 0) - closeMs;
+  const hasWaited = felt !== null && gapMs >= (marks.published ?? 0) - closeMs && startMs + gapMs < lossMs;
   const phases = phasesOf({ ...struck, wasLeader: !hasWaited }, marks, gapMs);
   const endMs = Math.max(decidedMs, startMs + (marks.published ?? 0) + (phases.firstWrite ?? 0));
   return { phases, endMs, waitMs: felt?.waitMs ?? null };

@@ -1,7 +1,7 @@
 // test: conditions against plain models: JSON.parse for paths, and BigInt for numbers.
 import fc from "fast-check";
 import { expect, test } from "vitest";
-import { compareDecimal, parseDecimal } from "./decimal.ts";
+import { compareDecimal, parseDecimal } from "../../../base/compare-decimal.ts";
 import { type Condition, compileFilter } from "./filter.ts";
 import { parsePath, someAtPath } from "./json-path.ts";
 import { Patterns } from "./patterns.ts";

@@ -1,8 +1,9 @@
 // adapter: turns the conditions of a search into a test of a record's raw bytes. Conditions are data, and no
 // part of them is ever evaluated as code.
+
+import { compareDecimal, parseDecimal } from "../../../base/compare-decimal.ts";
 import type { RecordContent } from "../../../base/formats/record-line.ts";
 import { flag, object, oneOf, optional, refuse, text, type ValueOf } from "../input.ts";
-import { compareDecimal, parseDecimal } from "./decimal.ts";
 import { parsePath, someAtPath, stringAt } from "./json-path.ts";
 import type { Patterns } from "./patterns.ts";
 

@@ -1,9 +1,11 @@
 // adapter: follows the end of a topic. Every record is read and examined, but at most 100 a second are sent.
 // When more arrive, the oldest that wait are dropped and counted.
+
 import { pause } from "../../../base/real/pause.ts";
 import type { LogAnswer, TopicLog } from "../../../client/operations/records/topic-log.ts";
 import type { ReadRecord } from "../../../proto/batch/read.ts";
 import { list, object, text, type ValueOf, whole } from "../input.ts";
+import { offlineReason } from "../plain-message.ts";
 import type { Filter } from "./filter.ts";
 import { type Offline, type Send, Turns } from "./reading.ts";
 import { type Row, rowOf } from "./rows.ts";
@@ -148,7 +150,10 @@ export class Follow {
     const resumeAt = new Map(this.#offsets);
     for (const { partition, offset } of this.#waiting.toReversed()) resumeAt.set(partition, offset);
     const offsets = [...resumeAt].map(([partition, offset]) => ({ partition, offset }));
-    const offline = [...this.#offline].map(([partition, reason]) => ({ partition, reason }));
+    const offline = [...this.#offline].map(([partition, reason]) => ({
+      partition,
+      reason: offlineReason(reason),
+    }));
     const counts = { skipped: this.#skipped, deleted: this.#deleted };
     this.#skipped = 0;
     this.#deleted = 0;

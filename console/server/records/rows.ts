@@ -25,6 +25,8 @@ export interface Origin {
 export interface WholeRecord extends Row {
   readonly headers: readonly { readonly key: string; readonly value: Part | null }[];
   readonly origin: Origin | null;
+  /** The start of a dead letter's error message. */
+  readonly failure: string | null;
 }
 
 const previewBytes = 2_048;
@@ -41,9 +43,12 @@ export function wholeOf(partition: number, record: ReadRecord): WholeRecord {
   const { offset, timestamp, key, value } = record;
   const headers = record.headers.map((header) => ({ key: header.key, value: partOf(header.value) }));
   const origin = originOf(record);
-  return { partition, offset, timestamp, key: partOf(key), value: partOf(value), headers, origin };
+  const message = record.headers.findLast((header) => messageHeader.test(header.key))?.value;
+  const failure = message?.length ? asBuffer(message).toString("utf8", 0, previewBytes) : null;
+  return { partition, offset, timestamp, key: partOf(key), value: partOf(value), headers, origin, failure };
 }
 
+const messageHeader = /^(ottla-error-|__(connect|streams)\.errors\.(exception\.)?)message$/;
 const originHeader = /^(ottla-error-|__connect\.errors\.|__streams\.errors\.)topic$/;
 
 /** A record that failed more than once can have several origins. The last is the latest. */

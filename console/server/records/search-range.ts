@@ -1,7 +1,9 @@
 // adapter: fixes the range of a search at its first request. Later requests bring it back as their cursor,
 // so the server keeps nothing, and pages neither skip nor repeat while producers write.
+
 import type { TopicLog } from "../../../client/operations/records/topic-log.ts";
 import { flag, list, object, refuse, type Shape, text, type ValueOf, whole } from "../input.ts";
+import { offlineReason } from "../plain-message.ts";
 import type { Span } from "./lane.ts";
 import type { Offline } from "./reading.ts";
 
@@ -43,7 +45,7 @@ export async function findRange(log: TopicLog, partitions: number[], { from, at 
   const lookUp = async (place: Parameters<TopicLog["offsets"]>[1]): Promise<Map<number, number>> => {
     const found = await log.offsets(known, place, lookUpMs);
     for (const [partition, offset] of found)
-      if (typeof offset !== "number") leftOut.push({ partition, reason: offset.message });
+      if (typeof offset !== "number") leftOut.push({ partition, reason: offlineReason(offset.message) });
     known = known.filter((partition) => typeof found.get(partition) === "number");
     return found as Map<number, number>;
   };

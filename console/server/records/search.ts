@@ -1,8 +1,10 @@
 // adapter: one request of a search. It loads records into a lane per partition, examines them up to each
 // lane's next match, and sends the matches merged by timestamp, until it reaches a limit.
+
 import { pause } from "../../../base/real/pause.ts";
 import type { LogAnswer, TopicLog } from "../../../client/operations/records/topic-log.ts";
 import type { ReadRecord } from "../../../proto/batch/read.ts";
+import { offlineReason } from "../plain-message.ts";
 import type { Filter } from "./filter.ts";
 import { Lane, type Span } from "./lane.ts";
 import { type Offline, type Send, Turns } from "./reading.ts";
@@ -249,7 +251,7 @@ export class Search {
       leftOut: range.leftOut,
       held: range.held,
       offline: open.flatMap(({ partition, failure }) =>
-        failure ? [{ partition, reason: failure.message }] : [],
+        failure ? [{ partition, reason: offlineReason(failure.message) }] : [],
       ),
       cursor: { ...cursor, spans: open.map(({ partition, low, high }): Span => [partition, low, high]) },
       reason,

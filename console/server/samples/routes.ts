@@ -1,4 +1,5 @@
 // adapter: sample traffic on a dev cluster: `ottla demo traffic` as a child of the console.
+
 import { Hono } from "hono";
 import {
   findSampleData,
@@ -7,6 +8,7 @@ import {
 } from "../../../client/operations/sample-data.ts";
 import { trafficCommand } from "../../commands/samples.ts";
 import type { ChildCommand } from "../benchmark/runner.ts";
+import { checkDevCluster } from "../cluster/dev-identity.ts";
 import type { ConsoleContext } from "../context.ts";
 import { body, list, text } from "../input.ts";
 import { ProblemError } from "../problem.ts";
@@ -72,7 +74,8 @@ export function samplesRoutes(context: ConsoleContext) {
       return c.json({ isRunning: traffic.isRunning, failure: traffic.failure, topics: found?.data ?? null });
     })
     .get("/samples/data", async (c) => c.json(await findSampleData(admin)))
-    .post("/samples/start", (c) => {
+    .post("/samples/start", async (c) => {
+      await checkDevCluster(context);
       if (isRemoving) throw new ProblemError("conflict", "The sample data is being removed.");
       traffic.start();
       return c.json({});
@@ -86,6 +89,7 @@ export function samplesRoutes(context: ConsoleContext) {
       "/samples/remove",
       body({ topics: list(text(249), 10), groups: list(text(249), 10) }),
       async (c) => {
+        await checkDevCluster(context);
         if (traffic.isRunning || isRemoving)
           throw new ProblemError("conflict", "The sample traffic is running or being removed.");
         const shown = c.req.valid("json");

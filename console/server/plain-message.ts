@@ -1,0 +1,17 @@
+// core: shortens the client's messages, which list every attempt, to what a page needs to say.
+
+const refused = /connect to (\S+): connect ECONNREFUSED [^\s;]+/g;
+const allRefused = new RegExp(`Metadata: no broker responded: (${refused.source}(; )?)+$`);
+
+export function plainMessage(message: string): string {
+  // Whether a change may have been made must not get lost.
+  if (allRefused.test(message) && !/\bmay\b/.test(message)) return "No broker accepts connections.";
+  return message.replace(refused, "$1 refuses connections");
+}
+
+/** Why a partition cannot be read. */
+export function offlineReason(message: string): string {
+  if (/NOT_LEADER_OR_FOLLOWER|LEADER_NOT_AVAILABLE/.test(message))
+    return "No broker can confirm that it is the leader.";
+  return message.includes("ECONNREFUSED") ? "The leader is down." : message;
+}
