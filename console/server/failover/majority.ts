@@ -8,11 +8,10 @@ export function majorityLosses(
   events: readonly NodeEvent[],
   outages: readonly Outage[],
 ): (fromMs: number) => number {
-  const voters = new Set<unknown>();
-  for (const { kind, node, detail } of events) {
-    if (kind === "peer-heard" || kind === "peer-connection-lost") voters.add(node).add(detail.peer);
-    else if (kind === "elected") voters.add(detail.node);
-  }
+  const links = events.filter(({ kind }) => kind === "peer-heard" || kind === "peer-connection-lost");
+  // Every node reports its links, but only to voters. A node that reports alone has nobody to name it.
+  const voters = new Set(links.map(({ detail }) => detail.peer));
+  if (links.length > 0 && links.every(({ node }) => node === links[0]!.node)) voters.add(links[0]!.node);
   const absences = outages
     .filter(({ node, cause }) => voters.has(node) && cause !== "moved")
     .map(({ node, cause, startMs, backMs }) => {
