@@ -53,7 +53,8 @@ export async function describeUsers(
     throw new ClientError("INVALID_OPTION", `${what}: the names should be an array of strings`);
   // To a broker, an empty list means all users.
   if (names?.length === 0) return [];
-  const users = names === undefined ? null : [...new Set(names)].map((name) => ({ name }));
+  // So does null, but Apache Kafka never answers a request with null that it denies.
+  const users = [...new Set(names)].map((name) => ({ name }));
   return await calls.retry(what, async () => {
     const response = await calls.toController(apis.DescribeUserScramCredentials, { users });
     const found = response.results.filter(({ errorCode }) => errorCode !== ErrorCode.RESOURCE_NOT_FOUND);
