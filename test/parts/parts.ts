@@ -248,9 +248,9 @@ const named: readonly Part[] = [
     name: "console-browser",
     about: "the console in Chromium: a failover, a search, a reset, a benchmark; axe and the keyboard",
     files: ["test/console/**/*.browser.test.ts"],
-    needs: ["chromium"],
+    needs: ["chromium", "clients"],
     covers: ["console/", "cli/console/", "test/console/"],
-    seconds: 240,
+    seconds: 290,
   },
   {
     name: "scaling",

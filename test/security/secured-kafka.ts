@@ -56,6 +56,11 @@ export async function startSecuredKafka(classPath: string, files: PemFiles): Pro
     `log.dirs=${join(files.folder, "log")}`,
     "offsets.topic.replication.factor=1",
     "offsets.topic.num.partitions=1",
+    "transaction.state.log.replication.factor=1",
+    "transaction.state.log.min.isr=1",
+    "transaction.state.log.num.partitions=1",
+    // A changed setting restarts the cleaner, and two buffers of the default size do not fit in the heap.
+    "log.cleaner.dedupe.buffer.size=4194304",
     "group.initial.rebalance.delay.ms=0",
     "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer",
     "super.users=User:ANONYMOUS",
