@@ -157,6 +157,15 @@ test("following counts what it skips, and resumes without a gap", slow, async ()
   expect([...first, ...second].flatMap(({ rows }) => rows.map(textOf))).toEqual(numbers(160));
 });
 
+test("a live view ends if the log now ends before its position", slow, async () => {
+  await filled("shorter", numbers(2));
+  const { topicId } = (await searchPage(web, { topic: "shorter" })).cursor;
+  const positions = { topicId, offsets: [{ partition: 0, offset: 5 }] };
+  const live = await web.api.read.records.follow.$post({ json: { topic: "shorter", positions } });
+  const lines = await Array.fromAsync(linesOf<ProblemLine>(live));
+  expect(lines.at(-1)!.problem.message).toMatch(/^Partition 0 has lost its last records/);
+});
+
 async function ottla(command: OttlaCommand, input: string): Promise<string> {
   const words = argumentsOf(command, web.options.commandLine);
   const child = spawn(process.execPath, ["bin/ottla.mjs", ...words], { stdio: ["pipe", "pipe", "inherit"] });

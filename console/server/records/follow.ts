@@ -2,10 +2,12 @@
 // When more arrive, the oldest that wait are dropped and counted.
 
 import { pause } from "../../../base/real/pause.ts";
+import { hasClientCode } from "../../../client/core.ts";
 import type { LogAnswer, TopicLog } from "../../../client/operations/records/topic-log.ts";
 import type { ReadRecord } from "../../../proto/batch/read.ts";
 import { list, object, text, type ValueOf, whole } from "../input.ts";
 import { offlineReason } from "../plain-message.ts";
+import { ProblemError } from "../problem.ts";
 import type { Filter } from "./filter.ts";
 import { type Offline, type Send, Turns } from "./reading.ts";
 import { type Row, rowOf } from "./rows.ts";
@@ -30,6 +32,7 @@ export interface FollowLine {
   readonly positions: Positions;
 }
 
+const startAgain = "Reload the page to follow it from its new end.";
 const tickMs = 200;
 const rowsPerTick = 20;
 const quietMs = 2_000;
@@ -106,6 +109,9 @@ export class Follow {
     const answers = await this.#log.fetch([...asks.slice(first), ...asks.slice(0, first)]);
     let isAtEnd = true;
     for (const [partition, answer] of answers) {
+      // Waiting until the log is long enough again would skip the records that take the lost offsets.
+      if (answer.kind === "failed" && hasClientCode(answer.error, "LOG_TRUNCATED"))
+        throw new ProblemError("missing", `Partition ${partition} has lost its last records. ${startAgain}`);
       if (answer.kind === "failed") this.#offline.set(partition, answer.error.message);
       else this.#offline.delete(partition);
       if (answer.kind === "deleted") {
