@@ -3,7 +3,7 @@
 import type { Codecs } from "../../base/ports/codecs.ts";
 import { readControlRecord } from "../../proto/batch/control.ts";
 import { batch as header } from "../../proto/batch/header.ts";
-import { type ReadRecord, readRecords } from "../../proto/batch/read.ts";
+import { plainRecords, type ReadRecord, readRecords } from "../../proto/batch/read.ts";
 import { verifyCrc, wholeBatchBytes } from "../../proto/batch/walk.ts";
 import { BrokerError } from "../../proto/errors.ts";
 
@@ -12,6 +12,18 @@ export interface TakenBatch {
   readonly records: readonly ReadRecord[];
   readonly nextOffset: number;
   readonly leaderEpoch: number;
+}
+
+/** A batch whose records were not read. */
+export interface SkippedBatch {
+  /** Its base offset. */
+  readonly offset: number;
+  readonly nextOffset: number;
+  /** The latest of its records' timestamps. */
+  readonly timestamp: number;
+  readonly count: number;
+  /** The size of its records, uncompressed. */
+  readonly bytes: number;
 }
 
 /** The batches of one response. Those from `at` onwards are unread. */
@@ -80,10 +92,34 @@ export class BatchBuffer {
     if (chunk === undefined) return null;
     const byteLength = wholeBatchBytes(chunk.bytes, chunk.at);
     const batch = this.#open(chunk, from, end ?? Number.POSITIVE_INFINITY);
+    this.#advance(chunk, byteLength);
+    return batch;
+  }
+
+  /**
+   * For searches: drops the next batch if all its records are visible and in [from, end), and their
+   * uncompressed bytes do not contain one of `needles`. Otherwise returns null and leaves it to `take`.
+   */
+  skipWithout(needles: readonly Buffer[], from: number, end: number): SkippedBatch | null {
+    const chunk = this.#chunks[0];
+    if (chunk === undefined || needles.length === 0) return null;
+    const { bytes, at } = chunk;
+    const offset = header.baseOffset(bytes, at);
+    const nextOffset = header.nextOffset(bytes, at);
+    if (offset < from || nextOffset > end || header.isControl(bytes, at)) return null;
+    if (!verifyCrc(bytes, at, this.#codecs) || !this.#isVisible(chunk)) return null;
+    const { buffer, byteOffset, length } = plainRecords(bytes, at, this.#codecs);
+    const plain = Buffer.from(buffer, byteOffset, length);
+    if (needles.every((needle) => plain.includes(needle))) return null;
+    this.#advance(chunk, wholeBatchBytes(bytes, at));
+    const timestamp = header.maxTimestamp(bytes, at);
+    return { offset, nextOffset, timestamp, count: header.recordCount(bytes, at), bytes: length };
+  }
+
+  #advance(chunk: Chunk, byteLength: number): void {
     chunk.at += byteLength;
     this.bytes -= byteLength;
     if (chunk.at >= chunk.bytes.length) this.#chunks.shift();
-    return batch;
   }
 
   #open(chunk: Chunk, from: number, end: number): TakenBatch {

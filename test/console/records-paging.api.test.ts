@@ -30,6 +30,8 @@ const record = fc.record({
 const writes = fc.array(
   fc.record({
     outcome: fc.constantFrom("plain", "commit", "abort"),
+    // A search skips the batches of the other writes without reading their records.
+    hasMatches: fc.boolean(),
     records: fc.array(record, { minLength: 1, maxLength: 25, size: "max" }),
   }),
   { minLength: 10, maxLength: 14 },
@@ -40,7 +42,7 @@ const searches = fc.record({
   matchesMax: fc.constantFrom(4, 11, 30, 500),
   bytesMax: fc.constantFrom(1, 5_000, 100_000, 50_000_000),
   msMax: fc.constantFrom(1, 5_000, 5_000),
-  isFiltered: fc.boolean(),
+  isFiltered: fc.constantFrom(true, true, false),
 });
 
 interface Written {
@@ -58,9 +60,10 @@ async function fill(topic: string, compression: "none" | "gzip" | "zstd", seed: 
   await using plain = cluster.producer({ compression });
   await using transactional = cluster.producer({ compression, transactionalId: topic });
   const written: Written[] = [];
-  for (const { outcome, records } of fc.sample(writes, { seed, numRuns: 1 })[0]!) {
+  for (const { outcome, hasMatches, records } of fc.sample(writes, { seed, numRuns: 1 })[0]!) {
     const transaction = outcome === "plain" ? null : transactional.beginTransaction();
-    const sends = records.map(async ({ partition, key, isMatch, padding, ...rest }) => {
+    const sends = records.map(async ({ partition, key, padding, ...rest }) => {
+      const isMatch = hasMatches && rest.isMatch;
       const value = `${"x".repeat(padding)}${isMatch ? "hit" : "miss"}`;
       const timestamp = baseMs + rest.timestamp;
       const { offset } = await (transaction ?? plain).send({
@@ -125,12 +128,14 @@ test.for(logs)("returns each match once and in order: %o", { timeout: 120_000 },
     await expect.poll(async () => (await searchPage(web, { topic, isCommittedOnly: true })).held).toBe(0);
     const before = [...written];
     const rows: Row[] = [];
+    let uncounted = 0;
     for (let cursor: SearchQuery["cursor"]; cursor?.spans.length !== 0; ) {
       const page = await searchPage(web, { ...query, cursor });
       expect(page.rows.length).toBeLessThanOrEqual(limits.matchesMax);
       expect(page.cursor).not.toEqual(cursor);
       expect(page.reason === "end").toBe(page.left === 0);
       rows.push(...page.rows);
+      uncounted -= page.scanned;
       if (cursor === undefined || rows.length % 5 === 0) {
         const late = { partition: rows.length % 3, timestamp: baseMs };
         const { offset } = await producer.send({ topic, key: "0", value: "hit", ...late });
@@ -141,13 +146,15 @@ test.for(logs)("returns each match once and in order: %o", { timeout: 120_000 },
     for (const partition of partitions) {
       const own = before.filter((one) => one.partition === partition);
       const atTime = own.find(({ timestamp }) => timestamp >= at!)?.offset ?? Number.POSITIVE_INFINITY;
-      const expected = own
+      const visible = own
         .filter(({ offset }) => offset >= (from === "time" ? atTime : (at ?? 0)))
-        .filter(({ isMatch, isAborted }) => (isMatch || !isFiltered) && !(isAborted && isCommittedOnly))
-        .map(({ offset }) => offset);
+        .filter(({ isAborted }) => !(isAborted && isCommittedOnly));
+      uncounted += visible.length;
+      const expected = visible.filter(({ isMatch }) => isMatch || !isFiltered).map(({ offset }) => offset);
       const found = rows.filter((row) => row.partition === partition).map(({ offset }) => offset);
       expect(found, JSON.stringify(query)).toEqual(from === "newest" ? expected.reverse() : expected);
     }
+    expect(uncounted, JSON.stringify(query)).toBe(0);
   }
 });
 

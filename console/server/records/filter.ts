@@ -43,6 +43,16 @@ export function compileFilter(conditions: readonly Condition[], patterns: Patter
   return (record) => from(0, record);
 }
 
+/**
+ * Byte strings that every matching record contains. JSON paths have none, because an escape can hide their
+ * text.
+ */
+export function needlesOf(conditions: readonly Condition[]): Buffer[] {
+  return conditions
+    .filter(({ field, operator }) => field !== "json" && (operator === "contains" || operator === "equals"))
+    .map(operandOf);
+}
+
 export function operandOf({ text = "", isHex }: Condition): Buffer {
   if (!isHex) return Buffer.from(text);
   const digits = text.replace(/\s/g, "");

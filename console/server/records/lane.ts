@@ -4,7 +4,11 @@
 //
 // Brokers only read forwards. So a backward lane loads a window that ends at its position, and hands out
 // nothing until it has the whole window. The window doubles each time, up to about one fetch.
+import type { SkippedBatch } from "../../../client/core.ts";
 import type { ReadRecord } from "../../../proto/batch/read.ts";
+
+/** A record, or a whole batch that is known to have no match. */
+export type Loaded = ReadRecord | SkippedBatch;
 
 /** What is left to read: a partition, the first offset, and the offset after the last. */
 export type Span = [partition: number, low: number, high: number];
@@ -26,11 +30,11 @@ export class Lane {
   /** Consecutive responses that had room for records and contained none. */
   emptyAnswers = 0;
   /** The next record is the last. */
-  #loaded: ReadRecord[] = [];
+  #loaded: Loaded[] = [];
   /** The position once all loaded records have been passed. */
   #loadedTo = 0;
   #windowOffsets: number;
-  #window: { from: number; next: number; records: ReadRecord[] } | null = null;
+  #window: { from: number; next: number; records: Loaded[] } | null = null;
   #fetchBytes = fetchBytesMin;
 
   constructor([partition, low, high]: Span, isBackward: boolean, firstWindow: number) {
@@ -45,16 +49,17 @@ export class Lane {
     return this.low >= this.high;
   }
 
-  get next(): ReadRecord | undefined {
+  get next(): Loaded | undefined {
     return this.#loaded[this.#loaded.length - 1];
   }
 
   /** Moves the position past `next`. */
   pass(): void {
-    const { offset, timestamp } = this.#loaded.pop()!;
+    const passed = this.#loaded.pop()!;
+    const after = "count" in passed ? passed.nextOffset : passed.offset + 1;
     this.hasMatch = false;
-    this.time = timestamp;
-    this.#moveTo(this.#loaded.length === 0 ? this.#loadedTo : this.#isBackward ? offset : offset + 1);
+    this.time = passed.timestamp;
+    this.#moveTo(this.#loaded.length === 0 ? this.#loadedTo : this.#isBackward ? passed.offset : after);
   }
 
   get ask(): { partition: number; offset: number; bytes: number } {
@@ -70,7 +75,7 @@ export class Lane {
    * Takes the answer to `ask`: all visible records before `reached`, which took `storedBytes` in the log. The
    * first batch can begin before the offset that was asked for.
    */
-  load(records: ReadRecord[], reached: number, storedBytes: number): void {
+  load(records: Loaded[], reached: number, storedBytes: number): void {
     if (!this.#isBackward) {
       this.askForMore();
       this.#setLoaded(records.reverse(), reached);
@@ -110,7 +115,7 @@ export class Lane {
     return this.#fetchBytes > fetchBytesMin || (this.high - reached) * bytesPerOffset > fetchBytesMax;
   }
 
-  #setLoaded(records: ReadRecord[], to: number): void {
+  #setLoaded(records: Loaded[], to: number): void {
     this.#loaded = records;
     this.#loadedTo = to;
     if (records.length === 0) this.#moveTo(to);

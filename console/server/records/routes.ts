@@ -19,7 +19,7 @@ import {
   whole,
 } from "../input.ts";
 import { ProblemError } from "../problem.ts";
-import { compileFilter, conditionShape, operandOf } from "./filter.ts";
+import { compileFilter, conditionShape, needlesOf, operandOf } from "./filter.ts";
 import { Follow, type FollowLine, positionsShape } from "./follow.ts";
 import { Patterns } from "./patterns.ts";
 import { chosenPartitions, Readings, type Send } from "./reading.ts";
@@ -172,5 +172,6 @@ async function search(
     bytes: given.bytesMax ?? bytesMax,
     ms: given.msMax ?? msMax,
   };
-  await new Search({ log, filter, cursor, range, limits, send, signal }).run();
+  const needles = needlesOf(given.conditions ?? []);
+  await new Search({ log, filter, needles, cursor, range, limits, send, signal }).run();
 }

@@ -6,7 +6,7 @@ import type { LogAnswer, TopicLog } from "../../../client/operations/records/top
 import type { ReadRecord } from "../../../proto/batch/read.ts";
 import { offlineReason } from "../plain-message.ts";
 import type { Filter } from "./filter.ts";
-import { Lane, type Span } from "./lane.ts";
+import { Lane, type Loaded, type Span } from "./lane.ts";
 import { type Offline, type Send, Turns } from "./reading.ts";
 import { type Row, rowOf, sizeOf } from "./rows.ts";
 import type { Cursor, Range } from "./search-range.ts";
@@ -38,6 +38,8 @@ export interface SearchLine extends Omit<Range, "spans"> {
 export interface SearchPlan {
   readonly log: TopicLog;
   readonly filter: Filter;
+  /** What every match contains. A batch that lacks one of them is not taken apart. */
+  readonly needles: readonly Buffer[];
   readonly cursor: Cursor;
   readonly range: Omit<Range, "spans">;
   readonly limits: Limits;
@@ -138,7 +140,7 @@ export class Search {
           first = lane;
       }
       if (first === null || !first.hasMatch) return;
-      this.#rows.push(rowOf(first.partition, first.next!));
+      this.#rows.push(rowOf(first.partition, first.next as ReadRecord));
       this.#matches++;
       this.#scanned++;
       first.pass();
@@ -157,6 +159,11 @@ export class Search {
     const { filter } = this.#plan;
     if (this.#isLate()) return;
     for (let record = lane.next; record !== undefined && !lane.hasMatch; record = lane.next) {
+      if ("count" in record) {
+        lane.pass();
+        this.#scanned += record.count;
+        continue;
+      }
       const verdict = filter(record);
       const isMatch = typeof verdict === "boolean" ? verdict : await this.#inTime(verdict);
       if (isMatch === null) return;
@@ -213,15 +220,16 @@ export class Search {
       const { offset } = lane.ask;
       const storedBytes = batches.bytes;
       const bytesMax = this.#bytes + unpackedBytesPerLane;
-      const records: ReadRecord[] = [];
+      const records: Loaded[] = [];
       let reached = offset;
       while (reached < lane.high && batches.bytes > 0) {
-        const batch = batches.take(lane.low, lane.high)!;
+        const skipped = batches.skipWithout(this.#plan.needles, lane.low, lane.high);
+        const batch = skipped ?? batches.take(lane.low, lane.high)!;
         if (batch.nextOffset <= offset) continue;
         reached = Math.min(batch.nextOffset, lane.high);
-        for (const record of batch.records) {
+        for (const record of "count" in batch ? [batch] : batch.records) {
           records.push(record);
-          this.#bytes += sizeOf(record);
+          this.#bytes += "count" in record ? record.bytes : sizeOf(record);
         }
         const isFull = !this.#plan.cursor.isBackward && this.#bytes >= this.#plan.limits.bytes;
         if (isFull || this.#bytes >= bytesMax) break;
