@@ -84,8 +84,8 @@ export class Readings {
       .catch(failed)
       .then(
         () => writer.close(),
-        // A response that was cut short must not look complete.
-        () => writer.abort(gone()),
+        // A response that was cut short must not look complete. At shutdown its socket is already closed.
+        () => (this.#context.closing.aborted ? undefined : writer.abort(gone())),
       )
       .catch(() => {})
       .finally(leave);
