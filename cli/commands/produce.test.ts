@@ -211,3 +211,16 @@ describe("produce", () => {
     expect(code).toBe(2);
   });
 });
+
+it("keeps repeated headers, in the order given", async () => {
+  const topic = await newTopic();
+  const flags = ["a=1", "7=x", "a=2"].flatMap((header) => ["--header", header]);
+  await produce(topic, flags, [Buffer.from("x\n")]);
+  await using consumer = cluster.consumer();
+  const [record] = await Array.fromAsync(consumer.range({ topic }));
+  expect(record!.headers.map(({ key, value }) => `${key}=${Buffer.from(value!)}`)).toEqual([
+    "a=1",
+    "7=x",
+    "a=2",
+  ]);
+});

@@ -29,7 +29,7 @@ interface ProduceOptions extends ConnectionFlags {
   skip: number;
   key?: string;
   keySeparator?: string;
-  header?: Record<string, string>;
+  header?: readonly Header[];
   partition?: number;
   acks: "all" | "1" | "0";
   compression: "none" | "gzip" | "snappy" | "lz4" | "zstd";
@@ -106,10 +106,16 @@ function oneCharacter(text: string): string {
   throw new InvalidArgumentError('it should be one character, such as ";", or \\t for a tab.');
 }
 
-function header(text: string, before: Record<string, string> | undefined): Record<string, string> {
+interface Header {
+  readonly key: string;
+  readonly value: Uint8Array;
+}
+
+/** A record can have several headers of one name, and their order counts. */
+function header(text: string, before: readonly Header[] = []): Header[] {
   const at = text.indexOf("=");
   if (at <= 0) throw new InvalidArgumentError("it should be name=value.");
-  return { ...before, [text.slice(0, at)]: text.slice(at + 1) };
+  return [...before, { key: text.slice(0, at), value: Buffer.from(text.slice(at + 1)) }];
 }
 
 async function produce(topic: string, options: ProduceOptions): Promise<void> {
@@ -137,11 +143,7 @@ async function produce(topic: string, options: ProduceOptions): Promise<void> {
     ...(transactionalId === undefined ? {} : { transactionalId, transactionTimeoutMs }),
   });
   const started = performance.now();
-  const headers = Object.entries(options.header ?? {}).map(([key, value]) => ({
-    key,
-    value: Buffer.from(value),
-  }));
-  const { key = null, keySeparator = null, partition } = options;
+  const { key = null, keySeparator = null, header: headers = [], partition } = options;
   const stop = new AbortController();
   const end = (): void => stop.abort();
   // The first signal stops gracefully; a second one ends the process at once.
