@@ -122,6 +122,8 @@ export function QuotaDialog({ quota, close }: { quota?: Quota; close: () => void
   const set = edited.filter((key) => typed[key] !== "").map((key) => ({ key, limit: Number(typed[key]) }));
   const remove = edited.filter((key) => typed[key] === "" && quota?.limits[key] !== undefined);
   const command = changeQuotas(entity, Object.fromEntries(set.map((one) => [one.key, one.limit])), remove);
+  const isNumber = (key: QuotaKey): boolean => /^(\d+(\.\d+)?)?$/.test(typed[key] ?? "");
+  const isReady = command.length > 0 && edited.every(isNumber);
   const whom = entityWords(entity).join(" ");
   const run = async (): Promise<string> => {
     await api.access.quotas.$post({ json: { entity, set, remove } });
@@ -131,8 +133,8 @@ export function QuotaDialog({ quota, close }: { quota?: Quota; close: () => void
     <ActionDialog
       title={quota ? `Quotas of ${whom}` : "Set a quota"}
       verb="Save"
-      isReady={command.length > 0}
-      command={command.length > 0 ? command : null}
+      isReady={isReady}
+      command={isReady ? command : null}
       run={run}
       onClose={close}
     >
@@ -159,7 +161,11 @@ export function QuotaDialog({ quota, close }: { quota?: Quota; close: () => void
           <Field
             key={key}
             label={`${label} (${unit})`}
-            hint={unit === "bytes/s" && value && byteRate(+value)}
+            hint={
+              isNumber(key)
+                ? unit === "bytes/s" && value && byteRate(+value)
+                : "Enter a plain number, such as 1000000."
+            }
           >
             <Input
               inputMode="decimal"

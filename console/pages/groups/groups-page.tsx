@@ -66,7 +66,8 @@ function Groups({ groups, problem }: GroupList): ReactNode {
         !problem && (
           <Card>
             <Empty icon="groups" title="No groups yet">
-              A group appears when a consumer subscribes with a group id or commits an offset.
+              A group appears when a consumer subscribes with a group id or commits an offset. On a secured
+              cluster, the login must be allowed to describe it.
             </Empty>
           </Card>
         )

@@ -52,7 +52,7 @@ function Applications({ applications, unchecked, problem }: ApplicationList): Re
   const none = (
     <Empty icon="streams" title="No Streams applications">
       A program that uses <code>ottla/streams</code> appears here once it starts, with its topology, tasks and
-      lag.
+      lag. On a secured cluster, the login must be allowed to describe its group.
     </Empty>
   );
   return (

@@ -9,7 +9,7 @@ import { Notice } from "./layout.tsx";
 import { Text } from "./text.tsx";
 
 const titles: Readonly<Record<ProblemKind, string>> = {
-  invalid: "That is not valid.",
+  invalid: "That did not work.",
   token: "The token is no longer valid.",
   denied: "Not allowed.",
   missing: "Not found.",
