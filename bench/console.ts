@@ -108,8 +108,16 @@ async function turn(
     const call = await callerOf(child.stdout);
     await call("session");
     const names = Array.from({ length: Math.min(screenful, shape.names) }, (_, at) => nameAt(at));
-    const topics = await list(call, "topics/list", ["read/topics/figures", "read/groups/of-topics"], names);
-    const groups = await list(call, "groups/list", ["read/groups/summaries"], names);
+    // The names come first, because loading the figures of one list also caches the other.
+    const topicNames = await listMs(call, "topics/list", shape.names);
+    const groupNames = await listMs(call, "groups/list", shape.names);
+    const topics = await withFigures(
+      call,
+      topicNames,
+      ["read/topics/figures", "read/groups/of-topics"],
+      names,
+    );
+    const groups = await withFigures(call, groupNames, ["read/groups/summaries"], names);
     const text = await search(call, conditions.text, shape.records);
     const path = await search(call, conditions.path, shape.records);
     const pattern = await search(call, conditions.pattern, shape.records);
@@ -140,12 +148,21 @@ async function callerOf(output: NodeJS.ReadableStream): Promise<Call> {
   throw new Error("the console ended before it printed its link");
 }
 
-async function list(call: Call, path: string, details: string[], names: string[]): Promise<Measurement> {
+async function listMs(call: Call, path: string, count: number): Promise<number> {
   const startMs = performance.now();
-  if (!(await call(path)).includes(names.at(-1)!)) throw new Error(`${path} is incomplete`);
-  const value = performance.now() - startMs;
-  await Promise.all(details.map((one) => call(one, { names })));
-  return { value, also: { "ms with the figures of a screenful": performance.now() - startMs } };
+  if (!(await call(path)).includes(nameAt(count - 1))) throw new Error(`${path} is incomplete`);
+  return performance.now() - startMs;
+}
+
+async function withFigures(
+  call: Call,
+  value: number,
+  paths: string[],
+  names: string[],
+): Promise<Measurement> {
+  const startMs = performance.now();
+  await Promise.all(paths.map((path) => call(path, { names })));
+  return { value, also: { "ms with the figures of a screenful": value + performance.now() - startMs } };
 }
 
 /** Reads the whole topic, as "continue to the end" does, and polls the overview meanwhile. */
