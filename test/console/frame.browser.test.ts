@@ -67,6 +67,7 @@ describe("the console's frame", { ...skipWhen(missingChromium), timeout: 240_000
       await tab.go(view);
       await tab.page.reload();
       await tab.page.locator("main .notice:is(.bad, .warning)").first().waitFor();
+      await expect.poll(() => tab.page.locator("main .loading").count(), { timeout: 45_000 }).toBe(0);
       await tab.screenshot(`down-${view.split("?")[0] || "overview"}`);
     }
     await tab.check();

@@ -242,7 +242,7 @@ const named: readonly Part[] = [
     files: ["test/console/**/*.api.test.ts"],
     needs: [],
     covers: ["console/server/", "cli/console/", "client/operations/", "test/console/"],
-    seconds: 120,
+    seconds: 140,
   },
   {
     name: "console-browser",
@@ -250,7 +250,7 @@ const named: readonly Part[] = [
     files: ["test/console/**/*.browser.test.ts"],
     needs: ["chromium", "clients"],
     covers: ["console/", "cli/console/", "test/console/"],
-    seconds: 290,
+    seconds: 360,
   },
   {
     name: "scaling",
