@@ -94,6 +94,7 @@ describe("the page of promises", () => {
       "Scaling and upgrades",
       "Limits and recovery",
       "Operations and the command line",
+      "The console",
     ]);
     expect(rows.length).toBeGreaterThan(50);
     expect(rows.filter(({ promise, test }) => promise === "" || test === "")).toEqual([]);
