@@ -30,6 +30,7 @@ import {
 import { addSecurityCommand } from "./bench-security.ts";
 import { addStreamsBenchCommand } from "./bench-streams.ts";
 import { addTransactionsCommand } from "./bench-transactions.ts";
+import { addWorkCommand } from "./bench-work.ts";
 
 interface ProduceOptions extends BenchCommandOptions {
   replicas?: string;
@@ -83,6 +84,7 @@ export function addBenchCommand(program: Command): void {
   addConnectBenchCommand(bench);
   addCatchUpCommand(bench);
   addCleaningCommand(bench);
+  addWorkCommand(bench);
   addAllCommand(bench);
   for (const command of bench.commands) command.exitOverride();
 }

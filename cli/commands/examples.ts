@@ -166,5 +166,6 @@ export const examples: Readonly<Record<string, readonly string[]>> = {
   "bench connect": ["ottla bench connect --quick"],
   "bench catch-up": ["ottla bench catch-up --behind 64 --ottla-warmup 10"],
   "bench cleaning": ["ottla bench cleaning --quick"],
+  "bench work": ["ottla bench work --quick", "ottla bench work --against-commit HEAD --cases produce,fetch"],
   "bench all": ["ottla bench all --only produce,start --quick"],
 };

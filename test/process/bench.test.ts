@@ -1,7 +1,7 @@
 // test: each measurement of `ottla bench`, as short as possible, on real brokers: it gives its rows, as
 // JSON and in files.
 import { spawn } from "node:child_process";
-import { readFileSync } from "node:fs";
+import { existsSync, readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
@@ -9,6 +9,8 @@ import { describe, expect, it } from "vitest";
 import type { BenchRow } from "../../bench/measure/row.ts";
 import type { PointResult } from "../../bench/run/run-types.ts";
 import type { WarmUp } from "../../bench/warm-up.ts";
+import type { WorkRow } from "../../cli/bench/bench-work.ts";
+import { skipWhen } from "../parts/missing.ts";
 import { runCluster, temporaryFolder } from "./running-cluster.ts";
 
 const launcher = fileURLToPath(new URL("../../bin/ottla.mjs", import.meta.url));
@@ -305,5 +307,30 @@ describe("ottla bench", () => {
     const wrong = await bench("run", "--bootstrap", bootstrap, "--replicas", "4");
     expect(wrong.code).toBe(2);
     expect(wrong.output).toContain("there are 3 brokers");
+  });
+});
+
+describe("ottla bench work", skipWhen(existsSync("/proc/self/io") ? null : "Linux, for /proc/PID/io"), () => {
+  it("counts every case in two trees, and leaves no files", { timeout: 240_000 }, async () => {
+    using folder = temporaryFolder("ottla-counted-");
+    const data = folder.path;
+    const checkout = join(launcher, "../..");
+    const flags = ["--quick", "--requests", "8", "--data", data, "--against-commit", checkout];
+    const { code, output, json } = await bench("work", ...flags);
+    expect(code, output).toBe(0);
+    const { rows } = json() as { rows: WorkRow[] };
+    expect(rows).toHaveLength(4 * 2 * 2);
+    // A broker at least reads the request and writes the response.
+    for (const row of rows) expect(row.median, `${row.case} ${row.figure}`).toBeGreaterThanOrEqual(2);
+    expect(rows.filter(({ compared }) => compared !== null).map(({ tree }) => tree)).toEqual(
+      Array(8).fill(checkout),
+    );
+    expect(readdirSync(data)).toEqual([]);
+  });
+
+  it("refuses an unknown commit", { timeout: 60_000 }, async () => {
+    const { code, output } = await bench("work", "--against-commit", "no-such-commit");
+    expect(code).toBe(2);
+    expect(output).toContain('"no-such-commit" is neither a folder');
   });
 });

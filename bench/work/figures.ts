@@ -1,0 +1,46 @@
+// core: turns counter readings into work per request, and compares the repeats of two source trees.
+export const figures = ["heapBytes", "calls"] as const;
+export type Figure = (typeof figures)[number];
+export type Work = Record<Figure, number>;
+
+function median(values: readonly number[]): number {
+  const sorted = values.toSorted((a, b) => a - b);
+  return (sorted[(sorted.length - 1) >> 1]! + sorted[sorted.length >> 1]!) / 2;
+}
+
+/**
+ * `samples` holds the work of single requests, and `empty` that of reading the counters without a request.
+ * Timers and heartbeats only ever add to a sample, and a busy machine lets them into most samples, so the
+ * figure is the 5th percentile rather than the median.
+ */
+export function workPerRequest(samples: readonly Work[], empty: readonly Work[]): Work {
+  const low = (all: readonly Work[], figure: Figure): number =>
+    all.map((work) => work[figure]).sort((a, b) => a - b)[Math.floor(all.length / 20)]!;
+  const of = (figure: Figure): number => low(samples, figure) - low(empty, figure);
+  return { heapBytes: of("heapBytes"), calls: of("calls") };
+}
+
+export interface Repeated {
+  median: number;
+  /** The range of the repeats as a share of the median; null with a single repeat. */
+  spread: number | null;
+  values: readonly number[];
+}
+
+export function repeated(values: readonly number[]): Repeated {
+  const middle = median(values);
+  const range = Math.max(...values) - Math.min(...values);
+  return { median: middle, spread: values.length < 2 ? null : range && range / middle, values };
+}
+
+/** The spread within which a figure is meant to repeat. */
+export const tolerance = 0.02;
+
+/** A difference counts only if it exceeds the tolerance and the repeats of the two trees do not overlap. */
+export function verdictOf(own: Repeated, other: Repeated): "more" | "less" | "same" | "unclear" {
+  if (own.spread === null || other.spread === null) return "unclear";
+  if (Math.abs(own.median - other.median) <= tolerance * other.median)
+    return Math.max(own.spread, other.spread) <= tolerance ? "same" : "unclear";
+  if (Math.min(...own.values) > Math.max(...other.values)) return "more";
+  return Math.max(...own.values) < Math.min(...other.values) ? "less" : "unclear";
+}
