@@ -13,6 +13,7 @@ import {
   type MessageSchema,
   message,
   parseVersions,
+  type StructSchema,
   type VersionRange,
 } from "./schema.ts";
 
@@ -130,26 +131,56 @@ export function buildErrorResponse(api: ApiDefinition, request: unknown, error: 
 
 /** Replaces, in `response` itself, the error codes that clients of this version do not know. */
 export function replaceNewErrors(api: ApiDefinition, version: number, response: unknown): void {
-  let codes: Map<number, number> | null = null;
-  for (const { error, since, before } of api.newErrors) {
-    if (version >= since) continue;
-    codes ??= new Map();
-    codes.set(ErrorCode[error], ErrorCode[before]);
+  if (api.newErrors.every(({ since }) => version >= since)) return;
+  let fields = codeFieldsByApi.get(api);
+  if (fields === undefined) {
+    fields = codeFieldsOf(api.response);
+    codeFieldsByApi.set(api, fields);
   }
-  if (codes !== null) replaceCodes(response, codes);
+  replaceCodes(response, fields, api, version);
+}
+
+/** A field of a response that is an error code, or a struct or list of structs that contains one. */
+interface CodeField {
+  readonly name: string;
+  /** Null for the error code itself. */
+  readonly inner: readonly CodeField[] | null;
 }
 
 /** The second one is that of AddPartitionsToTxn. */
-const errorCodeFields = ["errorCode", "partitionErrorCode"];
+const errorCodeNames = ["errorCode", "partitionErrorCode"];
 
-function replaceCodes(value: unknown, codes: ReadonlyMap<number, number>): void {
-  if (typeof value !== "object" || value === null || ArrayBuffer.isView(value)) return;
-  if (!Array.isArray(value)) {
-    const fields = value as Record<string, unknown>;
-    for (const name of errorCodeFields) {
-      const code = fields[name] as number | undefined;
-      if (code !== undefined) fields[name] = codes.get(code) ?? code;
-    }
+/** Derived once from the schema, because most clients need it for every Produce response. */
+const codeFieldsByApi = new WeakMap<ApiDefinition, readonly CodeField[]>();
+
+function codeFieldsOf({ fields }: StructSchema): CodeField[] {
+  return fields.flatMap(({ name, type }): CodeField[] => {
+    if (typeof type === "string") return errorCodeNames.includes(name) ? [{ name, inner: null }] : [];
+    const inner = codeFieldsOf(type);
+    return inner.length === 0 ? [] : [{ name, inner }];
+  });
+}
+
+function replaceCodes(
+  value: unknown,
+  fields: readonly CodeField[],
+  api: ApiDefinition,
+  version: number,
+): void {
+  if (typeof value !== "object" || value === null) return;
+  if (Array.isArray(value)) {
+    for (const item of value) replaceCodes(item, fields, api, version);
+    return;
   }
-  for (const inner of Object.values(value)) replaceCodes(inner, codes);
+  const struct = value as Record<string, unknown>;
+  for (const { name, inner } of fields) {
+    const found = struct[name];
+    if (inner !== null) replaceCodes(found, inner, api, version);
+    else if (found !== undefined && found !== ErrorCode.NONE) struct[name] = knownCode(found, api, version);
+  }
+}
+
+function knownCode(code: unknown, { newErrors }: ApiDefinition, version: number): unknown {
+  const tooNew = newErrors.find(({ error, since }) => version < since && ErrorCode[error] === code);
+  return tooNew === undefined ? code : ErrorCode[tooNew.before];
 }

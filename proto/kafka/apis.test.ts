@@ -9,7 +9,7 @@ import { ErrorCode, type ErrorName, errorName } from "../errors.ts";
 import { buildErrorResponse, isVersionServed, replaceNewErrors } from "./api.ts";
 import { type ApiDefinition, type ApiName, apiByKey, apis, offeredVersions } from "./apis.ts";
 import { defaultMessage, encodeMessage } from "./codec.ts";
-import { inVersions } from "./schema.ts";
+import { inVersions, type StructSchema } from "./schema.ts";
 
 const readFile = (path: string): string => readFileSync(new URL(path, import.meta.url), "utf8");
 
@@ -101,18 +101,75 @@ const newErrors: [api: ApiName, since: number, error: ErrorName, before: ErrorNa
   ["DeleteTopics", 5, "THROTTLING_QUOTA_EXCEEDED", "REQUEST_TIMED_OUT"],
 ];
 
-it.each(newErrors)("%s before version %i: %s becomes %s", (name, since, error, before) => {
-  const codesIn = (version: number): ErrorName[] => {
-    const partitions = [error, "NONE", "UNKNOWN_TOPIC_OR_PARTITION"].map((each) => ({
-      errorCode: ErrorCode[each as ErrorName],
-      records: new Uint8Array(3),
-      nothing: null,
-    }));
-    const response = { throttleTimeMs: 56, topics: [{ name: "t", partitions }] };
-    replaceNewErrors(apis[name], version, response);
-    expect(response.throttleTimeMs).toBe(56);
-    return partitions.map(({ errorCode }) => errorName(errorCode));
-  };
-  expect(codesIn(since - 1)).toEqual([before, "NONE", "UNKNOWN_TOPIC_OR_PARTITION"]);
-  expect(codesIn(since)).toEqual([error, "NONE", "UNKNOWN_TOPIC_OR_PARTITION"]);
+/** A struct with the fields of all versions, two items in each list, and `code` in every int16 and int32. */
+function filledWith(code: number, { fields }: StructSchema): Record<string, unknown> {
+  const entries = fields.map(({ name, type, isArray }) => {
+    const make = (): unknown => {
+      if (typeof type !== "string") return filledWith(code, type);
+      return type === "int16" || type === "int32" ? code : null;
+    };
+    return [name, isArray ? [make(), make()] : make()];
+  });
+  return Object.fromEntries(entries);
+}
+
+/** The reference: finds the error codes by their names, without the schema. */
+function withCodes(value: unknown, replace: (code: number) => number): unknown {
+  if (typeof value !== "object" || value === null) return value;
+  if (Array.isArray(value)) return value.map((item) => withCodes(item, replace));
+  const entries = Object.entries(value).map(([name, inner]) => [
+    name,
+    name === "errorCode" || name === "partitionErrorCode" ? replace(inner) : withCodes(inner, replace),
+  ]);
+  return Object.fromEntries(entries);
+}
+
+describe("error codes that older clients do not know", () => {
+  it.each(newErrors)("%s before version %i: %s becomes %s", (name, since, error, before) => {
+    const codesIn = (version: number): ErrorName[] => {
+      const response = filledWith(ErrorCode[error], apis[name].response);
+      replaceNewErrors(apis[name], version, response);
+      const codes = new Set<number>();
+      withCodes(response, (code) => codes.add(code).size);
+      return [...codes].map(errorName);
+    };
+    expect(codesIn(since - 1)).toEqual([before]);
+    expect(codesIn(since)).toEqual([error]);
+  });
+
+  it.each(Object.values<ApiDefinition>(apis))(
+    "$name: every version changes these and nothing else",
+    (api) => {
+      const errors: ErrorName[] = [
+        "NONE",
+        "UNKNOWN_TOPIC_OR_PARTITION",
+        ...api.newErrors.map((one) => one.error),
+      ];
+      for (const version of versionsOf(api.response)) {
+        const tooNew = api.newErrors.filter(({ since }) => version < since);
+        const codes = new Map<number, number>(
+          tooNew.map((one) => [ErrorCode[one.error], ErrorCode[one.before]]),
+        );
+        for (const error of errors) {
+          const response = filledWith(ErrorCode[error], api.response);
+          const expected = withCodes(response, (code) => codes.get(code) ?? code);
+          replaceNewErrors(api, version, response);
+          expect(response).toStrictEqual(expected);
+        }
+      }
+    },
+  );
+
+  it("skips fields that are missing or null, and looks at every item", () => {
+    const responseWith = (errorCode: number) => ({
+      responses: [
+        {},
+        { partitionResponses: null },
+        { partitionResponses: [{}, { errorCode: 0 }, { errorCode }] },
+      ],
+    });
+    const response = responseWith(ErrorCode.KAFKA_STORAGE_ERROR);
+    replaceNewErrors(apis.Produce, 3, response);
+    expect(response).toStrictEqual(responseWith(ErrorCode.NOT_LEADER_OR_FOLLOWER));
+  });
 });
