@@ -24,11 +24,11 @@ export interface RequestContext {
   /** Cancelled when the client no longer waits; a waiting operation may then end early. */
   readonly signal: CancelSignal;
   /** For byte strings of the response: allocating a buffer for each costs more than filling it. */
-  readonly responseBuffers?: ResponseBuffers;
+  readonly responseBuffers?: ResponseBuffers | undefined;
   /** Set by the gate of a broker that has an authorizer. */
   readonly rights?: Rights;
-  /** Absent if no quota applies to the client. */
-  readonly quota?: QuotaMeter;
+  /** Undefined if no quota applies to the client. */
+  readonly quota?: QuotaMeter | undefined;
 }
 
 /** Counts what one request uses against its client's quotas. */

@@ -125,10 +125,8 @@ class SeriesByLabels {
 
   of(labels: Labels | undefined): Series {
     if (labels === undefined) return (this.#unlabelled ??= this.#add("", {}));
-    const [name] = this.#names;
     // Most metrics have one label, whose value is the key as it is.
-    const key =
-      this.#names.length === 1 ? labels[name!]! : this.#names.map((one) => labels[one] ?? "").join("\0");
+    const key = this.#names.length === 1 ? labels[this.#names[0]!]! : this.#joinedKey(labels);
     return this.#byKey.get(key) ?? this.#add(key, labels);
   }
 
@@ -136,6 +134,11 @@ class SeriesByLabels {
     // A metric without labels is exposed as zero before its first use.
     if (this.#names.length === 0) this.of(undefined);
     return this.#byKey.values();
+  }
+
+  /** Separate from `of`, where its closure would cost an allocation in every call. */
+  #joinedKey(labels: Labels): string {
+    return this.#names.map((name) => labels[name] ?? "").join("\0");
   }
 
   #add(key: string, labels: Labels): Series {

@@ -79,7 +79,7 @@ function hasTransactionalId(request: Request): request is Request & { transactio
 function appendAll(ports: BrokerPorts, request: Request, context: RequestContext): TopicAttempts[] {
   return request.topicData.map(({ name, partitionData }) => {
     const attempts = partitionData.map((data) => {
-      const one = attempt(ports, { request, context, name, ...data });
+      const one = attempt(ports, { request, context, name, index: data.index, records: data.records });
       // The log has its own copy, or the batch was refused. Without this, waiting requests would hold the
       // records in memory.
       data.records = null;

@@ -100,6 +100,7 @@ export class KafkaConnection {
   readonly socket: Socket;
   readonly #context: ConnectionContext;
   readonly #listenerName: string;
+  readonly #clientHost: string;
   readonly #session: Session;
   readonly #splitter: FrameSplitter;
   readonly #signal = new Cancellation();
@@ -129,6 +130,7 @@ export class KafkaConnection {
     this.id = options.id;
     this.socket = options.socket;
     this.#listenerName = options.listenerName;
+    this.#clientHost = `/${options.socket.remote.host}`;
     this.#context = options.context;
     const { requestBytesMax: frameBytesMax, frameBuffers: pool } = options.context;
     this.#splitter = new FrameSplitter({ frameBytesMax, lend: true, pool });
@@ -282,13 +284,13 @@ export class KafkaConnection {
     const context: RequestContext = {
       principal,
       clientId: head.clientId ?? "",
-      clientHost: `/${this.socket.remote.host}`,
+      clientHost: this.#clientHost,
       listenerName: this.#listenerName,
       connectionId: this.id,
       apiVersion: head.apiVersion,
       signal: this.#signal,
-      ...(started.lent === null ? {} : { responseBuffers: started.lent }),
-      ...(quota === null ? {} : { quota }),
+      responseBuffers: started.lent ?? undefined,
+      quota: quota ?? undefined,
     };
     let response: unknown;
     try {
@@ -300,8 +302,9 @@ export class KafkaConnection {
     } catch (error) {
       response = this.#errorResponse(request, error);
     }
-    metrics.requests.add(1, { request: api.name });
-    metrics.requestMs.observe(clock.monotonicMs() - startedMs, { request: api.name });
+    const labels = { request: api.name };
+    metrics.requests.add(1, labels);
+    metrics.requestMs.observe(clock.monotonicMs() - startedMs, labels);
     if (!this.#isClosed) this.#throttle.answered(quota, response);
     if (this.#isClosed) started.lent?.giveAllBack();
     else this.#respond(started, this.#encode(request, response));
