@@ -1,7 +1,7 @@
 // core: checks of record batches: before an append, and when they are read from a segment.
 import type { Codecs } from "../../base/ports/codecs.ts";
 import { batch, batchHeaderBytes, crcCoversFrom } from "../../proto/batch/header.ts";
-import { verifyCrc, walkBatches } from "../../proto/batch/walk.ts";
+import { verifyCrc, walkBatches, wholeBatchesEnd } from "../../proto/batch/walk.ts";
 
 /** A segment has no valid batch where one should begin. It must be neither served nor truncated. */
 export class BrokenBatchError extends Error {
@@ -24,7 +24,7 @@ export function stampBatches(
   { baseOffset, leaderEpoch }: { baseOffset: number; leaderEpoch: number },
 ): void {
   let next = baseOffset;
-  for (const { at } of walkBatches(batches)) {
+  for (let at = 0, end = wholeBatchesEnd(batches); at < end; at += batch.byteLength(batches, at)) {
     batch.setBaseOffset(batches, at, next);
     batch.setLeaderEpoch(batches, at, leaderEpoch);
     next = batch.nextOffset(batches, at);

@@ -8,7 +8,7 @@
 import { assert } from "../../base/assert.ts";
 import { DiskError, isDiskFull } from "../../base/disk-error.ts";
 import { batch } from "../../proto/batch/header.ts";
-import { walkBatches } from "../../proto/batch/walk.ts";
+import { wholeBatchesEnd } from "../../proto/batch/walk.ts";
 import { BrokerError } from "../../proto/errors.ts";
 import type { TransactionEnd } from "../../proto/peer/peer-api.ts";
 import { BrokenBatchError, findFollowerAppendProblem, stampBatches } from "./batch-check.ts";
@@ -183,7 +183,7 @@ export class PartitionLog implements ReplicaLog {
     this.#directory.backlog.appended(this, batches.length);
     const nowMs = this.folder.env.clock.wallMs();
     let next = baseOffset;
-    for (const { at } of walkBatches(batches)) {
+    for (let at = 0, end = wholeBatchesEnd(batches); at < end; at += batch.byteLength(batches, at)) {
       // After a gap left by compaction, the epoch may have begun anywhere in the gap. Using the start of the
       // gap is safe: a later start would let this replica keep records that no other replica has.
       this.folder.assignEpoch(batch.leaderEpoch(batches, at), next);
