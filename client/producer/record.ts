@@ -150,20 +150,29 @@ export function encodeTopicRecord<Key, Value>(
       `send to ${topic.name}: partition ${partition} is not a whole number of 0 or more`,
     );
   }
-  const plain = {
+  // One literal, because spreading an object costs more than everything else here.
+  const encoded = {
+    topic: topic.name,
     key: encodePart(topic, "key", record.key ?? null),
     value: encodePart(topic, "value", record.value),
     headers: readHeaders(topic.name, record.headers),
     timestamp: readTimestamp(topic.name, record.timestamp, nowMs),
+    partition,
+    onDelivered,
+    bytes: 0,
   };
-  const bytes = recordBytes(plain, plain.timestamp, 0) + recordOverheadBytes;
-  return { topic: topic.name, ...plain, partition, onDelivered, bytes };
+  encoded.bytes = recordBytes(encoded, encoded.timestamp, 0) + recordOverheadBytes;
+  return encoded;
 }
 
 /** Copies the bytes of a record that has to wait, because the caller may reuse its buffers. */
 export function withOwnBytes(record: PendingRecord): PendingRecord {
-  const headers = record.headers?.map(({ key, value }) => ({ key, value: copyOf(value) })) ?? noHeaders;
-  return { ...record, key: copyOf(record.key), value: copyOf(record.value), headers };
+  const { topic, timestamp, partition, onDelivered, bytes } = record;
+  const key = copyOf(record.key);
+  const value = copyOf(record.value);
+  const headers = record.headers?.map((each) => ({ key: each.key, value: copyOf(each.value) })) ?? noHeaders;
+  // The same fields in the same order as in `encodeTopicRecord`, so that V8 sees a single shape.
+  return { topic, key, value, headers, timestamp, partition, onDelivered, bytes };
 }
 
 function copyOf(bytes: Uint8Array | null): Uint8Array | null {
@@ -190,6 +199,7 @@ function readHeaders(topic: string, given: HeadersInput | undefined): typeof noH
   const pairs = Array.isArray(given)
     ? (given as readonly { key: string; value: RawPart }[])
     : Object.entries(given).map(([key, value]) => ({ key, value: value as RawPart }));
+  if (pairs.length === 0) return noHeaders;
   if (pairs.length > limits.headersPerRecordMax) {
     const text = `send to ${topic}: ${pairs.length} headers; at most ${limits.headersPerRecordMax} fit`;
     throw new ClientError("INVALID_RECORD", text);

@@ -71,17 +71,47 @@ function requireBytes(name: string, bytes: Uint8Array | null): Uint8Array {
 
 const strictText = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
 
+/** Up to this length, which most keys are within, a loop converts ASCII faster than a call into Node. */
+const shortTextMax = 16;
+/** By length: reusable arguments for `String.fromCharCode`. */
+const charCodes = Array.from({ length: shortTextMax + 1 }, (_, length) => Array.from({ length }, () => 0));
+
+function encodeText(text: string): Buffer {
+  const { length } = text;
+  if (length > shortTextMax) return Buffer.from(text, "utf8");
+  const bytes = Buffer.allocUnsafe(length);
+  for (let at = 0; at < length; at++) {
+    const code = text.charCodeAt(at);
+    if (code > 127) return Buffer.from(text, "utf8");
+    bytes[at] = code;
+  }
+  return bytes;
+}
+
+/** Throws if the bytes are not UTF-8. */
+function decodeText(bytes: Uint8Array): string {
+  const { length } = bytes;
+  if (length > shortTextMax || !(bytes instanceof Uint8Array)) return strictText.decode(bytes);
+  const codes = charCodes[length]!;
+  for (let at = 0; at < length; at++) {
+    const code = bytes[at]!;
+    if (code > 127) return strictText.decode(bytes);
+    codes[at] = code;
+  }
+  return String.fromCharCode.apply(null, codes);
+}
+
 /** Strings, as UTF-8 (Kafka: StringSerializer). An unpaired surrogate is written as U+FFFD. */
 export function string(): Codec<string> {
   return primitive<string>({
     name: "string",
     encode: (value) => {
       if (typeof value !== "string") throw formatProblem(`it is ${kindOf(value)}, it should be a string`);
-      return Buffer.from(value, "utf8");
+      return encodeText(value);
     },
     decode: (bytes) => {
       try {
-        return strictText.decode(requireBytes("a string", bytes));
+        return decodeText(requireBytes("a string", bytes));
       } catch (error) {
         throw error instanceof FormatProblem ? error : formatProblem("its bytes are not UTF-8", error);
       }
@@ -99,7 +129,7 @@ export type RawPart = string | Uint8Array | null;
 
 export function rawBytes(value: RawPart): Uint8Array | null {
   if (value === null || value instanceof Uint8Array) return value;
-  if (typeof value === "string") return Buffer.from(value, "utf8");
+  if (typeof value === "string") return encodeText(value);
   throw formatProblem(`it is ${kindOf(value)}, it should be a string, a Uint8Array or null`);
 }
 

@@ -52,10 +52,15 @@ export function rawTopic(name: string): RawTopic {
   return { name, key: raw, value: raw };
 }
 
+/** `definition[part]` would be a slow generic lookup, twice for every record. */
+function codecOf(definition: AnyTopic, part: "key" | "value"): Codec<unknown> {
+  return part === "key" ? definition.key : definition.value;
+}
+
 /** Throws RecordFormatError. */
 export function encodePart(definition: AnyTopic, part: "key" | "value", value: unknown): Uint8Array | null {
   try {
-    return definition[part].encode(value);
+    return codecOf(definition, part).encode(value);
   } catch (error) {
     const record = { topic: definition.name, part, partition: -1, offset: -1 };
     throw new RecordFormatError("send", record, issuesOf(error), error);
@@ -70,7 +75,7 @@ export function decodePart(
   source: { partition: number; offset: number },
 ): unknown {
   try {
-    return definition[part].decode(bytes);
+    return codecOf(definition, part).decode(bytes);
   } catch (error) {
     const { partition, offset } = source;
     const record = { topic: definition.name, part, partition, offset };

@@ -36,6 +36,19 @@ const legs: StandardSchemaV1<{ legs: { from: string; minutes: number | string }[
 const source = { partition: 3, offset: 17 };
 
 describe("codecs", () => {
+  it("convert short and long text as Node does", () => {
+    const texts = fc.tuple(fc.string({ unit: "binary-ascii", maxLength: 20, size: "max" }), fc.nat(20));
+    const others = fc.constantFrom("", "\x7f", "\x80", "\u00ff", "\u0100", "\ud800", "\u{1f600}");
+    const check = ([ascii, at]: [string, number], other: string): void => {
+      const text = ascii.slice(0, at) + other + ascii.slice(at);
+      const expected = Buffer.from(text);
+      expect([string().encode(text), bytes().encode(text)]).toEqual([expected, expected]);
+      expect(string().decode(expected)).toBe(expected.toString());
+    };
+    fc.assert(fc.property(texts, others, check), { numRuns: 1_000 });
+    expect(() => string().decode(Uint8Array.of(0x61, 0x80))).toThrow("not UTF-8");
+  });
+
   it("return what was encoded", () => {
     const round = <T>(codec: Codec<T>, values: fc.Arbitrary<T>): void => {
       const check = (value: T): void => {
