@@ -19,10 +19,12 @@ import {
 } from "../cluster/metadata/metadata-version.ts";
 import { MetadataPublisher } from "../cluster/metadata/publisher.ts";
 import type { RaftNode } from "../cluster/raft/driver/raft-node.ts";
+import type { Peers } from "../proto/peer/peer-api.ts";
 import type { MetadataPort } from "./broker/ports.ts";
 import { controllerSettings } from "./config/dynamic-settings.ts";
 import type { NodeConfig } from "./config/node-config.ts";
 import { quorumVersions } from "./controller-requests.ts";
+import { refusesConnections } from "./peer/probe.ts";
 import type { NodeTimeline } from "./timeline.ts";
 
 /** One run of a broker process. */
@@ -160,6 +162,7 @@ interface ClusterMetadataOptions {
   readonly clusterId: Uuid;
   readonly process: BrokerIncarnation;
   readonly raft: RaftNode;
+  readonly peers: Peers;
   readonly events: MetadataLogEvents;
   readonly timeline: NodeTimeline;
   readonly bootstrapUser: BootstrapUser | null;
@@ -249,7 +252,7 @@ interface Snapshot {
 }
 
 function newController(
-  { config, env, clusterId, raft, timeline, bootstrapUser }: ClusterMetadataOptions,
+  { config, env, clusterId, raft, peers, timeline, bootstrapUser }: ClusterMetadataOptions,
   snapshots: { readonly everyBytes: number; store(snapshot: Snapshot): void },
 ): Controller {
   return new Controller({
@@ -259,6 +262,8 @@ function newController(
     heartbeatIntervalMs: config.heartbeatIntervalMs,
     disconnectGraceMs: config.disconnectGraceMs,
     isCutOff: (id) => raft.isDisconnected(id),
+    isGone: (id) => raft.isGone(id),
+    refusesConnections: (address) => refusesConnections(peers, env.clock, address),
     quorum: () => quorumVersions(raft.status()),
     bootstrapUser,
     snapshots,

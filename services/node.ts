@@ -132,6 +132,7 @@ export class RunningNode {
       clusterId,
       process: broker,
       raft,
+      peers,
       events,
       timeline,
       bootstrapUser: parts.bootstrapUser,

@@ -102,6 +102,8 @@ function setUp(nodes = 1, bootstrapUsers: readonly (BootstrapUser | null)[] = []
   counters.clear();
   const clock = new ManualClock();
   const events: ControllerEvent[] = [];
+  /** The nodes whose peer ports refuse connections. */
+  const refusing = new Set<number>();
   const host = {
     bootId: "",
     halt: (reason: string): never => {
@@ -116,7 +118,9 @@ function setUp(nodes = 1, bootstrapUsers: readonly (BootstrapUser | null)[] = []
       sessionTimeoutMs: 1_000,
       heartbeatIntervalMs: 100,
       disconnectGraceMs: 200,
-      isCutOff: () => false,
+      isCutOff: (id) => refusing.has(id),
+      isGone: (id) => refusing.has(id),
+      refusesConnections: async ({ nodeId }) => refusing.has(nodeId),
       quorum: () => [],
       bootstrapUser: bootstrapUsers[index] ?? null,
       onEvent: (event) => void events.push(event),
@@ -137,7 +141,17 @@ function setUp(nodes = 1, bootstrapUsers: readonly (BootstrapUser | null)[] = []
     return { session, epoch: answer.brokerEpoch };
   };
   const eventKinds = (): string[] => events.map(({ kind }) => kind);
-  return { clock, events, eventKinds, controllers, journal, first: controllers[0]!, harness, start };
+  return {
+    clock,
+    events,
+    eventKinds,
+    controllers,
+    journal,
+    first: controllers[0]!,
+    harness,
+    start,
+    refusing,
+  };
 }
 
 describe("the bootstrap user", () => {
@@ -229,6 +243,33 @@ describe("the active controller", () => {
     expect(withoutCloseMs).toBeGreaterThanOrEqual(1_000);
     expect(withoutCloseMs).toBeLessThanOrEqual(1_150);
     heartbeats.stop();
+  });
+
+  it("fences a broker at once if it refuses connections, but not again if it lives", async () => {
+    const { journal, first, start, refusing } = setUp();
+    journal.elect(0);
+    const { session, epoch } = await start(first, 1);
+    refusing.add(1);
+    session.close();
+    await settle();
+    expect(first.image.brokers.get(1)!.fenced).toBe(true);
+    const again = new Session(first, 1);
+    again.heartbeat(epoch);
+    await settle();
+    again.close();
+    await settle();
+    expect(first.image.brokers.get(1)!.fenced).toBe(false);
+  });
+
+  it("fences a broker that is known to be gone as soon as it becomes active", async () => {
+    const { journal, first, controllers, start, refusing } = setUp(2);
+    journal.elect(0);
+    await start(first, 1);
+    await start(first, 2);
+    refusing.add(1);
+    journal.elect(1);
+    await settle();
+    expect([...controllers[1]!.image.brokers.values()].map(({ fenced }) => fenced)).toEqual([true, false]);
   });
 
   it("fences no broker because it stood still itself", async () => {

@@ -14,6 +14,7 @@ import type {
   AlterPartitionResponse,
   ForwardRequest,
   ForwardResponse,
+  PeerAddress,
   RegisterBrokerRequest,
   RegisterBrokerResponse,
   SessionAnswer,
@@ -56,6 +57,10 @@ interface ControllerOptions {
   readonly disconnectGraceMs: number;
   /** True if the connection to this node is known to be broken. */
   readonly isCutOff: (nodeId: number) => boolean;
+  /** True if this node is already known to refuse connections. */
+  readonly isGone: (nodeId: number) => boolean;
+  /** Tries to connect, and resolves with true if that is refused. Never rejects. */
+  readonly refusesConnections: (address: PeerAddress) => Promise<boolean>;
   /** The nodes that follow the metadata log, as its leader knows them. */
   readonly quorum: () => readonly QuorumVersion[];
   /** The user to create if the cluster has never had a bootstrap user. */
@@ -237,7 +242,7 @@ export class Controller {
   // ---- The active controller ----
 
   #activate(epoch: number): void {
-    const { env, settings, isCutOff, onEvent } = this.#options;
+    const { env, settings, isCutOff, isGone, onEvent } = this.#options;
     this.#epoch = epoch;
     this.#rebalancedMs = env.clock.monotonicMs();
     this.#sessions.reset(this.image, isCutOff);
@@ -254,6 +259,9 @@ export class Controller {
         return env.host.halt(`this node cannot be the active controller: ${String(error)}`);
       }
     });
+    for (const broker of this.image.brokers.values())
+      if (isGone(broker.id)) this.#sessions.refused(broker.id, broker.epoch);
+    this.#fenceExpired();
   }
 
   #bootstrapRecords(image: MetadataImage, level: number): NewRecord[] {
@@ -274,7 +282,7 @@ export class Controller {
   }
 
   #tick(): void {
-    const { settings, onEvent } = this.#options;
+    const { onEvent } = this.#options;
     const missed = this.#sessions.tick();
     const image = this.#runtime.speculative;
     if (image === null) return;
@@ -286,6 +294,13 @@ export class Controller {
     if (bootstrap.length > 0) void this.#proposeRecords("creating the bootstrap user", () => bootstrap);
     this.#rebalanceLeaders(image);
     this.#replaceDeadBrokers(image);
+    this.#fenceExpired();
+  }
+
+  #fenceExpired(): void {
+    const { settings, onEvent } = this.#options;
+    const image = this.#runtime.speculative;
+    if (image === null) return;
     const expired = this.#sessions.expired(image);
     if (expired.length === 0) return;
     for (const { id } of expired) onEvent({ kind: "session-expired", detail: { broker: id } });
@@ -346,7 +361,14 @@ export class Controller {
     const broker = this.#runtime.speculative?.brokers.get(id);
     if (broker?.epoch !== epoch) return;
     this.#sessions.disconnect(id, epoch);
-    if (!broker.fenced) this.#options.onEvent({ kind: "session-connection-lost", detail: { broker: id } });
+    if (broker.fenced) return;
+    const { onEvent, refusesConnections } = this.#options;
+    onEvent({ kind: "session-connection-lost", detail: { broker: id } });
+    void refusesConnections({ nodeId: id, host: broker.peerHost, port: broker.peerPort }).then((refuses) => {
+      if (!refuses) return;
+      this.#sessions.refused(id, epoch);
+      this.#fenceExpired();
+    });
   }
 
   #reportChanges(image: MetadataImage, delta: MetadataDelta): void {

@@ -142,6 +142,34 @@ describe("broker sessions", () => {
     expect(tick(9)).toEqual([1]);
   });
 
+  it("end at once if the broker refuses a connection in the grace period, once per registration", () => {
+    const { tick, sessions, broker } = setUp();
+    const { epoch } = broker(1);
+    sessions.disconnect(1, epoch);
+    sessions.refused(1, epoch - 1);
+    expect(tick(0)).toEqual([]);
+    sessions.refused(1, epoch);
+    expect(tick(0)).toEqual([1]);
+    sessions.heartbeat(broker(1), 0);
+    sessions.disconnect(1, epoch);
+    sessions.refused(1, epoch);
+    expect(tick(2)).toEqual([]);
+    expect(tick(1)).toEqual([1]);
+    const restarted = { ...broker(1), epoch: epoch + 100 };
+    sessions.heartbeat(restarted, 0);
+    sessions.disconnect(1, restarted.epoch);
+    sessions.refused(1, restarted.epoch);
+    expect(sessions.isAlive(1, restarted.epoch)).toBe(false);
+  });
+
+  it("outlast a refusal if the broker has sent a heartbeat since its connection closed", () => {
+    const { tick, sessions, broker } = setUp();
+    sessions.disconnect(1, broker(1).epoch);
+    sessions.heartbeat(broker(1), 0);
+    sessions.refused(1, broker(1).epoch);
+    expect(tick(9)).toEqual([]);
+  });
+
   it("report a missed heartbeat once, until the next heartbeat", () => {
     const { sessions, broker } = setUp();
     expect(sessions.tick()).toEqual([]);

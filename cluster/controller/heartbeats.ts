@@ -100,6 +100,8 @@ interface Session {
   readonly epoch: number;
   ticksLeft: number;
   ticksSinceHeartbeat: number;
+  /** The connection closed, and no heartbeat has arrived since. */
+  isDisconnected: boolean;
   /** False if this controller created the session without receiving a heartbeat. */
   readonly hasHeartbeat: boolean;
   /** The metadata end offset at the session's first heartbeat. */
@@ -121,6 +123,8 @@ export class BrokerSessions {
   readonly #missedTicks: number;
   /** By broker id. An entry with another broker epoch does not count. */
   #sessions = new Map<number, Session>();
+  /** By broker id, the epoch of the last registration that refused a connection. Survives `reset`. */
+  readonly #refusedEpochs = new Map<number, number>();
 
   /** A heartbeat counts as missed after `missedTicks` without one. */
   constructor(options: { ticks: number; graceTicks: number; missedTicks: number }) {
@@ -154,6 +158,7 @@ export class BrokerSessions {
       epoch: broker.epoch,
       ticksLeft: this.#ticks,
       ticksSinceHeartbeat: 0,
+      isDisconnected: false,
       hasHeartbeat,
       start: began,
       metadataEnd: Math.max(metadataEnd, known?.metadataEnd ?? -1),
@@ -165,7 +170,21 @@ export class BrokerSessions {
   /** The broker's connection closed: without another heartbeat, only the grace period is left. */
   disconnect(id: number, epoch: number): void {
     const session = this.#sessionOf(id, epoch);
-    if (session !== undefined) session.ticksLeft = Math.min(session.ticksLeft, this.#graceTicks);
+    if (session === undefined) return;
+    session.ticksLeft = Math.min(session.ticksLeft, this.#graceTicks);
+    session.isDisconnected = true;
+  }
+
+  /**
+   * The broker's peer port refused a connection, which ends a session that is in its grace period. Only the
+   * first refusal of a registration counts: if the broker comes back with the same epoch, it was alive behind
+   * a firewall or a wrong address.
+   */
+  refused(id: number, epoch: number): void {
+    const session = this.#sessionOf(id, epoch);
+    if (session === undefined || this.#refusedEpochs.get(id) === epoch) return;
+    this.#refusedEpochs.set(id, epoch);
+    if (session.isDisconnected) this.#sessions.delete(id);
   }
 
   /** Returns the ids of brokers whose heartbeat became overdue in this tick. */

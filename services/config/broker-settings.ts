@@ -262,7 +262,7 @@ export const brokerSettings = [
     int(0),
     "200",
     "How long a broker has to reconnect after its connection to the controller closes, before its " +
-      "session ends.",
+      "session ends. The session ends at once if the broker's peer port refuses connections.",
   ),
   setting(
     "auto.leader.rebalance.enable",

@@ -6,9 +6,12 @@ import { Client, credentials, status } from "@grpc/grpc-js";
 import { afterEach, describe, expect, it, vi } from "vitest";
 import { limits } from "../../base/limits.ts";
 import type { Log } from "../../base/ports/log.ts";
+import { realClock } from "../../base/real/clock.ts";
 import type { PeerApi, PeerCaller, PeerStream, PullData, PullPositions } from "../../proto/peer/peer-api.ts";
+import { isRefusal } from "../../proto/peer/refusal.ts";
 import { grpcPeers } from "./caller.ts";
 import { methodOf, peerDefinitions } from "./definitions.ts";
+import { refusesConnections } from "./probe.ts";
 import { type PeerServer, startPeerServer } from "./server.ts";
 
 type Received<Out, In> = { stream: PeerStream<Out, In>; messages: In[]; closed: (Error | null)[] };
@@ -362,5 +365,31 @@ describe("an address that leads to another node", () => {
       },
       { timeout: 5_000, interval: 50 },
     );
+  });
+});
+
+describe("a refused connection", () => {
+  const refuses = (port: number): Promise<boolean> =>
+    refusesConnections(grpcPeers(), realClock(), { nodeId: 1, host: "127.0.0.1", port });
+
+  it("is recognized in calls and streams once the server is gone", patient, async () => {
+    const server = await serve({ leaderEpochs: async () => ({ leaderEpochs: [] }) });
+    const { port } = server.address;
+    expect(await refuses(port)).toBe(false);
+    await server.close();
+    await vi.waitFor(async () => expect(await refuses(port)).toBe(true), patient);
+    const { closed } = receive(connect(port).openRaft());
+    await vi.waitFor(() => expect(closed.map(isRefusal)).toEqual([true]), patient);
+  });
+
+  it.each(["reset", "silent"])("differs from one that is %s", async (kind) => {
+    const server = createServer((socket) => {
+      closers.push(() => socket.destroy());
+      socket.on("error", () => {});
+      if (kind === "reset") socket.resetAndDestroy();
+    });
+    closers.push(() => void server.close());
+    await new Promise<void>((resolve) => server.listen(0, "127.0.0.1", resolve));
+    expect(await refuses((server.address() as { port: number }).port)).toBe(false);
   });
 });

@@ -131,7 +131,12 @@ class RandomGroup {
     else this.deliver();
     if (random.chance(swarm.compacts)) machine.compact(random.below(4));
     if (random.chance(swarm.transfers)) machine.step({ kind: "transfer" });
-    if (random.chance(0.005)) machine.step({ kind: "unreachable", id: 1 + random.below(this.voters) });
+    if (random.chance(0.005)) {
+      const id = 1 + random.below(this.voters);
+      machine.step({ kind: "unreachable", id });
+      // Whether or not that node runs: a refusal may be wrong.
+      if (random.chance(0.5)) machine.step({ kind: "refused", id });
+    }
   }
 
   private restart(machine: RaftMachine): void {

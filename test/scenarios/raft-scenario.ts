@@ -12,6 +12,7 @@
 //   cut 1 2      cut 1>2      heal
 //   hold sync|persist|store 1       release sync|persist|store 1
 //   unreachable 1 2      hello 4 1      status      log [1]      applied [1]      queue      progress 1
+//   refused 1 2
 import type { RaftEffect, Voter } from "../../cluster/raft/core/events.ts";
 import { batch } from "../../proto/batch/header.ts";
 import { walkBatches } from "../../proto/batch/walk.ts";
@@ -72,6 +73,7 @@ export class RaftScenario {
       transfer: () => this.machine(ids[0]!).step({ kind: "transfer" }),
       snapshot: () => this.machine(ids[0]!).compact(Number(named.get("trailing") ?? 0)),
       unreachable: () => this.machine(ids[0]!).step({ kind: "unreachable", id: ids[1]! }),
+      refused: () => this.machine(ids[0]!).step({ kind: "refused", id: ids[1]! }),
       hello: () => this.hello(this.machine(ids[0]!), ids[1]!),
       deliver: () => this.deliver(this.take(named)),
       drop: () => this.print(...this.take(named).map((message) => `lost: ${messageText(message)}`)),

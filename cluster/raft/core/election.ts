@@ -43,6 +43,23 @@ export function onLeaderUnreachable(state: RaftState, id: number): void {
   state.isLeaderUnreachable = true;
 }
 
+/** The first tick may come at any moment, so two ticks give the previous voter at least one. */
+const ticksBetweenCampaigns = 2;
+
+/**
+ * The leader has been silent since its connection broke, and refuses a new one, so there is no point in
+ * waiting for its next heartbeat. All voters learn this at the same time, and campaign in the order of their
+ * ids to avoid a split vote. Voters that still hear the leader reject the pre-vote as usual.
+ */
+export function onLeaderRefused(state: RaftState, id: number): void {
+  if (state.role !== "follower" || state.leaderId !== id || !state.mayCampaign) return;
+  if (!state.isLeaderUnreachable) return;
+  const ahead = state.voterSet.ids.filter((voter) => voter !== id && voter < state.nodeId).length;
+  const ticks = ahead * ticksBetweenCampaigns;
+  if (ticks === 0) startPreVote(state);
+  else state.electionElapsed = Math.max(state.electionElapsed, state.electionTimeout - ticks);
+}
+
 /**
  * A voter opened a stream to this node, which has just started and knows no leader. Once a majority of voters
  * is connected, the one with the lowest id asks for pre-votes at once. If there is a leader, or its log is

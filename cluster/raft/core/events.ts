@@ -112,6 +112,8 @@ export type RaftEvent =
   | { kind: "snapshotUnavailable"; to: number }
   /** The connection to this node broke. Messages to it may be lost. */
   | { kind: "unreachable"; id: number }
+  /** After its connection broke, this node refused a new one. */
+  | { kind: "refused"; id: number }
   /** Transfer leadership to the most caught-up voter (Raft dissertation 3.10). */
   | { kind: "transfer" }
   /** Add or remove a voter. The effect "voterChangeEnded" with the same number has the result. */

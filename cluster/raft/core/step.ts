@@ -12,6 +12,7 @@ import {
   becomeFollower,
   onAskedForVote,
   onBallot,
+  onLeaderRefused,
   onLeaderUnreachable,
   onNoRoom,
   onPersisted,
@@ -129,6 +130,9 @@ export class RaftCore {
       case "unreachable":
         onUnreachable(state, event.id);
         onLeaderUnreachable(state, event.id);
+        break;
+      case "refused":
+        onLeaderRefused(state, event.id);
         break;
       case "transfer":
         startTransfer(state);

@@ -93,6 +93,48 @@ describe("a consensus node", () => {
     }
   });
 
+  it("replaces a leader that refuses connections without a split vote, and reports it as gone", async () => {
+    for (let seed = 20; seed < 30; seed += 1) {
+      const group = await running({ seed, voters: 3, electionTimeoutMs: 1_000 });
+      const first = await group.commit(["a"]);
+      await group.world.runFor(2_000);
+      const term = first.node!.term();
+      first.crash("process");
+      const second = await group.commit(["b"]);
+      expect(second.node!.term()).toBe(term + 1);
+      expect(second.node!.isGone(first.id)).toBe(true);
+      await group.world.run(first.start());
+      await group.until(() => !second.node!.isGone(first.id));
+    }
+  });
+
+  it("does not take a leader that lost power for gone", async () => {
+    const group = await running({ seed: 1, voters: 3, electionTimeoutMs: 1_000 });
+    const first = await group.commit(["a"]);
+    await group.world.runFor(2_000);
+    first.crash("power");
+    const second = await group.commit(["b"]);
+    await group.world.runFor(10_000);
+    expect(second.node!.isGone(first.id)).toBe(false);
+  });
+
+  it("settles on a leader although a firewall keeps refusing connections to a running node", async () => {
+    for (let seed = 20; seed < 30; seed += 1) {
+      const group = await running({ seed, voters: 3, electionTimeoutMs: 1_000 });
+      const first = await group.commit(["a"]);
+      await group.world.runFor(2_000);
+      const term = first.node!.term();
+      const { fabric } = group.world;
+      fabric.refuse(first.machine.name, true);
+      fabric.reset(first.machine.name, "*");
+      await group.world.runFor(30_000);
+      expect(fabric.stats.refusedConnects).toBeGreaterThan(20);
+      const leader = await group.commit(["b"]);
+      expect(leader.node!.term()).toBeLessThanOrEqual(term + 1);
+      expect(leader.node!.isGone(first.id)).toBe(false);
+    }
+  });
+
   it("works alone", async () => {
     const group = await running({ seed: 2, voters: 1 });
     await group.commit(["a"]);

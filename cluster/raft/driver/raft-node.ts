@@ -124,6 +124,7 @@ export class RaftNode {
       hello: (toId) => core.hello(toId),
       onMessage: (message) => this.received(message),
       onBroken: (id) => this.post({ kind: "unreachable", id }),
+      onRefused: (id) => this.post({ kind: "refused", id }),
       onTimelineEvent: (event) => options.onTimelineEvent?.(event),
     });
     const voteWriter = new VoteWriter({
@@ -200,6 +201,11 @@ export class RaftNode {
   /** True if the connection to this voter is broken. */
   isDisconnected(nodeId: number): boolean {
     return this.running?.transport.isDisconnected(nodeId) ?? false;
+  }
+
+  /** True if this voter began to refuse connections, and has been silent since. */
+  isGone(nodeId: number): boolean {
+    return this.running?.transport.isGone(nodeId) ?? false;
   }
 
   term(): number {

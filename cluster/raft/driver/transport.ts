@@ -18,6 +18,7 @@ import type {
   Peers,
   RaftMessage,
 } from "../../../proto/peer/peer-api.ts";
+import { isRefusal } from "../../../proto/peer/refusal.ts";
 import { reasonToReject } from "../core/messages.ts";
 import type { RaftTimelineEvent } from "./raft-settings.ts";
 
@@ -41,6 +42,7 @@ interface TransportOptions {
   hello(toId: number): RaftMessage;
   onMessage(message: RaftMessage): void;
   onBroken(id: number): void;
+  onRefused(id: number): void;
   onTimelineEvent(event: RaftTimelineEvent): void;
 }
 
@@ -75,6 +77,7 @@ export class RaftTransport {
         hello: () => this.options.hello(id),
         onMessage: (message) => this.received(message),
         onBroken: () => this.options.onBroken(id),
+        onRefused: () => this.options.onRefused(id),
         onTimelineEvent: (kind) => this.options.onTimelineEvent({ kind, peer: id }),
       });
       this.links.set(id, link);
@@ -92,6 +95,11 @@ export class RaftTransport {
     return (
       link.isDisconnected || (id === this.lastLeaderId && link.silentMs >= this.options.electionTimeoutMs)
     );
+  }
+
+  /** True if this voter began to refuse connections, and no message has come from it since. */
+  isGone(id: number): boolean {
+    return this.links.get(id)?.isGone ?? false;
   }
 
   send(message: RaftMessage): void {
@@ -185,11 +193,14 @@ interface VoterLinkOptions {
   onMessage(message: RaftMessage): void;
   /** The stream broke, and messages in flight may be lost. */
   onBroken(): void;
+  /** The first refused connection after a stream that lasted. Called before `onBroken`. */
+  onRefused(): void;
   onTimelineEvent(kind: "peer-heard" | "peer-connection-lost"): void;
 }
 
 /** The stream that this node opens to a voter, and opens again whenever it breaks. */
 class VoterLink {
+  isGone = false;
   private readonly options: VoterLinkOptions;
   private readonly backoff: Backoff;
   private caller: PeerCaller | null = null;
@@ -200,6 +211,8 @@ class VoterLink {
   private heardMs = Number.NEGATIVE_INFINITY;
   private isHeard = false;
   private isLost = false;
+  /** A wrong address or a firewall refuses every attempt, so only one refusal counts per lasting stream. */
+  private trustsRefusal = false;
   private isClosed = false;
 
   constructor(options: VoterLinkOptions) {
@@ -234,6 +247,7 @@ class VoterLink {
     this.unansweredSinceMs = null;
     this.heardMs = this.options.clock.monotonicMs();
     this.isLost = false;
+    this.isGone = false;
     if (this.isHeard || this.stream === null) return;
     this.isHeard = true;
     this.options.onTimelineEvent("peer-heard");
@@ -268,7 +282,7 @@ class VoterLink {
       onMessage: (message) => {
         if (this.stream === stream) onMessage(message);
       },
-      onClose: () => this.broken(stream, true),
+      onClose: (error) => this.broken(stream, true, isRefusal(error)),
     });
     if (this.stream === stream) stream.send(hello());
   }
@@ -277,17 +291,24 @@ class VoterLink {
    * `isClosedByPeer` is false if the stream was dropped for being silent, which is normal between two
    * followers.
    */
-  private broken(stream: RaftStream, isClosedByPeer: boolean): void {
+  private broken(stream: RaftStream, isClosedByPeer: boolean, isRefused = false): void {
     if (this.stream !== stream || this.isClosed) return;
-    const { clock, pauseMsMax, onBroken, onTimelineEvent } = this.options;
+    const { clock, pauseMsMax, onBroken, onRefused, onTimelineEvent } = this.options;
     this.drop();
     if (isClosedByPeer) this.isLost = true;
     if (isClosedByPeer && this.isHeard) {
       this.isHeard = false;
       onTimelineEvent("peer-connection-lost");
     }
-    if (clock.monotonicMs() - this.openedMs > 2 * pauseMsMax) this.backoff.reset();
+    const hasLasted = clock.monotonicMs() - this.openedMs > 2 * pauseMsMax;
+    if (hasLasted) this.backoff.reset();
     this.timer = clock.after(this.backoff.nextMs(), () => this.open());
+    if (isRefused && this.trustsRefusal) {
+      this.trustsRefusal = false;
+      this.isGone = true;
+      onRefused();
+    }
+    if (hasLasted && !isRefused) this.trustsRefusal = true;
     onBroken();
   }
 
