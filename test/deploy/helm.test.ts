@@ -166,6 +166,13 @@ describe("the chart", skipWhen(missingHelm), () => {
     const ports = new Map<string, number>(node.ports.map((one: Manifest) => [one.name, one.containerPort]));
     expect(picks(set.spec.selector.matchLabels, labels)).toBe(true);
     for (const service of manifests.ofKind("Service")) {
+      if (service.metadata.name.endsWith("-console")) {
+        const { template } = manifests.one("Deployment", service.metadata.name).spec;
+        expect(picks(service.spec.selector, template.metadata.labels)).toBe(true);
+        expect(picks(service.spec.selector, labels)).toBe(false);
+        expect(picks(set.spec.selector.matchLabels, template.metadata.labels)).toBe(false);
+        continue;
+      }
       const own = { ...labels };
       const ordinal = /-external-(\d+)$/.exec(service.metadata.name)?.[1];
       if (ordinal !== undefined)
