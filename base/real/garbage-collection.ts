@@ -12,6 +12,8 @@ const flags = [
   // A small young generation is collected often, in about a millisecond, with its buffers.
   "--semi-space-growth-factor=1",
   "--max-semi-space-size=2",
+  // For so little, waking other threads and waiting for them costs more than their help saves.
+  "--no-parallel-scavenge",
 ];
 
 /** Call it first in the process of a broker. */
