@@ -48,6 +48,14 @@ describe("SegmentAppends", () => {
     expect(one.read(0, 1)).toBeNull();
   });
 
+  it("keeps 64 appends after each read, and no more while nobody reads", () => {
+    const tail = tailOf(1_000, Array(65).fill(bytes(1, 1)));
+    expect(tail.read(64, 1)).toBeNull();
+    expect(tail.read(63, 2)).toBeNull();
+    for (let position = 65; position < 65 + 64; position++) tail.appended(bytes(1, 2), position);
+    expect(tail.read(65, 64)).toEqual(Buffer.from(bytes(64, 2)));
+  });
+
   it("does not keep what is too large for it", () => {
     const tail = tailOf(100, [bytes(51, 1), bytes(10, 2)]);
     expect(tail.read(0, 51)).toBeNull();

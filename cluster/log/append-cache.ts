@@ -51,16 +51,20 @@ export class SegmentAppends {
   readonly #addresses = new Float64Array(appendsPerSegment);
   /** Counts all appends; only the last `appendsPerSegment` are remembered. */
   #count = 0;
+  #countAtLastRead = 0;
 
   constructor(cache: AppendCache) {
     this.#cache = cache;
   }
 
   appended(bytes: Uint8Array, position: number): void {
+    // A reader that is further behind than the remembered appends gets nothing from here anyway, so the copy
+    // is saved until the next read. Only the first read of a new reader may then go to the file instead.
+    const hasReader = this.#count - this.#countAtLastRead < appendsPerSegment;
     const slot = this.#count++ % appendsPerSegment;
     this.#positions[slot] = position;
     this.#lengths[slot] = bytes.length;
-    this.#addresses[slot] = this.#cache.add(bytes);
+    this.#addresses[slot] = hasReader ? this.#cache.add(bytes) : -1;
   }
 
   /**
@@ -69,6 +73,7 @@ export class SegmentAppends {
    * caller needs them only in this turn (not `isKept`), the result is a view of the ring instead of a copy.
    */
   read(position: number, length: number, into?: Uint8Array, isKept = false): Uint8Array | null {
+    this.#countAtLastRead = this.#count;
     const first = this.#appendAt(position);
     if (first < 0) return null;
     const slot = first % appendsPerSegment;

@@ -41,8 +41,9 @@ export class LeaderEpochCache {
    * was added.
    */
   assign(epoch: number, start: number): boolean {
-    const last = this.#entries.at(-1);
-    if (last !== undefined && last.epoch >= epoch) return false;
+    // This runs for every batch, and `at` is slow until the function is fully optimized.
+    const count = this.#entries.length;
+    if (count > 0 && this.#entries[count - 1]!.epoch >= epoch) return false;
     while (this.#entries.length > 0 && this.#entries.at(-1)!.start >= start) this.#entries.pop();
     this.#entries.push({ epoch, start });
     return true;
