@@ -18,6 +18,7 @@ const noHeaders: readonly RecordHeader[] = [];
 
 export class RecordCursor {
   readonly bytes: Uint8Array;
+  readonly #start: number;
   #at: number;
   readonly #end: number;
   /** Where the current record ends. */
@@ -40,6 +41,7 @@ export class RecordCursor {
 
   constructor(bytes: Uint8Array, at: number, end: number) {
     this.bytes = bytes;
+    this.#start = at;
     this.#at = at;
     this.#end = end;
   }
@@ -54,7 +56,7 @@ export class RecordCursor {
   }
 
   #fail(what: string): never {
-    throw new ProtocolError(`damaged record at byte ${this.#at}: ${what}`);
+    throw new ProtocolError(`damaged record at byte ${this.#at - this.#start}: ${what}`);
   }
 
   #varint(): number {
@@ -83,6 +85,8 @@ export class RecordCursor {
     const bytes = this.bytes;
     const end = this.#recordEnd;
     let at = this.#at;
+    // Most timestamp deltas take one byte, and need no floating-point arithmetic.
+    if (at < end && bytes[at]! < 128) return this.#varint();
     let raw = 0;
     let scale = 1;
     for (let count = 0; count < 10; count += 1) {

@@ -152,9 +152,8 @@ class Refusals {
     if (name === "INVALID_TIMESTAMP") this.#name = name;
   }
 
-  throwIfAny(count: number): void {
+  refuse(count: number): never {
     const { length } = this.#records;
-    if (length === 0) return;
     const text = `the batch is refused for ${length} of its ${count} records`;
     throw new RecordsRefused(this.#name, text, this.#records);
   }
@@ -169,12 +168,13 @@ interface Largest {
 function checkRecords(bytes: Uint8Array, rules: ProducedRules): Largest {
   const count = batch.recordCount(bytes, 0);
   const baseTimestamp = batch.baseTimestamp(bytes, 0);
-  const plain = plainRecords(bytes, 0, rules.codecs);
-  const cursor = new RecordCursor(plain, 0, plain.length);
+  const isCompressed = batch.compression(bytes, 0) !== 0;
+  const plain = isCompressed ? plainRecords(bytes, 0, rules.codecs) : bytes;
+  const cursor = new RecordCursor(plain, isCompressed ? 0 : batchHeaderBytes, plain.length);
   const checksTimestamps = rules.timestampType === "createTime";
   const largest = { timestamp: -1, offsetDelta: 0 };
-  const refusals = new Refusals();
-  for (let index = 0; index < count && !refusals.isFull; index += 1) {
+  let refusals: Refusals | null = null;
+  for (let index = 0; index < count && !refusals?.isFull; index += 1) {
     cursor.next();
     if (cursor.offsetDelta !== index) {
       const { offsetDelta } = cursor;
@@ -186,8 +186,10 @@ function checkRecords(bytes: Uint8Array, rules: ProducedRules): Largest {
     const timestamp = baseTimestamp + cursor.timestampDelta;
     const problem = checksTimestamps ? timestampProblem(timestamp, rules) : null;
     if (rules.needsKeys && cursor.keyLength < 0) {
+      refusals ??= new Refusals();
       refusals.add("INVALID_RECORD", index, "it has no key, and the topic is compacted");
     } else if (problem !== null) {
+      refusals ??= new Refusals();
       refusals.add("INVALID_TIMESTAMP", index, problem);
     }
     if (timestamp > largest.timestamp) {
@@ -195,7 +197,7 @@ function checkRecords(bytes: Uint8Array, rules: ProducedRules): Largest {
       largest.offsetDelta = index;
     }
   }
-  refusals.throwIfAny(count);
+  refusals?.refuse(count);
   if (!cursor.atEnd) refuse("INVALID_RECORD", `the batch holds more than the ${count} records it declares`);
   return largest;
 }
