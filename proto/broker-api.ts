@@ -105,7 +105,12 @@ type Operations = { [Name in ServedApiName as Uncapitalize<Name>]: Operation<Nam
  * Byte strings in the requests of `produce`, `joinGroup` and `syncGroup` belong to the caller again once the
  * promise settles. `produce` may change the batches in place.
  */
-export interface BrokerApi extends Operations {
+export interface BrokerApi extends Omit<Operations, "produce"> {
+  /** Returns the response itself if it is known at once, which saves the promises of most requests. */
+  produce(
+    request: RequestOf<"Produce">,
+    context: RequestContext,
+  ): ResponseOf<"Produce"> | Promise<ResponseOf<"Produce">>;
   /** While it is closed, no Produce may be started. Absent: it is always open. */
   readonly intake?: RecordIntake;
   /** Absent: clients are not limited. */

@@ -57,13 +57,10 @@ class TurnEnd {
     this.jobs = [];
     let done = 0;
     try {
-      for (const job of jobs) {
-        done++;
-        job();
-      }
+      while (done < jobs.length) jobs[done++]!();
     } finally {
       // If a job throws and the process survives, the remaining jobs run in the next turn.
-      for (const job of jobs.slice(done)) this.add(job);
+      while (done < jobs.length) this.add(jobs[done++]!);
     }
   };
 }

@@ -8,7 +8,7 @@ import { assert } from "../../base/assert.ts";
 import { limits } from "../../base/limits.ts";
 import { BrokerError } from "../errors.ts";
 import { type Read, readPlan, structDefaultMaker, structWrite, type Write } from "./compile.ts";
-import { produceRequestRead, produceResponseWrite } from "./produce-codec.ts";
+import { produceRequestRead } from "./produce-codec.ts";
 import { Reader } from "./reader.ts";
 import { type Input, inVersions, isFlexible, type MessageSchema, type StructSchema } from "./schema.ts";
 import { joinChunks, Writer } from "./writer.ts";
@@ -21,7 +21,7 @@ interface Compiled {
 }
 
 const sizeHintMax = 16_384;
-const compiledBySchema = new WeakMap<MessageSchema, Map<number, Compiled>>();
+const compiledBySchema = new WeakMap<MessageSchema, (Compiled | undefined)[]>();
 
 function depthOf(struct: StructSchema): number {
   let deepest = 0;
@@ -42,11 +42,10 @@ function compile(schema: MessageSchema, version: number): Compiled {
   assert(depthOf(schema) <= limits.messageNestingMax, `${schema.name} nests too deep`);
   const flexible = isFlexible(schema, version);
   const strict = schema.kind !== "response";
-  const byTable = structWrite(schema, { version, flexible, strict }, schema.name);
   const isProduce = schema.name === "ProduceRequest";
   return {
     read: isProduce ? produceRequestRead(version) : readPlan(schema, version, flexible, schema.name).read,
-    write: schema.name === "ProduceResponse" ? produceResponseWrite(version, byTable) : byTable,
+    write: structWrite(schema, { version, flexible, strict }, schema.name),
     sizeHint: 256,
   };
 }
@@ -54,15 +53,11 @@ function compile(schema: MessageSchema, version: number): Compiled {
 function compiledOf(schema: MessageSchema, version: number): Compiled {
   let versions = compiledBySchema.get(schema);
   if (versions === undefined) {
-    versions = new Map();
+    versions = [];
     compiledBySchema.set(schema, versions);
   }
-  let compiled = versions.get(version);
-  if (compiled === undefined) {
-    compiled = compile(schema, version);
-    versions.set(version, compiled);
-  }
-  return compiled;
+  versions[version] ??= compile(schema, version);
+  return versions[version];
 }
 
 /** Writes one message. Throws TypeError when a value does not fit its field. */

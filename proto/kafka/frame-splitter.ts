@@ -1,5 +1,6 @@
 // core: cuts the byte stream of a connection into frames. Memory grows with the bytes received, never with
 // the length that a frame announces.
+import { readInt32 } from "../batch/header.ts";
 import { ProtocolError } from "../errors.ts";
 
 const firstBufferBytes = 65_536;
@@ -67,13 +68,14 @@ export class FrameSplitter {
    * connection must be closed. The chunk is not kept.
    */
   push(chunk: Uint8Array): Uint8Array[] {
+    if (this.#options.lend && this.#isOneFrame(chunk)) return [chunk.subarray(4)];
     const frames: Uint8Array[] = [];
     let at = 0;
     while (at < chunk.length) {
       if (this.#headBytes < 4) {
         at = this.#takeHead(chunk, at);
         if (this.#headBytes < 4) break;
-        this.#frameBytes = this.#head.readInt32BE(0);
+        this.#frameBytes = readInt32(this.#head, 0);
         this.#checkSize();
         if (this.#frameBytes > 0 && at === chunk.length) break;
       }
@@ -97,6 +99,14 @@ export class FrameSplitter {
   release(): void {
     if (this.#lent !== null) this.#options.pool!.give(this.#lent);
     this.#lent = null;
+  }
+
+  /** True for most chunks. */
+  #isOneFrame(chunk: Uint8Array): boolean {
+    const bytes = chunk.length - 4;
+    return (
+      this.#headBytes === 0 && bytes >= 0 && bytes <= this.frameBytesMax && readInt32(chunk, 0) === bytes
+    );
   }
 
   #checkSize(): void {

@@ -165,6 +165,17 @@ describe("a stream of frames", () => {
     fc.assert(property, { numRuns: 300 });
   });
 
+  it("limits a frame that fills its chunk, and does not mistake the rest of a frame for one", () => {
+    const splitter = (frameBytesMax: number): FrameSplitter =>
+      new FrameSplitter({ frameBytesMax, lend: true });
+    const chunk = Uint8Array.of(0, 0, 0, 2, 8, 9);
+    expect(splitter(2).push(chunk)).toEqual([Uint8Array.of(8, 9)]);
+    expect(() => splitter(1).push(chunk)).toThrow("a frame of 2 bytes");
+    const begun = splitter(6);
+    begun.push(Uint8Array.of(0, 0, 0, 6));
+    expect(begun.push(chunk)).toEqual([chunk]);
+  });
+
   it("owns its frames unless it lends them", () => {
     const chunk = frameOf(Buffer.from("abc"));
     const [owned] = new FrameSplitter({ frameBytesMax: 10, lend: false }).push(chunk);

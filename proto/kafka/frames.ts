@@ -106,7 +106,9 @@ export function encodeRequest<Req, Res>(request: OutgoingRequest<Req, Res>): Uin
 export function encodeResponseParts<Req, Res>(response: OutgoingResponse<Req, Res>): Uint8Array[] {
   const { api, version, correlationId, body } = response;
   const writer = startFrame(sizeHintOf(api.response, version));
-  writeMessage(writer, responseHeader, responseHeaderVersion(api, version), { correlationId });
+  writer.int32(correlationId);
+  // The header has no tagged fields.
+  if (responseHeaderVersion(api, version) === 1) writer.uvarint(0);
   writeMessage(writer, api.response, version, body);
   const parts = finishFrame(writer);
   noteSize(api.response, version, writer.copiedBytes);

@@ -6,7 +6,9 @@ import { arbitraryMessage, versionsOf } from "../../test/kafka/arbitrary-message
 import { ProtocolError } from "../errors.ts";
 import { apis } from "./apis.ts";
 import { readPlan, structWrite } from "./compile.ts";
-import { produceRequestRead, produceResponseWrite } from "./produce-codec.ts";
+import { encodeResponse } from "./frames.ts";
+import type { ProduceResponse } from "./generated/messages.ts";
+import { encodePlainProduceResponse, produceRequestRead } from "./produce-codec.ts";
 import { Reader } from "./reader.ts";
 import { isFlexible } from "./schema.ts";
 import { joinChunks, Writer } from "./writer.ts";
@@ -23,7 +25,7 @@ function readOrRefusal(read: (reader: Reader) => unknown, bytes: Uint8Array): un
   }
 }
 
-function tableWrite(schema: typeof produceRequest | typeof produceResponse, version: number) {
+function tableWrite(schema: typeof produceRequest, version: number) {
   const flexible = isFlexible(schema, version);
   return structWrite(schema, { version, flexible, strict: schema.kind !== "response" }, schema.name);
 }
@@ -32,6 +34,31 @@ function written(write: (writer: Writer, value: unknown) => void, value: unknown
   const writer = new Writer(64);
   write(writer, value);
   return Buffer.from(joinChunks(writer.finish()));
+}
+
+const noLeader = { leaderId: -1, leaderEpoch: -1 };
+const success = { errorCode: 0, errorMessage: null, recordErrors: [], currentLeader: noLeader };
+const int32 = fc.integer();
+const int64 = fc.oneof(fc.integer({ min: -1, max: 9 }), fc.maxSafeInteger());
+const partition = fc
+  .record({ index: int32, baseOffset: int64, logAppendTimeMs: int64, logStartOffset: int64 })
+  .map((numbers) => ({ ...numbers, ...success }));
+const topic = fc.record({ name: fc.string(), partitionResponses: fc.array(partition, { maxLength: 3 }) });
+const plainResponse = fc
+  .record({ responses: fc.array(topic, { maxLength: 3 }), throttleTimeMs: int32 })
+  .map((fields): ProduceResponse => ({ ...fields, nodeEndpoints: [] }));
+
+/** One topic with one partition, unless `sizes` has other numbers. */
+function responseWith(change: object, { topics = 1, partitions = 1, name = "t" } = {}): ProduceResponse {
+  const one = { index: 1, baseOffset: 2, logAppendTimeMs: 3, logStartOffset: 4, ...success, ...change };
+  const responses = Array(topics).fill({ name, partitionResponses: Array(partitions).fill(one) });
+  return { responses, throttleTimeMs: 5, nodeEndpoints: [] };
+}
+
+function expectSameFrame(version: number, correlationId: number, body: ProduceResponse): void {
+  const compiled = encodeResponse({ api: apis.Produce, version, correlationId, body });
+  const own = encodePlainProduceResponse(version, correlationId, body);
+  expect(own && Buffer.from(own).toString("hex")).toBe(Buffer.from(compiled).toString("hex"));
 }
 
 describe("the codec of Produce", () => {
@@ -57,20 +84,43 @@ describe("the codec of Produce", () => {
       );
     });
 
-    it(`writes responses of version ${version}, plain or not`, () => {
-      const write = tableWrite(produceResponse, version);
-      const plain = { recordErrors: [], currentLeader: { leaderId: -1, leaderEpoch: -1 }, errorCode: 0 };
+    it(`writes plain responses of version ${version}`, () => {
+      fc.assert(fc.property(int32, plainResponse, (id, body) => expectSameFrame(version, id, body)));
+      for (const size of [126, 127, 128, 300]) {
+        for (const sizes of [{ topics: size }, { partitions: size }, { name: "n".repeat(size) }])
+          expectSameFrame(version, 7, responseWith({}, sizes));
+      }
+      expectSameFrame(version, 7, responseWith({}, { name: "n".repeat(16_382) }));
+    });
+
+    it(`writes any response of version ${version} correctly or not at all`, () => {
       fc.assert(
-        fc.property(arbitraryMessage(produceResponse, version), fc.boolean(), (message, isPlain) => {
-          if (isPlain) {
-            message.nodeEndpoints = [];
-            for (const { partitionResponses } of message.responses as { partitionResponses: object[] }[])
-              for (const one of partitionResponses) Object.assign(one, plain);
-          }
-          expect(written(produceResponseWrite(version, write), message)).toEqual(written(write, message));
+        fc.property(arbitraryMessage(produceResponse, version), (message) => {
+          const body = message as unknown as ProduceResponse;
+          if (encodePlainProduceResponse(version, 7, body) !== null) expectSameFrame(version, 7, body);
         }),
-        { numRuns: 200 },
       );
     });
   }
+
+  it("leaves every other response to the compiled codec", () => {
+    const others = [
+      responseWith({ errorCode: 6 }),
+      responseWith({ errorMessage: "" }),
+      responseWith({ recordErrors: [{ batchIndex: 0, batchIndexErrorMessage: null }] }),
+      responseWith({ currentLeader: { leaderId: 1, leaderEpoch: -1 } }),
+      responseWith({ currentLeader: { leaderId: -1, leaderEpoch: 1 } }),
+      responseWith({ index: 2 ** 31 }),
+      responseWith({ baseOffset: 0.5 }),
+      responseWith({ logAppendTimeMs: undefined }),
+      responseWith({ logStartOffset: 2 ** 63 }),
+      responseWith({}, { name: "é" }),
+      responseWith({}, { name: "n".repeat(16_383) }),
+      responseWith({}, { topics: 16_383 }),
+      responseWith({}, { partitions: 16_383 }),
+      { ...responseWith({}), throttleTimeMs: 0.5 },
+      { ...responseWith({}), nodeEndpoints: [{ nodeId: 1, host: "h", port: 1, rack: null }] },
+    ];
+    for (const body of others) expect(encodePlainProduceResponse(12, 7, body)).toBeNull();
+  });
 });

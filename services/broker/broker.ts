@@ -102,7 +102,7 @@ export function createBroker(ports: BrokerPorts): BrokerApi {
     apiVersions: async (request, { apiVersion }) =>
       handleApiVersions(request, { apiVersion, image: metadata.isComplete ? metadata.image : emptyImage }),
 
-    produce: bind(handleProduce),
+    produce: (request, context) => handleProduce(ports, request, context),
     fetch: (request, context) => fetchHandler.handle(request, context),
     listOffsets: bind(handleListOffsets),
     offsetForLeaderEpoch: bind(handleOffsetForLeaderEpoch),

@@ -1,7 +1,7 @@
-// shell: Produce. All batches are appended before the first await, so that the requests of a connection keep
-// their order; with acks=all the response then waits until they are committed. The result of one partition
-// does not depend on the others. The first write of a transaction to a partition, and those behind it, wait
-// for the coordinator of the transaction.
+// shell: Produce. All batches are appended before the handler returns, so that the requests of a connection
+// keep their order; with acks=all the response then waits until they are committed. The result of one
+// partition does not depend on the others. The first write of a transaction to a partition, and those behind
+// it, wait for the coordinator of the transaction.
 //
 // Source: kafka-protocol Produce; acks 0 and 1 answer once the batch is in the page cache
 import type { PartitionImage } from "../../cluster/metadata/image.ts";
@@ -50,20 +50,36 @@ interface TopicAttempts {
   readonly attempts: readonly Attempt[];
 }
 
-export async function handleProduce(
+/** Returns no promise if nothing has to be awaited, as is usual with acks 0 and 1. */
+export function handleProduce(
   ports: BrokerPorts,
   request: Request,
   context: RequestContext,
-): Promise<Response> {
-  const { acks, timeoutMs } = request;
-  const topics = hasTransactionalId(request)
-    ? await appendInTransaction(ports, request, context)
-    : appendAll(ports, request, context);
-  if (acks === -1) await allCommitted(ports, topics, Math.max(0, timeoutMs));
-  else {
-    const late = lateWrites(topics);
-    if (late !== null) await Promise.all(late);
+): Response | Promise<Response> {
+  if (hasTransactionalId(request)) {
+    return appendInTransaction(ports, request, context).then((topics) =>
+      acknowledge(ports, request, context, topics),
+    );
   }
+  try {
+    return acknowledge(ports, request, context, appendAll(ports, request, context));
+  } catch (error) {
+    return Promise.reject(error);
+  }
+}
+
+function acknowledge(
+  ports: BrokerPorts,
+  { acks, timeoutMs }: Request,
+  context: RequestContext,
+  topics: readonly TopicAttempts[],
+): Response | Promise<Response> {
+  const pending = acks === -1 ? allCommitted(ports, topics, Math.max(0, timeoutMs)) : lateWrites(topics);
+  if (pending === null) return responseOf(ports, context, topics);
+  return pending.then(() => responseOf(ports, context, topics));
+}
+
+function responseOf(ports: BrokerPorts, context: RequestContext, topics: readonly TopicAttempts[]): Response {
   const hints = new LeaderHints(ports.metadata.image, context.listenerName);
   const responses = topics.map(({ name, attempts }) => ({
     name,
@@ -133,10 +149,10 @@ async function attemptOnceConfirmed(
 }
 
 /**
- * Returns the writes that have not reached the page cache, or null. There are some only while the disk is too
- * slow for all that is written.
+ * Waits for the writes that have not reached the page cache; null if there are none. There are some only
+ * while the disk is too slow for all that is written.
  */
-function lateWrites(topics: readonly TopicAttempts[]): Promise<void>[] | null {
+function lateWrites(topics: readonly TopicAttempts[]): Promise<unknown> | null {
   let late: Promise<void>[] | null = null;
   for (const { attempts } of topics) {
     for (const one of attempts) {
@@ -146,19 +162,19 @@ function lateWrites(topics: readonly TopicAttempts[]): Promise<void>[] | null {
       late.push(written.catch((error) => void (one.uncommitted = expectedError(error))));
     }
   }
-  return late;
+  return late === null ? null : Promise.all(late);
 }
 
 /** Most requests are for one partition, and then need no Promise.all. */
-async function allCommitted(
+function allCommitted(
   ports: BrokerPorts,
   topics: readonly TopicAttempts[],
   timeoutMs: number,
-): Promise<void> {
-  const [first] = topics;
+): Promise<unknown> {
+  const first = topics[0];
   if (topics.length === 1 && first!.attempts.length === 1)
     return commit(ports, first!.attempts[0]!, timeoutMs);
-  await Promise.all(topics.flatMap(({ attempts }) => attempts.map((one) => commit(ports, one, timeoutMs))));
+  return Promise.all(topics.flatMap(({ attempts }) => attempts.map((one) => commit(ports, one, timeoutMs))));
 }
 
 interface Item {

@@ -43,7 +43,7 @@ describe("produce", () => {
       Object.assign(log, { whenWritten: () => written.promise });
     let answer: ReturnType<typeof produced> | null = null;
     const asked = made.leader.produce(produceRequest(1), made.context());
-    const answered = asked.then((response) => (answer = produced(response)));
+    const answered = Promise.resolve(asked).then((response) => (answer = produced(response)));
     await made.cluster.time.run(100);
     expect(answer).toBeNull();
     written.resolve();

@@ -15,7 +15,7 @@ import type { Host } from "../../base/ports/env.ts";
 import type { Log } from "../../base/ports/log.ts";
 import type { Socket } from "../../base/ports/network.ts";
 import { startsLikeTls } from "../../base/tls-error.ts";
-import type { BrokerApi, CancelSignal, RequestContext } from "../../proto/broker-api.ts";
+import type { BrokerApi, CancelSignal, QuotaMeter, RequestContext } from "../../proto/broker-api.ts";
 import { BrokerError, ErrorCode, ProtocolError } from "../../proto/errors.ts";
 import { buildErrorResponse, isVersionServed, replaceNewErrors } from "../../proto/kafka/api.ts";
 import { type ApiDefinition, apiByKey, apis, isLoginApi } from "../../proto/kafka/apis.ts";
@@ -29,6 +29,7 @@ import {
   type RequestHead,
 } from "../../proto/kafka/frames.ts";
 import type { ProduceRequest, ProduceResponse } from "../../proto/kafka/generated/messages.ts";
+import { encodePlainProduceResponse } from "../../proto/kafka/produce-codec.ts";
 import { LentBuffers } from "./lent-buffers.ts";
 import type { ListenerMetrics } from "./listener-metrics.ts";
 import type { LoginAnswer, Session } from "./session.ts";
@@ -72,9 +73,29 @@ interface StartedRequest {
    */
   response: readonly Uint8Array[] | "close" | undefined;
   /** The connection closes once this response is sent. */
-  isLast?: boolean;
+  isLast: boolean;
   /** For a Fetch: the buffers that hold the records of its response. */
   readonly lent: LentBuffers | null;
+}
+
+/** A request that reaches no handler. Later ones wait for its response. */
+function exclusiveRequest(bytes: number): StartedRequest {
+  return { appendingApi: null, bytes, response: undefined, isLast: false, lent: null };
+}
+
+interface HandlerCall {
+  readonly started: StartedRequest;
+  readonly request: DecodedRequest;
+  readonly quota: QuotaMeter | null;
+  readonly startedMs: number;
+}
+
+const noChunks: readonly Uint8Array[] = [];
+
+function releaseOf(allLent: readonly LentBuffers[]): () => void {
+  return () => {
+    for (const lent of allLent) lent.giveAllBack();
+  };
 }
 
 class Cancellation implements CancelSignal {
@@ -118,6 +139,7 @@ export class KafkaConnection {
   #isDraining = false;
   #isClosed = false;
   #lastActiveMs: number;
+  readonly #flushPlanned = (): void => this.#flush();
 
   constructor(options: {
     id: number;
@@ -177,7 +199,6 @@ export class KafkaConnection {
   #received(chunk: Uint8Array): void {
     if (this.#isClosed || this.#isDraining) return;
     this.#context.metrics.receivedBytes.add(chunk.length);
-    this.#lastActiveMs = this.#context.clock.monotonicMs();
     const { requestBytesMax } = this.#context;
     const { loginFrameBytesMax } = this.#session;
     if (loginFrameBytesMax !== null && !this.#session.mayReceive(chunk.length)) {
@@ -204,6 +225,8 @@ export class KafkaConnection {
     for (const frame of frames) this.#accept(frame);
     this.#splitter.release();
     this.#startWaiting();
+    // With a started request the connection is not idle, and its response will set the time.
+    if (this.#started.length === 0) this.#lastActiveMs = this.#context.clock.monotonicMs();
     this.#applyBackPressure();
   }
 
@@ -249,6 +272,7 @@ export class KafkaConnection {
       appendingApi: appendingApis.includes(apiKey) ? apiKey : null,
       bytes: frame.length,
       response: undefined,
+      isLast: false,
       lent: apiKey === apis.Fetch.key ? new LentBuffers(this.#context.responseBuffers) : null,
     };
     this.#started.push(started);
@@ -260,22 +284,21 @@ export class KafkaConnection {
     } else if (decoded.kind === "unknownApiVersions") {
       this.#respond(started, [encodeApiVersionsFallback(decoded.correlationId)]);
     } else {
-      void this.#handle(started, decoded);
+      this.#handle(started, decoded);
     }
   }
 
   async #awaitLogin(login: Promise<LoginAnswer>, bytes: number): Promise<void> {
-    const started: StartedRequest = { appendingApi: null, bytes, response: undefined, lent: null };
+    const started: StartedRequest = exclusiveRequest(bytes);
     this.#started.push(started);
     const { response, closes } = await login;
     started.isLast = closes;
     this.#respond(started, response);
   }
 
-  async #handle(started: StartedRequest, request: DecodedRequest): Promise<void> {
-    const { clock, metrics } = this.#context;
+  #handle(started: StartedRequest, request: DecodedRequest): void {
     const handlers = this.#context.broker as unknown as Readonly<Record<string, Handler>>;
-    const startedMs = clock.monotonicMs();
+    const startedMs = this.#context.clock.monotonicMs();
     const { api, head } = request;
     const { principal, loginFrameBytesMax } = this.#session;
     // Before its login a client must not use up, or be held back by, the quota of anonymous clients.
@@ -295,14 +318,27 @@ export class KafkaConnection {
     let response: unknown;
     try {
       if (isLoginApi(api)) throw new BrokerError("ILLEGAL_SASL_STATE", noLoginDue);
-      const pending = handlers[api.operation]!(request.body, context);
+      response = handlers[api.operation]!(request.body, context);
       const producedBytes = api.key === apis.Produce.key ? started.bytes : 0;
       if (quota !== null) this.#throttle.started(quota, { startedMs, producedBytes });
-      response = await pending;
     } catch (error) {
       response = this.#errorResponse(request, error);
     }
-    const labels = { request: api.name };
+    const call: HandlerCall = { started, request, quota, startedMs };
+    if (response instanceof Promise) this.#answerLater(call, response);
+    else this.#answer(call, response);
+  }
+
+  #answerLater(call: HandlerCall, pending: Promise<unknown>): void {
+    void pending.then(
+      (response) => this.#answer(call, response),
+      (error) => this.#answer(call, this.#errorResponse(call.request, error)),
+    );
+  }
+
+  #answer({ started, request, quota, startedMs }: HandlerCall, response: unknown): void {
+    const { clock, metrics } = this.#context;
+    const labels = { request: request.api.name };
     metrics.requests.add(1, labels);
     metrics.requestMs.observe(clock.monotonicMs() - startedMs, labels);
     if (!this.#isClosed) this.#throttle.answered(quota, response);
@@ -342,6 +378,10 @@ export class KafkaConnection {
     if (response === null) return "close";
     const { apiVersion: version, correlationId } = head;
     try {
+      if (api.key === apis.Produce.key) {
+        const frame = encodePlainProduceResponse(version, correlationId, response as ProduceResponse);
+        if (frame !== null) return [frame];
+      }
       replaceNewErrors(api, version, response);
       return encodeResponseParts({ api, version, correlationId, body: response as object });
     } catch (error) {
@@ -355,23 +395,29 @@ export class KafkaConnection {
     started.response = response;
     if (this.#isFlushPlanned || this.#started[0]?.response === undefined) return;
     this.#isFlushPlanned = true;
-    this.#context.clock.endOfTurn(() => this.#flush());
+    this.#context.clock.endOfTurn(this.#flushPlanned);
   }
 
   #flush(): void {
     this.#isFlushPlanned = false;
     if (this.#isClosed) return;
-    const chunks: Uint8Array[] = [];
-    const allLent: LentBuffers[] = [];
+    const started = this.#started;
+    let chunks: readonly Uint8Array[] = noChunks;
+    let joined: Uint8Array[] | null = null;
+    let allLent: LentBuffers[] | null = null;
     let ends = false;
-    while (!ends && this.#started[0]?.response !== undefined) {
-      const { response, bytes, lent, isLast = false } = this.#started.shift()!;
+    while (!ends && started.length > 0 && started[0]!.response !== undefined) {
+      // Most turns have one response. It needs neither `shift`, which is slow, nor a list of its own.
+      const { response, bytes, lent, isLast } = (started.length === 1 ? started.pop() : started.shift())!;
       this.#bytes -= bytes;
       ends = isLast;
+      if (lent?.isUsed === true) (allLent ??= []).push(lent);
       if (response === "close") ends = true;
-      else if (lent?.isUsed === true) chunks.push(...lent.joined(response!));
-      else chunks.push(...response!);
-      if (lent?.isUsed === true) allLent.push(lent);
+      else {
+        const own = lent?.isUsed === true ? lent.joined(response!) : response!;
+        if (chunks.length > 0) (joined ??= [...chunks]).push(...own);
+        chunks = joined ?? own;
+      }
     }
     this.#lastActiveMs = this.#context.clock.monotonicMs();
     if (chunks.length > 0) this.#write(chunks, allLent);
@@ -384,14 +430,11 @@ export class KafkaConnection {
     this.#endIfDrained();
   }
 
-  #write(chunks: readonly Uint8Array[], allLent: readonly LentBuffers[]): void {
+  #write(chunks: readonly Uint8Array[], allLent: readonly LentBuffers[] | null): void {
     let bytes = 0;
     for (const chunk of chunks) bytes += chunk.length;
     this.#context.metrics.sentBytes.add(bytes);
-    const sent = (): void => {
-      for (const lent of allLent) lent.giveAllBack();
-    };
-    if (!this.socket.write(chunks, allLent.length > 0 ? sent : undefined)) this.#isBlocked = true;
+    if (!this.socket.write(chunks, allLent === null ? undefined : releaseOf(allLent))) this.#isBlocked = true;
   }
 
   #drained(): void {
@@ -439,7 +482,7 @@ export class KafkaConnection {
     this.#log("warn", { api: "frame", reason: "malformed", text }, "closing a client connection: bad frame");
     this.#context.metrics.connectionsBroken.add(1, { reason: "malformed" });
     this.#waiting.length = 0;
-    const started: StartedRequest = { appendingApi: null, bytes: 0, response: undefined, lent: null };
+    const started: StartedRequest = exclusiveRequest(0);
     this.#started.push(started);
     this.#isDraining = true;
     this.#applyBackPressure();
@@ -463,7 +506,8 @@ export class KafkaConnection {
   }
 }
 
-type Handler = (request: unknown, context: RequestContext) => Promise<unknown>;
+/** Returns the response, or a promise of it. */
+type Handler = (request: unknown, context: RequestContext) => unknown;
 
 interface DecodedRequest {
   readonly kind: "request";

@@ -123,6 +123,18 @@ describe("the order of responses", () => {
     expect(client.correlationIds).toEqual([1, 2, 3]);
   });
 
+  it("is kept when a later Produce is answered without a promise", async () => {
+    const { world, broker, connect } = await stage();
+    broker.immediate = (_, body) => ((body as RequestOf<"Produce">).acks === -1 ? undefined : produced(0));
+    const client = await connect();
+    client.send(produce(1, 1), produce(2, -1), produce(3, 1), produce(4, 0), produce(5, 1));
+    await world.runFor(100);
+    expect(client.correlationIds).toEqual([1]);
+    broker.calls[0]!.answer.resolve(produced(0));
+    await world.runFor(100);
+    expect(client.correlationIds).toEqual([1, 2, 3, 5]);
+  });
+
   it("starts other requests only after earlier ones were answered", async () => {
     const { world, broker, connect } = await stage();
     const client = await connect();
@@ -436,6 +448,19 @@ describe("connections", () => {
     broker.calls[0]!.answer.resolve(defaultMessage(apis.Fetch.response));
     await until(world, () => busy.isClosed);
     expect(busy.correlationIds).toEqual([1]);
+  });
+
+  it("are not idle while a request arrives in pieces", async () => {
+    const { world, broker, connect } = await stage({ connectionIdleMs: 1000 });
+    broker.immediate = () => produced(0);
+    const client = await connect();
+    const frame = produce(1, 1);
+    for (let at = 0; at < frame.length; at += 20) {
+      await world.runFor(600);
+      client.send(frame.subarray(at, at + 20));
+    }
+    await world.runFor(600);
+    expect([client.correlationIds, client.isClosed]).toEqual([[1], false]);
   });
 
   it("cancel their requests when the client disconnects", async () => {

@@ -171,9 +171,9 @@ export class Stage {
   }
 
   /** Runs the virtual time until the promise settles. */
-  async run<T>(promise: Promise<T>, withinMs = 20_000): Promise<T> {
+  async run<T>(promise: T | Promise<T>, withinMs = 20_000): Promise<T> {
     let settled = false;
-    const done = promise.finally(() => {
+    const done = Promise.resolve(promise).finally(() => {
       settled = true;
     });
     done.catch(() => {});

@@ -31,9 +31,9 @@ export class FakeBroker {
     });
   }
 
-  #call(name: string, request: unknown, context: RequestContext): Promise<unknown> {
+  #call(name: string, request: unknown, context: RequestContext): unknown {
     const now = this.immediate(name, request);
-    if (now !== undefined) return Promise.resolve(now);
+    if (now !== undefined) return name === "produce" ? now : Promise.resolve(now);
     const answer = Promise.withResolvers<unknown>();
     this.calls.push({ name, request, context, answer });
     return answer.promise;

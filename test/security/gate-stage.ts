@@ -186,7 +186,8 @@ export class GateStage {
     const { apiVersion } = context;
     const request = decodeMessage(api.request, apiVersion, encodeMessage(api.request, apiVersion, body));
     const operations = this.node.broker as unknown as Record<string, (...args: unknown[]) => Promise<never>>;
-    const response = await operations[api.operation]!(request, context).catch((error: unknown) => {
+    const pending = Promise.resolve(operations[api.operation]!(request, context));
+    const response = await pending.catch((error: unknown) => {
       const carried = error instanceof BrokerError ? buildErrorResponse(api, request, error) : null;
       if (carried === null) throw error;
       return carried as Input<ResponseOf<Name>>;

@@ -47,7 +47,8 @@ function write(made: Stage, baseSequence: number, options: BatchOptions & { apiV
   });
   const topicData = [{ name: "flights", partitionData: [{ index: 0, records }] }];
   const request = ask("Produce", { transactionalId: "t", acks: 1, topicData });
-  const response = made.leader.produce(request, made.context({ apiVersion: options.apiVersion ?? 12 }));
+  const context = made.context({ apiVersion: options.apiVersion ?? 12 });
+  const response = Promise.resolve(made.leader.produce(request, context));
   return { records, response, error: response.then((answer) => produced(answer).error) };
 }
 
