@@ -86,16 +86,20 @@ function writePosition(bytes: Buffer, from: number, position: PullPosition): num
   return writeString(bytes, at, 0x52, position.directoryId);
 }
 
-export function encodePullPositions(message: PullPositions): Buffer {
+/** The message starts after `headroom` bytes, which the caller must fill. */
+export function encodePullPositions(message: PullPositions, headroom = 0): Buffer {
   let size =
-    unsignedSize(message.nodeId) + signedSize(message.brokerEpoch) + signedSize(message.receivedBytes);
+    headroom +
+    unsignedSize(message.nodeId) +
+    signedSize(message.brokerEpoch) +
+    signedSize(message.receivedBytes);
   const sizes = message.positions.map((position) => {
     const bytes = positionSize(position);
     size += 1 + varintSize(bytes) + bytes;
     return bytes;
   });
   const bytes = Buffer.allocUnsafe(size);
-  let at = writeUnsigned(bytes, 0, 0x08, message.nodeId);
+  let at = writeUnsigned(bytes, headroom, 0x08, message.nodeId);
   at = writeSigned(bytes, at, 0x10, message.brokerEpoch);
   at = writeSigned(bytes, at, 0x18, message.receivedBytes);
   for (let index = 0; index < sizes.length; index++) {
@@ -189,15 +193,16 @@ function writePart(bytes: Buffer, from: number, part: PullPart): number {
   return writeSigned(bytes, at + length, 0x60, part.purgedEnd);
 }
 
-export function encodePullData(message: PullData): Buffer {
-  let size = 0;
+/** The message starts after `headroom` bytes, which the caller must fill. */
+export function encodePullData(message: PullData, headroom = 0): Buffer {
+  let size = headroom;
   const sizes = message.parts.map((part) => {
     const bytes = partSize(part);
     size += 1 + varintSize(bytes) + bytes;
     return bytes;
   });
   const bytes = Buffer.allocUnsafe(size);
-  let at = 0;
+  let at = headroom;
   for (let index = 0; index < sizes.length; index++) {
     bytes[at] = 0x0a;
     at = writeUnsignedVarint(bytes, at + 1, sizes[index]!);

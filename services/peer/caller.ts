@@ -11,11 +11,11 @@ import {
   type ServiceError,
 } from "@grpc/grpc-js";
 import { limits } from "../../base/limits.ts";
-import { type MessageCodec, peerCodecs } from "../../proto/peer/codec.ts";
+import { peerCodecs } from "../../proto/peer/codec.ts";
 import type { PeerAddress, PeerCaller, PeerStream, Peers } from "../../proto/peer/peer-api.ts";
 import { type AnyMethod, methodOf, peerDefinitions } from "./definitions.ts";
 import type { PeerTls } from "./peer-tls.ts";
-import { clientStream, isMisplaced, targetMetadata } from "./stream.ts";
+import { clientStream, followerCodecs, isMisplaced, type StreamCodecs, targetMetadata } from "./stream.ts";
 import { PeerCredentials } from "./tls.ts";
 
 const pullWindowBytes = 8 * 1024 * 1024;
@@ -120,7 +120,7 @@ class GrpcCaller implements PeerCaller {
 
   openPull: PeerCaller["openPull"] = () => {
     const method = methodOf(this.definitions.replication, "Pull");
-    return this.stream("pull", method, { out: peerCodecs.PullPositions, in: peerCodecs.PullData });
+    return this.stream("pull", method, followerCodecs);
   };
 
   close(): void {
@@ -165,7 +165,7 @@ class GrpcCaller implements PeerCaller {
   private stream<Out, In>(
     kind: ConnectionKind,
     method: AnyMethod,
-    codecs: { out: MessageCodec<Out>; in: MessageCodec<In> },
+    codecs: StreamCodecs<Out, In>,
   ): PeerStream<Out, In> {
     const client = this.clients[kind];
     const call = client.makeBidiStreamRequest<Uint8Array, Uint8Array>(

@@ -20,7 +20,7 @@ import type { PeerApi } from "../../proto/peer/peer-api.ts";
 import { peerDefinitions } from "./definitions.ts";
 import { HealthService } from "./health.ts";
 import type { PeerTls } from "./peer-tls.ts";
-import { refuseOtherTarget, serverStream } from "./stream.ts";
+import { leaderCodecs, refuseOtherTarget, serverStream } from "./stream.ts";
 import { listenWithTls } from "./tls.ts";
 
 interface PeerServerOptions {
@@ -91,7 +91,7 @@ export async function startPeerServer(options: PeerServerOptions): Promise<PeerS
   });
   server.addService(replication, {
     ...unary.replication,
-    pull: streams((call) => api.pull(serverStream(call, { out: codecs.PullData, in: codecs.PullPositions }))),
+    pull: streams((call) => api.pull(serverStream(call, leaderCodecs))),
   });
   server.addService(healthDefinition, health.implementation);
   const secure = options.tls ? await listenWithTls(server, options, options.tls) : null;

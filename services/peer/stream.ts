@@ -10,15 +10,49 @@ import {
 import { assert } from "../../base/assert.ts";
 import { limits } from "../../base/limits.ts";
 import { clearTimeout, setImmediate, setTimeout } from "../../base/timers.ts";
-import type { MessageCodec } from "../../proto/peer/codec.ts";
-import type { PeerStream, PeerStreamEvents } from "../../proto/peer/peer-api.ts";
+import { type MessageCodec, peerCodecs } from "../../proto/peer/codec.ts";
+import type { PeerStream, PeerStreamEvents, PullData, PullPositions } from "../../proto/peer/peer-api.ts";
+import { type CallSide, DirectPath, unreadStreamOf } from "./direct-path.ts";
+import { MessageSplitter, MessageTooLargeError, prefixBytes } from "./message-splitter.ts";
 
 type AnyCall = ClientDuplexStream<Uint8Array, Uint8Array> | ServerDuplexStream<Uint8Array, Uint8Array>;
 
+export interface StreamCodecs<Out, In> {
+  readonly out: MessageCodec<Out>;
+  readonly in: MessageCodec<In>;
+  /** For a stream on the direct path, where grpc-js neither frames the messages nor checks their size. */
+  readonly direct?: {
+    encode(message: Out, headroom: number): Buffer;
+    readonly outBytesMax: number;
+    readonly inBytesMax: number;
+  };
+}
+
+export const followerCodecs: StreamCodecs<PullPositions, PullData> = {
+  out: peerCodecs.PullPositions,
+  in: peerCodecs.PullData,
+  direct: {
+    encode: peerCodecs.PullPositions.encode,
+    outBytesMax: limits.peerMessageBytesMax,
+    inBytesMax: limits.peerRecordsBytesMax,
+  },
+};
+
+export const leaderCodecs: StreamCodecs<PullData, PullPositions> = {
+  out: peerCodecs.PullData,
+  in: peerCodecs.PullPositions,
+  direct: {
+    encode: peerCodecs.PullData.encode,
+    outBytesMax: limits.peerRecordsBytesMax,
+    inBytesMax: limits.peerMessageBytesMax,
+  },
+};
+
 /** The difference between the two ends. */
 interface StreamEnd {
-  /** Ends the stream at once. */
-  cancel(reason: string): void;
+  readonly side: CallSide;
+  /** Ends the stream at once. Only a server can send the status. */
+  cancel(reason: string, code: status): void;
 }
 
 /** How long to wait for the other end's half of the stream to end, before it is cancelled. */
@@ -27,9 +61,9 @@ const closeGraceMs = 1000;
 /** For a stream that this end opened. */
 export function clientStream<Out, In>(
   call: ClientDuplexStream<Uint8Array, Uint8Array>,
-  codecs: { out: MessageCodec<Out>; in: MessageCodec<In> },
+  codecs: StreamCodecs<Out, In>,
 ): GrpcStream<Out, In> {
-  const stream = new GrpcStream(call, { cancel: () => call.cancel() }, codecs);
+  const stream = new GrpcStream(call, { side: "client", cancel: () => call.cancel() }, codecs);
   // The "status" event is ignored: messages may still be unread when it comes. "end" comes after them.
   call.on("error", (error) => stream.over(error));
   return stream;
@@ -38,10 +72,10 @@ export function clientStream<Out, In>(
 /** For a stream that the other end opened. */
 export function serverStream<Out, In>(
   call: ServerDuplexStream<Uint8Array, Uint8Array>,
-  codecs: { out: MessageCodec<Out>; in: MessageCodec<In> },
+  codecs: StreamCodecs<Out, In>,
 ): GrpcStream<Out, In> {
-  const cancel = (reason: string): void => void call.emit("error", { code: status.ABORTED, details: reason });
-  const stream = new GrpcStream(call, { cancel }, codecs);
+  const cancel = (details: string, code: status): void => void call.emit("error", { code, details });
+  const stream = new GrpcStream(call, { side: "server", cancel }, codecs);
   // Until the client has received something from the server, grpc-js keeps all sent messages for a retry,
   // even when retries are disabled. On a stream in one direction that would be forever.
   call.sendMetadata(new Metadata());
@@ -54,16 +88,18 @@ class GrpcStream<Out, In> implements PeerStream<Out, In> {
   onOver: () => void = () => {};
   private readonly call: AnyCall;
   private readonly end: StreamEnd;
-  private readonly codecs: { out: MessageCodec<Out>; in: MessageCodec<In> };
+  private readonly codecs: StreamCodecs<Out, In>;
+  private readonly path: DirectPath | null;
   private events: PeerStreamEvents<In> | null = null;
   private queuedBytes = 0;
   private isOver = false;
   private isClosing = false;
 
-  constructor(call: AnyCall, end: StreamEnd, codecs: { out: MessageCodec<Out>; in: MessageCodec<In> }) {
+  constructor(call: AnyCall, end: StreamEnd, codecs: StreamCodecs<Out, In>) {
     this.call = call;
     this.end = end;
     this.codecs = codecs;
+    this.path = codecs.direct === undefined ? null : new DirectPath(call);
     call.on("end", () => this.onRemoteEnd());
   }
 
@@ -71,11 +107,35 @@ class GrpcStream<Out, In> implements PeerStream<Out, In> {
     assert(this.events === null, "a stream should be started once");
     this.events = events;
     this.call.on("data", (bytes: Uint8Array) => this.onData(bytes));
+    if (this.path === null) return;
+    // A client has its HTTP/2 stream once it is connected. The server's headers come before any message.
+    if (this.end.side === "client") this.call.once("metadata", () => this.choosePath());
+    else this.choosePath();
+  }
+
+  private choosePath(): void {
+    if (this.isOver) return;
+    const splitter = new MessageSplitter(this.codecs.direct!.inBytesMax, (bytes) => this.onData(bytes));
+    this.path!.choose(unreadStreamOf(this.call, this.end.side), (chunk) => {
+      if (this.isOver) return;
+      const error = splitter.push(chunk);
+      if (error === null) return;
+      this.fail(
+        error,
+        error instanceof MessageTooLargeError ? status.RESOURCE_EXHAUSTED : status.UNIMPLEMENTED,
+      );
+    });
   }
 
   send(message: Out): void {
     if (this.isOver || this.isClosing) return;
-    const bytes = this.codecs.out.encode(message);
+    const { direct, out } = this.codecs;
+    const bytes = direct === undefined ? out.encode(message) : direct.encode(message, prefixBytes);
+    if (direct !== undefined && bytes.length - prefixBytes > direct.outBytesMax) {
+      const text = `cannot send a message of ${bytes.length - prefixBytes} bytes; the limit is ${direct.outBytesMax}`;
+      this.fail(new Error(text), status.RESOURCE_EXHAUSTED);
+      return;
+    }
     const counted = Math.min(bytes.length, limits.peerMessageBytesMax);
     this.queuedBytes += counted;
     if (this.queuedBytes > limits.peerStreamQueuedBytesMax) {
@@ -83,17 +143,21 @@ class GrpcStream<Out, In> implements PeerStream<Out, In> {
       this.fail(new Error(text));
       return;
     }
-    (this.call as ClientDuplexStream<Uint8Array, Uint8Array>).write(bytes, () => {
+    const onWritten = (): void => {
       this.queuedBytes -= counted;
-    });
+    };
+    if (this.path !== null) this.path.write(bytes, onWritten);
+    else (this.call as ClientDuplexStream<Uint8Array, Uint8Array>).write(bytes, onWritten);
   }
 
   /** Sends queued messages, then ends the stream. */
   close(): void {
     if (this.isOver || this.isClosing) return;
     this.isClosing = true;
+    // Messages that still wait for the server's headers go through the call.
+    this.path?.choose(null, () => {});
     this.call.end();
-    const timer = setTimeout(() => this.end.cancel("closed"), closeGraceMs);
+    const timer = setTimeout(() => this.end.cancel("closed", status.ABORTED), closeGraceMs);
     timer.unref();
     this.call.once("close", () => clearTimeout(timer));
     setImmediate(() => this.over(null));
@@ -121,9 +185,9 @@ class GrpcStream<Out, In> implements PeerStream<Out, In> {
     this.over(null);
   }
 
-  private fail(error: Error): void {
+  private fail(error: Error, code = status.ABORTED): void {
     this.over(error);
-    this.end.cancel(error.message);
+    this.end.cancel(error.message, code);
   }
 
   over(error: Error | null): void {
