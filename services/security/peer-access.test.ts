@@ -52,7 +52,9 @@ async function startPeer(own: KeyPair | null, ...settings: string[]) {
   const env = { ...real, log, network };
   const tls = peerTlsOf(config, env, new NodeTls(config.values, env));
   const served = vi.fn(async () => ({ errorCode: 0, firstProducerId: 7, count: 1 }));
-  const api = { allocateProducerIds: served } as unknown as PeerApi;
+  const pull: PeerApi["pull"] = (stream) =>
+    stream.start({ onMessage: () => stream.send({ parts: [] }), onClose() {} });
+  const api = { allocateProducerIds: served, pull } as unknown as PeerApi;
   const options = { api, nodeId: 1, host, port: 0, tls, log, process: env.host, isServing: () => true };
   const server = await startPeerServer(options);
   onTestFinished(async () => {
@@ -68,8 +70,17 @@ async function startPeer(own: KeyPair | null, ...settings: string[]) {
     if (result.status === "rejected") expect(String(result.reason)).not.toMatch(/deadline/i);
     return result.status === "fulfilled";
   };
+  /** True if the first message of a pull stream is answered. */
+  const pulls = (other: { port: number }): Promise<boolean> => {
+    const caller = grpcPeers(tls).connect({ nodeId: 1, host, port: other.port });
+    return new Promise<boolean>((resolve) => {
+      const stream = caller.openPull();
+      stream.start({ onMessage: () => resolve(true), onClose: () => resolve(false) });
+      stream.send({ ...request, receivedBytes: 0, positions: [] });
+    }).finally(() => caller.close());
+  };
   const logged = (pattern: RegExp) => vi.waitFor(() => expect(reasons.join("\n")).toMatch(pattern), 10_000);
-  return { port: server.address.port, reaches, served, logged, write, config, env };
+  return { port: server.address.port, reaches, pulls, served, logged, write, config, env };
 }
 
 const request = { nodeId: 1, brokerEpoch: 1 };
@@ -79,6 +90,7 @@ describe("nodes with TLS", () => {
     const a = await startPeer(await certificate("node"));
     const b = await startPeer(await certificate("node"));
     expect([await a.reaches(b), await b.reaches(a)]).toEqual([true, true]);
+    expect(await a.pulls(b)).toBe(true);
   });
 
   it("accept listed principals and super users, after mapping", async () => {
@@ -92,6 +104,7 @@ describe("nodes with TLS", () => {
     const node = await startPeer(await certificate("node"));
     const app = await startPeer(await certificate("app"), "ottla.peer.principals=User:CN=node");
     expect([await app.reaches(node), await node.reaches(app)]).toEqual([false, false]);
+    expect([await app.pulls(node), await node.pulls(app)]).toEqual([false, false]);
     await node.logged(/"User:CN=app" is not a known node; .*ottla\.peer\.principals/);
     expect([node.served.mock.calls, app.served.mock.calls]).toEqual([[], []]);
     expect(await node.env.metrics.expose()).toMatch(
