@@ -1,6 +1,7 @@
 // core: the pure part of the client that Streams and Connect may import. shells.ts has the rest. Neither file
 // is public API: that is index.ts.
 export type { QuorumDescription } from "./admin/quorum.ts";
+export { nodeCount } from "./cluster/metadata-cache.ts";
 export type { SkippedBatch } from "./consumer/batch-buffer.ts";
 export { type ConsumerOptions, readConsumerOptions } from "./consumer/consumer-options.ts";
 export type { ConsumerBatch, ConsumerRecord } from "./consumer/consumer-record.ts";

@@ -25,6 +25,7 @@ const registration: RegisterBrokerRequest = {
   uncleanDirectoryIds: [],
   partlyDamagedDirectoryIds: [],
   damagedLogs: [],
+  parentId: null,
   versionMin: 1,
   versionMax: 2,
 };

@@ -9,7 +9,7 @@ import type { GroupCoordinator } from "../cluster/coordinator/group-coordinator.
 import type { TransactionCoordinator } from "../cluster/coordinator/transactions/transaction-coordinator.ts";
 import type { CleaningExecutor } from "../cluster/log/cleaning/cleaning-executor.ts";
 import type { MetadataDelta, MetadataImage } from "../cluster/metadata/image.ts";
-import { knownVersions } from "../cluster/metadata/metadata-version.ts";
+import { knownVersions, requiredVersion } from "../cluster/metadata/metadata-version.ts";
 import type { RaftNode } from "../cluster/raft/driver/raft-node.ts";
 import { ReplicaSet } from "../cluster/replication/replica-set.ts";
 import type { GatedBroker } from "../proto/broker-api.ts";
@@ -63,6 +63,10 @@ interface BrokerServerOptions {
   /** The result of `notReady` may have changed. */
   readonly onReadinessChange: () => void;
 }
+
+const levelTooLow =
+  `ottla.brokers.per.node needs metadata.version ${requiredVersion.extraBrokers}; once every node ` +
+  "runs this release, run `ottla cluster upgrade` and restart this node";
 
 export class BrokerServer implements MetadataFollower {
   readonly logs: BrokerLogs;
@@ -212,7 +216,9 @@ export class BrokerServer implements MetadataFollower {
         this.#options.onReadinessChange();
       },
       onRefused: (error, message) => {
-        this.#refusal = `the controller refuses this broker: ${error}: ${message}`;
+        const isLevelTooLow = error === "UNSUPPORTED_VERSION" && this.#options.config.parentId !== null;
+        const reason = isLevelTooLow ? levelTooLow : message;
+        this.#refusal = `the controller refuses this broker: ${error}: ${reason}`;
         env.log.error({ error }, this.#refusal);
       },
     });
@@ -253,6 +259,7 @@ export class BrokerServer implements MetadataFollower {
     this.#lifecycle.start({
       nodeId: broker.nodeId,
       rack: config.rack,
+      parentId: config.parentId,
       clusterId: directories.clusterId,
       incarnationId: broker.incarnationId,
       directoryIds: directories.workingIds,
@@ -261,7 +268,8 @@ export class BrokerServer implements MetadataFollower {
       listeners: [...listeners],
       peerHost: peer.host,
       peerPort: peer.port,
-      versionMin: knownVersions.min,
+      // An older controller would ignore the parent, and put two replicas on one machine.
+      versionMin: config.parentId === null ? knownVersions.min : requiredVersion.extraBrokers,
       versionMax: knownVersions.max,
     });
   }

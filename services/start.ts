@@ -9,9 +9,11 @@ import { watchMainThread } from "../base/real/thread-watch.ts";
 import { RefusalLog } from "../base/refusal-log.ts";
 import { CleanerThread } from "./cleaning/cleaner-thread.ts";
 import type { HostPort } from "./config/listeners.ts";
-import { type NodeConfig, resolveConfig } from "./config/node-config.ts";
+import { extraBrokersFolder, type NodeConfig, resolveConfig } from "./config/node-config.ts";
 import { ConfigError } from "./config/setting-types.ts";
+import type { ConfigSources } from "./config/values.ts";
 import { DiskSpace } from "./disk-space.ts";
+import type { ExtraBrokers, ParentLink } from "./extra-brokers.ts";
 import { monitoringSecurity } from "./http/http-security.ts";
 import { type HttpServer, startHttpServer } from "./http/server.ts";
 import { KafkaListeners } from "./kafka/listeners.ts";
@@ -50,7 +52,10 @@ interface NodeListeners {
 /** Runs until SIGINT, SIGTERM or SIGHUP, or until the process that started it ends. */
 export async function runNode(options: NodeOptions): Promise<void> {
   try {
-    await run(options);
+    if (process.env.OTTLA_EXTRA_BROKER === "1" && process.send !== undefined) {
+      const parent = await (await import("./extra-brokers.ts")).linkToParent();
+      await run({ ...options, stopAsked: parent.stopAsked }, parent);
+    } else await run(options, null);
   } catch (error) {
     // The channel to the parent would keep this process alive.
     process.channel?.unref();
@@ -58,15 +63,21 @@ export async function runNode(options: NodeOptions): Promise<void> {
   }
 }
 
-async function run(options: NodeOptions): Promise<void> {
-  const config = readConfig(options);
+/** `parent`: null unless this process is an extra broker. */
+async function run(options: NodeOptions, parent: ParentLink | null): Promise<void> {
+  const sources = parent?.sources ?? sourcesOf(options);
+  const resolved = resolveConfig({ ...sources, readFile: (path) => readFileSync(path, "utf8") });
+  // The first broker has logged the warnings.
+  const config = parent === null ? resolved : { ...resolved, parentId: parent.parentId, warnings: [] };
   const env = realEnv({ logLevel: config.logLevel, nodeId: config.nodeId, processMetrics: true });
   watchMainThread(env);
   for (const note of options.notes ?? []) env.log.info({}, note);
   for (const warning of [...(options.warnings ?? []), ...config.warnings]) env.log.warn({}, warning);
   const tls = new NodeTls(config.values, env);
   const peerTls = peerTlsOf(config, env, tls);
-  const stopAsked = options.stopAsked ?? stopSignal();
+  const signalled = options.stopAsked ?? stopSignal();
+  const extras = parent === null ? await extraBrokersOf(config, env) : null;
+  const stopAsked = extras === null ? signalled : Promise.race([signalled, extras.failed]);
   const cleanerThread = new CleanerThread((reason) =>
     env.log.error({ what: reason }, "the thread that compacts logs has failed"),
   );
@@ -82,10 +93,21 @@ async function run(options: NodeOptions): Promise<void> {
   );
   diskSpace.start((path) => node.isDirectoryWorking(path));
   const opened: { close(options: { drainMs: number }): Promise<void> }[] = [];
+  parent?.report(() => node.notReady());
   let listeners: NodeListeners;
   try {
-    listeners = await openListeners(config, env, { node, opened, stopAsked, openFiles, diskSpace, peerTls });
+    listeners = await openListeners(config, env, {
+      node,
+      opened,
+      stopAsked,
+      openFiles,
+      diskSpace,
+      peerTls,
+      extras,
+      sources,
+    });
   } catch (error) {
+    await extras?.stop();
     peerTls?.close();
     for (const one of opened) await one.close({ drainMs: 0 });
     await diskSpace.stop();
@@ -96,17 +118,33 @@ async function run(options: NodeOptions): Promise<void> {
   env.log.info(summaryOf(config, node, listeners), "node started");
   const reason = await stopAsked;
   env.log.info({ reason }, "stopping");
-  await node.leave();
+  // The extra brokers may need this node's controller until they have ended.
+  await Promise.all([node.leave(), extras?.stop()]);
   await listeners.kafka?.close({ drainMs });
   await diskSpace.stop();
   await node.stop();
   await listeners.peer.close();
   await listeners.http?.close();
   env.log.info({}, "stopped");
-  process.exit(0);
+  exit(extras);
 }
 
-function readConfig(options: NodeOptions): NodeConfig {
+function exit(extras: ExtraBrokers | null): never {
+  const failure = extras?.failure ?? null;
+  if (failure === null) process.exit(0);
+  process.stderr.write(`ottla: ${failure.message}\n`);
+  process.exit(failure instanceof ConfigError ? failure.exitCode : 1);
+}
+
+/** Null for a node that has only ever had one broker, which then loads none of that code. */
+async function extraBrokersOf(config: NodeConfig, env: RealEnv): Promise<ExtraBrokers | null> {
+  const hadExtras = config.logDirs.some((path) => existsSync(extraBrokersFolder(path)));
+  if (config.values.need("ottla.brokers.per.node") === 1 && !hadExtras) return null;
+  const { ExtraBrokers } = await import("./extra-brokers.ts");
+  return new ExtraBrokers(config, env.log);
+}
+
+function sourcesOf(options: NodeOptions): ConfigSources {
   let file: { name: string; text: string } | undefined;
   if (options.configFile !== null) {
     try {
@@ -117,13 +155,12 @@ function readConfig(options: NodeOptions): NodeConfig {
       );
     }
   }
-  return resolveConfig({
+  return {
     file,
     environment: options.environment,
     variables: options.variables,
-    readFile: (path) => readFileSync(path, "utf8"),
     overrides: Object.entries(options.settings).map(([name, value]) => `${name}=${value}`),
-  });
+  };
 }
 
 /** Adds each listener to `opened` as soon as it is open. */
@@ -137,12 +174,14 @@ async function openListeners(
     openFiles: OpenFiles;
     diskSpace: DiskSpace;
     peerTls: PeerTls | null;
+    extras: ExtraBrokers | null;
+    sources: ConfigSources;
   },
 ): Promise<NodeListeners> {
-  const { node, opened, stopAsked, openFiles, diskSpace } = parts;
+  const { node, opened, stopAsked, openFiles, diskSpace, extras } = parts;
   // First, so that a wrong store or key set stops the start before the logs are recovered.
   const security = await node.listenerSecurity();
-  const notReady = (): readonly string[] => node.notReady();
+  const notReady = (): readonly string[] => [...node.notReady(), ...(extras?.notReady() ?? [])];
   const refusals = new RefusalLog(env.clock, env.log, "refused HTTP connections: too many are open");
   const monitoring = config.httpListener && monitoringSecurity(config, env, node.tls);
   const http = config.httpListener
@@ -172,7 +211,8 @@ async function openListeners(
   });
   opened.push(peer);
   node.onReadinessChange(() => peer.healthChanged());
-  await recoverOrStop(env, node, stopAsked);
+  extras?.start(parts.sources, node.clusterId, () => peer.healthChanged());
+  await recoverOrStop(env, node, { stopAsked, extras });
   const { broker } = node;
   const kafka =
     broker === null ? null : await openKafkaListeners(config, env, { broker, security, openFiles });
@@ -191,11 +231,16 @@ async function openListeners(
 }
 
 /** A stop does not wait for the recovery of the logs: the next start begins it again. */
-async function recoverOrStop(env: RealEnv, node: RunningNode, stopAsked: Promise<string>): Promise<void> {
+async function recoverOrStop(
+  env: RealEnv,
+  node: RunningNode,
+  { stopAsked, extras }: { stopAsked: Promise<string>; extras: ExtraBrokers | null },
+): Promise<void> {
   const reason = await Promise.race([node.recover().then(() => null), stopAsked]);
   if (reason === null) return;
   env.log.info({ reason }, "stopping before the logs are recovered");
-  process.exit(0);
+  await extras?.stop();
+  exit(extras);
 }
 
 function openKafkaListeners(

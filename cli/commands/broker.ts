@@ -53,7 +53,7 @@ async function drain(id: number, options: DrainOptions): Promise<void> {
   });
 }
 
-function emptied({ brokers, partitions, away }: ClusterPicture, id: number): BalancePlan {
+function emptied({ brokers, partitions, away, awayParents }: ClusterPicture, id: number): BalancePlan {
   if (!brokers.some((one) => one.id === id) && !away.includes(id)) {
     const known = brokers.map((one) => one.id).join(", ");
     throw new ClusterFailure(
@@ -65,7 +65,9 @@ function emptied({ brokers, partitions, away }: ClusterPicture, id: number): Bal
     brokers: [
       ...brokers.map((one) => ({ ...one, standing: standing(one.id) })),
       // Other brokers that are down keep their replicas and get none.
-      ...away.filter((one) => one !== id).map((one) => ({ id: one, rack: null, standing: "keeps" as const })),
+      ...away
+        .filter((one) => one !== id)
+        .map((one) => ({ id: one, rack: null, parentId: awayParents.get(one), standing: "keeps" as const })),
     ],
     partitions,
     onlyEmpty: true,

@@ -5,6 +5,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { defaultInput, openInput } from "../../base/formats/read-input.ts";
+import { nodeCount } from "../../client/core.ts";
 import { Admin, Consumer, Producer, skip } from "../../client/index.ts";
 import { findSampleData, removeSampleData, sampleMark } from "../../client/operations/sample-data.ts";
 import { sampleGroups, sampleTopics } from "../../client/operations/sample-names.ts";
@@ -80,7 +81,7 @@ async function createTopics(admin: Admin): Promise<string[]> {
     );
   };
   await refuseForeign();
-  const replicationFactor = Math.min(3, (await admin.describeCluster()).brokers.length);
+  const replicationFactor = Math.min(3, nodeCount((await admin.describeCluster()).brokers));
   for (const { name, partitions, configs } of shapes) {
     const marked = { ...configs, [sampleMark.name]: sampleMark.value };
     await createTopicIfMissing(admin, { name, partitions, replicationFactor, configs: marked });

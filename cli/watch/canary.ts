@@ -8,6 +8,7 @@ import { makeBatch, makeProduceFrame, produceVersions } from "../../bench/load/f
 import { OneWriter, type WriterInput } from "../../bench/load/one-writer.ts";
 import type { BenchConnection } from "../../bench/systems/bench-cluster.ts";
 import { createTopicIfMissing } from "../../client/admin/ensure-topic.ts";
+import { nodeCount } from "../../client/core.ts";
 import { type Admin, BrokerError } from "../../client/index.ts";
 import { canaryTopic } from "../../client/operations/canary-topic.ts";
 import type { CanaryListener, StartCanary } from "../../console/server/failover/canary-writer.ts";
@@ -77,7 +78,7 @@ export class Canary {
   async #createTopic(): Promise<string | null> {
     try {
       const { brokers } = await this.#admin.describeCluster();
-      const replicationFactor = Math.min(3, brokers.length);
+      const replicationFactor = Math.min(3, nodeCount(brokers));
       const configs = {
         "min.insync.replicas": String(Math.min(2, replicationFactor)),
         "retention.ms": String(keptMs),

@@ -264,9 +264,12 @@ export class AdminClient implements AsyncDisposable {
     return alterConfigs(this.#calls, changes, options);
   }
 
-  /** Describes the brokers of the cluster. */
-  describeCluster(): Promise<ClusterDescription> {
-    return describeCluster(this.#calls);
+  /**
+   * Describes the brokers of the cluster. `includeFenced` adds registered brokers that are down, if the
+   * cluster can list them (Kafka 4 and later).
+   */
+  describeCluster(options?: { readonly includeFenced?: boolean }): Promise<ClusterDescription> {
+    return describeCluster(this.#calls, options?.includeFenced === true);
   }
 
   /**

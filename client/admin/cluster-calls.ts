@@ -65,18 +65,22 @@ const catchUpMsDefault = 60_000;
 const voterGraceMs = 10_000;
 const upgradeTypes = { upgrade: 1, downgrade: 2 } as const;
 
-export async function describeCluster(calls: AdminCalls): Promise<ClusterDescription> {
+export async function describeCluster(calls: AdminCalls, includeFenced = false): Promise<ClusterDescription> {
   const what = "describe the cluster";
   return await calls.retry(what, async () => {
     try {
-      const response = await calls.cluster.toAny(apis.DescribeCluster, {});
+      const response = await calls.cluster.toAny(apis.DescribeCluster, (version) => ({
+        asksForParents: true,
+        includeFencedBrokers: includeFenced && version >= 2,
+      }));
       const { errorCode, errorMessage, clusterId, controllerId } = response;
       if (errorCode !== ErrorCode.NONE) throw brokerError(what, errorCode, errorMessage);
-      const brokers = response.brokers.map(({ brokerId: id, host, port, rack }) => ({
+      const brokers = response.brokers.map(({ brokerId: id, host, port, rack, parentId }) => ({
         id,
         host,
         port,
         rack,
+        ...(parentId < 0 ? {} : { parentId }),
       }));
       return { clusterId, brokers: sortById(brokers), controllerId };
     } catch (error) {

@@ -14,6 +14,11 @@ export interface BrokerInfo {
   readonly host: string;
   readonly port: number;
   readonly rack: string | null;
+  /**
+   * Set by `describeCluster` for an extra broker (`ottla.brokers.per.node`): the id of the first broker of
+   * its node. A partition can have only one replica on each node.
+   */
+  readonly parentId?: number;
 }
 
 export interface PartitionInfo {
@@ -154,4 +159,9 @@ function newerPartition(
     inSyncReplicas: row.isrNodes,
     offlineReplicas: row.offlineReplicas,
   };
+}
+
+/** The highest replication factor that these brokers allow: the brokers of one node count once. */
+export function nodeCount(brokers: readonly Pick<BrokerInfo, "id" | "parentId">[]): number {
+  return new Set(brokers.map(({ id, parentId }) => parentId ?? id)).size;
 }

@@ -40,7 +40,9 @@ export function decideRegisterBroker(
   const { settings, isAlive } = context;
   const existing = image.brokers.get(request.nodeId);
   const problem =
-    registrationProblem(image, request, settings.clusterId) ?? duplicateProblem(existing, request, isAlive);
+    registrationProblem(image, request, settings.clusterId) ??
+    machineProblem(existing, request) ??
+    duplicateProblem(existing, request, isAlive);
   if (problem !== null) {
     const errorMessage = `registering broker ${request.nodeId}: ${problem.text}`;
     return { records: [], reply: { errorCode: ErrorCode[problem.error], errorMessage } };
@@ -57,6 +59,7 @@ export function decideRegisterBroker(
     incarnationId: broker.incarnationId,
     endPoints: broker.listeners,
     rack: broker.rack,
+    parentId: broker.parentId ?? -1,
     fenced: true,
     logDirs: broker.directoryIds,
     peerHost: broker.peerHost,
@@ -77,6 +80,7 @@ function brokerFrom(request: RegisterBrokerRequest): BrokerImage {
     peerHost: request.peerHost,
     peerPort: request.peerPort,
     rack: request.rack,
+    parentId: request.parentId,
     versions: versionsOf(request),
     directoryIds: request.directoryIds,
     fenced: true,
@@ -131,6 +135,14 @@ function directoryProblem(
       return invalid(`log directory ${shared} belongs to broker ${other.id}; was a data folder copied?`);
   }
   return null;
+}
+
+/** The replicas of a broker were placed for its machine, so the id cannot move to another node. */
+function machineProblem(existing: BrokerImage | undefined, request: RegisterBrokerRequest): ApiError | null {
+  if (existing === undefined || existing.parentId === request.parentId) return null;
+  const owner = existing.parentId === null ? "another node" : `an extra broker of node ${existing.parentId}`;
+  const text = `this id belongs to ${owner}; use another node.id, or drain and remove that broker first`;
+  return { error: "INVALID_REGISTRATION", text };
 }
 
 function duplicateProblem(

@@ -14,6 +14,7 @@ import {
   findTopic,
   isReplicaOnline,
   type MetadataImage,
+  machineOf,
   type PartitionImage,
 } from "../metadata/image.ts";
 import type { NewRecord } from "../metadata/records.ts";
@@ -27,19 +28,22 @@ import {
   type TopicSettings,
 } from "./settings.ts";
 
+type ElectionRules = Pick<PartitionTarget, "minInsyncReplicas" | "allowsUnclean" | "machineOf">;
+
 /** The topic settings that elections need. Caches the last topic, since partitions are grouped by topic. */
 export class ElectionSettings {
   readonly #image: MetadataImage;
   readonly #settings: TopicSettings;
   #topicId: Uuid = "";
-  #last = { minInsyncReplicas: 1, allowsUnclean: false };
+  readonly #machineOf = (id: number): number => machineOf(this.#image, id);
+  #last: ElectionRules = { minInsyncReplicas: 1, allowsUnclean: false, machineOf: this.#machineOf };
 
   constructor(image: MetadataImage, settings: TopicSettings) {
     this.#image = image;
     this.#settings = settings;
   }
 
-  of(topicId: Uuid): { minInsyncReplicas: number; allowsUnclean: boolean } {
+  of(topicId: Uuid): ElectionRules {
     if (topicId === this.#topicId) return this.#last;
     const name = this.#image.topics.get(topicId)?.name ?? "";
     const read = (setting: string): string => this.#settings.effective(this.#image, name, setting).text;
@@ -47,6 +51,7 @@ export class ElectionSettings {
     this.#last = {
       minInsyncReplicas: Number(read(minIsrConfig)),
       allowsUnclean: read("unclean.leader.election.enable").toLowerCase() === "true",
+      machineOf: this.#machineOf,
     };
     return this.#last;
   }
@@ -227,11 +232,10 @@ function electAny(
   if (partition.leader >= 0)
     return { error: "ELECTION_NOT_NEEDED", text: `broker ${partition.leader} leads the partition` };
   const isOnline = (id: number): boolean => isReplicaOnline(image, partition, id);
-  const { minInsyncReplicas } = elections.of(partition.topicId);
   const record = changePartition(partition, {
     isr: partition.isr.filter(isOnline),
     isOnline,
-    minInsyncReplicas,
+    ...elections.of(partition.topicId),
     allowsUnclean: true,
     allowsAdding: true,
   });

@@ -20,6 +20,9 @@
 // Until it completes, all original replicas stay, and the effective min.insync.replicas is at most their
 // number, so writes do not wait for replicas that are still copying.
 //
+// The exception is a replica that moves between two brokers of one machine. The old one leaves as soon as the
+// new one is in sync, so that one machine never counts twice towards min.insync.replicas.
+//
 // Sources: KIP-455, KIP-966; Kafka, PartitionChangeBuilder and PartitionReassignmentReplicas
 import { assert } from "../../base/assert.ts";
 import type { Uuid } from "../../base/uuid.ts";
@@ -36,6 +39,8 @@ export interface PartitionTarget {
   readonly allowsAdding?: boolean;
   /** The replica's broker is active and its log directory works. */
   isOnline(id: number): boolean;
+  /** By default each broker has its own machine. */
+  readonly machineOf?: (id: number) => number;
   /** Replicas whose logs may have lost records. They leave the ELR too. */
   readonly uncleanReplicas?: ReadonlySet<number>;
   /** New log directories of the current replicas, in their order. */
@@ -55,7 +60,7 @@ interface Reassignment {
 
 /** Null if nothing changes. A different order of the in-sync set is a change. */
 export function changePartition(partition: PartitionImage, target: PartitionTarget): NewRecord | null {
-  const reassigned = withReassignment(partition, target);
+  const reassigned = withoutReplacedSiblings(withReassignment(partition, target), target);
   const isr = target.isr.filter((id) => reassigned.replicas.includes(id));
   const next = completedReassignment(reassigned, isr, target.minInsyncReplicas) ?? reassigned;
   const remaining = isr.filter((id) => next.replicas.includes(id));
@@ -163,6 +168,25 @@ function withReassignment(partition: PartitionImage, target: PartitionTarget): P
     adding,
     removing,
     directories: replicas.map((id) => known.get(id) ?? directoryOf(id)),
+  };
+}
+
+/** Completes the moves within a machine whose new replica is in sync. A cancellation does not undo them. */
+function withoutReplacedSiblings(partition: PartitionImage, target: PartitionTarget): PartitionImage {
+  const { replicas, adding, removing, directories } = partition;
+  if (adding.length === 0 || removing.length === 0) return partition;
+  const { isr, machineOf = (id: number): number => id } = target;
+  const hasSiblingIn = (others: readonly number[], id: number): boolean =>
+    others.some((other) => machineOf(other) === machineOf(id));
+  const arrived = adding.filter((id) => isr.includes(id) && hasSiblingIn(removing, id));
+  if (arrived.length === 0) return partition;
+  const stays = (id: number): boolean => !removing.includes(id) || !hasSiblingIn(arrived, id);
+  return {
+    ...partition,
+    replicas: replicas.filter(stays),
+    directories: directories.filter((_, index) => stays(replicas[index]!)),
+    adding: adding.filter((id) => !arrived.includes(id)),
+    removing: removing.filter(stays),
   };
 }
 

@@ -17,13 +17,14 @@ import {
   isReassigning,
   isReplicaOnline,
   type MetadataImage,
+  machineOf,
   type PartitionImage,
 } from "../metadata/image.ts";
 import { metadataVersionFeature, metadataVersionOf, requiredVersion } from "../metadata/metadata-version.ts";
 import type { NewRecord } from "../metadata/records.ts";
 import { ElectionSettings } from "./elections.ts";
 import { changePartition, originalReplicas, reassignmentTo } from "./partition-change.ts";
-import { onlyDirectoryOf, ReplicaCounts } from "./replica-placement.ts";
+import { onlyDirectoryOf, ReplicaCounts, sharedMachineProblem } from "./replica-placement.ts";
 import { type ApiError, type ControllerDecision, type ControllerSettings, isApiError } from "./settings.ts";
 
 type PartitionResult = AlterPartitionReassignmentsResponse["responses"][number]["partitions"][number];
@@ -114,6 +115,8 @@ class ReassignmentChanges {
     if (new Set(wanted).size < wanted.length) return fail(`[${wanted}] lists a broker twice`);
     const unknown = wanted.find((id) => !this.#image.brokers.has(id));
     if (unknown !== undefined) return fail(`broker ${unknown} is not registered`);
+    const shared = sharedMachineProblem(this.#image, wanted);
+    if (shared !== null) return fail(shared);
     return this.#counts.addAll([wanted.filter((id) => !partition.replicas.includes(id))]);
   }
 }
@@ -215,7 +218,7 @@ function replicasWithoutDead(
   const wanted = [...target];
   for (const [index, id] of target.entries()) {
     if (!dead.has(id)) continue;
-    const replacement = leastLoadedBroker(image, { wanted, replicas }, counts);
+    const replacement = leastLoadedBroker(image, { wanted, replicas, replaced: id }, counts);
     if (replacement === null) continue;
     wanted[index] = replacement;
     counts.add(replacement);
@@ -225,13 +228,18 @@ function replicasWithoutDead(
 
 function leastLoadedBroker(
   image: MetadataImage,
-  { wanted, replicas }: { wanted: readonly number[]; replicas: readonly number[] },
+  {
+    wanted,
+    replicas,
+    replaced,
+  }: { wanted: readonly number[]; replicas: readonly number[]; replaced: number },
   counts: ReplicaCounts,
 ): number | null {
   const active = [...image.brokers.values()].filter(isActive);
   const usedRacks = new Set(active.filter(({ id }) => wanted.includes(id)).map(({ rack }) => rack));
+  const usedMachines = new Set(wanted.filter((id) => id !== replaced).map((id) => machineOf(image, id)));
   const candidates = active
-    .filter(({ id }) => !wanted.includes(id))
+    .filter(({ id }) => !wanted.includes(id) && !usedMachines.has(machineOf(image, id)))
     .map(({ id, rack }) => ({
       id,
       sharesRack: usedRacks.has(rack),

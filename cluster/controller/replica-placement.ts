@@ -1,6 +1,7 @@
 // core: chooses the brokers for new partitions, or validates the assignment in the request. Placement spreads
 // preferred leaders over the racks and over the brokers of each rack; the other replicas go to other racks
-// first. Inactive brokers come last and never lead. The same seed gives the same placement.
+// first. Inactive brokers come last and never lead. Two replicas of a partition never share a machine. The
+// same seed gives the same placement.
 //
 // Source: Kafka, StripedReplicaPlacer (KIP-36, KIP-631)
 import { assert } from "../../base/assert.ts";
@@ -10,7 +11,14 @@ import type {
   CreatePartitionsRequest,
   CreateTopicsRequestCreatableTopic,
 } from "../../proto/kafka/generated/messages.ts";
-import { allPartitions, isActive, type MetadataImage, type TopicImage } from "../metadata/image.ts";
+import {
+  allPartitions,
+  isActive,
+  type MetadataImage,
+  machineCount,
+  machineOf,
+  type TopicImage,
+} from "../metadata/image.ts";
 import type { NewRecord } from "../metadata/records.ts";
 import type { ApiError, ControllerSettings } from "./settings.ts";
 
@@ -68,7 +76,7 @@ function placedAssignment(
     return { error: "INVALID_REPLICATION_FACTOR", text };
   }
   const configured = settings.replicationFactorDefault;
-  const defaultFactor = configured === -1 ? Math.min(3, image.brokers.size) : configured;
+  const defaultFactor = configured === -1 ? Math.min(3, machineCount(image)) : configured;
   const replicationFactor = wanted === -1 ? defaultFactor : wanted;
   return placeOnBrokers(image, { partitions, replicationFactor, seed });
 }
@@ -80,12 +88,20 @@ function placeOnBrokers(
   const fail = (text: string): ApiError => ({ error: "INVALID_REPLICATION_FACTOR", text });
   const brokers = [...image.brokers.values()];
   if (brokers.length === 0) return fail("no broker is registered");
+  const machines = machineCount(image);
+  if (machines < replicationFactor && machines < brokers.length) {
+    return fail(
+      `the replication factor is ${replicationFactor}, but the ${brokers.length} brokers run on ` +
+        `${machines} ${machines === 1 ? "node" : "nodes"}, and each replica needs its own node`,
+    );
+  }
   if (brokers.length < replicationFactor)
     return fail(`the replication factor is ${replicationFactor}, but there are ${brokers.length} brokers`);
   if (!brokers.some(isActive)) return fail("all brokers are fenced or shutting down, so none could lead");
   const candidates = brokers.map((broker) => ({
     id: broker.id,
     rack: broker.rack,
+    parentId: broker.parentId,
     isActive: isActive(broker),
   }));
   return placeReplicas({ brokers: candidates, partitions, replicationFactor, seed });
@@ -130,10 +146,25 @@ function assignmentProblem(
     if (new Set(ids).size < ids.length) return fail(`${partition} lists a broker twice: ${ids}`);
     const unknown = ids.find((id) => !image.brokers.has(id));
     if (unknown !== undefined) return fail(`${partition} lists broker ${unknown}, which is not registered`);
+    const shared = sharedMachineProblem(image, ids);
+    if (shared !== null) return fail(`${partition}: ${shared}`);
     if (ids.length !== replicationFactor)
       return fail(`${partition} has ${ids.length} replicas, the other partitions have ${replicationFactor}`);
     if (!ids.some((id) => isActive(image.brokers.get(id))))
       return fail(`all brokers of ${partition} are fenced or shutting down: ${ids}`);
+  }
+  return null;
+}
+
+/** Null if the brokers are all on different machines. */
+export function sharedMachineProblem(image: MetadataImage, ids: readonly number[]): string | null {
+  const seen = new Map<number, number>();
+  for (const id of ids) {
+    const machine = machineOf(image, id);
+    const other = seen.get(machine);
+    if (other !== undefined)
+      return `brokers ${other} and ${id} both run on node ${machine}, and each replica needs its own node`;
+    seen.set(machine, id);
   }
   return null;
 }
@@ -209,11 +240,13 @@ export interface PlacementBroker {
   readonly id: number;
   /** All brokers without a rack count as one rack. */
   readonly rack: string | null;
+  /** Of an extra broker: the first broker of its machine. */
+  readonly parentId?: number | null;
   readonly isActive: boolean;
 }
 
 interface PlacementRequest {
-  /** At least `replicationFactor` of them, and at least one active. */
+  /** On at least `replicationFactor` machines, and at least one active. */
   readonly brokers: readonly PlacementBroker[];
   readonly partitions: number;
   readonly replicationFactor: number;
@@ -221,17 +254,53 @@ interface PlacementRequest {
   readonly seed: number;
 }
 
+/** Chooses the machines of each partition, and then a broker on each of them. */
 export function placeReplicas(request: PlacementRequest): number[][] {
-  const { partitions, replicationFactor } = request;
-  const byId = [...request.brokers].sort((one, other) => one.id - other.id);
   const random = randomFrom(request.seed);
+  const byId = [...request.brokers].sort((one, other) => one.id - other.id);
+  const machines = [...Map.groupBy(byId, ({ id, parentId }) => parentId ?? id)].map(([id, all]) => {
+    const active = all.filter((broker) => broker.isActive);
+    const brokers = active.length > 0 ? active : all;
+    return { id, rack: brokers[0]!.rack, isActive: active.length > 0, brokers };
+  });
+  const placed = placeOnMachines(machines, request, random);
+  const turns = new Map(machines.map(({ id, brokers }) => [id, new BrokerTurns(brokers, random)]));
+  return placed.map((ids) => ids.map((id, index) => turns.get(id)!.next({ isLeader: index === 0 })));
+}
+
+/**
+ * Takes the brokers of a machine in turn: forwards for leaders and backwards for followers. That spreads both
+ * the leaders and all replicas evenly, even those of a small topic.
+ */
+class BrokerTurns {
+  readonly #brokers: readonly PlacementBroker[];
+  #leader: number;
+  #follower: number;
+
+  constructor(brokers: readonly PlacementBroker[], random: () => number) {
+    this.#brokers = brokers;
+    this.#leader = Math.floor(random() * brokers.length);
+    this.#follower = this.#leader - 1;
+  }
+
+  next({ isLeader }: { isLeader: boolean }): number {
+    const turn = isLeader ? this.#leader++ : this.#follower--;
+    return this.#brokers.at(turn % this.#brokers.length)!.id;
+  }
+}
+
+function placeOnMachines(
+  byId: readonly PlacementBroker[],
+  { partitions, replicationFactor }: PlacementRequest,
+  random: () => number,
+): number[][] {
   const active = byId.filter((broker) => broker.isActive);
   const inactive = byId.filter((broker) => !broker.isActive);
   const activeRacks = shuffledRacks(active, random);
   const inactiveRacks = shuffledRacks(inactive, random);
   assert(
     active.length > 0 && byId.length >= replicationFactor,
-    `${replicationFactor} replicas do not fit on ${byId.length} brokers, ${active.length} active`,
+    `${replicationFactor} replicas do not fit on ${byId.length} machines, ${active.length} active`,
   );
   const start = Math.floor(random() * byId.length);
   return Array.from({ length: partitions }, (_, partition) => {

@@ -132,6 +132,13 @@ function raiseProblem(
 
 function lowerProblem(image: MetadataImage, level: number): ApiError | null {
   const fail = (text: string): ApiError => ({ error: "FEATURE_UPDATE_FAILED", text });
+  const extra = [...image.brokers.values()].find(({ parentId }) => parentId !== null);
+  if (level < requiredVersion.extraBrokers && extra !== undefined) {
+    const text =
+      `${metadataVersionFeature} ${level} has one broker per node, and broker ${extra.id} is an extra ` +
+      `broker of node ${extra.parentId}: drain and remove the extra brokers first`;
+    return fail(text);
+  }
   const counts = { ACLs: image.acls.size, users: image.scramUsers.size, quotas: image.quotas.size };
   const existing = Object.entries(counts).filter(([, count]) => count > 0);
   if (level < requiredVersion.security && existing.length > 0) {

@@ -114,6 +114,7 @@ function brokerOf(record: RegisterBrokerRecord, epoch: number): BrokerImage {
     peerHost: record.peerHost,
     peerPort: record.peerPort,
     rack: record.rack,
+    parentId: record.parentId < 0 ? null : record.parentId,
     versions: hasVersions ? { min: record.versionMin, max: record.versionMax } : firstReleaseVersions,
     directoryIds: record.logDirs,
     fenced: record.fenced,

@@ -27,6 +27,8 @@ export interface BrokerImage {
   readonly peerHost: string;
   readonly peerPort: number;
   readonly rack: string | null;
+  /** Of an extra broker (ottla.brokers.per.node): the id of the first broker of its node. */
+  readonly parentId: number | null;
   /** Levels of metadata.version that the broker knows. */
   readonly versions: MetadataVersionRange;
   /** The broker's working log directories. */
@@ -222,4 +224,14 @@ export function areEqual(one: unknown, other: unknown): boolean {
   const left = one as Record<string, unknown>;
   const right = other as Record<string, unknown>;
   return fields.every((field) => Object.hasOwn(right, field) && areEqual(left[field], right[field]));
+}
+
+/** Brokers of one node share a machine and fail together. A machine has the id of its first broker. */
+export function machineOf(image: MetadataImage, brokerId: number): number {
+  return image.brokers.get(brokerId)?.parentId ?? brokerId;
+}
+
+/** The number of machines with a registered broker. */
+export function machineCount(image: MetadataImage): number {
+  return new Set([...image.brokers.keys()].map((id) => machineOf(image, id))).size;
 }

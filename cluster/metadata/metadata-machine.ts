@@ -83,6 +83,7 @@ function* imageRecords(image: MetadataImage): Generator<NewRecord> {
       brokerEpoch: broker.epoch,
       endPoints: broker.listeners,
       rack: broker.rack,
+      parentId: broker.parentId ?? -1,
       fenced: broker.fenced,
       inControlledShutdown: broker.inControlledShutdown,
       logDirs: broker.directoryIds,

@@ -362,6 +362,7 @@ describe("a replica whose log directory is lost", () => {
       peerHost: "h",
       peerPort: 1,
       rack: null,
+      parentId: null,
       versions: { min: 1, max: 1 },
       directoryIds,
       fenced: false,

@@ -36,6 +36,8 @@ export interface RegisterBrokerRecord {
   /** Levels of metadata.version; 0 from the first release, which does not send them. */
   versionMin: number;
   versionMax: number;
+  /** -1 unless it is an extra broker. */
+  parentId: number;
 }
 
 interface UnregisterBrokerRecord {
@@ -199,6 +201,7 @@ const registerBroker = message<RegisterBrokerRecord>("RegisterBrokerRecord", opt
   field("peerPort", "uint16", "0+; tag 10001"),
   field("versionMin", "int16", "0+; tag 10002"),
   field("versionMax", "int16", "0+; tag 10003"),
+  field("parentId", "int32", "0+; tag 10004; = -1"),
 ]);
 
 const unregisterBroker = message<UnregisterBrokerRecord>("UnregisterBrokerRecord", options, [

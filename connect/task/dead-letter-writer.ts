@@ -1,7 +1,7 @@
 // shell: writes the bad records of a sink, unchanged, to its dead-letter topic. Dead letters are queued until
 // the task flushes them, so that a write that is retried or abandoned does not produce them twice.
 
-import { hasBrokerCode, hasClientCode } from "../../client/core.ts";
+import { hasBrokerCode, hasClientCode, nodeCount } from "../../client/core.ts";
 import { AdminClient, ConsumerClient, ProducerClient } from "../../client/shells.ts";
 import { adminOptions, connectionOf } from "../config/client-settings.ts";
 import type { DeadLetterSettings } from "../config/framework-settings.ts";
@@ -153,7 +153,7 @@ export class DeadLetterWriter {
     const { env, connection, settings, onTopic } = this.#task;
     await using admin = new AdminClient(env, adminOptions(settings.clients, "producer", connection));
     if (!(await topicExists(admin, topic))) {
-      const count = replicas ?? Math.min(3, (await admin.describeCluster()).brokers.length);
+      const count = replicas ?? Math.min(3, nodeCount((await admin.describeCluster()).brokers));
       await createTopic(admin, topic, { partitions: 1, replicas: count, configs: {} });
     }
     if (this.#isClosed) throw new Error("the task has stopped");

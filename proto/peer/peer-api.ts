@@ -67,6 +67,8 @@ export interface RegisterBrokerRequest {
   peerHost: string;
   peerPort: number;
   rack: string | null;
+  /** Of an extra broker: the id of the first broker of its node. Null for all others. */
+  parentId: number | null;
   directoryIds: Uuid[];
   /**
    * Log directories that may have lost records: they are empty, replaced or damaged, or were not synced

@@ -6,7 +6,7 @@
 import { limits } from "../../base/limits.ts";
 import { coordinatorPartition } from "../../cluster/coordinator/shard/coordinator-topic.ts";
 import { requireTransactions } from "../../cluster/coordinator/transactions/transaction-coordinator.ts";
-import type { TopicImage } from "../../cluster/metadata/image.ts";
+import { machineCount, type TopicImage } from "../../cluster/metadata/image.ts";
 import { offsetsTopic, transactionsTopic } from "../../cluster/metadata/internal-topics.ts";
 import type { RequestContext } from "../../proto/broker-api.ts";
 import { BrokerError, ErrorCode } from "../../proto/errors.ts";
@@ -175,7 +175,7 @@ async function createTopic(
         {
           name,
           numPartitions: values.need(kind.partitions),
-          replicationFactor: Math.min(values.need(kind.replicas), expectedBrokers(ports)),
+          replicationFactor: Math.min(values.need(kind.replicas), expectedMachines(ports)),
           configs,
         },
       ],
@@ -199,6 +199,8 @@ async function createTopic(
  * While a cluster starts, brokers that are voters too may not be registered yet. They count, or the first
  * request would leave the topic with a single replica permanently.
  */
-function expectedBrokers({ metadata, config }: BrokerPorts): number {
-  return Math.max(1, metadata.image.brokers.size, config.isController ? config.voters.length : 0);
+function expectedMachines({ metadata, config }: BrokerPorts): number {
+  const { isController, voters, parentId } = config;
+  const areVotersBrokers = isController || voters.some(({ id }) => id === parentId);
+  return Math.max(1, machineCount(metadata.image), areVotersBrokers ? voters.length : 0);
 }

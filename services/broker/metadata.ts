@@ -225,8 +225,15 @@ export function handleDescribeCluster(
   const { image } = ports.metadata;
   const alive = aliveBrokers(image, context.listenerName);
   const fenced = request.includeFencedBrokers ? fencedBrokers(image, context.listenerName) : [];
+  const parentOf = (id: number): number =>
+    request.asksForParents ? (image.brokers.get(id)?.parentId ?? -1) : -1;
   const rows = (brokers: readonly NodeAddress[], isFenced: boolean) =>
-    brokers.map(({ nodeId, ...address }) => ({ brokerId: nodeId, ...address, isFenced }));
+    brokers.map(({ nodeId: id, ...address }) => ({
+      brokerId: id,
+      ...address,
+      isFenced,
+      parentId: parentOf(id),
+    }));
   return {
     throttleTimeMs: 0,
     errorCode: ErrorCode.NONE,

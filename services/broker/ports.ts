@@ -137,7 +137,7 @@ export interface BrokerPorts {
   hasLostController(): boolean;
   readonly config: Pick<
     NodeConfig,
-    "fetchBytesMax" | "deleteTopicEnabled" | "values" | "voters" | "isController"
+    "fetchBytesMax" | "deleteTopicEnabled" | "values" | "voters" | "isController" | "parentId"
   >;
   readonly topicConfigs: TopicConfigs;
   readonly groups: Pick<GroupCoordinator, "shardFor" | "loadedShards" | "isLoading" | "heartbeatIntervalMs">;

@@ -4,6 +4,7 @@
 import {
   boolean,
   choice,
+  countOrAuto,
   int,
   list,
   listOf,
@@ -41,6 +42,14 @@ export const brokerSettings = [
     string,
     null,
     "The broker's rack. Each partition's replicas are spread across racks.",
+  ),
+  setting(
+    "ottla.brokers.per.node",
+    countOrAuto(64),
+    "1",
+    "The number of broker processes on this node; each uses about one core. auto: one for each core and " +
+      "512 MiB of memory that the node may use, up to 16. Each extra broker adds 1000 to the id and 10 to " +
+      "every port. The replicas of a partition are always on different nodes.",
   ),
 
   // ---- Listeners ----

@@ -39,6 +39,7 @@ export function resolveConfig(sources: ConfigSources): NodeConfig {
     isBroker,
     isController,
     rack: values.get("broker.rack"),
+    parentId: null,
     listeners: listeners.clients,
     sasl: saslConfigsOf(values, listeners.clients),
     peerListener: listeners.peerListener,
@@ -62,6 +63,14 @@ export function resolveConfig(sources: ConfigSources): NodeConfig {
     values,
     warnings: [...values.warnings, ...peerSecurity.warnings],
   };
+}
+
+/**
+ * Where the extra brokers keep their folders inside a log directory. No release takes it for a partition,
+ * because its name does not end in a number.
+ */
+export function extraBrokersFolder(logDir: string): string {
+  return `${logDir}/brokers`;
 }
 
 function timesOf(values: ConfigValues) {
@@ -158,6 +167,8 @@ export interface NodeConfig {
   readonly isBroker: boolean;
   readonly isController: boolean;
   readonly rack: string | null;
+  /** Of an extra broker (ottla.brokers.per.node): the id of the first broker of its node. */
+  readonly parentId: number | null;
   /**
    * The first one is the default for uses that need a single one. Empty when the node is only a controller.
    */
@@ -195,7 +206,7 @@ export interface NodeConfig {
   readonly deleteTopicEnabled: boolean;
   /** The number of partitions of a topic that is created without one. */
   readonly partitionsDefault: number;
-  /** -1: 3, or the number of brokers if that is smaller. */
+  /** -1: 3, or the number of nodes with a broker if that is smaller. */
   readonly replicationFactorDefault: number;
   readonly producerExpirationMs: number;
   readonly retentionCheckIntervalMs: number;

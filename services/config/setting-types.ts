@@ -54,6 +54,17 @@ export function long(min: number): ValueType<number> {
   return whole("long", min, 2 ** 63);
 }
 
+export function countOrAuto(max: number): ValueType<number | "auto"> {
+  const allowed = `auto, or a whole number from 1 to ${max}`;
+  const parse = (setting: string, text: string): number | "auto" => {
+    const plain = text.trim().toLowerCase();
+    if (plain === "auto") return plain;
+    const value = Number(plain);
+    return /^\d+$/.test(plain) && value >= 1 && value <= max ? value : refuse(setting, text, allowed);
+  };
+  return { name: "string", allowed, parse };
+}
+
 function double(allowed: string, isAllowed: (value: number) => boolean): ValueType<number> {
   const parse = (setting: string, text: string): number => {
     const value = decimal.test(text.trim()) ? Number(plainText(type, text)) : Number.NaN;

@@ -135,6 +135,7 @@ describe("calls between nodes", () => {
       uncleanDirectoryIds: [],
       partlyDamagedDirectoryIds: [],
       damagedLogs: [],
+      parentId: null,
       versionMin: 1,
       versionMax: 2,
     };

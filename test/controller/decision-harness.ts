@@ -128,6 +128,7 @@ export class DecisionHarness {
       peerHost: "localhost",
       peerPort: 9_100 + id,
       rack: null,
+      parentId: null,
       directoryIds: [uuid(100 + id)],
       uncleanDirectoryIds: [],
       partlyDamagedDirectoryIds: [],

@@ -255,10 +255,16 @@ const named: readonly Part[] = [
   {
     name: "scaling",
     about: "clusters that grow, shrink, change voters and are upgraded; data of earlier releases",
-    files: ["test/process/{scaling,voters,rolling-upgrade}.test.ts", "test/upgrade/*.test.ts"],
+    files: ["test/process/{scaling,extra-brokers,voters,rolling-upgrade}.test.ts", "test/upgrade/*.test.ts"],
     needs: [],
-    covers: ["cluster/controller/", "cluster/raft/", "cluster/metadata/", "proto/peer/"],
-    seconds: 160,
+    covers: [
+      "cluster/controller/",
+      "cluster/raft/",
+      "cluster/metadata/",
+      "proto/peer/",
+      "services/extra-brokers.ts",
+    ],
+    seconds: 200,
   },
   {
     name: "soak",

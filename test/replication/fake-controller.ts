@@ -88,6 +88,7 @@ export class FakeController {
       peerHost: "",
       peerPort: 0,
       rack: null,
+      parentId: null,
       directoryIds: [],
       fenced: true,
       inControlledShutdown: false,

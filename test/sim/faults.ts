@@ -9,7 +9,7 @@ import { compactedTopic } from "./compaction-load.ts";
 import type { DiskLog } from "./disk-log.ts";
 import { EndingFailover } from "./ending-failover.ts";
 import { JoinerRestart } from "./joiner-restart.ts";
-import type { Plan } from "./plan.ts";
+import { machineIn, type Plan } from "./plan.ts";
 import type { SimCluster } from "./sim-cluster.ts";
 import { type SimNode, secondPath } from "./sim-node.ts";
 import { type Aim, aimOf, type FaultKind, holdUpKinds } from "./subjects.ts";
@@ -28,6 +28,7 @@ const aimedTopics: Readonly<Record<Aim, string | null>> = {
   streams: transactionsTopic,
   connect: transactionsTopic,
   security: null,
+  machines: null,
 };
 
 function isHoldUp(kind: FaultKind): kind is (typeof holdUpKinds)[number] {
@@ -207,6 +208,7 @@ export class Faults {
     if (kind === "processCrash") return this.#crash(node, "process");
     if (kind === "powerCut") return this.#crash(node, "power");
     if (kind === "powerCutOfAll") return this.#powerCutOfAll();
+    if (kind === "machineLoss" || kind === "machineStop") return this.#wholeMachine(kind, node);
     if (kind === "joinerRestart") return this.joiners.begin(node);
     if (kind === "endingFailover") return this.endings.begin();
     if (kind === "gracefulStop") return this.#stop(node);
@@ -260,6 +262,21 @@ export class Faults {
       this.#options.onLostRecords(node);
     }
     node.crash({ kind });
+    return true;
+  }
+
+  /** All brokers on the machine of `node` lose power or are killed together, or stop gracefully. */
+  #wholeMachine(kind: "machineLoss" | "machineStop", node: SimNode): boolean {
+    const { plan, cluster, onLostRecords } = this.#options;
+    const brokers = cluster.nodes.filter(
+      (one) => one.isUp && machineIn(plan, one.id) === machineIn(plan, node.id),
+    );
+    if (kind === "machineStop") return brokers.filter((one) => this.#stop(one)).length > 0;
+    const isPowerCut = this.#random.chance(0.7) && (plan.flushPolicy === "durable" || this.#isWhole());
+    for (const one of brokers) {
+      if (isPowerCut && plan.flushPolicy === "os") onLostRecords(one);
+      one.crash({ kind: isPowerCut ? "power" : "process" });
+    }
     return true;
   }
 

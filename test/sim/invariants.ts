@@ -19,6 +19,7 @@ export const invariants = [
   "metadata: only committed records are applied",
   "metadata: all nodes have the same image at the same offset",
   "metadata: a leader is in sync and not fenced",
+  "metadata: the replicas of a partition are on different machines",
   "metadata: in-sync set and ELR contain only replicas",
   "metadata: in-sync set and ELR are never both empty",
   "metadata: every change raises the partition epoch",

@@ -24,6 +24,8 @@ import {
 export interface Plan {
   seed: string;
   brokers: number;
+  /** Broker `id` runs on machine `machineIn(plan, id)`. */
+  machines: number;
   voters: number;
   /** Every node can vote, and voters are added and removed during the run. */
   changesVoters: boolean;
@@ -76,18 +78,20 @@ export function planOf(seed: string): Plan {
   // Separate, so that draws for disks do not change the rest of a known seed.
   const disks = new SeededRandom(seed).fork("disks of the plan");
   const directories = disks.chance(0.35) ? 2 : 1;
-  const brokers = random.pick([3, 3, 3, 4, 5]);
-  const flushPolicy = random.chance(0.85) ? "durable" : "os";
+  const aim = aimOf(seed);
+  const { brokers, machines } = sizeOf(aim, random);
+  // Under `os`, only replicas on other machines survive a power cut.
+  const flushPolicy = random.chance(aim === "machines" ? 0.5 : 0.85) ? "durable" : "os";
   const sessionMs = random.pick([600, 1_500]);
   const electionMs = random.pick([300, 600, 1_000]);
   const compaction = compactionPlanOf(seed);
   const transactions = transactionPlanOf(seed);
   const streams = streamsPlanOf(seed);
   const connect = connectPlanOf(seed);
-  const aim = aimOf(seed);
   return {
     seed,
     brokers,
+    machines,
     voters: 3,
     changesVoters: hasVoterChanges(seed),
     hasLogins: aim === "security",
@@ -147,6 +151,17 @@ export function planOf(seed: string): Plan {
     faultsForMs: 12_000,
     load: loadOf(aim, random),
   };
+}
+
+function sizeOf(aim: Aim | null, random: SeededRandom): Pick<Plan, "brokers" | "machines"> {
+  if (aim === "machines") return { brokers: random.pick([5, 6, 6, 7]), machines: random.pick([3, 3, 4]) };
+  const brokers = random.pick([3, 3, 3, 4, 5]);
+  return { brokers, machines: brokers };
+}
+
+/** The id of the first broker on the machine of broker `id`. */
+export function machineIn({ machines }: Pick<Plan, "machines">, id: number): number {
+  return ((id - 1) % machines) + 1;
 }
 
 function loadOf(aim: Aim | null, random: SeededRandom): Plan["load"] {

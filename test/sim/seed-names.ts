@@ -17,6 +17,7 @@ export function mixedSeeds(general: number, perAim: number): string[] {
     "streams",
     "connect",
     "security",
+    "machines",
   ];
   return [...fixedSeeds(general), ...aims.flatMap((aim) => fixedSeeds(perAim, aim))];
 }

@@ -6,7 +6,7 @@ import { rackAwareSelector } from "../../services/config/broker-settings.ts";
 import { resolveConfig } from "../../services/config/node-config.ts";
 import type { PeerTap } from "../../services/peer/link-peers.ts";
 import { olderListener, olderPort } from "./older-broker.ts";
-import type { Plan } from "./plan.ts";
+import { machineIn, type Plan } from "./plan.ts";
 import { secureListener, securePort } from "./secure-listener.ts";
 import { dataPath, kafkaPort, SimNode, type SimNodeOptions, secondPath } from "./sim-node.ts";
 
@@ -52,6 +52,7 @@ export class SimCluster {
 
 function configOf(plan: Plan, at: { id: number; clusterId: Uuid; directoryIds: readonly Uuid[] }) {
   const { id, clusterId, directoryIds } = at;
+  const machine = machineIn(plan, id);
   const voters = directoryIds
     .slice(0, plan.voters)
     .map((directoryId, index) => `${index + 1}@n${index + 1}:1:${directoryId}`);
@@ -67,14 +68,15 @@ function configOf(plan: Plan, at: { id: number; clusterId: Uuid; directoryIds: r
     "controller.quorum.voters": voters.join(","),
     "ottla.peer.listener": `n${id}:1`,
     "log.dirs": plan.directories === 2 ? `${dataPath},${secondPath}` : dataPath,
-    "broker.rack": `rack-${id % 2}`,
+    "broker.rack": `rack-${machine % 2}`,
     "replica.selector.class": rackAwareSelector,
     ...plan.settings,
   };
-  return resolveConfig({
+  const config = resolveConfig({
     environment: {},
     overrides: Object.entries(settings).map(([name, value]) => `${name}=${value}`),
   });
+  return { ...config, parentId: machine === id ? null : machine };
 }
 
 function olderListenerOf(id: number): Record<string, string> {

@@ -42,6 +42,16 @@ export const aimedFaults: Readonly<Record<Aim, Partial<Record<FaultKind, number>
     syncError: 1,
     lostDisk: 1,
   },
+  machines: {
+    machineLoss: 8,
+    machineStop: 4,
+    processCrash: 2,
+    isolation: 2,
+    oneWayCut: 2,
+    pause: 1,
+    reset: 1,
+    slowDisk: 1,
+  },
   liveness: { blockedCall: 2, blockingDisk: 3 },
   voters: { isolation: 4, oneWayCut: 4, pause: 2, processCrash: 3, powerCut: 2, slowLink: 3, lostDisk: 1 },
   transactions: {
@@ -118,6 +128,7 @@ export const aims = [
   "streams",
   "connect",
   "security",
+  "machines",
 ] as const;
 
 export type Aim = (typeof aims)[number];
@@ -137,6 +148,8 @@ export function takesPart(seed: string, aim: Aim | null, byChance: boolean): boo
   if (own === null || own === "moves") return byChance || (own !== null && own === aim);
   // What a replica misses while it is away are the markers of transactions, and tombstones.
   if (own === "absences") return aim === "compaction" || aim === "transactions";
+  // Replicas move within and between machines, and the internal topics must be placed too.
+  if (own === "machines") return aim === "moves" || (aim === "groups" && byChance);
   return own === aim;
 }
 
@@ -173,7 +186,11 @@ export const transactionFaultKinds = ["endingFailover"] as const;
 /** For runs with compaction: a broker is away for longer than tombstones and markers stay. */
 const compactionFaultKinds = ["longAbsence"] as const;
 
+/** For runs with several brokers on a machine: all of them fail, or stop gracefully. */
+const machineFaultKinds = ["machineLoss", "machineStop"] as const;
+
 export const allFaultKinds = [
+  ...machineFaultKinds,
   ...faultKinds,
   ...holdUpKinds,
   ...directoryFaultKinds,

@@ -97,6 +97,16 @@ describe("a plan", () => {
     expect(moves.every(({ bytes }) => bytes === 0)).toBe(true);
   });
 
+  it("fills the extra brokers of nodes, and never puts two replicas on one node", () => {
+    const brokers = brokersOf(1, 2, 3, 11, 12, 13).map((one) => ({ ...one, parentId: one.id % 10 }));
+    const partitions = topicOf("t", ...Array.from({ length: 6 }, () => [1, 2, 3]));
+    const { moves, after } = planBalance({ brokers, partitions });
+    for (const { to } of moves) expect(to.map((id) => id % 10).sort()).toEqual([1, 2, 3]);
+    for (const share of after) expect(share).toMatchObject({ replicas: 3, leads: 1 });
+    const drained = brokers.map((one) => ({ ...one, standing: standingOf(one.parentId !== 3) }));
+    expect(planBalance({ brokers: drained, partitions, onlyEmpty: true }).stuck).toHaveLength(6);
+  });
+
   it("keeps racks apart, spreads topics, and is always as even as can be", () => {
     const brokers = fc.uniqueArray(fc.integer({ min: 1, max: 8 }), { minLength: 3, maxLength: 8 });
     const input = fc.record({

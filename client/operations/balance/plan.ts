@@ -6,7 +6,8 @@
 //   2. Replicas move from the fullest to the emptiest broker until the counts differ by at most one.
 //   3. Preferred leaders change along chains of brokers until their counts differ by at most one.
 //
-// A partition keeps at least as many racks as before. The same input gives the same plan.
+// A partition keeps at least as many racks as before, and never gets two replicas on one machine. The same
+// input gives the same plan.
 
 /** Returns a plan without moves if the cluster is balanced. */
 export function planBalance(input: {
@@ -160,12 +161,12 @@ class PlanState {
   }
 
   /**
-   * The broker that takes over the replica on `broker`; null if all others have a replica of the partition.
+   * The broker that takes over the replica on `broker`; null if all other machines have a replica already.
    */
   leastLoadedFor(at: Index, broker: number): number | null {
     const replicas = this.#replicas[at]!;
     const { topic } = this.#partitions[at]!;
-    const free = this.targets((id) => this.replicaCount(id)).filter((id) => !replicas.includes(id));
+    const free = this.targets((id) => this.replicaCount(id)).filter((id) => this.#fits(replicas, broker, id));
     const rank = (id: number): number[] => [
       -this.#racksWith(replicas, broker, id),
       this.replicaCount(id),
@@ -183,7 +184,7 @@ class PlanState {
     let bestRank: number[] = [];
     for (const at of this.#held.get(from)!) {
       const replicas = this.#replicas[at]!;
-      if (replicas.includes(to) || this.isOffline(at)) continue;
+      if (!this.#fits(replicas, from, to) || this.isOffline(at)) continue;
       if (this.#racksWith(replicas, from, to) < this.#racksWith(replicas, from, from)) continue;
       const { topic, bytes } = this.#partitions[at]!;
       const rank = [this.#topicCount(to, topic) - this.#topicCount(from, topic), bytes, at];
@@ -264,6 +265,12 @@ class PlanState {
     this.#ofTopic.set(`${id} ${topic}`, this.#topicCount(id, topic) + by);
   }
 
+  /** Whether `to` can take the place of `from` without sharing a machine with another replica. */
+  #fits(replicas: readonly number[], from: number, to: number): boolean {
+    const machineOf = (id: number): number => this.#brokers.get(id)?.parentId ?? id;
+    return replicas.every((id) => id !== to && (id === from || machineOf(id) !== machineOf(to)));
+  }
+
   #topicCount(id: number, topic: string): number {
     return this.#ofTopic.get(`${id} ${topic}`) ?? 0;
   }
@@ -305,6 +312,8 @@ function compare(one: readonly number[], other: readonly number[]): number {
 export interface PlanBroker {
   readonly id: number;
   readonly rack: string | null;
+  /** Of an extra broker: the first broker of its machine. */
+  readonly parentId?: number | undefined;
   /** takes: gets its share; keeps: gets and loses nothing; gives: loses all replicas. */
   readonly standing: "takes" | "keeps" | "gives";
 }

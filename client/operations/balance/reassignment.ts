@@ -9,7 +9,7 @@ import type { AdminClient } from "../../admin/admin.ts";
 import type { MovingPartition } from "../../admin/replica-calls.ts";
 import type { TopicDescription } from "../../admin/topic-calls.ts";
 import { ClientError } from "../../errors.ts";
-import type { PlannedMove, PlanPartition } from "./plan.ts";
+import type { PlanBroker, PlannedMove, PlanPartition } from "./plan.ts";
 
 export type MovesAdmin = Pick<
   AdminClient,
@@ -163,12 +163,14 @@ function nameOf({ topic, partition }: { topic: string; partition: number }): str
 
 export interface ClusterPicture {
   /** Registered and unfenced brokers. */
-  readonly brokers: readonly { readonly id: number; readonly rack: string | null }[];
+  readonly brokers: readonly Omit<PlanBroker, "standing">[];
   readonly partitions: readonly PlanPartition[];
   /** Reassignments that are already in progress. */
   readonly moving: readonly MovingPartition[];
   /** Brokers that hold replicas and are down. */
   readonly away: readonly number[];
+  /** The first broker of the node, for each extra broker in `away`. */
+  readonly awayParents: ReadonlyMap<number, number | undefined>;
 }
 
 export async function pictureOf(admin: AdminClient): Promise<ClusterPicture> {
@@ -187,11 +189,14 @@ export async function pictureOf(admin: AdminClient): Promise<ClusterPicture> {
   );
   const up = new Set(brokers.map(({ id }) => id));
   const held = new Set(partitions.flatMap(({ replicas }) => replicas));
+  const away = [...held].filter((id) => !up.has(id)).sort((one, other) => one - other);
+  const registered = away.length === 0 ? [] : (await admin.describeCluster({ includeFenced: true })).brokers;
   return {
-    brokers: brokers.map(({ id, rack }) => ({ id, rack })),
+    brokers: brokers.map(({ host, port, ...broker }) => broker),
     partitions,
     moving,
-    away: [...held].filter((id) => !up.has(id)).sort((one, other) => one - other),
+    away,
+    awayParents: new Map(registered.map(({ id, parentId }) => [id, parentId])),
   };
 }
 

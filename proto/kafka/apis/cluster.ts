@@ -98,6 +98,8 @@ export const describeClusterApi = defineApi("DescribeCluster", {
     field("endpointType", "int8", "1+; = 1"),
     field("includeFencedBrokers", "bool", "2+"),
     field("asksForPrincipal", "bool", "0+; tag 10000; ignorable; = false"),
+    // An Ottla extension: which brokers share a node.
+    field("asksForParents", "bool", "0+; tag 10001; ignorable; = false"),
   ],
   response: [
     field("throttleTimeMs", "int32", "0+"),
@@ -112,6 +114,7 @@ export const describeClusterApi = defineApi("DescribeCluster", {
       field("port", "int32", "0+"),
       field("rack", "string", "0+; null 0+; = null"),
       field("isFenced", "bool", "2+"),
+      field("parentId", "int32", "0+; tag 10000; ignorable; = -1"),
     ]),
     field("clusterAuthorizedOperations", "int32", "0+; = -2147483648"),
     field("principal", "string", "0+; tag 10000; ignorable"),

@@ -1844,6 +1844,7 @@ export interface DescribeClusterRequest {
   /** Versions 2+. */
   includeFencedBrokers: boolean;
   asksForPrincipal: boolean;
+  asksForParents: boolean;
 }
 
 export interface DescribeClusterResponse {
@@ -1866,6 +1867,7 @@ export interface DescribeClusterResponseDescribeClusterBroker {
   rack: string | null;
   /** Versions 2+. */
   isFenced: boolean;
+  parentId: number;
 }
 
 export interface DescribeProducersRequest {

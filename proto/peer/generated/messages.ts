@@ -68,6 +68,7 @@ export interface RegisterBrokerRequest {
   versionMax: number;
   partlyDamagedDirectoryIds: string[];
   damagedLogs: string[];
+  parentId: number | null;
 }
 
 export const registerBrokerRequestTable: MessageTable<RegisterBrokerRequest> = {
@@ -86,6 +87,7 @@ export const registerBrokerRequestTable: MessageTable<RegisterBrokerRequest> = {
     { id: 11, name: "versionMax", type: "uint32" },
     { id: 12, name: "partlyDamagedDirectoryIds", type: "string", repeated: true },
     { id: 13, name: "damagedLogs", type: "string", repeated: true },
+    { id: 14, name: "parentId", type: "uint32", optional: true },
   ],
 };
 

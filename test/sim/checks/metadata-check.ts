@@ -1,6 +1,7 @@
 // test: the metadata images: the same on every node at the same offset, made of committed records only, and
 // changed only in the ways that the design allows.
 import { isReassigning, type MetadataImage, type PartitionImage } from "../../../cluster/metadata/image.ts";
+import { machineIn } from "../plan.ts";
 import type { SimNode } from "../sim-node.ts";
 import type { ClusterView } from "./cluster-view.ts";
 
@@ -48,6 +49,7 @@ export class MetadataCheck {
       for (const partition of topic.partitions) {
         const where = `${topic.name}-${partition.partition} at ${after.end}`;
         this.#checkPartition(partition, after, where);
+        this.#checkMachines(partition, where);
         const was = old?.partitions[partition.partition];
         if (was !== undefined && was !== partition) this.#checkChange(was, partition, after, where);
       }
@@ -72,6 +74,19 @@ export class MetadataCheck {
       "metadata: in-sync set and ELR are never both empty",
       isr.length + elr.length > 0,
       () => `${where}: no replica is known to have all records`,
+    );
+  }
+
+  /** Uses the machines of the plan, so that it also notices if the controller is wrong about them. */
+  #checkMachines({ replicas, adding, removing, isr, elr }: PartitionImage, where: string): void {
+    const { checks, plan } = this.#view;
+    const areApart = (ids: readonly number[]): boolean =>
+      new Set(ids.map((id) => machineIn(plan, id))).size === ids.length;
+    const without = (others: readonly number[]): number[] => replicas.filter((id) => !others.includes(id));
+    checks.hold(
+      "metadata: the replicas of a partition are on different machines",
+      [without(adding), without(removing), [...isr, ...elr]].every(areApart),
+      () => `${where}: ${JSON.stringify({ replicas, adding, removing, isr, elr })}`,
     );
   }
 

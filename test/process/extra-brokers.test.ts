@@ -1,0 +1,147 @@
+// test: nodes with two brokers each (ottla.brokers.per.node), as real processes.
+import { execFileSync } from "node:child_process";
+import { createServer } from "node:net";
+import { describe, expect, it, vi } from "vitest";
+import { SteadyLoad } from "../../cli/failover/steady-load.ts";
+import { isProcessAlive, notReady } from "../../cli/launch/broker-process.ts";
+import { freeFirstPort } from "../../cli/launch/ports.ts";
+import { Admin, Consumer } from "../../client/index.ts";
+import { ottla, ottlaJson, type RunningCommand, runCommand } from "./command.ts";
+import { createTopic, inSync, temporaryFolder } from "./running-cluster.ts";
+
+const topic = "orders";
+const patience = { timeout: 90_000, interval: 100 };
+
+/** Nodes with room for two brokers each. */
+async function nodesOf(count: number) {
+  const folder = temporaryFolder("ottla-extra-");
+  const first = await freeFirstPort("127.0.0.1", 2 * count);
+  const ids = Array.from({ length: count }, (_, index) => index + 1);
+  const portOf = (id: number): number => first + 20 * (id - 1);
+  const bootstrap = ids.map((id) => `127.0.0.1:${portOf(id)}`).join(",");
+  const admin = new Admin({ bootstrap });
+  const started: RunningCommand[] = [];
+  const start = (id: number, brokers: number): RunningCommand => {
+    const settings = [
+      `node.id=${id}`,
+      `ottla.brokers.per.node=${brokers}`,
+      `listeners=PLAINTEXT://:${portOf(id)}`,
+      `ottla.http.listener=:${portOf(id) + 2}`,
+      `log.dirs=${folder.path}/${id}`,
+      "offsets.topic.num.partitions=4",
+    ];
+    const voters = ids.map((one) => `${one}@127.0.0.1:${portOf(one) + 1}`);
+    if (count > 1) settings.push(`controller.quorum.voters=${voters}`, "cluster.id=MkU3OEVBNTcwNTJENDM2Qg");
+    started.push(runCommand(["start", ...settings.flatMap((one) => ["--set", one])]));
+    return started.at(-1)!;
+  };
+  const whyNotReady = (id: number): Promise<string | null> => notReady(`127.0.0.1:${portOf(id) + 2}`);
+  return {
+    admin,
+    bootstrap,
+    portOf,
+    start,
+    whyNotReady,
+    ready: (id: number) => vi.waitFor(async () => expect(await whyNotReady(id)).toBeNull(), patience),
+    run: (...args: string[]) => ottlaJson([...args, "--bootstrap", bootstrap]),
+    async [Symbol.asyncDispose]() {
+      await admin.close();
+      await Promise.all(started.map((one) => one.stop()));
+      folder[Symbol.dispose]();
+    },
+  };
+}
+
+function childrenOf({ pid }: RunningCommand): number[] {
+  const rows = execFileSync("ps", ["-A", "-o", "ppid=", "-o", "pid="], { encoding: "utf8" }).split("\n");
+  const pairs = rows.map((row) => row.trim().split(/\s+/).map(Number));
+  return pairs.filter(([parent]) => parent === pid).map(([, child]) => child!);
+}
+
+async function replicasOf(admin: Admin, name: string): Promise<(readonly number[])[]> {
+  return (await admin.describeTopics([name]))[0]!.partitions.map(({ replicas }) => replicas);
+}
+
+describe("nodes with two brokers", { timeout: 300_000 }, () => {
+  it("lose no record when a whole node is killed or stopped", async () => {
+    await using nodes = await nodesOf(3);
+    const { admin, bootstrap } = nodes;
+    const running = [1, 2, 3].map((id) => nodes.start(id, 2));
+    for (const id of [1, 2, 3]) await nodes.ready(id);
+    await createTopic(admin, topic, 12, 3);
+    const tooMany = admin.createTopics([{ name: "four", replicationFactor: 4 }]);
+    await expect(tooMany).rejects.toThrow("the 6 brokers run on 3 nodes");
+    const load = new SteadyLoad({ bootstrap, topic, perSecond: 300, keys: 100 });
+    await load.progress(300);
+    const consumer = new Consumer({ bootstrap, groupId: "g", offsetReset: "earliest" });
+    await consumer.subscribe([topic]);
+    for await (const _record of consumer) break;
+    await consumer.close();
+    for (const name of [topic, "__consumer_offsets"])
+      for (const ids of await replicasOf(admin, name))
+        expect(ids.map((id) => id % 1_000).sort()).toEqual([1, 2, 3]);
+
+    const [extra] = childrenOf(running[0]!);
+    process.kill(running[0]!.pid, "SIGKILL");
+    await vi.waitFor(() => expect(isProcessAlive(extra!)).toBe(false), patience);
+    await load.progress(300);
+    // With node 1 down, only the other broker of node 2 can take these replicas.
+    await nodes.run("broker", "drain", "1002");
+    nodes.start(1, 2);
+    await inSync(admin, topic, 3);
+    expect(await running[1]!.stop(), running[1]!.output()).toBe(0);
+    await load.progress(300);
+    await load.stop();
+    expect(load.failures).toEqual([]);
+    expect(await load.verdict()).toMatchObject({ missing: [], duplicated: [], outOfOrder: [], holds: true });
+  });
+
+  it("can be raised and lowered on a node with data, and stop together if one crashes", async () => {
+    await using nodes = await nodesOf(1);
+    const { admin, bootstrap } = nodes;
+    const restart = async (before: RunningCommand | null, brokers: number): Promise<RunningCommand> => {
+      await before?.stop();
+      const node = nodes.start(1, brokers);
+      await nodes.ready(1);
+      return node;
+    };
+    let node = await restart(null, 1);
+    expect(childrenOf(node)).toEqual([]);
+    await createTopic(admin, topic, 4, 1);
+    const load = new SteadyLoad({ bootstrap, topic, perSecond: 100, keys: 100 });
+    await load.progress(100);
+    node = await restart(node, 2);
+    await nodes.run("cluster", "rebalance", "--execute");
+    expect((await replicasOf(admin, topic)).flat().sort()).toEqual([1, 1, 1001, 1001]);
+
+    process.kill(childrenOf(node)[0]!, "SIGKILL");
+    const { code, err } = await node.ended;
+    expect(code).toBe(1);
+    expect(err).toContain("ottla: broker 1001 of this node ended with SIGKILL");
+    node = await restart(node, 1);
+    expect(childrenOf(node)).toHaveLength(1);
+    await nodes.run("broker", "drain", "1001");
+    await load.progress(100);
+    node = await restart(node, 1);
+    expect(childrenOf(node)).toEqual([]);
+    await nodes.run("broker", "remove", "1001");
+    await load.stop();
+    expect(await load.verdict()).toMatchObject({ missing: [], duplicated: [], holds: true });
+
+    const lower = await ottla(["cluster", "downgrade", "--to", "4", "--bootstrap", bootstrap]);
+    expect(lower.code, lower.err).toBe(0);
+    await node.stop();
+    nodes.start(1, 2);
+    const reason = /broker 1001: .*run `ottla cluster upgrade`/;
+    await vi.waitFor(async () => expect(await nodes.whyNotReady(1)).toMatch(reason), patience);
+  });
+
+  it("exit with code 2 if the port of the extra broker is in use", async () => {
+    await using nodes = await nodesOf(1);
+    await using taken = createServer();
+    taken.listen(nodes.portOf(1) + 10, "127.0.0.1");
+    const { code, err } = await nodes.start(1, 2).ended;
+    expect(code).toBe(2);
+    expect(err).toContain(`port ${nodes.portOf(1) + 10} on 127.0.0.1 is in use`);
+  });
+});
