@@ -59,6 +59,7 @@ const several: Readonly<Record<string, Values>> = {
   everything,
   small,
   "five nodes, three voters": { replicas: 5 },
+  "a broker per core": { ...everything, brokersPerNode: "auto" },
   "on IPv6": { listenAddress: "::" },
   secured: { ...everything, security: { enabled: true, issuerRef: { name: "private-ca" } } },
 };
@@ -191,7 +192,9 @@ describe("the chart", skipWhen(missingHelm), () => {
     const env = manifests.environment(node, 0, { "metadata.labels['topology.kubernetes.io/zone']": "a" });
     const listening = env.KAFKA_LISTENERS!.split(",").map((one) => Number(one.split(":").at(-1)));
     listening.push(Number(env.KAFKA_OTTLA_HTTP_LISTENER!.split(":").at(-1)));
-    expect(listening.sort()).toEqual([...ports.values()].sort());
+    // extra-brokers.test.ts checks the numbered ports.
+    const ofFirstBroker = [...ports].filter(([name]) => !/-\d+$/.test(name)).map(([, port]) => port);
+    expect(listening.sort()).toEqual(ofFirstBroker.sort());
     const probes = [node.startupProbe, node.livenessProbe, node.readinessProbe];
     expect(probes.map(({ httpGet }) => httpGet)).toEqual([
       ...[

@@ -1,6 +1,10 @@
 # Number of nodes. A node's id is its pod's ordinal.
 replicas: 3
 
+# Broker processes in each pod: a number, or auto for one per core and 512 MiB within resources.limits, up to 16. Each
+# uses about one core, so raise `resources` with it. Drain brokers before you lower it: see docs/operate/cores.md.
+brokersPerNode: 1
+
 # How many of the nodes are also controllers; the rest are brokers only. Three tolerate one failure, and five tolerate
 # two. An upgrade cannot change this value: see docs/operate/helm.md.
 controllers: 3

@@ -16,6 +16,10 @@
 {{- fail (printf "config: %s is set by the chart for each node; remove it from config" $name) -}}
 {{- end -}}
 {{- end -}}
+{{- if hasKey .Values.config "ottla.brokers.per.node" -}}
+{{- fail "config: set brokersPerNode instead of ottla.brokers.per.node, so that the chart opens the ports of all brokers" -}}
+{{- end -}}
+{{- $brokers := int (include "ottla.brokersMax" .) -}}
 {{- if .Values.external.enabled -}}
 {{- $hosts := len .Values.external.hosts -}}
 {{- $isNodePort := eq .Values.external.type "NodePort" -}}
@@ -23,7 +27,10 @@
 {{- if not $enough -}}
 {{- fail (printf "external.hosts names %d hosts for %d brokers of type %s; list one host per broker%s" $hosts (int .Values.replicas) .Values.external.type (ternary ", or one for all" "" $isNodePort)) -}}
 {{- end -}}
-{{- $last := add (int .Values.external.firstNodePort) (int .Values.replicas) -1 -}}
+{{- if and $isNodePort (gt $brokers 1) (gt (int .Values.replicas) 10) -}}
+{{- fail "brokersPerNode: each extra broker adds 10 to its node port, which leaves room for 10 replicas; use external.type LoadBalancer" -}}
+{{- end -}}
+{{- $last := add (int .Values.external.firstNodePort) (int .Values.replicas) -1 (mul 10 (sub $brokers 1)) -}}
 {{- if and $isNodePort (gt $last 32767) -}}
 {{- fail (printf "external.firstNodePort is %d: the last of %d brokers would need port %d, but node ports end at 32767" (int .Values.external.firstNodePort) (int .Values.replicas) $last) -}}
 {{- end -}}
@@ -39,6 +46,13 @@
 {{- $ports := list .Values.ports.kafka .Values.ports.peer .Values.ports.http .Values.ports.external -}}
 {{- if ne (len (uniq $ports)) 4 -}}
 {{- fail "ports: all port numbers must be different" -}}
+{{- end -}}
+{{- $all := list -}}
+{{- range $extra := until $brokers -}}
+{{- range $port := $ports -}}{{- $all = append $all (add $port (mul 10 $extra)) -}}{{- end -}}
+{{- end -}}
+{{- if ne (len (uniq $all)) (len $all) -}}
+{{- fail "ports: each extra broker (brokersPerNode) adds 10 to every port, so two would collide; choose ports that end in different digits" -}}
 {{- end -}}
 {{- if le (int .Values.shutdown.graceSeconds) (add (int .Values.shutdown.waitSeconds) 20) -}}
 {{- fail (printf "shutdown.graceSeconds is %d: it must exceed shutdown.waitSeconds (%d) by more than 20 s, or nodes are killed while they hand over leadership" (int .Values.shutdown.graceSeconds) (int .Values.shutdown.waitSeconds)) -}}

@@ -87,3 +87,9 @@ $(POD_NAME).{{ include "ottla.headless" . }}.{{ .Release.Namespace }}.svc.{{ .Va
 {{- $found := lookup "v1" "ConfigMap" .Release.Namespace (include "ottla.clusterConfigMap" .) -}}
 {{- if $found -}}{{ $found.data | toJson }}{{- else -}}{}{{- end -}}
 {{- end -}}
+
+{{/* The most brokers that a pod can run. Extra broker N (from 1) adds 10 * N to every port. */}}
+{{- define "ottla.brokersMax" -}}
+{{- $count := default 1 .Values.brokersPerNode -}}
+{{- if eq (toString $count) "auto" -}}16{{- else -}}{{ int $count }}{{- end -}}
+{{- end -}}

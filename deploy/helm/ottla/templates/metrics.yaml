@@ -15,17 +15,19 @@ spec:
       app.kubernetes.io/instance: {{ .Release.Name }}
       app.kubernetes.io/component: nodes
   endpoints:
-    - port: http
+    {{- range $extra := until (int (include "ottla.brokersMax" .)) }}
+    - port: http{{ if $extra }}-{{ $extra }}{{ end }}
       path: /metrics
-      interval: {{ .Values.metrics.serviceMonitor.interval }}
-      {{- if .Values.security.enabled }}
+      interval: {{ $.Values.metrics.serviceMonitor.interval }}
+      {{- if $.Values.security.enabled }}
       scheme: https
       tlsConfig:
         ca:
-          secret: { name: {{ include "ottla.tlsSecret" . }}, key: ca.crt }
+          secret: { name: {{ include "ottla.tlsSecret" $ }}, key: ca.crt }
         # Prometheus connects by address. All nodes have the same certificate.
-        serverName: {{ include "ottla.hostOf" (dict "root" . "node" 0) }}
+        serverName: {{ include "ottla.hostOf" (dict "root" $ "node" 0) }}
       authorization:
-        credentials: { name: {{ include "ottla.adminSecret" . }}, key: metrics-token }
+        credentials: { name: {{ include "ottla.adminSecret" $ }}, key: metrics-token }
       {{- end }}
+    {{- end }}
 {{- end }}

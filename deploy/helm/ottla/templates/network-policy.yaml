@@ -17,10 +17,20 @@ spec:
         {{- if .Values.external.enabled }}
         - { port: external }
         {{- end }}
+        {{- range $extra := untilStep 1 (int (include "ottla.brokersMax" $)) 1 }}
+        - { port: kafka-{{ $extra }} }
+        - { port: http-{{ $extra }} }
+        {{- if $.Values.external.enabled }}
+        - { port: external-{{ $extra }} }
+        {{- end }}
+        {{- end }}
     - from:
         - podSelector:
             matchLabels:
               {{- include "ottla.selector" . | nindent 14 }}
       ports:
         - { port: peer }
+        {{- range $extra := untilStep 1 (int (include "ottla.brokersMax" $)) 1 }}
+        - { port: peer-{{ $extra }} }
+        {{- end }}
 {{- end }}

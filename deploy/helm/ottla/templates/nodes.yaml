@@ -184,6 +184,14 @@ spec:
             {{- if .Values.external.enabled }}
             - { name: external, containerPort: {{ .Values.ports.external }} }
             {{- end }}
+            {{- range $extra := untilStep 1 (int (include "ottla.brokersMax" $)) 1 }}
+            - { name: kafka-{{ $extra }}, containerPort: {{ add $.Values.ports.kafka (mul 10 $extra) }} }
+            - { name: peer-{{ $extra }}, containerPort: {{ add $.Values.ports.peer (mul 10 $extra) }} }
+            - { name: http-{{ $extra }}, containerPort: {{ add $.Values.ports.http (mul 10 $extra) }} }
+            {{- if $.Values.external.enabled }}
+            - { name: external-{{ $extra }}, containerPort: {{ add $.Values.ports.external (mul 10 $extra) }} }
+            {{- end }}
+            {{- end }}
           env:
             - name: POD_NAME
               valueFrom: { fieldRef: { fieldPath: metadata.name } }
@@ -207,6 +215,10 @@ spec:
               value: {{ include "ottla.ownHost" . }}:{{ .Values.ports.peer }}
             - name: KAFKA_OTTLA_HTTP_LISTENER
               value: {{ printf "%s:%d" (include "ottla.listenHost" .) (int .Values.ports.http) | quote }}
+            {{- if ne (include "ottla.brokersMax" .) "1" }}
+            - name: KAFKA_OTTLA_BROKERS_PER_NODE
+              value: {{ .Values.brokersPerNode | quote }}
+            {{- end }}
             # Avoid the volume's root, which may contain folders such as lost+found.
             - name: KAFKA_LOG_DIRS
               value: /var/lib/kafka/data/logs
@@ -250,6 +262,9 @@ spec:
                   - {{ .Values.shutdown.waitSeconds | quote }}
                   # This name resolves to all nodes.
                   - {{ ternary "https" "http" .Values.security.enabled }}://{{ include "ottla.headless" . }}.{{ .Release.Namespace }}.svc.{{ .Values.clusterDomain }}:{{ .Values.ports.http }}/metrics
+                  {{- range $extra := untilStep 1 (int (include "ottla.brokersMax" $)) 1 }}
+                  - {{ ternary "https" "http" $.Values.security.enabled }}://{{ include "ottla.headless" $ }}.{{ $.Release.Namespace }}.svc.{{ $.Values.clusterDomain }}:{{ add $.Values.ports.http (mul 10 $extra) }}/metrics
+                  {{- end }}
           resources:
             {{- toYaml .Values.resources | nindent 12 }}
           securityContext:

@@ -15,6 +15,9 @@ spec:
     - { name: kafka, port: {{ .Values.ports.kafka }}, targetPort: kafka }
     - { name: peer, port: {{ .Values.ports.peer }}, targetPort: peer }
     - { name: http, port: {{ .Values.ports.http }}, targetPort: http }
+    {{- range $extra := untilStep 1 (int (include "ottla.brokersMax" $)) 1 }}
+    - { name: http-{{ $extra }}, port: {{ add $.Values.ports.http (mul 10 $extra) }}, targetPort: http-{{ $extra }} }
+    {{- end }}
 ---
 # The bootstrap address for clients inside Kubernetes: any ready node.
 apiVersion: v1
@@ -38,7 +41,7 @@ spec:
 {{- $external := .Values.external }}
 {{- range $node := until (int .Values.replicas) }}
 ---
-# External clients reach broker {{ $node }}, and only that broker, through this service.
+# External clients reach node {{ $node }}, and only that node, through this service.
 apiVersion: v1
 kind: Service
 metadata:
@@ -74,5 +77,15 @@ spec:
       {{- else }}
       port: {{ $external.port }}
       {{- end }}
+    {{- range $extra := untilStep 1 (int (include "ottla.brokersMax" $)) 1 }}
+    - name: external-{{ $extra }}
+      targetPort: external-{{ $extra }}
+      {{- if eq $external.type "NodePort" }}
+      port: {{ add $.Values.ports.external (mul 10 $extra) }}
+      nodePort: {{ add (int $external.firstNodePort) $node (mul 10 $extra) }}
+      {{- else }}
+      port: {{ add $external.port (mul 10 $extra) }}
+      {{- end }}
+    {{- end }}
 {{- end }}
 {{- end }}
