@@ -5,7 +5,7 @@ import type { SystemName } from "../systems/bench-cluster.ts";
 /**
  * A system, a bare program that shows the limit of the machine, another client, or Ottla without a feature.
  */
-export type SideName = SystemName | "bare TCP" | "bare gRPC" | "kafkajs" | "no authorizer";
+export type SideName = SystemName | "bare TCP" | "bare gRPC" | "kafkajs" | "no authorizer" | "one broker";
 
 export interface Measurement {
   /** The figure of the row, in its unit. */

@@ -10,6 +10,7 @@ import { wholeNumber } from "../commands/options.ts";
 import { addAllCommand } from "./bench-all.ts";
 import { addConnectBenchCommand } from "./bench-connect.ts";
 import { addConsoleBenchCommand } from "./bench-console.ts";
+import { addCoresCommand } from "./bench-cores.ts";
 import { addGroupsCommand } from "./bench-groups.ts";
 import { addPartitionsCommand, addRunCommand, addSteadyCommand } from "./bench-load.ts";
 import {
@@ -79,6 +80,7 @@ export function addBenchCommand(program: Command): void {
   addGroupsCommand(bench);
   addTransactionsCommand(bench);
   addSecurityCommand(bench);
+  addCoresCommand(bench);
   addConsoleBenchCommand(bench);
   addStreamsBenchCommand(bench);
   addConnectBenchCommand(bench);
