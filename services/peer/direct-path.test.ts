@@ -1,5 +1,5 @@
-// test: pull streams on the direct path, against each other and against ends that use only grpc-js, as earlier
-// releases do.
+// test: pull streams on the direct path, against each other and against ends that use only grpc-js, as
+// earlier releases do.
 import {
   Client,
   credentials,

@@ -132,7 +132,8 @@ class GrpcStream<Out, In> implements PeerStream<Out, In> {
     const { direct, out } = this.codecs;
     const bytes = direct === undefined ? out.encode(message) : direct.encode(message, prefixBytes);
     if (direct !== undefined && bytes.length - prefixBytes > direct.outBytesMax) {
-      const text = `cannot send a message of ${bytes.length - prefixBytes} bytes; the limit is ${direct.outBytesMax}`;
+      const length = bytes.length - prefixBytes;
+      const text = `cannot send a message of ${length} bytes; the limit is ${direct.outBytesMax}`;
       this.fail(new Error(text), status.RESOURCE_EXHAUSTED);
       return;
     }
