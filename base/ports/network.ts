@@ -28,7 +28,8 @@ export interface Socket {
   start(events: SocketEvents): void;
   /**
    * Queues the chunks in order. False: more than the high-water mark is queued, so wait for `onDrain`. `sent`
-   * is called once the chunks are free: the operating system has them, or they were dropped.
+   * is called once the chunks are free: the operating system has them, or they were dropped. That may be
+   * before `write` returns.
    */
   write(chunks: readonly Uint8Array[], sent?: () => void): boolean;
   /** Bytes that the operating system does not have yet. */

@@ -4,7 +4,7 @@ import { createServer, Socket as NodeSocket, type OnReadOpts, connect as tcpConn
 import { limits } from "../limits.ts";
 import type { Address, ConnectOptions, Listener, ListenOptions, Network, Socket } from "../ports/network.ts";
 import { clearTimeout, setImmediate, setTimeout } from "../timers.ts";
-import { ignoreErrors, RealSocket, remoteOf, streamedSocket } from "./socket.ts";
+import { ignoreErrors, PlainSocket, RealSocket, remoteOf, streamedSocket } from "./socket.ts";
 import { TlsAcceptor } from "./tls/accept.ts";
 import { connectTls } from "./tls/connect.ts";
 import { loadTlsSource } from "./tls/source.ts";
@@ -121,7 +121,7 @@ function acceptedSocket(node: NodeSocket, remote: Address, slab: Buffer): Socket
   };
   const taken = takeOver(node, { buffer: slab, callback });
   if (taken !== null) {
-    pooled = new RealSocket(taken, remote);
+    pooled = new PlainSocket(taken, remote);
     return pooled;
   }
   return streamedSocket(node, remote);

@@ -1,4 +1,5 @@
 // adapter: the port Socket over one of Node's sockets, with or without TLS.
+import { writeSync } from "node:fs";
 import type { Socket as NodeSocket } from "node:net";
 import { assert } from "../assert.ts";
 import { limits } from "../limits.ts";
@@ -7,7 +8,7 @@ import type { Address, Socket, SocketEvents } from "../ports/network.ts";
 export class RealSocket implements Socket {
   readonly remote: Address;
   readonly peerSubject: string | null | undefined;
-  private readonly node: NodeSocket;
+  protected readonly node: NodeSocket;
   private events: SocketEvents | null = null;
   private error: Error | null = null;
   private needsDrain = false;
@@ -51,7 +52,7 @@ export class RealSocket implements Socket {
     }
     const last = chunks.length - 1;
     if (last === 0) {
-      node.write(chunks[0]!, sent);
+      this.writeOne(chunks[0]!, sent);
     } else {
       node.cork();
       for (let at = 0; at <= last; at++) node.write(chunks[at]!, at === last ? sent : undefined);
@@ -60,6 +61,10 @@ export class RealSocket implements Socket {
     if (node.writableLength <= limits.socketHighWaterBytes) return true;
     this.needsDrain = true;
     return false;
+  }
+
+  protected writeOne(chunk: Uint8Array, sent: (() => void) | undefined): void {
+    this.node.write(chunk, sent);
   }
 
   pendingBytes(): number {
@@ -95,6 +100,31 @@ export class RealSocket implements Socket {
     if (events === null) return;
     this.events = null;
     events.onClose(this.isDestroyed ? null : this.error);
+  }
+}
+
+/**
+ * An open socket without TLS. While nothing is queued, it writes to the descriptor itself: for a small
+ * response, Node's stream and write request add a third to the cost of the system call.
+ */
+export class PlainSocket extends RealSocket {
+  protected override writeOne(chunk: Uint8Array, sent: (() => void) | undefined): void {
+    const written = this.node.writableLength === 0 ? this.writeNow(chunk) : 0;
+    if (written === chunk.length && written > 0) sent?.();
+    else super.writeOne(written === 0 ? chunk : chunk.subarray(written), sent);
+  }
+
+  /** Returns how many bytes the kernel took. The descriptor does not block. */
+  private writeNow(chunk: Uint8Array): number {
+    // Never kept, because after a close the number may be that of a file. Windows has none for sockets.
+    const descriptor = (this.node as unknown as { _handle: { fd?: number } | null })._handle?.fd ?? -1;
+    if (descriptor < 0) return 0;
+    try {
+      return writeSync(descriptor, chunk, 0, chunk.length);
+    } catch {
+      // The kernel's buffer is full or the connection is broken. The stream handles both.
+      return 0;
+    }
   }
 }
 
