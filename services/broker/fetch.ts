@@ -49,7 +49,7 @@ export class FetchHandler {
     const usesTopicIds = context.apiVersion >= firstVersionWithTopicIds;
     const scope = this.#sessions.open(received, usesTopicIds, clock.monotonicMs(), context.principal);
     if (typeof scope === "string") return sessionErrorResponse(scope);
-    const request = { ...received, topics: scope.topics };
+    const request = scope.topics === received.topics ? received : { ...received, topics: scope.topics };
     const deadlineMs = clock.monotonicMs() + Math.max(0, request.maxWaitMs);
     const room = new ResponseSpace(context.responseBuffers);
     const read = (skipsUncached: boolean, unconfirmed?: ReadonlySet<ClientPartition>): FetchedPartitions =>
@@ -299,11 +299,14 @@ class Reader {
     this.#bytesLeft = Math.max(0, this.#bytesLeft - records.length);
     if (diverging !== null || preferred !== null) this.#mustRespond = true;
     return {
-      ...emptyResult(requested.partition),
+      partitionIndex: requested.partition,
+      errorCode: ErrorCode.NONE,
       highWatermark: result.highWatermark,
       lastStableOffset: result.lastStableOffset,
       logStartOffset: result.logStartOffset,
       divergingEpoch: diverging === null ? noEpochEnd : { epoch: diverging.epoch, endOffset: diverging.end },
+      currentLeader: noLeaderHint,
+      snapshotId: noSnapshot,
       abortedTransactions: isCommitted ? result.abortedTransactions : null,
       preferredReadReplica: preferred ?? -1,
       records,

@@ -56,16 +56,20 @@ export function handleProduce(
   request: Request,
   context: RequestContext,
 ): Response | Promise<Response> {
-  if (hasTransactionalId(request)) {
-    return appendInTransaction(ports, request, context).then((topics) =>
-      acknowledge(ports, request, context, topics),
-    );
-  }
+  if (hasTransactionalId(request)) return produceInTransaction(ports, request, context);
   try {
     return acknowledge(ports, request, context, appendAll(ports, request, context));
   } catch (error) {
     return Promise.reject(error);
   }
+}
+
+async function produceInTransaction(
+  ports: BrokerPorts,
+  request: Request & { transactionalId: string },
+  context: RequestContext,
+): Promise<Response> {
+  return await acknowledge(ports, request, context, await appendInTransaction(ports, request, context));
 }
 
 function acknowledge(
@@ -81,10 +85,14 @@ function acknowledge(
 
 function responseOf(ports: BrokerPorts, context: RequestContext, topics: readonly TopicAttempts[]): Response {
   const hints = new LeaderHints(ports.metadata.image, context.listenerName);
-  const responses = topics.map(({ name, attempts }) => ({
-    name,
-    partitionResponses: attempts.map((one) => resultOf(one, hints)),
-  }));
+  // Here and in `appendAll`, `map` with its closures would allocate a fifth of what the request does.
+  const responses: Response["responses"] = new Array(topics.length);
+  for (let topic = 0; topic < topics.length; topic++) {
+    const { name, attempts } = topics[topic]!;
+    const partitionResponses: Result[] = new Array(attempts.length);
+    for (let at = 0; at < attempts.length; at++) partitionResponses[at] = resultOf(attempts[at]!, hints);
+    responses[topic] = { name, partitionResponses };
+  }
   return { responses, throttleTimeMs: 0, nodeEndpoints: hints.endpoints };
 }
 
@@ -93,16 +101,20 @@ function hasTransactionalId(request: Request): request is Request & { transactio
 }
 
 function appendAll(ports: BrokerPorts, request: Request, context: RequestContext): TopicAttempts[] {
-  return request.topicData.map(({ name, partitionData }) => {
-    const attempts = partitionData.map((data) => {
-      const one = attempt(ports, { request, context, name, index: data.index, records: data.records });
+  const topics: TopicAttempts[] = new Array(request.topicData.length);
+  for (let topic = 0; topic < topics.length; topic++) {
+    const { name, partitionData } = request.topicData[topic]!;
+    const attempts: Attempt[] = new Array(partitionData.length);
+    for (let at = 0; at < attempts.length; at++) {
+      const data = partitionData[at]!;
+      attempts[at] = attempt(ports, { request, context, name, index: data.index, records: data.records });
       // The log has its own copy, or the batch was refused. Without this, waiting requests would hold the
       // records in memory.
       data.records = null;
-      return one;
-    });
-    return { name, attempts };
-  });
+    }
+    topics[topic] = { name, attempts };
+  }
+  return topics;
 }
 
 /**
