@@ -44,6 +44,10 @@ export const limits = {
    * at most `peerMessageBytesMax`, so that a larger one can pass.
    */
   peerStreamQueuedBytesMax: 128 * MiB,
+  /** Calls in flight on the stream to one peer. Further ones are made as unary calls. */
+  peerStreamCallsMax: 1_024,
+  /** A larger request is made as a unary call, so that it does not delay those on the stream. */
+  peerStreamCallBytesMax: 16 * KiB,
   healthWatchersMax: 100,
   httpConnectionsMax: 256,
   /** Bytes that a leader may send on a pull stream before the follower acknowledges them. */

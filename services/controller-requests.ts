@@ -2,7 +2,9 @@
 // replication. The requests about the metadata quorum are answered here, since only Raft knows it.
 //
 // Source: KIP-595 (DescribeQuorum), KIP-853 (AddRaftVoter, RemoveRaftVoter)
+
 import type { Clock } from "../base/ports/clock.ts";
+import type { Env } from "../base/ports/env.ts";
 import { type Uuid, zeroUuid } from "../base/uuid.ts";
 import type { Controller } from "../cluster/controller/controller.ts";
 import type { QuorumVersion } from "../cluster/controller/update-features.ts";
@@ -17,6 +19,7 @@ import { decodeMessage, encodeMessage } from "../proto/kafka/codec.ts";
 import type { ForwardRequest, ForwardResponse, PeerApi, PeerStream } from "../proto/peer/peer-api.ts";
 import type { LeadershipCheck } from "./leadership-check.ts";
 import type { MarkerWriter } from "./marker-writer.ts";
+import { serveCalls } from "./peer/call-stream.ts";
 import { metadataTopic } from "./replica-logs.ts";
 import type { TransactionPartitions } from "./transaction-partitions.ts";
 
@@ -37,13 +40,14 @@ interface PeersBroker {
 }
 
 export function peerApi(node: {
+  env: Pick<Env, "clock" | "host" | "log">;
   /** Null on a node that is not a controller. */
   controller: ControllerApi | null;
   raft: RaftNode;
   /** Null on a node that is not a broker. */
   broker: PeersBroker | null;
 }): PeerApi {
-  const { controller, raft, broker } = node;
+  const { env, controller, raft, broker } = node;
   const requireController = (): ControllerApi => {
     if (controller === null) throw new BrokerError("NOT_CONTROLLER", "this node is not a controller");
     return controller;
@@ -52,7 +56,7 @@ export function peerApi(node: {
     if (broker === null) throw new BrokerError("NOT_LEADER_OR_FOLLOWER", "this node is not a broker");
     return broker;
   };
-  return {
+  const api: PeerApi = {
     forward: async (request) => requireController().forward(request),
     registerBroker: async (request) => requireController().registerBroker(request),
     alterPartition: async (request) => requireController().alterPartition(request),
@@ -63,7 +67,9 @@ export function peerApi(node: {
     session: (stream) => (controller === null ? refuse(stream) : controller.session(stream)),
     raft: (stream) => raft.acceptStream(stream),
     pull: (stream) => (broker === null ? refuse(stream) : broker.replicas.pull(stream)),
+    calls: (stream) => serveCalls(stream, api, env),
   };
+  return api;
 }
 
 function refuse<Out, In>(stream: PeerStream<Out, In>): void {

@@ -31,6 +31,7 @@ import { ConfigError } from "./config/setting-types.ts";
 import { ControllerChannel } from "./controller-channel.ts";
 import { controllerApi, peerApi } from "./controller-requests.ts";
 import { LogDirectories } from "./log-directories.ts";
+import { withCallStreams } from "./peer/call-stream.ts";
 import { PeerConnections, peerAddress } from "./peer-connections.ts";
 import { metadataLogConfig, metadataTopic } from "./replica-logs.ts";
 import type { Audit } from "./security/audit-event.ts";
@@ -144,7 +145,7 @@ export class RunningNode {
         ? null
         : controllerApi(metadata.controller, raft, { clusterId, tickMs, clock: env.clock });
 
-    const connections = new PeerConnections(peers, (id) =>
+    const connections = new PeerConnections(withCallStreams(peers, env.clock), (id) =>
       peerAddress(id, { image: metadata.image, status: raft.status(), configured: config.voters }),
     );
     this.#connections = connections;
@@ -177,11 +178,7 @@ export class RunningNode {
       : null;
     if (this.brokerServer !== null) metadata.setFollower(this.brokerServer);
     this.broker = this.brokerServer?.handlers ?? null;
-    this.peer = peerApi({
-      controller: localController,
-      raft,
-      broker: this.brokerServer,
-    });
+    this.peer = peerApi({ env, controller: localController, raft, broker: this.brokerServer });
     raft.onLeaderChange((leader, term) => this.#leaderChanged(leader, term));
   }
 

@@ -343,6 +343,33 @@ export interface LeaderEpochsResponse {
   leaderEpochs: number[];
 }
 
+// ---- Calls that share a stream; see services/peer/call-stream.ts. ----
+
+export interface CallRequest {
+  /** Unique within the stream. */
+  id: number;
+  /** The name of the method in `PeerApi`. */
+  method: string;
+  /** The request, encoded as for a unary call. */
+  body: Uint8Array;
+}
+
+export interface CallRequests {
+  requests: CallRequest[];
+}
+
+export interface CallResponse {
+  id: number;
+  body: Uint8Array;
+  /** Why the call failed; null if `body` is its response. */
+  error: string | null;
+}
+
+/** Responses come in any order. The first message has none, and shows that the peer serves the stream. */
+export interface CallResponses {
+  responses: CallResponse[];
+}
+
 // ---- Client and server ----
 
 export interface PeerCaller {
@@ -368,6 +395,7 @@ export interface PeerCaller {
   openSession(): PeerStream<SessionBeat, SessionAnswer>;
   openRaft(): PeerStream<RaftMessage, RaftMessage>;
   openPull(): PeerStream<PullPositions, PullData>;
+  openCalls(): PeerStream<CallRequests, CallResponses>;
   /** Closes all streams. Pending calls reject. */
   close(): void;
 }
@@ -389,4 +417,5 @@ export interface PeerApi {
   session(stream: PeerStream<SessionAnswer, SessionBeat>): void;
   raft(stream: PeerStream<RaftMessage, RaftMessage>): void;
   pull(stream: PeerStream<PullData, PullPositions>): void;
+  calls(stream: PeerStream<CallResponses, CallRequests>): void;
 }

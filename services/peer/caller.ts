@@ -123,6 +123,11 @@ class GrpcCaller implements PeerCaller {
     return this.stream("pull", method, followerCodecs);
   };
 
+  openCalls: PeerCaller["openCalls"] = () => {
+    const method = methodOf(this.definitions.calls, "Exchange");
+    return this.stream("control", method, { out: peerCodecs.CallRequests, in: peerCodecs.CallResponses });
+  };
+
   close(): void {
     this.isClosed = true;
     for (const end of [...this.active]) end();

@@ -18,6 +18,7 @@ const streams = {
   session: { up: peerCodecs.SessionBeat, down: peerCodecs.SessionAnswer },
   raft: { up: peerCodecs.RaftMessage, down: peerCodecs.RaftMessage },
   pull: { up: peerCodecs.PullPositions, down: peerCodecs.PullData },
+  calls: { up: peerCodecs.CallRequests, down: peerCodecs.CallResponses },
 } as const;
 
 const calls = {
@@ -84,6 +85,8 @@ class LinkCaller implements PeerCaller {
   openRaft: PeerCaller["openRaft"] = () => this.#open("raft", streams.raft.up, streams.raft.down);
 
   openPull: PeerCaller["openPull"] = () => this.#open("pull", streams.pull.up, streams.pull.down);
+
+  openCalls: PeerCaller["openCalls"] = () => this.#open("calls", streams.calls.up, streams.calls.down);
 
   close(): void {
     for (const end of [...this.#active]) end();
@@ -204,6 +207,7 @@ export function servePeers(api: PeerApi, wiring: LinkWiring): void {
   serve("session", { out: session.down, into: session.up }, (stream) => api.session(stream));
   serve("raft", { out: raft.down, into: raft.up }, (stream) => api.raft(stream));
   serve("pull", { out: pull.down, into: pull.up }, (stream) => api.pull(stream));
+  serve("calls", { out: streams.calls.down, into: streams.calls.up }, (stream) => api.calls(stream));
   for (const call of Object.keys(calls) as CallName[]) {
     links.listen(call, (link) => serveCall(call, link, { ...wiring, api }));
   }

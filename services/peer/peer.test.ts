@@ -2,13 +2,14 @@
 // unreachable peer, and the health service.
 
 import { connect as connectSocket, createServer } from "node:net";
-import { Client, credentials, status } from "@grpc/grpc-js";
+import { Client, credentials, Server, ServerCredentials, type sendUnaryData, status } from "@grpc/grpc-js";
 import { afterEach, describe, expect, it, vi } from "vitest";
 import { limits } from "../../base/limits.ts";
 import type { Log } from "../../base/ports/log.ts";
 import { realClock } from "../../base/real/clock.ts";
 import type { PeerApi, PeerCaller, PeerStream, PullData, PullPositions } from "../../proto/peer/peer-api.ts";
 import { isRefusal } from "../../proto/peer/refusal.ts";
+import { serveCalls, withCallStreams } from "./call-stream.ts";
 import { grpcPeers } from "./caller.ts";
 import { methodOf, peerDefinitions } from "./definitions.ts";
 import { refusesConnections } from "./probe.ts";
@@ -55,6 +56,7 @@ async function serve(
     session: refuse,
     raft: refuse,
     pull: refuse,
+    calls: refuse,
     ...api,
   };
   const serving = { now: true };
@@ -265,6 +267,53 @@ describe("streams between nodes", () => {
     await vi.waitFor(() => expect(down.closed).toHaveLength(1));
     expect(String(down.closed[0])).toContain("queued");
     up.stream.close();
+  });
+});
+
+describe("calls on a stream", () => {
+  const request = { partitions: [] };
+  const options = { timeoutMs: 60_000 };
+  const env = { clock: realClock(), log: noLog, host: { bootId: "", halt: refuse, during: refuse } };
+  const unary = async () => ({ leaderEpochs: [1] });
+
+  function streamingCaller(port: number): PeerCaller {
+    const caller = withCallStreams(grpcPeers(), env.clock).connect({ nodeId: 1, host: "127.0.0.1", port });
+    closers.push(() => caller.close());
+    return caller;
+  }
+
+  it.each(["server", "caller"])("fail at once when the %s is closed", patient, async (closed) => {
+    const streamed = {
+      leaderEpochs: async () => ({ leaderEpochs: [2] }),
+      writeTxnMarkers: () => new Promise<never>(() => {}),
+      addTxnPartitions: refuse,
+    };
+    const server = await serve({ leaderEpochs: unary, calls: (stream) => serveCalls(stream, streamed, env) });
+    const caller = streamingCaller(server.address.port);
+    await expect.poll(() => caller.leaderEpochs(request, options), patient).toEqual({ leaderEpochs: [2] });
+    const failed = expect(caller.writeTxnMarkers({ markers: [] }, options)).rejects.toThrow("to node 1");
+    await (closed === "server" ? server : caller).close();
+    await failed;
+  });
+
+  it("are refused by another node", patient, async () => {
+    const server = await serve({}, 0, 2);
+    const { closed } = receive(connect(server.address.port).openCalls());
+    await vi.waitFor(() => expect(String(closed[0])).toContain("this is node 2"), patient);
+  });
+
+  it("are unary calls if the peer's release lacks the service", patient, async () => {
+    const server = new Server();
+    closers.push(() => server.forceShutdown());
+    server.addService(peerDefinitions().replication, {
+      leaderEpochs: (_: unknown, respond: sendUnaryData<object>) => respond(null, { leaderEpochs: [1] }),
+    });
+    const port = await new Promise<number>((resolve) =>
+      server.bindAsync("127.0.0.1:0", ServerCredentials.createInsecure(), (_, bound) => resolve(bound)),
+    );
+    const caller = streamingCaller(port);
+    for (let call = 0; call < 3; call++)
+      expect(await caller.leaderEpochs(request, options)).toEqual({ leaderEpochs: [1] });
   });
 });
 

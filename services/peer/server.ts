@@ -71,8 +71,15 @@ export async function startPeerServer(options: PeerServerOptions): Promise<PeerS
       if (refusal === null) open(call);
       else call.emit("error", refusal);
     };
-  const { control, transactions, consensus, replication, health: healthDefinition } = peerDefinitions();
-  const services = ["Control", "Transactions", "Consensus", "Replication"].map(
+  const {
+    control,
+    transactions,
+    calls,
+    consensus,
+    replication,
+    health: healthDefinition,
+  } = peerDefinitions();
+  const services = ["Control", "Transactions", "Calls", "Consensus", "Replication"].map(
     (name) => `ottla.peer.v1.${name}`,
   );
   const health = new HealthService({ isServing: options.isServing, services });
@@ -82,6 +89,11 @@ export async function startPeerServer(options: PeerServerOptions): Promise<PeerS
     ...unary.control,
     session: streams((call) =>
       api.session(serverStream(call, { out: codecs.SessionAnswer, in: codecs.SessionBeat })),
+    ),
+  });
+  server.addService(calls, {
+    exchange: streams((call) =>
+      api.calls(serverStream(call, { out: codecs.CallResponses, in: codecs.CallRequests })),
     ),
   });
   server.addService(consensus, {

@@ -10,6 +10,7 @@ import { transactionsTopic } from "../../cluster/metadata/internal-topics.ts";
 import type { Partition } from "../../cluster/replication/partition.ts";
 import { batch } from "../../proto/batch/header.ts";
 import { readRecords } from "../../proto/batch/read.ts";
+import type { CallRequests, CallResponses } from "../../proto/peer/peer-api.ts";
 import type { PeerTap } from "../../services/peer/link-peers.ts";
 import type { DiskLog } from "./disk-log.ts";
 import type { SimCluster } from "./sim-cluster.ts";
@@ -39,6 +40,8 @@ export class EndingFailover {
   #step: Step | null = null;
   /** Log ends of the partitions that were looked at. */
   #ends = new WeakMap<Partition, number>();
+  /** Requests for markers that await their response on a stream, by caller, peer and id. */
+  readonly #markerCalls = new Set<string>();
 
   constructor(options: EndingFailoverOptions) {
     this.#options = options;
@@ -54,10 +57,26 @@ export class EndingFailover {
 
   /** Gets every message between nodes when it is sent. */
   readonly tap: PeerTap = ({ from, to, service, value }) => {
+    if (service === "calls") this.#tapCalls(from, to, value as CallRequests | CallResponses);
     if (this.#step === null || service !== "writeTxnMarkers") return;
     if ("markers" in (value as object)) this.#reached("asked", [from, to]);
     else this.#reached("answered", [from, to]);
   };
+
+  #tapCalls(from: string, to: string, message: CallRequests | CallResponses): void {
+    if ("responses" in message) {
+      for (const { id } of message.responses)
+        if (this.#markerCalls.delete(`${to} ${from} ${id}`)) this.#reached("answered", [from, to]);
+      return;
+    }
+    for (const { id, method } of message.requests) {
+      // Each stream numbers its calls from the start.
+      this.#markerCalls.delete(`${from} ${to} ${id}`);
+      if (method !== "writeTxnMarkers") continue;
+      this.#markerCalls.add(`${from} ${to} ${id}`);
+      this.#reached("asked", [from, to]);
+    }
+  }
 
   /** Call this after each event of the node. */
   afterEvent(node: SimNode): void {

@@ -1,7 +1,9 @@
 // test: presents a broker to clients as one that supports only the transaction protocol before KIP-890.
-// Clients then add partitions themselves, and a producer keeps its epoch across transactions.
+// Clients then add partitions themselves, and a producer keeps its epoch across transactions. Also presents
+// a node to its peers as one of a release that serves only unary calls.
 import type { GatedBroker } from "../../proto/broker-api.ts";
 import { apis } from "../../proto/kafka/apis.ts";
+import type { PeerApi } from "../../proto/peer/peer-api.ts";
 
 /** The name of its listener. */
 export const olderListener = "OLDER";
@@ -27,6 +29,16 @@ export function asOlderBroker(broker: GatedBroker): GatedBroker {
         maxVersion: Math.min(one.maxVersion, newestVersions.get(one.apiKey) ?? one.maxVersion),
       }));
       return { ...response, apiKeys, supportedFeatures: [], finalizedFeatures: [] };
+    },
+  };
+}
+
+export function withoutCallStreams(peer: PeerApi): PeerApi {
+  return {
+    ...peer,
+    calls: (stream) => {
+      stream.start({ onMessage: () => {}, onClose: () => {} });
+      stream.close();
     },
   };
 }

@@ -10,7 +10,7 @@ import type { NodeConfig } from "../../services/config/node-config.ts";
 import { KafkaListeners } from "../../services/kafka/listeners.ts";
 import { type RunningNode, startNode } from "../../services/node.ts";
 import { type PeerTap, peersOver, servePeers } from "../../services/peer/link-peers.ts";
-import { asOlderBroker, olderListener } from "./older-broker.ts";
+import { asOlderBroker, olderListener, withoutCallStreams } from "./older-broker.ts";
 
 export const kafkaPort = 9092;
 export const dataPath = "/data";
@@ -94,7 +94,12 @@ export class SimNode {
     const node = await startNode(config, env, peersOver({ links, env, name, tap }));
     if (this.foreignDiskOf !== null) throw new Error("it accepted the disk of another node");
     this.running = node;
-    servePeers(node.peer, { links, env, name, tap });
+    servePeers(env.random.float() < 0.25 ? withoutCallStreams(node.peer) : node.peer, {
+      links,
+      env,
+      name,
+      tap,
+    });
     const listeners = config.listeners.map((one) => {
       return { name: one.name, protocol: one.protocol, host: name, port: one.port };
     });

@@ -348,6 +348,58 @@ export const txnMarkersResponseTable: MessageTable<TxnMarkersResponse> = {
   ],
 };
 
+export interface CallRequest {
+  id: number;
+  method: string;
+  body: Uint8Array;
+}
+
+export const callRequestTable: MessageTable<CallRequest> = {
+  name: "CallRequest",
+  fields: [
+    { id: 1, name: "id", type: "sint64" },
+    { id: 2, name: "method", type: "string" },
+    { id: 3, name: "body", type: "bytes" },
+  ],
+};
+
+export interface CallRequests {
+  requests: CallRequest[];
+}
+
+export const callRequestsTable: MessageTable<CallRequests> = {
+  name: "CallRequests",
+  fields: [
+    { id: 1, name: "requests", type: callRequestTable, repeated: true },
+  ],
+};
+
+export interface CallResponse {
+  id: number;
+  body: Uint8Array;
+  error: string | null;
+}
+
+export const callResponseTable: MessageTable<CallResponse> = {
+  name: "CallResponse",
+  fields: [
+    { id: 1, name: "id", type: "sint64" },
+    { id: 2, name: "body", type: "bytes" },
+    { id: 3, name: "error", type: "string", optional: true },
+  ],
+};
+
+export interface CallResponses {
+  responses: CallResponse[];
+}
+
+export const callResponsesTable: MessageTable<CallResponses> = {
+  name: "CallResponses",
+  fields: [
+    { id: 1, name: "responses", type: callResponseTable, repeated: true },
+  ],
+};
+
 export interface RaftMessage {
   kind: RaftMessageKind;
   clusterId: string;
