@@ -77,6 +77,57 @@ describe("AddPartitionsToTxn", () => {
   });
 });
 
+describe("requests that add partitions while the previous transaction is ending", () => {
+  async function ending() {
+    stage = await TransactionStage.start();
+    const previous = await stage.init();
+    await stage.add(previous);
+    stage.writesMarkers = false;
+    return { previous, next: await stage.end(previous, true) };
+  }
+
+  it("share one record, and are answered once it is committed", async () => {
+    const { next } = await ending();
+    const { logEndOffset } = stage.partition;
+    const adding = ["a-0", "a-1", "a-0"].map((at) => stage.add(next, at));
+    stage.partition.commitsAtOnce = false;
+    await stage.release();
+    // One record completes the previous transaction.
+    expect(stage.partition.logEndOffset).toBe(logEndOffset + 2);
+    const late = stage.add(next, "b-0");
+    expect(await isSettled(Promise.race(adding))).toBe(false);
+    stage.partition.commit(logEndOffset + 2);
+    await Promise.all(adding);
+    expect(await isSettled(late)).toBe(false);
+    stage.partition.commit();
+    await late;
+    expect(stage.transaction?.partitions).toEqual(new Map(Object.entries({ a: [0, 1], b: [0] })));
+  });
+
+  it("do not include those of an earlier epoch", async () => {
+    const { previous, next } = await ending();
+    const adding = stage.add(next, "a-1");
+    expect(await outcome(() => stage.add(previous, "b-0"))).toBe("PRODUCER_FENCED");
+    await stage.release();
+    await adding;
+    expect(stage.transaction?.partitions).toEqual(new Map([["a", [1]]]));
+  });
+
+  it.each(["CONCURRENT_TRANSACTIONS", "NOT_COORDINATOR"])(
+    "all get %s, and can be repeated",
+    async (error) => {
+      const { next } = await ending();
+      const adding = ["a-0", "a-1"].map((at) => outcome(() => stage.add(next, at)));
+      await (error === "NOT_COORDINATOR" ? stage.failOver() : stage.pass(5_100));
+      expect(await Promise.all(adding)).toEqual([error, error]);
+      const again = stage.add(next, "b-0");
+      await stage.release();
+      await again;
+      expect(stage.transaction?.partitions).toEqual(new Map([["b", [0]]]));
+    },
+  );
+});
+
 describe("EndTxn", () => {
   it("is answered before the markers are written, and then they go to all partitions", async () => {
     stage = await TransactionStage.start();

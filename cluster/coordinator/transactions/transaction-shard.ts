@@ -63,6 +63,14 @@ interface PartitionsRequest extends ProducerIdentity {
   readonly partitions: readonly TxnPartition[];
 }
 
+/** A request to add partitions that waits for the previous transaction to end. */
+interface BlockedAdd {
+  /** Includes those of the requests that have joined it. */
+  readonly partitions: TxnPartition[];
+  /** Each passes the outcome to one of those requests. */
+  readonly joined: ((outcome: Promise<unknown>) => void)[];
+}
+
 /** The timeout of the open transaction of an id. `dueMs` is infinite while there is none. */
 interface Timeout extends Timed {
   readonly transactionalId: string;
@@ -79,6 +87,8 @@ export class TransactionShard implements Shard {
   readonly #ending = new Map<string, EndingTransaction>();
   /** Requests that wait for the end of a transaction, by id. */
   readonly #waiting = new Map<string, Set<() => void>>();
+  /** By producer, epoch, version and id. */
+  readonly #blockedAdds = new Map<string, BlockedAdd>();
 
   constructor(
     partition: number,
@@ -117,11 +127,39 @@ export class TransactionShard implements Shard {
     return { producerId, producerEpoch };
   }
 
-  /** In `version` 2, the request comes from the partitions' leader instead of the client. */
+  /**
+   * In `version` 2, the request comes from the partitions' leader instead of the client. Several leaders then
+   * usually wait for the producer's previous transaction to end, and their requests share one record.
+   */
   async addPartitions(request: PartitionsRequest, version: number): Promise<void> {
-    await this.#decide<object>(request.transactionalId, (current, { nowMs }) =>
-      decideAddPartitions(current, request, { nowMs, version }),
-    );
+    const { transactionalId, producerId, producerEpoch } = request;
+    const key = `${producerId} ${producerEpoch} ${version} ${transactionalId}`;
+    const blocked = this.#blockedAdds.get(key);
+    if (blocked !== undefined) {
+      for (const at of request.partitions) blocked.partitions.push(at);
+      const { promise, resolve } = Promise.withResolvers<unknown>();
+      blocked.joined.push(resolve);
+      await promise;
+      return;
+    }
+    const own: BlockedAdd = { partitions: [...request.partitions], joined: [] };
+    const close = (): void => {
+      if (this.#blockedAdds.get(key) === own) this.#blockedAdds.delete(key);
+    };
+    const merged = { ...request, partitions: own.partitions };
+    const added = this.#decide<object>(transactionalId, (current, { nowMs }) => {
+      // A request that joined after the final decision would be confirmed without its partitions.
+      close();
+      const decided = decideAddPartitions(current, merged, { nowMs, version });
+      if (decided.reply.kind === "ending") this.#blockedAdds.set(key, own);
+      return decided;
+    });
+    try {
+      await added;
+    } finally {
+      close();
+      for (const resolve of own.joined) resolve(added);
+    }
   }
 
   /** The partitions that the open transaction does not have. */
