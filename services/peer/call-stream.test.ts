@@ -25,8 +25,8 @@ interface ServedCall extends PromiseWithResolvers<LeaderEpochsResponse> {
   readonly key: number;
 }
 
-function requestOf(key: number, partitions = 1): LeaderEpochsRequest {
-  return { partitions: Array.from({ length: partitions }, () => ({ topicId: "id", partition: key })) };
+function requestOf(key: number, bytes = 1): LeaderEpochsRequest {
+  return { partitions: [{ topicId: "x".repeat(bytes), partition: key }] };
 }
 
 function setup() {
@@ -67,8 +67,8 @@ function setup() {
   const caller = peers.connect({ nodeId: 2, host: "n2", port: 1 });
   /** By key: the response, or the message of the error. */
   const outcomes = new Map<number, number | string>();
-  const call = (key: number, { limitMs = timeoutMs, partitions = 1 } = {}): void =>
-    void caller.leaderEpochs(requestOf(key, partitions), { timeoutMs: limitMs }).then(
+  const call = (key: number, { limitMs = timeoutMs, bytes = 1 } = {}): void =>
+    void caller.leaderEpochs(requestOf(key, bytes), { timeoutMs: limitMs }).then(
       ({ leaderEpochs }) => outcomes.set(key, leaderEpochs[0]!),
       (error: Error) => outcomes.set(key, error.message),
     );
@@ -102,13 +102,13 @@ describe("calls on a stream", () => {
     expect([...outcomes.values()]).toEqual([1, 2, 4]);
   });
 
-  it("share a message within a turn, up to a size", async () => {
+  it("share a message with all but the first of their turn, up to a size", async () => {
     const { step, call, streams } = await withOpenStream();
     const send = vi.spyOn(streams[0]!.left, "send");
     await step(1, 2, 3);
-    for (let key = 4; key < 44; key++) call(key, { partitions: 1_000 });
+    for (let key = 4; key < 44; key++) call(key, { bytes: 8_000 });
     await step();
-    expect(send.mock.calls.map(([{ requests }]) => requests.length)).toEqual([3, 33, 7]);
+    expect(send.mock.calls.map(([{ requests }]) => requests.length)).toEqual([1, 2, 1, 33, 6]);
   });
 
   it("follow a rollback and an upgrade of the peer", async () => {
@@ -152,7 +152,7 @@ describe("calls on a stream", () => {
 
   it("are unary if they are large, or if the stream is full", async () => {
     const { step, call, unary, served } = await withOpenStream();
-    call(0, { partitions: limits.peerStreamCallBytesMax });
+    call(0, { bytes: limits.peerStreamCallBytesMax });
     await step(...Array.from({ length: limits.peerStreamCallsMax + 1 }, (_, index) => index + 1));
     expect([unary, served.length]).toEqual([[0, limits.peerStreamCallsMax + 1], limits.peerStreamCallsMax]);
   });

@@ -213,12 +213,13 @@ export function serveCalls(
   stream.send({ responses: [] });
 }
 
-/** Collects the requests or responses of one turn into one message. */
+/** Sends the first request or response of a turn at once, and the others together at the end of the turn. */
 class Outbox<Item extends { readonly body: Uint8Array }> {
   readonly #clock: Clock;
   readonly #send: (items: Item[]) => void;
   #items: Item[] = [];
   #bytes = 0;
+  #isCollecting = false;
 
   constructor(clock: Clock, send: (items: Item[]) => void) {
     this.#clock = clock;
@@ -226,7 +227,15 @@ class Outbox<Item extends { readonly body: Uint8Array }> {
   }
 
   add(item: Item): void {
-    if (this.#items.length === 0) this.#clock.endOfTurn(() => this.#flush());
+    if (!this.#isCollecting) {
+      this.#isCollecting = true;
+      this.#clock.endOfTurn(() => {
+        this.#isCollecting = false;
+        this.#flush();
+      });
+      this.#send([item]);
+      return;
+    }
     this.#items.push(item);
     this.#bytes += item.body.length;
     if (this.#bytes >= messageBytesTarget) this.#flush();
