@@ -62,13 +62,19 @@ function benchCores(options: CoresOptions, command: Command): Promise<void> {
 
 interface BenchNode extends AsyncDisposable {
   readonly bootstrap: string;
+  readonly folder: string;
   readonly controllerPid: number;
   readonly brokerPids: ReadonlyMap<number, number>;
 }
 
 async function measure(bench: Bench, node: BenchNode, shape: ProduceShape): Promise<Measurement> {
   const running = await kafkaAt({ bootstrap: node.bootstrap });
-  const cluster = { ...running, system: "ottla", pids: () => node.brokerPids } as const;
+  const cluster = {
+    ...running,
+    system: "ottla",
+    dataFolder: node.folder,
+    pids: () => node.brokerPids,
+  } as const;
   const pids = [node.controllerPid, ...node.brokerPids.values()];
   const cpuSeconds = () => ({ serial: cpuSecondsOf(node.controllerPid), all: cpuSecondsOfAll(pids) });
   return withTopic(cluster, shape, async (topic) => {
@@ -128,6 +134,7 @@ async function startNode(options: CoresOptions, brokers: number, flush: string):
   const ports = Array.from({ length: brokers }, (_, index) => portsOf(first, 2 + index).kafka);
   return {
     bootstrap: `${host}:${ports[0]}`,
+    folder,
     controllerPid: controller.pid,
     brokerPids: new Map(ports.map((port) => [port, listeningProcess(port) ?? 0])),
     [Symbol.asyncDispose]: stop,

@@ -1,7 +1,9 @@
 // test: nodes with two brokers each (ottla.brokers.per.node), as real processes.
 import { execFileSync } from "node:child_process";
+import { writeFileSync } from "node:fs";
 import { createServer } from "node:net";
 import { describe, expect, it, vi } from "vitest";
+import { createTlsFiles } from "../../bench/security/tls-files.ts";
 import { SteadyLoad } from "../../cli/failover/steady-load.ts";
 import { isProcessAlive, notReady } from "../../cli/launch/broker-process.ts";
 import { freeFirstPort } from "../../cli/launch/ports.ts";
@@ -134,6 +136,34 @@ describe("nodes with two brokers", { timeout: 300_000 }, () => {
     nodes.start(1, 2);
     const reason = /broker 1001: .*run `ottla cluster upgrade`/;
     await vi.waitFor(async () => expect(await nodes.whyNotReady(1)).toMatch(reason), patience);
+  });
+
+  it("share TLS and the cluster id in a container", async () => {
+    using folder = temporaryFolder("ottla-extra-");
+    using tls = await createTlsFiles(folder.path);
+    const port = await freeFirstPort("127.0.0.1", 2);
+    const settings = {
+      ...tls.settings("SSL"),
+      "ottla.brokers.per.node": "2",
+      listeners: `PLAINTEXT://127.0.0.1:${port},CONTROLLER://127.0.0.1:${port + 1}`,
+      "ottla.http.listener": `127.0.0.1:${port + 2}`,
+    };
+    const file = `${folder.path}/server.properties`;
+    writeFileSync(
+      file,
+      Object.entries(settings)
+        .map((pair) => `${pair.join("=")}\n`)
+        .join(""),
+    );
+    await using node = runCommand(["container", "--config", file, "--data", `${folder.path}/data`]);
+    await vi.waitFor(async () => expect(await notReady(`127.0.0.1:${port + 2}`)).toBeNull(), patience);
+    await using admin = new Admin({ bootstrap: `127.0.0.1:${port + 10}`, ssl: tls.ssl });
+    const both = [{ id: 1 }, { id: 1001, parentId: 1, port: port + 10 }];
+    await vi.waitFor(
+      async () => expect((await admin.describeCluster()).brokers).toMatchObject(both),
+      patience,
+    );
+    expect(await node.stop(), node.output()).toBe(0);
   });
 
   it("exit with code 2 if the port of the extra broker is in use", async () => {
