@@ -5,6 +5,7 @@ export { nodeCount } from "./cluster/metadata-cache.ts";
 export type { SkippedBatch } from "./consumer/batch-buffer.ts";
 export { type ConsumerOptions, readConsumerOptions } from "./consumer/consumer-options.ts";
 export type { ConsumerBatch, ConsumerRecord } from "./consumer/consumer-record.ts";
+export { IndexedRecord, IndexedRecords, type RecordList } from "./consumer/indexed-records.ts";
 export { asError, ClientError, hasBrokerCode, hasClientCode, isRetriable } from "./errors.ts";
 export type { ClientEvent } from "./events.ts";
 export type { Assignor, AssignorMember, AssignorQuestion } from "./group/assignors/assignor.ts";
@@ -37,7 +38,12 @@ export {
   type ProducerSettings,
   readProducerOptions,
 } from "./producer/producer-options.ts";
-export { checkRecordSize, encodeProducerRecord, type OnAllDelivered } from "./producer/record.ts";
+export {
+  checkRecordSize,
+  encodedTopic,
+  encodeProducerRecord,
+  type OnAllDelivered,
+} from "./producer/record.ts";
 export {
   deadLetter,
   type FailurePolicy,
@@ -58,9 +64,13 @@ export {
   json,
   nullable,
   parseJson,
+  type RangeDecoder,
+  rangeDecoderOf,
   recipeOf,
   string,
   stringifyJson,
+  type TextWriter,
+  textWriterOf,
   validate,
   withRecipe,
 } from "./topics/codecs.ts";

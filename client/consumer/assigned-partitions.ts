@@ -242,16 +242,17 @@ export class AssignedPartitions {
     const batch = reader.take();
     if (batch === null) return null;
     const isCut = end !== null && batch.nextOffset > end;
-    const records = isCut ? batch.records.filter((record) => record.offset < end) : batch.records;
+    const records = isCut ? batch.indexed.within(Number.NEGATIVE_INFINITY, end) : batch.indexed;
     return {
       reader,
       version: reader.version,
       leaderEpoch: batch.leaderEpoch,
       nextOffset: isCut ? end : batch.nextOffset,
       records,
-      isCut: records.length < batch.records.length,
+      isCut: records.length < batch.indexed.length,
       highWatermark: reader.highWatermark,
-      decode: (index) => decodeConsumerRecord(topic, reader.partition, records[index]!, this.#env.onInvalid),
+      decode: (index) =>
+        decodeConsumerRecord(topic, reader.partition, records.at(index)!, this.#env.onInvalid),
     };
   }
 }

@@ -6,12 +6,25 @@ import { batch as header } from "../../proto/batch/header.ts";
 import { plainRecords, type ReadRecord, readRecords } from "../../proto/batch/read.ts";
 import { verifyCrc, wholeBatchBytes } from "../../proto/batch/walk.ts";
 import { BrokerError } from "../../proto/errors.ts";
+import { IndexedRecords, plainRecordsOf } from "./indexed-records.ts";
 
 /** The records of one batch from the position on, and the offset after them. */
-export interface TakenBatch {
-  readonly records: readonly ReadRecord[];
+export class TakenBatch {
+  readonly indexed: IndexedRecords;
   readonly nextOffset: number;
   readonly leaderEpoch: number;
+  #records: readonly ReadRecord[] | null = null;
+
+  constructor(indexed: IndexedRecords, nextOffset: number, leaderEpoch: number) {
+    this.indexed = indexed;
+    this.nextOffset = nextOffset;
+    this.leaderEpoch = leaderEpoch;
+  }
+
+  get records(): readonly ReadRecord[] {
+    this.#records ??= plainRecordsOf(this.indexed);
+    return this.#records;
+  }
 }
 
 /** A batch whose records were not read. */
@@ -130,11 +143,10 @@ export class BatchBuffer {
       const text = `read ${this.#name} at offset ${header.baseOffset(bytes, at)}`;
       throw new BrokerError("CORRUPT_MESSAGE", `${text}: the checksum does not match the batch`);
     }
-    if (!this.#isVisible(chunk) || nextOffset <= from) return { records: [], nextOffset, leaderEpoch };
-    const all = readRecords(bytes, at, this.#codecs);
-    const isWhole = all.length > 0 && all[0]!.offset >= from && all.at(-1)!.offset < end;
-    const records = isWhole ? all : all.filter((item) => item.offset >= from && item.offset < end);
-    return { records, nextOffset: Math.min(nextOffset, end), leaderEpoch };
+    if (!this.#isVisible(chunk) || nextOffset <= from)
+      return new TakenBatch(IndexedRecords.none, nextOffset, leaderEpoch);
+    const records = IndexedRecords.read(bytes, at, this.#codecs).within(from, end);
+    return new TakenBatch(records, Math.min(nextOffset, end), leaderEpoch);
   }
 
   /** Hides control batches and, where the broker listed aborted transactions, their records. */

@@ -25,7 +25,7 @@ import {
 } from "./consumer-options.ts";
 import { type ConsumerBatch, type RecordOf, TopicTable } from "./consumer-record.ts";
 import { RecordFetcher } from "./fetcher.ts";
-import { BatchIteration, RecordIteration } from "./iteration.ts";
+import { BatchIteration, RecordIteration, type UndecodedBatch, UndecodedIteration } from "./iteration.ts";
 import { ManualAssignment } from "./manual-assignment.ts";
 import type { PartitionReader } from "./partition-reader.ts";
 import { PositionCheck } from "./position-check.ts";
@@ -358,6 +358,11 @@ export class ConsumerClient<T extends AnyTopic = RawTopic>
     return new BatchIteration<ConsumerBatch<T>>(
       this.#assigned.source({ signal: options.signal, findEnds: null }),
     );
+  }
+
+  /** @internal Like `batches`, for a caller that queues the records and decodes them itself. */
+  undecodedBatches(): AsyncIterableIterator<UndecodedBatch> {
+    return new UndecodedIteration(this.#assigned.source({ signal: undefined, findEnds: null }));
   }
 
   [Symbol.asyncIterator](): AsyncIterator<RecordOf<T>> {

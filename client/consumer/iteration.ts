@@ -1,7 +1,7 @@
 // shell: one iteration over what a consumer reads, a record or a batch at a time. It moves the position as it
 // hands out records. However it ends, the next iteration rereads any records that it took but did not return.
-import type { ReadRecord } from "../../proto/batch/read.ts";
 import { asError } from "../errors.ts";
+import type { RecordList } from "./indexed-records.ts";
 import type { PartitionReader } from "./partition-reader.ts";
 
 /** Records of one partition, decoded one by one. Not handed out yet: the position is still before them. */
@@ -11,7 +11,7 @@ export interface FetchedBatch {
   readonly version: number;
   readonly leaderEpoch: number;
   readonly nextOffset: number;
-  readonly records: readonly ReadRecord[];
+  readonly records: RecordList;
   /** True if the reader supplied more records than these. The rest must be fetched again. */
   readonly isCut: boolean;
   readonly highWatermark: number;
@@ -179,7 +179,7 @@ export class RecordIteration<Item> extends Iteration<Item> {
       const value = batch.decode(index) as Item | null;
       this.#index++;
       const isLast = this.#index === records.length;
-      const nextOffset = isLast ? batch.nextOffset : records[index]!.offset + 1;
+      const nextOffset = isLast ? batch.nextOffset : records.at(index)!.offset + 1;
       if (value === null) reader.skipTo(nextOffset, batch.leaderEpoch);
       else this.handOut(batch, nextOffset);
       if (isLast) this.#endBatch(batch);
@@ -207,12 +207,9 @@ export class BatchIteration<Item> extends Iteration<Item> {
       const batch = this.isOver ? null : await nextValidBatch(() => this.nextBatch());
       if (batch === null) return { value: undefined, done: true };
       const { reader, leaderEpoch, nextOffset, highWatermark } = batch;
-      const records: unknown[] = [];
+      let records: RecordList<unknown>;
       try {
-        for (let index = 0; index < batch.records.length; index++) {
-          const record = batch.decode(index);
-          if (record !== null) records.push(record);
-        }
+        records = this.recordsOf(batch);
       } catch (error) {
         reader.rewind();
         this.end();
@@ -227,5 +224,28 @@ export class BatchIteration<Item> extends Iteration<Item> {
     }
   }
 
+  protected recordsOf(batch: FetchedBatch): RecordList<unknown> {
+    const records: unknown[] = [];
+    for (let index = 0; index < batch.records.length; index++) {
+      const record = batch.decode(index);
+      if (record !== null) records.push(record);
+    }
+    return records;
+  }
+
   protected dropBatch(): void {}
+}
+
+/** Records of one partition that were fetched together, and are not decoded. */
+export interface UndecodedBatch {
+  readonly topic: string;
+  readonly partition: number;
+  readonly records: RecordList;
+  readonly nextOffset: number;
+}
+
+export class UndecodedIteration extends BatchIteration<UndecodedBatch> {
+  protected override recordsOf(batch: FetchedBatch): RecordList {
+    return batch.records;
+  }
 }

@@ -352,7 +352,7 @@ export class PartitionReader {
     try {
       while (!this.isAtEnd) {
         const batch = this.#buffer.take(this.#position, this.end);
-        if (batch === null || batch.records.length > 0) return batch;
+        if (batch === null || batch.indexed.length > 0) return batch;
         this.skipTo(batch.nextOffset, batch.leaderEpoch);
       }
       return null;

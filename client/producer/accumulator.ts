@@ -1,6 +1,7 @@
 // core: collects records in one queue per partition, and chooses a partition for records that do not specify
 // one.
 import type { Random } from "../../base/ports/random.ts";
+import { ByteSpan, bytesOf } from "../../proto/batch/byte-span.ts";
 import type { TopicInfo } from "../cluster/metadata-cache.ts";
 import { ClientError } from "../errors.ts";
 import type { Batch } from "./batch.ts";
@@ -9,8 +10,10 @@ import type { Partitioner } from "./producer-options.ts";
 import type { PendingRecord } from "./record.ts";
 
 interface TopicState {
+  readonly name: string;
   readonly chooser: PartitionChooser;
-  readonly queues: Map<number, PartitionQueue>;
+  /** By partition. */
+  readonly queues: (PartitionQueue | undefined)[];
 }
 
 export class Accumulator {
@@ -19,6 +22,8 @@ export class Accumulator {
   readonly #settings: QueueSettings & { readonly partitioner: Partitioner };
   readonly #random: Random;
   readonly #topics = new Map<string, TopicState>();
+  /** The topic of the previous record, which is usually that of the next one. */
+  #last: TopicState | null = null;
 
   constructor(settings: QueueSettings & { readonly partitioner: Partitioner }, random: Random) {
     this.#settings = settings;
@@ -29,13 +34,13 @@ export class Accumulator {
   append(record: PendingRecord, topic: TopicInfo, nowMs: number): void {
     const { chooser, queues } = this.#topicState(topic.name);
     const partition = chooser.choose(record, topic);
-    let queue = queues.get(partition);
+    let queue = queues[partition];
     if (queue === undefined) {
       queue = new PartitionQueue({ topic: topic.name, partition }, this.#settings);
-      queues.set(partition, queue);
+      queues[partition] = queue;
     }
+    if (queue.isEmpty) this.active.add(queue);
     queue.append(record, nowMs);
-    this.active.add(queue);
   }
 
   /** Call this when a batch is sent for the first time. */
@@ -44,11 +49,13 @@ export class Accumulator {
   }
 
   #topicState(topic: string): TopicState {
+    if (this.#last?.name === topic) return this.#last;
     let state = this.#topics.get(topic);
     if (state === undefined) {
-      state = { chooser: new PartitionChooser(this.#settings, this.#random), queues: new Map() };
+      state = { name: topic, chooser: new PartitionChooser(this.#settings, this.#random), queues: [] };
       this.#topics.set(topic, state);
     }
+    this.#last = state;
     return state;
   }
 }
@@ -82,8 +89,8 @@ class PartitionChooser {
     if (typeof this.#partitioner === "function") {
       const partition = this.#partitioner({
         topic: topic.name,
-        key: record.key,
-        value: record.value,
+        key: bytesOf(record.key),
+        value: bytesOf(record.value),
         partitionCount: count,
         available: partitionsWithLeader(topic),
       });
@@ -136,8 +143,9 @@ function checkPartition(partition: number, count: number, topic: string, source:
 }
 
 /** The partition of a key, the same as with Kafka's default partitioner. */
-export function partitionOfKey(key: Uint8Array, partitionCount: number): number {
-  return (murmur2(key) & 0x7fffffff) % partitionCount;
+export function partitionOfKey(key: Uint8Array | ByteSpan, partitionCount: number): number {
+  const hash = key instanceof ByteSpan ? murmur2At(key.source, key.at, key.length) : murmur2(key);
+  return (hash & 0x7fffffff) % partitionCount;
 }
 
 const multiplier = 0x5bd1e995;
@@ -148,10 +156,13 @@ const multiplier = 0x5bd1e995;
  * Source: org.apache.kafka.common.utils.Utils.murmur2
  */
 export function murmur2(bytes: Uint8Array): number {
-  const { length } = bytes;
+  return murmur2At(bytes, 0, bytes.length);
+}
+
+function murmur2At(bytes: Uint8Array, start: number, length: number): number {
   let hash = 0x9747b28c ^ length;
-  const whole = length & ~3;
-  for (let at = 0; at < whole; at += 4) {
+  const whole = start + (length & ~3);
+  for (let at = start; at < whole; at += 4) {
     let part = bytes[at]! | (bytes[at + 1]! << 8) | (bytes[at + 2]! << 16) | (bytes[at + 3]! << 24);
     part = Math.imul(part, multiplier);
     part ^= part >>> 24;

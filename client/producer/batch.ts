@@ -51,12 +51,18 @@ export class Batch {
   /** True if its records were reported as failed while it was in flight. */
   hasExpired = false;
   lastError: Error | null = null;
-  readonly #writer = new BatchWriter(firstBytes);
+  readonly #writer: BatchWriter;
   #reports: Report[] = [];
   #encoded: Uint8Array | null = null;
   #encodedFor: { identity: ProducerIdentity | null; sequence: number } | null = null;
 
-  constructor(source: { topic: string; partition: number }, createdAtMs: number, deadlineMs: number) {
+  constructor(
+    source: { topic: string; partition: number },
+    createdAtMs: number,
+    deadlineMs: number,
+    expectedBytes = firstBytes,
+  ) {
+    this.#writer = new BatchWriter(expectedBytes);
     this.topic = source.topic;
     this.partition = source.partition;
     this.createdAtMs = createdAtMs;

@@ -118,11 +118,14 @@ export class PartitionQueue {
   append(record: PendingRecord, nowMs: number): void {
     const bytesMax = this.#batchBytesMax(nowMs);
     const last = this.#batches.at(-1);
+    let expectedBytes: number | undefined;
     if (last !== undefined && !last.isClosed) {
       if (last.add(record, bytesMax)) return;
       last.isClosed = true;
+      // After a full batch, the next one will probably fill up too, and growing it would copy it many times.
+      if (2 * last.byteLength > bytesMax) expectedBytes = bytesMax;
     }
-    const batch = new Batch(this, nowMs, nowMs + this.#settings.deliveryTimeoutMs);
+    const batch = new Batch(this, nowMs, nowMs + this.#settings.deliveryTimeoutMs, expectedBytes);
     batch.add(record);
     batch.isClosed = batch.byteLength >= bytesMax;
     this.#batches.push(batch);

@@ -1,6 +1,7 @@
 // core: a record as the user gives it to a producer, and its checked and encoded form.
 import { limits } from "../../base/limits.ts";
 import { type RecordToWrite, recordBytes } from "../../proto/batch/build.ts";
+import { ByteSpan, type RecordPart } from "../../proto/batch/byte-span.ts";
 import { ClientError } from "../errors.ts";
 import { type RawPart, rawBytes } from "../topics/codecs.ts";
 import { type AnyTopic, encodePart, rawTopic, type Topic } from "../topics/topic.ts";
@@ -127,6 +128,12 @@ export function topicOfRecords(given: string | AnyTopic): AnyTopic {
   throw new ClientError("INVALID_RECORD", text);
 }
 
+/** A topic whose keys and values are already encoded. */
+export function encodedTopic(name: string): Topic<unknown, unknown, RecordPart, RecordPart> {
+  // Spans bypass the codecs.
+  return rawTopic(name) as AnyTopic;
+}
+
 /** Checks and encodes a record. Throws RecordFormatError or ClientError INVALID_RECORD. */
 export function encodeProducerRecord<Key, Value>(
   record: ProducerRecord<Key, Value>,
@@ -150,11 +157,12 @@ export function encodeTopicRecord<Key, Value>(
       `send to ${topic.name}: partition ${partition} is not a whole number of 0 or more`,
     );
   }
+  const { key = null, value } = record;
   // One literal, because spreading an object costs more than everything else here.
   const encoded = {
     topic: topic.name,
-    key: encodePart(topic, "key", record.key ?? null),
-    value: encodePart(topic, "value", record.value),
+    key: key instanceof ByteSpan ? key : encodePart(topic, "key", key),
+    value: value instanceof ByteSpan ? value : encodePart(topic, "value", value),
     headers: readHeaders(topic.name, record.headers),
     timestamp: readTimestamp(topic.name, record.timestamp, nowMs),
     partition,
@@ -168,8 +176,8 @@ export function encodeTopicRecord<Key, Value>(
 /** Copies the bytes of a record that has to wait, because the caller may reuse its buffers. */
 export function withOwnBytes(record: PendingRecord): PendingRecord {
   const { topic, timestamp, partition, onDelivered, bytes } = record;
-  const key = copyOf(record.key);
-  const value = copyOf(record.value);
+  const key = record.key instanceof ByteSpan ? record.key : copyOf(record.key);
+  const value = record.value instanceof ByteSpan ? record.value : copyOf(record.value);
   const headers = record.headers?.map((each) => ({ key: each.key, value: copyOf(each.value) })) ?? noHeaders;
   // The same fields in the same order as in `encodeTopicRecord`, so that V8 sees a single shape.
   return { topic, key, value, headers, timestamp, partition, onDelivered, bytes };

@@ -1,10 +1,12 @@
 // shell: one consumer's runs. Connects a runner to the consumer's records, and to the producer and topics
 // that it needs for failed records.
+
 import type { ClientEnv } from "../../base/ports/env.ts";
 import { AdminClient } from "../admin/admin.ts";
 import { ensureTopic } from "../admin/ensure-topic.ts";
 import type { AssignedPartitions } from "../consumer/assigned-partitions.ts";
 import type { ConsumerSettings } from "../consumer/consumer-options.ts";
+import { plainRecordsOf } from "../consumer/indexed-records.ts";
 import { ClientError } from "../errors.ts";
 import type { GroupSession } from "../group/group-session.ts";
 import { type ConnectionConfig, pickConnection } from "../options/connection-options.ts";
@@ -101,7 +103,7 @@ class ConsumerRunSource<R> implements RunSource<R> {
       partition,
       positionId,
       isCurrent: () => assigned.find(reader) === reader && reader.positionId === positionId,
-      records,
+      records: plainRecordsOf(records),
       decode: (index) => batch.decode(index) as R | null,
       nextOffset,
       highWatermark,

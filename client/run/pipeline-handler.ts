@@ -1,6 +1,8 @@
 // shell: calls a pipeline's handler for one record and applies the failure policy if it fails. Returns the
 // records to write; the output of a failed call is discarded.
+
 import type { ClientEnv } from "../../base/ports/env.ts";
+import { bytesOf } from "../../proto/batch/byte-span.ts";
 import type { ConsumerOptions } from "../consumer/consumer-options.ts";
 import { type ConsumerRecord, decodeConsumerRecord, type TopicTable } from "../consumer/consumer-record.ts";
 import { asError, ClientError, HandlerError, hasClientCode, isRetriable } from "../errors.ts";
@@ -185,7 +187,14 @@ class Output implements PipelineOutput {
     const encoded = encodeProducerRecord(record, this.#wallMs(), () => {});
     checkRecordSize(encoded, this.#maxRequestBytes);
     const { topic, key, value, headers, timestamp, partition } = withOwnBytes(encoded);
-    this.records.push({ topic, key, value, headers, timestamp, partition: partition ?? undefined });
+    this.records.push({
+      topic,
+      key: bytesOf(key),
+      value: bytesOf(value),
+      headers,
+      timestamp,
+      partition: partition ?? undefined,
+    });
   }
 
   close(): void {

@@ -46,6 +46,27 @@ export function recipeOf(codec: object): CodecRecipe | null {
   return recipes.get(codec) ?? null;
 }
 
+/** Decodes the bytes from `start` to `end` like `decode`, without the cost of a view of them. */
+export type RangeDecoder = (bytes: Buffer, start: number, end: number) => unknown;
+
+// By function, so that a codec whose `decode` was replaced does not keep the shortcut.
+const rangeDecoders = new WeakMap<object, RangeDecoder>();
+
+/** Null if the codec has none. */
+export function rangeDecoderOf(codec: Pick<Codec<unknown>, "decode">): RangeDecoder | null {
+  return rangeDecoders.get(codec.decode) ?? null;
+}
+
+/** Returns the text whose UTF-8 bytes `encode` would return, and throws the same errors. */
+export type TextWriter = (value: unknown) => string;
+
+const textWriters = new WeakMap<object, TextWriter>();
+
+/** Null if the codec has none. */
+export function textWriterOf(codec: Pick<Codec<unknown, never>, "encode">): TextWriter | null {
+  return textWriters.get(codec?.encode) ?? null;
+}
+
 function primitive<Out, In = Out>(codec: Codec<Out, In>): Codec<Out, In> {
   return withRecipe(codec, { kind: "primitive" });
 }
@@ -90,32 +111,54 @@ function encodeText(text: string): Buffer {
 
 /** Throws if the bytes are not UTF-8. */
 function decodeText(bytes: Uint8Array): string {
-  const { length } = bytes;
-  if (length > shortTextMax || !(bytes instanceof Uint8Array)) return strictText.decode(bytes);
-  const codes = charCodes[length]!;
-  for (let at = 0; at < length; at++) {
+  const isShort = bytes.length <= shortTextMax && bytes instanceof Uint8Array;
+  return (isShort ? shortAscii(bytes, 0, bytes.length) : null) ?? strictText.decode(bytes);
+}
+
+/** Null if the bytes are not ASCII. */
+function shortAscii(bytes: Uint8Array, start: number, end: number): string | null {
+  const codes = charCodes[end - start]!;
+  for (let at = start; at < end; at++) {
     const code = bytes[at]!;
-    if (code > 127) return strictText.decode(bytes);
-    codes[at] = code;
+    if (code > 127) return null;
+    codes[at - start] = code;
   }
   return String.fromCharCode.apply(null, codes);
 }
+
+function requireString(value: unknown): string {
+  if (typeof value === "string") return value;
+  throw formatProblem(`it is ${kindOf(value)}, it should be a string`);
+}
+
+function encodeString(value: string): Buffer {
+  return encodeText(requireString(value));
+}
+
+textWriters.set(encodeString, requireString);
+
+function decodeString(bytes: Uint8Array | null): string {
+  try {
+    return decodeText(requireBytes("a string", bytes));
+  } catch (error) {
+    throw error instanceof FormatProblem ? error : formatProblem("its bytes are not UTF-8", error);
+  }
+}
+
+rangeDecoders.set(decodeString, (bytes, start, end) => {
+  const short = end - start <= shortTextMax ? shortAscii(bytes, start, end) : null;
+  if (short !== null) return short;
+  const text = bytes.toString(undefined, start, end);
+  // Invalid bytes become U+FFFD, but valid text may contain that character too.
+  return text.includes("\ufffd") ? decodeString(bytes.subarray(start, end)) : text;
+});
 
 /** Strings, as UTF-8 (Kafka: StringSerializer). An unpaired surrogate is written as U+FFFD. */
 export function string(): Codec<string> {
   return primitive<string>({
     name: "string",
-    encode: (value) => {
-      if (typeof value !== "string") throw formatProblem(`it is ${kindOf(value)}, it should be a string`);
-      return encodeText(value);
-    },
-    decode: (bytes) => {
-      try {
-        return decodeText(requireBytes("a string", bytes));
-      } catch (error) {
-        throw error instanceof FormatProblem ? error : formatProblem("its bytes are not UTF-8", error);
-      }
-    },
+    encode: encodeString,
+    decode: decodeString,
   });
 }
 
@@ -227,18 +270,25 @@ export function json<T = unknown, Schema extends StandardSchemaV1 = StandardSche
   schema?: Schema,
 ): Codec<StandardSchemaV1.InferOutput<Schema>, StandardSchemaV1.InferInput<Schema>> {
   const check = (value: unknown): unknown => (schema === undefined ? value : validate(schema, value));
+  const textOf = (value: unknown): string => {
+    check(value);
+    return jsonText(value);
+  };
   const codec: Codec<StandardSchemaV1.InferOutput<Schema>, unknown> = {
     name: "json",
-    encode: (value) => {
-      check(value);
-      return stringifyJson(value);
-    },
+    encode: (value) => Buffer.from(textOf(value), "utf8"),
     decode: (bytes) => check(parseJson(bytes)) as StandardSchemaV1.InferOutput<Schema>,
   };
+  textWriters.set(codec.encode, textOf);
+  rangeDecoders.set(codec.decode, (bytes, start, end) => check(parseRange(bytes, start, end)));
   return withRecipe(codec, { kind: "json", schemas: [schema ?? null] });
 }
 
 export function stringifyJson(value: unknown): Uint8Array {
+  return Buffer.from(jsonText(value), "utf8");
+}
+
+function jsonText(value: unknown): string {
   let text: string | undefined;
   try {
     text = JSON.stringify(value);
@@ -246,13 +296,20 @@ export function stringifyJson(value: unknown): Uint8Array {
     throw formatProblem(`it cannot be written as JSON: ${(error as Error).message}`, error);
   }
   if (text === undefined) throw formatProblem(`it is ${typeof value}, which JSON cannot contain`);
-  return Buffer.from(text, "utf8");
+  return text;
 }
 
 export function parseJson(given: Uint8Array | null): unknown {
   const bytes = requireBytes("JSON", given);
+  return parseRange(bytes, 0, bytes.byteLength);
+}
+
+function parseRange(bytes: Uint8Array, start: number, end: number): unknown {
   try {
-    return JSON.parse(Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength).toString("utf8"));
+    const buffer = Buffer.isBuffer(bytes)
+      ? bytes
+      : Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength);
+    return JSON.parse(buffer.toString(undefined, start, end));
   } catch (error) {
     throw formatProblem(`it is not JSON: ${(error as Error).message}`, error);
   }

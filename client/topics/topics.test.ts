@@ -1,7 +1,9 @@
 // test: codecs, schemas and typed topics, at run time and for the type checker.
+
 import type { StandardSchemaV1 } from "@standard-schema/spec";
 import fc from "fast-check";
 import { describe, expect, expectTypeOf, it } from "vitest";
+import { bytesOf } from "../../proto/batch/byte-span.ts";
 import type { ConsumerRecord, RecordOf } from "../consumer/consumer-record.ts";
 import { RecordFormatError } from "../errors.ts";
 import { encodeProducerRecord, type ProducerRecord } from "../producer/record.ts";
@@ -90,8 +92,10 @@ describe("typed topics", () => {
       1,
       () => {},
     );
-    expect(Buffer.from(good.value!).toString()).toBe('{"legs":[{"from":"x","minutes":"7"}]}');
-    expect(decodePart(flights, "value", good.value, source)).toEqual({ legs: [{ from: "x", minutes: 7 }] });
+    expect(Buffer.from(bytesOf(good.value)!).toString()).toBe('{"legs":[{"from":"x","minutes":"7"}]}');
+    expect(decodePart(flights, "value", bytesOf(good.value), source)).toEqual({
+      legs: [{ from: "x", minutes: 7 }],
+    });
 
     const bad = {
       legs: [

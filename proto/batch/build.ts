@@ -2,6 +2,7 @@
 // once, into a buffer that belongs to the caller.
 import { assert } from "../../base/assert.ts";
 import type { Codecs, CompressionName } from "../../base/ports/codecs.ts";
+import { ByteSpan, type RecordPart } from "./byte-span.ts";
 import {
   batch,
   batchHeaderBytes,
@@ -15,8 +16,8 @@ import {
 import type { RecordHeader } from "./record-cursor.ts";
 
 export interface RecordToWrite {
-  readonly key: Uint8Array | null;
-  readonly value: Uint8Array | null;
+  readonly key: RecordPart;
+  readonly value: RecordPart;
   /** Milliseconds since 1970. */
   readonly timestamp: number;
   readonly headers?: readonly RecordHeader[];
@@ -103,7 +104,7 @@ function headerBytesOf(headers: readonly RecordHeader[] | undefined): number {
   return bytes;
 }
 
-function partBytes(part: Uint8Array | null): number {
+function partBytes(part: RecordPart): number {
   return part === null ? 1 : varintBytes(part.length) + part.length;
 }
 
@@ -125,10 +126,11 @@ export function recordBytes(record: RecordToWrite, baseTimestamp: number, offset
   return varintBytes(bytes) + bytes;
 }
 
-function writePart(into: Buffer, at: number, part: Uint8Array | null): number {
+function writePart(into: Buffer, at: number, part: RecordPart): number {
   if (part === null) return writeVarint(into, at, -1);
   const from = writeVarint(into, at, part.length);
-  into.set(part, from);
+  if (part instanceof ByteSpan) part.copyTo(into, from);
+  else into.set(part, from);
   return from + part.length;
 }
 
@@ -147,7 +149,8 @@ function writeRecord(
   at = writeVarint(into, at, offsetDelta);
   at = writePart(into, at, record.key);
   at = writePart(into, at, record.value);
-  const headers = record.headers ?? [];
+  const { headers } = record;
+  if (headers === undefined || headers.length === 0) return writeVarint(into, at, 0);
   at = writeVarint(into, at, headers.length);
   for (const { key, value } of headers) {
     const keyBytes = Buffer.byteLength(key, "utf8");

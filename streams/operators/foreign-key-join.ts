@@ -24,7 +24,7 @@ import {
   versionOf,
 } from "./foreign-key-codecs.ts";
 import { topicNameOf } from "./repartition.ts";
-import { encoderOf } from "./sink.ts";
+import { encoderOf, hasSameKey } from "./sink.ts";
 import { TableUpdates } from "./table-updates.ts";
 import type { OpenView } from "./table-view.ts";
 import { tableFunction } from "./user-function.ts";
@@ -104,7 +104,7 @@ export function subscribeOperator(join: ForeignKeyJoin): OperatorDefinition {
         // Wrapped to distinguish a value without a foreign key from one for which the function threw.
         const found = task.tolerate("new", () => ({ start: recordOf(value, false) }));
         const start = found?.start ?? null;
-        if (end !== null && (start === null || Buffer.compare(end.key!, start.key!) !== 0)) write(end);
+        if (end !== null && (start === null || !hasSameKey(end, start))) write(end);
         if (start !== null) write(start);
         else setResult(key, found === null ? null : value, null, timestamp);
       };

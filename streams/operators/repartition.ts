@@ -9,7 +9,7 @@ import {
 } from "../topology/operator.ts";
 import type { OperatorDefinition } from "../topology/topology.ts";
 import { type Change, changeCodec } from "./change-codec.ts";
-import { encoderOf } from "./sink.ts";
+import { encoderOf, hasSameKey } from "./sink.ts";
 import { tableFunction } from "./user-function.ts";
 
 export interface RepartitionOptions {
@@ -115,7 +115,7 @@ export function tableGroupSink(
           group = value === null ? null : groupOf(value, key);
           return recordOf(group, { value, old: null });
         });
-        if (removal !== null && addition !== null && Buffer.compare(removal.key!, addition.key!) === 0) {
+        if (removal !== null && addition !== null && hasSameKey(removal, addition)) {
           const both = recordOf(group, { value, old })!;
           try {
             return write(both);

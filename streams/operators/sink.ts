@@ -1,5 +1,6 @@
 // core: operators that write records to the program's topics.
-import type { AnyTopic } from "../../client/core.ts";
+import { type AnyTopic, type TextWriter, textWriterOf } from "../../client/core.ts";
+import { bytesOf, type RecordPart, utf8Part } from "../../proto/batch/byte-span.ts";
 import { StepError } from "../errors.ts";
 import { copyBytes } from "../task/copy-value.ts";
 import type { RecordView } from "../task/record-view.ts";
@@ -43,18 +44,31 @@ type Encode = (key: unknown, value: unknown, timestamp: number, record: RecordVi
 
 /** Null bypasses the codecs: it is a record without a key, or a tombstone. */
 export function encoderOf(label: string, keyCodec: AnyCodec, valueCodec: AnyCodec): Encode {
+  const keyText = textWriterOf(keyCodec);
+  const valueText = textWriterOf(valueCodec);
   return (key, value, timestamp, { headers }) => {
     try {
-      return { key: encodePart(keyCodec, key), value: encodePart(valueCodec, value), timestamp, headers };
+      return {
+        key: encodePart(keyCodec, keyText, key),
+        value: encodePart(valueCodec, valueText, value),
+        timestamp,
+        headers,
+      };
     } catch (error) {
       throw new StepError(label, error);
     }
   };
 }
 
+/** Both must have a key. */
+export function hasSameKey(one: OutputRecord, other: OutputRecord): boolean {
+  return Buffer.compare(bytesOf(one.key)!, bytesOf(other.key)!) === 0;
+}
+
 /** A codec may return bytes that belong to the object it was given, and that the program then reuses. */
-function encodePart(codec: AnyCodec, part: unknown): Uint8Array | null {
+function encodePart(codec: AnyCodec, textOf: TextWriter | null, part: unknown): RecordPart {
   if (part === null || part === undefined) return null;
+  if (textOf !== null) return utf8Part(textOf(part));
   const bytes = codec.encode(part);
   return bytes !== null && typeof part === "object" ? copyBytes(bytes) : bytes;
 }

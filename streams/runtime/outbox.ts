@@ -103,10 +103,13 @@ export class Outbox {
 
   #add(output: TopicOutput): void {
     this.#ready.push(output);
+    let bytes = 0;
     for (const { key, value, headers } of output.records) {
-      this.#bytes += recordOverheadBytes + (key?.length ?? 0) + (value?.length ?? 0);
-      if (headers !== undefined) for (const header of headers) this.#bytes += header.value?.length ?? 0;
+      bytes += recordOverheadBytes + (key?.length ?? 0) + (value?.length ?? 0);
+      if (headers === undefined || headers.length === 0) continue;
+      for (const header of headers) bytes += header.value?.length ?? 0;
     }
+    this.#bytes += bytes;
   }
 
   /** `isReady` must be true. */

@@ -33,7 +33,7 @@ export class RecordIntake {
 
   /** Resolves when the consumer is closed. Calls `onRecords` whenever a queue has received some. */
   async read(onRecords: () => void): Promise<void> {
-    for await (const { topic, partition, records, nextOffset } of this.#consumer.batches()) {
+    for await (const { topic, partition, records, nextOffset } of this.#consumer.undecodedBatches()) {
       const queue = this.#queues.get(topicPartitionKey({ topic, partition }));
       if (queue === undefined) continue;
       queue.add(records, nextOffset);

@@ -1,6 +1,7 @@
 // shell: how an instance writes its results and commits its offsets under each guarantee.
 import type { ClientEnv } from "../../base/ports/env.ts";
 import {
+  encodedTopic,
   type GroupMetadata,
   hasClientCode,
   type OffsetCommit,
@@ -72,7 +73,7 @@ export class PlainWrites implements Writes {
   async write(outputs: readonly (TopicOutput | ChangelogOutput)[]): Promise<void> {
     for (const output of outputs) {
       const report = reportTo(output);
-      await this.#producer.enqueueAll(output.topic, output.records, (error, deliveries) => {
+      await this.#producer.enqueueAll(encodedTopic(output.topic), output.records, (error, deliveries) => {
         this.#failure ??= error;
         report(error, deliveries);
       });
@@ -138,7 +139,7 @@ export class TransactionalWrites implements Writes {
 
   async write(outputs: readonly (TopicOutput | ChangelogOutput)[]): Promise<void> {
     for (const output of outputs)
-      await this.#transaction().enqueueAll(output.topic, output.records, reportTo(output));
+      await this.#transaction().enqueueAll(encodedTopic(output.topic), output.records, reportTo(output));
   }
 
   async commit(

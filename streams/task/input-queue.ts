@@ -1,4 +1,11 @@
 // core: the records of one partition that a task has not processed yet. Only the first one is decoded.
+import {
+  IndexedRecord,
+  IndexedRecords,
+  type RangeDecoder,
+  type RecordList,
+  rangeDecoderOf,
+} from "../../client/core.ts";
 import { showValue } from "../errors.ts";
 import type { SourceSpec } from "../topology/operator.ts";
 import { copyBytes } from "./copy-value.ts";
@@ -49,7 +56,7 @@ export class InputQueue {
   rewinds = 0;
   /** The wall-clock time at which it became empty, or null if it has records. */
   emptySinceMs: number | null = null;
-  readonly #batches: (readonly RawRecord[])[] = [];
+  readonly #batches: RecordList<RawRecord>[] = [];
   #at = 0;
   #size = 0;
   /** The average size of a record in the last batch. */
@@ -59,6 +66,8 @@ export class InputQueue {
   #head: HeadRecord | null = null;
   readonly #view = new RecordView();
   readonly #settings: InputQueueSettings;
+  readonly #decodeKey: RangeDecoder | null;
+  readonly #decodeValue: RangeDecoder | null;
   /** The highest acceptable timestamp, as of the last reading of the clock. */
   #timeMax = -1;
 
@@ -69,6 +78,8 @@ export class InputQueue {
     this.position = settings.position;
     this.#end = settings.position;
     this.#settings = settings;
+    this.#decodeKey = rangeDecoderOf(settings.source.key);
+    this.#decodeValue = settings.skipsValues ? null : rangeDecoderOf(settings.source.value);
   }
 
   get size(): number {
@@ -81,15 +92,15 @@ export class InputQueue {
   }
 
   /** `end` is the offset after the records and any transaction markers that follow them. */
-  add(records: readonly RawRecord[], end: number): void {
+  add(records: RecordList<RawRecord>, end: number): void {
     if (records.length === 0) {
       this.#end = Math.max(this.#end, end);
       if (this.#size === 0) this.position = this.#end;
       return;
     }
     this.#end = end;
-    if (this.position < 0) this.position = records[0]!.offset;
-    if (this.#size === 0) this.#rewindTo(records[0]!.offset);
+    if (this.position < 0) this.position = records.at(0)!.offset;
+    if (this.#size === 0) this.#rewindTo(records.at(0)!.offset);
     this.#batches.push(records);
     this.#size += records.length;
     this.#recordBytes = averageBytes(records);
@@ -97,7 +108,7 @@ export class InputQueue {
   }
 
   get head(): HeadRecord | null {
-    if (this.#head === null && this.#size > 0) this.#head = this.#decode(this.#batches[0]![this.#at]!);
+    if (this.#head === null && this.#size > 0) this.#head = this.#decode(this.#batches[0]!.at(this.#at)!);
     return this.#head;
   }
 
@@ -114,7 +125,7 @@ export class InputQueue {
     }
     this.position = this.#size === 0 ? this.#end : raw.offset + 1;
     if (this.#size === 0) this.emptySinceMs = nowMs;
-    else if (this.#at === 0) this.#rewindTo(this.#batches[0]![0]!.offset);
+    else if (this.#at === 0) this.#rewindTo(this.#batches[0]!.at(0)!.offset);
   }
 
   /** Moves the position back to the next record, if that is before it. */
@@ -130,11 +141,17 @@ export class InputQueue {
     return { ...head, key: this.#keyOf(head.raw), value: this.#valueOf(head.raw) };
   }
 
-  #keyOf({ key }: RawRecord): unknown {
+  #keyOf(raw: RawRecord): unknown {
+    if (this.#decodeKey !== null && raw instanceof IndexedRecord && raw.keyLength >= 0)
+      return detach(this.#decodeKey(raw.bytes, raw.keyAt, raw.keyAt + raw.keyLength));
+    const { key } = raw;
     return this.source.isTable && key === null ? null : detach(this.source.key.decode(key));
   }
 
-  #valueOf({ value }: RawRecord): unknown {
+  #valueOf(raw: RawRecord): unknown {
+    if (this.#decodeValue !== null && raw instanceof IndexedRecord && raw.valueLength >= 0)
+      return detach(this.#decodeValue(raw.bytes, raw.valueAt, raw.valueAt + raw.valueLength));
+    const { value } = raw;
     if (this.#settings.skipsValues || (this.source.isTable && value === null)) return value;
     return detach(this.source.value.decode(value));
   }
@@ -188,8 +205,12 @@ function detach(decoded: unknown): unknown {
 /** The memory that a record needs besides its key and value. */
 const overheadBytes = 200;
 
-function averageBytes(records: readonly RawRecord[]): number {
+function averageBytes(records: RecordList<RawRecord>): number {
+  if (records instanceof IndexedRecords) return overheadBytes + records.payloadBytes / records.length;
   let bytes = 0;
-  for (const { key, value } of records) bytes += (key?.length ?? 0) + (value?.length ?? 0);
+  for (let index = 0; index < records.length; index++) {
+    const { key, value } = records.at(index)!;
+    bytes += (key?.length ?? 0) + (value?.length ?? 0);
+  }
   return overheadBytes + bytes / records.length;
 }

@@ -1,4 +1,5 @@
 // core: the topics of the test driver. Each has one partition, and tracks what would survive a crash.
+import { bytesOf } from "../../proto/batch/byte-span.ts";
 import type { RawRecord } from "../task/input-queue.ts";
 import type { OutputRecord } from "../topology/operator.ts";
 
@@ -25,7 +26,7 @@ export class DriverTopics {
   append(topic: string, record: OutputRecord, writer: "test" | "sink" | "repartition"): RawRecord {
     const { key, value, timestamp, headers = [] } = record;
     const log = this.#logOf(topic);
-    const raw = { offset: log.end++, timestamp, key, value, headers };
+    const raw = { offset: log.end++, timestamp, key: bytesOf(key), value: bytesOf(value), headers };
     log.records.push(raw);
     if (writer !== "test") this.#uncommitted.add(raw);
     if (writer !== "sink") return raw;

@@ -1,5 +1,7 @@
 // core: an operator of a topology: what it reads, what it stores, and what it can use once it runs in a task.
+
 import type { Codec } from "../../client/core.ts";
+import type { RecordPart } from "../../proto/batch/byte-span.ts";
 import type { EntryStore } from "../state/entry-store.ts";
 import type { StoreSpec } from "../state/store-spec.ts";
 import type { TableStore } from "../state/table-store.ts";
@@ -86,7 +88,7 @@ export interface DerivedResult {
   /** Forwards it. Runs once per attempt, and must pass on a fresh copy each time. */
   run(): void;
   /** For its dead letter. */
-  encode(): Pick<OutputRecord, "key" | "value">;
+  encode(): { readonly key: Uint8Array | null; readonly value: Uint8Array | null };
 }
 
 export interface UpdateCache {
@@ -118,8 +120,8 @@ export interface OutputTopic {
 }
 
 export interface OutputRecord {
-  readonly key: Uint8Array | null;
-  readonly value: Uint8Array | null;
+  readonly key: RecordPart;
+  readonly value: RecordPart;
   readonly timestamp: number;
   readonly headers?: readonly RecordHeader[];
   /** By default, the partition is chosen by key. */
