@@ -27,6 +27,40 @@ const values = (cluster: FakeCluster, partition = 0): string[] =>
     .map((record) => text(record.value));
 const numbers = (count: number): string[] => Array.from({ length: count }, (_, index) => `v${index}`);
 
+describe("a producer that expects topics", () => {
+  const pause = (cluster: FakeCluster): Promise<void> =>
+    cluster.world.run(new Promise<void>((resolve) => cluster.client.clock.after(500, resolve)));
+
+  it("has its producer id and its connection before the first record", async () => {
+    const cluster = new FakeCluster({});
+    cluster.addTopic("t", 1);
+    const producer = new ProducerClient(cluster.client, { bootstrap: cluster.bootstrap }, ["t"]);
+    await pause(cluster);
+    expect(cluster.count("InitProducerId")).toBe(1);
+    await cluster.world.run(producer.send({ topic: "t", value: "v" }));
+    expect([values(cluster), cluster.count("InitProducerId")]).toEqual([["v"], 1]);
+    await cluster.world.run(producer.close());
+  });
+
+  it("writes to a topic that is only created later", async () => {
+    const cluster = new FakeCluster({});
+    const producer = new ProducerClient(cluster.client, { bootstrap: cluster.bootstrap }, ["t"]);
+    await pause(cluster);
+    cluster.addTopic("t", 1);
+    await cluster.world.run(producer.send({ topic: "t", value: "v" }));
+    expect(values(cluster)).toEqual(["v"]);
+    await cluster.world.run(producer.close());
+  });
+
+  it("can be closed at once", async () => {
+    const cluster = new FakeCluster({});
+    const producer = new ProducerClient(cluster.client, { bootstrap: cluster.bootstrap }, ["t"]);
+    await cluster.world.run(producer.close());
+    await pause(cluster);
+    expect(cluster.count("InitProducerId")).toBe(0);
+  });
+});
+
 describe("a producer", () => {
   it("writes a record and returns its offset", async () => {
     const { cluster, producer, world } = setUp();

@@ -55,8 +55,11 @@ export class ProducerClient implements AsyncDisposable {
   readonly #flushes: { upTo: FlushWindow; done: PromiseWithResolvers<void> }[] = [];
   #closing: Promise<void> | null = null;
 
-  /** Connects with the first record. Throws ClientError INVALID_OPTION. */
-  constructor(env: ClientEnv, options: ProducerOptions) {
+  /**
+   * Connects with the first record, or at once if there are `expectedTopics`. Throws ClientError
+   * INVALID_OPTION.
+   */
+  constructor(env: ClientEnv, options: ProducerOptions, expectedTopics: readonly string[] = []) {
     this.#env = env;
     this.#settings = readProducerOptions(options);
     this.#cluster = new Cluster(env, this.#settings);
@@ -69,6 +72,7 @@ export class ProducerClient implements AsyncDisposable {
     };
     const transaction = this.#transactions?.sender ?? null;
     this.#sender = new Sender(env, this.#cluster, this.#settings, this.#accumulator, events, transaction);
+    if (expectedTopics.length > 0) void this.#sender.connectAhead(expectedTopics);
   }
 
   #createTransactions(): ProducerTransactions {

@@ -2,6 +2,7 @@
 // batch is next; this file groups them into requests, one for each broker and turn of the event loop.
 import type { ClientEnv } from "../../base/ports/env.ts";
 import { ErrorCode } from "../../proto/errors.ts";
+import { apis } from "../../proto/kafka/apis.ts";
 import type {
   ProduceResponse,
   ProduceResponsePartitionProduceResponse,
@@ -108,6 +109,22 @@ export class Sender {
       this.#failIfRefused(cluster.refusal, (leader) => cluster.cache.broker(leader) === null);
       this.wake();
     });
+  }
+
+  /**
+   * Gets the producer id and connects to the leaders of these topics before there are records for them. The
+   * metadata is not kept, so that the first record is partitioned by the topic as it is then. Never rejects.
+   */
+  async connectAhead(topics: readonly string[]): Promise<void> {
+    const body = { topics: topics.map((name) => ({ name })), allowAutoTopicCreation: false };
+    // If the problem lasts, the first record runs into it and reports it.
+    const response = await this.#cluster.toAny(apis.Metadata, body).catch(() => null);
+    if (response === null || this.#isClosed) return;
+    if (this.#settings.idempotent && this.#transaction === null) this.#identity.get(-1);
+    const leaders = new Set(response.topics.flatMap((topic) => topic.partitions.map((one) => one.leaderId)));
+    for (const { nodeId, host, port } of response.brokers)
+      if (leaders.has(nodeId))
+        this.#cluster.connections.tryAddress({ host, port }, "produce").catch(() => {});
   }
 
   /** Schedules a pass over the queues for the end of this turn of the event loop. */

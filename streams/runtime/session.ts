@@ -315,8 +315,9 @@ function isTransient(error: Error): boolean {
 }
 
 function createWrites(deps: SessionDeps, membership: Membership): Writes {
-  const { env, app, settings, connection, folder } = deps;
-  if (settings.guarantee !== "exactlyOnce") return new PlainWrites(env, connection, membership);
+  const { env, app, settings, connection, folder, limits } = deps;
+  if (settings.guarantee !== "exactlyOnce")
+    return new PlainWrites(env, connection, membership, [...limits.keys()]);
   const transactionalId = `${app.id}-${folder.instance}`;
   const transactionTimeoutMs = settings.transactionTimeoutMs ?? settings.sessionTimeoutMs;
   return new TransactionalWrites(env, { ...connection, transactionalId, transactionTimeoutMs }, membership);

@@ -61,8 +61,12 @@ export class PlainWrites implements Writes {
   readonly #member: GroupMember;
   #failure: Error | null = null;
 
-  constructor(env: ClientEnv, options: ProducerOptions, member: GroupMember) {
-    this.#producer = new ProducerClient(env, { ...options, ...producerOptions });
+  /**
+   * The producer connects to the leaders of `topics` while the instance joins its group. Once the tasks are
+   * busy, each step of a handshake would have to wait for their turn to end.
+   */
+  constructor(env: ClientEnv, options: ProducerOptions, member: GroupMember, topics: readonly string[]) {
+    this.#producer = new ProducerClient(env, { ...options, ...producerOptions }, topics);
     this.#member = member;
   }
 
