@@ -312,7 +312,8 @@ export async function measureConnect(
       });
       sides.push({ name: cluster.system, measure });
     }
-    const rate = { unit: "lines/s", flush: "os", isLowerBetter: false };
+    // Both systems run with their defaults, and the row names Ottla's.
+    const rate = { unit: "lines/s", flush: "durable", isLowerBetter: false };
     const size = { unit: "MB", flush: "", isLowerBetter: true };
     const heads = {
       read: { ...rate, name: "a file to a topic, one task" },

@@ -89,7 +89,8 @@ export async function measureStreams(
       });
       sides.push({ name: cluster.system, measure });
     }
-    const head = { unit: "records/s", flush: "os", isLowerBetter: false };
+    // Both systems run with their defaults, and the row names Ottla's.
+    const head = { unit: "records/s", flush: "durable", isLowerBetter: false };
     const heads = {
       map: { ...head, name: "a stateless step, one instance" },
       count: { ...head, name: `a count of ${shape.keys.toLocaleString("en")} keys, one instance` },

@@ -7,6 +7,7 @@ import { UsageError } from "../usage-error.ts";
 import type { BenchReport } from "./bench-report.ts";
 import { deliver, filesOf } from "./bench-run.ts";
 import { thisMachine } from "./bench-table.ts";
+import { argumentsFor } from "./unused-flags.ts";
 
 /** Benchmarks that report rows, in the order in which they run. */
 const names = [
@@ -66,7 +67,7 @@ async function benchAll(options: AllOptions, command: Command): Promise<void> {
   const reports: BenchReport[] = [];
   for (const name of wanted) {
     progress(`== ${name}`);
-    const report = await runOne(name, command.args, (child) => (running = child));
+    const report = await runOne(name, argumentsFor(name, command.args), (child) => (running = child));
     // The reports that are complete are still printed: they may have taken an hour.
     if (isStopped) break;
     reports.push(report);

@@ -1,5 +1,5 @@
 // adapter: `ottla bench console`: how fast the web console lists and searches.
-import type { Command, Option } from "commander";
+import type { Command } from "commander";
 import { measureConsole } from "../../bench/console.ts";
 import type { BenchCluster } from "../../bench/systems/bench-cluster.ts";
 import { wholeNumber } from "../commands/options.ts";
@@ -12,20 +12,6 @@ interface ConsoleOptions extends BenchCommandOptions {
   records?: number;
 }
 
-/** Flags of all benchmarks that concern the load generator or another cluster. This one uses neither. */
-const loadFlags = [
-  "--seconds",
-  "--warmup",
-  "--connections",
-  "--depth",
-  "--kafka-warmup",
-  "--ottla-warmup",
-  "--against-config",
-];
-
-const isGiven = (command: Command, option: Option): boolean =>
-  command.getOptionValueSource(option.attributeName()) === "cli";
-
 export function addConsoleBenchCommand(bench: Command): void {
   withBench(bench.command("console"))
     .description("the web console: time to list topics and groups, and search speed")
@@ -37,9 +23,6 @@ export function addConsoleBenchCommand(bench: Command): void {
 function benchConsole(options: ConsoleOptions, command: Command): Promise<void> {
   if (options.against !== undefined)
     throw new UsageError("bench console fills clusters of its own, so use --kafka instead of --against");
-  for (const { long = "" } of command.options.filter((one) => isGiven(command, one)))
-    if (loadFlags.includes(long))
-      throw new UsageError(`${long} has no effect on bench console; see --names and --records`);
   const shape = {
     names: options.names ?? (options.quick ? 50 : 1_000),
     records: options.records ?? (options.quick ? 50_000 : 1_000_000),

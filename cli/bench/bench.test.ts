@@ -1,6 +1,7 @@
 // test: wrong options of `ottla bench` are refused before a measurement starts.
 import { describe, expect, it } from "vitest";
 import { commandTree } from "../main.ts";
+import { argumentsFor, checkUnusedFlags } from "./unused-flags.ts";
 
 async function typed(line: string): Promise<void> {
   const program = await commandTree(["bench"]);
@@ -29,5 +30,58 @@ describe("ottla bench", () => {
     ["bench all --only start --report /no/folder/a.md", "--report /no/folder/a.md cannot be written"],
   ])("refuses %s", async (line, text) => {
     await expect(typed(line)).rejects.toThrow(text);
+  });
+});
+
+describe("the load flags that benchmarks inherit", () => {
+  const flags = ["--seconds", "--warmup", "--connections", "--depth", "--kafka-warmup", "--ottla-warmup"];
+
+  it("are refused, reported or used by each of them", async () => {
+    const bench = (await commandTree(["bench"])).commands.find((one) => one.name() === "bench")!;
+    const found: Record<string, string[]> = {};
+    for (const command of bench.commands) {
+      if (!command.options.some(({ long }) => long === "--seconds")) continue;
+      const unused: string[] = [];
+      for (const option of command.options.filter(({ long }) => flags.includes(long!))) {
+        command.setOptionValueWithSource(option.attributeName(), 1, "cli");
+        try {
+          checkUnusedFlags(command, () => unused.push(option.long!));
+        } catch {
+          unused.push("refused");
+        }
+        command.setOptionValueWithSource(option.attributeName(), 1, "default");
+      }
+      found[command.name()] = unused;
+    }
+    const all = flags.map(() => "refused");
+    // A new benchmark has to be listed here, and in unused-flags.ts unless it uses all of them.
+    const usesAll =
+      "produce latency ceilings fetch end-to-end partitions groups transactions security cleaning";
+    expect(found).toEqual({
+      ...Object.fromEntries(usesAll.split(" ").map((name) => [name, []])),
+      console: all,
+      connect: all,
+      streams: all,
+      start: all,
+      import: all,
+      testing: all,
+      failover: flags.filter((flag) => flag !== "--warmup"),
+      memory: ["--kafka-warmup", "--ottla-warmup"],
+      stuck: ["--seconds", "--warmup"],
+      many: ["--seconds", "--warmup"],
+      idle: ["--warmup"],
+    });
+  });
+
+  it("are checked before the benchmark starts", async () => {
+    await expect(typed("bench streams --seconds 3")).rejects.toThrow(
+      "--seconds has no effect on bench streams",
+    );
+  });
+
+  it("are passed on by bench all only where they have an effect", () => {
+    const given = ["--seconds", "3", "--quick", "--depth=2", "--pairs", "1"];
+    expect(argumentsFor("start", given)).toEqual(["--quick", "--pairs", "1"]);
+    expect(argumentsFor("produce", given)).toEqual(given);
   });
 });

@@ -32,6 +32,7 @@ import { addSecurityCommand } from "./bench-security.ts";
 import { addStreamsBenchCommand } from "./bench-streams.ts";
 import { addTransactionsCommand } from "./bench-transactions.ts";
 import { addWorkCommand } from "./bench-work.ts";
+import { checkUnusedFlags } from "./unused-flags.ts";
 
 interface ProduceOptions extends BenchCommandOptions {
   replicas?: string;
@@ -46,7 +47,8 @@ const batchNames: readonly BatchName[] = ["16", "64", "single"];
 export function addBenchCommand(program: Command): void {
   const bench = program
     .command("bench")
-    .description("benchmark Ottla on this machine, alone or compared with Apache Kafka");
+    .description("benchmark Ottla on this machine, alone or compared with Apache Kafka")
+    .hook("preAction", (_, command) => checkUnusedFlags(command));
   addRunCommand(bench);
   addSteadyCommand(bench);
   withShapes(bench.command("produce"))
