@@ -22,6 +22,11 @@ import { WatermarkPoller } from "./watermark-poller.ts";
 /** How many records a task processes per turn, and how long all tasks together may block the event loop. */
 const recordsAtATime = 1_000;
 const turnMs = 10;
+/**
+ * The first turns are shorter, and double in length. Code that is not compiled yet is ten times slower, and the
+ * first results need several turns of the event loop to reach the broker.
+ */
+const firstRecordsAtATime = 16;
 /** An empty fetch does not wake the loop, so a task that waits for an input to catch up is polled. */
 const blockedPollMs = 50;
 
@@ -55,6 +60,7 @@ export class ActiveTasks {
   #restoring = new AbortController();
   /** The partitions that have nothing more to read, as of this turn. */
   #caughtUp: ReadonlySet<string> | null = null;
+  #recordsAtATime = firstRecordsAtATime;
 
   constructor(deps: ActiveTasksDeps) {
     this.#deps = deps;
@@ -244,10 +250,12 @@ export class ActiveTasks {
       this.#slots.delete(slot.name);
       this.#slots.set(slot.name, slot);
       // Input comes first: a timer that is always due could otherwise use up the room for async calls.
-      count += slot.task.process(recordsAtATime);
+      count += slot.task.process(this.#recordsAtATime);
       slot.task.tick();
       if (count > 0 && clock.monotonicMs() >= untilMs) break;
     }
+    if (count >= this.#recordsAtATime)
+      this.#recordsAtATime = Math.min(2 * this.#recordsAtATime, recordsAtATime);
     this.#intake.afterProcessing(count);
     return count;
   }
