@@ -64,7 +64,7 @@ export class ActiveTasks {
 
   constructor(deps: ActiveTasksDeps) {
     this.#deps = deps;
-    this.#intake = new RecordIntake(deps.consumer);
+    this.#intake = new RecordIntake(deps.env.clock, deps.consumer);
     this.#standbys = new StandbyReplicas(deps.reader, (task) => this.#storesOf(task), deps.fail);
     this.#watermarks = new WatermarkPoller({
       ...deps.reader,

@@ -1,12 +1,21 @@
 // shell: moves records from the consumer into the tasks' queues, and limits how many wait there.
+import type { Clock } from "../../base/ports/clock.ts";
 import { type TopicPartition, topicPartitionKey, topicPartitionKeys } from "../../client/core.ts";
 import { type ConsumerClient, WakeSignal } from "../../client/shells.ts";
 import type { InputQueue } from "../task/input-queue.ts";
 
 /** Reading pauses when the queues exceed this size. */
 const bufferedBytesMax = 16 * 1024 * 1024;
+/**
+ * How long reading may block the event loop. Fetched batches arrive without any I/O in between, so results
+ * and heartbeats would otherwise wait until a whole response has been checked.
+ */
+const turnMs = 10;
+/** It reads at least this many records between two yields, so that small responses are rarely split. */
+const turnRecordsMin = 1_000;
 
 export class RecordIntake {
+  readonly #clock: Clock;
   readonly #consumer: ConsumerClient;
   readonly #queues = new Map<string, InputQueue>();
   /** The queues whose partitions are paused until they are empty. */
@@ -14,7 +23,8 @@ export class RecordIntake {
   readonly #room = new WakeSignal();
   #isClosed = false;
 
-  constructor(consumer: ConsumerClient) {
+  constructor(clock: Clock, consumer: ConsumerClient) {
+    this.#clock = clock;
     this.#consumer = consumer;
   }
 
@@ -33,12 +43,20 @@ export class RecordIntake {
 
   /** Resolves when the consumer is closed. Calls `onRecords` whenever a queue has received some. */
   async read(onRecords: () => void): Promise<void> {
+    const clock = this.#clock;
+    let yieldedAtMs = clock.monotonicMs();
+    let count = 0;
     for await (const { topic, partition, records, nextOffset } of this.#consumer.undecodedBatches()) {
       const queue = this.#queues.get(topicPartitionKey({ topic, partition }));
       if (queue === undefined) continue;
       queue.add(records, nextOffset);
       onRecords();
       while (this.#bufferedBytes() > bufferedBytesMax && !this.#isClosed) await this.#room.wait();
+      count += records.length;
+      if (count < turnRecordsMin || clock.monotonicMs() - yieldedAtMs < turnMs) continue;
+      await new Promise<void>((resolve) => clock.endOfTurn(resolve));
+      yieldedAtMs = clock.monotonicMs();
+      count = 0;
     }
   }
 
