@@ -23,8 +23,8 @@ import { WatermarkPoller } from "./watermark-poller.ts";
 const recordsAtATime = 1_000;
 const turnMs = 10;
 /**
- * The first turns are shorter, and double in length. Code that is not compiled yet is ten times slower, and the
- * first results need several turns of the event loop to reach the broker.
+ * The first turns are shorter, and double in length. Code that is not compiled yet is ten times slower, and
+ * the first results need several turns of the event loop to reach the broker.
  */
 const firstRecordsAtATime = 16;
 /** An empty fetch does not wake the loop, so a task that waits for an input to catch up is polled. */
