@@ -177,3 +177,19 @@ describe("a consumer's fetch sessions", () => {
     expect(fetches(cluster).at(-1)).toMatch(/^id\/\d+ \+0 -0$/);
   });
 });
+
+it("does not take redirects to a replica for a gap before the end", async () => {
+  const { cluster, consumer, write } = setUp({ partitions: 1, consumer: { rack: "a" } });
+  write(0, "one");
+  const { topicId } = cluster.topics.get("t")!;
+  // The consumer does not know broker 9, so it asks the leader again.
+  const redirect = { partitionIndex: 0, highWatermark: 1, lastStableOffset: 1, preferredReadReplica: 9 };
+  const body = { responses: [{ topic: "t", topicId, partitions: [redirect] }] };
+  let redirects = 0;
+  const read = async (): Promise<number[]> => {
+    await consumer.assign([{ topic: "t" }]);
+    return await Array.fromAsync(consumer.readToEnd(), ({ offset }) => offset);
+  };
+  cluster.fault = ({ api }) => (api === "Fetch" && redirects++ < 20 ? { kind: "answer", body } : null);
+  expect(await cluster.world.run(read())).toEqual([0]);
+});

@@ -259,7 +259,8 @@ export class RecordFetcher {
         this.#partitionRefused(id, reader, answer, response, who);
       else {
         this.#followPreferredReplica(reader, answer.preferredReadReplica);
-        reader.fetched(answer, isEmptyAnswer);
+        // A redirect never has records, so it is no sign of a gap.
+        reader.fetched(answer, isEmptyAnswer && answer.preferredReadReplica < 0);
       }
     }
     this.#onArrival();
