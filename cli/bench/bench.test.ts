@@ -67,6 +67,7 @@ describe("the load flags that benchmarks inherit", () => {
       testing: all,
       failover: flags.filter((flag) => flag !== "--warmup"),
       memory: ["--kafka-warmup", "--ottla-warmup"],
+      cores: ["--kafka-warmup", "--ottla-warmup"],
       stuck: ["--seconds", "--warmup"],
       many: ["--seconds", "--warmup"],
       idle: ["--warmup"],

@@ -22,6 +22,7 @@ const refused: Readonly<Record<string, readonly string[]>> = {
 const ignored: Readonly<Record<string, readonly string[]>> = {
   failover: ["--pairs", "--seconds", ...shape, ...warmUp],
   memory: warmUp,
+  cores: warmUp,
   stuck: timing,
   many: timing,
   idle: ["--warmup"],
