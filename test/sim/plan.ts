@@ -165,7 +165,7 @@ export function machineIn({ machines }: Pick<Plan, "machines">, id: number): num
 }
 
 function loadOf(aim: Aim | null, random: SeededRandom): Plan["load"] {
-  // These subjects have their own load.
+  // These subjects have their own load, or so many brokers that a heavy one would make the run slow.
   const hasOwnLoad =
     aim === "groups" ||
     aim === "compaction" ||
@@ -173,7 +173,8 @@ function loadOf(aim: Aim | null, random: SeededRandom): Plan["load"] {
     aim === "absences" ||
     aim === "streams" ||
     aim === "connect" ||
-    aim === "security";
+    aim === "security" ||
+    aim === "machines";
   return {
     producers: hasOwnLoad ? 1 : 1 + random.below(2),
     acksOneProducers: hasOwnLoad ? 0 : random.below(2),
