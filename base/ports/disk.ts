@@ -56,6 +56,11 @@ export interface DiskFile {
   truncate(size: number): void;
   /** Resolves once all bytes written before the call, and the length, are on stable storage. */
   sync(): Promise<void>;
+  /**
+   * Like `sync`, but may leave out the modification time. After an overwrite, that saves the file system a
+   * commit of its own journal. Absent: `sync` costs the same.
+   */
+  syncData?(): Promise<void>;
   close(): void;
 }
 

@@ -1,6 +1,16 @@
 // adapter: one open file. Reads and writes are synchronous, since the page cache takes microseconds. Syncs,
 // and calls that may wait for the disk, run on the thread pool.
-import { fstatSync, ftruncateSync, read, readSync, write, writeSync, writev, writevSync } from "node:fs";
+import {
+  fdatasync,
+  fstatSync,
+  ftruncateSync,
+  read,
+  readSync,
+  write,
+  writeSync,
+  writev,
+  writevSync,
+} from "node:fs";
 import { DiskError } from "../disk-error.ts";
 import type { DiskErrorCode, DiskFile } from "../ports/disk.ts";
 import { monotonicMs } from "../timers.ts";
@@ -90,13 +100,21 @@ export class RealFile implements DiskFile {
   }
 
   sync(): Promise<void> {
+    return this.syncWith((descriptor, done) => this.pool.calls.fsync(descriptor, done));
+  }
+
+  syncData(): Promise<void> {
+    return this.syncWith(fdatasync);
+  }
+
+  private syncWith(call: (descriptor: number, done: (error: Error | null) => void) => void): Promise<void> {
     const { pool, file } = this;
     return this.inTurn("sync", async () => {
       // If two syncs ran concurrently, only one of them would see a failure.
       while (file.flushing !== null) await file.flushing;
       await this.withDescriptor((descriptor, done) => {
         const { writes } = file;
-        pool.calls.fsync(descriptor, (error) => {
+        call(descriptor, (error) => {
           file.syncError ??= error;
           pool.noteSynced(file, writes);
           done(null);

@@ -14,5 +14,5 @@ function fsync(descriptor: number, done: (error: Error | null) => void): void {
   else real.fsync(descriptor, done);
 }
 
-Object.assign(fs, { fsync });
+Object.assign(fs, { fsync, fdatasync: fsync });
 syncBuiltinESMExports();

@@ -47,6 +47,8 @@ const assumedBytesPerMs = 30_000;
  * because the kernel or the journal may already have written its data.
  */
 const measuredMs = 5_000;
+/** After this long without a measurement, a disk that was slow gets another chance. */
+const staleAfterMs = 10_000;
 /** Throttling starts at a backlog of this many rounds, and the throttled range is equally wide. */
 const throttledRounds = 2;
 /** The throttled range must be larger than the burst of requests that arrives after a pause. */
@@ -71,6 +73,8 @@ interface BacklogTime {
 
 interface DiskBacklogOptions<Log> extends BacklogTime {
   readonly requestSync: (log: Log) => void;
+  /** Called after a sync of all logs was requested. */
+  readonly onSyncOfAll?: () => void;
 }
 
 export class DiskBacklog<Log> {
@@ -82,6 +86,7 @@ export class DiskBacklog<Log> {
   #gatheredBytes = 0;
   /** Measurements of the last rounds. `plainMs` excludes the fixed cost of the syncs. */
   #measured = { bytes: 0, ms: 0, plainMs: 0 };
+  #measuredAtMs = 0;
   /** When all logs were asked to sync. */
   #askedMs = 0;
   readonly #throttle: AppendThrottle;
@@ -114,7 +119,7 @@ export class DiskBacklog<Log> {
     this.#logs.add(log);
     this.#bytes += bytes;
     this.#gatheredBytes += bytes;
-    if (this.#gatheredBytes >= this.#roundBytes || this.#isSmallRoundDue()) this.#requestSyncOfAll();
+    if (this.#gatheredBytes >= this.#roundBytes || this.#isSmallRoundDue()) this.requestSyncOfAll();
     const { from, width } = this.#throttledRange;
     this.#fullBytes = Math.max(this.#fullBytes, from + width);
     if (this.#bytes < from) return;
@@ -141,7 +146,7 @@ export class DiskBacklog<Log> {
   roundEnded(round: SyncRound): void {
     this.#measure(round);
     // While producers are paused, no append would request a sync for the data that arrived during the round.
-    if (this.#isClosed) this.#requestSyncOfAll();
+    if (this.#isClosed) this.requestSyncOfAll();
   }
 
   /** The directory has failed: nothing will be synced, and no producer should wait for it. */
@@ -157,8 +162,17 @@ export class DiskBacklog<Log> {
 
   /** Writes may have to wait for the disk, so they should not run on the main thread. */
   get isSlow(): boolean {
-    if (this.#isFull || (this.#isMeasured && this.#plainBytesPerMs < slowBytesPerMs)) return true;
+    if (this.#isFull || this.#isMeasuredSlow) return true;
     return this.#slowUntilMs > 0 && this.#isStillSlow();
+  }
+
+  /**
+   * One bad measurement must not last forever. With a small backlog no round would correct it, and the kernel
+   * has no reason to block a write.
+   */
+  get #isMeasuredSlow(): boolean {
+    if (!this.#isMeasured || this.#plainBytesPerMs >= slowBytesPerMs) return false;
+    return this.#bytes >= smallRoundBytes * 2 || this.nowMs() - this.#measuredAtMs < staleAfterMs;
   }
 
   /** Reads the clock only after a slow write, since every append comes here. */
@@ -181,16 +195,17 @@ export class DiskBacklog<Log> {
    * failed.
    */
   writeFailed(): void {
-    this.#requestSyncOfAll();
+    this.requestSyncOfAll();
   }
 
-  // ---- Internals ----
-
-  #requestSyncOfAll(): void {
+  requestSyncOfAll(): void {
     this.#gatheredBytes = 0;
     this.#askedMs = this.nowMs();
     for (const log of this.#logs) this.#options.requestSync(log);
+    this.#options.onSyncOfAll?.();
   }
+
+  // ---- Internals ----
 
   #isSmallRoundDue(): boolean {
     if (this.#gatheredBytes < smallRoundBytes) return false;
@@ -199,7 +214,9 @@ export class DiskBacklog<Log> {
 
   #measure({ bytes, ms, logs }: SyncRound): void {
     if (bytes < measuredBytesMin) return;
-    const earlier = Math.exp(-ms / measuredMs);
+    const isStale = this.nowMs() - ms - this.#measuredAtMs >= staleAfterMs;
+    const earlier = isStale ? 0 : Math.exp(-ms / measuredMs);
+    this.#measuredAtMs = this.nowMs();
     const plainMs = Math.max(1, ms / 10, ms - syncMs * logs);
     this.#measured = {
       bytes: earlier * this.#measured.bytes + bytes,

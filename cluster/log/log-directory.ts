@@ -22,6 +22,7 @@ import { DirectoryIntegrity } from "./directory-integrity.ts";
 import { DiskBacklog } from "./disk-backlog.ts";
 import { FileDeletion } from "./file-deletion.ts";
 import { folderName } from "./file-names.ts";
+import { removeJournal, replayJournal } from "./journal-replay.ts";
 import { type LogEnv, LogFolder, type ParentDirectory } from "./log-folder.ts";
 import { OffsetCheckpoints } from "./offset-checkpoints.ts";
 import { OpenLogs } from "./open-logs.ts";
@@ -31,6 +32,7 @@ import { PartitionLog } from "./partition-log.ts";
 import { LogDamagedError, runAllSteps } from "./recovery.ts";
 import type { LogConfig } from "./replica-log.ts";
 import { IdleFiles } from "./segment-file.ts";
+import { SyncJournal } from "./sync-journal.ts";
 import { type Syncable, SyncRounds } from "./sync-rounds.ts";
 
 const checkpointEveryMs = 1_000;
@@ -69,6 +71,7 @@ export class LogDirectory implements ParentDirectory {
   readonly integrity: DirectoryIntegrity;
   readonly offsets: OffsetCheckpoints;
   readonly rounds: SyncRounds;
+  readonly journal: SyncJournal;
   readonly backlog: DiskBacklog<Syncable>;
   readonly room: DiskRoom;
   readonly deletion: FileDeletion;
@@ -93,6 +96,7 @@ export class LogDirectory implements ParentDirectory {
     const { log, metrics, clock, disk } = env;
     const nowMs = (): number => clock.monotonicMs();
     const onDiskFailed = (error: DiskError): void => void this.failed(error);
+    const onSyncFailed = (error: unknown): void => this.fail(`fsync failed: ${messageOf(error)}`);
     this.env = env;
     this.path = path;
     this.identity = identity;
@@ -112,6 +116,7 @@ export class LogDirectory implements ParentDirectory {
     });
     this.backlog = new DiskBacklog<Syncable>({
       requestSync: (one) => this.rounds.requestInBackground(one),
+      onSyncOfAll: () => this.journal.turn(),
       nowMs,
       after: (delayMs, run) => clock.after(delayMs, run),
     });
@@ -124,11 +129,21 @@ export class LogDirectory implements ParentDirectory {
       clock,
       log,
       path,
-      onFailed: (error) => this.fail(`fsync failed: ${messageOf(error)}`),
+      onFailed: onSyncFailed,
       onRound: (round) => {
         roundMs.observe(round.ms);
         this.backlog.roundEnded(round);
       },
+    });
+    this.journal = new SyncJournal({
+      env,
+      path,
+      rounds: this.rounds,
+      backlog: this.backlog,
+      room: this.room,
+      writeCheckpoints: () => this.writeCheckpoints(),
+      onSynced: (ms) => roundMs.observe(ms),
+      onFailed: onSyncFailed,
     });
     this.deletion = new FileDeletion(env, onDiskFailed);
     this.idleFiles = new IdleFiles(options.segmentFilesOpenMax ?? limits.segmentFilesOpenMax);
@@ -153,6 +168,14 @@ export class LogDirectory implements ParentDirectory {
     const locked = await lockDirectory(env, path, options);
     try {
       const directory = new LogDirectory(options, locked);
+      const { found: logs, wasClean, offsets } = directory;
+      await replayJournal({
+        env,
+        path,
+        logs,
+        wasClean,
+        recoveryPointOf: (name) => offsets.get("recovery", name),
+      });
       await directory.integrity.begin();
       directory.deletion.start();
       directory.checkpointSoon();
@@ -322,6 +345,7 @@ export class LogDirectory implements ParentDirectory {
       this.#logs.remove(name);
     }
     this.offsets.forget(name);
+    if (log !== undefined) this.journal.forget(log);
     if (mayReturn) {
       this.#leaving.set(name, { keepsFolder });
       this.checkpointSoon();
@@ -372,7 +396,8 @@ export class LogDirectory implements ParentDirectory {
   }
 
   /**
-   * Writes the checkpoints that have changed. Rejects if the disk is full; the next call then writes them.
+   * Writes the checkpoints that have changed. Rejects if the directory has failed, or if the disk is full; in
+   * the latter case, the next call writes them.
    * Calls made during a write share the next write, because a sync of many logs can cause hundreds of them.
    */
   writeCheckpoints(): Promise<void> {
@@ -401,7 +426,7 @@ export class LogDirectory implements ParentDirectory {
   }
 
   async #writeOffsets(): Promise<void> {
-    if (this.failure !== null) return;
+    this.checkUsable();
     await this.#logs.raiseRecoveryPoints(this.offsets);
     const leaving = [...this.#leaving];
     await this.offsets.write();
@@ -450,6 +475,7 @@ export class LogDirectory implements ParentDirectory {
 
   #stopUse(reason: string, onFailed: (reason: string) => void): void {
     this.rounds.fail();
+    this.journal.end();
     this.backlog.giveUp();
     this.deletion.stop();
     this.#timer?.cancel();
@@ -466,8 +492,11 @@ export class LogDirectory implements ParentDirectory {
     this.#timer?.cancel();
     this.#isClosed = true;
     this.deletion.stop();
+    this.journal.stop();
+    await this.journal.idle();
     await this.rounds.idle();
     await this.#checkpointing;
+    this.journal.closeFiles();
     if (this.failure === null) await this.#unlessDiskFails(() => this.#closeCleanly());
     // A lock that cannot be removed may stay: the next process takes over the lock of a dead one.
     await this.#unlessDiskFails(async () => this.#lock.release());
@@ -488,7 +517,9 @@ export class LogDirectory implements ParentDirectory {
       const isSynced = await this.#logs.close();
       await this.syncNewFolders();
       await this.writeCheckpoints();
-      if (isSynced) await this.integrity.markClean();
+      if (!isSynced) return;
+      await removeJournal(this.env, this.path);
+      await this.integrity.markClean();
     } catch (error) {
       if (!isDiskFull(error)) throw error;
       this.full(error.message);

@@ -25,6 +25,7 @@ import { asLogDamage, recoverSegments, runAllSteps, type Steps, type TornTail } 
 import { Segment, type SegmentOptions, type WrittenSegment } from "./segment.ts";
 import type { IdleFiles } from "./segment-file.ts";
 import { transactionsOf } from "./segment-list.ts";
+import type { SyncJournal } from "./sync-journal.ts";
 import type { Syncable, SyncRounds } from "./sync-rounds.ts";
 
 export type LogEnv = Pick<Env, "clock" | "disk" | "codecs" | "log" | "metrics">;
@@ -33,6 +34,7 @@ export type LogEnv = Pick<Env, "clock" | "disk" | "codecs" | "log" | "metrics">;
 export interface ParentDirectory {
   readonly env: LogEnv;
   readonly rounds: SyncRounds;
+  readonly journal: SyncJournal;
   readonly backlog: DiskBacklog<Syncable>;
   readonly idleFiles: IdleFiles;
   readonly appendCache: AppendCache;
@@ -343,6 +345,20 @@ export class LogFolder {
     // name back.
     const newStart = Number(path.split(".").at(-2));
     this.#delayedDeletion.add(path, newStart > this.startOffset ? 0 : delayMs);
+  }
+
+  reportRetention(segments: readonly Segment[], by: "time" | "size"): void {
+    if (segments.length === 0) return;
+    const { metrics, log } = this.env;
+    const bytes = segments.reduce((sum, { size }) => sum + size, 0);
+    metrics
+      .counter("ottla_log_retention_segments_total", "Segments removed by retention", ["by"])
+      .add(segments.length, { by });
+    metrics
+      .counter("ottla_log_retention_bytes_total", "Bytes of segments removed by retention", ["by"])
+      .add(bytes, { by });
+    const upTo = segments.at(-1)!.end;
+    log.info({ log: this.name, by, segments: segments.length, bytes, upTo }, "retention removes segments");
   }
 
   /** Files that wait for their deletion. The caller must delete them. */

@@ -239,6 +239,14 @@ describe("recovery", () => {
 });
 
 describe("a log directory", () => {
+  it("that has failed does not pretend to write its checkpoints", async () => {
+    // A log would otherwise erase segments below a start offset that is not on disk.
+    const { directory, world } = await stage();
+    const written = directory.writeCheckpoints();
+    directory.fail("a test");
+    await expect(world.run(written, { withinMs: 1_000 })).rejects.toThrow(/has failed: a test/);
+  });
+
   it("is given up at the first failed fsync, which is never tried again", async () => {
     const { log, append, node, settle, failed } = await stage();
     append(["a"]);

@@ -15,6 +15,7 @@ import { BrokenBatchError, findFollowerAppendProblem, stampBatches } from "./bat
 import { DiskFullError } from "./directory-health.ts";
 import { type ReserveUser, reserveUserOf } from "./disk-reserve.ts";
 import type { LogFolder, ParentDirectory } from "./log-folder.ts";
+import { LogTail, type TailPoint } from "./log-tail.ts";
 import type { Purges } from "./purges.ts";
 import type {
   AppendedRange,
@@ -57,6 +58,7 @@ export class PartitionLog implements ReplicaLog {
   /** Closed, with everything on stable storage. */
   isClosedCleanly = false;
   readonly folder: LogFolder;
+  readonly tail: LogTail;
   readonly #directory: ParentDirectory;
   #config: LogConfig;
   /** At least one; the last one, the active segment, takes appends. */
@@ -77,10 +79,13 @@ export class PartitionLog implements ReplicaLog {
    * durable.
    */
   #mustTrim = false;
+  /** The truncations that the journal knows about. It may also have entries of an earlier log of this name. */
+  #cancelledTruncations = -1;
   #listener: (() => void) | null = null;
 
   constructor(folder: LogFolder, config: LogConfig) {
     this.folder = folder;
+    this.tail = new LogTail(folder);
     this.#directory = folder.directory;
     this.#config = config;
     this.#segments = folder.segments;
@@ -190,6 +195,7 @@ export class PartitionLog implements ReplicaLog {
       const ended = this.folder.producers.append(batches, at, nowMs);
       if (ended !== null) this.#active.transactionEnded(ended);
       next = batch.nextOffset(batches, at);
+      this.tail.appended(this.#active, batches, at);
     }
     const { segmentBytes } = this.#config;
     if (
@@ -238,6 +244,7 @@ export class PartitionLog implements ReplicaLog {
       // The append may have left a part of its records in the file. A power cut could bring them back in
       // place of the next append, with the same offsets and epoch, until their removal is on stable storage.
       this.#mustTrim = true;
+      this.tail.reset();
       this.#directory.room.wasFull();
       this.#unsynced.add(this.#active);
       this.requestSync();
@@ -249,6 +256,7 @@ export class PartitionLog implements ReplicaLog {
     const nowMs = this.folder.env.clock.wallMs();
     this.folder.producers.expire(nowMs - this.#config.producerExpirationMs);
     const full = this.#active;
+    this.tail.reset();
     this.#segments.push(this.#newSegment(this.end));
     this.#snapshotSize = 0;
     this.#unsynced.hasNewNames = true;
@@ -350,12 +358,14 @@ export class PartitionLog implements ReplicaLog {
     if (offset < this.end) this.#truncate(offset);
     // This also drops an epoch in which this replica led but wrote nothing.
     if (this.folder.epochs.truncateEnd(Math.min(offset, this.end))) this.#unsynced.hasNewEpochs = true;
-    if (this.#unsynced.hasNewEpochs) this.requestSync();
+    if (!this.#unsynced.hasNewEpochs) return;
+    this.tail.reset();
+    this.requestSync();
   }
 
   #truncate(offset: number): void {
     assert(offset >= this.#start, this.#describe(`truncation to ${offset}, it starts at ${this.#start}`));
-    this.truncations++;
+    this.#countTruncation();
     this.#guard(() => {
       const active = truncateSegments(this.#segments, offset, (removed) => {
         this.#unsynced.forget(removed);
@@ -373,15 +383,20 @@ export class PartitionLog implements ReplicaLog {
     this.requestSync();
   }
 
+  #countTruncation(): void {
+    this.truncations++;
+    this.tail.reset();
+  }
+
   prepareToDiscard(): boolean {
     // This also ends a cleaner pass, which would otherwise raise its checkpoint again.
-    this.truncations++;
+    this.#countTruncation();
     this.#committedEnd = 0;
     return this.folder.resetCheckpoints();
   }
 
   truncateFullyAndStartAt(offset: number): void {
-    this.truncations++;
+    this.#countTruncation();
     this.#guard(() => {
       this.#unsynced.deleteDelayedFiles();
       this.#unsynced.deleteSegments(this.#segments, offset, 0);
@@ -406,6 +421,7 @@ export class PartitionLog implements ReplicaLog {
     if (offset <= this.#start) return;
     assert(offset <= this.end, this.#describe(`start raised to ${offset}, it ends at ${this.end}`));
     this.#start = offset;
+    this.tail.reset();
     this.folder.setStart(offset);
     // The epoch file may keep the old entries: a start of the broker drops them by the log start offset.
     this.folder.epochs.truncateStart(offset);
@@ -426,8 +442,8 @@ export class PartitionLog implements ReplicaLog {
     // stays.
     const count = isAll && !this.#tryRoll() ? byTime + bySize - 1 : byTime + bySize;
     if (count === 0) return this.#start;
-    this.#reportRetention(this.#segments.slice(0, Math.min(byTime, count)), "time");
-    this.#reportRetention(this.#segments.slice(byTime, count), "size");
+    this.folder.reportRetention(this.#segments.slice(0, Math.min(byTime, count)), "time");
+    this.folder.reportRetention(this.#segments.slice(byTime, count), "size");
     return Math.max(this.#start, this.#segments[count]!.baseOffset);
   }
 
@@ -440,23 +456,6 @@ export class PartitionLog implements ReplicaLog {
       if (!(error instanceof DiskFullError)) throw error;
       return false;
     }
-  }
-
-  #reportRetention(segments: readonly Segment[], by: "time" | "size"): void {
-    if (segments.length === 0) return;
-    const { metrics, log } = this.folder.env;
-    const bytes = segments.reduce((sum, { size }) => sum + size, 0);
-    metrics
-      .counter("ottla_log_retention_segments_total", "Segments removed by retention", ["by"])
-      .add(segments.length, { by });
-    metrics
-      .counter("ottla_log_retention_bytes_total", "Bytes of segments removed by retention", ["by"])
-      .add(bytes, { by });
-    const upTo = segments.at(-1)!.end;
-    log.info(
-      { log: this.folder.name, by, segments: segments.length, bytes, upTo },
-      "retention removes segments",
-    );
   }
 
   /** For the cleaner: replaces adjacent segments, none of them active or pinned. */
@@ -477,7 +476,19 @@ export class PartitionLog implements ReplicaLog {
   }
 
   requestSync(): void {
-    this.#directory.rounds.request(this);
+    if (this.#config.usesJournal === true) this.#directory.journal.request(this);
+    else this.#directory.rounds.request(this);
+  }
+
+  journaled(to: TailPoint): void {
+    if (this.tail.madeDurable(to)) this.#raiseDurableEnd(to.end);
+    else if (!this.isClosed) this.requestSync();
+  }
+
+  #raiseDurableEnd(end: number): void {
+    if (end <= this.#durableEnd) return;
+    this.#durableEnd = end;
+    this.#listener?.();
   }
 
   /**
@@ -487,6 +498,9 @@ export class PartitionLog implements ReplicaLog {
   async syncNow(onWritten: () => void = () => {}): Promise<number> {
     if (this.isClosed) return 0;
     const { end, truncations } = this;
+    const { journal } = this.#directory;
+    const { blocks } = journal;
+    const point = this.tail.point();
     const hasRolled = this.#hasRolled;
     this.#hasRolled = false;
     const bytes = this.#unsyncedBytes;
@@ -496,16 +510,22 @@ export class PartitionLog implements ReplicaLog {
       unsettledBytes = 0;
       onWritten();
     };
-    const isSynced = await this.#sync(settle);
+    let isSynced = await this.#sync(settle);
     // This applies on a full disk too: appends are then refused, and should not wait for the backlog as well.
     settle();
+    if (isSynced && !this.isClosed) {
+      journal.filesSynced(this, blocks);
+      if (this.#cancelledTruncations !== truncations && journal.has(this))
+        isSynced = await journal.cancel(this);
+      if (isSynced) this.#cancelledTruncations = truncations;
+    }
     if (this.isClosed) return bytes;
     if (hasRolled) this.#directory.checkpointSoon();
     if (!isSynced) this.#directory.syncLater(this);
     else if (this.truncations !== truncations) this.requestSync();
-    else if (end > this.#durableEnd) {
-      this.#durableEnd = end;
-      this.#listener?.();
+    else {
+      if (point !== null) this.tail.madeDurable(point);
+      this.#raiseDurableEnd(end);
     }
     return bytes;
   }
@@ -551,6 +571,7 @@ export class PartitionLog implements ReplicaLog {
   /** Closes the files without a sync, for a log that is deleted. */
   abandon(): void {
     this.isClosed = true;
+    this.tail.reset();
     this.#settleBacklog(this.#unsyncedBytes);
     this.folder.release();
     for (const segment of this.#segments) segment.close();

@@ -26,6 +26,8 @@ export interface LogConfig {
   isGapless?: boolean;
   /** True if the folder is created only at the first write, which may come much later. */
   isCreatedLazily?: boolean;
+  /** True if appends may become durable through the directory's sync journal. */
+  usesJournal?: boolean;
 }
 
 export interface RetentionLimits {

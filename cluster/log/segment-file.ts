@@ -60,6 +60,10 @@ export class WriteBehindFile implements DiskFile {
     this.#pace = pace;
   }
 
+  get hasWaitingChanges(): boolean {
+    return this.#changes.length > 0;
+  }
+
   size(): number {
     return this.#changes.length === 0 ? this.#file.size() : this.#size;
   }

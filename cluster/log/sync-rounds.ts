@@ -205,7 +205,7 @@ const slowMs = 1_000;
  * Logs a message when a round takes longer than a second, and another when it completes. No write in the
  * round is acknowledged meanwhile, and nothing else would explain why.
  */
-class SlowSyncLog {
+export class SlowSyncLog {
   readonly #clock: Clock;
   readonly #log: Log;
   readonly #path: string;

@@ -48,5 +48,5 @@ const layer = {
   },
 };
 
-Object.assign(fs, layer);
+Object.assign(fs, layer, { fdatasync: layer.fsync });
 syncBuiltinESMExports();

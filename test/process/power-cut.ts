@@ -142,5 +142,5 @@ const layer = {
   },
 };
 
-Object.assign(fs, layer);
+Object.assign(fs, layer, { fdatasync: layer.fsync });
 syncBuiltinESMExports();

@@ -24,8 +24,8 @@ describe("slow disk calls", skipWhen(missingStrace), () => {
   }, 60_000);
 
   it.each<[string, string, number]>([
-    ["fsync takes 300 ms", "fsync", 300],
-    ["fsync takes 2 s", "fsync", 2_000],
+    ["fsync takes 300 ms", "fsync,fdatasync", 300],
+    ["fsync takes 2 s", "fsync,fdatasync", 2_000],
     ["writes take 50 ms and block the broker", "pwrite64", 50],
     ["renames and opens take 100 ms", "rename,open,openat", 100],
   ])("%s: the cluster continues, and nothing is lost", { timeout: 180_000 }, async (_, calls, delayMs) => {

@@ -135,10 +135,44 @@ export class DiskLog {
   /** True if the whole batch would survive a power cut now. */
   wouldSurvive(one: DiskBatch): boolean {
     const lasting = this.#disk.lastingBytes(`${this.#folder}/${one.file.name}`);
-    if (lasting === null || lasting.length < one.endPosition) return false;
-    const current = this.bytesOf(one);
-    return Buffer.compare(current, lasting.subarray(one.position, one.endPosition)) === 0;
+    const inFile = lasting?.subarray(one.position, one.endPosition);
+    return (inFile !== undefined && Buffer.compare(this.bytesOf(one), inFile) === 0) || this.isJournaled(one);
   }
+
+  /**
+   * True if the directory's sync journal has the batch on stable storage. After a power cut, it may be only
+   * there until the broker starts.
+   */
+  isJournaled({ base, epoch, crc }: { base: number; epoch: number; crc: number }): boolean {
+    const directory = this.#folder.slice(0, this.#folder.lastIndexOf("/"));
+    const wanted = Buffer.alloc(4);
+    wanted.writeUInt32BE(crc);
+    return [0, 1].some((number) => {
+      const lasting = this.#disk.lastingBytes(`${directory}/sync-journal.${number}`);
+      const bytes = lasting === null ? Buffer.alloc(0) : liveBlocks(lasting);
+      for (let at = bytes.indexOf(wanted, crcPosition); at >= 0; at = bytes.indexOf(wanted, at + 1)) {
+        const start = at - crcPosition;
+        if (batch.baseOffset(bytes, start) === base && batch.leaderEpoch(bytes, start) === epoch) return true;
+      }
+      return false;
+    });
+  }
+}
+
+const crcPosition = 17;
+const blockHeaderBytes = 21;
+
+/** The blocks at the beginning of a journal file that have the same generation and salt. */
+function liveBlocks(file: Uint8Array): Buffer {
+  const bytes = Buffer.from(file.buffer, file.byteOffset, file.length);
+  let at = 0;
+  while (at + blockHeaderBytes <= bytes.length) {
+    const length = bytes.readUInt32BE(at + 4);
+    const isSame = bytes.compare(bytes, 8, blockHeaderBytes, at + 8, at + blockHeaderBytes) === 0;
+    if (!isSame || length < blockHeaderBytes || at + length > bytes.length) break;
+    at += length;
+  }
+  return bytes.subarray(0, at);
 }
 
 /** Index of the batch that contains `offset`, or of the next one. */

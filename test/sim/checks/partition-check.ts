@@ -208,7 +208,9 @@ export class PartitionCheck {
       const hasBatch = found?.crc === expected.crc && found.epoch === expected.epoch;
       checks.hold(
         "partition: every in-sync replica has all committed records",
-        hasBatch && (plan.flushPolicy === "os" || log.wouldSurvive(found)),
+        hasBatch
+          ? plan.flushPolicy === "os" || log.wouldSurvive(found)
+          : !isOpen && log.isJournaled(expected),
         () =>
           `${folder}: broker ${id} of the in-sync set ${image.isr} ` +
           `${hasBatch ? "has not synced" : "lacks"} the batch ${expected.base} to ${expected.end} of epoch ` +
