@@ -83,6 +83,7 @@ export class BrokerServer implements MetadataFollower {
   readonly #cleaner: Cleaner | null;
   readonly #assignments: DirectoryAssignments;
   readonly #lifecycle: BrokerLifecycle;
+  #features: MetadataImage["features"] | null = null;
   #wasComplete = false;
   /** Why the controller permanently refuses this broker. */
   #refusal: string | null = null;
@@ -302,7 +303,7 @@ export class BrokerServer implements MetadataFollower {
     this.replicas.applyImage(image, part);
   }
 
-  applied(_image: MetadataImage, delta: MetadataDelta): void {
+  applied(image: MetadataImage, delta: MetadataDelta): void {
     const { metadata, onReadinessChange } = this.#options;
     if (metadata.isComplete !== this.#wasComplete) {
       this.#wasComplete = metadata.isComplete;
@@ -311,7 +312,8 @@ export class BrokerServer implements MetadataFollower {
     this.groups.imageChanged([...delta.removedTopics.values()].map(({ name }) => name));
     this.transactions.imageChanged();
     this.#assignments.metadataApplied(delta);
-    if (delta.configs.size > 0) this.logs.configsChanged();
+    if (delta.configs.size > 0 || image.features !== this.#features) this.logs.configsChanged();
+    this.#features = image.features;
     this.#lifecycle.metadataApplied();
   }
 }

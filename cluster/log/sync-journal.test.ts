@@ -156,6 +156,39 @@ describe("a replay of the sync journal", () => {
     expect((await open()).values()).toBe("abc");
   });
 
+  it("does not join its records to later ones in the same segment", async () => {
+    const { write, logs, append, node, open } = await stage();
+    await write("b", "c");
+    logs[0].truncateTo(2);
+    for (const value of ["X", "Y"]) append(logs[0], value, 2);
+    node.crash({ kind: "process" });
+    node.disk.rot(segment, 135);
+    expect((await open()).values()).toBe("abc");
+  });
+
+  it("does not continue after another batch than its records followed", async () => {
+    const { write, logs, append, node, open } = await stage();
+    await write("b");
+    logs[0].truncateTo(0);
+    append(logs[0], "a", 2);
+    node.crash({ kind: "process" });
+    expect((await open()).values()).toBe("a");
+  });
+
+  it("reads the stored format of version 1", async () => {
+    const { env, node, open } = await stage();
+    const stored =
+      "9BtDOgAAATsBAAAAAOrfZLfqEU/9ACBmbGlnaHRzLTAgQUFBQUFBQUFBQUFBQUFBQUFBQUFBUQAAAAAAAAAAQFFAAAAAAAAA" +
+      "AAAAAAAAAD/wAAAAAAAAAAAAAaQRzPUAAABFAAAAAAAAAAEAAAA5AAAAAQKQ9mRsAAAAAAAAAAAAAAAAAAEAAAAAAAAAAf//" +
+      "////////////////AAAAAQ4AAAABAmIAACBmbGlnaHRzLTEgQUFBQUFBQUFBQUFBQUFBQUFBQUFBUQAAAAAAAAAAQFFAAAAA" +
+      "AAAAAAAAAAAAAD/wAAAAAAAAAAAAAaQRzPUAAABFAAAAAAAAAAEAAAA5AAAAAQKQ9mRsAAAAAAAAAAAAAAAAAAEAAAAAAAAA" +
+      "Af//////////////////AAAAAQ4AAAABAmIA";
+    env.disk.open(journal, { create: true }).writeAt([Buffer.from(stored, "base64")], 0);
+    node.crash({ kind: "process" });
+    const { values } = await open();
+    expect([values(0), values(1)]).toEqual(["ab", "ab"]);
+  });
+
   it("leaves a new topic of the same name alone", async () => {
     const { write, directory, world, append, open, cutPower } = await stage();
     await write("b");

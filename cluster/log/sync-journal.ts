@@ -11,6 +11,7 @@ import { isDiskFull } from "../../base/disk-error.ts";
 import type { Timer } from "../../base/ports/clock.ts";
 import type { DiskFile } from "../../base/ports/disk.ts";
 import type { Env } from "../../base/ports/env.ts";
+import type { Counter } from "../../base/ports/metrics.ts";
 import type { DiskRoom } from "./directory-health.ts";
 import type { DiskBacklog } from "./disk-backlog.ts";
 import {
@@ -80,6 +81,7 @@ export class SyncJournal {
   readonly #options: JournalOptions;
   readonly #slowSyncs: SlowSyncLog;
   readonly #files: ({ file: DiskFile; size: number; isNamed: boolean } | undefined)[] = [];
+  readonly #bytes: Counter;
   readonly #waiting = new Set<JournaledLog>();
   #cancellations: Cancellation[] = [];
   #current = new Generation(0);
@@ -96,6 +98,10 @@ export class SyncJournal {
   constructor(options: JournalOptions) {
     this.#options = options;
     this.#slowSyncs = new SlowSyncLog({ ...options.env, path: options.path });
+    this.#bytes = options.env.metrics.counter(
+      "ottla_log_journal_bytes_total",
+      "Bytes written to sync journals",
+    );
   }
 
   /** Requests a sync that a writer is waiting for. */
@@ -235,6 +241,7 @@ export class SyncJournal {
       if (!slot.isNamed) await env.disk.syncDirectory(path);
       slot.isNamed = true;
       generation.position += block.length;
+      this.#bytes.add(block.length);
       onSynced(env.clock.monotonicMs() - beganMs);
       return true;
     } catch (error) {

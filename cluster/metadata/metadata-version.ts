@@ -7,7 +7,8 @@
 //   2  reassignments (replicas being added and removed, in PartitionRecord and PartitionChangeRecord)
 //   3  transactions: all brokers write markers, and hide what is not committed
 //   4  security: records for ACLs, SCRAM users and quotas
-//   5  several brokers on a node: registrations name the node, and controllers keep replicas apart
+//   5  several brokers on a node: registrations name the node, and controllers keep replicas apart;
+//      the sync journal, whose records an older release would not restore after a power cut
 //
 // Sources: KIP-584 (features), KIP-778 (upgrades of KRaft)
 import type { MetadataImage, MetadataVersionRange } from "./image.ts";
@@ -21,7 +22,13 @@ export const metadataVersionFeature = "metadata.version";
 export const knownVersions: MetadataVersionRange = { min: 1, max: 5 };
 
 /** The level that each feature needs. */
-export const requiredVersion = { reassignments: 2, transactions: 3, security: 4, extraBrokers: 5 } as const;
+export const requiredVersion = {
+  reassignments: 2,
+  transactions: 3,
+  security: 4,
+  extraBrokers: 5,
+  syncJournal: 5,
+} as const;
 
 /**
  * The transaction protocol version, with Kafka's levels (KIP-890). It is not stored, because it follows from

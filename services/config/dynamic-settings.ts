@@ -16,6 +16,7 @@ import type { ReserveUser } from "../../cluster/log/disk-reserve.ts";
 import type { LogConfig } from "../../cluster/log/replica-log.ts";
 import type { MetadataImage } from "../../cluster/metadata/image.ts";
 import { isInternalTopic, offsetsTopic, transactionsTopic } from "../../cluster/metadata/internal-topics.ts";
+import { metadataVersionOf, requiredVersion } from "../../cluster/metadata/metadata-version.ts";
 import type { PartitionConfig } from "../../cluster/replication/replication-ports.ts";
 import type { NodeConfig } from "./node-config.ts";
 import { type ConfigDefinition, ConfigError, plainText, string, type ValueType } from "./setting-types.ts";
@@ -168,6 +169,9 @@ export class TopicConfigs {
       maxMessageBytes: this.value(topicName, "max.message.bytes"),
       producerExpirationMs: this.#config.producerExpirationMs,
       isCreatedLazily: true,
+      usesJournal:
+        this.#config.values.need("ottla.sync.journal.enable") &&
+        metadataVersionOf(this.#image()) >= requiredVersion.syncJournal,
       usesReserve: reserveUsers.get(topicName) ?? false,
     };
   }
