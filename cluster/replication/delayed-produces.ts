@@ -26,7 +26,8 @@ export class DelayedProduces {
   add(request: DelayedProduce): void {
     let index = this.#requests.length;
     while (index > 0 && this.#requests[index - 1]!.end > request.end) index--;
-    this.#requests.splice(index, 0, request);
+    if (index === this.#requests.length) this.#requests.push(request);
+    else this.#requests.splice(index, 0, request);
     this.#earliestDeadlineMs = Math.min(this.#earliestDeadlineMs, request.deadlineMs);
   }
 

@@ -3,7 +3,7 @@
 //
 // After `stop` it accepts nothing, and no request waits. It reads only the headers of batches, except for the
 // validation of client batches, and changes the in-sync set only through the controller.
-import { assert } from "../../base/assert.ts";
+import { assert, InvariantError } from "../../base/assert.ts";
 import { limits } from "../../base/limits.ts";
 import { buildEndTransactionMarker } from "../../proto/batch/control.ts";
 import { batch as header } from "../../proto/batch/header.ts";
@@ -341,7 +341,8 @@ export class LeaderRole {
   advanceHighWatermark(): void {
     if (!this.#isActive || !this.state.advance(this.#nowMs())) return;
     const { highWatermark, epochStart } = this.state;
-    assert(highWatermark <= this.log.end, `high watermark ${highWatermark} beyond log end ${this.log.end}`);
+    if (highWatermark > this.log.end)
+      throw new InvariantError(`high watermark ${highWatermark} beyond log end ${this.log.end}`);
     this.#produces.completeUpTo(highWatermark);
     this.#wakeSenders();
     this.#host.changed();

@@ -301,12 +301,13 @@ export class PullClient {
       this.#unsynced.delete(role);
       positions.push(role.position());
     }
-    this.#stopped.clear();
+    // Clearing allocates a new table, even for an empty set.
+    if (this.#stopped.size > 0) this.#stopped.clear();
     this.#toReport.clear();
     const most = limits.pullPositionsPerMessageMax;
     // A message is sent even without positions, as a heartbeat or an acknowledgement.
     for (let at = 0; at === 0 || at < positions.length; at += most) {
-      this.#send(positions.slice(at, at + most));
+      this.#send(positions.length <= most ? positions : positions.slice(at, at + most));
     }
   }
 

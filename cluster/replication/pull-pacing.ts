@@ -7,8 +7,8 @@ import { limits } from "../../base/limits.ts";
 /** Each end of a stream sends an empty message after this much silence. */
 export const pullHeartbeatMs = 1000;
 /**
- * A new high watermark or log start is sent with the next records, or on its own after this time. A message
- * without records costs both ends as much as one with a batch.
+ * A new high watermark or log start is sent with the next records of any partition, or on its own after this
+ * time. A message without records costs both ends as much as one with a batch.
  */
 export const offsetsDelayMs = 5;
 /** After this silence a stream is closed: the connection may be dead without being closed. */

@@ -1,7 +1,7 @@
 // core: encodes and decodes the messages of replication, without the tables of the other messages, because
 // all records between brokers pass here. Each message is encoded into one buffer; `records` is read as a view
 // into the input.
-import { assert } from "../../base/assert.ts";
+import { InvariantError } from "../../base/assert.ts";
 import type { PullData, PullPart, PullPosition, PullPositions } from "./peer-api.ts";
 import { varintSize, WireReader, writeUnsignedVarint, zigzag } from "./wire.ts";
 
@@ -107,7 +107,7 @@ export function encodePullPositions(message: PullPositions, headroom = 0): Buffe
     at = writeUnsignedVarint(bytes, at + 1, sizes[index]!);
     at = writePosition(bytes, at, message.positions[index]!);
   }
-  assert(at === size, `PullPositions: ${at} bytes written, ${size} expected`);
+  if (at !== size) throw new InvariantError(`PullPositions: ${at} bytes written, ${size} expected`);
   return bytes;
 }
 
@@ -208,7 +208,7 @@ export function encodePullData(message: PullData, headroom = 0): Buffer {
     at = writeUnsignedVarint(bytes, at + 1, sizes[index]!);
     at = writePart(bytes, at, message.parts[index]!);
   }
-  assert(at === size, `PullData: ${at} bytes written, ${size} expected`);
+  if (at !== size) throw new InvariantError(`PullData: ${at} bytes written, ${size} expected`);
   return bytes;
 }
 
