@@ -197,6 +197,13 @@ describe("records", () => {
     expect(await stage.send("Produce", { ...produce("hidden"), acks: 0 })).toBeNull();
   });
 
+  test("the allowed topics of a Produce are acknowledged if the handler answers at once", async () => {
+    await stage.setAcls([allow(onTopic("WRITE"))]);
+    const response = await stage.send("Produce", { ...produce("hidden", "t"), acks: 1 });
+    expect(await endOf("t")).toBe(1);
+    expect(response!.responses.map(errorsIn)).toEqual([[], [refused]]);
+  });
+
   test("a Produce is appended before the gate returns, so its buffer can be reused", async () => {
     await stage.setAcls([allow(onTopic("WRITE"))]);
     const replica = stage.node.brokerServer!.replicas.partition(stage.topicId("t"), 0)!;

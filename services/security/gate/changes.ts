@@ -9,7 +9,7 @@ import type { Audit } from "../audit-event.ts";
 import { type ConfigResource, configResources } from "./cluster-rules.ts";
 import { hostOf } from "./request-rights.ts";
 
-type Operation = (request: unknown, context: RequestContext) => Promise<unknown>;
+type Operation = (request: unknown, context: RequestContext) => unknown;
 type Result = { readonly errorCode: number };
 
 /** Kafka's AlterConfigOp.DELETE, which ignores the value. */

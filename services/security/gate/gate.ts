@@ -40,7 +40,8 @@ interface GateOptions {
   readonly audit: Audit;
 }
 
-type Operation = (request: unknown, context: RequestContext) => Promise<unknown>;
+/** Returns the response, or a promise of it. */
+type Operation = (request: unknown, context: RequestContext) => unknown;
 type Guard = (api: ApiDefinition, handle: Operation) => Operation;
 
 export function createGate(handlers: BrokerApi, options: GateOptions): GatedBroker {
@@ -89,7 +90,7 @@ function withAuthorizer({ config, env, metadata, audit }: GateOptions): Guard {
       }
       const rights = new RequestRights(decisions, record, api.name, given);
       const context = { ...given, rights };
-      const serve = (allowed: unknown): Promise<unknown> => handle(allowed, context);
+      const serve = (allowed: unknown): Promise<unknown> => Promise.resolve(handle(allowed, context));
       return await rule({ api, request, context, rights, image: metadata.image, configuredMode, serve });
     };
   };
