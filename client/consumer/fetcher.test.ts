@@ -193,3 +193,30 @@ it("does not take redirects to a replica for a gap before the end", async () => 
   cluster.fault = ({ api }) => (api === "Fetch" && redirects++ < 20 ? { kind: "answer", body } : null);
   expect(await cluster.world.run(read())).toEqual([0]);
 });
+
+it.each([
+  ["a redirect", { preferredReadReplica: 9 }],
+  ["an error", { errorCode: ErrorCode.NOT_LEADER_OR_FOLLOWER }],
+])("sees no gap in a response that %s for another partition has cut short", async (_, cause) => {
+  const { cluster, consumer, write } = setUp({ brokers: 1, consumer: { rack: "a" } });
+  for (const partition of [0, 1, 2, 3]) write(partition, "one");
+  const { topicId } = cluster.topics.get("t")!;
+  let answers = 0;
+  // The broker responds at once, while it is still loading the records of the other partitions.
+  cluster.fault = ({ api, body }) => {
+    if (api !== "Fetch" || answers === 3) return null;
+    const partitions = body.topics[0].partitions.map(({ partition }: { partition: number }) => ({
+      partitionIndex: partition,
+      highWatermark: 1,
+      lastStableOffset: 1,
+      ...(partition === answers ? cause : {}),
+    }));
+    answers++;
+    return { kind: "answer", body: { responses: [{ topic: "t", topicId, partitions }] } };
+  };
+  const read = async (): Promise<number[]> => {
+    await consumer.assign([{ topic: "t" }]);
+    return await Array.fromAsync(consumer.readToEnd(), ({ partition }) => partition);
+  };
+  expect((await cluster.world.run(read())).sort()).toEqual([0, 1, 2, 3]);
+});

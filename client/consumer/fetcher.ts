@@ -259,8 +259,7 @@ export class RecordFetcher {
         this.#partitionRefused(id, reader, answer, response, who);
       else {
         this.#followPreferredReplica(reader, answer.preferredReadReplica);
-        // A redirect never has records, so it is no sign of a gap.
-        reader.fetched(answer, isEmptyAnswer && answer.preferredReadReplica < 0);
+        reader.fetched(answer, isEmptyAnswer);
       }
     }
     this.#onArrival();
@@ -414,9 +413,12 @@ export class RecordFetcher {
 
 /**
  * Whether the broker had room for records and returned none. A throttled response is empty for another
- * reason.
+ * reason. So is one with a redirect or an error for any partition: the broker sends it at once, without the
+ * records of other partitions that it is still loading from its disk.
  */
 function isEmpty({ throttleTimeMs, responses }: FetchResponse): boolean {
   if (throttleTimeMs > 0) return false;
-  return responses.every(({ partitions }) => partitions.every((row) => (row.records?.length ?? 0) === 0));
+  const hasNothing = ({ records, errorCode, preferredReadReplica }: FetchResponsePartitionData): boolean =>
+    (records?.length ?? 0) === 0 && errorCode === ErrorCode.NONE && preferredReadReplica < 0;
+  return responses.every(({ partitions }) => partitions.every(hasNothing));
 }
