@@ -70,6 +70,16 @@ describe("compaction of a log", () => {
     model.checkIsClean();
   });
 
+  it("syncs the new index files of a log that uses the sync journal", async () => {
+    const model = await stage();
+    model.log.setConfig({ ...model.log.config, usesJournal: true });
+    model.append(200);
+    await model.settle();
+    await model.runClean();
+    await model.world.runFor(200);
+    expect(model.log.folder.takeUnsyncedFiles().map(({ path }) => path)).toEqual([]);
+  });
+
   it("stores the purged end before a tombstone is lost, wherever the power fails", async () => {
     for (let operation = 1, hasCrashed = true; hasCrashed; operation++) {
       const model = await stageWithExpiredTombstones();

@@ -294,7 +294,8 @@ class LogCleaning {
     for (const old of others)
       if (!log.segments.some(({ path }) => path === old.path)) folder.removeSegment(old);
     if (log.segments.slice(0, -1).includes(cleaned)) folder.seal(cleaned);
-    log.requestSync();
+    // Not through the sync journal, which would skip the index files.
+    directory.rounds.request(log);
     return true;
   }
 }
