@@ -106,6 +106,21 @@ describe("the sync journal", () => {
     expect(staged.logs.map((log) => log.durableEnd)).toEqual([2, 2]);
   });
 
+  it("is not used on a nearly full disk even if its files need not grow", async () => {
+    const { write, world, node, syncs, open, cutPower } = await stage();
+    for (const value of ["b", "c"]) {
+      await write(value);
+      await world.runFor(11_000);
+    }
+    node.disk.faults.capacityBytes = node.disk.usedBytes + 10_000;
+    syncs.length = 0;
+    await write("d");
+    expect(syncs).not.toContain(journal);
+    cutPower();
+    node.disk.faults.capacityBytes = node.disk.usedBytes;
+    expect((await open()).values()).toBe("abcd");
+  });
+
   it("is retired after a quiet while, once the logs' own files have everything", async () => {
     const { write, world, node, open, cutPower } = await stage();
     await write("b");

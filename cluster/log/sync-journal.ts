@@ -209,8 +209,9 @@ export class SyncJournal {
     const { backlog, room } = this.#options;
     const { number, position, refusesRecords } = this.#current;
     if (this.#state !== "open" || refusesRecords || position + bytes > fileBytesMax) return false;
-    const growth = position + bytes - (this.#files[number % 2]?.size ?? 0);
-    return !backlog.isSlow && !backlog.isClosed && (growth <= 0 || room.has(growth + fileBytesMax, false));
+    // The room is required even if the file does not grow, because a replay on a full disk has to wait.
+    const growth = Math.max(0, position + bytes - (this.#files[number % 2]?.size ?? 0));
+    return !backlog.isSlow && !backlog.isClosed && room.has(growth + fileBytesMax, false);
   }
 
   /** Resolves with false if the disk is full. The next block then overwrites whatever was written. */
