@@ -29,7 +29,7 @@ export function addBrokerCommands(program: Command): void {
   addJoinCommand(broker);
   withMoves(withCluster(broker.command("drain")))
     .description("move all replicas off a broker, even if it is down")
-    .argument("<id>", "node id of the broker", wholeNumber(0))
+    .argument("<id...>", "node id of the broker; several brokers are drained together", moreIds)
     .option("--dry-run", "show the plan without moving anything")
     .action(drain);
   withCluster(broker.command("remove"))
@@ -38,35 +38,59 @@ export function addBrokerCommands(program: Command): void {
     .action(remove);
 }
 
-async function drain(id: number, options: DrainOptions): Promise<void> {
+function moreIds(text: string, before: readonly number[] = []): number[] {
+  return [...new Set([...before, wholeNumber(0)(text)])];
+}
+
+async function drain(ids: readonly number[], options: DrainOptions): Promise<void> {
   await withAdmin(options, async (admin) => {
     const picture = await pictureOf(admin);
-    const plan = emptied(picture, id);
+    const plan = emptied(picture, ids);
     if (options.dryRun && options.json) return printJson(plan);
     if (!options.json) showPlan(plan);
     if (options.dryRun) return;
     const { atOnce, json = false } = options;
     await runPlan(admin, plan, picture, { atOnce, throttle: options.throttle ?? null, json });
-    await drained(admin, id, plan);
+    await drained(admin, ids, plan);
     if (!json)
-      print(`broker ${id} has no replicas left; stop it, then run: ${ottlaCommand(`broker remove ${id}`)}`);
+      for (const id of ids) print(`broker ${id} has no replicas left; ${nextStep(picture, ids, id)}`);
   });
 }
 
-function emptied({ brokers, partitions, away, awayParents }: ClusterPicture, id: number): BalancePlan {
-  if (!brokers.some((one) => one.id === id) && !away.includes(id)) {
+/** A node stops as a whole, so it must not be stopped for good while another of its brokers has replicas. */
+function nextStep(
+  { brokers, away, awayParents }: ClusterPicture,
+  ids: readonly number[],
+  id: number,
+): string {
+  const all = [...brokers, ...away.map((one) => ({ id: one, parentId: awayParents.get(one) }))];
+  const node = all.find((one) => one.id === id)?.parentId ?? id;
+  const ofNode = all.filter((one) => (one.parentId ?? one.id) === node).map((one) => one.id);
+  const remove = `then run: ${ottlaCommand(`broker remove ${id}`)}`;
+  if (ofNode.every((one) => ids.includes(one))) return `stop it, ${remove}`;
+  if (node !== id) return `lower ottla.brokers.per.node and restart node ${node}, ${remove}`;
+  const drainAll = ottlaCommand(`broker drain ${ofNode.join(" ")}`);
+  return `its node has more brokers, so before you remove the node, run: ${drainAll}`;
+}
+
+function emptied(
+  { brokers, partitions, away, awayParents }: ClusterPicture,
+  ids: readonly number[],
+): BalancePlan {
+  const unknown = ids.find((id) => !brokers.some((one) => one.id === id) && !away.includes(id));
+  if (unknown !== undefined) {
     const known = brokers.map((one) => one.id).join(", ");
     throw new ClusterFailure(
-      `there is no broker ${id}, and no replica is assigned to it; the brokers are ${known}`,
+      `there is no broker ${unknown}, and no replica is assigned to it; the brokers are ${known}`,
     );
   }
-  const standing = (one: number): "takes" | "gives" => (one === id ? "gives" : "takes");
+  const standing = (one: number): "takes" | "gives" => (ids.includes(one) ? "gives" : "takes");
   return planBalance({
     brokers: [
       ...brokers.map((one) => ({ ...one, standing: standing(one.id) })),
       // Other brokers that are down keep their replicas and get none.
       ...away
-        .filter((one) => one !== id)
+        .filter((one) => !ids.includes(one))
         .map((one) => ({ id: one, rack: null, parentId: awayParents.get(one), standing: "keeps" as const })),
     ],
     partitions,
@@ -74,8 +98,8 @@ function emptied({ brokers, partitions, away, awayParents }: ClusterPicture, id:
   });
 }
 
-/** Fails if the broker still holds replicas: stuck ones, or those of topics that were created meanwhile. */
-async function drained(admin: Admin, id: number, { stuck }: BalancePlan): Promise<void> {
+/** Fails if a broker still holds replicas: stuck ones, or those of topics that were created meanwhile. */
+async function drained(admin: Admin, ids: readonly number[], { stuck }: BalancePlan): Promise<void> {
   const [first] = stuck;
   if (first !== undefined) {
     const command = ottlaCommand(`topic describe ${first.topic}`);
@@ -83,11 +107,12 @@ async function drained(admin: Admin, id: number, { stuck }: BalancePlan): Promis
       ? `restart a broker that has a replica (\`${command}\`), or delete the topic`
       : "add a broker, or reduce the replication factor";
     throw new ClusterFailure(
-      `broker ${id} still holds ${first.topic}-${first.partition}: ${first.why}; ${remedy}`,
+      `broker ${first.broker} still holds ${first.topic}-${first.partition}: ${first.why}; ${remedy}`,
     );
   }
+  const isDrained = (id: number): boolean => ids.includes(id);
   const held = async (): Promise<ClusterPicture["partitions"][number] | undefined> =>
-    (await pictureOf(admin)).partitions.find(({ replicas }) => replicas.includes(id));
+    (await pictureOf(admin)).partitions.find(({ replicas }) => replicas.some(isDrained));
   let left = await held();
   // The answer can come from metadata that is slightly old.
   for (let checks = 0; left !== undefined && checks < checksMax; checks++) {
@@ -95,6 +120,7 @@ async function drained(admin: Admin, id: number, { stuck }: BalancePlan): Promis
     left = await held();
   }
   if (left === undefined) return;
+  const id = left.replicas.find(isDrained);
   throw new ClusterFailure(
     `broker ${id} holds ${left.topic}-${left.partition}, assigned to it meanwhile; drain it again`,
   );

@@ -138,6 +138,19 @@ describe("nodes with two brokers", { timeout: 300_000 }, () => {
     await vi.waitFor(async () => expect(await nodes.whyNotReady(1)).toMatch(reason), patience);
   });
 
+  it("are drained together to empty a node", async () => {
+    await using nodes = await nodesOf(2);
+    const { admin, bootstrap } = nodes;
+    for (const id of [1, 2]) nodes.start(id, 2);
+    for (const id of [1, 2]) await nodes.ready(id);
+    await createTopic(admin, topic, 8, 1);
+    const drain = (...ids: string[]) => ottla(["broker", "drain", ...ids, "--bootstrap", bootstrap]);
+    expect((await drain("2")).out).toContain("broker drain 2 1002");
+    expect((await drain("2", "1002")).out).toContain("broker 1002 has no replicas left; stop it");
+    const holders = async () => new Set((await replicasOf(admin, topic)).flat());
+    await vi.waitFor(async () => expect(await holders()).toEqual(new Set([1, 1001])), patience);
+  });
+
   it("share TLS and the cluster id in a container", async () => {
     using folder = temporaryFolder("ottla-extra-");
     using tls = await createTlsFiles(folder.path);
