@@ -249,6 +249,10 @@ describe("a cluster inside a test refuses", () => {
   it("more voters than brokers", refused({ brokers: 2, controllers: 3 }, "controllers is 3"));
   it("an unknown kind of data", refused({ data: "ram" }, 'data is "ram"; it should be "memory" or "disk"'));
   it("a setting that it controls itself", refused({ settings: { listeners: "x" } }, 'has "listeners"'));
+  it(
+    "several brokers per node",
+    refused({ brokers: 1, settings: { "ottla.brokers.per.node": 2 } }, "use the option brokers"),
+  );
   it("an unknown setting", refused({ settings: { "num.partition": 3 } }, "num.partitions"));
   it(
     "settings for a broker that does not exist",

@@ -161,7 +161,11 @@ export function configOfBroker(plan: ClusterPlan, setup: BrokerSetup): NodeConfi
   };
   try {
     const overrides = Object.entries(settings).map(([name, value]) => `${name}=${value}`);
-    return resolveConfig({ environment: {}, overrides });
+    const config = resolveConfig({ environment: {}, overrides });
+    if (config.values.need("ottla.brokers.per.node") === 1) return config;
+    throw new ConfigError(
+      "ottla.brokers.per.node must be 1, because a test cluster starts no processes; use the option brokers",
+    );
   } catch (error) {
     if (!(error instanceof ConfigError)) throw error;
     throw new ClusterError("INVALID_OPTION", `${caller}: broker ${id}: ${error.message}`, { cause: error });
