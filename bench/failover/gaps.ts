@@ -113,10 +113,10 @@ const steadyMs = 120_000;
 const entriesBehindMax = 10;
 
 /**
- * Waits until all brokers are registered and all controllers are up to date; resolves with the id of the
- * active controller.
+ * Waits until the first broker of each node is registered and all controllers are up to date; resolves with
+ * the id of the active controller.
  */
-export async function steadyController(admin: Admin, brokers: number, signal?: AbortSignal): Promise<number> {
+export async function steadyController(admin: Admin, nodes: number, signal?: AbortSignal): Promise<number> {
   let controller = -1;
   const isSteady = async (): Promise<boolean> => {
     const { brokers: alive } = await admin.describeCluster();
@@ -126,7 +126,8 @@ export async function steadyController(admin: Admin, brokers: number, signal?: A
     const isUpToDate = voters.every(
       ({ logEndOffset }) => logEndOffset >= 0 && end - logEndOffset < entriesBehindMax,
     );
-    return alive.length === brokers && voters.length === brokers && leaderId >= 0 && isUpToDate;
+    const firstBrokers = alive.filter(({ parentId }) => parentId === undefined);
+    return firstBrokers.length === nodes && voters.length === nodes && leaderId >= 0 && isUpToDate;
   };
   await until("all brokers and controllers are up", steadyMs, isSteady, signal);
   return controller;

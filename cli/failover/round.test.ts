@@ -1,5 +1,7 @@
 // test: which broker a round of `ottla failover` stops.
 import { describe, expect, it } from "vitest";
+import { steadyController } from "../../bench/failover/gaps.ts";
+import type { Admin } from "../../client/index.ts";
 import { killChoice, planFailover } from "./round.ts";
 
 const never = (): number => {
@@ -45,4 +47,14 @@ describe("the victim of a round", () => {
     ]);
     for (const wrong of ["", "boss", "1.5", "-1"]) expect(() => killChoice(wrong)).toThrow("--kill is");
   });
+});
+
+it("a round starts on nodes that have extra brokers", async () => {
+  const ids = [1, 2, 3];
+  const brokers = ids.flatMap((id) => [{ id }, { id: id + 1_000, parentId: id }]);
+  const admin = {
+    describeCluster: async () => ({ brokers }),
+    describeQuorum: async () => ({ leaderId: 2, voters: ids.map(() => ({ logEndOffset: 7 })) }),
+  };
+  expect(await steadyController(admin as unknown as Admin, ids.length, AbortSignal.timeout(2_000))).toBe(2);
 });
