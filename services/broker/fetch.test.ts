@@ -81,3 +81,21 @@ it("a fetch waits for records that are read from the disk, also after its own ti
   resolve();
   expect(values(await made.run(fetching))).toEqual(["cold"]);
 });
+
+it("a gap does not end a fetch without records while others are read from the disk", async () => {
+  const made = await stage();
+  for (const value of ["cold", "gone"])
+    await made.run(made.leader.produce(produceRequest(-1, value), made.context()));
+  const { promise, resolve } = Promise.withResolvers<void>();
+  const [log] = made.cluster.nodes[made.leaderId - 1]!.logs.values();
+  const read = log!.read.bind(log);
+  // The two offsets stand for two partitions: the first is on the disk, and the second is in a gap.
+  log!.preload = (range?: { from: number }) => (range?.from === 0 ? promise : null);
+  log!.read = (range) => (range.from === 0 ? read(range) : new Uint8Array(0));
+  const request = fetchRequest({ maxWaitMs: 100 });
+  const topic = request.topics[0]!;
+  const partitions = [0, 1].map((fetchOffset) => ({ ...topic.partitions[0]!, fetchOffset }));
+  const fetching = made.leader.fetch({ ...request, topics: [{ ...topic, partitions }] }, made.context());
+  resolve();
+  expect(values(await made.run(fetching))).toContain("cold");
+});

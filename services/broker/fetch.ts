@@ -181,7 +181,8 @@ function readPartitions(
   const responses = request.topics.map((topic) => reader.topic(topic));
   const { replicas, hints, loading } = reader;
   // A request without partitions has nothing to wait for.
-  return { responses, isEnough: reader.isEnough || replicas.length === 0, replicas, hints, loading };
+  const isEnough = (reader.isEnough && !reader.looksLikeGap) || replicas.length === 0;
+  return { responses, isEnough, replicas, hints, loading };
 }
 
 class Reader {
@@ -222,6 +223,11 @@ class Reader {
 
   get isEnough(): boolean {
     return this.#mustRespond || this.#bytesCounted >= this.#bytesWanted;
+  }
+
+  /** Records are still loading, but a response with neither records nor errors suggests that none exist. */
+  get looksLikeGap(): boolean {
+    return this.loading.length > 0 && this.#bytes === 0 && !this.#mustRespond;
   }
 
   topic(requested: RequestedTopic): TopicResult {
