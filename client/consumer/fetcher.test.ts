@@ -220,3 +220,28 @@ it.each([
   };
   expect((await cluster.world.run(read())).sort()).toEqual([0, 1, 2, 3]);
 });
+
+it("does not take the silence of a lagging replica's session for a gap", async () => {
+  const options = { rack: "a", metadataMaxAgeMs: 1_000 };
+  const { cluster, consumer, write } = setUp({ brokers: 2, partitions: 1, consumer: options });
+  write(0, "one");
+  const { topicId } = cluster.topics.get("t")!;
+  let leader: number | undefined;
+  let answers = 0;
+  // The consumer goes back to the leader after a while, and is sent to the same replica again.
+  cluster.fault = ({ api, broker, body }) => {
+    if (api !== "Fetch" || answers++ >= 20) return null;
+    leader ??= broker;
+    const end = broker === leader ? 1 : 0;
+    const preferredReadReplica = broker === leader ? (leader === 1 ? 2 : 1) : -1;
+    const row = { partitionIndex: 0, highWatermark: end, lastStableOffset: end, preferredReadReplica };
+    const isWhole = broker === leader || body.sessionEpoch === 0;
+    const responses = isWhole ? [{ topic: "t", topicId, partitions: [row] }] : [];
+    return { kind: "answer", body: { sessionId: 7, responses }, ms: 100 };
+  };
+  const read = async (): Promise<number[]> => {
+    await consumer.assign([{ topic: "t" }]);
+    return await Array.fromAsync(consumer.readToEnd(), ({ offset }) => offset);
+  };
+  expect(await cluster.world.run(read())).toEqual([0]);
+});

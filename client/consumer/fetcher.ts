@@ -53,6 +53,8 @@ export class RecordFetcher {
   readonly #inFlight = new Map<number, FetchInFlight | null>();
   /** By broker id. */
   readonly #sessions = new Map<number, FetchSessionHandler>();
+  /** The id of the broker that last told each reader where its partition ends. */
+  readonly #endSources = new WeakMap<PartitionReader, number>();
   #readers: readonly PartitionReader[] = [];
   #rotation = 0;
   #isWoken = false;
@@ -252,13 +254,16 @@ export class RecordFetcher {
         // A throttled response is empty, and the connection already delays the next fetch.
         if (response.throttleTimeMs <= 0) this.#backOff(reader);
       } else if (answer === "unchanged") {
-        // The session has sent the partition's end to an earlier reader. Only a full request repeats it.
-        if (reader.highWatermark < 0) plan.session.failed();
-        reader.fetched(null, isEmptyAnswer);
+        // The reader may not know where the partition ends on this broker: the session sent that to an
+        // earlier reader, or another replica has reported its own end since. Only a full request repeats it.
+        const knowsEnd = this.#endSources.get(reader) === id;
+        if (!knowsEnd) plan.session.failed();
+        reader.fetched(null, isEmptyAnswer && knowsEnd);
       } else if (answer.errorCode !== ErrorCode.NONE)
         this.#partitionRefused(id, reader, answer, response, who);
       else {
         this.#followPreferredReplica(reader, answer.preferredReadReplica);
+        this.#endSources.set(reader, id);
         reader.fetched(answer, isEmptyAnswer);
       }
     }

@@ -37,7 +37,7 @@ export type Fault =
   /** The response is sent twice. */
   | { kind: "twice" }
   /** The request is not carried out, and this is the response. */
-  | { kind: "answer"; body: object }
+  | { kind: "answer"; body: object; ms?: number }
   /** All partitions in the request fail with this error. */
   | { kind: "code"; code: number };
 
@@ -179,7 +179,7 @@ export class FakeCluster {
       this.requests.push(request);
       const fault = this.fault(request);
       if (fault?.kind === "cutBefore") return socket.destroy();
-      if (fault?.kind === "delay") await sleep(env.clock, fault.ms);
+      if (fault !== null && "ms" in fault && fault.ms !== undefined) await sleep(env.clock, fault.ms);
       if (fault?.kind === "silence") {
         if (fault.carriedOut) void this.#carryOut(env, request, null);
         return new Promise(() => {});
