@@ -21,6 +21,8 @@ const erasedAtOnce = 8;
 /** Obsolete files are small. */
 const obsoleteAtOnce = 4;
 
+type Eraser = Pick<FileDeletion, "delete" | "deleteObsolete" | "resume">;
+
 interface DeletionEnv {
   readonly disk: Disk;
   readonly random: Random;
@@ -230,7 +232,7 @@ export function renameDeletedSegment(disk: Disk, path: string, newStart: number)
 export function settleDeletedSegments(
   disk: Disk,
   folder: string,
-  { startOffset, deletion }: { startOffset: number; deletion: FileDeletion },
+  { startOffset, deletion }: { startOffset: number; deletion: Eraser },
 ): { startOffset: number; deletedFiles: readonly string[] } {
   const names = disk.list(folder);
   const firstBase = baseOffsetsOf(names)[0] ?? Number.POSITIVE_INFINITY;
@@ -263,4 +265,10 @@ export function settleDeletedSegments(
     else disk.rename(path, `${folder}/${base}.log`);
   }
   return { startOffset: settledStart, deletedFiles };
+}
+
+/** Like `settleDeletedSegments`, but only gives segments their names back, and deletes nothing. */
+export function undoSegmentDeletions(disk: Disk, folder: string, startOffset: number): void {
+  const deletion: Eraser = { delete: () => {}, deleteObsolete: () => {}, resume: () => {} };
+  settleDeletedSegments(disk, folder, { startOffset, deletion });
 }

@@ -12,6 +12,7 @@ import type { Disk, DiskFile } from "../../base/ports/disk.ts";
 import { batch, batchHeaderBytes, crcCoversFrom } from "../../proto/batch/header.ts";
 import { readWholeFile, retryWhileDiskFull } from "./atomic-file.ts";
 import { findHeaderProblem } from "./batch-check.ts";
+import { undoSegmentDeletions } from "./file-deletion.ts";
 import { baseOffsetsOf, folderName, paddedOffset } from "./file-names.ts";
 import { removeIndexFiles } from "./index-files.ts";
 import {
@@ -41,6 +42,7 @@ interface ReplayOptions {
   /** After a clean shutdown the segments are complete, and any journal is left over from an earlier crash. */
   readonly wasClean: boolean;
   recoveryPointOf(name: string): number;
+  startOffsetOf(name: string): number;
 }
 
 export async function replayJournal(options: ReplayOptions): Promise<void> {
@@ -53,6 +55,8 @@ export async function replayJournal(options: ReplayOptions): Promise<void> {
       const run = runs.get(labelOf({ name, topicId: log.topicId }));
       if (run === undefined) return;
       const target = { folder: `${path}/${name}`, recoveryPoint: options.recoveryPointOf(name) };
+      // If left to recovery, this could join restored records to segments from after a truncation.
+      undoSegmentDeletions(env.disk, target.folder, options.startOffsetOf(name));
       const bytes = await waitForSpace(env, target.folder, () => replayLog(env, target, run));
       restored.bytes += bytes;
       if (bytes > 0) restored.logs++;
@@ -136,7 +140,7 @@ async function replayLog(
   const later = baseOffsetsOf(names).filter((base) => base > run.from.baseOffset);
   const all = Buffer.concat(run.parts);
   let restored = 0;
-  // Recovery gives a deleted segment its name back if the new log start offset was not durable yet.
+  // A deleted segment can still get its name back until the new log start offset is durable.
   for (const name of names.filter(
     (one) => one === live || (one.startsWith(live) && one.endsWith(".deleted")),
   )) {

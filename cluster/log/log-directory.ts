@@ -175,6 +175,7 @@ export class LogDirectory implements ParentDirectory {
         logs,
         wasClean,
         recoveryPointOf: (name) => offsets.get("recovery", name),
+        startOffsetOf: (name) => offsets.get("start", name),
       });
       await directory.integrity.begin();
       directory.deletion.start();

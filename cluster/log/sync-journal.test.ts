@@ -171,6 +171,17 @@ describe("a replay of the sync journal", () => {
     expect((await open()).values()).toBe("abc");
   });
 
+  it("does not join them either if the deletion of their segment is undone", async () => {
+    const { write, logs, append, node, open } = await stage({ segmentBytes: 220 });
+    await write("b", "c");
+    logs[0].truncateTo(2);
+    for (const value of ["X", "Y", "Z"]) append(logs[0], value, 2);
+    logs[0].raiseStart(4);
+    node.crash({ kind: "process" });
+    node.disk.rot(node.disk.files().find(({ path }) => path.startsWith(segment))!.path, 135);
+    expect((await open()).values()).toBe("abc");
+  });
+
   it("does not join its records to later ones in the same segment", async () => {
     const { write, logs, append, node, open } = await stage();
     await write("b", "c");
