@@ -245,3 +245,23 @@ it("does not take the silence of a lagging replica's session for a gap", async (
   };
   expect(await cluster.world.run(read())).toEqual([0]);
 });
+
+it("passes a gap although another partition keeps failing", async () => {
+  const { cluster, consumer, write } = setUp({ partitions: 2 });
+  write(0, "gone");
+  const { topicId } = cluster.topics.get("t")!;
+  let answers = 0;
+  cluster.fault = ({ api, body }) => {
+    if (api !== "Fetch" || answers++ > 30) return null;
+    const partitions = body.topics[0].partitions.map(({ partition }: { partition: number }) => ({
+      partitionIndex: partition,
+      highWatermark: 1,
+      lastStableOffset: 1,
+      errorCode: partition === 1 ? ErrorCode.NOT_LEADER_OR_FOLLOWER : ErrorCode.NONE,
+    }));
+    const ms = partitions.length === 1 ? 500 : 1;
+    return { kind: "answer", body: { responses: [{ topic: "t", topicId, partitions }] }, ms };
+  };
+  await cluster.world.run(consumer.assign([{ topic: "t" }]));
+  expect(await cluster.world.run(Array.fromAsync(consumer.readToEnd()))).toEqual([]);
+});

@@ -418,12 +418,12 @@ export class RecordFetcher {
 
 /**
  * Whether the broker had room for records and returned none. A throttled response is empty for another
- * reason. So is one with a redirect or an error for any partition: the broker sends it at once, without the
- * records of other partitions that it is still loading from its disk.
+ * reason. Null if it cannot be told, because a partition has a redirect or an error: the broker then responds
+ * at once, without the records of other partitions that it is still loading from its disk.
  */
-function isEmpty({ throttleTimeMs, responses }: FetchResponse): boolean {
-  if (throttleTimeMs > 0) return false;
-  const hasNothing = ({ records, errorCode, preferredReadReplica }: FetchResponsePartitionData): boolean =>
-    (records?.length ?? 0) === 0 && errorCode === ErrorCode.NONE && preferredReadReplica < 0;
-  return responses.every(({ partitions }) => partitions.every(hasNothing));
+function isEmpty({ throttleTimeMs, responses }: FetchResponse): boolean | null {
+  const all = (holds: (row: FetchResponsePartitionData) => boolean): boolean =>
+    responses.every(({ partitions }) => partitions.every(holds));
+  if (throttleTimeMs > 0 || !all(({ records }) => (records?.length ?? 0) === 0)) return false;
+  return all((row) => row.errorCode === ErrorCode.NONE && row.preferredReadReplica < 0) ? true : null;
 }

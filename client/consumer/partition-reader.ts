@@ -298,9 +298,9 @@ export class PartitionReader {
 
   /**
    * Accepts a successful response; null means unchanged since the last one. `isEmpty` is true if the whole
-   * response had room for records but contained none.
+   * response had room for records but contained none, and null if it says nothing about gaps.
    */
-  fetched(answer: FetchResponsePartitionData | null, isEmpty: boolean): void {
+  fetched(answer: FetchResponsePartitionData | null, isEmpty: boolean | null): void {
     this.#failures = 0;
     this.#beyondEndSinceMs = null;
     if (answer !== null) {
@@ -315,7 +315,7 @@ export class PartitionReader {
         return;
       }
     }
-    this.#passGap(isEmpty);
+    if (isEmpty !== null) this.#passGap(isEmpty);
   }
 
   /** No fetch before this monotonic time. */
