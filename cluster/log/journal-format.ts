@@ -1,7 +1,8 @@
 // core: the two files of a directory's sync journal. A file is a sequence of blocks, one for each sync, and
 // is overwritten from its beginning in every other generation.
 //
-//   block   u32 CRC-32C of the rest, u32 length of the block, u8 version, u32 generation, 8 bytes salt, entries
+//   block   u32 CRC-32C of the rest, u32 length of the block, u8 version, u32 generation, 8 bytes salt,
+//           the entries
 //   entry   u16 length of the label, the label ("topic-partition topicId"),
 //           f64 base offset of the segment, f64 position in it,
 //           the batch before that position: f64 position, f64 end offset, i32 leader epoch, u32 CRC,
@@ -11,7 +12,6 @@
 // The salt is random, so that records left over from an earlier generation cannot pose as a block.
 // An entry without batches cancels the earlier entries of its log.
 import type { Codecs } from "../../base/ports/codecs.ts";
-import { ForeignDirectoryError } from "./directory-identity.ts";
 
 export const journalFileNames: readonly string[] = ["sync-journal.0", "sync-journal.1"];
 export const blockHeaderBytes = 21;
@@ -91,25 +91,19 @@ export function generationOf(header: Buffer): number {
   return header.readUInt32BE(9);
 }
 
-/** The blocks of a file, in order. Throws ForeignDirectoryError if a later release wrote them. */
+/** The blocks of a file, in order. A block of a later release has null for its entries. */
 export function* readBlocks(
-  file: { readonly path: string; readonly bytes: Uint8Array },
+  file: Uint8Array,
   codecs: Codecs,
-): Generator<JournalEntry[]> {
-  const bytes = Buffer.from(file.bytes.buffer, file.bytes.byteOffset, file.bytes.length);
+): Generator<{ version: number; entries: JournalEntry[] | null }> {
+  const bytes = Buffer.from(file.buffer, file.byteOffset, file.length);
   for (let at = 0; at + blockHeaderBytes <= bytes.length; ) {
     const length = bytes.readUInt32BE(at + 4);
     if (length < blockHeaderBytes || at + length > bytes.length) return;
     const block = bytes.subarray(at, at + length);
     if (block.readUInt32BE(0) !== codecs.crc32c(block.subarray(4))) return;
     if (at > 0 && block.compare(bytes, 8, blockHeaderBytes, 8, blockHeaderBytes) !== 0) return;
-    if (block[8] !== version) {
-      throw new ForeignDirectoryError(
-        `${file.path} has format version ${block[8]}, and this Ottla knows only version ${version}: start ` +
-          `the newer Ottla that wrote it, and stop it cleanly`,
-      );
-    }
-    yield readEntries(block);
+    yield { version: block[8]!, entries: block[8] === version ? readEntries(block) : null };
     at += length;
   }
 }

@@ -12,6 +12,7 @@ import type { Disk, DiskFile } from "../../base/ports/disk.ts";
 import { batch, batchHeaderBytes, crcCoversFrom } from "../../proto/batch/header.ts";
 import { readWholeFile, retryWhileDiskFull } from "./atomic-file.ts";
 import { findHeaderProblem } from "./batch-check.ts";
+import { ForeignDirectoryError } from "./directory-identity.ts";
 import { undoSegmentDeletions } from "./file-deletion.ts";
 import { baseOffsetsOf, folderName, paddedOffset } from "./file-names.ts";
 import { removeIndexFiles } from "./index-files.ts";
@@ -96,7 +97,13 @@ async function readRuns({ disk, codecs, clock }: LogEnv, directory: string): Pro
   const runs = new Map<string, Run>();
   for (const path of filesByAge(disk, directory)) {
     const bytes = readWholeFile(disk, path)!;
-    for (const entries of readBlocks({ path, bytes }, codecs)) {
+    for (const { version, entries } of readBlocks(bytes, codecs)) {
+      if (entries === null) {
+        throw new ForeignDirectoryError(
+          `${path} has format version ${version}, which this Ottla does not know: start the newer Ottla ` +
+            "that wrote it, and stop it cleanly",
+        );
+      }
       for (const { label, from, batches } of entries) {
         const run = runs.get(label);
         const endPosition = from.position + batches.length;

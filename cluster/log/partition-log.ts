@@ -79,7 +79,7 @@ export class PartitionLog implements ReplicaLog {
    * durable.
    */
   #mustTrim = false;
-  /** The truncations that the journal knows about. It may also have entries of an earlier log of this name. */
+  /** The truncations that the journal knows about. At first it may have entries of an earlier log. */
   #cancelledTruncations = -1;
   #listener: (() => void) | null = null;
 

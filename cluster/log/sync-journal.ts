@@ -3,7 +3,7 @@
 // journal-replay.ts restores what they lack.
 //
 // Two files take turns. Blocks go to the current one. The previous one is retired once all of its logs have
-// synced their own files. A log that the journal cannot take syncs its own files, as if there were no journal.
+// synced their own files. A log that the journal cannot take goes through the sync rounds.
 //
 // Invariants: one block is written at a time; a file is invalid on stable storage before it is overwritten;
 // the older file is always retired first, so a cancellation outlives the entries that it cancels.
@@ -204,7 +204,7 @@ export class SyncJournal {
     return new Map();
   }
 
-  /** The journal writes everything twice, so it stays out of the way of a disk that is slow or nearly full. */
+  /** The journal writes everything twice, so it avoids a disk that is slow or nearly full. */
   #accepts(bytes: number): boolean {
     const { backlog, room } = this.#options;
     const { number, position, refusesRecords } = this.#current;

@@ -1,7 +1,7 @@
 // test: several logs that share a sync journal on a simulated disk, under random appends, truncations, new
 // starts, deletions, full and failing disks, and crashes, also during a replay. After a crash each log must
-// have all durable records, and be a prefix of one version that it really had. All batches have the same size,
-// so that those from before and after a truncation fit together unless the code keeps them apart.
+// have all durable records, and be a prefix of one version that it really had. All batches have the same
+// size, so that those from before and after a truncation fit together unless the code keeps them apart.
 import type { Env } from "../../base/ports/env.ts";
 import type { VirtualNode } from "../../base/virtual/node.ts";
 import { createVirtualWorld, type VirtualWorld } from "../../base/virtual/world.ts";
