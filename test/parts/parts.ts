@@ -40,7 +40,7 @@ export const everyday: Part = {
   command: ["npm", "test"],
   needs: ["kcat", "clients", "databases"],
   covers: [],
-  seconds: 310,
+  seconds: 450,
   isAlwaysRun: true,
 };
 
@@ -51,7 +51,7 @@ const named: readonly Part[] = [
     command: ["npm", "run", "build", "--", "--check"],
     needs: [],
     covers: [],
-    seconds: 50,
+    seconds: 75,
     isAlwaysRun: true,
   },
   {
@@ -65,11 +65,11 @@ const named: readonly Part[] = [
   },
   {
     name: "seeds",
-    about: "simulated clusters on twelve more fixed seeds, and on the seeds that once found a bug",
+    about: "simulated clusters on five more fixed seeds, and on the seeds that once found a bug",
     files: ["test/sim/{fixed-seeds,seeds}.test.ts"],
     needs: [],
     covers: [],
-    seconds: 340,
+    seconds: 330,
     isAlwaysRun: true,
   },
   {
@@ -85,9 +85,8 @@ const named: readonly Part[] = [
       "testing/{chaos,fake-timers,leftovers,rack}.test.ts",
     ],
     needs: ["databases"],
-    covers: [],
-    seconds: 80,
-    isAlwaysRun: true,
+    covers: ["cluster/", "client/", "streams/", "connect/", "testing/", "cli/watch/"],
+    seconds: 90,
   },
   {
     name: "kills",
@@ -332,11 +331,11 @@ const named: readonly Part[] = [
   },
   {
     name: "more-seeds",
-    about: "simulated clusters on 44 further fixed seeds",
+    about: "simulated clusters on further fixed seeds",
     files: ["test/sim/more-seeds.test.ts"],
     needs: [],
     covers: ["cluster/", "client/", "services/"],
-    seconds: 220,
+    seconds: 450,
   },
   {
     name: "simulation",

@@ -1,9 +1,7 @@
 // test: the fixed seeds that every run of CI simulates, besides those of `npm test`.
 import { describe, expect, it } from "vitest";
 import { runSeeds } from "./runner.ts";
-import { everydaySeeds, mixedSeeds } from "./seed-names.ts";
-
-const seeds = mixedSeeds(6, 2).filter((seed) => !everydaySeeds.includes(seed));
+import { ciSeeds as seeds } from "./seed-names.ts";
 
 describe("simulated clusters", () => {
   it(`violate no invariant on ${seeds.length} fixed seeds`, { timeout: 1_800_000 }, async () => {

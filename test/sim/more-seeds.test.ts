@@ -1,9 +1,9 @@
 // test: further fixed seeds, which CI simulates when it has the time. sim.test.ts runs a longer list.
 import { describe, expect, it } from "vitest";
 import { runSeeds } from "./runner.ts";
-import { mixedSeeds } from "./seed-names.ts";
+import { ciSeeds, everydaySeeds, mixedSeeds } from "./seed-names.ts";
 
-const alwaysRun = mixedSeeds(6, 2);
+const alwaysRun = [...everydaySeeds, ...ciSeeds];
 const seeds = mixedSeeds(18, 6).filter((seed) => !alwaysRun.includes(seed));
 
 describe("simulated clusters", () => {

@@ -31,6 +31,9 @@ export const everydaySeeds: string[] = [
   ...fixedSeeds(1, "absences"),
 ];
 
+/** With the seeds of `npm test`, these give every run of CI one seed of each subject. */
+export const ciSeeds: string[] = mixedSeeds(6, 1).filter((seed) => !everydaySeeds.includes(seed));
+
 /** The seeds PREFIX-0, PREFIX-1, ... */
 export function numberedSeeds(count: number, prefix: string): string[] {
   return Array.from({ length: count }, (_, index) => `${prefix}-${index}`);
