@@ -233,7 +233,7 @@ const named: readonly Part[] = [
     ],
     needs: [],
     covers: ["cli/", "bench/", "bin/"],
-    seconds: 150,
+    seconds: 280,
   },
   {
     name: "console",

@@ -42,7 +42,12 @@ describe("failing disk calls", skipWhen(missingFiu), () => {
         { point: write, error: "EIO", probability: 0.05 },
       ],
     ],
-    ["an fsync", /(fsync failed: |sync )[^"]*: EIO"/, [{ point: fsync, error: "EIO", probability: 0.02 }]],
+    [
+      "an fsync",
+      // A checkpoint is written and synced by one call.
+      /(fsync failed: |sync |checkpoint failed: write )[^"]*: EIO"/,
+      [{ point: fsync, error: "EIO", probability: 0.02 }],
+    ],
     [
       "an fsync for lack of room, which may lose its data",
       /(fsync failed: |sync )[^"]*: ENOSPC"/,
