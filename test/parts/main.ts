@@ -6,6 +6,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { parseArgs } from "node:util";
 import { root } from "../tidy/source-tree.ts";
+import { git, turnOfCommit } from "./git.ts";
 import { everyday, type Need, type Part, parts } from "./parts.ts";
 import { fits, inOrder, plan } from "./plan.ts";
 import { type Done, type LeftOut, reportOf } from "./report.ts";
@@ -45,10 +46,6 @@ function options() {
   const spent = Number(values.spent);
   if (!(spent >= 0)) throw new Error(`--spent ${values.spent}: it must be a number of seconds`);
   return { ...values, minutes, spent, chosen: all.filter(({ name }) => positionals.includes(name)) };
-}
-
-function git(...args: readonly string[]): string {
-  return spawnSync("git", args, { cwd: root, encoding: "utf8" }).stdout.trim();
 }
 
 function changedPaths(): string[] {
@@ -117,7 +114,7 @@ async function runWhatFits(run: Run, limitSeconds: number): Promise<void> {
   const always = [everyday, ...parts.filter(({ isAlwaysRun }) => isAlwaysRun)];
   for (const part of always) await run.part(part);
   const slowness = Math.max(1, secondsOf(run.done) / secondsOf(always));
-  const turn = Number(git("rev-list", "--count", "HEAD"));
+  const turn = turnOfCommit();
   const others = inOrder(
     parts.filter(({ isAlwaysRun }) => !isAlwaysRun),
     changedPaths(),

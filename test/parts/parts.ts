@@ -40,7 +40,7 @@ export const everyday: Part = {
   command: ["npm", "test"],
   needs: ["kcat", "clients", "databases"],
   covers: [],
-  seconds: 450,
+  seconds: 520,
   isAlwaysRun: true,
 };
 
@@ -65,11 +65,11 @@ const named: readonly Part[] = [
   },
   {
     name: "seeds",
-    about: "simulated clusters on five more fixed seeds, and on the seeds that once found a bug",
-    files: ["test/sim/{fixed-seeds,seeds}.test.ts"],
+    about: "simulated clusters on five more fixed seeds, and on a quarter of the regression seeds",
+    files: ["test/sim/fixed-seeds.test.ts"],
     needs: [],
     covers: [],
-    seconds: 330,
+    seconds: 120,
     isAlwaysRun: true,
   },
   {
@@ -328,6 +328,14 @@ const named: readonly Part[] = [
     needs: ["containers"],
     covers: ["deploy/", "testcontainers/", "services/config/"],
     seconds: 480,
+  },
+  {
+    name: "regression-seeds",
+    about: "simulated clusters on all seeds that once found a bug",
+    files: ["test/sim/regression-seeds.test.ts"],
+    needs: [],
+    covers: ["cluster/", "client/", "services/"],
+    seconds: 310,
   },
   {
     name: "more-seeds",

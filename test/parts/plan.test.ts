@@ -2,8 +2,9 @@
 // tests.
 import { globSync } from "node:fs";
 import { describe, expect, it } from "vitest";
+import { regressionSeeds, regressionShare, shareCount } from "../sim/regression-seeds.ts";
 import { root } from "../tidy/source-tree.ts";
-import { filesOf, type Part, parts, remainingProcessTests } from "./parts.ts";
+import { everyday, filesOf, type Part, parts, remainingProcessTests } from "./parts.ts";
 import { fits, inOrder, plan } from "./plan.ts";
 
 const part = (name: string, covers: string[], seconds = 60): Part => ({
@@ -63,10 +64,15 @@ describe("the parts", () => {
     expect(remainingProcessTests(parts)).toEqual([]);
   });
 
-  it("always run the fixed seeds and the regression seeds", () => {
-    expect(filesOf(parts.filter(({ isAlwaysRun }) => isAlwaysRun))).toEqual(
-      expect.arrayContaining(["test/sim/fixed-seeds.test.ts", "test/sim/seeds.test.ts"]),
-    );
+  it("always run the fixed seeds, and every regression seed within a few commits", () => {
+    expect(filesOf(parts.filter(({ isAlwaysRun }) => isAlwaysRun))).toContain("test/sim/fixed-seeds.test.ts");
+    const shares = Array.from({ length: shareCount }, (_, commit) => regressionShare(1_001 + commit));
+    expect(shares.flat().sort()).toEqual(regressionSeeds.toSorted());
+  });
+
+  it("that always run leave room for a machine that is 40% slower", () => {
+    const always = [everyday, ...parts.filter(({ isAlwaysRun }) => isAlwaysRun)];
+    expect(1.4 * always.reduce((sum, { seconds }) => sum + seconds, 0)).toBeLessThan(18 * 60);
   });
 
   it("cover paths that exist", () => {

@@ -1,12 +1,10 @@
-// test: the simulation on seeds that once found a bug.
-import { describe, expect, it } from "vitest";
-import { runSeeds } from "./runner.ts";
+// test: the seeds that once found a bug.
 
 /**
  * Seeds, and the bug that each found. After later changes a seed may not lead to the same situation, but it
  * is cheap to keep.
  */
-const seeds: Readonly<Record<string, string>> = {
+const bugs: Readonly<Record<string, string>> = {
   "42": "after a failed fsync the next process took records in the page cache for durable",
   "43": "the same, and the replica stayed in the in-sync set",
   "b-151": "a term that was read at the start was relied on before it was durable",
@@ -60,12 +58,11 @@ const seeds: Readonly<Record<string, string>> = {
   "c-50": "a check overlooked an empty last segment after a power cut during retention",
 };
 
-describe("seeds that once found a bug", () => {
-  it("pass", { timeout: 1_800_000 }, async () => {
-    const outcomes = await runSeeds({ seeds: Object.keys(seeds), jobs: 2 });
-    const failed = outcomes.filter(({ failure }) => failure !== null);
-    expect(failed.map(({ seed, failure }) => `${seed}: ${failure?.invariant}: ${failure?.message}`)).toEqual(
-      [],
-    );
-  });
-});
+export const regressionSeeds: string[] = Object.keys(bugs);
+
+/** All of them take too long for CI, so consecutive commits take turns. */
+export const shareCount = 4;
+
+export function regressionShare(turn: number): string[] {
+  return regressionSeeds.filter((_, index) => index % shareCount === turn % shareCount);
+}
