@@ -5,6 +5,7 @@
 import { Command, CommanderError, Help } from "commander";
 import { examples } from "./commands/examples.ts";
 import { endWithParent } from "./launch/end-signals.ts";
+import { endWithClosedOutput } from "./output/closed-output.ts";
 import { visibleText } from "./output/visible.ts";
 import { packageVersion } from "./package-version.ts";
 import { isUsageError } from "./usage-error.ts";
@@ -87,6 +88,7 @@ function helpItem(term: string, termWidth: number, description: string, help: He
 }
 
 export async function main(args: readonly string[]): Promise<void> {
+  endWithClosedOutput();
   // A broker that a parent process started notices the end of its parent by their IPC channel.
   if (process.env.OTTLA_CHILD !== "1") endWithParent();
   // Only the named command is loaded, so that a broker starts fast. `completion` describes all of them.
