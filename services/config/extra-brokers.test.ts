@@ -66,6 +66,13 @@ describe("extra brokers", () => {
     expect(() => extras("1", {}, { idsWithReplicas: [1002] })).toThrow("not an extra broker of node 1");
   });
 
+  it("leave high node ids to nodes that ask for none", () => {
+    const high = { "node.id": "1001" };
+    expect(extras("2", { "node.id": "999" })).toMatchObject([{ id: 1999 }]);
+    expect(extras("1", high)).toEqual([]);
+    expect(extras("1", high, { idsWithReplicas: [2001] })).toMatchObject([{ id: 2001, isSurplus: true }]);
+  });
+
   it.each<[string, Settings, string]>([
     ["0", {}, "it must be auto, or a whole number from 1 to 64"],
     ["many", {}, "it must be auto"],
@@ -73,7 +80,8 @@ describe("extra brokers", () => {
     ["2", { listeners: "PLAINTEXT://:65530" }, "choose lower ports"],
     ["2", { listeners: "PLAINTEXT://:0" }, "give it a fixed port"],
     ["2", { "controller.quorum.voters": "1@a:1,1001@b:1" }, "the id 1001, which a controller has"],
-    ["2", { "node.id": "2147483647" }, "is too large"],
+    ["2", { "node.id": "1000" }, "ottla.brokers.per.node=2 needs a node.id below 1000"],
+    ["auto", { "node.id": "2147483647" }, "set ottla.brokers.per.node=1"],
   ])("are refused for %s with %o", (count, settings, message) => {
     expect(() => extras(count, settings)).toThrow(message);
   });

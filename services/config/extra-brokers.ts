@@ -32,6 +32,13 @@ export function extraBrokersOf(config: NodeConfig, facts: MachineFacts): ExtraBr
   const value = config.values.need(setting);
   const fitting = Math.min(facts.cores, Math.floor(facts.memoryBytes / autoBytesPerBroker), autoMax);
   const count = value === "auto" ? Math.max(1, fitting) : value;
+  // Surplus brokers of such a node still start, so that they can be drained.
+  if (count > 1 && config.nodeId >= idStep)
+    throw new ConfigError(
+      `${setting}=${value} needs a node.id below ${idStep}, but it is ${config.nodeId}: each extra ` +
+        `broker adds ${idStep} to the id, so the ids could collide with those of node ` +
+        `${config.nodeId % idStep}; set ${setting}=1, or give a new node an id below ${idStep}`,
+    );
   const wanted = Array.from({ length: count - 1 }, (_, index) => index + 1);
   const stored = facts.idsWithReplicas.map((id) => storedIndex(config, id));
   const indexes = [...new Set([...wanted, ...stored])].sort((one, other) => one - other);
