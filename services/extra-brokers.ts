@@ -52,6 +52,10 @@ export class ExtraBrokers {
     });
   }
 
+  get ids(): number[] {
+    return this.#planned.map(({ id }) => id);
+  }
+
   /** Resolves with the reason when an extra broker ends although the node is not stopping. */
   get failed(): Promise<string> {
     return this.#failed.promise;
@@ -146,6 +150,7 @@ export class ExtraBrokers {
   }
 }
 
+/** Misses replicas without a folder. StrandedReplicas reports those once the node has the metadata. */
 function idsWithReplicas(logDir: string): number[] {
   const folder = extraBrokersFolder(logDir);
   const isReplica = (name: string): boolean => /-\d+$/.test(name) && name !== `${metadataTopic}-0`;

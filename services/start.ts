@@ -25,8 +25,10 @@ import { type PeerServer, startPeerServer } from "./peer/server.ts";
 import type { BrokerSecurity } from "./security/login/listener-security.ts";
 import { NodeTls } from "./security/node-tls.ts";
 import { peerTlsOf } from "./security/peer-access.ts";
+import { StrandedReplicas } from "./stranded-replicas.ts";
 
 const drainMs = 2_000;
+const strandedCheckMs = 2_000;
 
 export interface NodeOptions {
   configFile: string | null;
@@ -116,6 +118,7 @@ async function run(options: NodeOptions, parent: ParentLink | null): Promise<voi
   }
   if (listeners.http !== null) options.httpListens?.(listeners.http.address);
   env.log.info(summaryOf(config, node, listeners), "node started");
+  if (parent === null) watchStranded(node, new StrandedReplicas(config.nodeId, extras?.ids ?? [], env.log));
   const reason = await stopAsked;
   env.log.info({ reason }, "stopping");
   // The extra brokers may need this node's controller until they have ended.
@@ -127,6 +130,13 @@ async function run(options: NodeOptions, parent: ParentLink | null): Promise<voi
   await listeners.http?.close();
   env.log.info({}, "stopped");
   exit(extras);
+}
+
+function watchStranded(node: RunningNode, stranded: StrandedReplicas): void {
+  const timer = setInterval(() => {
+    // Until the node is ready, its metadata may be old.
+    if (node.notReady().length === 0 && !stranded.check(node.image)) clearInterval(timer);
+  }, strandedCheckMs).unref();
 }
 
 function exit(extras: ExtraBrokers | null): never {

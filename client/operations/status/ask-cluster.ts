@@ -29,6 +29,8 @@ export interface RegisteredBroker {
   readonly host: string;
   readonly port: number;
   readonly rack: string | null;
+  /** -1 or absent unless it is an extra broker. */
+  readonly parentId?: number;
   readonly isFenced: boolean;
 }
 
@@ -133,9 +135,17 @@ class Inquiry {
     }
   }
 
-  async #answerOf({ brokerId: id, host, port, rack, isFenced }: RegisteredBroker): Promise<BrokerAnswer> {
+  async #answerOf(registered: RegisteredBroker): Promise<BrokerAnswer> {
+    const { brokerId: id, host, port, rack, isFenced, parentId = -1 } = registered;
     const endpoint = { host, port };
-    const broker = { id, endpoint, address: addressText(endpoint), rack, isFenced };
+    const broker = {
+      id,
+      endpoint,
+      address: addressText(endpoint),
+      rack,
+      isFenced,
+      ...(parentId < 0 ? {} : { parentId }),
+    };
     const fault = await this.#asked.get(id)!;
     if (fault === null) return { ...broker, fault, noAnswer: null };
     if (fault.kind === "otherBroker")
@@ -160,7 +170,7 @@ export async function registeredBrokers(
   connection: Connection,
 ): Promise<{ clusterId: string; brokers: readonly RegisteredBroker[] }> {
   if (connection.offers(apis.DescribeCluster, 0)) {
-    const body = (version: number) => (version < 2 ? {} : { includeFencedBrokers: true });
+    const body = (version: number) => ({ asksForParents: true, includeFencedBrokers: version >= 2 });
     return await connection.request(apis.DescribeCluster, body);
   }
   const { clusterId, brokers } = await connection.request(apis.Metadata, { topics: [] });

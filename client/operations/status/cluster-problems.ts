@@ -14,6 +14,8 @@ export interface BrokerAnswer {
   /** The endpoint as host:port. */
   readonly address: string;
   readonly rack: string | null;
+  /** Of an extra broker (ottla.brokers.per.node): the id of the first broker of its node. */
+  readonly parentId?: number;
   /** Registered but fenced: the broker is down or has not caught up yet. */
   readonly isFenced: boolean;
   /** Why the broker did not answer; null if it did. */

@@ -1,6 +1,7 @@
 // test: which states of a cluster are problems, which are notes, and what is said about them.
 import { describe, expect, it } from "vitest";
 import type { QuorumDescription, QuorumMember } from "../../admin/quorum.ts";
+import type { BrokerAnswer } from "./cluster-problems.ts";
 import type { BrokerReport, ClusterReport, PartitionState, TopicState } from "./cluster-report.ts";
 import { findingsOf } from "./findings.ts";
 
@@ -56,11 +57,21 @@ function disk(usableBytes: number, hasFailed = false): Partial<ClusterReport> {
   return broker2({ logDirs: [{ path: "/data", hasFailed, usableBytes, totalBytes: 1_000 * mebibyte }] });
 }
 
+function answer(id: number, more: Partial<BrokerAnswer> = {}): BrokerAnswer {
+  const place = { endpoint: { host: `b${id}`, port: 9092 }, address: `b${id}:9092`, rack: null };
+  return { id, ...place, isFenced: false, noAnswer: null, fault: null, ...more };
+}
+
+function oneNode(extra: Partial<BrokerAnswer>, holder: number): Partial<ClusterReport> {
+  return {
+    brokers: [answer(1), answer(1001, { parentId: 1, ...extra })],
+    ...quorum([member(1)]),
+    ...topic({ leader: holder === 1 ? 1 : -1, replicas: [holder], isr: [holder] }),
+  };
+}
+
 function findings(changes: Partial<ClusterReport>): string[] {
-  const brokers = ids.map((id) => {
-    const place = { endpoint: { host: `b${id}`, port: 9092 }, address: `b${id}:9092`, rack: null };
-    return { id, ...place, isFenced: false, noAnswer: null, fault: null };
-  });
+  const brokers = ids.map((id) => answer(id));
   const healthy = { clusterId: "c", controller: 1, brokers, strangers: [], hanging: [], failedChecks: [] };
   const parts = { ...broker2({}), ...topic({}), ...quorum(ids.map((id) => member(id))) };
   const report = { ...healthy, ...parts, ...changes } as ClusterReport;
@@ -68,6 +79,7 @@ function findings(changes: Partial<ClusterReport>): string[] {
 }
 
 const unheard = { logEndOffset: -1, lastFetchMs: -1 };
+const down = { isFenced: true, noAnswer: "refused" };
 const untimed = { lastFetchMs: -1 };
 const two = [member(1), member(2)];
 const three = [...two, member(3)];
@@ -76,6 +88,27 @@ type Case = [what: string, changes: Partial<ClusterReport>, ...expected: RegExp[
 
 const cases: Case[] = [
   ["a healthy cluster", {}],
+  ["one node with two brokers", oneNode({}, 1)],
+  ["one voter for three nodes", quorum([member(1)]), /^note: there is no active controller while node 1 is/],
+  [
+    "an extra broker that was left out with its replicas",
+    oneNode(down, 1001),
+    /^problem: broker 1001 .* does not answer/,
+    /^problem: node 1 runs without its broker 1001.*per.node.* t-0 are offline. Raise .*broker remove 1001/,
+    /^problem: 1 partition is without a leader/,
+  ],
+  [
+    "an extra broker that was drained, but not removed",
+    oneNode(down, 1),
+    /^problem: broker 1001 .* does not answer/,
+    /^problem: node 1 runs without .* retire it with: ottla broker remove 1001$/,
+  ],
+  [
+    "an extra broker that is down with its node",
+    { brokers: [...ids.map((id) => answer(id)), answer(4, down), answer(1004, { parentId: 4, ...down })] },
+    /^problem: broker 4 .* does not answer/,
+    /^problem: broker 1004 .* does not answer/,
+  ],
   [
     "a voter with a new disk, under a controller that reports no times",
     quorum(

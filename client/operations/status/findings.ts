@@ -4,12 +4,14 @@
 
 import { binaryBytesText } from "../../../base/binary-bytes.ts";
 import { typedCommand } from "../../../base/shell-command.ts";
+import { nodeCount } from "../../cluster/metadata-cache.ts";
 import { problemsOf } from "./cluster-problems.ts";
 import {
   type BrokerReport,
   type ClusterReport,
   type CommandLine,
   type Finding,
+  isUp,
   type LogDirState,
   note,
   type PartitionState,
@@ -25,6 +27,7 @@ import { quorumFindings } from "./quorum-findings.ts";
 export function findingsOf(report: ClusterReport, command: CommandLine): Finding[] {
   return [
     ...problemsOf(report).map(problem),
+    ...leftOutBrokers(report, command),
     ...quorumFindings(report, command),
     ...report.reports.flatMap((broker) => brokerFindings(broker, command)),
     ...partitionFindings(report, command),
@@ -37,6 +40,28 @@ export function findingsOf(report: ClusterReport, command: CommandLine): Finding
 }
 
 // ---- Brokers ----
+
+/** A node starts and stops as a whole, so an extra broker that is down while its node is up was left out. */
+function leftOutBrokers({ brokers, topics }: ClusterReport, command: CommandLine): Finding[] {
+  return brokers.flatMap(({ id, parentId, isFenced, noAnswer }) => {
+    if (!isFenced || noAnswer === null || !brokers.some((one) => one.id === parentId && isUp(one))) return [];
+    const held = topics.flatMap(({ partitions }) =>
+      partitions.filter(({ replicas }) => replicas.includes(id)),
+    );
+    const cause =
+      `node ${parentId} runs without its broker ${id}. Unless the node is starting or stopping, its ` +
+      "ottla.brokers.per.node was lowered";
+    const remove = command(`broker remove ${id}`);
+    if (held.length === 0) return [problem(`${cause}. If the broker is drained, retire it with: ${remove}`)];
+    return [
+      problem(
+        `${cause}, and the broker's replicas of ${partitionsText(held)} are offline. Raise the ` +
+          "setting again and restart the node. To retire the broker, then run " +
+          `\`${command(`broker drain ${id}`)}\`, lower the setting, restart, and run \`${remove}\``,
+      ),
+    ];
+  });
+}
 
 function brokerFindings(broker: BrokerReport, command: CommandLine): Finding[] {
   const { id, isCutOff, loading, refused } = broker;
@@ -228,7 +253,7 @@ function partitionFindings(report: ClusterReport, command: CommandLine): Finding
 
 /** Topics that become unavailable when one broker is stopped, although all their replicas are in sync. */
 function durabilityNotes({ topics, brokers }: ClusterReport): Finding[] {
-  if (brokers.length < 2) return [];
+  if (nodeCount(brokers) < 2) return [];
   const replicasOf = ({ partitions }: TopicState): number =>
     partitions.reduce((least, one) => Math.min(least, settledReplicas(one).length), Number.POSITIVE_INFINITY);
   const about = (holds: (topic: TopicState) => boolean, text: string): Finding[] => {

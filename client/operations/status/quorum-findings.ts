@@ -2,6 +2,7 @@
 
 import { typedCommand } from "../../../base/shell-command.ts";
 import type { QuorumDescription, QuorumMember } from "../../admin/quorum.ts";
+import { nodeCount } from "../../cluster/metadata-cache.ts";
 import { addressText } from "../../options/connection-options.ts";
 import type { BrokerAnswer } from "./cluster-problems.ts";
 import {
@@ -127,7 +128,7 @@ function sizeFindings(report: ClusterReport, quorum: QuorumDescription, command:
     return note(`node ${id} is a controller, but does not vote. To make it a voter: ${add}`);
   });
   const isFragile =
-    voters.length === 2 ? spare.length === 0 : voters.length === 1 && report.brokers.length > 1;
+    voters.length === 2 ? spare.length === 0 : voters.length === 1 && nodeCount(report.brokers) > 1;
   if (!isFragile) return findings;
   const ids = voters.map(({ id }) => id).join(" or ");
   return [...findings, note(`there is no active controller while node ${ids} is stopped; use three voters`)];
