@@ -18,6 +18,8 @@ interface Slot {
   readonly backoff: Backoff;
   connection: Connection | null;
   opening: Promise<Connection> | null;
+  /** While `opening`: the connection that has its socket, but cannot be used yet. */
+  unready: Connection | null;
   /** The next attempt to connect waits until then. Monotonic. */
   retryAtMs: number;
   /** How many connections in a row have ended without a response to any request. */
@@ -94,7 +96,16 @@ export class ConnectionPool {
     if (slot === undefined) {
       const { retryBackoffMs: baseMs, retryBackoffMaxMs: maxMs } = this.#settings;
       const backoff = new Backoff({ baseMs, maxMs }, this.#env.random);
-      slot = { address, purpose, backoff, connection: null, opening: null, retryAtMs: 0, silentEnds: 0 };
+      slot = {
+        address,
+        purpose,
+        backoff,
+        connection: null,
+        opening: null,
+        unready: null,
+        retryAtMs: 0,
+        silentEnds: 0,
+      };
       this.#slots.set(key, slot);
     }
     const connection = this.#usable(slot);
@@ -121,7 +132,7 @@ export class ConnectionPool {
   }
 
   close(): void {
-    for (const slot of this.#slots.values()) slot.connection?.close(closedError());
+    for (const slot of this.#slots.values()) (slot.connection ?? slot.unready)?.close(closedError());
   }
 
   #usable(slot: Slot): Connection | null {
@@ -139,10 +150,10 @@ export class ConnectionPool {
       if (waitMs > 0) await this.#sleeper.sleep(waitMs);
       if (this.#sleeper.isClosed) throw closedError();
       if (slot.silentEnds >= 2 && !this.#settings.sasl) {
-        await (await Connection.open(this.#env, slot.address, this.#settings)).closeCheckingLogin();
+        await (await this.#openConnection(slot)).closeCheckingLogin();
         slot.silentEnds = 0;
       }
-      const connection = await Connection.open(this.#env, slot.address, this.#settings);
+      const connection = await this.#openConnection(slot);
       connection.onClose = () => this.#countEnd(slot, connection);
       const admission = this.#observer?.admit(connection) ?? null;
       if (admission !== null) await this.#admitted(connection, admission);
@@ -177,7 +188,15 @@ export class ConnectionPool {
       throw error;
     } finally {
       slot.opening = null;
+      slot.unready = null;
     }
+  }
+
+  #openConnection(slot: Slot): Promise<Connection> {
+    return Connection.open(this.#env, slot.address, this.#settings, (connection) => {
+      if (this.#sleeper.isClosed) throw closedError();
+      slot.unready = connection;
+    });
   }
 
   #countEnd(slot: Slot, connection: Connection): void {

@@ -130,8 +130,16 @@ export class Connection {
     });
   }
 
-  /** Connects, gets the versions that the broker supports, and logs in. Rejects with ClientError. */
-  static async open(env: ClientEnv, address: Address, settings: ConnectionSettings): Promise<Connection> {
+  /**
+   * Connects, gets the versions that the broker supports, and logs in. Rejects with ClientError.
+   * `onConnected` gets the connection before its first request, so that the caller can close it early.
+   */
+  static async open(
+    env: ClientEnv,
+    address: Address,
+    settings: ConnectionSettings,
+    onConnected?: (connection: Connection) => void,
+  ): Promise<Connection> {
     let socket: Socket;
     try {
       socket = await openSocket(env, address, settings);
@@ -141,11 +149,12 @@ export class Connection {
       // A listener without TLS closes the connection, but so does a proxy whose broker is down. Asking for
       // the versions in plain text tells them apart, and reveals nothing.
       const plain = { ...settings, clientId: softwareName, ssl: false, sasl: null };
-      (await Connection.open(env, address, plain).catch(() => Promise.reject(error))).close();
+      (await Connection.open(env, address, plain, onConnected).catch(() => Promise.reject(error))).close();
       throw tlsFailure(address, "this port does not use TLS; connect without TLS, or use another port");
     }
     const connection = new Connection(env, address, settings, socket);
     try {
+      onConnected?.(connection);
       await connection.#getVersions();
       if (settings.sasl) await connection.#logIn(settings.sasl);
     } catch (error) {

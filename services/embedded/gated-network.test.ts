@@ -146,3 +146,25 @@ it("keeps a copy of data that waits while clients are cut off", async () => {
   for (let i = 0; client.received.length === 0 && i < 500; i++) await wait(5);
   expect(Buffer.concat(client.received).toString()).toBe("held");
 });
+
+it.each(["paused", "still deciding"])("closes a connection whose broker ends while %s", async (state) => {
+  life = new BrokerLife({ name: "broker-1", clock: realClock(), onHalt: () => {} });
+  const real = realNetwork();
+  const arrived = Promise.withResolvers<void>();
+  const listen: typeof real.listen = (options) =>
+    real.listen({
+      ...options,
+      admit: (remote) => {
+        arrived.resolve();
+        return options.admit!(remote);
+      },
+    });
+  const network = gatedNetwork({ ...real, listen }, { life, cut: new ClientCut() });
+  const admit = (): Promise<boolean> => new Promise(() => {});
+  const { address } = await network.listen({ host, port: 0, admit, onConnection: () => {} });
+  if (state === "paused") life.pause();
+  const client = await connect(address.port);
+  await arrived.promise;
+  await life.end(killed);
+  await client.closed;
+});

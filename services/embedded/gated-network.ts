@@ -22,7 +22,7 @@ export function gatedNetwork(inner: Network, gate: SocketGate): Network {
       const { admit, onHandshakeFailure } = options;
       const opened = inner.listen({
         ...options,
-        admit: admit && ((remote) => new Promise((resolve) => life.deliver(() => resolve(admit(remote))))),
+        admit: admit && ((remote) => admission(life, () => admit(remote))),
         onHandshakeFailure: (...failure) => life.deliver(() => onHandshakeFailure?.(...failure)),
         onConnection: (socket) => {
           new GatedSocket(socket, gate, options.onConnection);
@@ -34,6 +34,14 @@ export function gatedNetwork(inner: Network, gate: SocketGate): Network {
       );
     },
   };
+}
+
+/** Refuses when the life ends before the broker has decided, because nothing else would close the socket. */
+function admission(life: BrokerLife, admit: () => Promise<boolean> | boolean): Promise<boolean> {
+  const { promise, resolve, reject } = Promise.withResolvers<boolean>();
+  const unregister = life.onEnd(() => resolve(false));
+  life.deliver(() => void Promise.resolve(admit()).then(resolve, reject));
+  return promise.finally(unregister);
 }
 
 function gatedListener(inner: Listener, life: BrokerLife): Listener {
