@@ -33,7 +33,6 @@ describe("the page cache", () => {
     await coming;
     expect(parts.load(slow.file, { from: 0, to: 2 * MiB, size })).toBeNull();
     expect(slow.reads.map(({ from, length }) => [from, length])).toEqual([[0, 2 * MiB]]);
-    expect(parts.isVerified(0, 1)).toBe(false);
   });
 
   it("gets what several readers want with one read", async () => {
@@ -122,7 +121,7 @@ describe("recent ranges", () => {
   });
 });
 
-it("a log checks records once for several readers, and again where it was cut", async () => {
+it("a log checks records at every read from its file", async () => {
   const world = createVirtualWorld({ seed: 1 });
   const node = world.addNode("n1");
   const real = node.start();
@@ -145,8 +144,5 @@ it("a log checks records once for several readers, and again where it was cut", 
     return checks - before;
   };
   append(100);
-  expect([checksOfRead(), checksOfRead()]).toEqual([1, 0]);
-  log.truncateTo(0);
-  append(100);
-  expect([checksOfRead(), checksOfRead()]).toEqual([1, 0]);
+  expect([checksOfRead(), checksOfRead()]).toEqual([1, 1]);
 });

@@ -51,13 +51,11 @@ export class PageCache {
 export class CachedRanges {
   readonly #cache: PageCache;
   readonly #cached: RecentRanges;
-  readonly #verified: RecentRanges;
   #loading: { from: number; to: number; done: Promise<void> }[] = [];
 
   constructor(cache: PageCache) {
     this.#cache = cache;
     this.#cached = new RecentRanges(cache.traffic);
-    this.#verified = new RecentRanges(cache.traffic);
   }
 
   /** Records that these bytes were written or read. */
@@ -65,16 +63,6 @@ export class CachedRanges {
     if (this.#cached.has(from, to)) return;
     this.#cache.traffic.bytes += to - from;
     this.#cached.add(from, to);
-  }
-
-  /** True if the CRCs were valid when this range was read from disk, and it is probably still cached. */
-  isVerified(from: number, to: number): boolean {
-    return this.#verified.has(from, to);
-  }
-
-  addVerified(from: number, to: number): void {
-    this.add(from, to);
-    this.#verified.add(from, to);
   }
 
   /** Null when the part is probably cached. Otherwise resolves once it is, or could not be read. */
@@ -96,7 +84,6 @@ export class CachedRanges {
   /** Called when the file was truncated, because different bytes will follow. */
   clear(): void {
     this.#cached.clear();
-    this.#verified.clear();
     this.#loading = [];
   }
 }

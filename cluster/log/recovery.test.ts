@@ -306,6 +306,20 @@ describe("torn or damaged", () => {
     expect(first.directory.integrity.hasUnreportedDamage).toBe(true);
   });
 
+  it.each([
+    ["records", batchBytes - 1],
+    ["base offset", 4],
+  ])("notices damage to the %s of a batch that was read before", async (_, position) => {
+    const { node, first, fill, flood, bases } = await stage();
+    await fill();
+    flood();
+    const second = bases()[1]!;
+    const read = (from: number) => first.log.read({ from, upTo: 100, maxBytes: 1e6, minOneBatch: true });
+    read(second);
+    node.disk.rot(logPath(second), position);
+    expect(() => read(second)).toThrow(expect.objectContaining({ code: ErrorCode.CORRUPT_MESSAGE }));
+  });
+
   it("does not use the checkpoints of a deleted topic for a later one of the same name", async () => {
     const { node, first, fill, commit, world } = await stage();
     await fill();

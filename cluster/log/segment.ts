@@ -386,12 +386,13 @@ export class Segment implements Closable {
   readBatches(begin: number, range: Omit<ReadRange, "from">): Uint8Array {
     const { bytes, next, isFromMemory } = this.#wholeBatches(begin, range);
     const end = begin + bytes.length;
-    if (!isFromMemory && !this.#cached.isVerified(begin, end)) {
+    // An earlier check proves nothing: the kernel may have dropped the pages and read the disk again.
+    if (!isFromMemory) {
       const valid = batchesWithValidCrc(bytes, this.#options.codecs);
       if (bytes.length > 0 && valid.length === 0)
         throw new BrokenBatchError(this.path, begin, "its CRC is wrong");
       if (valid.length < bytes.length) return valid;
-      this.#cached.addVerified(begin, end);
+      this.#cached.add(begin, end);
     }
     if (end > begin) this.#recentPositions.note(next, end);
     return bytes;
@@ -418,6 +419,9 @@ export class Segment implements Closable {
       const problem = findHeaderProblem(bytes, length, { room: room - length, next });
       if (problem !== null) throw new BrokenBatchError(this.path, begin + length, problem);
       const batchBytes = batch.byteLength(bytes, length);
+      // The CRC does not cover the base offset. One that is far too large would stall readers at `upTo`.
+      if (batch.nextOffset(bytes, length) > this.end)
+        throw new BrokenBatchError(this.path, begin + length, "its offsets lie beyond the segment's end");
       if (batch.baseOffset(bytes, length) >= upTo) break;
       if (length + batchBytes > maxBytes && !(minOneBatch && length === 0)) break;
       if (length + batchBytes > bytes.length) {

@@ -1,33 +1,26 @@
 // test: damaged segments on the disk of a broker. The checksum shows the damage, the broker sets the log
 // aside and copies it from the leader again, and no consumer reads damaged records.
-import {
-  closeSync,
-  existsSync,
-  openSync,
-  readdirSync,
-  readFileSync,
-  readSync,
-  rmSync,
-  statSync,
-  writeSync,
-} from "node:fs";
+import { randomBytes } from "node:crypto";
+import { closeSync, existsSync, openSync, readdirSync, readFileSync, rmSync, writeSync } from "node:fs";
 import { join } from "node:path";
 import { describe, expect, it } from "vitest";
+import { limits } from "../../base/limits.ts";
 import { SteadyLoad } from "../../cli/failover/steady-load.ts";
 import { Producer } from "../../client/index.ts";
+import { walkBatches } from "../../proto/batch/walk.ts";
 import { createTopic, inSync, type RunningCluster, runCluster } from "./running-cluster.ts";
 
 const topic = "orders";
 const settings = { "log.segment.bytes": "65536" };
 
-/** Flips one bit in the middle of a file. */
+/** Flips one bit in the records of a segment's middle batch. The checksum omits parts of the header. */
 function damage(file: string): void {
   const descriptor = openSync(file, "r+");
-  const position = Math.floor(statSync(file).size / 2);
-  const byte = Buffer.alloc(1);
-  readSync(descriptor, byte, 0, 1, position);
-  byte[0]! ^= 4;
-  writeSync(descriptor, byte, 0, 1, position);
+  const bytes = readFileSync(file);
+  const { at, byteLength } = [...walkBatches(bytes)].findLast((one) => one.at <= bytes.length / 2)!;
+  const position = at + byteLength - 1;
+  bytes[position]! ^= 4;
+  writeSync(descriptor, bytes, position, 1, position);
   closeSync(descriptor);
 }
 
@@ -81,6 +74,18 @@ async function loaded(running: RunningCluster): Promise<SteadyLoad> {
   });
   await load.progress(6_000);
   return load;
+}
+
+/**
+ * Overwrites the appends that a broker keeps in memory. On a slow machine a segment consists of so few
+ * appends that it is served from there, and nothing reads its file.
+ */
+async function floodAppendCache({ admin, cluster }: RunningCluster, id: number): Promise<void> {
+  const configs = { "segment.bytes": String(4 * limits.hotBytesPerDirectory) };
+  await admin.createTopics([{ name: "flood", replicaAssignments: [[id]], configs }]);
+  await using producer = new Producer({ bootstrap: cluster.bootstrap });
+  const value = randomBytes(limits.hotBytesPerDirectory / 8);
+  for (let count = 0; count < 9; count++) await producer.send({ topic: "flood", value });
 }
 
 const intact = { missing: [], duplicated: [], outOfOrder: [], foreign: [], holds: true };
@@ -161,6 +166,7 @@ describe("damaged bytes", () => {
     const leader = await leaderOf(running, 0);
     const folder = folderOf(running, leader, 0);
     expect(segmentsOf(folder).length).toBeGreaterThan(2);
+    await floodAppendCache(running, leader);
     damage(segmentsOf(folder)[0]!);
     // The consumer gets no damaged record, and continues at the next leader.
     expect(await load.verdict(), "while running").toMatchObject({
