@@ -1,8 +1,9 @@
 // test: with ottla.flush.policy=os committed offsets are still durable, and after a restart of the machine a
-// replica reports that it may have lost records.
+// replica reports that it may have lost records. Also, when logs use the sync journal.
 import { describe, expect, it } from "vitest";
 import { createVirtualWorld } from "../base/virtual/world.ts";
 import { emptyImage } from "../cluster/metadata/image.ts";
+import { metadataVersionFeature } from "../cluster/metadata/metadata-version.ts";
 import { openDirectory } from "../test/log/log-model.ts";
 import { TopicConfigs } from "./config/dynamic-settings.ts";
 import { resolveConfig } from "./config/node-config.ts";
@@ -12,6 +13,16 @@ function policyOf(topic: string, policy: "durable" | "os"): string {
   const config = resolveConfig({ overrides: ["node.id=1", `ottla.flush.policy=${policy}`] });
   return new TopicConfigs(config, () => emptyImage).partitionConfig(topic).flushPolicy;
 }
+
+it.each([
+  { overrides: [], level: 5, usesJournal: true },
+  { overrides: ["ottla.sync.journal.enable=false"], level: 5, usesJournal: false },
+  { overrides: [], level: 4, usesJournal: false },
+])("the sync journal with $overrides at level $level: $usesJournal", ({ overrides, level, usesJournal }) => {
+  const config = resolveConfig({ overrides: ["node.id=1", ...overrides] });
+  const image = { ...emptyImage, features: new Map([[metadataVersionFeature, level]]) };
+  expect(new TopicConfigs(config, () => image).logConfig("orders").usesJournal).toBe(usesJournal);
+});
 
 describe("flush policy", () => {
   it("of committed offsets is always durable", () => {
