@@ -176,7 +176,7 @@ export class PartitionLog implements ReplicaLog {
       throw this.#directory.full(`${batches.length} bytes were to be appended`);
     this.#guard(() =>
       this.#orDiskFull(() => {
-        if (mustRoll(this.#active, batches, this.#config)) this.#roll();
+        if (mustRoll(this.#active, batches, this.#config, this.#unsynced.hasTruncation)) this.#roll();
         this.#active.append(batches, options);
       }),
     );
@@ -371,11 +371,10 @@ export class PartitionLog implements ReplicaLog {
         this.#unsynced.forget(removed);
         this.folder.removeSegment(removed);
       });
-      this.#unsynced.add(active);
+      this.#unsynced.truncated(active);
       this.#snapshotSize = Math.min(this.#snapshotSize, active.size);
       this.folder.reloadProducers(this.#segments);
     });
-    this.#unsynced.hasNewNames = true;
     this.#truncateLateAppends(this.end);
     this.#committedEnd = Math.min(this.#committedEnd, this.end);
     if (this.folder.lowerCheckpoints(this.end)) this.#unsynced.hasNewStart = true;
@@ -447,8 +446,9 @@ export class PartitionLog implements ReplicaLog {
     return Math.max(this.#start, this.#segments[count]!.baseOffset);
   }
 
-  /** False if the disk is full. */
+  /** False if the disk is full, or a truncation has to be synced first. */
   #tryRoll(): boolean {
+    if (this.#unsynced.hasTruncation) return false;
     try {
       this.#guard(() => this.#orDiskFull(() => this.#roll()));
       return true;

@@ -67,16 +67,28 @@ interface ActiveSegment {
  */
 const offsetsPerSegmentMax = 0x7fff_ffff - 1_000_000;
 
-/** Whether a new segment must begin before these batches are appended. */
-export function mustRoll(segment: ActiveSegment, batches: Uint8Array, config: LogConfig): boolean {
+const segmentBytesMax = 0x7fff_ffff;
+
+/**
+ * Whether a new segment must begin before these batches are appended. While a truncation is not synced, only
+ * the limits of the index format count: a power cut could join the truncated records to the new segment.
+ */
+export function mustRoll(
+  segment: ActiveSegment,
+  batches: Uint8Array,
+  config: LogConfig,
+  hasUnsyncedTruncation = false,
+): boolean {
   if (segment.isEmpty) return false;
+  const size = segment.size + batches.length;
+  if (size > segmentBytesMax || segment.end - segment.baseOffset > offsetsPerSegmentMax) return true;
+  if (hasUnsyncedTruncation) return false;
   // Uses record time and not the clock, so that all replicas roll at the same offsets.
   const isOld =
     segment.firstTimestamp >= 0 && batch.maxTimestamp(batches, 0) - segment.firstTimestamp > config.segmentMs;
   return (
     isOld ||
-    segment.size + batches.length > config.segmentBytes ||
-    segment.isIndexFull(config.indexBytesMax ?? Number.MAX_SAFE_INTEGER) ||
-    segment.end - segment.baseOffset > offsetsPerSegmentMax
+    size > config.segmentBytes ||
+    segment.isIndexFull(config.indexBytesMax ?? Number.MAX_SAFE_INTEGER)
   );
 }

@@ -59,6 +59,15 @@ async function stage(config: Partial<LogConfig> = {}) {
   return { world, node, env, directory, logs, syncs, failures, append, write, open, cutPower };
 }
 
+/** Truncates the first log, as if its own files were synced and the journal had yet to cancel its entries. */
+async function truncateUncancelled({ env, world, logs }: Awaited<ReturnType<typeof stage>>, end: number) {
+  const file = env.disk.open(journal, { create: false });
+  const size = file.size();
+  logs[0].truncateTo(end);
+  await world.runFor(50);
+  file.truncate(size);
+}
+
 describe("the sync journal", () => {
   it("makes the appends of several logs durable with one sync", async () => {
     const { logs, syncs, write, open, cutPower, node } = await stage();
@@ -139,6 +148,23 @@ describe("the sync journal", () => {
   });
 });
 
+it.each(["this process", "the last process"])(
+  "a log begins no segment until a truncation by %s is synced",
+  async (who) => {
+    const { write, logs, append, world, node, open } = await stage({ segmentBytes: 220, usesJournal: false });
+    await write("b", "c");
+    logs[0].truncateTo(2);
+    if (who === "the last process") node.crash({ kind: "process" });
+    const log = who === "this process" ? logs[0] : (await open()).log(0);
+    // A power cut could keep a new segment with "Y" and lose the truncation, which would leave "abcY".
+    for (const value of ["X", "Y"]) append(log, value, 2);
+    expect(log.segments).toHaveLength(1);
+    await world.runFor(50);
+    append(log, "Z", 2);
+    expect(log.segments).toHaveLength(2);
+  },
+);
+
 describe("a replay of the sync journal", () => {
   it("does not bring back what a durable truncation removed", async () => {
     const { write, logs, world, open, cutPower } = await stage();
@@ -160,9 +186,10 @@ describe("a replay of the sync journal", () => {
   });
 
   it("does not join its records to a segment from after a truncation", async () => {
-    const { write, logs, append, node, open } = await stage({ segmentBytes: 220 });
+    const staged = await stage({ segmentBytes: 220 });
+    const { write, logs, append, node, open } = staged;
     await write("b", "c");
-    logs[0].truncateTo(2);
+    await truncateUncancelled(staged, 2);
     for (const value of ["X", "Y"]) append(logs[0], value, 2);
     expect(logs[0].segments.map(({ baseOffset }) => baseOffset)).toEqual([0, 3]);
     node.crash({ kind: "process" });
@@ -172,11 +199,13 @@ describe("a replay of the sync journal", () => {
   });
 
   it("does not join them either if the deletion of their segment is undone", async () => {
-    const { write, logs, append, node, open } = await stage({ segmentBytes: 220 });
+    const staged = await stage({ segmentBytes: 220 });
+    const { write, logs, append, node, open } = staged;
     await write("b", "c");
-    logs[0].truncateTo(2);
+    await truncateUncancelled(staged, 2);
     for (const value of ["X", "Y", "Z"]) append(logs[0], value, 2);
     logs[0].raiseStart(4);
+    expect(logs[0].segments.map(({ baseOffset }) => baseOffset)).toEqual([3]);
     node.crash({ kind: "process" });
     node.disk.rot(node.disk.files().find(({ path }) => path.startsWith(segment))!.path, 135);
     expect((await open()).values()).toBe("abc");

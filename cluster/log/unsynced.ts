@@ -24,6 +24,8 @@ export class Unsynced {
   /** Segments of the current sync. */
   #syncing = new Set<Segment>();
   #deletedFiles: DeletedFile[];
+  #truncations = 0;
+  #syncedTruncations = 0;
 
   constructor(folder: LogFolder) {
     this.#folder = folder;
@@ -32,6 +34,20 @@ export class Unsynced {
     if (folder.isClean || !folder.isCreated) return;
     for (const segment of folder.unsyncedSegments) this.add(segment);
     this.hasNewEpochs = true;
+    // Recovery may have truncated the log, or the last process just before it died.
+    if (folder.unsyncedSegments.size > 0) this.#truncations++;
+  }
+
+  /** True while a power cut could undo a truncation, and yet keep a segment that is created now. */
+  get hasTruncation(): boolean {
+    return this.#truncations > this.#syncedTruncations;
+  }
+
+  /** The log was truncated, and now ends in this segment. */
+  truncated(segment: Segment): void {
+    this.add(segment);
+    this.hasNewNames = true;
+    this.#truncations++;
   }
 
   add(segment: Segment): void {
@@ -72,6 +88,7 @@ export class Unsynced {
     const files = folder.takeUnsyncedFiles();
     const { hasNewStart, hasNewEpochs, hasNewNames } = this;
     const deletedFiles = this.#deletedFiles;
+    const truncations = this.#truncations;
     this.#segments.clear();
     this.#syncing = new Set(segments);
     this.#deletedFiles = [];
@@ -92,6 +109,7 @@ export class Unsynced {
       // Sync in parallel, because a file system writes all pending data together.
       if (hasNewNames) syncs.push(folder.syncNames());
       await Promise.all(syncs);
+      this.#syncedTruncations = truncations;
     } catch (error) {
       // Writes that waited in memory have found the disk full.
       if (isDiskFull(error) && !isClosed()) for (const segment of this.#syncing) this.add(segment);

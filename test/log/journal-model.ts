@@ -31,7 +31,6 @@ class ModelLog {
   /** What was in the page cache when the process crashed. */
   cached = 0;
   epoch = 1;
-  rollsAfterTruncation = 0;
 
   constructor(partition: number) {
     this.key = { topicName: "flights", partition };
@@ -96,7 +95,7 @@ class JournalModelRun {
     await this.#world.runFor(random.below(20));
     if (random.chance(0.5)) return this.#node.crash({ kind: "process" });
     for (const one of this.#logs) one.cached = 0;
-    this.#cutPower();
+    this.#node.crash({ kind: "power" });
   }
 
   #open(one: ModelLog): void {
@@ -137,15 +136,12 @@ class JournalModelRun {
       const record = { key: null, value: Buffer.from(value.padEnd(230)), timestamp: 1, headers: [] };
       return buildBatch({ records: [record], compression: "none", codecs });
     });
-    const active = one.log.segments.at(-1);
     try {
       one.log.appendAsLeader(Buffer.concat(batches), { leaderEpoch: one.epoch });
     } catch (error) {
       if (error instanceof DiskFullError) return;
       throw error;
     }
-    if (one.older.length === 0) one.rollsAfterTruncation = 0;
-    else if (one.log.segments.at(-1) !== active) one.rollsAfterTruncation++;
     one.now.push(...values);
     one.log.requestSync();
   }
@@ -192,16 +188,7 @@ class JournalModelRun {
     }
     if (how === 1 && !failsSyncs) for (const one of this.#logs) one.cached = one.log.writtenEnd;
     if (how === 1) this.#node.crash({ kind: "process" });
-    else this.#cutPower();
-  }
-
-  /** A file system with a journal never keeps a new segment and loses the truncation that preceded it. */
-  #cutPower(): void {
-    const hasRolled = this.#logs.some(
-      ({ older, rollsAfterTruncation }) => older.length * rollsAfterTruncation > 0,
-    );
-    const cutMode = this.#world.random.pick(["lost", "kept"] as const);
-    this.#node.crash(hasRolled ? { kind: "power", cutMode } : { kind: "power" });
+    else this.#node.crash({ kind: "power" });
   }
 
   #check(one: ModelLog): void {
