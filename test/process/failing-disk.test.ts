@@ -1,12 +1,16 @@
 // test: failing disk calls under load, on the real disk of one of three brokers. The broker stops or
 // continues as designed, the cluster continues, no acknowledged record is lost, and afterwards all replicas
 // agree. Skipped, with a message, without Debian's fiu-utils.
+import { readdirSync, readFileSync } from "node:fs";
+import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { haltExitCode } from "../../base/real/host.ts";
-import { Consumer } from "../../client/index.ts";
+import { Consumer, Producer } from "../../client/index.ts";
+import { journalFileNames } from "../../cluster/log/journal-format.ts";
 import { skipWhen } from "../parts/missing.ts";
 import { DiskFaultCluster } from "./disk-fault-cluster.ts";
-import { type DiskFault, missingFiu } from "./fiu.ts";
+import { type DiskFault, Fiu, missingFiu } from "./fiu.ts";
+import { createTopic, runCluster, temporaryFolder } from "./running-cluster.ts";
 
 const write = "posix/io/rw/pwrite";
 const read = "posix/io/rw/pread";
@@ -144,5 +148,46 @@ describe("failing disk calls", skipWhen(missingFiu), () => {
     // A busy machine has a warning of its own.
     const lines = disk.log.split("\n").filter((line) => !line.includes('"cause":"no-cpu"'));
     expect(lines.filter((line) => /"level":"(warn|error)"/.test(line))).toEqual([]);
+  });
+});
+
+describe("a failing fdatasync of the sync journal", skipWhen(missingFiu), () => {
+  it("stops the broker, which acknowledges no record of that block", { timeout: 90_000 }, async () => {
+    using scratch = temporaryFolder("ottla-journal-");
+    const fiu = new Fiu(scratch.path);
+    await using running = await runCluster({ brokers: 1, environment: fiu.environment });
+    const { cluster, admin } = running;
+    const { id } = cluster.brokers[0]!;
+    const child = cluster.running.get(id)!;
+    await createTopic(admin, "orders", 2, 1);
+    const producer = new Producer({ bootstrap: cluster.bootstrap, acks: "all", lingerMs: 5 });
+    const acknowledged: string[] = [];
+    // One request at a time, so that no sync of a log's own files covers the records of a block.
+    const write = (value: string): Promise<unknown> =>
+      Promise.allSettled(
+        [0, 1].map(async (partition) => {
+          await producer.send({ topic: "orders", partition, value });
+          acknowledged.push(value);
+        }),
+      );
+    let value = "first";
+    try {
+      await write(value);
+      await fiu.enable(child.pid, { point: "posix/io/sync/fdatasync", error: "EIO", probability: 1 });
+      // A log's first writes, and those to a disk that seems slow, bypass the journal.
+      for (let round = 0; child.exit === null; round++) {
+        value = `round ${round}.`;
+        await Promise.race([write(value), child.exited]);
+      }
+    } finally {
+      await producer.close({ timeoutMs: 500 }).catch(() => {});
+    }
+    expect(child.exit).toEqual({ code: haltExitCode, signal: null });
+    expect(readFileSync(cluster.folder.logPath(id), "utf8")).toMatch(/sync [^"]*sync-journal\.\d: EIO/);
+    const path = cluster.folder.dataPath(id);
+    const journals = readdirSync(path).filter((name) => journalFileNames.includes(name));
+    const written = journals.map((name) => readFileSync(join(path, name), "latin1")).join("");
+    expect(written.includes(value)).toBe(true);
+    expect(acknowledged.filter((one) => one !== "first" && written.includes(one))).toEqual([]);
   });
 });
