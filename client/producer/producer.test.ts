@@ -306,6 +306,20 @@ describe("a producer", () => {
     expect(cluster.count("Produce")).toBeGreaterThan(2);
   });
 
+  it("writes to a partition that was added after its last lookup, and keeps the order", async () => {
+    const { cluster, producer, world } = setUp();
+    await world.run(producer.send({ topic: "t", value: "first" }));
+    cluster.addPartitions("t", 2);
+    const sent = [1, 0, 1].map((partition, index) => ({ topic: "t", partition, value: `v${index}` }));
+    await world.run(producer.sendBatch(sent));
+    expect([values(cluster, 0), values(cluster, 1)]).toEqual([
+      ["first", "v1"],
+      ["v0", "v2"],
+    ]);
+    const refused = world.run(producer.send({ topic: "t", partition: 7, value: "v" }));
+    await expect(refused).rejects.toThrow("names partition 7");
+  });
+
   it("takes none of many records if one is invalid, and reports the first error of the others", async () => {
     const { cluster, producer, world } = setUp();
     const typed = topic("t", { value: string() });

@@ -337,7 +337,10 @@ export class ProducerClient implements AsyncDisposable {
     this.#cluster.close();
   }
 
-  /** Appends records to the queues of their partitions. If their topic is not known, looks it up first. */
+  /**
+   * Appends records to the queues of their partitions. Looks their topic up first if it is not known, or if a
+   * record names a partition that may have been added since the last lookup.
+   */
   #accept(name: string, records: readonly PendingRecord[]): void {
     const waiting = this.#awaitingTopic.get(name);
     if (waiting !== undefined) {
@@ -345,12 +348,12 @@ export class ProducerClient implements AsyncDisposable {
       return;
     }
     const topic = this.#cluster.cache.topic(name);
-    if (topic !== null) {
+    if (topic !== null && hasPartitionsOf(topic, records)) {
       this.#append(topic, records);
       return;
     }
     this.#awaitingTopic.set(name, records.map(withOwnBytes));
-    void this.#lookUpTopic(name);
+    void this.#lookUpTopic(name, { isOutdated: topic !== null });
   }
 
   #append(topic: TopicInfo, records: readonly PendingRecord[]): void {
@@ -365,10 +368,11 @@ export class ProducerClient implements AsyncDisposable {
     this.#sender.wake();
   }
 
-  async #lookUpTopic(name: string): Promise<void> {
+  async #lookUpTopic(name: string, { isOutdated }: { isOutdated: boolean }): Promise<void> {
     const { maxBlockMs, unknownTopicMs } = this.#settings;
     let problem: Error | null = null;
     try {
+      if (isOutdated) await withTimeout(this.#env.clock, maxBlockMs, this.#cluster.refreshed());
       await this.#cluster.topic(name, { timeoutMs: maxBlockMs, unknownTopicMs });
     } catch (error) {
       problem = asError(error);
@@ -411,4 +415,9 @@ export class ProducerClient implements AsyncDisposable {
       else flush.done.reject(failed.firstError!);
     }
   }
+}
+
+function hasPartitionsOf({ partitions }: TopicInfo, records: readonly PendingRecord[]): boolean {
+  for (const { partition } of records) if (partition !== null && partition >= partitions.length) return false;
+  return true;
 }
