@@ -3,7 +3,8 @@ import { expect, it } from "vitest";
 import { createVirtualWorld } from "../base/virtual/world.ts";
 import type { PartitionLog } from "../cluster/log/partition-log.ts";
 import type { TopicIdPartition } from "../cluster/replication/replication-ports.ts";
-import { logConfig, openDirectory, topicId } from "../test/log/log-model.ts";
+import { buildBatch } from "../proto/batch/build.ts";
+import { key, logConfig, openDirectory, topicId } from "../test/log/log-model.ts";
 import { BrokerLogs } from "./replica-logs.ts";
 
 const count = 20;
@@ -75,3 +76,38 @@ it("deletes what is left when the broker stops", async () => {
   logs.delete(second.id, { mayReturn: false });
   expect(second.log.isClosed).toBe(true);
 });
+
+it.each([
+  { topic: "was recreated", isSameTopic: false },
+  { topic: "still exists", isSameTopic: true },
+])(
+  "asks the metadata about an empty folder without a topic id, when the topic $topic",
+  async ({ isSameTopic }) => {
+    const world = createVirtualWorld({ seed: 1 });
+    const node = world.addNode("n1");
+    const first = await openDirectory(world, node);
+    const log = first.directory.openLog(key, topicId, logConfig);
+    const records = [{ key: null, value: Buffer.from("v"), timestamp: 1, headers: [] }];
+    log.appendAsLeader(buildBatch({ codecs: first.env.codecs, compression: "none", records }), {
+      leaderEpoch: 1,
+    });
+    log.requestSync();
+    await world.runFor(500);
+    log.noteCommitted(1);
+    await world.run(first.directory.writeCheckpoints(), { withinMs: 1_000 });
+    // The checkpoint still names the old log when a crash interrupts the creation of the new one.
+    first.env.disk.removeTree("/data/flights-0");
+    first.env.disk.makeDirectory("/data/flights-0");
+    first.env.disk.open("/data/flights-0/partition.metadata", { create: true }).close();
+    node.crash({ kind: "process" });
+
+    const { directory, env } = await openDirectory(world, node);
+    const { clock, host } = env;
+    const logs = new BrokerLogs({ clock, host, directories: [directory], configOf: () => logConfig });
+    await world.run(logs.recoverAll(clock), { withinMs: 1_000 });
+    expect(directory.integrity.hasUnreportedDamage).toBe(false);
+    logs.checkForLostLogs(() => (isSameTopic ? directory.identity.directoryId : null));
+    if (isSameTopic) expect(directory.failure).toContain("flights-0 are missing");
+    else expect(directory.openLog(key, "AAAAAAAAAAAAAAAAAAAAAg", logConfig).end).toBe(0);
+  },
+);

@@ -16,7 +16,7 @@ import type { Host } from "../../base/ports/env.ts";
 import type { Random } from "../../base/ports/random.ts";
 import { readWholeFile, replaceFile } from "./atomic-file.ts";
 import { renameAway } from "./file-deletion.ts";
-import { damagedSuffix, setAsideSuffix } from "./file-names.ts";
+import { baseOffsetsOf, damagedSuffix, folderName, setAsideSuffix } from "./file-names.ts";
 import type { LogEnv } from "./log-folder.ts";
 import type { OffsetCheckpoints } from "./offset-checkpoints.ts";
 import type { FoundFolders } from "./partition-folders.ts";
@@ -146,7 +146,10 @@ export class DirectoryIntegrity {
     this.#orFail(() => {
       const keptAs = renameAway(env, `${path}/${name}`, damagedSuffix);
       this.#unreported.push(keptAs);
-      env.log.error({ log: name, keptAs }, "set a damaged log aside; its replica will be copied again");
+      env.log.error(
+        { log: name, keptAs },
+        "set a damaged log aside; its replica will be copied again, and the folder renamed to *-aside",
+      );
     });
   }
 
@@ -171,11 +174,22 @@ export class DirectoryIntegrity {
   /**
    * Sets aside logs that have records but have lost their topic id, because a new log in their place would be
    * mistaken for the old one. Skips `exceptTopic`, since the metadata log is not a replica.
+   *
+   * A folder without records may be that of a recreated topic, whose creation a crash interrupted. If the
+   * checkpoint names a topic id, the metadata shows later whether that topic's log is missing.
    */
   setAsideWithoutTopicId(exceptTopic: string): void {
     const { folders, offsets } = this.#options;
-    for (const name of folders.withoutTopicId)
-      if (!name.startsWith(`${exceptTopic}-`) && offsets.get("recovery", name) > 0) this.setAside(name);
+    const identified = new Set([...offsets.withRecords()].map(folderName));
+    for (const name of folders.withoutTopicId) {
+      if (name.startsWith(`${exceptTopic}-`) || offsets.get("recovery", name) === 0) continue;
+      if (!identified.has(name) || this.#hasSegments(name)) this.setAside(name);
+    }
+  }
+
+  #hasSegments(name: string): boolean {
+    const { env, path } = this.#options;
+    return baseOffsetsOf(env.disk.list(`${path}/${name}`)).length > 0;
   }
 
   #orFail(run: () => void): void {
