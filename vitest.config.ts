@@ -20,7 +20,7 @@ process.env.NODE_COMPILE_CACHE ??= join(tmpdir(), "node-compile-cache");
  * workers, since starting one and loading the sources takes longer than most of these files.
  */
 const sharing = [
-  "{proto,cluster,client,streams}/**/*.test.ts",
+  "{proto,cluster,client,streams,registry}/**/*.test.ts",
   "test/{broker,controller,coordinator,log,replication,scenarios,streams}/**/*.test.ts",
 ];
 

@@ -29,6 +29,18 @@ export const limits = {
   messageNestingMax: 16,
   /** Fields in all array elements of a decoded message. */
   messageValuesMax: 4_000_000,
+  /** The text of one schema, in bytes. */
+  schemaBytesMax: 1 * MiB,
+  /** Nesting of a schema, and of a value that it describes. */
+  schemaDepthMax: 100,
+  /** The schemas that one refers to, directly or not. */
+  schemaReferencesMax: 100,
+  /** Steps of one comparison of two schemas. */
+  schemaComparisonStepsMax: 1_000_000,
+  /** Items of all arrays and maps in one key or value. */
+  schemaItemsMax: 1_000_000,
+  /** Schemas that a client or a broker keeps parsed. */
+  schemasCachedMax: 1_000,
   /** Decompressed records of a batch, in bytes. */
   batchDecompressedBytesMax: 128 * MiB,
   recordsPerBatchMax: 1_000_000,

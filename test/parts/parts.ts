@@ -252,6 +252,22 @@ const named: readonly Part[] = [
     seconds: 360,
   },
   {
+    name: "schemas",
+    about: "the schema registry and its codecs on clusters: clients, Streams, Connect and commands",
+    files: ["test/schemas/**/*.cluster.test.ts"],
+    needs: [],
+    covers: ["registry/", "client/schemas/", "test/schemas/"],
+    seconds: 120,
+  },
+  {
+    name: "schemas-processes",
+    about: "schemas with killed brokers, an absent registry, foreign clients and databases; fuzzing",
+    files: ["test/schemas/**/*.process.test.ts"],
+    needs: ["clients", "databases"],
+    covers: ["registry/", "test/schemas/"],
+    seconds: 300,
+  },
+  {
     name: "scaling",
     about: "clusters that grow, shrink, change voters and are upgraded; data of earlier releases",
     files: ["test/process/{scaling,extra-brokers,voters,rolling-upgrade}.test.ts", "test/upgrade/*.test.ts"],
