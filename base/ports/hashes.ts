@@ -1,9 +1,9 @@
-// port: the hash functions that logins need.
+// port: the hash functions that logins need, and MD5 for the guids of schemas.
 
 export type HashName = "sha256" | "sha512";
 
 export interface Hashes {
-  hash(name: HashName, data: Uint8Array): Uint8Array;
+  hash(name: HashName | "md5", data: Uint8Array): Uint8Array;
   hmac(name: HashName, key: Uint8Array, data: Uint8Array): Uint8Array;
   /**
    * The key is as long as the hash. Only a few run at a time, because they share threads with disk syncs;
