@@ -45,6 +45,8 @@ export interface HttpListenerOptions extends HttpSecurity {
   readonly alwaysChecksHost?: boolean;
   /** True if no request changes anything. Otherwise other origins may only send GET and HEAD. */
   readonly isReadOnly?: boolean;
+  /** True if `handle` checks `caller.mayWrite`, because the method does not show whether a request writes. */
+  readonly checksWritersItself?: boolean;
   /** A client that asks before it sends a larger body is not invited to send it. See also `readBody`. */
   readonly bodyBytesMax: number;
   /** Unlimited by default. */
@@ -78,6 +80,13 @@ export interface HttpListener {
 
 const httpHandshakeMs = 10_000;
 
+const peerSubjects = new WeakMap<object, string>();
+
+/** The subject of the verified certificate with which a request's socket was opened, or null. */
+export function peerSubjectOf(socket: IncomingMessage["socket"]): string | null {
+  return peerSubjects.get(socket) ?? null;
+}
+
 /** For processes that call each other, and use the same certificates on both ends. */
 export function serverTlsOf(
   { source, protocols, cipherSuites }: ClientTls,
@@ -90,7 +99,9 @@ export function serverTlsOf(
 export async function listenHttp(options: HttpListenerOptions): Promise<HttpListener> {
   const server = createLimitedServer(options);
   const { tls, onFailure } = options;
-  const closeHandshakes = tls ? (await import("./http-tls.ts")).addTls(server, tls, onFailure) : null;
+  const closeHandshakes = tls
+    ? (await import("./http-tls.ts")).addTls(server, tls, onFailure, peerSubjects)
+    : null;
   let isLocal = true;
   const serve = async (request: IncomingMessage, response: ServerResponse, asksFirst: boolean) => {
     try {
@@ -161,7 +172,7 @@ function admit(
     options.onFailure?.(socket.remoteAddress ?? "", "its user name, password or token is wrong");
     return new HttpRefusal(401, "The user name, password or token is wrong.");
   }
-  if (reads || isReadOnly || caller.mayWrite) return caller;
+  if (reads || isReadOnly || options.checksWritersItself || caller.mayWrite) return caller;
   return new HttpRefusal(403, `The user ${caller.name} may only read.`);
 }
 

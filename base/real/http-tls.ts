@@ -23,6 +23,7 @@ export function addTls(
   server: Server,
   tls: ServerTls,
   onFailure?: (remote: string, reason: string) => void,
+  peerSubjects?: WeakMap<object, string>,
 ): () => void {
   const acceptor = new TlsAcceptor(tls);
   const parsers = server.listeners("connection");
@@ -33,7 +34,10 @@ export function addTls(
   server.removeAllListeners("connection").on("connection", (raw: Socket) => {
     const remote = raw.remoteAddress ?? "";
     acceptor.accept(raw, {
-      onSecure: parse,
+      onSecure: (socket, subject) => {
+        if (subject !== null) peerSubjects?.set(socket, subject);
+        parse(socket);
+      },
       onPlain: parse,
       onFailure: (reason, isSilent) => {
         if (!isSilent) onFailure?.(remote, reason);

@@ -83,6 +83,7 @@ export const bindsRealEnv = [
   "streams/runtime/query-server.ts",
   "streams/runtime/query-ports.ts",
   "services/http/http-security.ts",
+  "registry/http/registry-server.ts",
   // Only the TLS handshakes.
   "services/peer/tls.ts",
   // A separate thread with its own disk and codecs.
