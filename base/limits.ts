@@ -41,6 +41,8 @@ export const limits = {
   schemaItemsMax: 1_000_000,
   /** Schemas that a client or a broker keeps parsed. */
   schemasCachedMax: 1_000,
+  /** One response of a schema registry, which may list many schemas. */
+  registryAnswerBytesMax: 32 * MiB,
   /** Decompressed records of a batch, in bytes. */
   batchDecompressedBytesMax: 128 * MiB,
   recordsPerBatchMax: 1_000_000,

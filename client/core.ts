@@ -6,7 +6,15 @@ export type { SkippedBatch } from "./consumer/batch-buffer.ts";
 export { type ConsumerOptions, readConsumerOptions } from "./consumer/consumer-options.ts";
 export type { ConsumerBatch, ConsumerRecord } from "./consumer/consumer-record.ts";
 export { IndexedRecord, IndexedRecords, type RecordList } from "./consumer/indexed-records.ts";
-export { asError, ClientError, hasBrokerCode, hasClientCode, isRetriable } from "./errors.ts";
+export {
+  asError,
+  ClientError,
+  hasBrokerCode,
+  hasClientCode,
+  isRetriable,
+  RegistryError,
+  registryOutageIn,
+} from "./errors.ts";
 export type { ClientEvent } from "./events.ts";
 export type { Assignor, AssignorMember, AssignorQuestion } from "./group/assignors/assignor.ts";
 export { matchTopics } from "./group/group-options.ts";
@@ -30,6 +38,7 @@ export {
   readOptions,
   whole,
 } from "./options/read-options.ts";
+export type { SchemaRegistryInput, SchemaRegistryOptions } from "./options/registry-options.ts";
 export type { OAuthBearerToken, SaslOptions, SslOptions } from "./options/security-options.ts";
 export { timeOf } from "./options/times.ts";
 export { murmur2 } from "./producer/accumulator.ts";
@@ -54,10 +63,20 @@ export {
   stop,
 } from "./run/failure-policy.ts";
 export { errorHeaders, FailureTopics } from "./run/retry-topics.ts";
+export type { BoundCodec, CodecBinding, EarlyBytes, RecordHeaders } from "./schemas/bound-codec.ts";
+export type {
+  NewSchema,
+  Registration,
+  RegistryConfig,
+  StoredSchema,
+  SubjectVersion,
+} from "./schemas/registry-answers.ts";
+export type { SchemaSource, WriterRequest } from "./schemas/schema-source.ts";
 export { type TopicPartition, topicPartitionKey, topicPartitionKeys } from "./topic-partition.ts";
 export {
   bytes,
   type Codec,
+  FormatProblem,
   formatProblem,
   int32,
   int64,

@@ -132,6 +132,14 @@ const codes = {
     retriable: false,
     help: "The handler threw the error in `cause`. The next run reads the record again; see `onError`.",
   },
+  REGISTRY_UNAVAILABLE: {
+    retriable: true,
+    help: "Check that the schema registry is running, and the option `schemaRegistry`. No record was skipped.",
+  },
+  SCHEMA_REFUSED: {
+    retriable: false,
+    help: "Change the schema, or the codec's options, as the message says. The record was not sent.",
+  },
   ALREADY_READING: { retriable: false, help: "End the first iteration before you start another." },
 } as const satisfies Record<string, { retriable: boolean; help: string }>;
 
@@ -240,6 +248,21 @@ export class LogTruncationError extends ClientError {
   }
 }
 
+/** A schema registry has refused a request. The code is SCHEMA_REFUSED. */
+export class RegistryError extends ClientError {
+  /** The registry's `error_code`, such as 40401 for an unknown subject. It begins with the HTTP status. */
+  readonly errorCode: number;
+  /** The registry's own message. */
+  readonly reason: string;
+
+  constructor(action: string, errorCode: number, reason: string) {
+    super("SCHEMA_REFUSED", `${action}: ${reason} (registry error ${errorCode})`);
+    this.name = "RegistryError";
+    this.errorCode = errorCode;
+    this.reason = reason;
+  }
+}
+
 /** A problem that a codec or a schema found in a value. */
 export interface ValidationIssue {
   /** Where in the value, such as `legs[0].from`; empty for the whole value. */
@@ -339,6 +362,17 @@ export function isRetriable(error: unknown): boolean {
 /** Whether no connection can be made until someone corrects a login or a certificate. */
 export function isRefusal(error: unknown): error is ClientError {
   return hasClientCode(error, "AUTHENTICATION_FAILED", "TLS_FAILED");
+}
+
+/** The REGISTRY_UNAVAILABLE that an error is or was caused by, or null. It never makes a record a bad one. */
+export function registryOutageIn(error: unknown): ClientError | null {
+  let cause = error;
+  // Causes can form a cycle.
+  for (let depth = 0; depth < 10 && cause instanceof Error; depth++) {
+    if (cause instanceof ClientError && cause.code === "REGISTRY_UNAVAILABLE") return cause;
+    cause = cause.cause;
+  }
+  return null;
 }
 
 /** False only if the request certainly did nothing. */

@@ -34,6 +34,10 @@ export type ClientEvent =
   /** `waitedMs`: time since the batch got its first record. */
   | ({ readonly kind: "batchDelivered"; readonly waitedMs: number } & BatchTold)
   | ({ readonly kind: "batchRetried" | "batchFailed"; readonly error: Error } & BatchTold)
+  /** A request to the schema registry has failed `attempts` times. It is retried, and its records wait. */
+  | { readonly kind: "registryUnavailable"; readonly attempts: number; readonly error: Error }
+  /** The schema registry has answered all requests that had failed. */
+  | { readonly kind: "registryAvailable"; readonly afterMs: number }
   | GroupEvent
   | RunEvent;
 

@@ -91,6 +91,7 @@ export {
   LogTruncationError,
   OffsetOutOfRangeError,
   RecordFormatError,
+  RegistryError,
   type ValidationIssue,
 } from "./errors.ts";
 export type {
@@ -106,6 +107,7 @@ export type { AssignorName } from "./group/assignors/known-assignors.ts";
 export type { BrokerPattern, OnPartitions, SubscriptionInput } from "./group/group-options.ts";
 export type { CommittedOffset, GroupMetadata, GroupOffsets, OffsetCommit } from "./group/offset-commit.ts";
 export { connectionFromProperties } from "./options/client-properties.ts";
+export type { SchemaRegistryOptions } from "./options/registry-options.ts";
 export type { OAuthBearerToken, SaslOptions, SslOptions } from "./options/security-options.ts";
 export type { Partitioner, PartitionQuestion } from "./producer/producer-options.ts";
 export type {
@@ -144,6 +146,7 @@ export {
   type RunOptions,
 } from "./run/run-options.ts";
 export type { RunOrder } from "./run/work-queue.ts";
+export type { BoundCodec, CodecBinding } from "./schemas/bound-codec.ts";
 export type { TopicPartition } from "./topic-partition.ts";
 export {
   bytes,

@@ -11,5 +11,7 @@ export { type CloseOptions, ConsumerClient } from "./consumer/consumer.ts";
 export { CoordinatorConnection } from "./group/coordinator-connection.ts";
 export { ProducerClient } from "./producer/producer.ts";
 export type { Transaction } from "./producer/transaction.ts";
+export { RegistryClient } from "./schemas/registry-client.ts";
+export { openSchemaCache, SchemaCache } from "./schemas/schema-cache.ts";
 export { readTable, TableReader, type TableRecord } from "./topics/topic-table.ts";
 export { WakeSignal } from "./wake-signal.ts";

@@ -107,6 +107,7 @@ await putTogether("run", { main: "cli/main.js" });
 const library = {
   client: "client/index.js",
   streams: "streams/index.js",
+  schemas: "registry/index.js",
   connect: "connect/index.js",
   "connect-thread": "connect/real/thread-main.js",
   testing: "testing/index.js",

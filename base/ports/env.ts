@@ -7,6 +7,7 @@ import type { Clock } from "./clock.ts";
 import type { Codecs } from "./codecs.ts";
 import type { Disk } from "./disk.ts";
 import type { Hashes } from "./hashes.ts";
+import type { HttpClient } from "./http.ts";
 import type { KeyValueStores } from "./kv.ts";
 import type { Log } from "./log.ts";
 import type { Metrics } from "./metrics.ts";
@@ -49,4 +50,6 @@ export type ClientEnv = Pick<
 > & {
   /** Missing in the simulation. */
   readonly tokens?: TokenSources;
+  /** For the schema registry. A simulation that has one supplies its own. */
+  readonly http?: HttpClient;
 };

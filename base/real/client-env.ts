@@ -5,6 +5,7 @@ import type { LogLevel } from "../ports/log.ts";
 import { realClock } from "./clock.ts";
 import { realCodecs } from "./codecs.ts";
 import { realHashes } from "./hashes.ts";
+import { realHttpClient } from "./http-calls.ts";
 import { type LogFormat, realLog } from "./log.ts";
 import { realMetrics } from "./metrics.ts";
 import { realNetwork } from "./network.ts";
@@ -35,6 +36,7 @@ export function realClientEnv(options: RealClientEnvOptions = {}): ClientEnv {
     codecs: realCodecs,
     hashes: realHashes,
     tokens: realTokenSources,
+    http: realHttpClient,
     log,
     metrics: realMetrics({ withProcess: false }),
   };

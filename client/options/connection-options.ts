@@ -3,6 +3,7 @@ import type { Address } from "../../base/ports/network.ts";
 import { ClientError } from "../errors.ts";
 import type { OnClientEvent } from "../events.ts";
 import { type OptionRules, readOptions, text, whole } from "./read-options.ts";
+import { type SchemaRegistryInput, schemaRegistryRule } from "./registry-options.ts";
 import { type SaslOptions, type SslOptions, saslRule, sslRule } from "./security-options.ts";
 
 export interface ConnectionOptions {
@@ -26,6 +27,12 @@ export interface ConnectionOptions {
    * @default null
    */
   readonly sasl: SaslOptions | null;
+  /**
+   * The schema registry for the codecs of `ottla/schemas`: its URL, or `{ url, username, password }`. By
+   * default the client uses the registry of Ottla's brokers, with `ssl` and `sasl`.
+   * @default null
+   */
+  readonly schemaRegistry: SchemaRegistryInput | null;
   /**
    * How long to wait for the response to one request, in ms (`request.timeout.ms`).
    * @default 30_000
@@ -84,6 +91,7 @@ export const connectionRules: OptionRules<ConnectionOptions> = {
   clientId: text("ottla"),
   ssl: sslRule,
   sasl: saslRule,
+  schemaRegistry: schemaRegistryRule,
   requestTimeoutMs: whole(10, 3_600_000, 30_000),
   connectTimeoutMs: whole(10, 600_000, 10_000),
   maxIdleMs: whole(0, 86_400_000, 0),

@@ -93,7 +93,7 @@ export type SaslOptions = PasswordLogin | TokenProviderLogin | TokenEndpointLogi
 
 export const saslMechanisms = ["plain", "scram-sha-256", "scram-sha-512", "oauthbearer"] as const;
 
-interface Field {
+export interface Field {
   readonly shouldBe: string;
   readonly fits: (value: unknown) => boolean;
   readonly isRequired?: boolean;
@@ -158,7 +158,11 @@ const replacements: Readonly<Record<string, string>> = {
 };
 
 /** Returns the problem with the object called `name`, or null. */
-function fieldProblem(name: string, given: Record<string, unknown>, fields: Record<string, Field>) {
+export function fieldProblem(
+  name: string,
+  given: Record<string, unknown>,
+  fields: Record<string, Field>,
+): string | null {
   const names = Object.keys(fields);
   for (const key of Object.keys(given)) {
     if (names.includes(key) || given[key] === undefined) continue;

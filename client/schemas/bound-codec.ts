@@ -10,6 +10,14 @@ export interface CodecBinding {
   readonly registry: SchemaSource;
 }
 
+/** A key or value that was checked and captured before its schema id was known. */
+export interface EarlyBytes {
+  /** Has about the final size. */
+  readonly draft: Uint8Array | null;
+  /** Requires `readyToEncode`. Throws like `encode`. */
+  finish(): Uint8Array | null;
+}
+
 /**
  * What `Codec.bind` returns. The two `ready` calls return undefined if nothing is missing. Their promises
  * reject as those of the `SchemaSource` do, and never because of a bad record: `decode` throws for that.
@@ -19,6 +27,11 @@ export interface BoundCodec<Out, In = Out> {
   readyToEncode(): Promise<void> | undefined;
   /** Requires `readyToEncode`. */
   encode(value: In): Uint8Array | null;
+  /**
+   * Like `encode`, but does not require `readyToEncode`. Without it, a producer keeps the value itself while
+   * it waits, and reports an invalid one only afterwards.
+   */
+  encodeEarly?(value: In): EarlyBytes;
   readyToDecode(bytes: Uint8Array | null, headers?: RecordHeaders): Promise<void> | undefined;
   /**
    * Requires `readyToDecode`. If the schema has left the cache since, it throws ClientError

@@ -1,8 +1,10 @@
 // port: where a bound codec or a converter gets its schemas: a cache in front of a registry.
 //
 // A registry that does not answer is never a bad record. A source retries until it has an answer, so its
-// promises reject only with ClientError CLOSED, or with SCHEMA_REFUSED for a writer. Callers must not let
-// either reach `onInvalid`, a dead letter or `errors.tolerance`, and no offset may pass the record.
+// promises reject only with ClientError CLOSED, with SCHEMA_REFUSED for a writer, or with a
+// REGISTRY_UNAVAILABLE that is not `retriable` if waiting cannot help, as in a cluster without a registry.
+// Callers must not let any of them reach `onInvalid`, a dead letter or `errors.tolerance`, and no offset may
+// pass the record.
 import type { RegisteredSchema, SchemaKey, SchemaText } from "../../proto/schemas/types.ts";
 
 /** The schema to write with. */

@@ -2,6 +2,7 @@
 // they cannot convert.
 import type { StandardSchemaV1 } from "@standard-schema/spec";
 import type { ValidationIssue } from "../errors.ts";
+import type { BoundCodec, CodecBinding } from "../schemas/bound-codec.ts";
 
 /**
  * Converts the keys or values of a topic to bytes and back. `In` is the type that a producer is given, `Out`
@@ -15,6 +16,11 @@ export interface Codec<Out, In = Out> {
   readonly name: string;
   encode(value: In): Uint8Array | null;
   decode(bytes: Uint8Array | null): Out;
+  /**
+   * Only for codecs that need a schema registry. A client calls it for each topic, and uses the result
+   * instead of `encode` and `decode`. A codec that wraps another one must pass it on.
+   */
+  bind?(binding: CodecBinding): BoundCodec<Out, In>;
 }
 
 /**
@@ -244,8 +250,23 @@ export function nullable<Out, In>(codec: Codec<Out, In>): Codec<Out | null, In |
     name: `${codec.name} or null`,
     encode: (value) => (value === null ? null : codec.encode(value)),
     decode: (given) => (given === null ? null : codec.decode(given)),
+    ...(codec.bind && { bind: (binding: CodecBinding) => boundNullable(codec.bind!(binding)) }),
   };
   return withRecipe(wrapped, { kind: "wrapper", id: "nullable", inner: codec, wrap: nullable });
+}
+
+function boundNullable<Out, In>(codec: BoundCodec<Out, In>): BoundCodec<Out | null, In | null> {
+  return {
+    name: `${codec.name} or null`,
+    readyToEncode: () => codec.readyToEncode(),
+    encode: (value) => (value === null ? null : codec.encode(value)),
+    ...(codec.encodeEarly && {
+      encodeEarly: (value: In | null) =>
+        value === null ? { draft: null, finish: () => null } : codec.encodeEarly!(value),
+    }),
+    readyToDecode: (given, headers) => (given === null ? undefined : codec.readyToDecode(given, headers)),
+    decode: (given, headers) => (given === null ? null : codec.decode(given, headers)),
+  };
 }
 
 function kindOf(value: unknown): string {

@@ -1,0 +1,24 @@
+// port: HTTP requests with small text bodies, such as those to a schema registry.
+import type { ClientTls } from "./tls.ts";
+
+export interface HttpCall {
+  readonly method: "GET" | "POST" | "PUT" | "DELETE";
+  readonly url: string;
+  readonly headers: Readonly<Record<string, string>>;
+  readonly body: string | null;
+  /** For an https URL. Null means that it is verified with Node's authorities. */
+  readonly tls: ClientTls | null;
+  readonly answerBytesMax: number;
+  readonly signal: AbortSignal;
+}
+
+export interface HttpAnswer {
+  readonly status: number;
+  /** Null if it is larger than `answerBytesMax`. */
+  readonly body: string | null;
+}
+
+export interface HttpClient {
+  /** Does not follow redirects. Rejects if no complete response arrives, or when the signal is aborted. */
+  request(call: HttpCall): Promise<HttpAnswer>;
+}

@@ -1,0 +1,112 @@
+// core: what a schema registry returns, and the checks of its answers. Each `read` function returns
+// undefined for an answer that does not have the expected form.
+import type { SchemaReference, SchemaType } from "../../proto/schemas/types.ts";
+
+/** A schema as it is sent to a registry. */
+export interface NewSchema {
+  readonly type: SchemaType;
+  readonly text: string;
+  readonly references?: readonly SchemaReference[] | undefined;
+  readonly metadata?: object | null | undefined;
+  readonly ruleSet?: object | null | undefined;
+}
+
+export interface StoredSchema extends NewSchema {
+  readonly references: readonly SchemaReference[];
+  /** Null in older registries. */
+  readonly guid: string | null;
+  readonly metadata: object | null;
+  readonly ruleSet: object | null;
+}
+
+export interface SubjectVersion extends StoredSchema {
+  readonly subject: string;
+  readonly version: number;
+  readonly id: number;
+}
+
+export interface Registration {
+  readonly id: number;
+  /** Null in older registries. */
+  readonly version: number | null;
+  /** A new version inherits the rules of its subject. */
+  readonly ruleSet: object | null;
+}
+
+export interface RegistryConfig {
+  /** BACKWARD, FORWARD, FULL, each also with _TRANSITIVE, or NONE. */
+  readonly compatibility?: string;
+  readonly normalize?: boolean;
+  readonly compatibilityPolicy?: string;
+}
+
+type Read<T> = (answer: unknown) => T | undefined;
+
+export const fieldsOf = (answer: unknown): Record<string, unknown> => Object(answer);
+const objectOrNull = (value: unknown): object | null => (typeof value === "object" ? value : null);
+
+export const readText: Read<string> = (answer) => (typeof answer === "string" ? answer : undefined);
+
+export const readNumber: Read<number> = (answer) =>
+  typeof answer === "number" && answer === (answer | 0) && answer >= 0 ? answer : undefined;
+
+export function listOf<T>(read: Read<T>): Read<T[]> {
+  return (answer) => {
+    const items = Array.isArray(answer) ? answer.map(read) : [undefined];
+    return items.includes(undefined) ? undefined : (items as T[]);
+  };
+}
+
+export const readPlace: Read<{ subject: string; version: number }> = (answer) => {
+  const { subject, version } = fieldsOf(answer);
+  return typeof subject === "string" && typeof version === "number" ? { subject, version } : undefined;
+};
+
+const readReferences = listOf<SchemaReference>((answer) => {
+  const { name } = fieldsOf(answer);
+  const place = readPlace(answer);
+  return typeof name === "string" ? place && { name, ...place } : undefined;
+});
+
+export const readSchema: Read<StoredSchema> = (answer) => {
+  const { schema: text, schemaType, references: given, guid, metadata, ruleSet } = fieldsOf(answer);
+  const type = schemaType ?? "AVRO";
+  const references = readReferences(given ?? []);
+  if (typeof text !== "string" || references === undefined) return undefined;
+  if (type !== "AVRO" && type !== "JSON" && type !== "PROTOBUF") return undefined;
+  const extras = { metadata: objectOrNull(metadata), ruleSet: objectOrNull(ruleSet) };
+  return { type, text, references, guid: readText(guid) ?? null, ...extras };
+};
+
+export const readVersion: Read<SubjectVersion> = (answer) => {
+  const [schema, place, id] = [readSchema(answer), readPlace(answer), readNumber(fieldsOf(answer).id)];
+  return id === undefined ? undefined : schema && place && { ...place, id, ...schema };
+};
+
+export const readRegistration: Read<Registration> = (answer) => {
+  const fields = fieldsOf(answer);
+  const id = readNumber(fields.id);
+  if (id === undefined) return undefined;
+  return { id, version: readNumber(fields.version) || null, ruleSet: objectOrNull(fields.ruleSet) };
+};
+
+export const readConfig: Read<RegistryConfig> = (answer) => {
+  if (objectOrNull(answer) === null) return undefined;
+  const fields = fieldsOf(answer);
+  const { normalize, compatibilityPolicy, compatibility = fields.compatibilityLevel } = fields;
+  return {
+    ...(typeof compatibility === "string" && { compatibility }),
+    ...(typeof normalize === "boolean" && { normalize }),
+    ...(typeof compatibilityPolicy === "string" && { compatibilityPolicy }),
+  };
+};
+
+export const readCompatibility: Read<{ isCompatible: boolean; messages: string[] }> = (answer) => {
+  const { is_compatible: isCompatible, messages } = fieldsOf(answer);
+  if (typeof isCompatible !== "boolean") return undefined;
+  return { isCompatible, messages: listOf(readText)(messages) ?? [] };
+};
+
+export function hasRules({ ruleSet }: { readonly ruleSet: object | null }): boolean {
+  return Object.values(ruleSet ?? {}).some((rules) => Array.isArray(rules) && rules.length > 0);
+}

@@ -1,0 +1,22 @@
+// core: a deep copy of a value that has to wait for its schema, because the caller may change the original.
+import { limits } from "../../base/limits.ts";
+
+/** Instances of classes other than Date, Map and Uint8Array are shared, since they cannot be copied safely. */
+export function snapshotOf<T>(root: T): T {
+  const copies = new Map<object, unknown>();
+  const copy = (value: unknown, depth: number): unknown => {
+    // Nothing that deep is ever written.
+    if (typeof value !== "object" || value === null || depth > 2 * limits.schemaDepthMax) return value;
+    if (!copies.has(value)) copies.set(value, value).set(value, copyObject(value, depth + 1));
+    return copies.get(value);
+  };
+  const copyObject = (value: object, depth: number): unknown => {
+    if (value instanceof Uint8Array) return Buffer.from(value);
+    if (value instanceof Date) return new Date(value.getTime());
+    if (value instanceof Map) return new Map([...value].map(([key, item]) => [key, copy(item, depth)]));
+    if (Array.isArray(value)) return value.map((item) => copy(item, depth));
+    if (![Object.prototype, null].includes(Object.getPrototypeOf(value))) return value;
+    return Object.fromEntries(Object.entries(value).map(([key, item]) => [key, copy(item, depth)]));
+  };
+  return copy(root, 0) as T;
+}
