@@ -1,0 +1,156 @@
+// core: registers, imports and looks up schemas.
+import { Candidate } from "./candidate.ts";
+import { conflicts, levelOf } from "./compatibility.ts";
+import { contextRecord, type NewRecord, schemaRecord, tombstones } from "./records.ts";
+import { quoted, Refusal } from "./responses.ts";
+import { flag, readBody } from "./routes.ts";
+import {
+  checkName,
+  checkWritable,
+  existingVersions,
+  type Outcome,
+  type Scene,
+  versionFields,
+} from "./scene.ts";
+import { guidOf, isSameContent } from "./schema-content.ts";
+import {
+  effectiveMode,
+  idKey,
+  isIdOrVersion,
+  type JsonObject,
+  numberMax,
+  referrersOf,
+  type StoredSchema,
+  versionAt,
+  versionsOf,
+} from "./state.ts";
+import { contextOf, defaultContext, splitSubject } from "./subject-names.ts";
+
+/** One record holds the highest id of every context. */
+const contextsMax = 1000;
+
+export function lookUp(scene: Scene): Outcome {
+  const body = readBody(scene.call);
+  const versions = existingVersions(scene, flag(scene.call, "deleted"));
+  const found = new Candidate(scene, body).findIn(versions);
+  if (found !== undefined) return { answer: versionFields(found) };
+  throw new Refusal("noSchema", `Schema not found in subject ${quoted(scene.call.subject)}.`);
+}
+
+/** Clients send 0 or -1 for none. */
+function givenNumber(body: JsonObject, name: "id" | "version"): number | null {
+  const value = body[name] ?? 0;
+  if (value === 0 || value === -1) return null;
+  if (isIdOrVersion(value)) return value;
+  throw new Refusal(
+    name === "id" ? "invalidSchema" : "invalidVersion",
+    `"${name}" is ${quoted(value)}. Use a number from 1 to ${numberMax}.`,
+  );
+}
+
+function after(highest: number | undefined, what: string): number {
+  if (highest !== numberMax) return (highest ?? 0) + 1;
+  throw new Refusal("notPermitted", `No ${what} is left: ${numberMax}, the highest possible, has been used.`);
+}
+
+function nextVersion({ state, call }: Scene): number {
+  return after(versionsOf(state, call.subject, true).at(-1)?.version, "version");
+}
+
+export function register(scene: Scene): Outcome {
+  const { state, call } = scene;
+  const { subject } = call;
+  const body = readBody(call);
+  const [id, version] = [givenNumber(body, "id"), givenNumber(body, "version")];
+  const candidate = new Candidate(scene, body);
+  const existing = candidate.findIn(
+    versionsOf(state, subject, false).filter(
+      (each) => (id ?? each.schema.id) === each.schema.id && (version ?? each.version) === each.version,
+    ),
+  );
+  if (existing !== undefined) return { answer: versionFields(existing) };
+  checkName(subject);
+  if (splitSubject(subject).name === "") {
+    throw new Refusal("invalidSubject", `${quoted(subject)} is not valid: the subject's name is empty.`);
+  }
+  checkWritable(state, subject);
+  const isImport = effectiveMode(state, subject) === "IMPORT";
+  if (isImport && id !== null) return importSchema(scene, candidate, id, version);
+  if (!isImport && id === null) return addVersion(scene, candidate, version);
+  throw new Refusal(
+    "notPermitted",
+    isImport
+      ? `Subject ${quoted(subject)} is in IMPORT mode. Send an id, or set the mode to READWRITE.`
+      : `Subject ${quoted(subject)} is not in IMPORT mode. Leave out the id, or set the mode to IMPORT.`,
+  );
+}
+
+function addVersion(scene: Scene, candidate: Candidate, wanted: number | null): Outcome {
+  const { state, call, deps } = scene;
+  const { subject } = call;
+  candidate.checkAsNew();
+  const version = nextVersion(scene);
+  if (wanted !== null && wanted !== version) {
+    throw new Refusal(
+      "invalidSchema",
+      `The next version of ${quoted(subject)} is ${version}, not ${wanted}.`,
+    );
+  }
+  const live = versionsOf(state, subject, false);
+  const found = conflicts(scene, candidate, live);
+  if (found.length > 0) {
+    const reasons = found.map(({ description }) => description).join(" ");
+    const verdict = `Version ${version} was refused as incompatible under the level ${levelOf(scene)}.`;
+    throw new Refusal("incompatible", `${reasons} ${verdict}`);
+  }
+  const content = candidate.content(live.at(-1)?.schema);
+  const [context, guid] = [contextOf(subject), guidOf(content, deps.md5)];
+  const same = (state.guids.get(guid) ?? []).filter(
+    (each) => each.context === context && isSameContent(each, content),
+  );
+  // An import can give a schema several ids. The lowest does not depend on the order of the log.
+  const id =
+    same.sort((one, other) => one.id - other.id)[0]?.id ?? after(state.highestIds.get(context), "id");
+  const replaced = versionsOf(state, subject, true).filter(
+    (each) => each.isDeleted && each.schema.id === id && referrersOf(state, [each]).length === 0,
+  );
+  // The tombstones come last, so that the id resolves at every point in between.
+  return stored(scene, version, { ...content, context, id, guid }, tombstones(replaced));
+}
+
+function importSchema(scene: Scene, candidate: Candidate, id: number, wanted: number | null): Outcome {
+  const { state, call, deps } = scene;
+  const { subject } = call;
+  const context = contextOf(subject);
+  const holder = state.ids.get(idKey(context, id))?.schema;
+  const content = candidate.content();
+  if (holder !== undefined && !isSameContent(holder, content)) {
+    throw new Refusal("notPermitted", `Id ${id} belongs to another schema. Import into an empty context.`);
+  }
+  const version = wanted ?? nextVersion(scene);
+  const occupant = versionAt(state, subject, version);
+  if (occupant !== undefined && occupant.schema.id !== id) {
+    throw new Refusal(
+      "notPermitted",
+      `Version ${version} of ${quoted(subject)} already has id ${occupant.schema.id}. ` +
+        "Delete it permanently, or import under another version.",
+    );
+  }
+  return stored(scene, version, { ...content, context, id, guid: guidOf(content, deps.md5) }, []);
+}
+
+function stored(scene: Scene, version: number, schema: StoredSchema, last: readonly NewRecord[]): Outcome {
+  const { state, call } = scene;
+  const { subject } = call;
+  const { context } = schema;
+  const isNewContext = context !== defaultContext && !state.contexts.has(context);
+  if (isNewContext && !state.highestIds.has(context) && state.highestIds.size >= contextsMax) {
+    throw new Refusal("notPermitted", `The registry has ${contextsMax} contexts already. Use one of those.`);
+  }
+  const keys = versionAt(state, subject, version)?.keys ?? [];
+  const entry = { subject, version, schema, isDeleted: false, keys };
+  return {
+    answer: versionFields(entry),
+    records: [...(isNewContext ? [contextRecord(context)] : []), schemaRecord(entry), ...last],
+  };
+}

@@ -1,0 +1,96 @@
+// core: decides a request of the REST API on a state. state.ts explains how the folder works.
+import { schemaFormats } from "../formats/formats.ts";
+import { SchemaError } from "../formats/schema-error.ts";
+import { checkCompatibility } from "./compatibility.ts";
+import { deleteSubject, deleteVersion } from "./deletes.ts";
+import type { RegistryDecision, RegistryDeps, RegistryRequest } from "./exchange.ts";
+import { ParsedSchemas } from "./parsed-schemas.ts";
+import * as reads from "./reads.ts";
+import { takeOverRecords } from "./records.ts";
+import { lookUp, register } from "./register.ts";
+import { errorCodes, errorResponse, Refusal, textResponse } from "./responses.ts";
+import { type Route, readCall } from "./routes.ts";
+import type { Outcome, Scene } from "./scene.ts";
+import { deleteConfig, deleteMode, getConfig, getMode, putConfig, putMode } from "./settings.ts";
+import type { RegistryState } from "./state.ts";
+
+function describeCluster({ deps }: Scene): Outcome {
+  const clusters = { "kafka-cluster": deps.clusterId(), "schema-registry-cluster": "schema-registry" };
+  return { answer: { scope: { path: [], clusters }, id: deps.clusterId() } };
+}
+
+const handlers: Readonly<Record<Route, (scene: Scene) => Outcome>> = {
+  "GET /": () => ({ answer: {} }),
+  "POST /": () => ({ answer: {} }),
+  "GET /schemas/types": () => ({ answer: Object.keys(schemaFormats) }),
+  "GET /v1/metadata/id": describeCluster,
+  "GET /associations/resources/K/K": () => ({ answer: [] }),
+  "GET /contexts": reads.listContexts,
+  "GET /schemas": reads.listSchemas,
+  "GET /schemas/ids/K": reads.schemaById,
+  "GET /schemas/ids/K/schema": reads.textById,
+  "GET /schemas/ids/K/versions": reads.versionsOfId,
+  "GET /schemas/ids/K/subjects": reads.subjectsOfId,
+  "GET /schemas/guids/K": reads.schemaByGuid,
+  "GET /schemas/guids/K/ids": reads.idsOfGuid,
+  "GET /subjects": reads.listSubjects,
+  "POST /subjects/S": lookUp,
+  "DELETE /subjects/S": deleteSubject,
+  "GET /subjects/S/versions": reads.listVersions,
+  "POST /subjects/S/versions": register,
+  "GET /subjects/S/versions/V": reads.showVersion,
+  "DELETE /subjects/S/versions/V": deleteVersion,
+  "GET /subjects/S/versions/V/schema": reads.textOfVersion,
+  "GET /subjects/S/versions/V/referencedby": reads.referencedBy,
+  "POST /compatibility/subjects/S/versions": checkCompatibility,
+  "POST /compatibility/subjects/S/versions/V": checkCompatibility,
+  "GET /config": getConfig,
+  "PUT /config": putConfig,
+  "DELETE /config": deleteConfig,
+  "GET /config/S": getConfig,
+  "PUT /config/S": putConfig,
+  "DELETE /config/S": deleteConfig,
+  "GET /mode": getMode,
+  "PUT /mode": putMode,
+  "DELETE /mode": deleteMode,
+  "GET /mode/S": getMode,
+  "PUT /mode/S": putMode,
+  "DELETE /mode/S": deleteMode,
+};
+
+/** Holds only a cache, so one instance serves any generation of the state. */
+export class RegistryCore {
+  readonly #deps: RegistryDeps;
+  readonly #parsed: ParsedSchemas;
+
+  constructor(deps: RegistryDeps) {
+    this.#deps = deps;
+    this.#parsed = new ParsedSchemas(deps.md5);
+  }
+
+  /** How many stored schemas are kept parsed. */
+  get parsedCount(): number {
+    return this.#parsed.count;
+  }
+
+  /** Changes nothing. Bad input is a response, not an exception. Only a successful write has records. */
+  decide(state: RegistryState, request: RegistryRequest): RegistryDecision {
+    try {
+      const call = readCall(request);
+      const outcome = handlers[call.route]({ state, call, parsed: this.#parsed, deps: this.#deps });
+      if ("text" in outcome) return { records: [], response: textResponse(200, outcome.text, request) };
+      const { answer, records = [] } = outcome;
+      return {
+        records: records.length === 0 ? [] : [...takeOverRecords(state), ...records],
+        response: textResponse(200, JSON.stringify(answer), request),
+      };
+    } catch (error) {
+      if (error instanceof Refusal) {
+        return { records: [], response: errorResponse(error.code, error.message, request) };
+      }
+      if (!(error instanceof SchemaError)) throw error;
+      const message = `Invalid schema: ${error.message}`;
+      return { records: [], response: errorResponse(errorCodes.invalidSchema, message, request) };
+    }
+  }
+}

@@ -1,0 +1,200 @@
+// core: applies the records of `_schemas`, whichever registry wrote them. It parses no schemas.
+import type { RegistryDeps, RegistryRecord } from "./exchange.ts";
+import { Refusal } from "./responses.ts";
+import { canonical, guidOf, isObject, isSameContent, readContent } from "./schema-content.ts";
+import type { DraftMap } from "./shared-map.ts";
+import {
+  idKey,
+  isIdOrVersion,
+  type JsonObject,
+  type RegistryState,
+  type Setting,
+  type Spellings,
+  type Version,
+  versionAt,
+} from "./state.ts";
+import { contextOf, isInScope } from "./subject-names.ts";
+
+function draftOf(state: RegistryState) {
+  return {
+    subjects: state.subjects.draft(),
+    ids: state.ids.draft(),
+    guids: state.guids.draft(),
+    configs: state.configs.draft(),
+    modes: state.modes.draft(),
+    leftovers: state.leftovers.draft(),
+    contexts: new Set(state.contexts),
+    highestIds: new Map(state.highestIds),
+    recordedIds: new Map(state.recordedIds),
+    skipped: state.skipped,
+  };
+}
+
+type Draft = ReturnType<typeof draftOf>;
+
+interface Entry {
+  readonly spelling: string;
+  readonly key: JsonObject;
+  readonly value: JsonObject | null;
+}
+
+/** Skips and counts the records that it cannot use. The result does not depend on how records are split. */
+export function replay(
+  state: RegistryState,
+  records: Iterable<RegistryRecord>,
+  md5: RegistryDeps["md5"],
+): RegistryState {
+  let draft: Draft | null = null;
+  for (const record of records) {
+    draft ??= draftOf(state);
+    try {
+      const entry = readEntry(record);
+      if (entry === null || !apply(draft, entry, md5)) draft.skipped += 1;
+    } catch (error) {
+      if (!(error instanceof SyntaxError || error instanceof Refusal)) throw error;
+      draft.skipped += 1;
+    }
+  }
+  return draft ?? state;
+}
+
+const decoder = new TextDecoder();
+
+function readEntry(record: RegistryRecord): Entry | null {
+  if (record.key === null) return null;
+  const spelling = decoder.decode(record.key);
+  const key: unknown = JSON.parse(spelling);
+  if (!isObject(key)) return null;
+  if (record.value === null || record.value.length === 0) return { spelling, key, value: null };
+  const value: unknown = JSON.parse(decoder.decode(record.value));
+  return isObject(value) ? { spelling, key, value } : null;
+}
+
+/** False if the record is skipped. */
+function apply(draft: Draft, entry: Entry, md5: RegistryDeps["md5"]): boolean {
+  const { key, value } = entry;
+  const subject = key.subject ?? "";
+  if (typeof subject !== "string") return false;
+  switch (key.keytype) {
+    case "SCHEMA":
+      return (
+        subject !== "" && isIdOrVersion(key.version) && setVersion(draft, subject, key.version, entry, md5)
+      );
+    case "CONFIG":
+      return setSetting(draft.configs, subject, entry);
+    case "MODE":
+      return (value === null || typeof value.mode === "string") && setSetting(draft.modes, subject, entry);
+    case "DELETE_SUBJECT":
+      return value === null || softDelete(draft, subject, value.version);
+    case "CLEAR_SUBJECT":
+      if (value !== null) clear(draft, subject);
+      return true;
+    case "CONTEXT":
+      if (typeof key.context !== "string") return false;
+      if (value === null) draft.contexts.delete(key.context);
+      else draft.contexts.add(key.context);
+      return true;
+    case "NOOP":
+      draft.recordedIds.clear();
+      for (const [context, id] of Object.entries(isObject(value?.highestIds) ? value.highestIds : {})) {
+        if (!isIdOrVersion(id)) continue;
+        draft.recordedIds.set(context, id);
+        noteId(draft, context, id);
+      }
+      return true;
+    default:
+      return false;
+  }
+}
+
+function noteId(draft: Draft, context: string, id: number): void {
+  if (id > (draft.highestIds.get(context) ?? 0)) draft.highestIds.set(context, id);
+}
+
+function withSpelling(keys: Spellings | undefined, spelling: string): Spellings {
+  return [...(keys ?? []).filter((each) => each !== spelling), spelling];
+}
+
+function orNone<Item>(items: readonly Item[]): readonly Item[] | undefined {
+  return items.length === 0 ? undefined : items;
+}
+
+function setSetting(settings: DraftMap<Setting>, scope: string, { spelling, value }: Entry): boolean {
+  if (value === null) settings.set(scope, undefined);
+  else {
+    const { subject: _, ...fields } = canonical(value) as JsonObject;
+    settings.set(scope, { fields, keys: withSpelling(settings.get(scope)?.keys, spelling) });
+  }
+  return true;
+}
+
+function setVersion(
+  draft: Draft,
+  subject: string,
+  version: number,
+  { spelling, value }: Entry,
+  md5: RegistryDeps["md5"],
+): boolean {
+  const place = `${version} ${subject}`;
+  const old = versionAt(draft, subject, version);
+  if (value === null) {
+    if (old !== undefined) remove(draft, old);
+    draft.leftovers.set(place, undefined);
+    return true;
+  }
+  const { id } = value;
+  if (!isIdOrVersion(id)) return false;
+  const context = contextOf(subject);
+  // Even if the rest is damaged, records may carry this id.
+  noteId(draft, context, id);
+  const content = readContent(value);
+  const keys = withSpelling((old ?? draft.leftovers.get(place))?.keys, spelling);
+  // A record always replaces the one with its key, because compaction will.
+  if (old !== undefined) remove(draft, old);
+  const holder = draft.ids.get(idKey(context, id));
+  if (holder !== undefined && !isSameContent(holder.schema, content)) {
+    draft.leftovers.set(place, { subject, id, keys });
+    return false;
+  }
+  draft.leftovers.set(place, undefined);
+  const schema = holder?.schema ?? { ...content, context, id, guid: guidOf(content, md5) };
+  if (holder === undefined) draft.guids.set(schema.guid, [...(draft.guids.get(schema.guid) ?? []), schema]);
+  draft.ids.set(idKey(context, id), { schema, uses: [...(holder?.uses ?? []), { subject, version }] });
+  const versions = draft.subjects.get(subject) ?? [];
+  const at = versions.findLastIndex((each) => each.version < version) + 1;
+  const isDeleted = value.deleted === true;
+  draft.subjects.set(subject, versions.toSpliced(at, 0, { subject, version, schema, isDeleted, keys }));
+  return true;
+}
+
+function remove(draft: Draft, { subject, version, schema }: Version): void {
+  draft.subjects.set(
+    subject,
+    orNone(draft.subjects.get(subject)!.filter((each) => each.version !== version)),
+  );
+  const key = idKey(schema.context, schema.id);
+  const uses = draft.ids.get(key)!.uses.filter((use) => use.subject !== subject || use.version !== version);
+  draft.ids.set(key, uses.length === 0 ? undefined : { schema, uses });
+  if (uses.length > 0) return;
+  draft.guids.set(schema.guid, orNone(draft.guids.get(schema.guid)!.filter((each) => each !== schema)));
+}
+
+function softDelete(draft: Draft, subject: string, upTo: unknown): boolean {
+  if (typeof upTo !== "number") return false;
+  const versions = draft.subjects.get(subject);
+  draft.subjects.set(
+    subject,
+    versions?.map((each) => (each.version <= upTo ? { ...each, isDeleted: true } : each)),
+  );
+  return true;
+}
+
+function clear(draft: Draft, scope: string): void {
+  const subjects = [...draft.subjects.entries()].filter(([subject]) => isInScope(subject, scope));
+  for (const each of subjects.flatMap(([, versions]) => versions)) {
+    if (!each.isDeleted) continue;
+    remove(draft, each);
+    const { subject, version, schema, keys } = each;
+    draft.leftovers.set(`${version} ${subject}`, { subject, id: schema.id, keys });
+  }
+}

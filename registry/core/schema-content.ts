@@ -1,0 +1,111 @@
+// core: reads a schema's fields from a request or a record, and says when two schemas are the same.
+import { limits } from "../../base/limits.ts";
+import type { SchemaReference } from "../../proto/schemas/types.ts";
+import type { RegistryDeps } from "./exchange.ts";
+import { quoted, Refusal } from "./responses.ts";
+import { isIdOrVersion, type JsonObject, type SchemaContent } from "./state.ts";
+
+export function isObject(value: unknown): value is JsonObject {
+  return typeof value === "object" && value !== null && !Array.isArray(value);
+}
+
+/** Sorts keys and drops null fields, so that equal values have equal JSON. Refuses deep nesting. */
+export function canonical(value: unknown, depth = 0): unknown {
+  if (depth > limits.schemaDepthMax) {
+    throw new Refusal("badRequest", `The request is nested more than ${limits.schemaDepthMax} levels deep.`);
+  }
+  if (Array.isArray(value)) return value.map((item) => canonical(item, depth + 1));
+  if (!isObject(value)) return value;
+  const names = Object.keys(value).filter((name) => value[name] !== null);
+  return Object.fromEntries(names.sort().map((name) => [name, canonical(value[name], depth + 1)]));
+}
+
+/** Metadata or a rule set, without its empty parts. Null if nothing is left. */
+function readAttachment(fields: JsonObject, name: string): JsonObject | null {
+  const value = fields[name] ?? {};
+  if (!isObject(value)) throw new Refusal("invalidSchema", `"${name}" is ${quoted(value)}, not an object.`);
+  const parts = Object.entries(canonical(value) as JsonObject).filter(
+    ([, part]) => typeof part !== "object" || Object.keys(part!).length > 0,
+  );
+  return parts.length === 0 ? null : Object.fromEntries(parts);
+}
+
+function readReference(value: unknown, index: number): SchemaReference {
+  const { name, subject, version } = isObject(value) ? value : ({} as JsonObject);
+  if (typeof name === "string" && typeof subject === "string" && (version === -1 || isIdOrVersion(version))) {
+    return { name, subject, version };
+  }
+  throw new Refusal(
+    "invalidSchema",
+    `references[${index}] needs a name, a subject and a version, which is a positive number or -1.`,
+  );
+}
+
+export function readContent(fields: JsonObject): SchemaContent {
+  const { schema: text } = fields;
+  const type = fields.schemaType ?? "AVRO";
+  const references = fields.references ?? [];
+  if (typeof text !== "string") {
+    throw new Refusal("invalidSchema", `"schema" is ${quoted(text)}. Send the schema's text as a string.`);
+  }
+  if (typeof type !== "string") {
+    throw new Refusal("invalidSchema", `"schemaType" is ${quoted(type)}. Use AVRO, JSON or PROTOBUF.`);
+  }
+  if (!Array.isArray(references)) {
+    throw new Refusal("invalidSchema", `"references" is ${quoted(references)}, not a list.`);
+  }
+  return {
+    type: type === "" ? "AVRO" : type,
+    text,
+    references: references.map(readReference),
+    metadata: readAttachment(fields, "metadata"),
+    ruleSet: readAttachment(fields, "ruleSet"),
+  };
+}
+
+/** As responses and records have them, in this order. */
+export function contentFields(content: SchemaContent): JsonObject {
+  return {
+    schemaType: content.type,
+    references: content.references.length === 0 ? undefined : content.references,
+    metadata: content.metadata ?? undefined,
+    ruleSet: content.ruleSet ?? undefined,
+    schema: content.text,
+  };
+}
+
+/** For references, metadata and rule sets, whose fields `readContent` puts in a fixed order. */
+export function isSameJson(one: unknown, other: unknown): boolean {
+  return one === other || JSON.stringify(one) === JSON.stringify(other);
+}
+
+export function isSameContent(one: SchemaContent, other: SchemaContent): boolean {
+  return (
+    one.type === other.type &&
+    one.text === other.text &&
+    isSameJson(one.references, other.references) &&
+    isSameJson(one.metadata, other.metadata) &&
+    isSameJson(one.ruleSet, other.ruleSet)
+  );
+}
+
+/** All names and values, one after another. */
+function flattened(value: unknown): string {
+  if (Array.isArray(value)) return value.map(flattened).join("");
+  if (!isObject(value)) return String(value ?? "");
+  const names = Object.keys(value).sort();
+  return names.map((name) => name + flattened(value[name])).join("");
+}
+
+export function guidOf(content: SchemaContent, md5: RegistryDeps["md5"]): string {
+  const parts = [Buffer.from(content.text)];
+  for (const { name, subject, version } of content.references) {
+    const number = Buffer.alloc(4);
+    number.writeInt32BE(version);
+    parts.push(Buffer.from(name), Buffer.from(subject), number);
+  }
+  const { metadata, ruleSet } = content;
+  parts.push(Buffer.from(flattened([metadata?.tags, metadata?.properties, metadata?.sensitive, ruleSet])));
+  const hex = Buffer.from(md5(Buffer.concat(parts))).toString("hex");
+  return hex.replace(/^(.{8})(.{4})(.{4})(.{4})/, "$1-$2-$3-$4-");
+}

@@ -1,0 +1,117 @@
+// core: the config and the mode of a subject, a context or the whole registry.
+import { compatibilityLevels } from "./compatibility.ts";
+import { permanently } from "./deletes.ts";
+import { type NewRecord, scopeRecord, tombstones } from "./records.ts";
+import { quoted, Refusal } from "./responses.ts";
+import { flag, readBody } from "./routes.ts";
+import { checkName, checkWritable, type Outcome, type Scene, scopeName } from "./scene.ts";
+import { canonical } from "./schema-content.ts";
+import { effectiveConfig, effectiveMode, type JsonObject } from "./state.ts";
+import { isInScope } from "./subject-names.ts";
+
+const modes = ["READWRITE", "READONLY", "READONLY_OVERRIDE", "IMPORT"];
+
+function oneOf(
+  code: "invalidConfig" | "invalidMode",
+  name: string,
+  value: unknown,
+  words: readonly string[],
+) {
+  const word = typeof value === "string" ? value.toUpperCase() : "";
+  if (words.includes(word)) return word;
+  throw new Refusal(code, `"${name}" is ${quoted(value)}. Use one of ${words.join(", ")}.`);
+}
+
+export function getConfig({ state, call }: Scene): Outcome {
+  const { subject } = call;
+  const effective = effectiveConfig(state, subject);
+  if (subject === "" || flag(call, "defaultToGlobal")) return { answer: effective };
+  const own = state.configs.get(subject);
+  if (own !== undefined)
+    return { answer: { compatibilityLevel: effective.compatibilityLevel, ...own.fields } };
+  throw new Refusal("noConfig", `${scopeName(subject)} has no config of its own.`);
+}
+
+export function putConfig({ state, call }: Scene): Outcome {
+  const { subject } = call;
+  const body = canonical(readBody(call)) as JsonObject;
+  const { compatibility, compatibilityLevel, subject: _, ...others } = body;
+  checkName(subject);
+  // GET calls it compatibilityLevel, so accept what a tool has read.
+  const sent = compatibility ?? compatibilityLevel;
+  const level =
+    sent === undefined ? null : oneOf("invalidConfig", "compatibility", sent, compatibilityLevels);
+  const fields: Record<string, unknown> = others;
+  if (others.compatibilityPolicy !== undefined) {
+    const policies = ["STRICT", "LENIENT"];
+    fields.compatibilityPolicy = oneOf(
+      "invalidConfig",
+      "compatibilityPolicy",
+      others.compatibilityPolicy,
+      policies,
+    );
+  }
+  if (typeof (others.normalize ?? false) !== "boolean") {
+    throw new Refusal("invalidConfig", `"normalize" is ${quoted(others.normalize)}. Use true or false.`);
+  }
+  checkWritable(state, subject);
+  const old = state.configs.get(subject);
+  const config = { ...old?.fields, ...fields, ...(level === null ? {} : { compatibilityLevel: level }) };
+  return {
+    answer: { ...fields, compatibility: level ?? undefined },
+    records: [scopeRecord("CONFIG", subject, config, old?.keys)],
+  };
+}
+
+export function deleteConfig({ state, call }: Scene): Outcome {
+  const { subject } = call;
+  const old = state.configs.get(subject);
+  if (old === undefined && subject !== "") {
+    throw new Refusal("noSubject", `${scopeName(subject)} has no config of its own.`);
+  }
+  checkWritable(state, subject);
+  const { compatibilityLevel } = effectiveConfig(state, subject);
+  return { answer: { compatibilityLevel, ...old?.fields }, records: tombstones([old]) };
+}
+
+export function getMode({ state, call }: Scene): Outcome {
+  const { subject } = call;
+  if (subject === "" || flag(call, "defaultToGlobal") || state.modes.get(subject) !== undefined) {
+    return { answer: { mode: effectiveMode(state, subject) } };
+  }
+  throw new Refusal("noMode", `${scopeName(subject)} has no mode of its own.`);
+}
+
+/** An import starts from nothing, so soft-deleted versions are removed. */
+function clearForImport({ state, call }: Scene): NewRecord[] {
+  const versions = [...state.subjects.entries()].flatMap(([subject, all]) =>
+    isInScope(subject, call.subject) ? all : [],
+  );
+  if (versions.some(({ isDeleted }) => !isDeleted)) {
+    throw new Refusal(
+      "notPermitted",
+      `${scopeName(call.subject)} already has schemas. Add force=true to import next to them.`,
+    );
+  }
+  // CLEAR_SUBJECT alone depends on earlier records that compaction may drop, so write tombstones too.
+  return [...permanently(state, versions), scopeRecord("CLEAR_SUBJECT", call.subject, {})];
+}
+
+export function putMode(scene: Scene): Outcome {
+  const { state, call } = scene;
+  const { subject } = call;
+  const mode = oneOf("invalidMode", "mode", readBody(call).mode, modes);
+  checkName(subject);
+  const clears = mode === "IMPORT" && effectiveMode(state, subject) !== "IMPORT" && !flag(call, "force");
+  const record = scopeRecord("MODE", subject, { mode }, state.modes.get(subject)?.keys);
+  return { answer: { mode }, records: [...(clears ? clearForImport(scene) : []), record] };
+}
+
+export function deleteMode({ state, call }: Scene): Outcome {
+  const { subject } = call;
+  const old = state.modes.get(subject);
+  if (old === undefined && subject !== "") {
+    throw new Refusal("noSubject", `${scopeName(subject)} has no mode of its own.`);
+  }
+  return { answer: { mode: old?.fields.mode ?? "READWRITE" }, records: tombstones([old]) };
+}

@@ -1,0 +1,5 @@
+// core: the schema languages that the registry accepts.
+import type { SchemaType } from "../../proto/schemas/types.ts";
+import type { SchemaFormat } from "./format.ts";
+
+export const schemaFormats: Readonly<Partial<Record<SchemaType, SchemaFormat>>> = {};
