@@ -1,10 +1,7 @@
 // core: the errors of connectors, converters and transforms. The class decides what happens next: a
 // transient error is retried, a bad record can be skipped, and a bad configuration stops the task.
 
-/** A bad record: its data is at fault, not the connector or the destination. */
-export class DataError extends Error {
-  override readonly name = "DataError";
-}
+export { DataError } from "../base/data-error.ts";
 
 /** A configuration that cannot work. `option` names the setting. */
 export class ConfigError extends Error {

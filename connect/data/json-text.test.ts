@@ -47,7 +47,7 @@ it("a decimal survives its bytes, at any scale", () => {
 });
 
 it("recognizes a Decimal of another copy of the module", async () => {
-  const other = await import(`${new URL("decimal.ts", import.meta.url)}?copy`);
+  const other = await import(`${new URL("../../base/decimal.ts", import.meta.url)}?copy`);
   expect(other.Decimal).not.toBe(Decimal);
   expect(other.Decimal.parse("1.50")).toBeInstanceOf(Decimal);
   expect(parseJson('{"unscaled":12345678901234567890,"scale":2}')).not.toBeInstanceOf(Decimal);

@@ -1,7 +1,8 @@
 // core: record schemas, with Kafka Connect's types. Values are plain JavaScript: objects, arrays, strings,
 // numbers, bigint beyond 2^53, Date, Decimal, Uint8Array, and Map for keys that are not strings.
+
+import { Decimal } from "../../base/decimal.ts";
 import { DataError } from "../errors.ts";
-import { Decimal } from "./decimal.ts";
 
 export { Decimal };
 

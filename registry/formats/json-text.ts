@@ -28,8 +28,12 @@ export type Json = null | boolean | string | JsonNumber | Json[] | JsonObject;
 export const jsonDepthMax: number = 3 * limits.schemaDepthMax + 3;
 
 /** Of two equal keys, the last value stands in the place of the first. Throws SchemaError. */
-export function parseJson(text: string, depthMax: number = jsonDepthMax): Json {
-  const parser = new JsonParser(text, depthMax);
+export function parseJson(
+  text: string,
+  depthMax: number = jsonDepthMax,
+  options: { readonly allowsComments?: boolean } = {},
+): Json {
+  const parser = new JsonParser(text, depthMax, options.allowsComments ?? false);
   const value = parser.value(1);
   if (parser.peek() !== undefined) throw parser.expected("the end of the text");
   return value;
@@ -45,9 +49,11 @@ const words = [
 class JsonParser {
   private readonly text: string;
   private readonly depthMax: number;
+  private readonly allowsComments: boolean;
   private at = 0;
 
-  constructor(text: string, depthMax: number) {
+  constructor(text: string, depthMax: number, allowsComments: boolean) {
+    this.allowsComments = allowsComments;
     this.text = text;
     this.depthMax = depthMax;
   }
@@ -56,8 +62,19 @@ class JsonParser {
   peek(): string | undefined {
     for (; ; this.at++) {
       const next = this.text[this.at];
+      if (next === "/" && this.allowsComments && this.skipsComment()) continue;
       if (next !== " " && next !== "\n" && next !== "\r" && next !== "\t") return next;
     }
+  }
+
+  /** Moves to the last character of a comment. */
+  private skipsComment(): boolean {
+    const { text, at } = this;
+    const isLine = text[at + 1] === "/";
+    const end = isLine || text[at + 1] === "*" ? text.indexOf(isLine ? "\n" : "*/", at + 2) : -1;
+    if (isLine) this.at = end < 0 ? text.length - 1 : end;
+    else if (end >= 0) this.at = end + 1;
+    return isLine || end >= 0;
   }
 
   expected(what: string): SchemaError {

@@ -1,5 +1,5 @@
 // core: exact decimal numbers, like Java's BigDecimal.
-import { DataError } from "../errors.ts";
+import { DataError } from "./data-error.ts";
 import { quoted } from "./quoted.ts";
 
 /** The most zeros that an exponent or a change of scale may add: PostgreSQL's largest scale. */

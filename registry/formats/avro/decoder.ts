@@ -1,0 +1,332 @@
+// core: turns a writer's and a reader's Avro schema into closures that decode values.
+//
+// Reading is more tolerant than the compatibility check: names of types need not match outside a union, and a
+// mismatch fails only the values that reach it.
+import { AvroInput, AvroOutput, checkDepth } from "./binary.ts";
+import { defaultBytes } from "./json-values.ts";
+import { convertTime, dayMs, readDecimal } from "./logical.ts";
+import { kindsMatch, matchBranch, matchFields } from "./matching.ts";
+import { AvroValueError, inField, inItem, nameText, typeText } from "./messages.ts";
+import {
+  type AvroEnum,
+  type AvroField,
+  type AvroRecord,
+  type AvroType,
+  type AvroUnion,
+  decimalOf,
+  isDate,
+  isTagged,
+  timeOf,
+  type ValueForm,
+} from "./schema.ts";
+
+type Read = (input: AvroInput, depth: number) => unknown;
+type Fields = Record<string, unknown>;
+
+/** Throws DataError, which names the field. As in Java, bytes after the value are ignored. */
+export type AvroDecode = (payload: Uint8Array) => unknown;
+
+const dateMsMax = 8.64e15;
+
+/** Reads one value in Avro's binary encoding, as in a file, and moves the input past it. */
+export function datumReader(
+  writer: AvroType,
+  reader: AvroType,
+  form: ValueForm,
+): (input: AvroInput) => unknown {
+  const read = new Compiler(form).reader(writer, reader);
+  return (input) => read(input, 0);
+}
+
+/** For a Kafka record, in which a schema `"bytes"` has no length before its bytes. */
+export function payloadDecoder(writer: AvroType, reader: AvroType, form: ValueForm): AvroDecode {
+  const read = new Compiler(form).reader(writer, reader);
+  if (writer.kind !== "bytes") return (payload) => read(new AvroInput(payload), 0);
+  return (payload) => {
+    const output = new AvroOutput();
+    output.sized(payload);
+    return read(new AvroInput(output.result()), 0);
+  };
+}
+
+/** A field's default as a value. Throws DataError if it does not fit the type. */
+export function defaultValue(field: AvroField, form: ValueForm): unknown {
+  return datumReader(field.type, field.type, form)(new AvroInput(defaultBytes(field)));
+}
+
+function failing(problem: () => string): Read {
+  return () => {
+    throw new AvroValueError(problem());
+  };
+}
+
+function unreadable(writer: AvroType, reader: AvroType): Read {
+  return failing(() => `it was written as ${typeText(writer)}, which cannot be read as ${typeText(reader)}`);
+}
+
+function badIndex(index: number, count: number, what: string): AvroValueError {
+  return new AvroValueError(`the payload has the index ${index}, but there are ${count} ${what}`);
+}
+
+/** True only if that is certain without following names. */
+function takesBytes(type: AvroType, depth = 0): boolean {
+  if (type.kind === "fixed") return type.size > 0;
+  if (type.kind !== "record") return type.kind !== "null";
+  return depth === 0 && type.fields.length > 0 && takesBytes(type.fields[0]!.type, 1);
+}
+
+function setOwn(object: Fields, key: string, value: unknown): void {
+  if (key !== "__proto__") object[key] = value;
+  else Object.defineProperty(object, key, { value, enumerable: true, writable: true, configurable: true });
+}
+
+const readNull: Read = () => null;
+const readBoolean: Read = (input) => input.boolean();
+const readInt = (input: AvroInput): number => input.int();
+const readLong = (input: AvroInput): number | bigint => input.long();
+const readFloat: Read = (input) => input.float();
+const readDouble: Read = (input) => input.double();
+const readString: Read = (input) => input.string();
+const readBytes: Read = (input) => input.copy(input.length());
+
+function enumReader(writer: AvroEnum, reader: AvroEnum): Read {
+  const symbols = writer.symbols.map((symbol) => (reader.indexes.has(symbol) ? symbol : reader.default));
+  return (input) => {
+    const index = input.int();
+    const symbol = symbols[index];
+    if (typeof symbol === "string") return symbol;
+    if (symbol === undefined) throw badIndex(index, symbols.length, "symbols");
+    const problem = `the ${typeText(reader)} has no symbol ${nameText(writer.symbols[index]!)}`;
+    throw new AvroValueError(`${problem}. Add it, or give the enum a default`);
+  };
+}
+
+/** The steps that read a record: the writer's fields in their order, and then the reader's defaults. */
+interface Plan {
+  readonly reads: readonly Read[];
+  readonly names: readonly string[];
+  /** The index of the reader's field, or -1 to drop the value. */
+  readonly targets: readonly number[];
+  /** Has all keys in the reader's order. In a copy of it, `__proto__` is an ordinary key. */
+  readonly template: Fields;
+}
+
+class Compiler {
+  private readonly form: ValueForm;
+  private readonly named = new Map<AvroType, Map<AvroType, [plain?: Read, tagged?: Read]>>();
+  private skipping: Compiler | undefined;
+
+  constructor(form: ValueForm) {
+    this.form = form;
+  }
+
+  reader(writer: AvroType, reader: AvroType, hasTag = false): Read {
+    if (writer.kind === "union") return this.writtenUnion(writer, reader);
+    if (reader.kind === "union") return this.branch(writer, reader, isTagged(reader));
+    if (!kindsMatch(reader, writer)) return unreadable(writer, reader);
+    switch (writer.kind) {
+      case "null":
+        return readNull;
+      case "boolean":
+        return readBoolean;
+      case "int":
+      case "long":
+        return this.integer(writer, reader);
+      case "float":
+        return readFloat;
+      case "double":
+        return readDouble;
+      case "string":
+      case "bytes":
+      case "fixed":
+        return reader.kind === "string" ? readString : this.bytes(writer, reader);
+      case "array":
+        return this.array(writer.items, (reader as typeof writer).items);
+      case "map":
+        return this.map(writer.values, (reader as typeof writer).values);
+      case "enum":
+        return this.once(writer, reader, false, () => enumReader(writer, reader as AvroEnum));
+      case "record":
+        return this.once(writer, reader, hasTag, () => this.record(writer, reader as AvroRecord, hasTag));
+    }
+  }
+
+  private once(writer: AvroType, reader: AvroType, hasTag: boolean, compile: () => Read): Read {
+    if (!this.named.has(writer)) this.named.set(writer, new Map());
+    const readers = this.named.get(writer)!;
+    if (!readers.has(reader)) readers.set(reader, []);
+    return (readers.get(reader)![hasTag ? 1 : 0] ??= compile());
+  }
+
+  private integer(writer: AvroType, reader: AvroType): Read {
+    const { form } = this;
+    const written = writer.kind === "int" ? readInt : readLong;
+    if (reader.kind === "float") return (input) => Math.fround(Number(written(input)));
+    if (reader.kind === "double") return (input) => Number(written(input));
+    if (form === "raw") return written;
+    const from = timeOf(writer);
+    const to = timeOf(reader);
+    const isConverted = from !== null && to !== null && from.name !== to.name;
+    const read = isConverted ? (input: AvroInput) => convertTime(written(input), from, to) : written;
+    if (isDate(reader)) {
+      const unitMs = reader.kind === "int" ? dayMs : 1;
+      return (input) => {
+        const value = read(input);
+        const ms = Number(value) * unitMs;
+        if (Math.abs(ms) <= dateMsMax) return new Date(ms);
+        if (form === "bySize") return value;
+        throw new AvroValueError(`${value} is beyond the range of a Date. Read it without its logicalType`);
+      };
+    }
+    if (reader.kind === "int") return read;
+    if (form === "bigint" || to?.unitNanos === 1n) return (input) => BigInt(read(input));
+    if (form === "bySize") return read;
+    return (input) => {
+      const value = isConverted ? read(input) : input.long();
+      if (typeof value === "number") return value;
+      throw new AvroValueError(`${value} is too large for a number. Use the option longs: "bigint"`);
+    };
+  }
+
+  private bytes(writer: AvroType, reader: AvroType): Read {
+    const size = writer.kind === "fixed" ? writer.size : null;
+    if (reader.kind === "fixed" && reader.size !== size) {
+      return failing(() => `it was written with ${size} bytes, which cannot be read as ${reader.size}`);
+    }
+    const decimal = this.form === "raw" ? null : decimalOf(reader);
+    if (decimal === null) return size === null ? readBytes : (input) => input.copy(size);
+    // With the reader's scale, 12.34 could become 1.234.
+    const { scale } = decimalOf(writer) ?? decimal;
+    return (input) => readDecimal(input, size ?? input.length(), scale);
+  }
+
+  private writtenUnion(writer: AvroUnion, reader: AvroType): Read {
+    const hasTags = reader.kind === "union" && isTagged(reader);
+    const { branches } = writer;
+    const reads: (Read | undefined)[] = branches.map(() => undefined);
+    return (input, depth) => {
+      const index = input.int();
+      if (index < 0 || index >= reads.length) throw badIndex(index, reads.length, "branches");
+      const read = (reads[index] ??=
+        reader.kind === "union"
+          ? this.branch(branches[index]!, reader, hasTags)
+          : this.reader(branches[index]!, reader));
+      return read(input, depth);
+    };
+  }
+
+  private branch(writer: AvroType, reader: AvroUnion, hasTags: boolean): Read {
+    const branch = matchBranch(reader, writer);
+    if (branch < 0) return unreadable(writer, reader);
+    const read = this.reader(writer, reader.branches[branch]!, hasTags);
+    return this.form === "raw" ? (input, depth) => ({ branch, value: read(input, depth) }) : read;
+  }
+
+  private array(writer: AvroType, reader: AvroType): Read {
+    const read = this.reader(writer, reader);
+    const hasBytes = takesBytes(writer);
+    return (input, depth) => {
+      checkDepth(depth);
+      const items: unknown[] = [];
+      for (let count = input.block(hasBytes); count > 0; count = input.block(hasBytes)) {
+        try {
+          for (; count > 0; count--) items.push(read(input, depth + 1));
+        } catch (error) {
+          throw inItem(error, items.length);
+        }
+      }
+      return items;
+    };
+  }
+
+  private map(writer: AvroType, reader: AvroType): Read {
+    const read = this.reader(writer, reader);
+    const isRaw = this.form === "raw";
+    return (input, depth) => {
+      checkDepth(depth);
+      const entries = isRaw ? new Map<string, unknown>() : {};
+      for (let count = input.block(true); count > 0; count = input.block(true)) {
+        for (; count > 0; count--) {
+          const key = input.string();
+          try {
+            if (isRaw) (entries as Map<string, unknown>).set(key, read(input, depth + 1));
+            else setOwn(entries, key, read(input, depth + 1));
+          } catch (error) {
+            throw inItem(error, key);
+          }
+        }
+      }
+      return entries;
+    };
+  }
+
+  /** The plan is made at the first use, which ends cycles and keeps the stack shallow. */
+  private record(writer: AvroRecord, reader: AvroRecord, hasTag: boolean): Read {
+    const isRaw = this.form === "raw";
+    let plan: Plan | undefined;
+    return (input, depth) => {
+      const { reads, names, targets, template } = (plan ??= this.plan(writer, reader, hasTag));
+      checkDepth(depth);
+      input.spend(1 + reads.length);
+      let i = 0;
+      try {
+        if (isRaw) {
+          const values = new Array<unknown>(reader.fields.length);
+          for (; i < reads.length; i++) {
+            const value = reads[i]!(input, depth + 1);
+            if (targets[i]! >= 0) values[targets[i]!] = value;
+          }
+          return values;
+        }
+        const record = { ...template };
+        for (; i < reads.length; i++) {
+          const value = reads[i]!(input, depth + 1);
+          if (targets[i]! >= 0) record[names[i]!] = value;
+        }
+        return record;
+      } catch (error) {
+        throw inField(error, names[i]!);
+      }
+    };
+  }
+
+  private plan(writer: AvroRecord, reader: AvroRecord, hasTag: boolean): Plan {
+    const matches = matchFields(reader, writer);
+    const targetOf = new Map(matches.map((field, target) => [field, target]));
+    const steps = writer.fields.map((field) => {
+      const target = targetOf.get(field) ?? -1;
+      const { name, type } = reader.fields[target] ?? field;
+      // Raw values need no conversion that could fail.
+      const compiler = target >= 0 ? this : (this.skipping ??= new Compiler("raw"));
+      return { name, target, read: compiler.reader(field.type, type) };
+    });
+    for (const [target, field] of reader.fields.entries()) {
+      if (matches[target] === undefined) steps.push({ name: field.name, target, read: this.default(field) });
+    }
+    const entries = reader.fields.map(({ name }): [string, unknown] => [name, null]);
+    return {
+      reads: steps.map(({ read }) => read),
+      names: steps.map(({ name }) => name),
+      targets: steps.map(({ target }) => target),
+      template: Object.fromEntries(hasTag ? [["$type", reader.name], ...entries] : entries),
+    };
+  }
+
+  private default(field: AvroField): Read {
+    if (field.default === undefined) {
+      return failing(() => "the writer's schema lacks this field, and it has no default. Give it one");
+    }
+    const read = this.reader(field.type, field.type);
+    let bytes: Uint8Array | undefined;
+    let constant: unknown;
+    return (input, depth) => {
+      if (constant !== undefined) return constant;
+      bytes ??= defaultBytes(field);
+      input.spend(bytes.length);
+      // Each record gets its own array or object, since a program may change it.
+      const value = read(new AvroInput(bytes), depth);
+      if (typeof value !== "object" || value === null) constant = value;
+      return value;
+    };
+  }
+}
