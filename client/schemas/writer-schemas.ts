@@ -66,7 +66,7 @@ async function referencesOf(client: RegistryClient, request: OwnSchemaRequest): 
 }
 
 /** References are part of a schema's identity, and other clients list only the direct ones. */
-function mentions(type: SchemaText["type"], text: string, name: string): boolean {
+export function mentions(type: SchemaText["type"], text: string, name: string): boolean {
   if (type === "AVRO") return text.includes(`${name.slice(name.lastIndexOf(".") + 1)}"`);
   if (type === "JSON") return text.includes(name);
   const isDescriptor = /^[\w+/=]+$/.test(text);

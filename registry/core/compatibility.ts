@@ -57,7 +57,8 @@ function conflictsWith(scene: Scene, candidate: Candidate, old: Version, level: 
     return [{ errorType: "SCHEMA_TYPE_CHANGED", description }];
   }
   const format = formatOf(schema.type);
-  const [before, after] = [parseOld(scene, old), candidate.parsed()];
+  const before = parseOld(scene, old);
+  const after = candidate.parsed();
   const isLenient = effectiveConfig(scene.state, subject).compatibilityPolicy === "LENIENT";
   const described = (direction: string, found: Incompatibility[]): Conflict[] =>
     found.slice(0, conflictsMax).map(({ errorType, problem, remedy }) => ({

@@ -76,7 +76,8 @@ export function subjectsOfId(scene: Scene): Outcome {
 /** The versions of each subject that the parameters select, sorted by subject. */
 function selected({ state, call }: Scene): (readonly Version[])[] {
   const prefix = call.query.get("subjectPrefix") || ":*:";
-  const [withDeleted, isDeletedOnly] = [flag(call, "deleted"), flag(call, "deletedOnly")];
+  const withDeleted = flag(call, "deleted");
+  const isDeletedOnly = flag(call, "deletedOnly");
   return [...state.subjects.entries()]
     .filter(([subject]) => hasPrefix(subject, prefix))
     .sort(([one], [other]) => compare(one, other))

@@ -61,7 +61,8 @@ export function register(scene: Scene): Outcome {
   const { state, call } = scene;
   const { subject } = call;
   const body = readBody(call);
-  const [id, version] = [givenNumber(body, "id"), givenNumber(body, "version")];
+  const id = givenNumber(body, "id");
+  const version = givenNumber(body, "version");
   const candidate = new Candidate(scene, body);
   const existing = candidate.findIn(
     versionsOf(state, subject, false).filter(
@@ -104,7 +105,8 @@ function addVersion(scene: Scene, candidate: Candidate, wanted: number | null): 
     throw new Refusal("incompatible", `${reasons} ${verdict}`);
   }
   const content = candidate.content(live.at(-1)?.schema);
-  const [context, guid] = [contextOf(subject), guidOf(content, deps.md5)];
+  const context = contextOf(subject);
+  const guid = guidOf(content, deps.md5);
   const same = (state.guids.get(guid) ?? []).filter(
     (each) => each.context === context && isSameContent(each, content),
   );

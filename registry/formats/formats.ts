@@ -1,5 +1,8 @@
 // core: the schema languages that the registry accepts.
 import type { SchemaType } from "../../proto/schemas/types.ts";
+import { avroFormat } from "./avro/avro-format.ts";
 import type { SchemaFormat } from "./format.ts";
 
-export const schemaFormats: Readonly<Partial<Record<SchemaType, SchemaFormat>>> = {};
+export const schemaFormats: Readonly<Partial<Record<SchemaType, SchemaFormat>>> = {
+  AVRO: avroFormat,
+};

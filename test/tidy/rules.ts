@@ -90,6 +90,8 @@ export const bindsRealEnv = [
   "services/cleaning/thread-main.ts",
   // Only the codecs and hashes: they are deterministic, so the simulation uses the real ones.
   "base/virtual/world.ts",
+  // Only MD5.
+  "registry/memory-source.ts",
   "test/",
 ];
 
