@@ -14,6 +14,11 @@ export class ConfigError extends Error {
   }
 }
 
+/** A converter was called before its schema was fetched. The record is not at fault, and is never skipped. */
+export class SchemaMissingError extends Error {
+  override readonly name = "SchemaMissingError";
+}
+
 /** The same call can succeed later. */
 export class RetriableError extends Error {
   override readonly name = "RetriableError";

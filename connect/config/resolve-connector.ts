@@ -71,9 +71,12 @@ const clientFiles: OptionTable = Object.fromEntries(
   ),
 );
 
+/** The same for the schema registry of a converter. */
+const registryFiles: OptionTable = { "*.converter.schema.registry.ssl.*.location": filePath("", null) };
+
 function pathProblems(options: OptionTable, config: Config, worker: ResolveContext): Map<string, string> {
   const problems = new Map<string, string>();
-  const table = { ...options, ...clientFiles };
+  const table = { ...options, ...clientFiles, ...registryFiles };
   const { values } = readOptions(table, config);
   for (const [name, { pathsOf }] of Object.entries(table)) {
     if (pathsOf === undefined || values[name] === null) continue;

@@ -1,4 +1,5 @@
 // core: Kafka Connect's converters, which turn the bytes of a topic into values and back.
+import type { SchemaRegistryOptions, SchemaSource } from "../../client/core.ts";
 import { ConfigError, DataError } from "../errors.ts";
 import {
   type Config,
@@ -18,16 +19,37 @@ import { jsonFormText } from "./json-form.ts";
 import { dateCount } from "./json-payload.ts";
 import { schemaFromJson } from "./json-schema.ts";
 import { fitFloat, fitInteger, isFloatType, roundToFloat32, typeMismatch } from "./numbers.ts";
+import { avroConverter } from "./registry/avro-converter.ts";
 import { type Data, exactNumber, kindOf, type Schema, type SchemaType } from "./schema.ts";
 import { isStructured, keyText, valueText } from "./value-text.ts";
+
+export interface ReadContext {
+  readonly topic: string;
+  readonly headers: readonly { readonly key: string; readonly value: Uint8Array | null }[];
+}
+
+export interface RegistryUse {
+  /** Null for the registry in the brokers. */
+  readonly address: SchemaRegistryOptions | null;
+  /** Call it before the first record. */
+  attach(source: SchemaSource): void;
+  /** What `preview` points out about writing records of this schema. */
+  warningsFor(schema: Schema): readonly string[];
+}
 
 export interface Converter {
   /** Kafka's class, for messages and dead letters. */
   readonly className: string;
   /** Throws DataError. */
-  read(bytes: Uint8Array | null, schemaHeader?: Uint8Array | null): Data;
+  read(bytes: Uint8Array | null, schemaHeader?: Uint8Array | null, context?: ReadContext): Data;
   /** Throws DataError. */
-  write(data: Data): Uint8Array | null;
+  write(data: Data, topic?: string): Uint8Array | null;
+  /** Only a converter that uses a schema registry has this, and the two `ready` calls. */
+  readonly registry?: RegistryUse;
+  /** Await it until it returns undefined, then call `read`. It never fails because of a bad record. */
+  readyToRead?(bytes: Uint8Array | null, context: ReadContext): Promise<void> | undefined;
+  /** The same for `write`. Throws or rejects with ConfigError if the schema is refused. */
+  readyToWrite?(data: Data, topic: string): Promise<void> | undefined;
   /** The header that `read` needs to restore `data` from `bytes`. Only the default converters have one. */
   schemaHeader?(data: Data, bytes: Uint8Array): Uint8Array | null;
 }
@@ -219,6 +241,7 @@ const converterTypes: ReadonlyMap<string, ConverterType> = new Map([
   string,
   byteArray,
   simpleHeader,
+  avroConverter,
   fixedWidth(
     "Long",
     "int64",
@@ -265,9 +288,7 @@ export function findConverter(className: string, option: string): ConverterType 
   const found = [...converterTypes].find(([name]) => name === className || name.endsWith(`.${className}`));
   if (found !== undefined) return found[1];
   const names = converterClasses.map((name) => name.slice(name.lastIndexOf(".") + 1)).join(", ");
-  const advice = /avro|protobuf|jsonschema/i.test(className)
-    ? "converters that use a schema registry are not supported"
-    : `it should be one of ${names}`;
+  const advice = `it should be one of ${names}`;
   throw new ConfigError(`Invalid value ${className} for configuration ${option}: ${advice}`, option);
 }
 

@@ -31,14 +31,17 @@ export interface PayloadFormat {
 
 const nonFinite = new Set<unknown>(["NaN", "Infinity", "-Infinity"]);
 
-function scaleOf(schema: Schema): number {
+export function scaleOf(schema: Schema): number {
   const scale = schema.parameters?.scale ?? "";
   if (/^-?\d{1,9}$/.test(scale)) return Number(scale);
   throw new DataError('the schema of a Decimal needs an integer parameter "scale"');
 }
 
 /** The default that stands in for null, or null. Throws DataError if the schema requires a value. */
-function nullOrDefault(schema: Schema, { replacesNull }: PayloadFormat): unknown {
+export function nullOrDefault(
+  schema: Schema,
+  { replacesNull }: Pick<PayloadFormat, "replacesNull">,
+): unknown {
   const fallback = schema.default ?? null;
   if (schema.optional === true) return replacesNull ? fallback : null;
   if (fallback !== null) return fallback;
@@ -46,7 +49,7 @@ function nullOrDefault(schema: Schema, { replacesNull }: PayloadFormat): unknown
 }
 
 /** Prefixes a DataError with the path of the field that caused it. */
-class FieldError extends DataError {
+export class FieldError extends DataError {
   readonly path: string;
   readonly reason: string;
 
@@ -145,7 +148,7 @@ export function fromPayload(schema: Schema | null, json: unknown, format: Payloa
   throw typeMismatch(json, type);
 }
 
-function checkTime(count: number | bigint, schema: Schema): number | bigint {
+export function checkTime(count: number | bigint, schema: Schema): number | bigint {
   if (schema.name === timeName && (count < 0 || count > dayMs)) throw typeMismatch(count, "Time");
   return count;
 }

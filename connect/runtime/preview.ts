@@ -1,9 +1,10 @@
 // shell: shows what a connector would do with real records, step by step. It runs the real converters and
-// transforms, but opens no sink, stores no offset and never calls a source's `onStored` listeners.
+// transforms, but opens no sink, stores no offset, registers no schema, and never calls a source's `onStored`
+// listeners.
 
 import type { ClientEnv } from "../../base/ports/env.ts";
 import { untilAborted, withTimeout } from "../../base/with-timeout.ts";
-import { AdminClient, ConsumerClient } from "../../client/shells.ts";
+import { AdminClient, ConsumerClient, type SchemaCache } from "../../client/shells.ts";
 import { connectionOf } from "../config/client-settings.ts";
 import type { ConnectorSettings } from "../config/connector-settings.ts";
 import { isTopicName, topicNameRule } from "../config/framework-settings.ts";
@@ -14,9 +15,11 @@ import type { Sink, Source, SourceContext, SourceRecord } from "../connector.ts"
 import { jsonForm, jsonFormText } from "../data/json-form.ts";
 import { ConfigError, fullMessage } from "../errors.ts";
 import type { Config } from "../options.ts";
-import type { ConnectRecord } from "../record.ts";
+import { type ConnectRecord, schemaOf } from "../record.ts";
 import { type ConvertedRecord, type ReadBytes, RecordPath } from "../task/record-path.ts";
+import { openRegistry } from "../task/schema-waits.ts";
 import { copyOffset } from "../task/source-offsets.ts";
+import { previewSchemas, untilReady } from "./preview-schemas.ts";
 import type { WorkerFacts } from "./start-task.ts";
 
 /** How long to wait for the first record. */
@@ -54,6 +57,7 @@ interface PreviewDeps {
   readonly facts: WorkerFacts;
   readonly settings: ConnectorSettings;
   readonly steps: RecordSteps;
+  readonly caches: readonly SchemaCache[];
   readonly redact: Redact;
   readonly warn: (message: string) => void;
   readonly max: number;
@@ -70,13 +74,22 @@ export async function previewConnector(
   if (problems.size > 0) throw new ConfigError([...problems.values()].join("\n"));
   const warnings = new Set(ofSettings.values());
   const warn = (message: string): void => void warnings.add(redact(message));
+  const caches: SchemaCache[] = [];
   try {
-    const deps = { env, facts, settings, steps: readRecordSteps(config, facts), redact, warn, max };
+    const steps = readRecordSteps(config, facts);
+    for (const { registry } of [steps.key, steps.value]) {
+      if (registry === undefined) continue;
+      caches.push(openRegistry(env, facts.connection, settings, registry));
+      registry.attach(previewSchemas(caches.at(-1)!, warn));
+    }
+    const deps = { env, facts, settings, steps, caches, redact, warn, max };
     const preview = settings.type.connector.kind === "source" ? previewSource : previewSink;
     const { records, note } = await preview(deps);
     return { records, note: note === null ? null : redact(note), warnings: [...warnings] };
   } catch (error) {
     throw new Error(redact(fullMessage(error)));
+  } finally {
+    for (const cache of caches) cache.close();
   }
 }
 
@@ -121,6 +134,8 @@ async function observe(
 
 function bytesText(bytes: Uint8Array | null): string {
   if (bytes === null) return "(null)";
+  // A schema id is valid UTF-8, but not text.
+  if (bytes[0] === 0) return `(base64) ${Buffer.from(bytes).toString("base64")}`;
   try {
     return new TextDecoder("utf-8", { fatal: true, ignoreBOM: true }).decode(bytes) || "(empty)";
   } catch {
@@ -128,14 +143,30 @@ function bytesText(bytes: Uint8Array | null): string {
   }
 }
 
-function writtenLines(record: ConvertedRecord | null): string[] {
-  if (record === null) return [];
+function writtenLines(record: ConvertedRecord): string[] {
   const { topic, key, value, headers = [] } = record;
   if (!isTopicName(topic)) throw new Error(`cannot write to "${topic}": ${topicNameRule}`);
   return [
     `${topic}  key ${bytesText(key)}  value ${bytesText(value)}`,
     ...headers.map((header) => `header ${header.key}: ${bytesText(header.value)}`),
   ];
+}
+
+async function sourceLines(
+  deps: PreviewDeps,
+  steps: RecordSteps,
+  given: SourceRecord<unknown>,
+): Promise<string[]> {
+  const path = new RecordPath(steps, deps.settings.topic);
+  const record = path.fromSource(given);
+  if (record === null) return [];
+  for (const part of ["key", "value"] as const) {
+    const schema = schemaOf(record, part);
+    if (schema !== null)
+      for (const message of steps[part].registry?.warningsFor(schema) ?? []) deps.warn(message);
+  }
+  await untilReady(deps.env.clock, deps.caches, () => path.readyToWrite(record));
+  return writtenLines(path.write(record));
 }
 
 async function previewSource(deps: PreviewDeps): Promise<Omit<Preview, "warnings">> {
@@ -175,8 +206,9 @@ async function previewSource(deps: PreviewDeps): Promise<Omit<Preview, "warnings
           if (signal.aborted) return;
           if (record.key === undefined && record.value === undefined) continue;
           const place = record.offset === undefined ? "no offset" : jsonFormText(record.offset);
-          const convert = (steps: RecordSteps) => new RecordPath(steps, settings.topic).toTopic(record);
-          add(await observe(deps, place, (steps) => writtenLines(convert(steps))));
+          // A wait for the registry has its own limit.
+          timer.cancel();
+          add(await observe(deps, place, (steps) => sourceLines(deps, steps, record)));
         }
         if (signal.aborted) return;
       }
@@ -204,6 +236,8 @@ async function previewSink(deps: PreviewDeps): Promise<Omit<Preview, "warnings">
   const { definition } = settings.type.connector as Sink;
   const records: PreviewedRecord[] = [];
   for (const bytes of await readTopics(deps)) {
+    const path = RecordPath.forSink(deps.steps, settings);
+    await untilReady(deps.env.clock, deps.caches, () => path.readyToRead(bytes));
     const explain = async (steps: RecordSteps): Promise<readonly string[]> => {
       const record = RecordPath.forSink(steps, settings).toSink(bytes);
       if (record === null) return [];

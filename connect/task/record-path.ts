@@ -3,11 +3,11 @@
 import type { ConnectorSettings } from "../config/connector-settings.ts";
 import type { RecordSteps } from "../config/record-steps.ts";
 import type { Sink, SourceRecord } from "../connector.ts";
-import type { Converter } from "../data/converters.ts";
+import type { Converter, ReadContext } from "../data/converters.ts";
 import { excerptText } from "../data/json-form.ts";
 import type { Data } from "../data/schema.ts";
 import { isPlainMarker, isSchemaHeader, keySchemaHeader, valueSchemaHeader } from "../data/schema-header.ts";
-import { ConfigError, fullMessage } from "../errors.ts";
+import { ConfigError, fullMessage, SchemaMissingError } from "../errors.ts";
 import type { ConnectRecord, Header, PartName, SinkRecord } from "../record.ts";
 import { type RecordPosition, type Stage, type StageDetails, StageError } from "./stage-error.ts";
 import { withoutValues } from "./without-values.ts";
@@ -40,17 +40,18 @@ export interface ReadBytes {
 
 const nothing: Data = { schema: null, value: null };
 
-/** A ConfigError is not the record's fault, so it must not be tolerated like one. */
+/** A ConfigError or a missing schema is not the record's fault, so it must not be tolerated like one. */
 function failure(details: StageDetails): unknown {
   if ((details.cause as Error | null)?.name === "ConfigError") return details.cause;
+  if (details.cause instanceof SchemaMissingError) return details.cause;
   const { content } = details;
   const isPrintable = typeof content !== "object" || content === null || content instanceof Uint8Array;
   return new StageError(isPrintable ? details : { ...details, content: excerptText(content) });
 }
 
-function write(converter: Converter, stage: Stage, data: Data): Uint8Array | null {
+function write(converter: Converter, stage: Stage, data: Data, topic: string): Uint8Array | null {
   try {
-    const bytes = converter.write(data);
+    const bytes = converter.write(data, topic);
     // The record waits for its batch, and the source may reuse its buffer meanwhile.
     return bytes !== null && bytes === data.value ? Buffer.from(bytes) : bytes;
   } catch (cause) {
@@ -63,10 +64,11 @@ function writePart(
   converter: Converter,
   part: PartName,
   data: Data,
+  topic: string,
   headers: RawHeader[],
 ): Uint8Array | null {
   const stage = part === "key" ? "KEY_CONVERTER" : "VALUE_CONVERTER";
-  const bytes = write(converter, stage, data);
+  const bytes = write(converter, stage, data, topic);
   try {
     const value = bytes === null ? null : (converter.schemaHeader?.(data, bytes) ?? null);
     if (value !== null) headers.push({ key: part === "key" ? keySchemaHeader : valueSchemaHeader, value });
@@ -80,11 +82,11 @@ function read(
   converter: Converter,
   stage: Stage,
   bytes: Uint8Array | null,
-  place: RecordPosition,
+  place: RecordPosition & ReadContext,
   schemaHeader: Uint8Array | null = null,
 ): Data {
   try {
-    return converter.read(bytes, schemaHeader);
+    return converter.read(bytes, schemaHeader, place);
   } catch (cause) {
     throw failure({ stage, className: converter.className, cause, place, content: bytes });
   }
@@ -138,14 +140,20 @@ export class RecordPath {
     return at;
   }
 
-  /** Returns null if a transform drops the record. */
+  /** Both steps at once, for converters without a registry. Returns null if a transform drops the record. */
   toTopic(given: SourceRecord<unknown>): ConvertedRecord | null {
+    const record = this.fromSource(given);
+    return record === null ? null : this.write(record);
+  }
+
+  /** Applies the transforms. Returns null if one drops the record. */
+  fromSource(given: SourceRecord<unknown>): ConnectRecord | null {
     const topic = given.topic ?? this.#topic;
     if (topic === null) {
       throw new ConfigError("the records have no topic; set the option topic", "topic");
     }
     const { timestamp = null, partition = null } = given;
-    let record: ConnectRecord = {
+    const record: ConnectRecord = {
       topic,
       partition,
       timestamp: timestamp instanceof Date ? timestamp.getTime() : timestamp,
@@ -158,25 +166,41 @@ export class RecordPath {
           ? []
           : Object.entries(given.headers).map(([key, value]) => ({ key, value, schema: null })),
     };
-    if (this.#steps.transforms.length > 0) {
-      const changed = this.transform(record, null);
-      if (changed === null) return null;
-      record = changed;
-    }
+    return this.#steps.transforms.length > 0 ? this.transform(record, null) : record;
+  }
+
+  /** Await it until it returns undefined, then call `write`. */
+  readyToWrite(record: ConnectRecord): Promise<void> | undefined {
+    const { key, value } = this.#steps;
+    return (
+      key.readyToWrite?.({ schema: record.keySchema, value: record.key }, record.topic) ??
+      value.readyToWrite?.({ schema: record.valueSchema, value: record.value }, record.topic)
+    );
+  }
+
+  /** Await it until it returns undefined, then call `read` or `toSink`. */
+  readyToRead(record: ReadBytes): Promise<void> | undefined {
+    const { key, value } = this.#steps;
+    return key.readyToRead?.(record.key, record) ?? value.readyToRead?.(record.value, record);
+  }
+
+  /** Converts a record without transforming it. */
+  write(record: ConnectRecord): ConvertedRecord {
+    const { topic } = record;
     const { key, value, header } = this.#steps;
     const headers: RawHeader[] = [];
     for (const item of record.headers) {
       // A schema header that was copied from another topic would describe other bytes.
       if (isSchemaHeader(item.key)) continue;
-      const bytes = item.bytes === undefined ? write(header, "HEADER_CONVERTER", item) : item.bytes;
+      const bytes = item.bytes === undefined ? write(header, "HEADER_CONVERTER", item, topic) : item.bytes;
       headers.push({ key: item.key, value: bytes });
     }
     return {
-      topic: record.topic,
+      topic,
       partition: record.partition ?? undefined,
       timestamp: record.timestamp ?? undefined,
-      key: writePart(key, "key", { schema: record.keySchema, value: record.key }, headers),
-      value: writePart(value, "value", { schema: record.valueSchema, value: record.value }, headers),
+      key: writePart(key, "key", { schema: record.keySchema, value: record.key }, topic, headers),
+      value: writePart(value, "value", { schema: record.valueSchema, value: record.value }, topic, headers),
       headers: headers.length === 0 ? undefined : headers,
     };
   }

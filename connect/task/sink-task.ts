@@ -10,6 +10,7 @@ import { DeadLetterWriter } from "./dead-letter-writer.ts";
 import { ErrorPolicy } from "./error-policy.ts";
 import { PauseGate } from "./pause-gate.ts";
 import { type ReadBytes, RecordPath } from "./record-path.ts";
+import { SchemaWaits } from "./schema-waits.ts";
 import { type InputBatch, type OwnedPartition, SinkInput } from "./sink-input.ts";
 import { StageError } from "./stage-error.ts";
 import { patienceMs, Stalls } from "./stalls.ts";
@@ -27,6 +28,7 @@ export class SinkTask implements RunningTask {
   readonly #path: RecordPath;
   readonly #stalls: Stalls;
   readonly #errors: ErrorPolicy;
+  readonly #schemas: SchemaWaits;
   readonly #input: SinkInput;
   readonly #deadLetters: DeadLetterWriter;
   readonly #gate = new PauseGate();
@@ -48,6 +50,7 @@ export class SinkTask implements RunningTask {
     this.#stalls = stalls;
     this.#path = RecordPath.forSink(task.steps, task.settings);
     this.#errors = new ErrorPolicy(task, stalls, this.#stopping.signal);
+    this.#schemas = new SchemaWaits(task, stalls, this.#stopping.signal);
     this.#deadLetters = new DeadLetterWriter(task, stalls);
     const onRevoked = (partitions: readonly OwnedPartition[]): Promise<void> => this.#release(partitions);
     this.#input = new SinkInput({ task, stalls, onRevoked, onError: this.#fail });
@@ -102,6 +105,7 @@ export class SinkTask implements RunningTask {
     await this.#input.close();
     await inTime(working.then(() => this.#inTurn(() => this.#writer?.[Symbol.asyncDispose]?.())));
     this.#stalls.close();
+    this.#schemas.close();
     await this.#deadLetters.close();
     if (this.#failure !== null) throw this.#failure;
   }
@@ -272,6 +276,11 @@ export class SinkTask implements RunningTask {
     for (const [index, { owner, records: reads }] of batches.entries()) {
       for (const read of reads) {
         this.#task.metrics.recordsRead++;
+        // The last check and the conversion share a turn, so that the cache cannot change between them.
+        for (let ready = this.#path.readyToRead(read); ready; ready = this.#path.readyToRead(read)) {
+          await this.#schemas.wait(ready, () => this.#commitIfDue());
+          await this.#gate.passed();
+        }
         let record: SinkRecord | null = null;
         try {
           record = this.#path.toSink(read);

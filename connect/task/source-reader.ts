@@ -13,11 +13,13 @@ import type {
   SourceRecord,
 } from "../connector.ts";
 import { DataError, fullMessage } from "../errors.ts";
+import type { ConnectRecord } from "../record.ts";
 import type { ErrorPolicy, Retries } from "./error-policy.ts";
 import type { OutputTopics } from "./output-topics.ts";
 import type { PauseGate } from "./pause-gate.ts";
 import { type ConvertedRecord, RecordPath } from "./record-path.ts";
 import { ReplayFilter } from "./replay-filter.ts";
+import type { SchemaWaits } from "./schema-waits.ts";
 import { copyOffset } from "./source-offsets.ts";
 import type { SourceWriter } from "./source-writers.ts";
 import { StageError } from "./stage-error.ts";
@@ -33,6 +35,9 @@ const recovery = { hiddenAfterMs: 10_000, resetAfterMs: 60_000 };
 /** The shares of the stop timeout for reading up to the next offset, and for storing it. */
 const stopShares = { reading: 0.2, storing: 0.5 };
 
+/** Null if a transform drops the record. */
+type Converting = ConvertedRecord | null | Promise<ConvertedRecord | null>;
+
 export interface SourceReaderDeps {
   readonly task: TaskDeps;
   readonly context: Omit<ConnectorContext, "stalled">;
@@ -40,6 +45,7 @@ export interface SourceReaderDeps {
   readonly topics: OutputTopics;
   readonly errors: ErrorPolicy;
   readonly stalls: Stalls;
+  readonly schemas: SchemaWaits;
   readonly gate: PauseGate;
   /** Aborted when the task begins to stop. */
   readonly stopping: AbortSignal;
@@ -71,6 +77,7 @@ export class SourceReader {
   /** True while the connector has yielded records after its last offset, and may still yield theirs. */
   #awaitsOffset = false;
   #isTaking = false;
+  #awaitsSchema = false;
   #isOverdue = false;
   #isFlushScheduled = false;
   #blocked: Promise<void> | null = null;
@@ -243,14 +250,14 @@ export class SourceReader {
     let converted: ConvertedRecord | null = null;
     if (record.value !== undefined || record.key !== undefined) {
       this.#deps.task.metrics.recordsRead++;
+      let result: Converting;
       try {
-        converted = this.#path.toTopic(record);
+        result = this.#convert(record);
       } catch (error) {
-        return this.#takeSlowly(
-          record,
-          this.#deps.errors.convertAgain(error, () => this.#path.toTopic(record)),
-        );
+        result = this.#deps.errors.convertAgain(error, () => this.#convert(record)).then((again) => again);
       }
+      if (result instanceof Promise) return this.#takeSlowly(record, result);
+      converted = result;
       if (converted !== null && !this.#deps.topics.isAdmitted(converted)) {
         return this.#takeSlowly(record, converted);
       }
@@ -259,10 +266,31 @@ export class SourceReader {
     return null;
   }
 
-  async #takeSlowly(
-    { offset }: SourceRecord,
-    converting: ConvertedRecord | Promise<ConvertedRecord | null>,
-  ): Promise<void> {
+  #convert(given: SourceRecord): Converting {
+    const record = this.#path.fromSource(given);
+    if (record === null) return null;
+    const ready = this.#path.readyToWrite(record);
+    return ready === undefined ? this.#path.write(record) : this.#writeWhenReady(record, ready);
+  }
+
+  async #writeWhenReady(record: ConnectRecord, first: Promise<void>): Promise<ConvertedRecord> {
+    this.#awaitsSchema = true;
+    try {
+      for (let ready: Promise<void> | undefined = first; ready; ready = this.#path.readyToWrite(record)) {
+        await this.#deps.schemas.wait(ready);
+      }
+    } finally {
+      this.#awaitsSchema = false;
+    }
+    // The wait was not the source's time to yield an offset.
+    if (this.#holdTimer !== null) {
+      this.#holdTimer.cancel();
+      this.#startHoldTimer();
+    }
+    return this.#path.write(record);
+  }
+
+  async #takeSlowly({ offset }: SourceRecord, converting: Converting): Promise<void> {
     const { topics, errors, stalls } = this.#deps;
     let converted: ConvertedRecord | null;
     try {
@@ -316,11 +344,11 @@ export class SourceReader {
     this.#flush();
   }
 
-  /** A paused source cannot yield the offset, so its records keep waiting. */
+  /** A source that is paused or waits for the registry cannot yield the offset, so its records wait too. */
   #startHoldTimer(): void {
     const { task, gate } = this.#deps;
     this.#holdTimer = task.env.clock.after(held.timeoutMs, () =>
-      gate.isClosed ? this.#startHoldTimer() : this.#release(),
+      gate.isClosed || this.#awaitsSchema ? this.#startHoldTimer() : this.#release(),
     );
   }
 

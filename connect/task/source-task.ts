@@ -16,6 +16,7 @@ import { connectorContext } from "./connector-context.ts";
 import { ErrorPolicy } from "./error-policy.ts";
 import { OutputTopics } from "./output-topics.ts";
 import { PauseGate } from "./pause-gate.ts";
+import { SchemaWaits } from "./schema-waits.ts";
 import { SourceReader } from "./source-reader.ts";
 import {
   type Offsets,
@@ -38,6 +39,7 @@ export class SourceTask implements RunningTask {
   readonly ended: Promise<void>;
   readonly #task: TaskDeps;
   readonly #stalls: Stalls;
+  readonly #schemas: SchemaWaits;
   readonly #gate = new PauseGate();
   readonly #stopping = new AbortController();
   readonly #stopped = Promise.withResolvers<null>();
@@ -48,6 +50,7 @@ export class SourceTask implements RunningTask {
   constructor(task: TaskDeps) {
     this.#task = task;
     this.#stalls = new Stalls(task);
+    this.#schemas = new SchemaWaits(task, this.#stalls, this.#stopping.signal);
     this.ended = this.#run();
   }
 
@@ -80,6 +83,7 @@ export class SourceTask implements RunningTask {
       if (stored !== null) await this.#read(stored, admin, producer, own);
     } finally {
       this.#stalls.close();
+      this.#schemas.close();
       await Promise.all([...this.#producers.map((one) => one.close({ timeoutMs: closeMs })), admin.close()]);
     }
     if (this.#failure !== null) throw this.#failure;
@@ -156,6 +160,7 @@ export class SourceTask implements RunningTask {
       topics,
       errors,
       stalls,
+      schemas: this.#schemas,
       gate: this.#gate,
       stopping: signal,
       onError: this.#fail,

@@ -1,0 +1,247 @@
+// core: builds the closures that write values of a Connect schema with an Avro schema. That is usually the
+// one made from it, but may be any that can hold its values: fields are matched by name.
+import type { AvroOutput } from "../../../registry/formats/avro/binary.ts";
+import { defaultBytes } from "../../../registry/formats/avro/json-values.ts";
+import { pad } from "../../../registry/formats/avro/logical.ts";
+import {
+  type AvroField,
+  type AvroRecord,
+  type AvroType,
+  isNamed,
+  timeOf,
+} from "../../../registry/formats/avro/schema.ts";
+import { DataError } from "../../errors.ts";
+import { jsonForm } from "../json-form.ts";
+import { checkTime, dateCount, nullOrDefault } from "../json-payload.ts";
+import { isHeldInDate, temporalType } from "../logical-types.ts";
+import { fitFloat, fitInteger, isNumeric, toDecimal, typeMismatch } from "../numbers.ts";
+import { quoted } from "../quoted.ts";
+import { Decimal, decimalName, getField, isObject, type Schema } from "../schema.ts";
+import type { AvroOptions } from "./avro-converter.ts";
+import { avroNames, scrubbedName, simpleAvroName } from "./avro-names.ts";
+import { avroScale, inField, isMapEntry } from "./avro-reader.ts";
+
+/** Throws DataError or AvroValueError. */
+export type Write = (output: AvroOutput, value: unknown) => void;
+
+const integerKinds = ["int", "long", "double"] as const;
+
+/** The Avro types that hold each Connect type without loss, the closest first. */
+const kindsFor: Readonly<Record<Schema["type"], readonly AvroType["kind"][]>> = {
+  int8: [...integerKinds, "float"],
+  int16: [...integerKinds, "float"],
+  int32: integerKinds,
+  int64: ["long"],
+  float32: ["float", "double"],
+  float64: ["double"],
+  boolean: ["boolean"],
+  string: ["string", "enum"],
+  bytes: ["bytes", "fixed"],
+  array: ["array"],
+  map: ["map", "array"],
+  struct: ["record"],
+};
+
+const isNull = (value: unknown): boolean => value === null || value === undefined;
+
+function textOf(value: unknown): string {
+  const text = value instanceof Date || value instanceof URL ? jsonForm(value) : value;
+  if (typeof text !== "string") throw typeMismatch(value, "string");
+  if (!text.isWellFormed()) throw new DataError("the string contains half of a surrogate pair");
+  return text;
+}
+
+function integerWriter(schema: Schema, type: AvroType): Write {
+  const unit = temporalType(schema)?.unit;
+  const time = timeOf(type);
+  if (unit && time && unit !== time.unitNanos) {
+    throw new DataError(`${schema.name} has another unit than ${time.name}`);
+  }
+  const takesDates = schema.name === undefined || isHeldInDate(schema);
+  return (output, value) => {
+    const given = takesDates && value instanceof Date ? dateCount(value, schema) : value;
+    const count = checkTime(fitInteger(given, schema.type), schema);
+    if (typeof count === "bigint") output.bigLong(count);
+    else if (type.kind === "float") output.float(count);
+    else if (type.kind === "double") output.double(count);
+    else output.long(count);
+  };
+}
+
+function binaryWriter(schema: Schema, type: AvroType): Write {
+  const scale = avroScale(type);
+  const size = type.kind === "fixed" ? type.size : null;
+  if ((schema.name === decimalName) !== (scale !== null)) {
+    throw new DataError("a decimal and plain bytes cannot stand for each other");
+  }
+  const bytesOf = (value: unknown): Uint8Array => {
+    if (scale === null && value instanceof Uint8Array) return value;
+    if (scale === null) throw typeMismatch(value, "bytes");
+    if (!isNumeric(value) && typeof value !== "string") throw typeMismatch(value, "Decimal");
+    const { unscaled, scale: own } = typeof value === "string" ? Decimal.parse(value) : toDecimal(value);
+    return new Decimal(unscaled, own).withScale(scale).toBytes();
+  };
+  return (output, value) => {
+    const bytes = bytesOf(value);
+    if (size === null) return output.sized(bytes);
+    if (scale === null ? bytes.length !== size : bytes.length > size) {
+      throw new DataError(`${bytes.length} bytes do not fit a fixed type of ${size}`);
+    }
+    pad(output, size - bytes.length, bytes[0]! > 0x7f ? 0xff : 0);
+    output.fixed(bytes);
+  };
+}
+
+function listWriter(itemsOf: (value: unknown) => readonly unknown[], write: Write): Write {
+  return (output, value) => {
+    const items = itemsOf(value);
+    output.block(items.length);
+    for (const item of items) write(output, item);
+    output.byte(0);
+  };
+}
+
+export class AvroWriters {
+  readonly #format: { readonly replacesNull: boolean };
+  readonly #scrubs: boolean;
+
+  constructor(options: AvroOptions) {
+    this.#format = { replacesNull: !options["ignore.default.for.nullables"] };
+    this.#scrubs = options["scrub.invalid.names"];
+  }
+
+  #name(name: string): string {
+    return this.#scrubs ? scrubbedName(name) : name;
+  }
+
+  /** Throws DataError if `type` cannot hold the values of `schema`. */
+  of(schema: Schema, type: AvroType): Write {
+    const branches = type.kind === "union" ? type.branches : [type];
+    const nullIndex = branches.findIndex(({ kind }) => kind === "null");
+    const isUnion = schema.type === "struct" && schema.name === avroNames.union;
+    const write = isUnion ? this.#union(schema, type) : this.#branch(schema, type);
+    return (output, given) => {
+      const value = given ?? nullOrDefault(schema, this.#format);
+      if (value !== null) return write(output, value);
+      if (nullIndex < 0) throw new DataError("the Avro schema does not allow null");
+      if (type.kind === "union") output.int(nullIndex);
+    };
+  }
+
+  #branch(schema: Schema, type: AvroType): Write {
+    const branches = type.kind === "union" ? type.branches : [type];
+    const fitting = kindsFor[schema.type].flatMap((kind) => branches.filter((one) => one.kind === kind));
+    const fullName =
+      schema.name
+        ?.split(".")
+        .map((part) => this.#name(part))
+        .join(".") ?? "";
+    const branch =
+      fitting.find((one) => isNamed(one) && one.name === fullName) ??
+      fitting.find((one) => isNamed(one) && one.shortName === simpleAvroName(fullName)) ??
+      fitting[0];
+    if (branch === undefined) {
+      throw new DataError(
+        `Avro's ${branches.map(({ kind }) => kind).join(" or ")} cannot hold every ${schema.type}`,
+      );
+    }
+    const write = this.#plain(schema, branch);
+    if (type.kind !== "union") return write;
+    const index = branches.indexOf(branch);
+    return (output, value) => {
+      output.int(index);
+      write(output, value);
+    };
+  }
+
+  #union({ fields = [] }: Schema, type: AvroType): Write {
+    const members = fields.map(({ field, schema }) => ({ field, write: this.#branch(schema, type) }));
+    return (output, value) => {
+      if (!isObject(value)) throw typeMismatch(value, "struct");
+      const set = members.filter(({ field }) => !isNull(getField(value, field)));
+      if (set.length !== 1) throw new DataError(`a union needs one field with a value, not ${set.length}`);
+      set[0]!.write(output, getField(value, set[0]!.field));
+    };
+  }
+
+  #plain(schema: Schema, type: AvroType): Write {
+    if (type.kind === "record") return this.#record(schema, type);
+    if (type.kind === "bytes" || type.kind === "fixed") return binaryWriter(schema, type);
+    if (schema.type === "map") return this.#map(schema, type);
+    if (type.kind === "array") {
+      const itemsOf = (value: unknown): readonly unknown[] => {
+        if (Array.isArray(value)) return value;
+        if (value instanceof Set) return [...value];
+        throw typeMismatch(value, "array");
+      };
+      return listWriter(itemsOf, this.of(schema.items!, type.items));
+    }
+    if (type.kind === "string") return (output, value) => output.string(textOf(value));
+    if (type.kind === "enum") {
+      return (output, value) => {
+        const index = type.indexes.get(textOf(value));
+        if (index === undefined)
+          throw new DataError(`${quoted(textOf(value))} is not a symbol of ${type.name}`);
+        output.int(index);
+      };
+    }
+    if (type.kind === "boolean") {
+      return (output, value) => {
+        if (typeof value !== "boolean") throw typeMismatch(value, "boolean");
+        output.byte(Number(value));
+      };
+    }
+    if (schema.type.startsWith("int")) return integerWriter(schema, type);
+    if (type.kind === "float") return (output, value) => output.float(fitFloat(value, "float32"));
+    return (output, value) => output.double(fitFloat(value, schema.type));
+  }
+
+  #map({ keys, values }: Schema, type: AvroType): Write {
+    const isEntries = type.kind === "array" && isMapEntry(type.items);
+    if (!isEntries && type.kind !== "map") throw new DataError("an array cannot hold a map");
+    const [keyType, valueType] =
+      type.kind === "map"
+        ? [{ kind: "string", props: new Map(), logical: null } as const, type.values]
+        : (type.items as AvroRecord).fields.map((field) => field.type);
+    const writeKey = this.of(keys!, keyType!);
+    const writeValue = this.of(values!, valueType!);
+    const entriesOf = (value: unknown): readonly unknown[] => {
+      if (value instanceof Map) return [...value];
+      if (isObject(value)) return Object.entries(value);
+      throw typeMismatch(value, "map");
+    };
+    return listWriter(entriesOf, (output, entry) => {
+      writeKey(output, (entry as unknown[])[0]);
+      writeValue(output, (entry as unknown[])[1]);
+    });
+  }
+
+  #record({ fields = [] }: Schema, type: AvroRecord): Write {
+    const byName = new Map(fields.map((field) => [this.#name(field.field), field]));
+    const members = type.fields.map((target) => {
+      const own = [target.name, ...target.aliases].map((name) => byName.get(name)).find((one) => one);
+      try {
+        if (own !== undefined) return { field: own.field, write: this.of(own.schema, target.type) };
+        return { field: target.name, write: defaultWriter(target) };
+      } catch (error) {
+        throw inField(target.name, error);
+      }
+    });
+    return (output, value) => {
+      if (!isObject(value)) throw typeMismatch(value, "struct");
+      for (const { field, write } of members) {
+        try {
+          write(output, getField(value, field));
+        } catch (error) {
+          throw inField(field, error);
+        }
+      }
+    };
+  }
+}
+
+function defaultWriter(field: AvroField): Write {
+  if (field.default === undefined) throw new DataError("the records lack it, and it has no default");
+  const bytes = defaultBytes(field);
+  return (output) => output.fixed(bytes);
+}

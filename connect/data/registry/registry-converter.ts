@@ -1,0 +1,279 @@
+// core: the part that the converters for Avro, JSON Schema and Protobuf share: subjects, ids and caches.
+//
+// `read` and `write` are synchronous, so a task first awaits the matching `ready` call until it returns
+// undefined. Those calls wait for as long as the registry is away, and never fail because of a bad record.
+// That keeps an outage away from `errors.tolerance`. A SchemaMapping does the rest, and is loaded on first use.
+import { limits } from "../../../base/limits.ts";
+import { hasClientCode, type SchemaSource, type WriterRequest } from "../../../client/core.ts";
+import { readFrame, schemaKeyOf, withIdPrefix } from "../../../proto/schemas/framing.ts";
+import type { RegisteredSchema, SchemaKey, SchemaType } from "../../../proto/schemas/types.ts";
+import { ConfigError, DataError, fullMessage, SchemaMissingError } from "../../errors.ts";
+import type { OptionsOf, OptionTable } from "../../options.ts";
+import type { PartName } from "../../record.ts";
+import type { Converter, ConverterType, ReadContext, RegistryUse } from "../converters.ts";
+import { quoted } from "../quoted.ts";
+import { type Data, depthMax, type Schema } from "../schema.ts";
+import {
+  checkWriterOptions,
+  type RegistryOptions,
+  registryAddress,
+  registryOptions,
+} from "./registry-options.ts";
+import type { Encode, MappedReader, MappedWriter, SchemaMapping } from "./schema-mapping.ts";
+
+export interface RegistryConverterDefinition<T extends OptionTable> {
+  readonly className: string;
+  readonly type: SchemaType;
+  /** Those that it has besides `registryOptions`. */
+  readonly options: T;
+  readonly load: (options: OptionsOf<T> & RegistryOptions) => Promise<SchemaMapping>;
+}
+
+export function registryConverter<T extends OptionTable>(
+  definition: RegistryConverterDefinition<T>,
+): [string, ConverterType] {
+  const { className, type, load } = definition;
+  const create: ConverterType["create"] = (options, part) => {
+    if (part === "header") throw new ConfigError(`${className} converts only keys and values`);
+    return new RegistryConverter({ className, type, part, load: () => load(options) }, options);
+  };
+  return [className, { options: { ...registryOptions, ...definition.options }, create }];
+}
+
+interface Identity {
+  readonly className: string;
+  readonly type: SchemaType;
+  readonly part: PartName;
+  readonly load: () => Promise<SchemaMapping>;
+}
+
+interface Writers {
+  readonly mapped: MappedWriter;
+  readonly byTopic: Map<string, { readonly id: number; readonly encode: Encode }>;
+}
+
+type Reader = (payload: Uint8Array) => Data;
+
+const classNames: Readonly<Record<SchemaType, string>> = {
+  AVRO: "AvroConverter",
+  JSON: "JsonSchemaConverter",
+  PROTOBUF: "ProtobufConverter",
+};
+
+const isNull = (value: unknown): boolean => value === null || value === undefined;
+
+function remember<K, V>(cache: Map<K, V>, key: K, value: V): V {
+  if (cache.size >= limits.schemasCachedMax) cache.clear();
+  cache.set(key, value);
+  return value;
+}
+
+/** Calls `use` at once if the answer is cached. */
+function whenKnown<T>(answer: T | Promise<T>, use: (value: T) => void): Promise<void> | undefined {
+  if (answer instanceof Promise) return answer.then(use);
+  use(answer);
+  return undefined;
+}
+
+const refusing =
+  (reason: string): Reader =>
+  () => {
+    throw new DataError(reason);
+  };
+
+function withVersion(reader: MappedReader, version: number | null): Reader {
+  const versioned = new WeakMap<Schema, Schema>();
+  return (payload) => {
+    const data = reader.decode(payload);
+    const { schema, value } = data;
+    if (schema === null || schema.version !== undefined || version === null) return data;
+    if (!versioned.has(schema)) versioned.set(schema, { ...schema, version });
+    return { schema: versioned.get(schema)!, value };
+  };
+}
+
+/** The paths of the optional fields that have a default. */
+function defaultedFields(schema: Schema | undefined, path: string, depth: number): string[] {
+  if (schema === undefined || depth > depthMax) return [];
+  return [
+    ...(path !== "" && schema.optional === true && !isNull(schema.default) ? [path] : []),
+    ...defaultedFields(schema.items ?? schema.values, `${path}[]`, depth + 1),
+    ...(schema.fields ?? []).flatMap(({ field, schema: own }) =>
+      defaultedFields(own, path === "" ? field : `${path}.${field}`, depth + 1),
+    ),
+  ];
+}
+
+class RegistryConverter implements Converter {
+  readonly className: string;
+  readonly registry: RegistryUse;
+  readonly #identity: Identity;
+  readonly #options: RegistryOptions;
+  readonly #writers = new WeakMap<Schema, Writers>();
+  /** By topic, because the version depends on the subject. */
+  readonly #readers = new Map<string, Map<SchemaKey, Reader>>();
+  #readerCount = 0;
+  #source: SchemaSource | null = null;
+  #mapping: SchemaMapping | null = null;
+
+  constructor(identity: Identity, options: RegistryOptions) {
+    checkWriterOptions(options);
+    this.className = identity.className;
+    this.#identity = identity;
+    this.#options = options;
+    this.registry = {
+      address: registryAddress(options),
+      attach: (source) => {
+        this.#source = source;
+      },
+      warningsFor: (schema) => this.#warningsFor(schema),
+    };
+  }
+
+  get #option(): string {
+    return `${this.#identity.part}.converter`;
+  }
+
+  #load(): Promise<void> {
+    return this.#identity.load().then((mapping) => {
+      this.#mapping ??= mapping;
+    });
+  }
+
+  /** Null if the strategy needs a name that the schema lacks. */
+  #subject(topic: string, name: string | null): string | null {
+    const { part } = this.#identity;
+    const options = this.#options;
+    const strategy =
+      part === "key" ? options["key.subject.name.strategy"] : options["value.subject.name.strategy"];
+    if (strategy === "TopicNameStrategy") return `${topic}-${part}`;
+    return name === null || strategy === "RecordNameStrategy" ? name : `${topic}-${name}`;
+  }
+
+  // ---- Writing ----
+
+  readyToWrite({ schema, value }: Data, topic: string): Promise<void> | undefined {
+    if (isNull(value)) return undefined;
+    if (schema === null) throw this.#withoutSchema(topic);
+    let writers = this.#writers.get(schema);
+    if (writers?.byTopic.has(topic)) return undefined;
+    if (this.#mapping === null) return this.#load();
+    const refuse = (error: unknown): never => {
+      if (hasClientCode(error, "CLOSED") || hasClientCode(error, "REGISTRY_UNAVAILABLE")) throw error;
+      const problem = `${this.#option} cannot write to ${topic}: ${fullMessage(error)}`;
+      throw new ConfigError(problem, this.#option);
+    };
+    try {
+      writers ??= { mapped: this.#mapping.writer(schema), byTopic: new Map() };
+      this.#writers.set(schema, writers);
+      const { mapped, byTopic } = writers;
+      const request = this.#request(topic, mapped);
+      return whenKnown(this.#source!.writer(request), (registered) => {
+        remember(byTopic, topic, { id: registered.id, encode: this.#encoder(mapped, request, registered) });
+      })?.catch(refuse);
+    } catch (error) {
+      return refuse(error);
+    }
+  }
+
+  #withoutSchema(topic: string): ConfigError {
+    const { part, type } = this.#identity;
+    const plain = part === "key" ? "StringConverter" : "JsonConverter with schemas.enable=false";
+    return new ConfigError(
+      `the ${part}s for ${topic} have no schema, which ${classNames[type]} needs. Give them one (${part}Schema ` +
+        `in your own source, ${part}.schema in the folder source), or set ${this.#option} to ${plain}`,
+      this.#option,
+    );
+  }
+
+  #request(topic: string, { name, schema }: MappedWriter): WriterRequest {
+    const options = this.#options;
+    const subject = this.#subject(topic, name);
+    if (subject === null) throw new Error("the subject name strategy needs a struct with a name");
+    if (options["use.schema.id"] >= 0) return { kind: "id", subject, id: options["use.schema.id"] };
+    if (options["use.latest.version"]) return { kind: "latest", subject };
+    const kind = options["auto.register.schemas"] ? "register" : "lookUp";
+    return { kind, subject, schema, normalize: options["normalize.schemas"] };
+  }
+
+  #encoder(mapped: MappedWriter, { kind }: WriterRequest, registered: RegisteredSchema): Encode {
+    if (kind === "register" || kind === "lookUp") return mapped.encode;
+    const { id, type } = registered;
+    if (type !== this.#identity.type) throw new Error(`schema ${id} needs ${classNames[type]}`);
+    const options = this.#options;
+    if (kind === "id" ? options["id.compatibility.strict"] : options["latest.compatibility.strict"]) {
+      const { format } = this.#mapping!;
+      const [reader, writer] = [registered, mapped.schema].map((one) =>
+        format.parse(one, { isStrict: false }),
+      );
+      const [first] = format.problems(reader!, writer!, { candidate: "writer", isLenient: false });
+      if (first !== undefined) {
+        const remedy = `Register a schema that fits, or set ${kind}.compatibility.strict=false`;
+        throw new Error(`schema ${id} cannot read the records' own schema: ${first.problem}. ${remedy}`);
+      }
+    }
+    return mapped.encoderFor(registered);
+  }
+
+  write(data: Data, topic = ""): Uint8Array | null {
+    if (isNull(data.value)) return null;
+    if (data.schema === null) throw this.#withoutSchema(topic);
+    const writer = this.#writers.get(data.schema)?.byTopic.get(topic);
+    if (writer === undefined) throw new SchemaMissingError(`the schema for ${topic} is not registered yet`);
+    return withIdPrefix(writer.id, writer.encode(data.value));
+  }
+
+  #warningsFor(schema: Schema): string[] {
+    const fields = this.#options["ignore.default.for.nullables"] ? [] : defaultedFields(schema, "", 0);
+    if (fields.length === 0) return [];
+    return [
+      `Null in ${fields.map((field) => quoted(field)).join(", ")} is written as the field's default value. ` +
+        `Set ${this.#option}.ignore.default.for.nullables=true to keep it.`,
+    ];
+  }
+
+  // ---- Reading ----
+
+  readyToRead(bytes: Uint8Array | null, { topic, headers }: ReadContext): Promise<void> | undefined {
+    const key = schemaKeyOf(bytes, this.#identity.part, headers);
+    if (key === null || this.#readers.get(topic)?.has(key)) return undefined;
+    if (this.#mapping === null) return this.#load();
+    const source = this.#source!;
+    const registered = source.known(key);
+    if (registered === undefined) return source.load(key) ?? Promise.resolve();
+    // An unknown id is not cached here, because the source forgets it after some seconds.
+    if (registered === null) return undefined;
+    const keep = (reader: Reader): void => {
+      if (++this.#readerCount > limits.schemasCachedMax) {
+        this.#readers.clear();
+        this.#readerCount = 1;
+      }
+      this.#readers.set(topic, (this.#readers.get(topic) ?? new Map()).set(key, reader));
+    };
+    const { id, type } = registered;
+    let mapped: MappedReader;
+    try {
+      if (type !== this.#identity.type) throw new Error(`set ${this.#option} to ${classNames[type]}`);
+      mapped = this.#mapping.reader(registered);
+    } catch (error) {
+      return void keep(refusing(`schema ${id} cannot be used: ${fullMessage(error)}`));
+    }
+    const subject = this.#subject(topic, mapped.name);
+    const version = subject === null ? null : source.versionIn(subject, registered);
+    return whenKnown(version, (found) => keep(withVersion(mapped, found)));
+  }
+
+  read(bytes: Uint8Array | null, _schemaHeader?: Uint8Array | null, context?: ReadContext): Data {
+    if (bytes === null) return { schema: null, value: null };
+    try {
+      const { key, payload } = readFrame(bytes, this.#identity.part, context?.headers);
+      const reader = this.#readers.get(context?.topic ?? "")?.get(key);
+      if (reader !== undefined) return reader(payload);
+      if (this.#source?.known(key) === null) throw new DataError(`the registry has no schema ${key}`);
+      throw new SchemaMissingError(`schema ${key} has not been fetched`);
+    } catch (error) {
+      if (error instanceof DataError || error instanceof SchemaMissingError) throw error;
+      throw new DataError(fullMessage(error));
+    }
+  }
+}
