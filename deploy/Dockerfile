@@ -56,6 +56,7 @@ WORKDIR /opt/ottla
 USER 1000:1000
 VOLUME ["/var/lib/ottla"]
 # Kafka clients, other nodes (gRPC), and HTTP: /livez, /readyz, /healthz, /metrics, /timeline.
+# KAFKA_OTTLA_SCHEMAS_LISTENER=:8081 adds the schema registry on that port.
 # The command `console` serves the web console instead; its pages are in dist/.
 EXPOSE 9092 9093 8080
 STOPSIGNAL SIGTERM

@@ -1,5 +1,6 @@
 // entry: writes docs/reference/config.md from the tables of settings. Run it after changing a setting; a test
 // fails until then.
+
 import { writeFileSync } from "node:fs";
 import { authorizerSettings } from "../services/config/authorizer-settings.ts";
 import { bootstrapUserSettings } from "../services/config/bootstrap-user-settings.ts";
@@ -9,6 +10,7 @@ import { groupSettings } from "../services/config/group-settings.ts";
 import { httpSettings } from "../services/config/http-settings.ts";
 import { loginSettings } from "../services/config/login-settings.ts";
 import { quotaSettings } from "../services/config/quota-settings.ts";
+import { schemaSettings } from "../services/config/schema-settings.ts";
 import type { ConfigDefinition } from "../services/config/setting-types.ts";
 import { tlsSettings } from "../services/config/tls-settings.ts";
 import { topicDefaultSettings, topicSettings, topicSynonyms } from "../services/config/topic-settings.ts";
@@ -141,6 +143,9 @@ export function configDoc(): string {
     "## HTTP security\n",
     "See [HTTP ports](../operate/security/http.md).\n",
     `${settingsTable(httpSettings)}\n`,
+    "## Schema registry\n",
+    "See [Schema registry](../operate/schema-registry.md).\n",
+    `${settingsTable(schemaSettings)}\n`,
     "## ACLs and the audit log\n",
     `${settingsTable(authorizerSettings)}\n`,
     "## The first user\n",

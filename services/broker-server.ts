@@ -3,6 +3,7 @@
 //   settings -> logs -> replicas -> coordinators -> directory reports -> registration -> handlers -> gate
 //
 // It follows the metadata: each image changes the replicas first, then the other parts.
+
 import type { Env } from "../base/ports/env.ts";
 import type { Uuid } from "../base/uuid.ts";
 import type { GroupCoordinator } from "../cluster/coordinator/group-coordinator.ts";
@@ -34,6 +35,7 @@ import { type LogDirectories, logDirStates } from "./log-directories.ts";
 import { MarkerWriter } from "./marker-writer.ts";
 import type { PeerConnections } from "./peer-connections.ts";
 import { BrokerLogs, RetentionRounds } from "./replica-logs.ts";
+import { BrokerSchemas } from "./schemas/broker-schemas.ts";
 import type { Audit } from "./security/audit-event.ts";
 import { createGate } from "./security/gate/gate.ts";
 import { brokerQuotas } from "./security/quotas/broker-quotas.ts";
@@ -43,6 +45,8 @@ import { TransactionPartitions } from "./transaction-partitions.ts";
 /** Where clients and other nodes connect. Known once the node listens. */
 export interface AdvertisedAddresses {
   readonly listeners: readonly RegisteredListener[];
+  /** Only if this broker serves the schema registry. */
+  readonly schemas?: RegisteredListener | undefined;
   readonly peer: { readonly host: string; readonly port: number };
 }
 
@@ -76,6 +80,7 @@ export class BrokerServer implements MetadataFollower {
   readonly transactionPartitions: TransactionPartitions;
   readonly markerWriter: MarkerWriter;
   readonly leadership: LeadershipCheck;
+  readonly schemas: BrokerSchemas;
   readonly handlers: GatedBroker;
   readonly #options: BrokerServerOptions;
   readonly #topicConfigs: TopicConfigs;
@@ -149,6 +154,7 @@ export class BrokerServer implements MetadataFollower {
     });
     this.#lifecycle = this.#createLifecycle();
     this.leadership = new LeadershipCheck({ clock: env.clock, metadata, controller, connect });
+    this.schemas = new BrokerSchemas({ ...options, replicas, leadership: this.leadership, connect });
     const handlers = createBroker({
       nodeId: broker.nodeId,
       clusterId: directories.clusterId,
@@ -255,7 +261,7 @@ export class BrokerServer implements MetadataFollower {
   }
 
   /** `uncleanDirectoryIds`: directories whose replicas may have lost records. */
-  register({ listeners, peer }: AdvertisedAddresses, uncleanDirectoryIds: Uuid[]): void {
+  register({ listeners, schemas, peer }: AdvertisedAddresses, uncleanDirectoryIds: Uuid[]): void {
     const { config, broker, directories } = this.#options;
     this.#lifecycle.start({
       nodeId: broker.nodeId,
@@ -266,7 +272,7 @@ export class BrokerServer implements MetadataFollower {
       directoryIds: directories.workingIds,
       uncleanDirectoryIds,
       ...directories.damage(config.flushPolicy),
-      listeners: [...listeners],
+      listeners: schemas === undefined ? [...listeners] : [...listeners, schemas],
       peerHost: peer.host,
       peerPort: peer.port,
       // An older controller would ignore the parent, and put two replicas on one machine.
@@ -282,6 +288,7 @@ export class BrokerServer implements MetadataFollower {
 
   async stop(): Promise<void> {
     this.#lifecycle.stop();
+    this.schemas.stop();
     this.#retention.stop();
     this.#cleaner?.stop();
     this.#assignments.stop();
@@ -311,6 +318,7 @@ export class BrokerServer implements MetadataFollower {
     }
     this.groups.imageChanged([...delta.removedTopics.values()].map(({ name }) => name));
     this.transactions.imageChanged();
+    if (delta.brokers.size > 0) this.schemas.brokersChanged();
     this.#assignments.metadataApplied(delta);
     if (delta.configs.size > 0 || image.features !== this.#features) this.logs.configsChanged();
     this.#features = image.features;

@@ -37,6 +37,7 @@ interface PeersBroker {
   readonly transactionPartitions: Pick<TransactionPartitions, "answer">;
   readonly markerWriter: Pick<MarkerWriter, "write">;
   readonly leadership: Pick<LeadershipCheck, "answer">;
+  readonly schemas: Pick<PeerApi, "readSchemas" | "writeSchemas">;
 }
 
 export function peerApi(node: {
@@ -64,6 +65,8 @@ export function peerApi(node: {
     addTxnPartitions: async (request) => requireBroker().transactionPartitions.answer(request),
     writeTxnMarkers: async (request) => requireBroker().markerWriter.write(request),
     leaderEpochs: async (request) => requireBroker().leadership.answer(request),
+    readSchemas: async (request) => requireBroker().schemas.readSchemas(request),
+    writeSchemas: async (request) => requireBroker().schemas.writeSchemas(request),
     session: (stream) => (controller === null ? refuse(stream) : controller.session(stream)),
     raft: (stream) => raft.acceptStream(stream),
     pull: (stream) => (broker === null ? refuse(stream) : broker.replicas.pull(stream)),

@@ -56,7 +56,7 @@ interface PeerRounds {
 export class LeadershipCheck {
   readonly #options: LeadershipCheckOptions;
   readonly #peers = new Map<number, PeerRounds>();
-  readonly #controllerRounds = new SharedRounds(() => this.#catchUpWithController().catch(expected(false)));
+  readonly #controllerRounds = new SharedRounds(() => this.#controllerRound().catch(expected(false)));
 
   constructor(options: LeadershipCheckOptions) {
     this.#options = options;
@@ -89,6 +89,11 @@ export class LeadershipCheck {
     }
     const confirmed = claims.filter(({ missing }) => isCaughtUp || missing.size === 0);
     return new Set(confirmed.map(({ partition }) => partition));
+  }
+
+  /** Resolves with true once the image has everything that the controller had committed before this call. */
+  catchUpWithController(): Promise<boolean> {
+    return this.#controllerRounds.join();
   }
 
   /** For another leader. After a restart, this broker may have led in epochs that it has not read yet. */
@@ -147,7 +152,7 @@ export class LeadershipCheck {
    * Only a controller that still leads can commit a record. A block of producer ids is the one record that
    * controllers of every release write on request, and that changes nothing else. The block stays unused.
    */
-  async #catchUpWithController(): Promise<boolean> {
+  async #controllerRound(): Promise<boolean> {
     const { clock, controller, metadata } = this.#options;
     const { errorCode, firstProducerId } = await controller.allocateProducerIds({ timeoutMs });
     if (errorCode !== ErrorCode.NONE) return false;

@@ -1,5 +1,6 @@
 // entry: one node as a process: reads the configuration, starts the node and its three listeners (Kafka,
 // peers, HTTP), and stops it on a signal.
+
 import { existsSync, readFileSync } from "node:fs";
 import { dirname } from "node:path";
 import { DiskError, isDiskFull } from "../base/disk-error.ts";
@@ -22,6 +23,7 @@ import { OpenFiles } from "./open-files.ts";
 import { grpcPeers } from "./peer/caller.ts";
 import type { PeerTls } from "./peer/peer-tls.ts";
 import { type PeerServer, startPeerServer } from "./peer/server.ts";
+import type { OpenRegistry } from "./schemas/registry-listener.ts";
 import type { BrokerSecurity } from "./security/login/listener-security.ts";
 import { NodeTls } from "./security/node-tls.ts";
 import { peerTlsOf } from "./security/peer-access.ts";
@@ -49,6 +51,7 @@ interface NodeListeners {
   readonly kafka: KafkaListeners | null;
   readonly peer: PeerServer;
   readonly http: HttpServer | null;
+  readonly schemas: OpenRegistry | null;
 }
 
 /** Runs until SIGINT, SIGTERM or SIGHUP, or until the process that started it ends. */
@@ -123,7 +126,7 @@ async function run(options: NodeOptions, parent: ParentLink | null): Promise<voi
   env.log.info({ reason }, "stopping");
   // The extra brokers may need this node's controller until they have ended.
   await Promise.all([node.leave(), extras?.stop()]);
-  await listeners.kafka?.close({ drainMs });
+  await Promise.all([listeners.kafka?.close({ drainMs }), listeners.schemas?.close()]);
   await diskSpace.stop();
   await node.stop();
   await listeners.peer.close();
@@ -227,7 +230,13 @@ async function openListeners(
   const kafka =
     broker === null ? null : await openKafkaListeners(config, env, { broker, security, openFiles });
   if (kafka !== null) opened.push(kafka);
+  const schemas =
+    config.schemasListener === null
+      ? null
+      : await (await import("./schemas/registry-listener.ts")).openRegistry(config, env, node);
+  if (schemas !== null) opened.push(schemas);
   await node.begin({
+    schemas: schemas?.registered,
     listeners: config.listeners.map((listener) => ({
       name: listener.name,
       host: listener.advertisedHost,
@@ -237,7 +246,7 @@ async function openListeners(
     })),
     peer: { host: config.peerAdvertised.host, port: config.peerAdvertised.port || peer.address.port },
   });
-  return { kafka, peer, http };
+  return { kafka, peer, http, schemas };
 }
 
 /** A stop does not wait for the recovery of the logs: the next start begins it again. */
@@ -282,7 +291,7 @@ function stopSignal(): Promise<string> {
   });
 }
 
-function summaryOf(config: NodeConfig, node: RunningNode, { kafka, peer, http }: NodeListeners) {
+function summaryOf(config: NodeConfig, node: RunningNode, { kafka, peer, http, schemas }: NodeListeners) {
   const textOf = ({ host, port }: HostPort): string => `${host}:${port}`;
   const roles = [...(config.isBroker ? ["broker"] : []), ...(config.isController ? ["controller"] : [])];
   return {
@@ -291,6 +300,7 @@ function summaryOf(config: NodeConfig, node: RunningNode, { kafka, peer, http }:
     listeners: kafka?.addresses.map((address) => `${address.name}://${textOf(address)}`) ?? [],
     peers: textOf(peer.address),
     ...(http === null ? {} : { http: textOf(http.address) }),
+    ...(schemas === null ? {} : { schemas: schemas.url }),
     logDirs: config.logDirs,
     flushPolicy: config.flushPolicy,
   };

@@ -76,6 +76,14 @@ export class Cluster implements AsyncDisposable {
   }
 
   /**
+   * The URL of the schema registry on the first broker: `schema.registry.url` for other clients. Ottla's own
+   * find the registry by themselves. Every broker serves it; see `broker.schemaRegistry`.
+   */
+  get schemaRegistry(): string {
+    return this.#inner.broker(1).schemaRegistry;
+  }
+
+  /**
    * The options for a client that you create yourself. In a secure cluster, they log in as the super user
    * `admin`.
    *

@@ -68,6 +68,7 @@ async function runDev(options: DevOptions): Promise<void> {
     settings: options.set ?? {},
     restart: options.restart ?? false,
     secure: options.secure ?? false,
+    schemas: true,
     // After Ctrl-C, a benchmark of the console still needs the brokers to delete its topic from the folder.
     isApart: options.console && options.data !== undefined,
   });
@@ -141,6 +142,7 @@ function announce(cluster: DevCluster, tookMs: number): void {
     `http://${broker.http}`,
   ]);
   progress(table(["broker", "pid", "kafka", "peers (gRPC)", "http"], rows));
+  if (cluster.schemaRegistry !== null) progress(`schema registry: ${cluster.schemaRegistry}`);
   progress(`ready in ${Math.round(tookMs)} ms; Ctrl-C stops all brokers`);
   print(`ready bootstrap=${cluster.bootstrap}`);
   progress(nextSteps(cluster));

@@ -14,7 +14,7 @@ import { type CommandConnection, connectionOf } from "../commands/connection.ts"
 import { ClusterFailure, UsageError } from "../usage-error.ts";
 import { BrokerProcess, isProcessAlive, notReady } from "./broker-process.ts";
 import { type BrokerEntry, type ClusterFile, ClusterFolder } from "./cluster-folder.ts";
-import { portsOf } from "./ports.ts";
+import { portsOf, registryPortOf } from "./ports.ts";
 
 const host = "127.0.0.1";
 
@@ -44,6 +44,8 @@ export interface DevClusterOptions {
   restart?: boolean;
   /** TLS, logins and ACLs. A folder that was once started this way stays secure. */
   secure?: boolean;
+  /** Serve the schema registry, unless `settings` has ottla.schemas.listener. */
+  schemas?: boolean;
 }
 
 export class DevCluster {
@@ -57,6 +59,8 @@ export class DevCluster {
   #isStopping = false;
   #secureSettings: Readonly<Record<string, string>> = {};
   #watch: NodeJS.Timeout | null = null;
+  /** By broker id. */
+  readonly #registryPorts = new Map<number, number>();
 
   private constructor(folder: ClusterFolder, file: ClusterFile, options: DevClusterOptions) {
     this.folder = folder;
@@ -86,6 +90,9 @@ export class DevCluster {
     try {
       if (options.secure || file.commandConfig !== undefined) await cluster.#secure();
       if (!file.formatted) await format(folder, file);
+      if (options.schemas && options.settings["ottla.schemas.listener"] === undefined)
+        for (const id of ids)
+          cluster.#registryPorts.set(id, await registryPortOf(host, options.firstPort, id));
       cluster.#writeProperties();
       if (file.commandConfig !== undefined) for (const id of ids) folder.makePrivate(id);
       for (const id of ids) cluster.startBroker(id);
@@ -99,6 +106,13 @@ export class DevCluster {
 
   get bootstrap(): string {
     return this.#file.bootstrap;
+  }
+
+  /** The URL of the first schema registry whose port this launcher has chosen; null if there is none. */
+  get schemaRegistry(): string | null {
+    const port = this.#registryPorts.values().find((one) => one !== 0);
+    if (port === undefined) return null;
+    return `${this.commandConfig === null ? "http" : "https"}://${host}:${port}`;
   }
 
   /** The admin's client.properties; null unless the cluster is secure. */
@@ -259,6 +273,7 @@ export class DevCluster {
   #writeProperties(): void {
     const voters = this.#file.brokers.map((broker) => `${broker.id}@${broker.peer}:${broker.directoryId}`);
     for (const broker of this.#file.brokers) {
+      const registryPort = this.#registryPorts.get(broker.id);
       this.folder.writeProperties(broker.id, {
         "process.roles": "broker,controller",
         "node.id": String(broker.id),
@@ -268,6 +283,7 @@ export class DevCluster {
         "ottla.peer.listener": broker.peer,
         "ottla.http.listener": broker.http,
         "log.dirs": this.folder.dataPath(broker.id),
+        ...(registryPort !== undefined && { "ottla.schemas.listener": `${host}:${registryPort}` }),
         ...this.#secureSettings,
         ...this.#options.settings,
         ...this.#options.settingsOf?.(broker, this.#file.brokers),

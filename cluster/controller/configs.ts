@@ -8,6 +8,7 @@
 //
 // Sources: https://kafka.apache.org/protocol#The_Messages_IncrementalAlterConfigs, KIP-226, KIP-339; Kafka,
 // ConfigurationControlManager and ActivationRecordsGenerator
+
 import { duplicatesOf } from "../../base/duplicates.ts";
 import { nearestName } from "../../base/nearest-name.ts";
 import { BrokerError, ErrorCode } from "../../proto/errors.ts";
@@ -26,6 +27,7 @@ import {
   metadataVersionProblem,
 } from "../metadata/metadata-version.ts";
 import type { NewRecord } from "../metadata/records.ts";
+import { isRegistryTopic, unsafeSchemasConfig } from "../metadata/schema-registry.ts";
 import { electionConfigRecords } from "./elections.ts";
 import {
   type ConfigScope,
@@ -179,6 +181,10 @@ class ConfigChanges {
       if (edited.has(edit.name)) throw new BrokerError("INVALID_REQUEST", `${edit.name} is changed twice`);
       edited.add(edit.name);
       this.#edit(after, { scope, resourceName }, edit);
+    }
+    if (scope === "topic" && isRegistryTopic(this.#image, resourceName)) {
+      const problem = unsafeSchemasConfig(after);
+      if (problem !== null) throw new BrokerError("POLICY_VIOLATION", problem);
     }
     if (scope === "allBrokers") this.#keepMinIsr(after, edited);
     for (const name of new Set([...after.keys(), ...before.keys()])) {

@@ -4,6 +4,7 @@
 //
 // Sources: https://kafka.apache.org/protocol#The_Messages_ElectLeaders, KIP-460; Kafka,
 // ReplicationControlManager (generateLeaderAndIsrUpdates, electLeaders, maybeBalancePartitionLeaders)
+
 import { limits } from "../../base/limits.ts";
 import type { Uuid } from "../../base/uuid.ts";
 import { ErrorCode } from "../../proto/errors.ts";
@@ -18,6 +19,7 @@ import {
   type PartitionImage,
 } from "../metadata/image.ts";
 import type { NewRecord } from "../metadata/records.ts";
+import { isRegistryTopic, registryOwnsTopic } from "../metadata/schema-registry.ts";
 import { changePartition, type PartitionTarget } from "./partition-change.ts";
 import {
   type ApiError,
@@ -50,7 +52,9 @@ export class ElectionSettings {
     this.#topicId = topicId;
     this.#last = {
       minInsyncReplicas: Number(read(minIsrConfig)),
-      allowsUnclean: read("unclean.leader.election.enable").toLowerCase() === "true",
+      allowsUnclean:
+        read("unclean.leader.election.enable").toLowerCase() === "true" &&
+        !isRegistryTopic(this.#image, name),
       machineOf: this.#machineOf,
     };
     return this.#last;
@@ -231,6 +235,10 @@ function electAny(
   if (partition === undefined) return unknownPartition;
   if (partition.leader >= 0)
     return { error: "ELECTION_NOT_NEEDED", text: `broker ${partition.leader} leads the partition` };
+  if (isRegistryTopic(image, image.topics.get(partition.topicId)!.name)) {
+    const text = `an unclean election could give out a schema id twice: ${registryOwnsTopic}`;
+    return { error: "POLICY_VIOLATION", text };
+  }
   const isOnline = (id: number): boolean => isReplicaOnline(image, partition, id);
   const record = changePartition(partition, {
     isr: partition.isr.filter(isOnline),

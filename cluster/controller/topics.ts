@@ -3,6 +3,7 @@
 //
 // Sources: https://kafka.apache.org/protocol#The_Messages_CreateTopics and the messages after it; KIP-4,
 // KIP-195, KIP-516, KIP-525; Kafka, ReplicationControlManager and org.apache.kafka.common.internals.Topic
+
 import { duplicatesOf } from "../../base/duplicates.ts";
 import { limits } from "../../base/limits.ts";
 import { nearestName } from "../../base/nearest-name.ts";
@@ -21,6 +22,7 @@ import type {
 import { resourceTypes } from "../metadata/apply.ts";
 import { findTopic, type MetadataImage, type TopicImage } from "../metadata/image.ts";
 import type { NewRecord } from "../metadata/records.ts";
+import { isRegistryTopic, registryOwnsTopic, unsafeSchemasConfig } from "../metadata/schema-registry.ts";
 import { type MutationQuota, unlimitedMutations } from "./mutation-quotas.ts";
 import {
   assignAddedPartitions,
@@ -46,6 +48,8 @@ const tooManyPartitions: ApiError = {
     `one request can create ${limits.partitionsPerRequestMax} partitions in total; ` +
     "create the rest with another request",
 };
+
+const ownedByRegistry: ApiError = { error: "POLICY_VIOLATION", text: registryOwnsTopic };
 
 const overQuota: ApiError = {
   error: "THROTTLING_QUOTA_EXCEEDED",
@@ -132,7 +136,10 @@ class TopicCreation {
     const topic = { ...requested, configs: plainConfigs(requested, settings.topics) };
     const assignment = assignNewTopic(this.#image, topic, { settings, seed: (seed + index) >>> 0 });
     if (isApiError(assignment)) return failedTopic(topic.name, assignment);
-    const excess = this.#limitProblem(assignment) ?? this.#replicas.addAll(assignment);
+    const excess =
+      this.#registryProblem(topic, assignment) ??
+      this.#limitProblem(assignment) ??
+      this.#replicas.addAll(assignment);
     if (excess !== null) return failedTopic(topic.name, excess);
     if (!mutations.admit(assignment.length)) return failedTopic(topic.name, overQuota);
     const topicId = topicIds[index]!;
@@ -164,6 +171,15 @@ class TopicCreation {
       `the name is invalid: it differs from topic "${other}" only by '.' and '_', which are the same in ` +
       "metric names";
     return { error: "INVALID_TOPIC_EXCEPTION", text };
+  }
+
+  #registryProblem({ name, configs }: NewTopic, assignment: ReplicaAssignment): ApiError | null {
+    if (!isRegistryTopic(this.#image, name)) return null;
+    const text =
+      assignment.length === 1
+        ? unsafeSchemasConfig(new Map(configs.map((config) => [config.name, config.value])))
+        : "the schema registry needs this topic to have one partition";
+    return text === null ? null : { error: "POLICY_VIOLATION", text };
   }
 
   #limitProblem(assignment: ReplicaAssignment): ApiError | null {
@@ -323,6 +339,7 @@ function assignGrowth(
   const fail = (text: string): ApiError => ({ error: "INVALID_PARTITIONS", text });
   const topic = findTopic(image, name);
   if (topic === undefined) return unknownTopic;
+  if (isRegistryTopic(image, name)) return ownedByRegistry;
   const present = topic.partitions.length;
   // Kafka's messages say "already has" and "currently has", and scripts look for that.
   if (count === present) return fail(`it already has ${present} partitions`);
@@ -370,6 +387,7 @@ export function decideDeleteTopics(
     const topic = topicByKey(image, key);
     if (isApiError(topic)) return failedDeletion(key, topic);
     const { name, topicId } = topic;
+    if (isRegistryTopic(image, name)) return failedDeletion(key, ownedByRegistry);
     if (removed.has(topicId)) return failedDeletion(key, duplicateTopic);
     if (!mutations.admit(topic.partitions.length)) return failedDeletion(key, overQuota);
     removed.add(topicId);

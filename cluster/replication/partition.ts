@@ -387,7 +387,10 @@ export class Partition implements RoleHost {
 
   /** Takes effect with the next `applyImage` or `clusterChanged`, together with the rest of the image. */
   setConfig(config: PartitionConfig): void {
+    const becomesDurable = config.flushPolicy === "durable" && this.#config.flushPolicy === "os";
     this.#config = config;
+    // Otherwise the high watermark would wait for the sync of the next append.
+    if (becomesDurable && this.#offlineReason === null) this.#log?.requestSync();
   }
 
   /** Settings changed, or brokers were registered, fenced or unfenced. */

@@ -5,6 +5,7 @@
 // No replica takes a role until the image has the registration of this process: an older image may name this
 // broker as leader of an epoch in which an earlier process wrote. Idle partitions cost nothing: there is one
 // timer, and sets of the partitions that need it.
+
 import { limits } from "../../base/limits.ts";
 import type { Timer } from "../../base/ports/clock.ts";
 import type { Env } from "../../base/ports/env.ts";
@@ -22,6 +23,7 @@ import {
   type PartitionImage,
   type TopicImage,
 } from "../metadata/image.ts";
+import { schemasTopic } from "../metadata/schema-registry.ts";
 import { ProducePurgatory } from "./delayed-produces.ts";
 import type { FollowerRole } from "./follower-role.ts";
 import { HighWatermarkWriter } from "./high-watermark-writer.ts";
@@ -224,9 +226,11 @@ export class ReplicaSet implements PartitionOwner {
   /** Sets the new configs, and returns the partitions that have one. */
   #applyConfigs(image: MetadataImage, delta: MetadataDelta): Partition[] {
     const affected: Partition[] = [];
-    if (delta.configs.size === 0) return affected;
+    if (delta.configs.size === 0 && delta.brokers.size === 0) return affected;
     const prefix = "topic:";
     const keys = [...delta.configs];
+    // A registration can turn the schema registry on or off, which decides its topic's flush policy.
+    if (delta.brokers.size > 0) keys.push(`${prefix}${schemasTopic}`);
     const isForAll = keys.some((key) => !key.startsWith(prefix));
     const topicIds = isForAll
       ? image.topics.keys()

@@ -343,6 +343,58 @@ export interface LeaderEpochsResponse {
   leaderEpochs: number[];
 }
 
+// ---- Schemas: requests to the leader of _schemas-0; see services/schemas. ----
+
+/** Where the reader is. Apart from `topicId`, the fields are those of its last response. */
+export interface SchemaReadRequest {
+  topicId: Uuid;
+  /** The next offset that the reader needs; 0 at first. */
+  offset: number;
+  /** The leader epoch of the offset before it; -1 at first. */
+  lastEpoch: number;
+  /** Below this offset, tombstones were already missing when the reader began. */
+  purgedEnd: number;
+}
+
+export interface SchemaRecord {
+  key: Uint8Array | null;
+  value: Uint8Array | null;
+}
+
+export interface SchemaReadResponse {
+  errorCode: number;
+  errorMessage: string;
+  /** The records begin at the start of the log, and replace whatever the reader has. */
+  isFromStart: boolean;
+  /** Committed, and without those of aborted transactions. */
+  records: SchemaRecord[];
+  offset: number;
+  lastEpoch: number;
+  purgedEnd: number;
+  /** The reader now has every record that was committed before it sent the request. */
+  isAtEnd: boolean;
+}
+
+/** An authorized request to the registry's REST API. */
+export interface SchemaWriteRequest {
+  method: string;
+  path: string;
+  query: string;
+  contentType: string | null;
+  accept: string | null;
+  body: string;
+  timeoutMs: number;
+}
+
+export interface SchemaWriteResponse {
+  /** REQUEST_TIMED_OUT: the change may still be committed. After other errors, nothing was written. */
+  errorCode: number;
+  errorMessage: string;
+  status: number;
+  contentType: string;
+  body: string;
+}
+
 // ---- Calls that share a stream; see services/peer/call-stream.ts. ----
 
 export interface CallRequest {
@@ -392,6 +444,8 @@ export interface PeerCaller {
   ): Promise<TxnPartitionsResponse>;
   writeTxnMarkers(request: TxnMarkersRequest, options: { timeoutMs: number }): Promise<TxnMarkersResponse>;
   leaderEpochs(request: LeaderEpochsRequest, options: { timeoutMs: number }): Promise<LeaderEpochsResponse>;
+  readSchemas(request: SchemaReadRequest, options: { timeoutMs: number }): Promise<SchemaReadResponse>;
+  writeSchemas(request: SchemaWriteRequest, options: { timeoutMs: number }): Promise<SchemaWriteResponse>;
   openSession(): PeerStream<SessionBeat, SessionAnswer>;
   openRaft(): PeerStream<RaftMessage, RaftMessage>;
   openPull(): PeerStream<PullPositions, PullData>;
@@ -414,6 +468,8 @@ export interface PeerApi {
   addTxnPartitions(request: TxnPartitionsRequest): Promise<TxnPartitionsResponse>;
   writeTxnMarkers(request: TxnMarkersRequest): Promise<TxnMarkersResponse>;
   leaderEpochs(request: LeaderEpochsRequest): Promise<LeaderEpochsResponse>;
+  readSchemas(request: SchemaReadRequest): Promise<SchemaReadResponse>;
+  writeSchemas(request: SchemaWriteRequest): Promise<SchemaWriteResponse>;
   session(stream: PeerStream<SessionAnswer, SessionBeat>): void;
   raft(stream: PeerStream<RaftMessage, RaftMessage>): void;
   pull(stream: PeerStream<PullData, PullPositions>): void;

@@ -1,10 +1,13 @@
 // shell: requests that read and change the settings of topics and brokers. The active controller makes the
 // changes; the response waits until this broker has applied them.
+
 import type { MetadataImage } from "../../cluster/metadata/image.ts";
+import { registryUrl } from "../../cluster/metadata/schema-registry.ts";
 import type { RequestContext } from "../../proto/broker-api.ts";
 import { BrokerError, ErrorCode } from "../../proto/errors.ts";
 import { apis, type RequestOf, type ResponseOf } from "../../proto/kafka/apis.ts";
 import { configSource, dynamicNames, type SettingSynonym } from "../config/dynamic-settings.ts";
+import { schemasUrlSetting } from "../config/schema-settings.ts";
 import type { ConfigDefinition } from "../config/setting-types.ts";
 import { topicSettings } from "../config/topic-settings.ts";
 import { forwardToController, waitForImage } from "./forwarding.ts";
@@ -96,18 +99,22 @@ const configTypes: Readonly<Record<string, number>> = {
   password: 9,
 };
 
-export function handleDescribeConfigs(ports: BrokerPorts, request: Request): Response {
-  const results = request.resources.map((resource) => describe(ports, resource, request));
+export function handleDescribeConfigs(
+  ports: BrokerPorts,
+  request: Request,
+  context: RequestContext,
+): Response {
+  const results = request.resources.map((resource) => describe(ports, resource, request, context));
   return { throttleTimeMs: 0, results };
 }
 
-function describe(ports: BrokerPorts, resource: Resource, request: Request): Result {
+function describe(ports: BrokerPorts, resource: Resource, request: Request, context: RequestContext): Result {
   const { resourceType, resourceName, configurationKeys } = resource;
   try {
     const all =
       resourceType === topicResource
         ? topicConfigs(ports, resourceName)
-        : brokerConfigs(ports, resourceType, resourceName);
+        : [...brokerConfigs(ports, resourceType, resourceName), ...registryConfigs(ports, resource, context)];
     // As in Kafka, an empty list asks for all settings, as null does.
     const names = configurationKeys ?? [];
     const wanted = names.length === 0 ? all : all.filter(({ definition }) => names.includes(definition.name));
@@ -173,6 +180,16 @@ function brokerConfigs(ports: BrokerPorts, resourceType: number, resourceName: s
       described.push({ definition, readOnly: !changeable.includes(name), synonyms });
   }
   return described;
+}
+
+/** Brokers' defaults have the URL only on request, because tools copy all of those to change one. */
+function registryConfigs(ports: BrokerPorts, resource: Resource, context: RequestContext): Described[] {
+  const { name } = schemasUrlSetting;
+  if (resource.resourceName === "" && !resource.configurationKeys?.includes(name)) return [];
+  const text = registryUrl(ports.metadata.image, ports.nodeId, context.listenerName);
+  if (text === null) return [];
+  const synonyms = [{ name, text, source: configSource.staticBroker }];
+  return [{ definition: schemasUrlSetting, readOnly: true, synonyms }];
 }
 
 function rowOf({ definition, readOnly, synonyms }: Described, request: Request): Config {

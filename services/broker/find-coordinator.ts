@@ -199,7 +199,7 @@ async function createTopic(
  * While a cluster starts, brokers that are voters too may not be registered yet. They count, or the first
  * request would leave the topic with a single replica permanently.
  */
-function expectedMachines({ metadata, config }: BrokerPorts): number {
+export function expectedMachines({ metadata, config }: Pick<BrokerPorts, "metadata" | "config">): number {
   const { isController, voters, parentId } = config;
   const areVotersBrokers = isController || voters.some(({ id }) => id === parentId);
   return Math.max(1, machineCount(metadata.image), areVotersBrokers ? voters.length : 0);

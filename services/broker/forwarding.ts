@@ -31,7 +31,7 @@ export function deadline({ clock }: Pick<BrokerPorts, "clock">, timeoutMs: numbe
 
 /** Throws BrokerError REQUEST_TIMED_OUT, or the error with which the controller refuses the whole request. */
 export async function forwardToController<Req, Res>(
-  ports: BrokerPorts,
+  ports: Pick<BrokerPorts, "metadata" | "controller">,
   api: ApiDefinition<Req, Res>,
   call: {
     request: Input<Req>;

@@ -3,7 +3,9 @@
 //
 // Source: https://kafka.apache.org/protocol; KIP-207, KIP-734 and KIP-1005 (ListOffsets), KIP-101 and KIP-320
 // (OffsetForLeaderEpoch), KIP-107 (DeleteRecords), KIP-113 and KIP-827 (DescribeLogDirs)
+
 import { waitForChange } from "../../base/with-timeout.ts";
+import { isRegistryTopic, registryOwnsTopic } from "../../cluster/metadata/schema-registry.ts";
 import type { RequestContext } from "../../proto/broker-api.ts";
 import { BrokerError, ErrorCode } from "../../proto/errors.ts";
 import type { RequestOf, ResponseOf } from "../../proto/kafka/apis.ts";
@@ -205,6 +207,8 @@ async function deleteRecords(
     needStarted(ports);
     const topic = needTopicByName(ports.metadata.image, name);
     const replica = needReplica(ports, needPartition(topic, partitionIndex));
+    if (isRegistryTopic(ports.metadata.image, name))
+      throw new BrokerError("POLICY_VIOLATION", registryOwnsTopic);
     if (!ports.topicConfigs.retention(name).deletes) {
       const text = `delete records of ${name}-${partitionIndex}: its cleanup.policy does not contain delete`;
       throw new BrokerError("POLICY_VIOLATION", text);

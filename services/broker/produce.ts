@@ -4,8 +4,10 @@
 // it, wait for the coordinator of the transaction.
 //
 // Source: kafka-protocol Produce; acks 0 and 1 answer once the batch is in the page cache
+
 import type { PartitionImage } from "../../cluster/metadata/image.ts";
 import { isInternalTopic } from "../../cluster/metadata/internal-topics.ts";
+import { isRegistryTopic, registryOwnsTopic } from "../../cluster/metadata/schema-registry.ts";
 import type { TransactionGuard } from "../../cluster/replication/transaction-guards.ts";
 import { RecordsRefused } from "../../proto/batch/validate.ts";
 import type { RequestContext } from "../../proto/broker-api.ts";
@@ -217,6 +219,8 @@ function findTarget(ports: BrokerPorts, { request, context, name, index }: Item)
     needStarted(ports);
     partition = needPartition(needTopicByName(ports.metadata.image, name), index);
     checkTopic(name, request, context);
+    if (isRegistryTopic(ports.metadata.image, name))
+      throw new BrokerError("INVALID_TOPIC_EXCEPTION", `cannot write to "${name}": ${registryOwnsTopic}`);
     return { partition, replica: needReplica(ports, partition) };
   } catch (error) {
     return { partition, replica: undefined, problem: expectedError(error) };

@@ -17,6 +17,7 @@ import type { LogConfig } from "../../cluster/log/replica-log.ts";
 import type { MetadataImage } from "../../cluster/metadata/image.ts";
 import { isInternalTopic, offsetsTopic, transactionsTopic } from "../../cluster/metadata/internal-topics.ts";
 import { metadataVersionOf, requiredVersion } from "../../cluster/metadata/metadata-version.ts";
+import { isRegistryTopic } from "../../cluster/metadata/schema-registry.ts";
 import type { PartitionConfig } from "../../cluster/replication/replication-ports.ts";
 import type { NodeConfig } from "./node-config.ts";
 import { type ConfigDefinition, ConfigError, plainText, string, type ValueType } from "./setting-types.ts";
@@ -148,8 +149,9 @@ export class TopicConfigs {
     const cleanup = this.value(topicName, "cleanup.policy");
     return {
       minInsyncReplicas: this.value(topicName, "min.insync.replicas"),
-      // Committed offsets and the state of groups are always durable.
-      flushPolicy: isInternalTopic(topicName) ? "durable" : flushPolicy,
+      // Committed offsets, the state of groups and registered schemas are always durable.
+      flushPolicy:
+        isInternalTopic(topicName) || isRegistryTopic(this.#image(), topicName) ? "durable" : flushPolicy,
       maxMessageBytes: this.value(topicName, "max.message.bytes"),
       compacted: cleanup.includes("compact"),
       timestampType: this.value(topicName, "message.timestamp.type"),

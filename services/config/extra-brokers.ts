@@ -82,6 +82,13 @@ function checkPorts(config: NodeConfig, indexes: readonly number[]): void {
     );
   const advertised = listeners.map((one) => ({ host: one.advertisedHost, port: one.advertisedPort }));
   const bound = [...listeners, peerListener, ...(httpListener === null ? [] : [httpListener])];
+  const registryPort = config.schemasListener?.port ?? 0;
+  const taker = indexes.find((index) => bound.some(({ port }) => shifted(port, index) === registryPort));
+  if (registryPort !== 0 && taker !== undefined)
+    throw new ConfigError(
+      `${setting}: each extra broker adds ${portStep} to every port, so broker ${idOf(config, taker)} ` +
+        `would need port ${registryPort} of ottla.schemas.listener; choose ports that end in different digits`,
+    );
   for (const addresses of [bound, [...advertised, peerAdvertised]]) {
     const owners = new Map<number, number>();
     for (const index of [0, ...indexes]) {
@@ -130,6 +137,8 @@ function settingsOf(config: NodeConfig, index: number): Record<string, string> {
     "ottla.peer.listener": addressText(config.peerListener, index),
     "ottla.peer.advertised.listener": addressText(config.peerAdvertised, index),
     ...(httpListener === null ? {} : { "ottla.http.listener": addressText(httpListener, index) }),
+    // The first broker serves the schema registry for the whole node.
+    ...(config.schemasListener === null ? {} : { "ottla.schemas.listener": "" }),
     "log.dirs": config.logDirs.map(folderIn).join(","),
     "metadata.log.dir": folderIn(config.metadataLogDir),
     ...(auditFile === null ? {} : { "ottla.audit.log.file": `${auditFile}.broker-${id}` }),

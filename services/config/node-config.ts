@@ -1,5 +1,6 @@
 // core: derives the configuration of a node from its settings. Settings that contradict each other cause a
 // ConfigError.
+
 import { type Uuid, uuidToBytes } from "../../base/uuid.ts";
 import { checkAuthorizerSettings } from "./authorizer-check.ts";
 import {
@@ -15,6 +16,7 @@ import {
 import { type SaslConfig, saslConfigsOf } from "./login-config.ts";
 import { peerSecurityOf } from "./peer-security.ts";
 import { checkRestrictions } from "./restriction-check.ts";
+import { type SchemasListener, schemasListenerOf } from "./schemas-config.ts";
 import { ConfigError } from "./setting-types.ts";
 import { convertSynonym, topicSynonyms } from "./topic-settings.ts";
 import { type ConfigSources, ConfigValues } from "./values.ts";
@@ -46,6 +48,7 @@ export function resolveConfig(sources: ConfigSources): NodeConfig {
     peerTlsListener: peerSecurity.tlsListener,
     peerAdvertised: listeners.peerAdvertised(configuredVoter(values, nodeId)),
     httpListener: http === null ? null : parseHostPort("ottla.http.listener", http, defaultHostOf(values)),
+    schemasListener: isBroker ? schemasListenerOf(values, listeners.clients) : null,
     voters,
     logDirs,
     metadataLogDir: values.get("metadata.log.dir") ?? logDirs[0]!,
@@ -182,6 +185,8 @@ export interface NodeConfig {
   /** The address that other nodes use. A port of 0 stands for the port that the listener really has. */
   readonly peerAdvertised: HostPort;
   readonly httpListener: HostPort | null;
+  /** Null unless this broker serves the schema registry. */
+  readonly schemasListener: SchemasListener | null;
   readonly voters: readonly VoterConfig[];
   readonly logDirs: readonly string[];
   readonly metadataLogDir: string;

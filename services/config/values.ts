@@ -1,6 +1,7 @@
 // core: collects the settings of one node from all sources. In order of precedence: overrides, the
 // environment, the properties file, the defaults. Unknown names and values of the wrong type cause a
 // ConfigError. node-config.ts derives the configuration from them.
+
 import { FormatError } from "../../base/formats/format-error.ts";
 import { type Property, parseProperties as propertiesIn } from "../../base/formats/properties.ts";
 import { editDistance, nearestName } from "../../base/nearest-name.ts";
@@ -12,6 +13,7 @@ import { httpSettings } from "./http-settings.ts";
 import { kafkaSettings, securityPlugins, withoutEffectHere } from "./kafka-settings.ts";
 import { loginSettings } from "./login-settings.ts";
 import { quotaSettings } from "./quota-settings.ts";
+import { schemaSettings } from "./schema-settings.ts";
 import { type ConfigDefinition, ConfigError, plainText } from "./setting-types.ts";
 import { tlsSettings } from "./tls-settings.ts";
 import { topicDefaultSettings } from "./topic-settings.ts";
@@ -21,6 +23,7 @@ import { fillVariables } from "./variables.ts";
 type Row =
   | (typeof brokerSettings)[number]
   | (typeof httpSettings)[number]
+  | (typeof schemaSettings)[number]
   | (typeof topicDefaultSettings)[number]
   | (typeof groupSettings)[number]
   | (typeof bootstrapUserSettings)[number]
@@ -37,6 +40,7 @@ type ValueOf<Name extends SettingName> =
 export const allSettings: readonly ConfigDefinition[] = [
   ...brokerSettings,
   ...httpSettings,
+  ...schemaSettings,
   ...topicDefaultSettings,
   ...groupSettings,
   ...transactionSettings,

@@ -1,6 +1,7 @@
 // shell: the machine that one embedded broker runs on. Its storage, port and network name stay the same when
 // the broker restarts; each life of the broker gets an env of its own. It knows no other broker, and does not
 // check whether the broker may be started or ended.
+
 import { MemoryMetrics } from "../../base/memory/metrics.ts";
 import type { Clock } from "../../base/ports/clock.ts";
 import type { Codecs } from "../../base/ports/codecs.ts";
@@ -18,10 +19,11 @@ import type { NodeConfig } from "../config/node-config.ts";
 import { KafkaListeners } from "../kafka/listeners.ts";
 import { type RunningNode, startNode } from "../node.ts";
 import { peersOver, servePeers } from "../peer/link-peers.ts";
-import { BrokerLife, GatedClock, type LifeEnd } from "./broker-life.ts";
+import { type OpenRegistry, openRegistry } from "../schemas/registry-listener.ts";
+import { BrokerLife, GatedClock, type LifeEnd, settled } from "./broker-life.ts";
 import { ClusterError, type LogLine, machineName } from "./cluster-options.ts";
 import { gatedDisk, gatedStores } from "./gated-disk.ts";
-import { ClientCut, gatedNetwork } from "./gated-network.ts";
+import { ClientCut, gatedNetwork, whenReachable } from "./gated-network.ts";
 import type { LocalNetwork } from "./local-links.ts";
 
 const drainMs = 500;
@@ -54,6 +56,8 @@ export class BrokerMachine {
   readonly clientCut = new ClientCut();
   /** 0 until the broker has listened for the first time. */
   port = 0;
+  /** Null without a schema registry. Its port stays the same too. */
+  registry: Pick<OpenRegistry, "url" | "port"> | null = null;
   readonly #options: MachineOptions;
   #current: Current | null = null;
 
@@ -134,8 +138,10 @@ export class BrokerMachine {
     current.listeners = await this.#openListeners(config, env, node);
     const { host, port } = current.listeners.addresses[0]!;
     this.port = port;
+    const registry = await this.#openRegistry(config, env, { node, life });
     const [listener] = config.listeners;
     await node.begin({
+      schemas: registry?.registered,
       listeners: [{ name: listener!.name, host, port }],
       peer: { host: this.name, port: 1 },
     });
@@ -165,18 +171,42 @@ export class BrokerMachine {
     const { listeners, requestBytesMax, connectionsMax, connectionsPerAddressMax, connectionIdleMs } = config;
     const bounds = { requestBytesMax, connectionsMax, connectionsPerAddressMax, connectionIdleMs };
     const security = await node.listenerSecurity();
-    const { clock } = env;
+    return await this.#onOldPort(env, this.port, () =>
+      KafkaListeners.open({ env, broker: node.broker!, listeners, security, ...bounds }),
+    );
+  }
+
+  async #openRegistry(
+    config: NodeConfig,
+    env: Env,
+    { node, life }: { node: RunningNode; life: BrokerLife },
+  ): Promise<OpenRegistry | null> {
+    if (config.schemasListener === null) return null;
+    const port = this.registry?.port ?? config.schemasListener.port;
+    const onOldPort = { ...config, schemasListener: { ...config.schemasListener, port } };
+    const pass = (): Promise<void> => whenReachable({ life, cut: this.clientCut });
+    const open = async (): Promise<OpenRegistry> => {
+      const opened = await openRegistry(onOldPort, env, node, pass);
+      life.onEnd(() => opened.close());
+      return opened;
+    };
+    const registry = await this.#onOldPort(env, port, () => settled(life, open()));
+    this.registry = { url: registry.url, port: registry.port };
+    return registry;
+  }
+
+  async #onOldPort<T>({ clock }: Env, port: number, listen: () => Promise<T>): Promise<T> {
     const deadlineMs = clock.monotonicMs() + portWaitMs;
     for (;;) {
       try {
-        return await KafkaListeners.open({ env, broker: node.broker!, listeners, security, ...bounds });
+        return await listen();
       } catch (error) {
         if ((error as { code?: unknown }).code !== "EADDRINUSE") throw error;
         if (clock.monotonicMs() < deadlineMs) {
           await sleep(clock, portRetryMs);
           continue;
         }
-        const text = `broker ${this.id} cannot listen on its port ${this.port} again: another process has it`;
+        const text = `broker ${this.id} cannot listen on its port ${port} again: another process has it`;
         throw new ClusterError("WRONG_STATE", text, { cause: error });
       }
     }

@@ -149,6 +149,7 @@ export function configOfBroker(plan: ClusterPlan, setup: BrokerSetup): NodeConfi
     .map((directoryId, index) => `${index + 1}@${machineName(index + 1)}:1:${directoryId}`);
   const settings: Settings = {
     ...testTimings,
+    "ottla.schemas.listener": `${host}:0`,
     ...plan.settings,
     ...plan.brokerSettings[id],
     "node.id": id,

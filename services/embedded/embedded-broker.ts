@@ -47,6 +47,16 @@ export class EmbeddedBroker {
     return `${this.#parts.host}:${this.#parts.machine.port}`;
   }
 
+  /**
+   * The URL of the schema registry on this broker. It stays the same across restarts. Throws `ClusterError`
+   * WRONG_STATE if the broker's `ottla.schemas.listener` was set to "".
+   */
+  get schemaRegistry(): string {
+    const { registry } = this.#parts.machine;
+    if (registry !== null) return registry.url;
+    throw new ClusterError("WRONG_STATE", `schemaRegistry: broker ${this.id} has no ottla.schemas.listener`);
+  }
+
   get isIsolated(): boolean {
     return this.#isCutFromBrokers || this.#parts.machine.clientCut.isCut;
   }

@@ -36,6 +36,18 @@ export function gatedNetwork(inner: Network, gate: SocketGate): Network {
   };
 }
 
+/** For HTTP requests. Resolves once the broker runs and clients can reach it; never after its life. */
+export function whenReachable({ life, cut }: SocketGate): Promise<void> {
+  return new Promise((resolve) => {
+    if (!cut.isCut) return life.deliver(resolve);
+    const stop = cut.onChange(() => {
+      if (cut.isCut) return;
+      stop();
+      life.deliver(resolve);
+    });
+  });
+}
+
 /** Refuses when the life ends before the broker has decided, because nothing else would close the socket. */
 function admission(life: BrokerLife, admit: () => Promise<boolean> | boolean): Promise<boolean> {
   const { promise, resolve, reject } = Promise.withResolvers<boolean>();

@@ -85,6 +85,8 @@ function streamingCaller(caller: PeerCaller, nodeId: number, clock: Clock): Peer
     leaderEpochs: streamed("leaderEpochs", methods.leaderEpochs, (request, options) =>
       caller.leaderEpochs(request, options),
     ),
+    readSchemas: (request, options) => caller.readSchemas(request, options),
+    writeSchemas: (request, options) => caller.writeSchemas(request, options),
     openSession: () => caller.openSession(),
     openRaft: () => caller.openRaft(),
     openPull: () => caller.openPull(),

@@ -105,6 +105,12 @@ class GrpcCaller implements PeerCaller {
   writeTxnMarkers: PeerCaller["writeTxnMarkers"] = (request, options) =>
     this.unary("WriteTxnMarkers", request, options, this.definitions.transactions);
 
+  readSchemas: PeerCaller["readSchemas"] = (request, options) =>
+    this.unary("ReadSchemas", request, options, this.definitions.schemas);
+
+  writeSchemas: PeerCaller["writeSchemas"] = (request, options) =>
+    this.unary("WriteSchemas", request, options, this.definitions.schemas);
+
   leaderEpochs: PeerCaller["leaderEpochs"] = (request, options) =>
     this.unary("LeaderEpochs", request, options, this.definitions.replication);
 

@@ -50,6 +50,7 @@ function withOurCodec(service: ServiceDefinition): ServiceDefinition {
 interface PeerDefinitions {
   readonly control: ServiceDefinition;
   readonly transactions: ServiceDefinition;
+  readonly schemas: ServiceDefinition;
   readonly calls: ServiceDefinition;
   readonly consensus: ServiceDefinition;
   readonly replication: ServiceDefinition;
@@ -65,6 +66,7 @@ export function peerDefinitions(): PeerDefinitions {
   loaded = {
     control: withOurCodec(serviceOf(peer, "ottla.peer.v1.Control")),
     transactions: withOurCodec(serviceOf(peer, "ottla.peer.v1.Transactions")),
+    schemas: withOurCodec(serviceOf(peer, "ottla.peer.v1.Schemas")),
     calls: withOurCodec(serviceOf(peer, "ottla.peer.v1.Calls")),
     consensus: withOurCodec(serviceOf(peer, "ottla.peer.v1.Consensus")),
     replication: withOurCodec(serviceOf(peer, "ottla.peer.v1.Replication")),

@@ -31,6 +31,8 @@ const calls = {
   },
   addTxnPartitions: { request: peerCodecs.TxnPartitionsRequest, response: peerCodecs.TxnPartitionsResponse },
   writeTxnMarkers: { request: peerCodecs.TxnMarkersRequest, response: peerCodecs.TxnMarkersResponse },
+  readSchemas: { request: peerCodecs.SchemaReadRequest, response: peerCodecs.SchemaReadResponse },
+  writeSchemas: { request: peerCodecs.SchemaWriteRequest, response: peerCodecs.SchemaWriteResponse },
   leaderEpochs: { request: peerCodecs.LeaderEpochsRequest, response: peerCodecs.LeaderEpochsResponse },
 } as const;
 
@@ -75,6 +77,11 @@ class LinkCaller implements PeerCaller {
 
   writeTxnMarkers: PeerCaller["writeTxnMarkers"] = (request, options) =>
     this.#call("writeTxnMarkers", request, options);
+
+  readSchemas: PeerCaller["readSchemas"] = (request, options) => this.#call("readSchemas", request, options);
+
+  writeSchemas: PeerCaller["writeSchemas"] = (request, options) =>
+    this.#call("writeSchemas", request, options);
 
   leaderEpochs: PeerCaller["leaderEpochs"] = (request, options) =>
     this.#call("leaderEpochs", request, options);

@@ -53,6 +53,8 @@ async function serve(
     addTxnPartitions: refuse,
     writeTxnMarkers: refuse,
     leaderEpochs: refuse,
+    readSchemas: refuse,
+    writeSchemas: refuse,
     session: refuse,
     raft: refuse,
     pull: refuse,

@@ -74,6 +74,7 @@ export async function startPeerServer(options: PeerServerOptions): Promise<PeerS
   const {
     control,
     transactions,
+    schemas,
     calls,
     consensus,
     replication,
@@ -85,6 +86,7 @@ export async function startPeerServer(options: PeerServerOptions): Promise<PeerS
   const health = new HealthService({ isServing: options.isServing, services });
   const unary = unaryMethods(options);
   server.addService(transactions, unary.transactions);
+  server.addService(schemas, unary.schemas);
   server.addService(control, {
     ...unary.control,
     session: streams((call) =>
@@ -133,6 +135,7 @@ function bind(server: Server, { host, port }: { host: string; port: number }): P
 function unaryMethods({ api, nodeId, log, process }: PeerServerOptions): {
   control: UntypedServiceImplementation;
   transactions: UntypedServiceImplementation;
+  schemas: UntypedServiceImplementation;
   replication: UntypedServiceImplementation;
 } {
   const unary =
@@ -174,6 +177,14 @@ function unaryMethods({ api, nodeId, log, process }: PeerServerOptions): {
       ),
       writeTxnMarkers: unary("writeTxnMarkers", (request: Parameters<PeerApi["writeTxnMarkers"]>[0]) =>
         api.writeTxnMarkers(request),
+      ),
+    },
+    schemas: {
+      readSchemas: unary("readSchemas", (request: Parameters<PeerApi["readSchemas"]>[0]) =>
+        api.readSchemas(request),
+      ),
+      writeSchemas: unary("writeSchemas", (request: Parameters<PeerApi["writeSchemas"]>[0]) =>
+        api.writeSchemas(request),
       ),
     },
     replication: {

@@ -57,6 +57,12 @@ ports:
   # The listener for external clients, if external.enabled is true.
   external: 9094
 
+# A Confluent-compatible schema registry on every node, for clients inside Kubernetes. It is also a port of the
+# bootstrap service. With security.enabled, it has the same TLS, logins and ACLs as the Kafka listener.
+schemaRegistry:
+  enabled: false
+  port: 8081
+
 # The bootstrap service for clients inside Kubernetes.
 service:
   type: ClusterIP

@@ -348,6 +348,103 @@ export const txnMarkersResponseTable: MessageTable<TxnMarkersResponse> = {
   ],
 };
 
+export interface SchemaReadRequest {
+  topicId: string;
+  offset: number;
+  lastEpoch: number;
+  purgedEnd: number;
+}
+
+export const schemaReadRequestTable: MessageTable<SchemaReadRequest> = {
+  name: "SchemaReadRequest",
+  fields: [
+    { id: 1, name: "topicId", type: "string" },
+    { id: 2, name: "offset", type: "sint64" },
+    { id: 3, name: "lastEpoch", type: "sint32" },
+    { id: 4, name: "purgedEnd", type: "sint64" },
+  ],
+};
+
+export interface SchemaRecord {
+  key: Uint8Array | null;
+  value: Uint8Array | null;
+}
+
+export const schemaRecordTable: MessageTable<SchemaRecord> = {
+  name: "SchemaRecord",
+  fields: [
+    { id: 1, name: "key", type: "bytes", optional: true },
+    { id: 2, name: "value", type: "bytes", optional: true },
+  ],
+};
+
+export interface SchemaReadResponse {
+  errorCode: number;
+  errorMessage: string;
+  isFromStart: boolean;
+  records: SchemaRecord[];
+  offset: number;
+  lastEpoch: number;
+  purgedEnd: number;
+  isAtEnd: boolean;
+}
+
+export const schemaReadResponseTable: MessageTable<SchemaReadResponse> = {
+  name: "SchemaReadResponse",
+  fields: [
+    { id: 1, name: "errorCode", type: "sint32" },
+    { id: 2, name: "errorMessage", type: "string" },
+    { id: 3, name: "isFromStart", type: "bool" },
+    { id: 4, name: "records", type: schemaRecordTable, repeated: true },
+    { id: 5, name: "offset", type: "sint64" },
+    { id: 6, name: "lastEpoch", type: "sint32" },
+    { id: 7, name: "purgedEnd", type: "sint64" },
+    { id: 8, name: "isAtEnd", type: "bool" },
+  ],
+};
+
+export interface SchemaWriteRequest {
+  method: string;
+  path: string;
+  query: string;
+  contentType: string | null;
+  accept: string | null;
+  body: string;
+  timeoutMs: number;
+}
+
+export const schemaWriteRequestTable: MessageTable<SchemaWriteRequest> = {
+  name: "SchemaWriteRequest",
+  fields: [
+    { id: 1, name: "method", type: "string" },
+    { id: 2, name: "path", type: "string" },
+    { id: 3, name: "query", type: "string" },
+    { id: 4, name: "contentType", type: "string", optional: true },
+    { id: 5, name: "accept", type: "string", optional: true },
+    { id: 6, name: "body", type: "string" },
+    { id: 7, name: "timeoutMs", type: "uint32" },
+  ],
+};
+
+export interface SchemaWriteResponse {
+  errorCode: number;
+  errorMessage: string;
+  status: number;
+  contentType: string;
+  body: string;
+}
+
+export const schemaWriteResponseTable: MessageTable<SchemaWriteResponse> = {
+  name: "SchemaWriteResponse",
+  fields: [
+    { id: 1, name: "errorCode", type: "sint32" },
+    { id: 2, name: "errorMessage", type: "string" },
+    { id: 3, name: "status", type: "uint32" },
+    { id: 4, name: "contentType", type: "string" },
+    { id: 5, name: "body", type: "string" },
+  ],
+};
+
 export interface CallRequest {
   id: number;
   method: string;

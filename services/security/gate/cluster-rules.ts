@@ -1,4 +1,5 @@
 // shell: the rules for the APIs about the cluster, its settings, users, ACLs and quotas.
+
 import type { Rights } from "../../../proto/broker-api.ts";
 import { ErrorCode } from "../../../proto/errors.ts";
 import type { RequestError } from "../../../proto/kafka/api.ts";
@@ -6,6 +7,7 @@ import type { RequestOf } from "../../../proto/kafka/apis.ts";
 import { clusterResourceName } from "../../../proto/security/acl.ts";
 import { operationsNotRequested } from "../../broker/metadata.ts";
 import { modeSetting } from "../../config/authorizer-settings.ts";
+import { schemasUrlSetting } from "../../config/schema-settings.ts";
 import { type CallOf, clusterDenial, onCluster, type Rules, serveAllowed } from "./rule.ts";
 
 /** The numbers of Kafka's ConfigResource.Type. All others belong to the cluster. */
@@ -29,8 +31,13 @@ export const clusterRules = {
     serveAllowed(call, {
       from: "resources",
       to: "results",
-      denial: (resource) =>
-        isProbe(resource) ? probeDenial(call) : configDenial(call.rights, "DESCRIBE_CONFIGS", resource),
+      denial: (resource) => {
+        // Like the addresses of the brokers, that of the schema registry is for every client.
+        if (asksOnlyFor(schemasUrlSetting.name, resource)) return null;
+        return isProbe(resource)
+          ? probeDenial(call)
+          : configDenial(call.rights, "DESCRIBE_CONFIGS", resource);
+      },
     }),
 
   // Audit mode allows everything, so changing the mode needs the same right as changing ACLs.
@@ -100,11 +107,14 @@ function configDenial(
  * Ottla's client asks for `node.id` to learn which broker is behind an address, and works without the answer.
  * If that were recorded, every application would seem to need DESCRIBE_CONFIGS on the cluster.
  */
-function isProbe({
-  resourceType,
-  configurationKeys: keys,
-}: RequestOf<"DescribeConfigs">["resources"][number]): boolean {
-  return resourceType === configResources.broker && keys?.length === 1 && keys[0] === "node.id";
+function isProbe(resource: DescribedResource): boolean {
+  return asksOnlyFor("node.id", resource);
+}
+
+type DescribedResource = RequestOf<"DescribeConfigs">["resources"][number];
+
+function asksOnlyFor(name: string, { resourceType, configurationKeys: keys }: DescribedResource): boolean {
+  return resourceType === configResources.broker && keys?.length === 1 && keys[0] === name;
 }
 
 function probeDenial({ rights, context }: CallOf<"DescribeConfigs">): RequestError | null {

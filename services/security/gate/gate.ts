@@ -68,15 +68,7 @@ function withAuthorizer({ config, env, metadata, audit }: GateOptions): Guard {
   const decisions = new Decisions(config, metadata);
   const configuredMode = config.values.need("ottla.authorizer.mode");
   const ports = { metadata, clock: env.clock, nodeId: config.nodeId };
-  const denials = env.metrics.counter(
-    "ottla_authorizer_denials_total",
-    "Accesses that the ACLs did not allow, by API and the authorizer's mode",
-    ["request", "mode"],
-  );
-  const record = (denial: Denial): void => {
-    denials.add(1, { request: denial.api, mode: denial.kind === "denied" ? "enforce" : "audit" });
-    audit.add(denial);
-  };
+  const record = denialRecorder({ env, audit });
   return (api, handle) => {
     const rule = rules[api.name as ServedApiName] as (call: Call<unknown, unknown>) => Promise<unknown>;
     // Fetch checks no ACLs before the metadata is current, and ApiVersions needs none.
@@ -93,5 +85,18 @@ function withAuthorizer({ config, env, metadata, audit }: GateOptions): Guard {
       const serve = (allowed: unknown): Promise<unknown> => Promise.resolve(handle(allowed, context));
       return await rule({ api, request, context, rights, image: metadata.image, configuredMode, serve });
     };
+  };
+}
+
+/** Counts denials, and adds them to the audit log. */
+export function denialRecorder({ env, audit }: Pick<GateOptions, "env" | "audit">): (denial: Denial) => void {
+  const denials = env.metrics.counter(
+    "ottla_authorizer_denials_total",
+    "Accesses that the ACLs did not allow, by API and the authorizer's mode",
+    ["request", "mode"],
+  );
+  return (denial) => {
+    denials.add(1, { request: denial.api, mode: denial.kind === "denied" ? "enforce" : "audit" });
+    audit.add(denial);
   };
 }

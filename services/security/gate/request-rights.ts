@@ -26,8 +26,10 @@ const errorCodes: Readonly<Record<ResourceType, number>> = {
 /** A message has to fit into a string of the protocol, however long the name is. */
 const shownLengthMax = 300;
 
+type Sender = Pick<RequestContext, "principal" | "clientHost" | "listenerName" | "clientId">;
+
 /** The client's IP address. */
-export function hostOf({ clientHost }: RequestContext): string {
+export function hostOf({ clientHost }: Sender): string {
   return clientHost.slice(1);
 }
 
@@ -37,9 +39,9 @@ export class RequestRights implements Rights {
   readonly #decisions: Decisions;
   readonly #record: (denial: Denial) => void;
   readonly #api: string;
-  readonly #context: RequestContext;
+  readonly #context: Sender;
 
-  constructor(decisions: Decisions, record: (denial: Denial) => void, api: string, context: RequestContext) {
+  constructor(decisions: Decisions, record: (denial: Denial) => void, api: string, context: Sender) {
     this.principal = context.principal;
     this.host = hostOf(context);
     this.#decisions = decisions;

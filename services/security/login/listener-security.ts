@@ -1,6 +1,7 @@
 // shell: assembles the security of a broker's listeners, for processes, the embedded cluster and the
 // simulation alike. A connection's principal is its SASL user, else on SSL its certificate's subject, else
 // anonymous. One that has none yet is bounded in number, size and time (login-bounds.ts).
+
 import type { Env } from "../../../base/ports/env.ts";
 import type { Counter, Gauge } from "../../../base/ports/metrics.ts";
 import type { Address, Socket } from "../../../base/ports/network.ts";
@@ -12,6 +13,7 @@ import type { MechanismConfig, SaslConfig } from "../../config/login-config.ts";
 import type { NodeConfig } from "../../config/node-config.ts";
 import type { ListenerSecurity, Session, SessionOwner } from "../../kafka/session.ts";
 import type { Audit } from "../audit-event.ts";
+import type { HttpLoginDeps } from "./http-login.ts";
 import { LoginBounds, type PendingLogin } from "./login-bounds.ts";
 import type { Mechanism } from "./mechanism.ts";
 import { oauthBearerMechanism } from "./oauthbearer.ts";
@@ -38,6 +40,7 @@ export class BrokerSecurity {
   readonly #users: ScramUsers;
   readonly #sessions = new Set<SaslSession>();
   readonly #listeners = new Map<string, ListenerSecurity>();
+  readonly #logInWith = new Map<string, { sasl: SaslListener | null; tls: ListenerTls | null }>();
   readonly #logs: Readonly<Record<"failed" | "dropped" | "tls", RefusalLog>>;
   readonly #logins: Counter;
   readonly #failures: Counter;
@@ -98,6 +101,29 @@ export class BrokerSecurity {
     return this.#listeners.get(listener)!;
   }
 
+  /** The TLS and logins of a listener, for HTTP requests. Failures are reported under the name `as`. */
+  forHttp(listener: string, as: string): HttpLoginDeps {
+    const { env } = this.#options;
+    const { sasl = null, tls = null } = this.#logInWith.get(listener) ?? {};
+    const mechanisms = sasl?.mechanisms;
+    // HTTP sends the password itself, so a listener that offers only SCRAM checks it as PLAIN would.
+    const hasScram = mechanisms?.keys().some((name) => name.startsWith("SCRAM-"));
+    return {
+      clock: env.clock,
+      tls,
+      password:
+        mechanisms?.get("PLAIN")?.start ?? (hasScram ? plainMechanism(env, new Map(), this.#users) : null),
+      token: mechanisms?.get("OAUTHBEARER")?.start ?? null,
+      needsLogin: sasl !== null,
+      admit: (host) => this.#bounds.admit(host),
+      accepted: (host, login) => this.#accepted({ listener: as, host }, login),
+      failed: (host, failure) => {
+        this.#failed({ listener: as, host }, failure);
+        return this.#bounds.failed(host, env.clock.monotonicMs());
+      },
+    };
+  }
+
   close(): void {
     this.#stopWatching();
     for (const log of Object.values(this.#logs)) log.close();
@@ -115,6 +141,7 @@ export class BrokerSecurity {
       : null;
     const saslConfig = this.#options.config.sasl.get(listener);
     const sasl = saslConfig === undefined ? null : await this.#saslListener(saslConfig);
+    this.#logInWith.set(listener, { sasl, tls });
     // By the client's address and port. A client may reuse both before its last attempt is reported.
     const admitted = new Map<string, { pending: PendingLogin; deadlineMs: number }[]>();
     const take = ({ host, port }: Address) => {

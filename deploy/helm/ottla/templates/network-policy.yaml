@@ -14,6 +14,9 @@ spec:
     - ports:
         - { port: kafka }
         - { port: http }
+        {{- if (.Values.schemaRegistry).enabled }}
+        - { port: schemas }
+        {{- end }}
         {{- if .Values.external.enabled }}
         - { port: external }
         {{- end }}

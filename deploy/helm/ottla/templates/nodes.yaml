@@ -181,6 +181,9 @@ spec:
             - { name: kafka, containerPort: {{ .Values.ports.kafka }} }
             - { name: peer, containerPort: {{ .Values.ports.peer }} }
             - { name: http, containerPort: {{ .Values.ports.http }} }
+            {{- if (.Values.schemaRegistry).enabled }}
+            - { name: schemas, containerPort: {{ .Values.schemaRegistry.port }} }
+            {{- end }}
             {{- if .Values.external.enabled }}
             - { name: external, containerPort: {{ .Values.ports.external }} }
             {{- end }}
@@ -215,6 +218,12 @@ spec:
               value: {{ include "ottla.ownHost" . }}:{{ .Values.ports.peer }}
             - name: KAFKA_OTTLA_HTTP_LISTENER
               value: {{ printf "%s:%d" (include "ottla.listenHost" .) (int .Values.ports.http) | quote }}
+            {{- if (.Values.schemaRegistry).enabled }}
+            - name: KAFKA_OTTLA_SCHEMAS_LISTENER
+              value: {{ printf "%s:%d" (include "ottla.listenHost" .) (int .Values.schemaRegistry.port) | quote }}
+            - name: KAFKA_OTTLA_SCHEMAS_ADVERTISED_LISTENER
+              value: {{ include "ottla.ownHost" . }}:{{ .Values.schemaRegistry.port }}
+            {{- end }}
             {{- if ne (include "ottla.brokersMax" .) "1" }}
             - name: KAFKA_OTTLA_BROKERS_PER_NODE
               value: {{ .Values.brokersPerNode | quote }}

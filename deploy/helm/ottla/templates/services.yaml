@@ -37,6 +37,9 @@ spec:
     {{- include "ottla.selector" . | nindent 4 }}
   ports:
     - { name: kafka, port: {{ .Values.ports.kafka }}, targetPort: kafka }
+    {{- if (.Values.schemaRegistry).enabled }}
+    - { name: schemas, port: {{ .Values.schemaRegistry.port }}, targetPort: schemas }
+    {{- end }}
 {{- if .Values.external.enabled }}
 {{- $external := .Values.external }}
 {{- range $node := until (int .Values.replicas) }}

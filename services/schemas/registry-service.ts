@@ -1,0 +1,158 @@
+// shell: answers the registry's REST requests on one broker. A schema that it knows by id or version is
+// answered from memory. For everything else it first catches up with the leader, and if it cannot, the answer
+// is 503, never 404. A request that changes something is forwarded to the leader, which decides it again.
+import { InvariantError } from "../../base/assert.ts";
+import { sleep, waitForChange, withTimeout } from "../../base/with-timeout.ts";
+import { BrokerError } from "../../proto/errors.ts";
+import type { SchemaWriteRequest } from "../../proto/peer/peer-api.ts";
+import type { RegistryRequest, RegistryResponse } from "../../registry/core/exchange.ts";
+import { RegistryCore } from "../../registry/core/registry-core.ts";
+import { errorCodes, errorResponse } from "../../registry/core/responses.ts";
+import { classify, readCall } from "../../registry/core/routes.ts";
+import { emptyState } from "../../registry/core/state.ts";
+import { expectedError } from "../broker/lookups.ts";
+import { registryListenerName } from "../config/schema-settings.ts";
+import { Decisions } from "../security/gate/decisions.ts";
+import { denialRecorder } from "../security/gate/gate.ts";
+import { type Denial, RequestRights } from "../security/gate/request-rights.ts";
+import type { RegistryCaller, SchemaDeps } from "./schema-deps.ts";
+import { SchemaLeader } from "./schema-leader.ts";
+import { retryMs, SchemaView } from "./schema-view.ts";
+import { askLeader, createSchemasTopic, leaderOf, usableTopic } from "./schemas-topic.ts";
+import { SubjectRights } from "./subject-rights.ts";
+
+/** Long enough for most changes of leader, and shorter than the timeouts of clients. */
+const requestTimeoutMs = 5_000;
+/** For the leader's response to arrive. */
+const forwardMarginMs = 500;
+const forbidden = 40301;
+/** In the audit log and the metric of denials. */
+const api = "SchemaRegistry";
+
+export class RegistryService {
+  readonly view: SchemaView;
+  readonly leader: SchemaLeader;
+  readonly #deps: SchemaDeps;
+  readonly #core: RegistryCore;
+  /** Null without an authorizer. */
+  readonly #acls: { readonly decisions: Decisions; readonly record: (denial: Denial) => void } | null;
+
+  constructor(deps: SchemaDeps) {
+    const { env, config, metadata, directories } = deps;
+    this.#deps = deps;
+    const core = new RegistryCore({
+      md5: (data) => env.hashes.hash("md5", data),
+      clusterId: () => directories.clusterId,
+    });
+    this.#core = core;
+    const view = new SchemaView(deps, (request) => this.leader.read(request));
+    this.view = view;
+    this.leader = new SchemaLeader({ ...deps, view, decide: (request) => core.decide(view.state, request) });
+    this.#acls = config.values.need("authorizer.class.name")
+      ? { decisions: new Decisions(config, metadata), record: denialRecorder(deps) }
+      : null;
+    const observe = (name: string, help: string, value: () => number): void =>
+      env.metrics.observed(name, help, [], () => [{ labels: {}, value: value() }]);
+    const subjects = (): number => view.state.subjects.entries().reduce((count) => count + 1, 0);
+    observe("ottla_schemas_subjects", "Subjects that this broker knows, deleted ones included", subjects);
+    observe("ottla_schemas_offset", "How far this broker has read _schemas", () => view.position.offset);
+    const skipped = (): number => view.state.skipped;
+    observe("ottla_schemas_skipped_records", "Records of _schemas that could not be applied", skipped);
+  }
+
+  async handle(request: RegistryRequest, caller: RegistryCaller): Promise<RegistryResponse> {
+    try {
+      return await this.#handle(request, caller);
+    } catch (error) {
+      if (error instanceof InvariantError) this.#deps.env.host.halt(`schema registry: ${error.message}`);
+      const text = `The registry on broker ${this.#deps.config.nodeId} is not available`;
+      return errorResponse(errorCodes.behind, `${text}: ${expectedError(error).message}.`, request);
+    }
+  }
+
+  stop(): void {
+    this.view.stop();
+  }
+
+  async #handle(request: RegistryRequest, caller: RegistryCaller): Promise<RegistryResponse> {
+    const { view } = this;
+    const { kind } = classify(request);
+    if (kind === "fixed") return this.#core.decide(emptyState, request).response;
+    const deadlineMs = this.#deps.env.clock.monotonicMs() + requestTimeoutMs;
+    const rights = await this.#rightsOf(request, caller);
+    const denied = (reason: string) => errorResponse(forbidden, `${reason}.`, request);
+    const decide = () => this.#core.decide(rights?.visible(view.state) ?? view.state, request);
+    const denial = rights?.denial() ?? null;
+    if (denial !== null) return denied(denial);
+    if (kind === "memory" && rights?.isHidden(view.state) !== true) {
+      const { response } = decide();
+      if (response.status === 200) return response;
+    }
+    await view.catchUp(deadlineMs);
+    const schemaDenial = rights?.schemaDenial(view.state) ?? null;
+    if (schemaDenial !== null) return denied(schemaDenial);
+    const { records, response } = decide();
+    if (records.length === 0) return response;
+    const written = await this.#forward(request, deadlineMs);
+    if (written.status !== 200) return written;
+    const what = `${request.method} ${request.path.slice(0, 1_000)}`;
+    this.#deps.audit.add({ kind: "change", listener: registryListenerName, ...caller, api, what });
+    // So that this broker stops answering from memory with what it has just deleted.
+    const applied = view.catchUpOnce().catch(() => {});
+    await withTimeout(this.#deps.env.clock, forwardMarginMs, applied);
+    return written;
+  }
+
+  /** Null without an authorizer. Clients take a denial as final, so the ACLs have to be current. */
+  async #rightsOf(request: RegistryRequest, caller: RegistryCaller): Promise<SubjectRights | null> {
+    const { metadata, env } = this.#deps;
+    if (this.#acls === null || this.#acls.decisions.isSuperUser(caller.principal)) return null;
+    const isCurrent = (): boolean => metadata.isCurrent;
+    if (!isCurrent() && !(await waitForChange(env.clock, requestTimeoutMs, [metadata], isCurrent)))
+      throw new BrokerError("BROKER_NOT_AVAILABLE", "it has not read the latest ACLs");
+    const { decisions, record } = this.#acls;
+    const sender = {
+      principal: caller.principal,
+      clientHost: `/${caller.host}`,
+      listenerName: registryListenerName,
+      clientId: "",
+    };
+    return new SubjectRights(new RequestRights(decisions, record, api, sender), readCall(request));
+  }
+
+  async #forward(request: RegistryRequest, deadlineMs: number): Promise<RegistryResponse> {
+    const { env, metadata, config, connect } = this.#deps;
+    const { method, path, query, body, headers } = request;
+    const leftMs = (): number => Math.max(0, Math.ceil(deadlineMs - env.clock.monotonicMs()));
+    const types = { contentType: headers["content-type"] ?? null, accept: headers.accept ?? null };
+    let mayBeWritten = false;
+    for (;;) {
+      let isSent = false;
+      try {
+        const topic = usableTopic(metadata.image) ?? (await createSchemasTopic(this.#deps, leftMs()));
+        const leader = leaderOf(topic);
+        const write: SchemaWriteRequest = { method, path, query, body, ...types, timeoutMs: leftMs() };
+        isSent = true;
+        const response = await askLeader(leader, () =>
+          leader === config.nodeId
+            ? this.leader.write(write)
+            : connect(leader).writeSchemas(write, { timeoutMs: write.timeoutMs + forwardMarginMs }),
+        );
+        return {
+          status: response.status,
+          headers: { "content-type": response.contentType },
+          body: response.body,
+        };
+      } catch (error) {
+        const { errorName, message } = expectedError(error);
+        mayBeWritten ||= isSent && (errorName === "REQUEST_TIMED_OUT" || errorName === "NETWORK_EXCEPTION");
+        // Only a registration gives the same answer twice. A repeated DELETE could remove a second version.
+        if (leftMs() <= retryMs || errorName === "INVALID_CONFIG" || (mayBeWritten && method !== "POST")) {
+          const outcome = mayBeWritten ? "the change may still take effect" : "nothing was changed";
+          throw new BrokerError(errorName, `${message}; ${outcome}`);
+        }
+        await sleep(env.clock, retryMs);
+      }
+    }
+  }
+}

@@ -1,0 +1,86 @@
+// shell: finds the topic _schemas and its leader, and creates it.
+import { InvariantError } from "../../base/assert.ts";
+import { findTopic, type MetadataImage, type TopicImage } from "../../cluster/metadata/image.ts";
+import { isRegistryOn, schemasTopic, unsafeSchemasConfig } from "../../cluster/metadata/schema-registry.ts";
+import { BrokerError, ErrorCode, errorName } from "../../proto/errors.ts";
+import { apis } from "../../proto/kafka/apis.ts";
+import { expectedMachines } from "../broker/find-coordinator.ts";
+import { forwardToController, waitForImage } from "../broker/forwarding.ts";
+import type { SchemaDeps } from "./schema-deps.ts";
+
+const replicasMax = 3;
+/** A record has the schema as a JSON string, and its references and metadata. */
+const messageBytesMax = 8 * 1024 * 1024;
+const segmentBytes = 64 * 1024 * 1024;
+
+/**
+ * Null if the image has no such topic. Throws BrokerError: INVALID_CONFIG if only an operator can help, and
+ * other codes for conditions that pass.
+ */
+export function usableTopic(image: MetadataImage): TopicImage | null {
+  if (!isRegistryOn(image))
+    throw new BrokerError("BROKER_NOT_AVAILABLE", "no registered broker has ottla.schemas.listener");
+  const topic = findTopic(image, schemasTopic);
+  if (topic === undefined) return null;
+  const { length } = topic.partitions;
+  const problem =
+    length === 1
+      ? unsafeSchemasConfig(image.configs.get(`topic:${schemasTopic}`))
+      : `the topic ${schemasTopic} has ${length} partitions, but the schema registry needs exactly one`;
+  if (problem !== null) throw new BrokerError("INVALID_CONFIG", problem);
+  return topic;
+}
+
+/** Throws LEADER_NOT_AVAILABLE. */
+export function leaderOf({ partitions }: TopicImage): number {
+  const { leader } = partitions[0]!;
+  if (leader < 0) throw new BrokerError("LEADER_NOT_AVAILABLE", `${schemasTopic} has no leader`);
+  return leader;
+}
+
+/** Rejects with BrokerError: the response's error, or NETWORK_EXCEPTION if there was no response. */
+export async function askLeader<Response extends { errorCode: number; errorMessage: string }>(
+  leader: number,
+  call: () => Promise<Response>,
+): Promise<Response> {
+  let response: Response;
+  try {
+    response = await call();
+  } catch (error) {
+    if (error instanceof InvariantError) throw error;
+    const reason = error instanceof Error ? error.message : String(error);
+    const isOlder = reason.includes("UNIMPLEMENTED");
+    const what = isOlder ? "runs a release without the registry; upgrade it" : `did not respond (${reason})`;
+    throw new BrokerError("NETWORK_EXCEPTION", `broker ${leader}, which leads ${schemasTopic}, ${what}`);
+  }
+  if (response.errorCode === ErrorCode.NONE) return response;
+  throw new BrokerError(errorName(response.errorCode), response.errorMessage);
+}
+
+/** Resolves once this broker knows the topic. Rejects with BrokerError. */
+export async function createSchemasTopic(deps: SchemaDeps, timeoutMs: number): Promise<TopicImage> {
+  const configs = Object.entries({
+    "cleanup.policy": "compact",
+    "unclean.leader.election.enable": "false",
+    "max.message.bytes": String(messageBytesMax),
+    "segment.bytes": String(segmentBytes),
+  }).map(([name, value]) => ({ name, value }));
+  const replicationFactor = Math.min(replicasMax, expectedMachines(deps));
+  const topics = [{ name: schemasTopic, numPartitions: 1, replicationFactor, configs }];
+  const response = await forwardToController(deps, apis.CreateTopics, {
+    request: { topics, timeoutMs, validateOnly: false },
+    context: { apiVersion: 7, clientId: "schema-registry" },
+    timeoutMs,
+  });
+  const { errorCode, errorMessage } = response.topics[0]!;
+  const { metadata, env } = deps;
+  if (errorCode === ErrorCode.NONE || errorCode === ErrorCode.TOPIC_ALREADY_EXISTS)
+    await waitForImage(
+      { metadata, clock: env.clock },
+      (image) => image.topicIdsByName.has(schemasTopic),
+      timeoutMs,
+    );
+  const topic = usableTopic(metadata.image);
+  if (topic !== null) return topic;
+  throw new BrokerError("LEADER_NOT_AVAILABLE", errorMessage ?? `${schemasTopic} is being created`);
+}

@@ -1,0 +1,152 @@
+// shell: what the cluster's ACLs let the sender of one request do in the registry. A subject is treated as
+// the topic of its name without "-key" or "-value". What affects all subjects belongs to the cluster.
+import { type AclOperation, clusterResourceName } from "../../proto/security/acl.ts";
+import type { Call, Route } from "../../registry/core/routes.ts";
+import { SharedMap } from "../../registry/core/shared-map.ts";
+import { type IdEntry, idKey, type RegistryState, type Version } from "../../registry/core/state.ts";
+import { contextOf, qualified, splitSubject } from "../../registry/core/subject-names.ts";
+import type { RequestRights } from "../security/gate/request-rights.ts";
+
+/**
+ * An operation is needed on the subject in the path. "cluster": ALTER_CONFIGS on the cluster. "id", "guid":
+ * DESCRIBE on one of the schema's subjects. "list": the response leaves out the subjects that lack DESCRIBE.
+ */
+type Need = AclOperation | "nothing" | "cluster" | "id" | "guid" | "list";
+
+/** A route without an entry does not compile. */
+const needs: Readonly<Record<Route, Need>> = {
+  "GET /": "nothing",
+  "POST /": "nothing",
+  "GET /schemas/types": "nothing",
+  "GET /v1/metadata/id": "nothing",
+  "GET /associations/resources/K/K": "nothing",
+  "GET /contexts": "list",
+  "GET /schemas": "list",
+  "GET /schemas/ids/K": "id",
+  "GET /schemas/ids/K/schema": "id",
+  "GET /schemas/ids/K/versions": "id",
+  "GET /schemas/ids/K/subjects": "id",
+  "GET /schemas/guids/K": "guid",
+  "GET /schemas/guids/K/ids": "guid",
+  "GET /subjects": "list",
+  "POST /subjects/S": "DESCRIBE",
+  "DELETE /subjects/S": "DELETE",
+  "GET /subjects/S/versions": "DESCRIBE",
+  "POST /subjects/S/versions": "WRITE",
+  "GET /subjects/S/versions/V": "DESCRIBE",
+  "DELETE /subjects/S/versions/V": "DELETE",
+  "GET /subjects/S/versions/V/schema": "DESCRIBE",
+  "GET /subjects/S/versions/V/referencedby": "DESCRIBE",
+  "POST /compatibility/subjects/S/versions": "DESCRIBE",
+  "POST /compatibility/subjects/S/versions/V": "DESCRIBE",
+  "GET /config": "nothing",
+  "PUT /config": "cluster",
+  "DELETE /config": "cluster",
+  "GET /config/S": "DESCRIBE",
+  "PUT /config/S": "ALTER_CONFIGS",
+  "DELETE /config/S": "ALTER_CONFIGS",
+  "GET /mode": "nothing",
+  "PUT /mode": "cluster",
+  "DELETE /mode": "cluster",
+  "GET /mode/S": "DESCRIBE",
+  // An import chooses ids, which all subjects share.
+  "PUT /mode/S": "cluster",
+  "DELETE /mode/S": "cluster",
+};
+
+const topicOf = (subject: string): string => subject.replace(/(?<=.)-(key|value)$/s, "");
+
+export class SubjectRights {
+  readonly #rights: RequestRights;
+  readonly #call: Call;
+  readonly #need: Need;
+
+  constructor(rights: RequestRights, call: Call) {
+    this.#rights = rights;
+    this.#call = call;
+    const need = needs[call.route];
+    // Such a path names a whole context, or the registry.
+    this.#need = need === "ALTER_CONFIGS" && splitSubject(call.subject).name === "" ? "cluster" : need;
+  }
+
+  /** Why the request is refused whatever the registry holds; null if it is not. */
+  denial(): string | null {
+    const need = this.#need;
+    if (need === "nothing" || need === "id" || need === "guid" || need === "list") return null;
+    if (need === "cluster")
+      return this.#rights.denial("ALTER_CONFIGS", "CLUSTER", clusterResourceName)?.message ?? null;
+    let denial = this.#subjectDenial(need, this.#call.subject);
+    // A schema that refers to another reveals it, in compatibility errors for example.
+    for (const subject of referredSubjects(this.#call)) denial ??= this.#subjectDenial("DESCRIBE", subject);
+    return denial;
+  }
+
+  /** True if the request names a schema that exists, but only in subjects that the sender may not see. */
+  isHidden(state: RegistryState): boolean {
+    const subjects = this.#subjectsOfSchema(state);
+    return subjects.length > 0 && !subjects.some((subject) => this.#maySee(subject));
+  }
+
+  /** Like `isHidden`, but records the denial, and returns its message. */
+  schemaDenial(state: RegistryState): string | null {
+    const subjects = this.#subjectsOfSchema(state);
+    if (subjects.length === 0 || subjects.some((subject) => this.#maySee(subject))) return null;
+    this.#subjectDenial("DESCRIBE", subjects[0]!);
+    return `${this.#rights.principal} is not allowed to DESCRIBE the topic of any subject that has this schema`;
+  }
+
+  /** Leaves out the subjects that a listing must not show. Only for reads. */
+  visible(state: RegistryState): RegistryState {
+    if (this.#need === "list") {
+      const subjects = new SharedMap<readonly Version[]>().draft();
+      for (const [subject, versions] of state.subjects.entries())
+        if (this.#maySee(subject)) subjects.set(subject, versions);
+      return { ...state, subjects, contexts: new Set() };
+    }
+    if (this.#need !== "id") return state;
+    const ids = new SharedMap<IdEntry>().draft();
+    for (const { schema, uses } of this.#entries(state))
+      ids.set(idKey(schema.context, schema.id), {
+        schema,
+        uses: uses.filter(({ subject }) => this.#maySee(subject)),
+      });
+    return { ...state, ids };
+  }
+
+  #entries(state: RegistryState): IdEntry[] {
+    const { key, query } = this.#call;
+    const ids =
+      this.#need === "id"
+        ? [{ context: contextOf(query.get("subject") ?? ""), id: Number(key) }]
+        : (this.#need === "guid" && state.guids.get(key.toLowerCase())) || [];
+    return ids.flatMap(({ context, id }) => state.ids.get(idKey(context, id)) ?? []);
+  }
+
+  #subjectsOfSchema(state: RegistryState): string[] {
+    return this.#entries(state).flatMap(({ uses }) => uses.map(({ subject }) => subject));
+  }
+
+  #maySee(subject: string): boolean {
+    return this.#rights.allows("DESCRIBE", "TOPIC", topicOf(subject));
+  }
+
+  #subjectDenial(operation: AclOperation, subject: string): string | null {
+    const denial = this.#rights.denial(operation, "TOPIC", topicOf(subject));
+    if (denial === null) return null;
+    return `${denial.message}, which the subject ${JSON.stringify(subject.slice(0, 300))} belongs to`;
+  }
+}
+
+/** The core refuses a body that cannot be read here. */
+function referredSubjects({ request, subject }: Call): string[] {
+  let references: unknown;
+  try {
+    references = request.method === "POST" ? JSON.parse(request.body)?.references : null;
+  } catch {
+    return [];
+  }
+  if (!Array.isArray(references)) return [];
+  return references.flatMap((reference) =>
+    typeof reference?.subject === "string" ? [qualified(reference.subject, contextOf(subject))] : [],
+  );
+}
