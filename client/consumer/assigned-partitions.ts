@@ -1,12 +1,15 @@
 // shell: the partitions that a consumer reads, whether assigned manually or by its group. They return batches
 // in round-robin order. A waiting iteration is woken when records may be available or when it has to end.
+import type { ReadRecord } from "../../proto/batch/read.ts";
 import { ClientError, type RecordFormatError } from "../errors.ts";
+import type { BoundTopics } from "../schemas/bound-topics.ts";
 import { type TopicPartition, topicPartitionKey } from "../topic-partition.ts";
 import type { AnyTopic } from "../topics/topic.ts";
 import { WakeSignal } from "../wake-signal.ts";
-import { decodeConsumerRecord } from "./consumer-record.ts";
+import { type DeferredRecord, decodeConsumerRecord } from "./consumer-record.ts";
 import { type BatchSource, type FetchedBatch, nextValidBatch } from "./iteration.ts";
 import type { PartitionReader } from "./partition-reader.ts";
+import { SchemaGate } from "./schema-gate.ts";
 
 export interface AssignedPartition {
   readonly reader: PartitionReader;
@@ -18,6 +21,9 @@ interface AssignedPartitionsEnv {
   wakeFetcher(): void;
   setReaders(readers: readonly PartitionReader[]): void;
   readonly onInvalid: ((error: RecordFormatError) => void) | null;
+  readonly schemas: BoundTopics;
+  /** See `ConsumerRole`. */
+  readonly deferredTopicOf: ((name: string) => AnyTopic | null) | null;
 }
 
 /** Where an iteration ends, exclusive. */
@@ -36,6 +42,7 @@ export class AssignedPartitions {
   onWait: (() => void) | null = null;
   readonly #env: AssignedPartitionsEnv;
   readonly #changed = new WakeSignal();
+  readonly #gate: SchemaGate;
   #all: readonly AssignedPartition[] = [];
   #byKey = new Map<string, PartitionReader>();
   /** The partition that returns a batch next. */
@@ -48,6 +55,7 @@ export class AssignedPartitions {
 
   constructor(env: AssignedPartitionsEnv) {
     this.#env = env;
+    this.#gate = new SchemaGate(env.schemas, () => this.notifyAndFetch());
   }
 
   get all(): readonly AssignedPartition[] {
@@ -238,9 +246,11 @@ export class AssignedPartitions {
     return null;
   }
 
-  #takeFrom({ reader, topic }: AssignedPartition, end: number | null): FetchedBatch | null {
-    const batch = reader.take();
-    if (batch === null) return null;
+  #takeFrom({ reader, topic: assigned }: AssignedPartition, end: number | null): FetchedBatch | null {
+    const { onInvalid, deferredTopicOf } = this.#env;
+    const ready = this.#gate.take(reader, deferredTopicOf?.(reader.topic) ?? assigned);
+    if (ready === null) return null;
+    const { batch, topic } = ready;
     const isCut = end !== null && batch.nextOffset > end;
     const records = isCut ? batch.indexed.within(Number.NEGATIVE_INFINITY, end) : batch.indexed;
     return {
@@ -251,10 +261,21 @@ export class AssignedPartitions {
       records,
       isCut: records.length < batch.indexed.length,
       highWatermark: reader.highWatermark,
-      decode: (index) =>
-        decodeConsumerRecord(topic, reader.partition, records.at(index)!, this.#env.onInvalid),
+      decode:
+        deferredTopicOf === null
+          ? (index) => decodeConsumerRecord(topic, reader.partition, records.at(index)!, onInvalid)
+          : (index) => deferredRecord(topic, reader, records.at(index)!),
     };
   }
+}
+
+function deferredRecord(
+  definition: AnyTopic,
+  { topic, partition }: PartitionReader,
+  record: ReadRecord,
+): DeferredRecord {
+  const { offset, timestamp, key, value, headers } = record;
+  return { topic, partition, offset, timestamp, key, value, headers, definition };
 }
 
 function isRead(reader: PartitionReader, ends: Ends | null): boolean {

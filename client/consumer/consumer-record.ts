@@ -15,6 +15,11 @@ export interface ConsumerRecord<Key = Uint8Array | null, Value = Uint8Array | nu
   readonly headers: readonly { readonly key: string; readonly value: Uint8Array | null }[];
 }
 
+/** A raw record, with the definition that decodes it now that its schemas are loaded. */
+export interface DeferredRecord extends ConsumerRecord {
+  readonly definition: AnyTopic;
+}
+
 export type RecordOf<T extends AnyTopic> = T extends AnyTopic ? ConsumerRecord<KeyOf<T>, ValueOf<T>> : never;
 
 /** Records of one partition that were fetched together. */
@@ -75,14 +80,15 @@ export function decodeConsumerRecord(
   onInvalid: ((error: RecordFormatError) => void) | null,
 ): ConsumerRecord<unknown, unknown> | null {
   const { offset, timestamp, headers } = record;
+  const schemaHeaders = "readyToDecode" in topic ? headers : undefined;
   try {
     return {
       topic: topic.name,
       partition,
       offset,
       timestamp,
-      key: decodePart(topic, "key", record.key, { partition, offset }),
-      value: decodePart(topic, "value", record.value, { partition, offset }),
+      key: decodePart(topic, "key", record.key, { partition, offset }, schemaHeaders),
+      value: decodePart(topic, "value", record.value, { partition, offset }, schemaHeaders),
       headers,
     };
   } catch (error) {

@@ -12,6 +12,7 @@ import { GroupSession } from "../group/group-session.ts";
 import type { CommittedOffset, GroupMetadata, GroupOffsets, OffsetCommit } from "../group/offset-commit.ts";
 import { ConsumerRuns } from "../run/consumer-runs.ts";
 import type { RunOptions } from "../run/run-options.ts";
+import { BoundTopics } from "../schemas/bound-topics.ts";
 import { closedError } from "../timers.ts";
 import type { TopicPartition } from "../topic-partition.ts";
 import { type AnyTopic, type RawTopic, rawTopic } from "../topics/topic.ts";
@@ -56,6 +57,8 @@ interface ConsumerRole {
   readonly retriesBySeek?: boolean;
   /** Overrides `offsetReset` per topic. */
   readonly offsetResetOf?: (topic: string) => "earliest" | "latest";
+  /** Makes the consumer return DeferredRecords for these definitions, which the caller decodes itself. */
+  readonly deferredTopicOf?: (topic: string) => AnyTopic | null;
 }
 
 /** How far the consumer is behind in a partition. */
@@ -83,6 +86,7 @@ export class ConsumerClient<T extends AnyTopic = RawTopic>
   readonly #retriesBySeek: boolean;
   readonly #runs: ConsumerRuns<RecordOf<T>>;
   readonly #ranges: OpenRanges;
+  readonly #schemas: BoundTopics;
   readonly #signal: AbortSignal | null;
   #isClosed = false;
   #closing = Promise.resolve();
@@ -96,10 +100,13 @@ export class ConsumerClient<T extends AnyTopic = RawTopic>
     const cluster = new Cluster(env, settings);
     const check = new PositionCheck(env, cluster, settings, offsetResetOf);
     const topics = new TopicTable(options.topics ?? null);
+    const schemas = new BoundTopics(env, settings);
     const assigned = new AssignedPartitions({
       wakeFetcher: () => this.#fetcher.wake(),
       setReaders: (readers) => this.#fetcher.setReaders(readers),
       onInvalid,
+      schemas,
+      deferredTopicOf: role.deferredTopicOf ?? null,
     });
     const isClosed = (): boolean => this.#isClosed;
     const topicOf = (name: string): AnyTopic => topics.known(name) ?? rawTopic(name);
@@ -107,6 +114,7 @@ export class ConsumerClient<T extends AnyTopic = RawTopic>
     this.#cluster = cluster;
     this.#topics = topics;
     this.#check = check;
+    this.#schemas = schemas;
     this.#retriesBySeek = retriesBySeek;
     this.#assigned = assigned;
     this.#fetcher = new RecordFetcher(env, cluster, settings, check, () => assigned.notify());
@@ -125,7 +133,7 @@ export class ConsumerClient<T extends AnyTopic = RawTopic>
             isInstanceIdGenerated,
           });
     this.#runs = new ConsumerRuns({ env, settings, assigned, group: this.#group });
-    this.#ranges = new OpenRanges({ env, settings, onInvalid });
+    this.#ranges = new OpenRanges({ env, settings, onInvalid, schemas });
     this.#signal = options.signal ?? null;
     if (this.#signal?.aborted) this.#close(false);
     else this.#signal?.addEventListener("abort", this.#abort, { once: true });
@@ -342,6 +350,7 @@ export class ConsumerClient<T extends AnyTopic = RawTopic>
    *
    * Throws a `ClientError`: NOTHING_ASSIGNED, ALREADY_READING, LISTENER_FAILED, or, until you `seek` past the
    * problem, OFFSET_OUT_OF_RANGE, NO_COMMITTED_OFFSET, LOG_TRUNCATED, TOPIC_REPLACED or UNDECODABLE_RECORD.
+   * A partition waits while the schema registry is away; REGISTRY_UNAVAILABLE means that there is none.
    * Throws a `BrokerError` if a broker refuses to serve a partition or the group.
    */
   records(options: ReadOptions = {}): AsyncIterableIterator<RecordOf<T>> {
@@ -423,6 +432,7 @@ export class ConsumerClient<T extends AnyTopic = RawTopic>
   async #closeParts(isForGood: boolean): Promise<void> {
     await this.#runs.stop();
     this.#assigned.close();
+    this.#schemas.close();
     await this.#group?.close(isForGood);
     await Promise.all([this.#ranges.close(), this.#fetcher.close()]);
     this.#cluster.close();

@@ -64,6 +64,7 @@ export class PartitionReader {
   #isPaused = false;
   #isFull = false;
   #isAwaited = false;
+  #isWaiting = false;
   /** Newest leader epoch whose log is known to contain the position (KIP-320); -1 if there is none. */
   #validatedEpoch = -1;
   /** The topic whose offsets these are; null until the first fetch. */
@@ -202,6 +203,26 @@ export class PartitionReader {
     return this.#isAwaited;
   }
 
+  /** True while a batch that was taken waits for its schemas. A new version ends that. */
+  get isWaiting(): boolean {
+    return this.#isWaiting;
+  }
+
+  /**
+   * Stops fetching, and drops the records after this batch, so that they do not take buffer space from other
+   * partitions. Returns the version to which the batch now belongs.
+   */
+  startWaiting({ nextOffset, leaderEpoch }: TakenBatch): number {
+    this.rewind();
+    this.#buffer.clear(nextOffset, leaderEpoch);
+    this.#isWaiting = true;
+    return this.#version;
+  }
+
+  endWaiting(): void {
+    this.#isWaiting = false;
+  }
+
   pause(): void {
     this.#isPaused = true;
   }
@@ -267,13 +288,14 @@ export class PartitionReader {
   /** Drops records that were fetched or taken and not handed out. They are fetched again. */
   rewind(): void {
     this.#version++;
+    this.#isWaiting = false;
     this.#buffer.clear(this.#position, this.#positionEpoch);
     if (this.#state !== "held") this.#state = this.#stateAtRest();
   }
 
   /** The earliest monotonic time for the next fetch; infinity if it is waiting for something else. */
   fetchableFromMs(): number {
-    if (this.#isPaused || this.#isFull) return Number.POSITIVE_INFINITY;
+    if (this.#isPaused || this.#isFull || this.#isWaiting) return Number.POSITIVE_INFINITY;
     if (this.end !== null && this.fetchOffset >= this.end) return Number.POSITIVE_INFINITY;
     if (this.#state === "ready") return Number.NEGATIVE_INFINITY;
     return this.#state === "backing off" ? this.#retryAtMs : Number.POSITIVE_INFINITY;

@@ -6,6 +6,7 @@ import type { ReadRecord } from "../../proto/batch/read.ts";
 import { Cluster } from "../cluster/cluster.ts";
 import { listOffsetsAt, type OffsetAnswer } from "../cluster/list-offsets.ts";
 import { ClientError, OffsetOutOfRangeError, type RecordFormatError } from "../errors.ts";
+import type { BoundTopics } from "../schemas/bound-topics.ts";
 import { closedError } from "../timers.ts";
 import type { AnyTopic } from "../topics/topic.ts";
 import { WakeSignal } from "../wake-signal.ts";
@@ -16,6 +17,7 @@ import { BatchIteration, type BatchSource, type FetchedBatch, RecordIteration } 
 import { PartitionReader } from "./partition-reader.ts";
 import { PositionCheck } from "./position-check.ts";
 import { isInTime, type RangePlan, spanOf, TimeMerge } from "./range-query.ts";
+import { SchemaGate } from "./schema-gate.ts";
 
 interface RangeReadOptions {
   /** Aborting it ends the iteration as if all were read. */
@@ -122,6 +124,7 @@ interface RangeDeps {
   readonly env: ClientEnv;
   readonly settings: ConsumerSettings;
   readonly onInvalid: ((error: RecordFormatError) => void) | null;
+  readonly schemas: BoundTopics;
 }
 
 /** The position of a partition after records that were taken from it. */
@@ -130,6 +133,8 @@ interface TakenTo {
   readonly leaderEpoch: number;
   /** Of the reader. Once it has another one, the records are dropped and fetched again. */
   readonly version: number;
+  /** Decodes them. */
+  readonly topic: AnyTopic;
 }
 
 type TakenRecords = TakenTo & { readonly records: readonly ReadRecord[] };
@@ -143,6 +148,7 @@ class RangeSource {
   readonly #cluster: Cluster;
   readonly #check: PositionCheck;
   readonly #fetcher: RecordFetcher;
+  readonly #gate: SchemaGate;
   readonly #changed = new WakeSignal();
   #readers: readonly PartitionReader[] = [];
   /** Only for ranges in the order of time: at most one batch of each partition. */
@@ -171,6 +177,10 @@ class RangeSource {
     const offsetReset = settings.offsetReset === "latest" ? "earliest" : settings.offsetReset;
     const own = { ...settings, offsetReset };
     this.#fetcher = new RecordFetcher(env, this.#cluster, own, this.#check, () => this.#changed.wake());
+    this.#gate = new SchemaGate(deps.schemas, () => {
+      this.#fetcher.wake();
+      this.#changed.wake();
+    });
   }
 
   get isClosed(): boolean {
@@ -331,11 +341,12 @@ class RangeSource {
     const hadBytes = reader.bufferedBytes > 0;
     try {
       for (;;) {
-        const batch = reader.take();
-        if (batch === null) return null;
+        const ready = this.#gate.take(reader, this.#topic);
+        if (ready === null) return null;
+        const { batch, topic } = ready;
         const { nextOffset, leaderEpoch } = batch;
         const records = batch.records.filter(({ timestamp }) => isInTime(this.#plan, timestamp));
-        if (records.length > 0) return { records, nextOffset, leaderEpoch, version: reader.version };
+        if (records.length > 0) return { records, nextOffset, leaderEpoch, version: reader.version, topic };
         reader.skipTo(nextOffset, leaderEpoch);
       }
     } finally {
@@ -353,7 +364,7 @@ class RangeSource {
       records,
       isCut: false,
       highWatermark: reader.highWatermark,
-      decode: (index) => decodeConsumerRecord(this.#topic, reader.partition, records[index]!, onInvalid),
+      decode: (index) => decodeConsumerRecord(taken.topic, reader.partition, records[index]!, onInvalid),
     };
   }
 }

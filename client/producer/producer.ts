@@ -7,16 +7,17 @@ import { withTimeout } from "../../base/with-timeout.ts";
 import { Cluster } from "../cluster/cluster.ts";
 import type { TopicInfo } from "../cluster/metadata-cache.ts";
 import { asError, ClientError } from "../errors.ts";
+import { type BoundTopic, BoundTopics, hasSchemas } from "../schemas/bound-topics.ts";
 import { closedError } from "../timers.ts";
 import type { RawPart } from "../topics/codecs.ts";
 import { Accumulator } from "./accumulator.ts";
 import { BufferPool } from "./buffer-pool.ts";
+import { encodeEarly } from "./early-record.ts";
 import { type ProducerOptions, type ProducerSettings, readProducerOptions } from "./producer-options.ts";
 import { ProducerTransactions } from "./producer-transactions.ts";
 import {
   checkRecordSize,
   type Delivery,
-  encodeProducerRecord,
   encodeTopicRecord,
   type OnAllDelivered,
   type OnDelivered,
@@ -27,6 +28,7 @@ import {
   topicOfRecords,
   withOwnBytes,
 } from "./record.ts";
+import { type EarlyRecords, SchemaQueue } from "./schema-queue.ts";
 import { Sender } from "./sender.ts";
 import type { Transaction } from "./transaction.ts";
 import { TransactionSession } from "./transaction-session.ts";
@@ -48,6 +50,8 @@ export class ProducerClient implements AsyncDisposable {
   readonly #sender: Sender;
   /** Null if the producer has no transactions. */
   readonly #transactions: ProducerTransactions | null;
+  readonly #schemas: BoundTopics;
+  readonly #awaitingSchemas: SchemaQueue;
   /** By topic: records that wait for its metadata, in order. */
   readonly #awaitingTopic = new Map<string, PendingRecord[]>();
   /** The last window takes new records. */
@@ -65,6 +69,14 @@ export class ProducerClient implements AsyncDisposable {
     this.#cluster = new Cluster(env, this.#settings);
     this.#accumulator = new Accumulator(this.#settings, env.random);
     this.#memory = new BufferPool(env.clock, this.#settings);
+    this.#schemas = new BoundTopics(env, this.#settings);
+    this.#awaitingSchemas = new SchemaQueue({
+      clock: env.clock,
+      settings: this.#settings,
+      accept: (name, records) => this.#accept(name, records),
+      reject: (records, error) => this.#reject(records, error),
+      release: (bytes) => this.#memory.release(bytes),
+    });
     this.#transactions = this.#settings.transactionalId === null ? null : this.#createTransactions();
     const events = {
       onReported: (bytes: number) => this.#memory.release(bytes),
@@ -136,9 +148,10 @@ export class ProducerClient implements AsyncDisposable {
     throw new ClientError("WRONG_TRANSACTION_STATE", text);
   }
 
-  /** Includes records that are still waiting for buffer space or topic metadata. */
+  /** Includes records that are still waiting for buffer space, schema ids or topic metadata. */
   #failRecords(error: Error): void {
     this.#memory.refuseWaiters(error);
+    this.#awaitingSchemas.failAll(error);
     const waiting = [...this.#awaitingTopic.values()].flat();
     for (const topic of this.#awaitingTopic.keys()) this.#awaitingTopic.set(topic, []);
     this.#reject(waiting, error);
@@ -151,8 +164,9 @@ export class ProducerClient implements AsyncDisposable {
    *
    * Rejects with a `ClientError`: INVALID_RECORD or RECORD_TOO_LARGE if the record cannot be sent as it is;
    * UNKNOWN_TOPIC, CLUSTER_UNREACHABLE or TIMED_OUT if there is no metadata of the topic; BUFFER_FULL,
-   * DELIVERY_TIMED_OUT, SEQUENCE_BROKEN, UNSUPPORTED_BY_BROKER or CLOSED. Rejects with a `BrokerError` if the
-   * broker refused the record.
+   * DELIVERY_TIMED_OUT, SEQUENCE_BROKEN, UNSUPPORTED_BY_BROKER or CLOSED; SCHEMA_REFUSED or
+   * REGISTRY_UNAVAILABLE if it gets no schema id. Rejects with a `BrokerError` if the broker
+   * refused the record.
    */
   send<Key = RawPart, Value = RawPart>(record: ProducerRecord<Key, Value>): Promise<Delivery> {
     return new Promise<Delivery>((resolve, reject) => {
@@ -237,7 +251,13 @@ export class ProducerClient implements AsyncDisposable {
         this.#countResult(window);
       }
     };
-    const encoded = encodeProducerRecord(record, this.#env.clock.wallMs(), onResult);
+    let topic = topicOfRecords(record.topic);
+    if (hasSchemas(topic)) {
+      const bound = this.#schemas.bind(topic);
+      if (bound.readyToEncode() !== undefined) return this.#enqueueEarly(window, bound, [record], onResult);
+      topic = bound;
+    }
+    const encoded = encodeTopicRecord(topic, record, this.#env.clock.wallMs(), onResult);
     checkRecordSize(encoded, this.#settings.maxRequestBytes);
     return this.#reserve(window, encoded.bytes, encoded.topic, [encoded]);
   }
@@ -247,7 +267,7 @@ export class ProducerClient implements AsyncDisposable {
     records: readonly TopicRecord<Key, Value>[],
     onDelivered: OnAllDelivered | undefined,
   ): Promise<void> | undefined {
-    const topic = topicOfRecords(given);
+    let topic = topicOfRecords(given);
     if (records.length === 0) {
       onDelivered?.(null, []);
       return undefined;
@@ -261,6 +281,11 @@ export class ProducerClient implements AsyncDisposable {
         this.#countResult(window);
       }
     });
+    if (hasSchemas(topic)) {
+      const bound = this.#schemas.bind(topic);
+      if (bound.readyToEncode() !== undefined) return this.#enqueueEarly(window, bound, records, group);
+      topic = bound;
+    }
     const nowMs = this.#env.clock.wallMs();
     let bytes = 0;
     const encoded = records.map((record) => {
@@ -272,15 +297,36 @@ export class ProducerClient implements AsyncDisposable {
     return this.#reserve(window, bytes, topic.name, encoded);
   }
 
+  /** For records whose schema ids are not known yet. */
+  #enqueueEarly<Key, Value>(
+    window: FlushWindow,
+    topic: BoundTopic,
+    given: readonly TopicRecord<Key, Value>[],
+    onDelivered: OnDelivered | RecordGroup,
+  ): Promise<void> | undefined {
+    const nowMs = this.#env.clock.wallMs();
+    const records = given.map((record) => encodeEarly(topic, record, nowMs, onDelivered));
+    const drafts = records.map(({ draft }) => draft);
+    for (const draft of drafts) checkRecordSize(draft, this.#settings.maxRequestBytes);
+    const bytes = drafts.reduce((sum, draft) => sum + draft.bytes, 0);
+    return this.#reserve(window, bytes, topic.name, drafts, { topic, records });
+  }
+
   #reserve(
     window: FlushWindow,
     bytes: number,
     topic: string,
     given: readonly PendingRecord[],
+    early: EarlyRecords | null = null,
   ): Promise<void> | undefined {
     window.pending++;
     let records = given;
-    const accepted = this.#memory.reserve(bytes, () => this.#accept(topic, records));
+    const accepted = this.#memory.reserve(bytes, () => {
+      if (early !== null) this.#awaitingSchemas.add(topic, given, early);
+      else if (this.#awaitingSchemas.has(topic))
+        this.#awaitingSchemas.add(topic, records.map(withOwnBytes), null);
+      else this.#accept(topic, records);
+    });
     if (accepted === undefined) return undefined;
     records = given.map(withOwnBytes);
     this.#sender.wake();
@@ -328,6 +374,8 @@ export class ProducerClient implements AsyncDisposable {
     const leftMs = untilMs - clock.monotonicMs();
     if (leftMs > 0) await withTimeout(clock, leftMs, flushed);
     this.#memory.close();
+    this.#awaitingSchemas.failAll(closedError());
+    this.#schemas.close();
     this.#sender.close();
     for (const records of this.#awaitingTopic.values()) this.#reject(records, closedError());
     this.#awaitingTopic.clear();

@@ -4,9 +4,16 @@
 import { Backoff } from "../../base/backoff.ts";
 import type { ClientEnv } from "../../base/ports/env.ts";
 import { sleep } from "../../base/with-timeout.ts";
-import { asError, ClientError, HandlerError, hasBrokerCode, isRetriable } from "../errors.ts";
+import {
+  asError,
+  ClientError,
+  HandlerError,
+  hasBrokerCode,
+  isRetriable,
+  registryOutageIn,
+} from "../errors.ts";
 import { emitEvent, type FailedRecordTold, type OnClientEvent } from "../events.ts";
-import { type FailureStep, nextStep } from "./failure-policy.ts";
+import { type FailureStep, nextStep, outageRetryMs } from "./failure-policy.ts";
 import { type Job, type JobRecord, retryStateOf } from "./jobs.ts";
 import {
   errorHeaders,
@@ -60,6 +67,18 @@ export class FailureHandler<R> {
     const { attempts, partition, decodeError } = job;
     const cause = causeOf(thrown);
     const error = asError(cause);
+    const outage = job.processed < job.records.length ? registryOutageIn(cause) : null;
+    if (outage !== null) {
+      if (!outage.retriable || decodeError !== null) return stopAt(job, "it needs a schema registry", cause);
+      emitEvent(this.#onEvent, {
+        kind: "recordRetried",
+        ...failedRecordOf(job, error),
+        delayMs: outageRetryMs,
+      });
+      // The record is not at fault, so this attempt does not count.
+      job.attempts--;
+      return { kind: "retry", delayMs: outageRetryMs };
+    }
     let canRetry = decodeError === null;
     if (canRetry) {
       try {

@@ -235,3 +235,6 @@ export const policyRule: OptionRule<FailurePolicy> = {
     return "made with retry(...), retryTopics(...), deadLetter(...), stop() or skip(), joined by .then()";
   },
 };
+
+/** A handler that fails for lack of the schema registry is called again after this time, whatever the policy. */
+export const outageRetryMs = 1_000;

@@ -2,22 +2,22 @@
 // records to write; the output of a failed call is discarded.
 
 import type { ClientEnv } from "../../base/ports/env.ts";
-import { bytesOf } from "../../proto/batch/byte-span.ts";
+import { withTimeout } from "../../base/with-timeout.ts";
 import type { ConsumerOptions } from "../consumer/consumer-options.ts";
-import { type ConsumerRecord, decodeConsumerRecord, type TopicTable } from "../consumer/consumer-record.ts";
-import { asError, ClientError, HandlerError, hasClientCode, isRetriable } from "../errors.ts";
-import { emitEvent, type FailedRecordTold } from "../events.ts";
 import {
-  checkRecordSize,
-  encodeProducerRecord,
-  type ProducerRecord,
-  withOwnBytes,
-} from "../producer/record.ts";
+  type ConsumerRecord,
+  type DeferredRecord,
+  decodeConsumerRecord,
+} from "../consumer/consumer-record.ts";
+import { asError, HandlerError, hasClientCode, isRetriable, registryOutageIn } from "../errors.ts";
+import { emitEvent, type FailedRecordTold } from "../events.ts";
+import type { ProducerRecord } from "../producer/record.ts";
+import type { BoundTopics } from "../schemas/bound-topics.ts";
 import { type TopicPartition, topicPartitionKey } from "../topic-partition.ts";
-import type { RawPart } from "../topics/codecs.ts";
-import { type AnyTopic, rawTopic } from "../topics/topic.ts";
-import { nextStep } from "./failure-policy.ts";
-import type { PipelineOutput, PipelineSettings } from "./pipeline-options.ts";
+import type { AnyTopic } from "../topics/topic.ts";
+import { nextStep, outageRetryMs } from "./failure-policy.ts";
+import type { PipelineSettings } from "./pipeline-options.ts";
+import { Output } from "./pipeline-output.ts";
 import { errorHeaders, FailureTopics } from "./retry-topics.ts";
 import type { RunTopics } from "./run-source.ts";
 
@@ -29,16 +29,27 @@ export type Handled =
 interface HandlerDeps<T extends AnyTopic> {
   readonly env: Pick<ClientEnv, "clock" | "random" | "log">;
   readonly settings: PipelineSettings<T>;
-  readonly topics: TopicTable<T>;
+  /** For the results. */
+  readonly schemas: BoundTopics;
   readonly ensureTopic: RunTopics["ensureTopic"];
   readonly maxRequestBytes: number;
 }
+
+/**
+ * How long the whole pipeline waits for the schema id of a result. After that only the record's partition
+ * waits, and the handler is called again once the registry has answered.
+ */
+const schemaWaitMs = 3_000;
+
+const waitForRegistry: Handled = { kind: "retry", delayMs: outageRetryMs };
 
 export class PipelineHandler<T extends AnyTopic> {
   readonly #deps: HandlerDeps<T>;
   readonly #failureTopics: FailureTopics;
   /** By partition: the record that is to be tried again. */
   readonly #failed = new Map<string, { readonly offset: number; readonly attempts: number }>();
+  /** By partition: the request for schema ids that it waits for. */
+  readonly #awaited = new Map<string, Promise<unknown>>();
   /** Number of partitions by the name of a dead-letter topic. */
   readonly #deadLetterTopics = new Map<string, number>();
 
@@ -49,12 +60,16 @@ export class PipelineHandler<T extends AnyTopic> {
 
   /** Forgets the attempts in these partitions, which other members now own. */
   forget(partitions: readonly TopicPartition[]): void {
-    for (const partition of partitions) this.#failed.delete(topicPartitionKey(partition));
+    for (const key of partitions.map(topicPartitionKey)) {
+      this.#failed.delete(key);
+      this.#awaited.delete(key);
+    }
   }
 
-  /** Rejects with HandlerError if the pipeline should end. */
-  async handle(raw: ConsumerRecord): Promise<Handled> {
+  /** Rejects with HandlerError if the pipeline should end, or with the reason why a result has no schema. */
+  async handle(raw: DeferredRecord): Promise<Handled> {
     const key = topicPartitionKey(raw);
+    if (this.#awaited.has(key)) return waitForRegistry;
     const before = this.#failed.get(key);
     let attempts = before?.offset === raw.offset ? before.attempts : 0;
     const output = this.#createOutput();
@@ -66,31 +81,57 @@ export class PipelineHandler<T extends AnyTopic> {
       attempts++;
       await this.#deps.settings.each(record as never, output);
     } catch (thrown) {
-      const handled = await this.#decide(raw, thrown, { attempts, canRetry });
-      if (handled.kind === "retry") this.#failed.set(key, { offset: raw.offset, attempts });
-      else this.#failed.delete(key);
-      return handled;
+      return await this.#fail(raw, thrown, { attempts, canRetry });
     } finally {
       output.close();
     }
-    if (before !== undefined) this.#failed.delete(key);
-    return { kind: "processed", results: output.records };
+    const missing = output.ready();
+    if (missing !== undefined && !(await this.#arrivesSoon(key, missing))) return waitForRegistry;
+    try {
+      const results = output.finish();
+      if (before !== undefined) this.#failed.delete(key);
+      return { kind: "processed", results };
+    } catch (thrown) {
+      return await this.#fail(raw, thrown, { attempts, canRetry });
+    }
+  }
+
+  async #arrivesSoon(key: string, missing: Promise<unknown>): Promise<boolean> {
+    const { env, settings } = this.#deps;
+    const limitMs = Math.min(settings.transactionTimeoutMs, settings.consumer.maxPollIntervalMs ?? Infinity);
+    if (await withTimeout(env.clock, Math.min(schemaWaitMs, limitMs / 4), missing)) return true;
+    const end = (): void => {
+      if (this.#awaited.get(key) === missing) this.#awaited.delete(key);
+    };
+    this.#awaited.set(key, missing);
+    void missing.then(end, end);
+    return false;
+  }
+
+  async #fail(
+    raw: ConsumerRecord,
+    thrown: unknown,
+    how: { readonly attempts: number; readonly canRetry: boolean },
+  ): Promise<Handled> {
+    const outage = registryOutageIn(thrown);
+    if (outage?.retriable) return waitForRegistry;
+    if (outage !== null) throw outage;
+    const key = topicPartitionKey(raw);
+    const handled = await this.#decide(raw, thrown, how);
+    if (handled.kind === "retry") this.#failed.set(key, { offset: raw.offset, attempts: how.attempts });
+    else this.#failed.delete(key);
+    return handled;
   }
 
   #createOutput(): Output {
-    const { env, maxRequestBytes } = this.#deps;
-    return new Output(() => env.clock.wallMs(), maxRequestBytes);
+    const { env, schemas, maxRequestBytes } = this.#deps;
+    return new Output(env.clock, schemas, maxRequestBytes);
   }
 
-  #decode(raw: ConsumerRecord): unknown {
-    const { settings, topics } = this.#deps;
+  #decode(raw: DeferredRecord): unknown {
+    const { settings } = this.#deps;
     const { onInvalid = null } = settings.consumer as Pick<ConsumerOptions<T>, "onInvalid">;
-    return decodeConsumerRecord(
-      topics.known(raw.topic) ?? rawTopic(raw.topic),
-      raw.partition,
-      raw,
-      onInvalid,
-    );
+    return decodeConsumerRecord(raw.definition, raw.partition, raw, onInvalid);
   }
 
   async #decide(
@@ -163,41 +204,6 @@ export class PipelineHandler<T extends AnyTopic> {
       if (!hasClientCode(error, "RECORD_TOO_LARGE")) throw error;
       output.send(recordOf(true));
     }
-    return output.records[0]!;
-  }
-}
-
-class Output implements PipelineOutput {
-  /** Encoded and checked. */
-  readonly records: ProducerRecord[] = [];
-  readonly #wallMs: () => number;
-  readonly #maxRequestBytes: number;
-  #isClosed = false;
-
-  constructor(wallMs: () => number, maxRequestBytes: number) {
-    this.#wallMs = wallMs;
-    this.#maxRequestBytes = maxRequestBytes;
-  }
-
-  send<Key = RawPart, Value = RawPart>(record: ProducerRecord<Key, Value>): void {
-    if (this.#isClosed) {
-      const text = "send: the handler of this record has ended; it should await all work that writes results";
-      throw new ClientError("WRONG_TRANSACTION_STATE", text);
-    }
-    const encoded = encodeProducerRecord(record, this.#wallMs(), () => {});
-    checkRecordSize(encoded, this.#maxRequestBytes);
-    const { topic, key, value, headers, timestamp, partition } = withOwnBytes(encoded);
-    this.records.push({
-      topic,
-      key: bytesOf(key),
-      value: bytesOf(value),
-      headers,
-      timestamp,
-      partition: partition ?? undefined,
-    });
-  }
-
-  close(): void {
-    this.#isClosed = true;
+    return output.finish()[0]!;
   }
 }

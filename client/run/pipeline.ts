@@ -8,12 +8,13 @@ import type { ClientEnv } from "../../base/ports/env.ts";
 import { randomUuid } from "../../base/uuid.ts";
 import { ConsumerClient } from "../consumer/consumer.ts";
 import type { ConsumerOptions } from "../consumer/consumer-options.ts";
-import { type ConsumerRecord, TopicTable } from "../consumer/consumer-record.ts";
+import { type ConsumerRecord, type DeferredRecord, TopicTable } from "../consumer/consumer-record.ts";
 import { asError, hasClientCode, isRetriable } from "../errors.ts";
 import type { GroupSettings, SubscriptionInput } from "../group/group-options.ts";
 import type { GroupMetadata } from "../group/offset-commit.ts";
 import { ProducerClient } from "../producer/producer.ts";
 import { readProducerOptions } from "../producer/producer-options.ts";
+import { BoundTopics } from "../schemas/bound-topics.ts";
 import { closedError } from "../timers.ts";
 import { type TopicPartition, topicPartitionKey } from "../topic-partition.ts";
 import type { AnyTopic } from "../topics/topic.ts";
@@ -54,6 +55,7 @@ class Pipeline<T extends AnyTopic> {
   readonly #ownInstanceId: string | null;
   #producer: ProducerClient;
   readonly #clients: RunClients;
+  readonly #schemas: BoundTopics;
   readonly #handler: PipelineHandler<T>;
   readonly #transactions: PipelineTransactions;
   /** Ends the current iteration. */
@@ -95,14 +97,19 @@ class Pipeline<T extends AnyTopic> {
         autoCommit: false,
         isolation: "readCommitted",
       },
-      { isInstanceIdGenerated: needsInstanceId, retriesBySeek: true },
+      {
+        isInstanceIdGenerated: needsInstanceId,
+        retriesBySeek: true,
+        deferredTopicOf: (name) => this.#topics.known(name),
+      },
     );
     this.#producer = this.#createProducer();
     this.#clients = new RunClients(env, { ...connection, ...options, bootstrap });
+    this.#schemas = new BoundTopics(env, { ...connection, ...settings.producer, bootstrap });
     this.#handler = new PipelineHandler({
       env,
       settings,
-      topics: this.#topics,
+      schemas: this.#schemas,
       ensureTopic: this.#clients.ensureTopic,
       maxRequestBytes: readProducerOptions({ ...connection, ...settings.producer, bootstrap })
         .maxRequestBytes,
@@ -202,6 +209,7 @@ class Pipeline<T extends AnyTopic> {
   }
 
   async #closeClients(timeoutMs: number): Promise<void> {
+    this.#schemas.close();
     await Promise.all([this.#consumer.close(), this.#producer.close({ timeoutMs }), this.#clients.close()]);
   }
 
@@ -275,7 +283,7 @@ class Pipeline<T extends AnyTopic> {
     if (done === true) return false;
     const handled = await new Promise<Handled>((resolve, reject) => {
       this.#abandonHandler = reject;
-      this.#handler.handle(record).then(resolve, reject);
+      this.#handler.handle(record as DeferredRecord).then(resolve, reject);
     });
     if (handled.kind === "processed") await this.#transactions.write(handled.results);
     else await this.#retryLater(record, handled.delayMs);

@@ -79,7 +79,9 @@ export const readSchema: Read<StoredSchema> = (answer) => {
 };
 
 export const readVersion: Read<SubjectVersion> = (answer) => {
-  const [schema, place, id] = [readSchema(answer), readPlace(answer), readNumber(fieldsOf(answer).id)];
+  const schema = readSchema(answer);
+  const place = readPlace(answer);
+  const id = readNumber(fieldsOf(answer).id);
   return id === undefined ? undefined : schema && place && { ...place, id, ...schema };
 };
 

@@ -1,5 +1,6 @@
 // core: typed topics: a name with the codecs of its keys and values. Producers and consumers share them.
-import { RecordFormatError, type ValidationIssue } from "../errors.ts";
+import { RecordFormatError, registryOutageIn, type ValidationIssue } from "../errors.ts";
+import type { BoundCodec, RecordHeaders } from "../schemas/bound-codec.ts";
 import { bytes, type Codec, FormatProblem, type RawPart } from "./codecs.ts";
 
 /** A typed topic. Create it with `topic()`. */
@@ -62,6 +63,7 @@ export function encodePart(definition: AnyTopic, part: "key" | "value", value: u
   try {
     return codecOf(definition, part).encode(value);
   } catch (error) {
+    if (registryOutageIn(error) !== null) throw error;
     const record = { topic: definition.name, part, partition: -1, offset: -1 };
     throw new RecordFormatError("send", record, issuesOf(error), error);
   }
@@ -73,10 +75,14 @@ export function decodePart(
   part: "key" | "value",
   bytes: Uint8Array | null,
   source: { partition: number; offset: number },
+  headers?: RecordHeaders,
 ): unknown {
   try {
-    return codecOf(definition, part).decode(bytes);
+    const codec: Pick<BoundCodec<unknown>, "decode"> = codecOf(definition, part);
+    // Other codecs must not get a second argument: theirs may mean something else.
+    return headers === undefined ? codec.decode(bytes) : codec.decode(bytes, headers);
   } catch (error) {
+    if (registryOutageIn(error) !== null) throw error;
     const { partition, offset } = source;
     const record = { topic: definition.name, part, partition, offset };
     throw new RecordFormatError("read", record, issuesOf(error), error);
