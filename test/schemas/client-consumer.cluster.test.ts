@@ -1,0 +1,248 @@
+// test: consumers and pipelines whose records need a schema registry that is slow, away or wrong.
+import { describe, expect, it } from "vitest";
+import { limits } from "../../base/limits.ts";
+import { sleep } from "../../base/with-timeout.ts";
+import { ConsumerClient } from "../../client/consumer/consumer.ts";
+import type { ConsumerOptions } from "../../client/consumer/consumer-options.ts";
+import type { ClientEvent } from "../../client/events.ts";
+import { ProducerClient } from "../../client/producer/producer.ts";
+import { deadLetter } from "../../client/run/failure-policy.ts";
+import { runPipeline } from "../../client/run/pipeline.ts";
+import { nullable } from "../../client/topics/codecs.ts";
+import { topic } from "../../client/topics/topic.ts";
+import { buildBatch } from "../../proto/batch/build.ts";
+import { answer, framed, SchemaStage, textCodec } from "../fakes/schema-stage.ts";
+
+const input = topic("in", { value: nullable(textCodec()) });
+const first = { topic: "in", partition: 0 };
+const timing = {
+  heartbeatIntervalMs: 1_000,
+  sessionTimeoutMs: 6_000,
+  maxPollIntervalMs: 8_000,
+  maxWaitMs: 2_000,
+};
+
+function open(stage: SchemaStage, options: Partial<ConsumerOptions<typeof input>> = {}) {
+  const seen: unknown[] = [];
+  const invalid: string[] = [];
+  const events: ClientEvent["kind"][] = [];
+  const consumer = new ConsumerClient(stage.env, {
+    ...stage.connection,
+    ...timing,
+    topics: [input],
+    groupId: "g",
+    offsetReset: "earliest",
+    onInvalid: (error) => void invalid.push(error.message),
+    onEvent: ({ kind }) => void events.push(kind),
+    ...options,
+  });
+  const loop = async (): Promise<void> => {
+    for await (const { value } of consumer) seen.push(value);
+  };
+  return { consumer, seen, invalid, events, loop };
+}
+
+function without(stage: SchemaStage, id: number): void {
+  stage.fault = ({ url }) => (url.endsWith(`/ids/${id}`) ? "away" : null);
+}
+
+describe("a registry that is away for a minute", () => {
+  it.each(["records", "batches", "eachRecord", "eachBatch"])("skips nothing in %s", async (how) => {
+    const stage = new SchemaStage();
+    const { consumer, seen, invalid, events, loop } = open(stage);
+    const take = ({ records }: { records: readonly { value: unknown }[] }): void =>
+      void seen.push(...records.map(({ value }) => value));
+    const read = async (): Promise<void> => {
+      await consumer.subscribe([input]);
+      if (how === "records") await loop();
+      else if (how === "batches") for await (const batch of consumer.batches()) take(batch);
+      else if (how === "eachBatch") await consumer.run({ onError: deadLetter(), eachBatch: take });
+      else await consumer.run({ onError: deadLetter(), eachRecord: (one) => take({ records: [one] }) });
+    };
+    stage.put(0, framed(1, "a"));
+    const reading = read();
+    await stage.until(() => seen.length === 1);
+    const faults = [
+      "away",
+      { status: 404, body: "<h1>Not Found</h1>" },
+      answer(404, { error_code: 404, message: "HTTP 404 Not Found" }),
+      answer(200, { hello: "world" }),
+      answer(401, { error_code: 40101, message: "Unauthorized" }),
+      "silent",
+    ] as const;
+    for (const [index, fault] of faults.entries()) {
+      stage.fault = () => fault;
+      stage.put(0, framed(2, `waits ${index}`));
+      stage.put(1, framed(1, `flows ${index}`));
+      await stage.pass(10_000);
+    }
+    expect(seen).toEqual(["a", ...faults.map((_, index) => `flows ${index}`)]);
+    expect(stage.groups.committed("g", "in", 0)).toBe(1);
+    stage.fault = () => null;
+    await stage.until(() => stage.groups.committed("g", "in", 0) === 7);
+    expect(seen.slice(7)).toEqual(faults.map((_, index) => `waits ${index}`));
+    expect(invalid).toEqual([]);
+    expect(events).toContain("registryUnavailable");
+    const once = events.filter((kind) =>
+      /groupJoined|groupLeft|Lost|recordMoved|registryAvailable/.test(kind),
+    );
+    expect(once).toEqual(["groupJoined", "registryAvailable"]);
+    await stage.world.run(Promise.all([consumer.close(), reading]));
+  });
+
+  it.each(["input", "output"])("keeps a pipeline exact when it lacks the %s's schema", async (side) => {
+    const stage = new SchemaStage();
+    const output = topic("out", { value: textCodec() });
+    const stopping = new AbortController();
+    const events: string[] = [];
+    stage.fault = ({ method, url }) =>
+      (side === "input" ? url.endsWith("/2") : method === "POST") ? "away" : null;
+    stage.put(0, framed(2, "a"), framed(2, "b"));
+    stage.put(1, framed(1, "plain"));
+    const running = runPipeline(stage.env, {
+      ...stage.connection,
+      groupId: "g",
+      from: [input],
+      consumer: timing,
+      onError: deadLetter(),
+      onEvent: ({ kind }) => void events.push(kind),
+      signal: stopping.signal,
+      each: ({ value, partition }, results) => {
+        if (partition === 1) results.send({ topic: "out", partition, value });
+        else results.send({ topic: output, partition, value: value! });
+      },
+    });
+    await stage.pass(60_000);
+    expect(stage.committed()).toEqual(["plain"]);
+    expect(stage.groups.committed("g", "in", 0)).toBeLessThanOrEqual(0);
+    stage.fault = () => null;
+    await stage.until(() => stage.committed().length === 3);
+    expect(stage.committed()).toEqual([`${framed(3, "a")}`, `${framed(3, "b")}`, "plain"]);
+    expect(events.filter((kind) => /groupLeft|recordMoved/.test(kind))).toEqual([]);
+    stopping.abort();
+    await stage.world.run(running);
+  });
+
+  it("does not dead-letter a record whose handler cannot send", async () => {
+    const stage = new SchemaStage();
+    const { consumer, events } = open(stage);
+    const producer = new ProducerClient(stage.env, { ...stage.connection, maxBlockMs: 1_000 });
+    const output = topic("out", { value: textCodec() });
+    stage.fault = ({ method }) => (method === "POST" ? "away" : null);
+    stage.put(0, framed(1, "a"));
+    await consumer.subscribe([input]);
+    const eachRecord = async (): Promise<void> => void (await producer.send({ topic: output, value: "b" }));
+    const running = consumer.run({ onError: deadLetter(), eachRecord });
+    await stage.pass(60_000);
+    stage.fault = () => null;
+    await stage.until(() => stage.committed().length === 1);
+    expect(events).not.toContain("recordMoved");
+    await stage.world.run(Promise.all([consumer.close(), producer.close(), running]));
+  });
+});
+
+describe("a partition that waits for a schema", () => {
+  it("can be paused, moved and closed", async () => {
+    const stage = new SchemaStage();
+    const { consumer, seen, loop } = open(stage);
+    without(stage, 2);
+    for (const [index, id] of [2, 1, 2, 3].entries()) stage.put(0, framed(id, `v${index}`));
+    await stage.world.run(consumer.assign([{ ...first, from: "earliest" }]));
+    const reading = loop();
+    await stage.pass(3_000);
+    expect(consumer.position(first)).toBe(0);
+    await consumer.seek(first, { offset: 1 });
+    await stage.pass(3_000);
+    consumer.pause([first]);
+    without(stage, 3);
+    await stage.pass(5_000);
+    expect(seen).toEqual(["v1"]);
+    consumer.resume([first]);
+    await stage.pass(3_000);
+    expect(seen).toEqual(["v1", "v2"]);
+    await stage.world.run(Promise.all([consumer.close(), reading]));
+    const calls = stage.calls.length;
+    await stage.pass(10_000);
+    expect(stage.calls.length).toBe(calls);
+  });
+
+  it("is read once by its next owner", async () => {
+    const stage = new SchemaStage();
+    without(stage, 2);
+    for (const partition of [0, 1]) stage.put(partition, framed(2, `p${partition}`));
+    const members = [open(stage), open(stage)];
+    const loops: Promise<void>[] = [];
+    for (const { consumer, loop } of members) {
+      loops.push(consumer.subscribe([input]).then(loop));
+      await stage.pass(10_000);
+    }
+    stage.fault = () => null;
+    await stage.pass(5_000);
+    expect(members.map(({ seen }) => seen.join()).sort()).toEqual(["p0", "p1"]);
+    await stage.world.run(Promise.all([...members.map(({ consumer }) => consumer.close()), ...loops]));
+  });
+
+  it.each(["readToEnd", "range", "time"])("delays the end of %s", async (how) => {
+    const stage = new SchemaStage();
+    const { consumer } = open(stage);
+    without(stage, 2);
+    stage.put(0, framed(1, "a"), framed(2, "b"));
+    stage.put(0, framed(1, "c"));
+    stage.put(1, framed(1, "d"));
+    stage.env.clock.after(10_000, () => without(stage, 0));
+    await stage.world.run(consumer.assign([{ topic: input, from: "earliest" }]));
+    const range = consumer.range({ topic: input, ...(how === "time" && { order: "time" }) });
+    const records = await stage.world.run(
+      Array.fromAsync(how === "readToEnd" ? consumer.readToEnd() : range),
+    );
+    expect(records.map(({ value }) => value).sort()).toEqual(["a", "b", "c", "d"]);
+    await stage.world.run(consumer.close());
+  });
+});
+
+describe("records", () => {
+  it("are bad for a wrong magic byte or an unknown id, and may name their schema in a header", async () => {
+    const stage = new SchemaStage();
+    const { consumer, invalid } = open(stage);
+    stage.put(0, Buffer.from("{}"), framed(9, "a"), framed(9, "b"), Buffer.of(0, 0), framed(1, "good"));
+    const headers = [{ key: "__value_schema_id", value: framed(2, "") }];
+    const records = [Buffer.from("bare"), null].map((value) => ({ key: null, value, headers, timestamp: 1 }));
+    stage.cluster.log("in", 0).append(buildBatch({ records, codecs: stage.env.codecs }));
+    await stage.world.run(consumer.assign([{ ...first, from: "earliest" }]));
+    const read = await stage.world.run(Array.fromAsync(consumer.readToEnd()));
+    expect(read.map(({ value }) => value)).toEqual(["good", "bare", null]);
+    expect(invalid.join()).toMatch(/magic byte 0.*no schema 9.*no schema 9.*has 2 bytes/);
+    await stage.world.run(consumer.close());
+  });
+
+  it("stay readable when their schemas leave the cache before the handler runs", async () => {
+    const stage = new SchemaStage();
+    const { consumer, seen, invalid } = open(stage);
+    const count = limits.schemasCachedMax + 2;
+    while (stage.schemas.length < count) stage.schemas.push("more");
+    stage.put(0, ...stage.schemas.map((_, index) => framed(index + 1, "v")), framed(count + 1, "unknown"));
+    await consumer.subscribe([input]);
+    const running = consumer.run({
+      eachRecord: async ({ value, offset }) => {
+        if (offset === 0) await sleep(stage.env.clock, 6_000);
+        seen.push(value);
+      },
+    });
+    await stage.until(() => invalid.length === 1);
+    expect(seen.length).toBe(count);
+    await stage.world.run(Promise.all([consumer.close(), running]));
+  });
+
+  it("stop the consumer, and are not bad, if the cluster has no registry", async () => {
+    const stage = new SchemaStage();
+    const { consumer, invalid, loop } = open(stage, { schemaRegistry: null });
+    stage.put(0, framed(1, "a"));
+    await consumer.subscribe([input]);
+    const error = { code: "REGISTRY_UNAVAILABLE", retriable: false, message: /no schema registry; set/ };
+    await expect(stage.world.run(loop())).rejects.toThrow(error.message);
+    const running = consumer.run({ onError: deadLetter(), eachRecord: () => {} });
+    await expect(stage.world.run(running)).rejects.toMatchObject({ code: error.code, retriable: false });
+    expect([invalid, consumer.position(first)]).toEqual([[], 0]);
+    await stage.world.run(consumer.close());
+  });
+});

@@ -1,0 +1,144 @@
+// test: producers whose records wait for a schema id.
+import { expect, it } from "vitest";
+import { ProducerClient } from "../../client/producer/producer.ts";
+import type { ProducerOptions } from "../../client/producer/producer-options.ts";
+import { nullable } from "../../client/topics/codecs.ts";
+import { topic } from "../../client/topics/topic.ts";
+import { snapshotOf } from "../../registry/codecs/snapshot.ts";
+import { answer, framed, SchemaStage, textCodec } from "../fakes/schema-stage.ts";
+
+const out = topic("out", { value: nullable(textCodec()) });
+
+function open(options: Partial<ProducerOptions> = {}): { stage: SchemaStage; producer: ProducerClient } {
+  const stage = new SchemaStage();
+  return { stage, producer: new ProducerClient(stage.env, { ...stage.connection, ...options }) };
+}
+
+it("keeps the order of a topic's records while they wait, and lets other topics pass", async () => {
+  const { stage, producer } = open();
+  stage.fault = () => "away";
+  const reused = Buffer.from("raw");
+  void producer.enqueue({ topic: out, partition: 0, value: "a" });
+  void producer.enqueue({ topic: "out", partition: 0, value: reused });
+  reused.fill(0);
+  void producer.enqueueAll(
+    out,
+    ["b", null].map((value) => ({ partition: 0, value })),
+  );
+  expect(() => producer.enqueue({ topic: out, value: 5 as never })).toThrow(/it is not text/);
+  await stage.world.run(producer.send({ topic: "in", value: "other" }));
+  await stage.pass(20_000);
+  expect(stage.committed()).toEqual([]);
+  stage.fault = () => null;
+  await stage.world.run(producer.flush());
+  await stage.world.run(producer.send({ topic: out, partition: 0, value: "c" }));
+  expect(stage.committed()).toEqual([framed(3, "a"), "raw", framed(3, "b"), "", framed(3, "c")].map(String));
+  await stage.world.run(producer.close());
+});
+
+it("partitions by the key with its id", async () => {
+  const { stage, producer } = open();
+  stage.cluster.addTopic("wide", 16);
+  const wide = topic("wide", { key: textCodec("key"), value: textCodec() });
+  const keys = [..."abcdefgh"];
+  const send = () =>
+    stage.world.run(producer.sendBatch(keys.map((key) => ({ topic: wide, key, value: "v" }))));
+  const early = (await send()).map(({ partition }) => partition);
+  expect((await send()).map(({ partition }) => partition)).toEqual(early);
+  expect(stage.calls.map(({ url }) => url.split("/")[4])).toEqual(["wide-key", "wide-value"]);
+  await stage.world.run(producer.close());
+});
+
+it("waits within bufferBytes and maxBlockMs, and recovers", async () => {
+  const { stage, producer } = open({ maxBlockMs: 2_000, bufferBytes: 1 << 20, maxRequestBytes: 1 << 20 });
+  stage.fault = () => "away";
+  const record = { topic: out, value: "x".repeat(600_000) };
+  const sent = producer.send(record).catch((error: unknown) => error);
+  await stage.pass(1_000);
+  const errors: unknown[] = [];
+  expect(producer.enqueue(record, (error) => errors.push(error))).toBeInstanceOf(Promise);
+  await stage.world.run(producer.flush());
+  const timedOut = { code: "REGISTRY_UNAVAILABLE", message: expect.stringMatching(/2000 ms.*ECONNREFUSED/) };
+  expect([await sent, ...errors]).toMatchObject([timedOut, timedOut]);
+  stage.fault = () => null;
+  await stage.pass(3_000);
+  expect(producer.enqueue(record)).toBeUndefined();
+  await stage.world.run(producer.close());
+  expect(stage.committed().length).toBe(1);
+});
+
+it("fails waiting records when it is closed", async () => {
+  const { stage, producer } = open();
+  stage.fault = () => "silent";
+  const sent = producer.send({ topic: out, value: "a" }).catch((error: unknown) => error);
+  await stage.world.run(producer.close({ timeoutMs: 500 }));
+  expect(await sent).toMatchObject({ code: "CLOSED" });
+  expect(stage.calls[0]!.signal.aborted).toBe(true);
+});
+
+it.each([
+  [answer(409, { error_code: 409, message: "tax has no default" }), /"out-value": tax has no default/],
+  [answer(200, { id: 1, ruleSet: { domainRules: [{ type: "ENCRYPT" }] } }), /has rules/],
+])("reports a refused schema without retrying", async (refusal, message) => {
+  const { stage, producer } = open();
+  stage.fault = () => refusal;
+  const sent = stage.world.run(producer.sendBatch(["a", "b"].map((value) => ({ topic: out, value }))));
+  await expect(sent).rejects.toMatchObject({
+    code: "SCHEMA_REFUSED",
+    message: expect.stringMatching(message),
+  });
+  expect(stage.calls.length).toBe(1);
+  await stage.world.run(producer.close());
+});
+
+it("drops waiting records with their transaction", async () => {
+  const { stage, producer } = open({ transactionalId: "tx" });
+  stage.fault = () => "away";
+  const aborted = producer.beginTransaction();
+  void aborted.send({ topic: out, value: "aborted" });
+  await stage.world.run(aborted.abort());
+  stage.env.clock.after(3_000, () => {
+    stage.fault = () => null;
+  });
+  await stage.world.run(producer.transaction((tx) => void tx.send({ topic: out, value: "kept" })));
+  await stage.until(() => !stage.isOpen());
+  expect(stage.committed()).toEqual([`${framed(3, "kept")}`]);
+  await stage.world.run(producer.close());
+});
+
+it.each([
+  [{ useLatest: true }, "/subjects/out-value/versions/latest", framed(2, "a second")],
+  [{ id: 1 }, "/schemas/ids/1?subject=out-value", framed(1, "a first")],
+  [{ register: false, subject: "a/b" }, "/subjects/a%2Fb", framed(2, "a")],
+  [
+    { subjectStrategy: "record", normalize: true },
+    "/subjects/shop.Text/versions?normalize=true",
+    framed(2, "a"),
+  ],
+  [{ subjectStrategy: "topicRecord" }, "/subjects/out-shop.Text/versions", framed(2, "a")],
+] as const)("writes with %j", async (options, path, bytes) => {
+  const { stage, producer } = open();
+  await stage.world.run(
+    producer.send({ topic: topic("out", { value: textCodec("second", options) }), value: "a" }),
+  );
+  expect(stage.calls.map(({ url }) => url)).toEqual([`http://registry.test${path}`]);
+  expect(stage.committed()).toEqual([`${bytes}`]);
+  await stage.world.run(producer.close());
+});
+
+it("refuses options that contradict each other, and a codec that is not bound", () => {
+  expect(() => textCodec("a", { id: 1, useLatest: true })).toThrow(
+    "text: id and useLatest cannot be combined",
+  );
+  expect(() => textCodec("a", { useLatest: true, register: true })).toThrow("cannot be combined");
+  expect(() => textCodec().encode("a")).toThrow("cannot be called directly");
+});
+
+it("copies a value that waits to be encoded", () => {
+  const value = { list: [{ at: new Date(1), bytes: Buffer.of(1) }], map: new Map([["a", [1]]]) };
+  const copy = snapshotOf(value);
+  value.list[0]!.at.setTime(2);
+  value.list[0]!.bytes.fill(2);
+  value.map.get("a")!.push(2);
+  expect(copy).toEqual({ list: [{ at: new Date(1), bytes: Buffer.of(1) }], map: new Map([["a", [1]]]) });
+});
