@@ -2,7 +2,9 @@
 import type { SchemaType } from "../../proto/schemas/types.ts";
 import { avroFormat } from "./avro/avro-format.ts";
 import type { SchemaFormat } from "./format.ts";
+import { jsonFormat } from "./json/json-format.ts";
 
 export const schemaFormats: Readonly<Partial<Record<SchemaType, SchemaFormat>>> = {
   AVRO: avroFormat,
+  JSON: jsonFormat,
 };
