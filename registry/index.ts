@@ -1,2 +1,6 @@
 // entry: `import { avro } from "ottla/schemas"`: codecs whose schemas are kept in a schema registry.
+
+export { Decimal } from "../base/decimal.ts";
+export { type AvroOptions, avro } from "./codecs/avro.ts";
+export type { AvroInput, AvroLongs, AvroValue, TypedAvroSchema } from "./codecs/avro-types.ts";
 export type { SchemaCodecOptions } from "./codecs/schema-codec.ts";

@@ -32,12 +32,13 @@ function endsEarly(): AvroValueError {
 
 export class AvroInput {
   readonly bytes: Buffer;
-  at = 0;
+  at: number;
   private itemsLeft: number = limits.schemaItemsMax;
   private stepsLeft: number;
   private latin1: string | null = null;
 
-  constructor(bytes: Uint8Array) {
+  constructor(bytes: Uint8Array, start = 0) {
+    this.at = start;
     this.bytes = bytes instanceof Buffer ? bytes : Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length);
     this.stepsLeft = stepsMax + 4 * bytes.length;
   }

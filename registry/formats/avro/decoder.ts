@@ -24,7 +24,7 @@ type Read = (input: AvroInput, depth: number) => unknown;
 type Fields = Record<string, unknown>;
 
 /** Throws DataError, which names the field. As in Java, bytes after the value are ignored. */
-export type AvroDecode = (payload: Uint8Array) => unknown;
+export type AvroDecode = (bytes: Uint8Array, start?: number) => unknown;
 
 const dateMsMax = 8.64e15;
 
@@ -41,10 +41,10 @@ export function datumReader(
 /** For a Kafka record, in which a schema `"bytes"` has no length before its bytes. */
 export function payloadDecoder(writer: AvroType, reader: AvroType, form: ValueForm): AvroDecode {
   const read = new Compiler(form).reader(writer, reader);
-  if (writer.kind !== "bytes") return (payload) => read(new AvroInput(payload), 0);
-  return (payload) => {
+  if (writer.kind !== "bytes") return (bytes, start = 0) => read(new AvroInput(bytes, start), 0);
+  return (bytes, start = 0) => {
     const output = new AvroOutput();
-    output.sized(payload);
+    output.sized(bytes.subarray(start));
     return read(new AvroInput(output.result()), 0);
   };
 }

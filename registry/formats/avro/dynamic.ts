@@ -21,7 +21,7 @@ export const dynamicAvro: DynamicFormat = {
     const { root } = parseAvro(schema);
     const decode = payloadDecoder(root, root, "bySize");
     return {
-      decode,
+      decode: (payload) => decode(payload),
       toJson: (payload) => jsonOf(decode(payload)),
       fromJson(json, message) {
         if (message !== undefined)
