@@ -1,0 +1,8 @@
+// core: the schema languages whose records can be read and written without a schema in the program.
+import type { SchemaType } from "../../proto/schemas/types.ts";
+import { dynamicAvro } from "./avro/dynamic.ts";
+import type { DynamicFormat } from "./dynamic-format.ts";
+
+export const dynamicFormats: Readonly<Partial<Record<SchemaType, DynamicFormat>>> = {
+  AVRO: dynamicAvro,
+};
