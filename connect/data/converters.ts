@@ -20,6 +20,7 @@ import { dateCount } from "./json-payload.ts";
 import { schemaFromJson } from "./json-schema.ts";
 import { fitFloat, fitInteger, isFloatType, roundToFloat32, typeMismatch } from "./numbers.ts";
 import { avroConverter } from "./registry/avro-converter.ts";
+import { jsonSchemaConverter } from "./registry/json-schema-converter.ts";
 import { type Data, exactNumber, kindOf, type Schema, type SchemaType } from "./schema.ts";
 import { isStructured, keyText, valueText } from "./value-text.ts";
 
@@ -242,6 +243,7 @@ const converterTypes: ReadonlyMap<string, ConverterType> = new Map([
   byteArray,
   simpleHeader,
   avroConverter,
+  jsonSchemaConverter,
   fixedWidth(
     "Long",
     "int64",

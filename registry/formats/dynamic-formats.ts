@@ -2,7 +2,9 @@
 import type { SchemaType } from "../../proto/schemas/types.ts";
 import { dynamicAvro } from "./avro/dynamic.ts";
 import type { DynamicFormat } from "./dynamic-format.ts";
+import { dynamicJson } from "./json/dynamic.ts";
 
 export const dynamicFormats: Readonly<Partial<Record<SchemaType, DynamicFormat>>> = {
   AVRO: dynamicAvro,
+  JSON: dynamicJson,
 };

@@ -104,7 +104,10 @@ export function checkGeneratedSchemas(numRuns: number): void {
   const property = fc.property(seeds, (seed) => {
     const { isNew, texts } = variants(seed);
     const schemas = texts.map((text) => {
-      const validate = new (isNew ? Ajv2020 : Ajv)(options).compile(JSON.parse(text));
+      const ajv = new (isNew ? Ajv2020 : Ajv)(options);
+      // With this tracking, which the schemas do not need, ajv throws a TypeError for some of them.
+      ajv.opts.unevaluated = false;
+      const validate = ajv.compile(JSON.parse(text));
       const accepted = values.map((value) => validate(value));
       const checker = new ValueChecker(parse(text).root);
       const differing = values.filter((value, at) => (checker.check(value) === null) !== accepted[at]);

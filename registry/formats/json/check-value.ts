@@ -74,7 +74,8 @@ export class ValueChecker {
         return this.#first(node.parts, (part) => this.#check(part, value));
       case "anyOf":
       case "oneOf": {
-        let [count, deepest] = [0, violation(`fits no branch of its union`)];
+        let count = 0;
+        let deepest = violation(`fits no branch of its union`);
         for (const branch of node.branches) {
           const found = this.#check(branch, value);
           if (found === null && node.kind === "anyOf") return null;

@@ -93,7 +93,8 @@ class Comparison implements Comparer {
 
   compare(readerNode: SchemaNode, writerNode: SchemaNode): readonly Problem[] {
     this.spend(1);
-    const [reader, writer] = [resolved(readerNode), resolved(writerNode)];
+    const reader = resolved(readerNode);
+    const writer = resolved(writerNode);
     if (reader.kind === "anything" || writer.kind === "nothing") return fits;
     const results = this.#results.get(reader) ?? new Map<SchemaNode, readonly Problem[]>();
     const known = results.get(writer);
@@ -162,7 +163,8 @@ class Comparison implements Comparer {
 
   /** Picks the counterpart whose problems are worth reporting. 0 if the two are not alike. */
   #likeness(readerNode: SchemaNode, writerNode: SchemaNode): number {
-    const [reader, writer] = [resolved(readerNode), resolved(writerNode)];
+    const reader = resolved(readerNode);
+    const writer = resolved(writerNode);
     if (reader.kind !== "plain" || writer.kind !== "plain") return reader.kind === writer.kind ? 1 : 0;
     const isNumber = ({ type }: PlainNode): boolean => type === "integer" || type === "number";
     if (reader.type !== writer.type && !(isNumber(reader) && isNumber(writer))) return 0;
@@ -175,7 +177,8 @@ class Comparison implements Comparer {
   }
 
   #withoutBranch(reader: UnionNode, writer: SchemaNode, errorType: string): readonly Problem[] {
-    let [closest, closestRank] = [nothing, 0];
+    let closest = nothing;
+    let closestRank = 0;
     for (const branch of reader.branches) {
       const rank = this.#likeness(branch, writer);
       if (rank > closestRank) [closest, closestRank] = [branch, rank];

@@ -106,7 +106,8 @@ function descend(pair: Pair, path: string, reader: SchemaNode, writer: SchemaNod
 
 function compareValues(pair: Pair): void {
   const { comparer, reader, writer } = pair;
-  const [allowed, written] = [reader.values, writer.values];
+  const allowed = reader.values;
+  const written = writer.values;
   if (allowed === null) return;
   // Confluent treats a type with an enum as a combination of two schemas.
   const combined = reader.type === null ? null : "COMBINED_TYPE_SUBSCHEMAS_CHANGED";
@@ -123,7 +124,8 @@ function compareValues(pair: Pair): void {
 }
 
 function reportLimit(pair: Pair, name: LimitName, change: string): void {
-  const [own, other] = [pair.reader.limits[name], pair.writer.limits[name]];
+  const own = pair.reader.limits[name];
+  const other = pair.writer.limits[name];
   const word = name.replace(/[A-Z]/g, "_$&").toUpperCase();
   const sides = pair.comparer.sides(
     `${name} ${own}`,
@@ -133,8 +135,10 @@ function reportLimit(pair: Pair, name: LimitName, change: string): void {
 }
 
 function compareSizes(pair: Pair, what: "Length" | "Items" | "Properties" | "Contains"): void {
-  const [own, other] = [pair.reader.limits, pair.writer.limits];
-  const [min, max] = [`min${what}`, `max${what}`] as const;
+  const own = pair.reader.limits;
+  const other = pair.writer.limits;
+  const min = `min${what}` as const;
+  const max = `max${what}` as const;
   const least = what === "Contains" ? 1 : 0;
   if ((own[min] ?? least) > (other[min] ?? least)) reportLimit(pair, min, "INCREASED");
   if ((own[max] ?? Infinity) < (other[max] ?? Infinity)) reportLimit(pair, max, "DECREASED");
@@ -152,7 +156,8 @@ function compareStrings(pair: Pair): void {
 }
 
 function compareNumbers(pair: Pair, isInteger: boolean): void {
-  const [own, other] = [pair.reader.limits, pair.writer.limits];
+  const own = pair.reader.limits;
+  const other = pair.writer.limits;
   const side = (closed: LimitName, open: LimitName, sign: 1 | -1, change: string): void => {
     const isWithin = (limit: Numeric | undefined, bound: Numeric, mayTouch: boolean): boolean =>
       limit !== undefined && (limit < bound ? sign > 0 : limit > bound ? sign < 0 : mayTouch);
@@ -164,7 +169,8 @@ function compareNumbers(pair: Pair, isInteger: boolean): void {
   };
   side("maximum", "exclusiveMaximum", 1, "DECREASED");
   side("minimum", "exclusiveMinimum", -1, "INCREASED");
-  const [factor, step] = [own.multipleOf, other.multipleOf];
+  const factor = own.multipleOf;
+  const step = other.multipleOf;
   if (factor === undefined) return;
   pair.comparer.spend(10);
   if ((isInteger && isMultiple(1, factor)) || (step !== undefined && isMultiple(step, factor))) return;
@@ -186,7 +192,8 @@ function compareArrays(pair: Pair): void {
   const count = Math.max(reader.prefixItems.length, writer.prefixItems.length);
   const writtenMax = writer.limits.maxItems ?? Infinity;
   for (let at = 0; at < count && at < writtenMax; at++) {
-    const [own, other] = [reader.prefixItems[at], writer.prefixItems[at]];
+    const own = reader.prefixItems[at];
+    const other = writer.prefixItems[at];
     let errorType: string | undefined;
     if (own === undefined) {
       const isClosed = modelOf(reader.items) === "closed";
@@ -259,8 +266,10 @@ function patternsFor(
 function compareProperty(pair: Pair, name: string): void {
   const { comparer, reader, writer } = pair;
   const path = `.${shown(name)}`;
-  const [own, other] = [reader.properties.get(name), writer.properties.get(name)];
-  const [ownPatterns, otherPatterns] = [patternsFor(pair, reader, name), patternsFor(pair, writer, name)];
+  const own = reader.properties.get(name);
+  const other = writer.properties.get(name);
+  const ownPatterns = patternsFor(pair, reader, name);
+  const otherPatterns = patternsFor(pair, writer, name);
   const rest = otherPatterns.maybe.length > 0 ? anything : writer.additionalProperties;
   const written = other ?? writer.patternProperties.get(otherPatterns.sure[0]!) ?? rest;
   const notCovered = "NOT_COVERED_BY_PARTIALLY_OPEN_CONTENT_MODEL";
@@ -374,7 +383,8 @@ function compareConditions(pair: Pair): void {
   if (reader.not !== null && (writer.not === null || comparer.compare(writer.not, reader.not).length > 0)) {
     report(pair, "NOT_TYPE_EXTENDED", `excludes some values with the keyword not ${comparer.only("reader")}`);
   }
-  const [own, other] = [reader.condition, writer.condition];
+  const own = reader.condition;
+  const other = writer.condition;
   if (own === null) return;
   if (other === null) {
     report(pair, "COMBINED_TYPE_SUBSCHEMAS_CHANGED", `has the keyword if ${comparer.only("reader")}`);

@@ -152,7 +152,8 @@ export function allowsType(allowed: TypeName | null, type: TypeName): boolean {
 /** In decimal, so that 0.3 is a multiple of 0.1. */
 export function isMultiple(value: Numeric, factor: Numeric): boolean {
   if (!Number.isFinite(Number(value)) || !Number.isFinite(Number(factor))) return value === factor;
-  const [[a, aExponent], [b, bExponent]] = [decimalParts(value), decimalParts(factor)];
+  const [a, aExponent] = decimalParts(value);
+  const [b, bExponent] = decimalParts(factor);
   const shift = 10n ** BigInt(Math.abs(aExponent - bExponent));
   return (aExponent > bExponent ? (a * shift) % b : a % (b * shift)) === 0n;
 }

@@ -3,14 +3,20 @@ import { RE2JS } from "re2js";
 
 /** Longer patterns, or ones that repeat so much, take too long to compile. */
 const patternLengthMax = 1_000;
-const repetitionsMax = 20_000;
+const expandedSizeMax = 50_000;
 
 /** RE2 has no lookarounds and no backreferences. Returns null for those, and for very large patterns. */
 export function compilePattern(pattern: string): RE2JS | null {
   if (pattern.length > patternLengthMax) return null;
-  let repetitions = 0;
-  for (const [, count] of pattern.matchAll(/(\d+),?\}/g)) repetitions += Number(count);
-  if (repetitions > repetitionsMax) return null;
+  // RE2 writes out counted repetitions, and refuses nested ones that multiply to more than 1,000.
+  let size = pattern.length;
+  let factor = 1;
+  for (const [, group, least, most] of pattern.matchAll(/(\)?)\{(\d+),?(\d*)\}/g)) {
+    const count = Math.max(1, Number(least), Number(most));
+    if (group === "") size += count;
+    else factor = Math.min(1_000, factor * count);
+  }
+  if (size * factor > expandedSizeMax) return null;
   try {
     return RE2JS.compile(RE2JS.translateRegExp(pattern));
   } catch {

@@ -346,7 +346,8 @@ function plainNodes(keywords: Keywords): SchemaNode[] {
   const isTuple = place.draft !== 2020 && Array.isArray(source.get("items"));
   const tupleKeyword = place.draft === 2020 ? "prefixItems" : isTuple ? "items" : null;
   const test = keywords.schema("if");
-  const [yes, no] = [keywords.schema("then") ?? anything, keywords.schema("else") ?? anything];
+  const yes = keywords.schema("then") ?? anything;
+  const no = keywords.schema("else") ?? anything;
   const plain: PlainNode = {
     kind: "plain",
     source,
@@ -380,7 +381,8 @@ function typesOf(keywords: Keywords): TypeName[] {
 }
 
 function valuesOf(keywords: Keywords): ReadonlySet<string> | null {
-  const [list, only] = [keywords.source.get("enum"), keywords.source.get("const")];
+  const list = keywords.source.get("enum");
+  const only = keywords.source.get("const");
   const keyOf = (json: Json): string => valueKey(exactValue(json));
   const values = Array.isArray(list) ? new Set(list.map(keyOf)) : keywords.invalid("enum", "a list");
   if (only === undefined) return values;

@@ -1,0 +1,32 @@
+// core: Confluent's JsonSchemaConverter: its options. The code that converts is loaded on first use.
+import { flag, type OptionsOf, oneOf, unsupported } from "../../options.ts";
+import { registryConverter } from "./registry-converter.ts";
+
+const options = {
+  "decimal.format": oneOf("How to write decimals. Both forms are read.", ["BASE64", "NUMERIC"], "BASE64"),
+  "object.additional.properties": flag("Allow other properties in the objects of structs.", true),
+  "use.optional.for.nonrequired": flag("Read properties that are not required as optional fields.", false),
+  "json.fail.invalid.schema": flag("Validate each record against its schema. Requires ajv.", false),
+  "generalized.sum.type.support": unsupported("Unions are io.confluent.connect.json.OneOf.", "false"),
+  "flatten.singleton.unions": unsupported("A union of one type is read as that type.", "true"),
+  "ignore.modern.dialects": unsupported("Drafts 2019-09 and 2020-12 are read as such.", "false"),
+  "json.fail.unknown.properties": unsupported("It configures Java's classes.", "true"),
+  "json.write.dates.iso8601": unsupported("Dates are written as numbers.", "false"),
+  "json.oneof.for.nullables": unsupported("An optional field is a oneOf with null.", "true"),
+  "json.indent.output": unsupported("JSON is written without white space.", "false"),
+};
+
+export type JsonSchemaOptions = OptionsOf<typeof options> & {
+  readonly "ignore.default.for.nullables": boolean;
+};
+
+export const jsonSchemaConverter = registryConverter({
+  className: "io.confluent.connect.json.JsonSchemaConverter",
+  type: "JSON",
+  options,
+  load: (given) =>
+    Promise.all([
+      import("./json-schema-mapping.ts"),
+      given["json.fail.invalid.schema"] ? import("./ajv-validation.ts").then((ajv) => ajv.loadAjv()) : null,
+    ]).then(([{ jsonSchemaMapping }, validation]) => jsonSchemaMapping(given, validation)),
+});

@@ -1,0 +1,107 @@
+// test: jsonSchema(): what it registers, writes and reads.
+import { Ajv } from "ajv";
+import { expect, expectTypeOf, it } from "vitest";
+import { z } from "zod";
+import type { Codec } from "../../client/core.ts";
+import { jsonSchema } from "../../registry/codecs/json-schema.ts";
+import { ListedSchemas } from "./converter-cases.ts";
+
+async function bound<Out, In>(codec: Codec<Out, In>, registry = new ListedSchemas()) {
+  const own = codec.bind!({ topic: "t", part: "value", registry });
+  await own.readyToEncode();
+  const registered = JSON.parse(registry.all.at(-1)!.text);
+  /** What is written always satisfies what was registered. */
+  const written = (value: unknown): unknown => {
+    const json = JSON.parse(String(Buffer.from(own.encode(value as In)!.subarray(5))));
+    expect(new Ajv({ strict: false, meta: false, validateSchema: false }).validate(registered, json)).toBe(
+      true,
+    );
+    return json;
+  };
+  return { own, registered, written };
+}
+
+it("registers the input with closed objects, and reads the output", async () => {
+  const codec = jsonSchema(z.object({ at: z.string().transform(Number), kg: z.number().default(1) }));
+  expectTypeOf(codec.decode).returns.toEqualTypeOf<{ at: number; kg: number }>();
+  expectTypeOf(codec.encode).parameter(0).toEqualTypeOf<{ at: string; kg?: number | undefined }>();
+  const { own, registered } = await bound(codec);
+  expect(registered).toMatchObject({ required: ["at"], additionalProperties: false });
+  const bytes = own.encode({ at: "7" })!;
+  expect(String(bytes)).toBe('\0\0\0\0\x01{"at":"7"}');
+  expect(own.decode(bytes)).toEqual({ at: 7, kg: 1 });
+  expect(() => own.decode(bytes.subarray(0, -1))).toThrow(/not JSON/);
+  expect(() => own.encode({ at: 7 } as never)).toThrow(/expected string/);
+});
+
+it("leaves out, keeps or refuses undeclared keys, as the schema does", async () => {
+  const shape = { a: z.number() };
+  const { written } = await bound(
+    jsonSchema(
+      z.object({
+        lines: z.array(z.object(shape)),
+        loose: z.looseObject(shape),
+        strict: z.strictObject(shape),
+      }),
+    ),
+  );
+  const extra = { a: 1, b: 2 };
+  const exact = { a: 1 };
+  expect(written({ lines: [extra], loose: extra, strict: exact, c: 3 })).toEqual({
+    lines: [exact],
+    loose: extra,
+    strict: exact,
+  });
+  expect(extra).toEqual({ a: 1, b: 2 });
+  expect(() => written({ lines: [], loose: exact, strict: extra })).toThrow(/Unrecognized key/);
+});
+
+it("refuses to leave out a key that a consumer would have seen", async () => {
+  const standard = z.object({ a: z.number() })["~standard"];
+  const { written } = await bound(
+    jsonSchema({
+      "~standard": {
+        ...standard,
+        jsonSchema: standard.jsonSchema,
+        validate: (value: unknown) => ({ value }),
+      },
+    }),
+  );
+  expect(() => written({ a: 1, b: 2 })).toThrow(/the schema keeps this key/);
+});
+
+it("follows unions, intersections, records and recursion", async () => {
+  const tree: z.ZodType = z.lazy(() =>
+    z.union([
+      z.object({ left: tree.optional(), kind: z.literal("a") }),
+      z.object({ left: tree.optional(), kind: z.literal("b"), n: z.number() }),
+    ]),
+  );
+  const both = z.intersection(z.object({ a: z.number() }), z.object({ b: z.number() }));
+  const { written } = await bound(
+    jsonSchema(z.object({ tree, both, byName: z.record(z.string(), z.number()) })),
+  );
+  const rest = { both: { a: 1, b: 2 }, byName: { k: 1 } };
+  expect(written({ ...rest, tree: { kind: "b", n: 1, x: 0, left: { kind: "a", n: 2 } } })).toEqual({
+    ...rest,
+    tree: { kind: "b", n: 1, left: { kind: "a" } },
+  });
+});
+
+it("refuses a value that only coercion makes valid", async () => {
+  const { written } = await bound(jsonSchema(z.object({ n: z.coerce.number() })));
+  expect(() => written({ n: "5" })).toThrow(/has the type string instead of number/);
+});
+
+it("refuses at once a schema that JSON Schema cannot express", () => {
+  expect(() => jsonSchema(z.object({ at: z.date() }))).toThrow(/zod schema cannot be written as JSON Schema/);
+  expect(() => jsonSchema({ type: "object" } as never)).toThrow(/should be a Standard Schema/);
+});
+
+it("writes with the latest version only if that accepts its values", async () => {
+  const registry = new ListedSchemas();
+  await bound(jsonSchema(z.object({ a: z.number(), b: z.string().optional() })), registry);
+  const latest = (shape: z.ZodRawShape) => bound(jsonSchema(z.object(shape), { useLatest: true }), registry);
+  expect((await latest({ a: z.number() })).written({ a: 1 })).toEqual({ a: 1 });
+  await expect(latest({ a: z.string() })).rejects.toMatchObject({ code: "SCHEMA_REFUSED" });
+});
