@@ -85,7 +85,8 @@ const jestSuite = `
     expect(outcomes).toEqual(["orders", "TLS_FAILED"]);
   }, 60000);
 
-  test("loads Streams", () => {
+  test("loads Streams and the schema codecs", () => {
+    expect(Object.keys(require("ottla/schemas"))).toContain("registered");
     expect(Object.keys(require("ottla/streams"))).not.toEqual([]);
   });`;
 

@@ -141,6 +141,22 @@ describe("a registry that is away for a minute", () => {
   });
 });
 
+it("a pipeline ends at a refused schema, without passing the record", async () => {
+  const stage = new SchemaStage();
+  const output = topic("out", { value: textCodec() });
+  stage.fault = ({ method }) => (method === "POST" ? answer(409, { error_code: 409, message: "no" }) : null);
+  stage.put(0, framed(1, "a"));
+  const running = runPipeline(stage.env, {
+    ...stage.connection,
+    groupId: "g",
+    from: [input],
+    onError: deadLetter(),
+    each: (_, results) => results.send({ topic: output, value: "b" }),
+  });
+  await expect(stage.world.run(running)).rejects.toMatchObject({ code: "SCHEMA_REFUSED" });
+  expect(stage.groups.committed("g", "in", 0)).toBeLessThanOrEqual(0);
+});
+
 describe("a partition that waits for a schema", () => {
   it("can be paused, moved and closed", async () => {
     const stage = new SchemaStage();
