@@ -134,7 +134,7 @@ const codes = {
   },
   REGISTRY_UNAVAILABLE: {
     retriable: true,
-    help: "Check that the schema registry is running, and the option `schemaRegistry`. No record was skipped.",
+    help: "Check that the schema registry is running, and the option `schemaRegistry`.",
   },
   SCHEMA_REFUSED: {
     retriable: false,

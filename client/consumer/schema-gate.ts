@@ -34,8 +34,8 @@ export class SchemaGate {
   }
 
   /**
-   * Like `reader.take`. Also throws ClientError REGISTRY_UNAVAILABLE if waiting cannot help; the batch is then
-   * fetched again.
+   * Like `reader.take`. Also throws ClientError REGISTRY_UNAVAILABLE if waiting cannot help; the batch is
+   * then fetched again.
    */
   take(reader: PartitionReader, topic: AnyTopic): ReadyBatch | null {
     if (reader.isWaiting && reader.failure === null) return this.#release(reader);

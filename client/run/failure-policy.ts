@@ -236,5 +236,5 @@ export const policyRule: OptionRule<FailurePolicy> = {
   },
 };
 
-/** A handler that fails for lack of the schema registry is called again after this time, whatever the policy. */
+/** A handler that lacks the schema registry is called again after this time, whatever the policy. */
 export const outageRetryMs = 1_000;

@@ -162,7 +162,7 @@ class NoRegistry extends Error {}
 function notFound(cause: Error): ClientError {
   const remedy = "set the option schemaRegistry to the registry's URL";
   if (cause instanceof NoRegistry) {
-    const text = `the cluster has no schema registry; ${remedy}, or ottla.schemas.listener on Ottla's brokers`;
+    const text = `the cluster has no schema registry; ${remedy}, or ottla.schemas.listener on the brokers`;
     return new ClientError("REGISTRY_UNAVAILABLE", text, { retriable: false });
   }
   const isDenied = hasBrokerCode(cause, "CLUSTER_AUTHORIZATION_FAILED");

@@ -31,6 +31,6 @@ export interface SchemaSource {
   versionIn(subject: string, schema: RegisteredSchema): number | null | Promise<number | null>;
   /** A promise unless it is cached. A schema with rules is refused. */
   writer(request: WriterRequest): RegisteredSchema | Promise<RegisteredSchema>;
-  /** Why the pending requests have no answer: ClientError REGISTRY_UNAVAILABLE. Null if nothing has failed. */
+  /** Why the pending requests have no answer: ClientError REGISTRY_UNAVAILABLE. Null if none has failed. */
   readonly problem: Error | null;
 }

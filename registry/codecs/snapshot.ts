@@ -1,7 +1,7 @@
 // core: a deep copy of a value that has to wait for its schema, because the caller may change the original.
 import { limits } from "../../base/limits.ts";
 
-/** Instances of classes other than Date, Map and Uint8Array are shared, since they cannot be copied safely. */
+/** Instances of classes other than Date, Map and Uint8Array are shared: copying them is not safe. */
 export function snapshotOf<T>(root: T): T {
   const copies = new Map<object, unknown>();
   const copy = (value: unknown, depth: number): unknown => {

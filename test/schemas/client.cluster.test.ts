@@ -23,7 +23,10 @@ it("users with ordinary roles exchange records over TLS, without the option", { 
 
   const changed = avro({ ...order, fields: [...order.fields, { name: "tax", type: "int" }] });
   const refused = producer.send({ topic: topic("orders", { value: changed }), value: { cents: 1, tax: 1 } });
-  await expect(refused).rejects.toMatchObject({ code: "SCHEMA_REFUSED", reason: expect.stringContaining("tax") });
+  await expect(refused).rejects.toMatchObject({
+    code: "SCHEMA_REFUSED",
+    reason: expect.stringContaining("tax"),
+  });
   await expect(producer.send({ topic: anything, value: 1 as never })).rejects.toThrow("can only read");
 });
 
@@ -50,7 +53,10 @@ it("the registry client makes every call", { timeout }, async () => {
   expect([await client.config("list"), await client.mode("list")]).toEqual([null, null]);
   await client.setConfig("list", { compatibility: "NONE" });
   await client.setMode("list", "READONLY");
-  expect([await client.config("list"), await client.mode("list")]).toEqual([{ compatibility: "NONE" }, "READONLY"]);
+  expect([await client.config("list"), await client.mode("list")]).toEqual([
+    { compatibility: "NONE" },
+    "READONLY",
+  ]);
   await client.deleteMode("list");
   await client.deleteConfig("list");
   await expect(client.deleteSubject("a/b")).rejects.toMatchObject({ errorCode: 42206 });
