@@ -2,7 +2,7 @@
 // timeout, and ends only with an answer or with the task.
 import type { ClientEnv } from "../../base/ports/env.ts";
 import { untilAborted, withTimeout } from "../../base/with-timeout.ts";
-import type { ConnectionConfig } from "../../client/core.ts";
+import { type ConnectionConfig, hasClientCode } from "../../client/core.ts";
 import { openSchemaCache, type SchemaCache } from "../../client/shells.ts";
 import { connectionOf } from "../config/client-settings.ts";
 import type { ConnectorSettings } from "../config/connector-settings.ts";
@@ -59,6 +59,10 @@ export class SchemaWaits {
         this.#stalls.set(key, `waiting for the schema registry${problem ? `: ${problem.message}` : ""}`);
         await meanwhile?.();
       }
+    } catch (error) {
+      if (!hasClientCode(error, "REGISTRY_UNAVAILABLE")) throw error;
+      const problem = "the converter cannot use the schema registry; check its schema.registry.url";
+      throw new Error(problem, { cause: error });
     } finally {
       this.#stalls.set(key, null);
     }

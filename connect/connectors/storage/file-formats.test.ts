@@ -54,10 +54,8 @@ describe("line formats", () => {
     ).toThrow(DataError);
   });
 
-  it("do not include Avro", () => {
-    expect(() => formatOf("io.confluent.connect.s3.format.avro.AvroFormat")).toThrow(
-      "not a supported format",
-    );
+  it("do not include ORC", () => {
+    expect(() => formatOf("io.confluent.connect.hdfs.orc.OrcFormat")).toThrow("not a supported format");
   });
 });
 

@@ -1,5 +1,5 @@
-// adapter: the formats of files: JSON lines, text, bytes, CSV and Parquet. A record is converted when it
-// arrives, so one that does not fit is a single bad record and never corrupts a file.
+// adapter: the formats of files: JSON lines, text, bytes, CSV, Parquet and Avro. A record is converted when
+// it arrives, so one that does not fit is a single bad record and never corrupts a file.
 import { promisify } from "node:util";
 import { brotliCompressSync, constants, gzip, gzipSync, zstdCompressSync } from "node:zlib";
 import { jsonFormText } from "../../data/json-form.ts";
@@ -9,12 +9,13 @@ import { ConfigError } from "../../errors.ts";
 import { type OptionsOf, oneOf, text } from "../../options.ts";
 import { type CsvRow, CsvWriter, csvFile, csvOptions, csvRow } from "../csv-writer.ts";
 import { optionalPackage } from "../optional-package.ts";
+import { avroFileFormat, avroFileOptions } from "./avro-files.ts";
 import { simpleName } from "./file-paths.ts";
 import { inferredTable, type Table, tableOf } from "./parquet-columns.ts";
 
 export const formatOptions = {
   "format.class": text(
-    "The file format: JsonFormat, CsvFormat, ParquetFormat, StringFormat or ByteArrayFormat.",
+    "The file format: JsonFormat, CsvFormat, ParquetFormat, AvroFormat, StringFormat or ByteArrayFormat.",
     "JsonFormat",
   ),
   "parquet.codec": oneOf(
@@ -28,6 +29,7 @@ export const formatOptions = {
     "\\n",
   ),
   ...csvOptions,
+  ...avroFileOptions,
 };
 
 export type FormatOptions = OptionsOf<typeof formatOptions>;
@@ -43,6 +45,8 @@ export interface Row<Content = unknown> {
 export interface FileFormat<Content = unknown> {
   readonly extension: string;
   readonly contentType: string;
+  /** Await it before the first `row`. */
+  load?(): Promise<void>;
   /** Throws DataError. */
   row(data: Data): Row<Content>;
   /** The same rows always give the same bytes. */
@@ -160,6 +164,7 @@ function plainFormat(name: string, options: FormatOptions): FileFormat | null {
   if (name === "StringFormat") return lineFormat(".txt", "text/plain", "\n", rawOf);
   if (name === "CsvFormat") return csvFormat(options);
   if (name === "ParquetFormat") return parquetFormat(options);
+  if (name === "AvroFormat") return avroFileFormat(options);
   if (name !== "ByteArrayFormat") return null;
   const separator = unescaped(options["format.bytearray.separator"]);
   return lineFormat(options["format.bytearray.extension"], "application/octet-stream", separator, rawOf);
@@ -167,7 +172,7 @@ function plainFormat(name: string, options: FormatOptions): FileFormat | null {
 
 /** Formats with typed columns need the schema that the default converter keeps in a header. */
 export function restoresTypes(options: FormatOptions): boolean {
-  return ["ParquetFormat", "CsvFormat"].includes(simpleName(options["format.class"]));
+  return ["ParquetFormat", "AvroFormat", "CsvFormat"].includes(simpleName(options["format.class"]));
 }
 
 const compress = promisify(gzip);
@@ -183,11 +188,13 @@ export function findFormat(
   if (format === null) {
     throw new ConfigError(
       `${quoted(simpleName(className))} is not a supported format. Set ${option} to JsonFormat, CsvFormat, ` +
-        "ParquetFormat, StringFormat or ByteArrayFormat.",
+        "ParquetFormat, AvroFormat, StringFormat or ByteArrayFormat.",
       option,
     );
   }
   if (gzipLevel === null) return format;
+  // As in Confluent's connector. No Avro reader would open a gzipped file.
+  if (simpleName(className) === "AvroFormat") return format;
   return {
     extension: `${format.extension}.gz`,
     contentType: "application/gzip",

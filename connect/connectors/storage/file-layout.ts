@@ -10,7 +10,7 @@ import { type FileFormat, findFormat, formatOptions } from "./file-formats.ts";
 import { FilePaths, type NamingRules, pathOptions } from "./file-paths.ts";
 import type { BufferedFile, Entry, RoundRules } from "./file-rounds.ts";
 
-const noAvro = ignored("Avro files are not supported.");
+const ownCache = ignored("Schemas are cached for as long as they are used.");
 
 export const storageOptions = {
   "flush.size": integer("The number of records of a partition after which its files are written."),
@@ -47,17 +47,14 @@ export const storageOptions = {
     "fail",
   ),
   "schema.compatibility": ignored(
-    "Records are never projected to another schema. A schema change starts a new Parquet file.",
+    "Records are never projected to another schema. A schema change starts a new Parquet or Avro file.",
     "NONE",
   ),
   "retry.backoff.ms": ignored("The pause between retries grows up to 30 seconds."),
   "shutdown.timeout.ms": ignored("A task that stops cancels its uploads, and its successor repeats them."),
   "allow.optional.map.keys": ignored("A null key in a map is a bad record in Parquet.", "false"),
-  "avro.codec": noAvro,
-  "connect.meta.data": noAvro,
-  "enhanced.avro.schema.support": noAvro,
-  "schemas.cache.config": noAvro,
-  "schema.cache.size": noAvro,
+  "schemas.cache.config": ownCache,
+  "schema.cache.size": ownCache,
 };
 
 export type StorageOptions = OptionsOf<typeof storageOptions>;
@@ -134,6 +131,8 @@ function partsOf(options: StorageOptions, gzipLevel: number | null): RecordPart[
 
 export class FileLayout {
   readonly rules: RoundRules;
+  /** True if gzip is set, but does not apply to some files because they are Avro. */
+  readonly hasUngzippedAvro: boolean;
   readonly #options: StorageOptions;
   readonly #paths: FilePaths;
   readonly #parts: readonly RecordPart[];
@@ -143,6 +142,8 @@ export class FileLayout {
     this.#options = options;
     this.#paths = new FilePaths(options, naming);
     this.#parts = partsOf(options, gzipLevel);
+    this.hasUngzippedAvro =
+      gzipLevel !== null && this.#parts.some(({ format }) => format.extension === ".avro");
     const { zone, clockFolder } = this.#paths;
     const scheduleMs = options["rotate.schedule.interval.ms"];
     this.rules = {
@@ -159,6 +160,11 @@ export class FileLayout {
   /** True if whole Parquet files are compressed, which query engines cannot read. */
   get hasGzippedParquet(): boolean {
     return this.#parts.some(({ format }) => format.extension === ".parquet.gz");
+  }
+
+  /** Await it before the first `entryOf`. */
+  async load(): Promise<void> {
+    for (const { format } of this.#parts) await format.load?.();
   }
 
   /** Null for a record that is skipped. Throws DataError for a bad one. */
@@ -203,7 +209,8 @@ export class FileLayout {
   }
 
   /** For each record, the file that it would start. */
-  explain(records: readonly SinkRecord[], root: string): string[] {
+  async explain(records: readonly SinkRecord[], root: string): Promise<string[]> {
+    await this.load();
     return records.map((record) => {
       try {
         const entry = this.entryOf(record, Date.now());

@@ -1,13 +1,15 @@
-// adapter: s3-source, which turns the lines of the objects in S3 into records. read-objects.ts explains its
-// offset.
+// adapter: s3-source, which turns the lines or Avro records of the objects in S3 into records.
+// read-objects.ts explains its offset, in which an Avro record counts as a line.
 import { type Source, type SourceContext, type SourceRecord, source } from "../../connector.ts";
 import { parseJson } from "../../data/json-text.ts";
 import { quoted } from "../../data/quoted.ts";
+import type { Data } from "../../data/schema.ts";
 import { ConfigError, DataError } from "../../errors.ts";
 import { duration, ignored, integer, list, type OptionsOf, text, unsupported } from "../../options.ts";
 import { javaPattern } from "../../transforms/java-pattern.ts";
 import { charset } from "../files/charset-option.ts";
 import type { Line } from "../files/line-decoder.ts";
+import { avroRecords } from "./avro-files.ts";
 import { problemsOf } from "./file-layout.ts";
 import { simpleName } from "./file-paths.ts";
 import { objectLines } from "./object-lines.ts";
@@ -37,7 +39,7 @@ const options = {
     [],
   ),
   "file.delim": text("s3-sink's file.delim, used to recognize and skip its key and header files.", "+"),
-  "format.class": text("The format of each line: JsonFormat or StringFormat.", "JsonFormat"),
+  "format.class": text("JsonFormat or StringFormat for lines, or AvroFormat.", "JsonFormat"),
   "file.encoding": charset("The encoding of objects without a byte order mark. By default, UTF-8."),
   "file.discovery.starting.timestamp": integer(
     "A new connector skips objects modified before this time, in milliseconds since 1970.",
@@ -63,7 +65,7 @@ const options = {
   "record.batch.max.size": ownBatches,
   "task.batch.size": ownBatches,
   "bucket.listing.max.objects.threshold": ignored("Listings are streamed, whatever their length."),
-  "schema.cache.size": ignored("Records have no schemas."),
+  "schema.cache.size": ignored("Schemas are not cached."),
   "format.json.schema.enable": unsupported("Each line is a value, without a schema.", "false"),
   "confluent.*": ignored("The connector needs no license."),
 };
@@ -81,6 +83,7 @@ function keysOrHeadersPattern(delimiter: string): RegExp {
 interface Selection {
   readonly prefix: string;
   readonly isJson: boolean;
+  readonly isAvro: boolean;
   /** Null if the object is not read. */
   readonly topicOf: (key: string) => string | null;
 }
@@ -98,10 +101,10 @@ function routesOf(given: Options): ((key: string) => string | null) | null {
 /** Throws ConfigError. */
 function selectionOf(given: Options): Selection {
   checkS3Options(given);
-  const format = /^(?:CloudStorage)?(Json|String)Format$/i.exec(simpleName(given["format.class"]))?.[1];
+  const format = /^(?:CloudStorage)?(Json|String|Avro)Format$/i.exec(simpleName(given["format.class"]))?.[1];
   if (format === undefined) {
     throw new ConfigError(
-      "s3-source reads lines. Set format.class to JsonFormat or StringFormat.",
+      "s3-source reads lines and Avro files. Set format.class to JsonFormat, StringFormat or AvroFormat.",
       "format.class",
     );
   }
@@ -120,6 +123,7 @@ function selectionOf(given: Options): Selection {
   return {
     prefix,
     isJson: format.toLowerCase() === "json",
+    isAvro: format.toLowerCase() === "avro",
     topicOf: (key) => (keysOrHeaders.test(key) ? null : (routed ?? ofFolder)(key)),
   };
 }
@@ -139,7 +143,7 @@ function lineValue({ text: line, isValid }: Line, isJson: boolean): unknown {
 async function* readObject(
   context: Context,
   bucket: S3Bucket,
-  { topicOf, isJson }: Selection,
+  { topicOf, isJson, isAvro }: Selection,
   { reading, ...finished }: ObjectOffset,
 ): AsyncGenerator<Records, ObjectOffset> {
   if (reading === undefined) return finished;
@@ -153,9 +157,9 @@ async function* readObject(
     yield [{ offset: finished }];
     return finished;
   }
-  async function* batches(): AsyncGenerator<readonly Line[]> {
+  async function* batches(): AsyncGenerator<readonly (Line | Data)[]> {
     try {
-      yield* objectLines(body!, context.options["file.encoding"]);
+      yield* isAvro ? avroRecords(body!) : objectLines(body!, context.options["file.encoding"]);
     } catch (error) {
       throw s3Error(`read ${name}`, error);
     } finally {
@@ -168,6 +172,10 @@ async function* readObject(
     for (const line of batch) {
       if (++lines <= reading.lines) continue;
       const offset = { ...finished, reading: { key, etag, lines } };
+      if ("schema" in line) {
+        records.push({ topic, value: line.value, ...(line.schema && { valueSchema: line.schema }), offset });
+        continue;
+      }
       try {
         const value = lineValue(line, isJson);
         if (value !== undefined) records.push({ topic, value, offset });
@@ -246,7 +254,7 @@ async function* finishSweep(
 
 export const s3Source: Source = source({
   name: "s3-source",
-  help: "Reads the lines of the objects in S3 as records.",
+  help: "Reads the lines or Avro records of the objects in S3.",
   options,
   start: {} as ObjectOffset,
   check: (context) => problemsOf(() => selectionOf(context.options)),

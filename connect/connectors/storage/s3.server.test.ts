@@ -6,7 +6,7 @@ import { forEachAtOnce } from "../../../base/for-each-at-once.ts";
 import { missingS3, type S3Server, startS3 } from "../../../test/connect/servers/s3.ts";
 import { skipWhen } from "../../../test/parts/missing.ts";
 import type { SourceOffset } from "../../connector.ts";
-import { Decimal } from "../../data/schema.ts";
+import { Decimal, decimalSchema } from "../../data/schema.ts";
 import { tryOut } from "../../try-out.ts";
 import { s3Sink } from "./s3-sink.ts";
 import { s3Source } from "./s3-source.ts";
@@ -49,6 +49,26 @@ async function openBucket() {
 
 const suite = { ...skipWhen(missingS3), timeout: 300_000 };
 const first = "topics/t/partition=0/t+0+0000000000.json";
+
+describe("Avro files", suite, () => {
+  it("go through the sink and the source, with a file for each schema", async () => {
+    const bucket = await openBucket();
+    const id = { field: "id", schema: { type: "int64" } } as const;
+    const price = { field: "price", schema: decimalSchema(2) };
+    const records = [
+      { value: { id: 1 }, fields: [id] },
+      { value: { id: 2n ** 60n }, fields: [id] },
+      { value: { id: 3, price: Decimal.parse("1.50") }, fields: [id, price] },
+    ].map(({ value, fields }) => ({ topic: "t", value, valueSchema: { type: "struct", fields } as const }));
+    const avro = { "format.class": "io.confluent.connect.s3.format.avro.AvroFormat" };
+    const options = { ...server.configFor("writer", bucket.Bucket), ...avro, "avro.codec": "snappy" };
+    await tryOut(s3Sink, { options: { ...options, "flush.size": 3 }, records });
+    await tryOut(s3Sink, { options: { ...options, "flush.size": 3 }, records });
+    expect(await bucket.text("topics/t/partition=0/t+0+0000000002.avro")).toMatch(/^Obj/);
+    const read = [...(await bucket.poll(avro, 1)).records, ...(await bucket.poll(avro)).records];
+    expect(read).toMatchObject(records);
+  });
+});
 
 describe("s3-sink", suite, () => {
   it("accepts an identical file, and replaces another only on request", async () => {

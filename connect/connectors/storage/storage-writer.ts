@@ -52,6 +52,7 @@ export class StorageWriter implements SinkWriter {
     if (layout.hasGzippedParquet) {
       context.warn("Query engines cannot read .parquet.gz files. Use parquet.codec to compress Parquet.");
     }
+    if (layout.hasUngzippedAvro) context.warn("Avro files are not gzipped. Use avro.codec to compress them.");
   }
 
   #partitionOf(topic: string, partition: number, note?: string): Partition {
@@ -67,6 +68,7 @@ export class StorageWriter implements SinkWriter {
   async write(records: readonly SinkRecord[]): Promise<void> {
     const isRetry = this.#isWriting;
     this.#isWriting = true;
+    await this.#layout.load();
     await this.#storeEnded();
     const limit = this.#context.options["max.buffered.bytes"];
     const all = (): FileRounds<Rows>[] => [...this.#partitions.values()].map(({ rounds }) => rounds);

@@ -62,6 +62,14 @@ const classNames: Readonly<Record<SchemaType, string>> = {
 
 const isNull = (value: unknown): boolean => value === null || value === undefined;
 
+/** The client's messages name the options of its codecs. */
+function inConnectTerms(error: unknown): string {
+  return fullMessage(error)
+    .replace("the option register", "auto.register.schemas")
+    .replace("the option id", "use.schema.id")
+    .replace("set useLatest", "set use.latest.version=true");
+}
+
 function remember<K, V>(cache: Map<K, V>, key: K, value: V): V {
   if (cache.size >= limits.schemasCachedMax) cache.clear();
   cache.set(key, value);
@@ -113,6 +121,8 @@ class RegistryConverter implements Converter {
   /** By topic, because the version depends on the subject. */
   readonly #readers = new Map<string, Map<SchemaKey, Reader>>();
   #readerCount = 0;
+  /** Set if the registry lacks the schema of the last `readyToRead`. The source may forget that any time. */
+  #unknown: SchemaKey | null = null;
   #source: SchemaSource | null = null;
   #mapping: SchemaMapping | null = null;
 
@@ -160,7 +170,7 @@ class RegistryConverter implements Converter {
     if (this.#mapping === null) return this.#load();
     const refuse = (error: unknown): never => {
       if (hasClientCode(error, "CLOSED") || hasClientCode(error, "REGISTRY_UNAVAILABLE")) throw error;
-      const problem = `${this.#option} cannot write to ${topic}: ${fullMessage(error)}`;
+      const problem = `${this.#option} cannot write to ${topic}: ${inConnectTerms(error)}`;
       throw new ConfigError(problem, this.#option);
     };
     try {
@@ -240,8 +250,8 @@ class RegistryConverter implements Converter {
     if (this.#mapping === null) return this.#load();
     const source = this.#source!;
     const registered = source.known(key);
+    this.#unknown = registered === null ? key : null;
     if (registered === undefined) return source.load(key) ?? Promise.resolve();
-    // An unknown id is not cached here, because the source forgets it after some seconds.
     if (registered === null) return undefined;
     const keep = (reader: Reader): void => {
       if (++this.#readerCount > limits.schemasCachedMax) {
@@ -269,7 +279,7 @@ class RegistryConverter implements Converter {
       const { key, payload } = readFrame(bytes, this.#identity.part, context?.headers);
       const reader = this.#readers.get(context?.topic ?? "")?.get(key);
       if (reader !== undefined) return reader(payload);
-      if (this.#source?.known(key) === null) throw new DataError(`the registry has no schema ${key}`);
+      if (key === this.#unknown) throw new DataError(`the registry has no schema ${key}`);
       throw new SchemaMissingError(`schema ${key} has not been fetched`);
     } catch (error) {
       if (error instanceof DataError || error instanceof SchemaMissingError) throw error;

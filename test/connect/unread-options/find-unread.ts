@@ -11,7 +11,7 @@ import { API, type Checker, type Type, type Symbol as TypeSymbol } from "typescr
 const root = resolve(import.meta.dirname, "../../..");
 
 /** These get the code that reads the options as an argument. */
-const definers = /^(source|sink|transform|predicate|forParts|converterType)$/;
+const definers = /^(source|sink|transform|predicate|forParts|converterType|registryConverter)$/;
 /** The options are read by the function that contains such a call. */
 const readers = /^(readOptions|needOptions)$/;
 
