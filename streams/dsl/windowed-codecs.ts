@@ -1,5 +1,5 @@
 // core: codecs for the keys of windowed tables.
-import { type Codec, withRecipe } from "../../client/core.ts";
+import { type BoundCodec, type Codec, withRecipe } from "../../client/core.ts";
 import type { Windowed } from "../operators/windows.ts";
 import type { AnyCodec } from "../topology/operator.ts";
 
@@ -14,6 +14,31 @@ function withTimes(key: Uint8Array | null, times: readonly number[]): Uint8Array
   let at = key?.length ?? 0;
   for (const time of times) at = bytes.writeBigInt64BE(BigInt(time), at);
   return bytes;
+}
+
+/** Lets producers and consumers use a windowed key that has a schema. `timeBytes` follow the inner key. */
+function passingBind<Key>(
+  codec: Codec<Windowed<Key>>,
+  key: AnyCodec,
+  wrap: (inner: AnyCodec) => AnyCodec,
+  timeBytes: number,
+): Codec<Windowed<Key>> {
+  if (key.bind === undefined) return codec;
+  const bind: AnyCodec["bind"] = (binding): BoundCodec<unknown> => {
+    const inner = key.bind!(binding);
+    const { encode, decode } = wrap(inner);
+    return {
+      name: codec.name,
+      readyToEncode: () => inner.readyToEncode(),
+      encode,
+      readyToDecode: (bytes, headers) => inner.readyToDecode(bytes?.subarray(0, -timeBytes) ?? null, headers),
+      decode: (bytes, headers) =>
+        headers === undefined || headers.length === 0
+          ? decode(bytes)
+          : wrap({ ...codec, decode: (given) => inner.decode(given, headers) }).decode(bytes),
+    };
+  };
+  return { ...codec, bind } as Codec<Windowed<Key>>;
 }
 
 /**
@@ -35,7 +60,12 @@ export function timeWindowed<Key>(key: Codec<Key>, sizeMs: number): Codec<Window
     },
   };
   const wrap = (inner: AnyCodec): AnyCodec => timeWindowed(inner, sizeMs);
-  return withRecipe(codec, { kind: "wrapper", id: `windows of ${sizeMs} ms`, inner: key, wrap });
+  return withRecipe(passingBind(codec, key, wrap, 8), {
+    kind: "wrapper",
+    id: `windows of ${sizeMs} ms`,
+    inner: key,
+    wrap,
+  });
 }
 
 /**
@@ -57,7 +87,12 @@ export function sessionWindowed<Key>(key: Codec<Key>): Codec<Windowed<Key>> {
       return { key: key.decode(bytes.subarray(0, at)), start: Number(bytes.readBigInt64BE(at + 8)), end };
     },
   };
-  return withRecipe(codec, { kind: "wrapper", id: "sessions", inner: key, wrap: sessionWindowed });
+  return withRecipe(passingBind(codec, key, sessionWindowed, 16), {
+    kind: "wrapper",
+    id: "sessions",
+    inner: key,
+    wrap: sessionWindowed,
+  });
 }
 
 /** The codec of windowed keys in stores and internal topics. */

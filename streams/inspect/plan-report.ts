@@ -1,5 +1,7 @@
 // shell: reports, before an application runs, which topics it needs, what would prevent its start, and which
 // state a changed program would lose.
+import type { ClientEvent, SchemaSource } from "../../client/core.ts";
+import { openSchemaCache } from "../../client/shells.ts";
 import type { StreamsDefinition } from "../dsl/definition.ts";
 import { manifestName } from "../plan/manifest.ts";
 import { draw } from "../plan/picture.ts";
@@ -13,6 +15,7 @@ import {
   warningsFor,
 } from "../runtime/topic-checks.ts";
 import { type ClusterAccess, findOwnership, isUnrecorded } from "../runtime/topic-owners.ts";
+import { AppSchemas } from "../schemas/app-schemas.ts";
 
 export interface PlannedTopic {
   readonly name: string;
@@ -36,8 +39,10 @@ export interface PlanReport {
   readonly text: string;
 }
 
+const registryAttempts = 3;
+
 export async function planReport(access: ClusterAccess, app: StreamsDefinition): Promise<PlanReport> {
-  const check = await checkTopics(access, app, null);
+  const check = await checkWithSchemas(access, app);
   const { plan, topics: existing } = check;
   const external = (name: string, kind: "source" | "result"): PlannedTopic => {
     const partitions = existing.get(name)?.partitions ?? 0;
@@ -68,6 +73,20 @@ export async function planReport(access: ClusterAccess, app: StreamsDefinition):
     warnings: plan === null ? [] : [...warningsFor(app, plan, configs), ...doubts],
   };
   return { ...report, text: format(app, report) };
+}
+
+/** Unlike a start, it registers no schema, and gives up if the registry does not answer. */
+async function checkWithSchemas(access: ClusterAccess, app: StreamsDefinition): Promise<TopicCheck> {
+  using opened = new DisposableStack();
+  const outage = Promise.withResolvers<never>();
+  const onEvent = (event: ClientEvent): void => {
+    if (event.kind === "registryUnavailable" && event.attempts >= registryAttempts)
+      outage.reject(event.error);
+  };
+  const source = (): SchemaSource =>
+    opened.use(openSchemaCache(access.env, { ...access.connection, onEvent }));
+  const schemas = AppSchemas.of(app, { source, mode: "plan" });
+  return await Promise.race([checkTopics({ ...access, schemas }, app, null), outage.promise]);
 }
 
 async function findLosses(

@@ -43,6 +43,7 @@ export function operatorsOf(
       inputs: [input],
       stores: [store],
       lateTopic: lateTo?.name ?? null,
+      output: lateTo,
       needsSamePartitions: inputs.length > 1,
       ignoresValues: aggregator.ignoresValues === true && lateTo === null,
       needsCopy: aggregator.ignoresValues !== true,

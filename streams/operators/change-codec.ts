@@ -3,7 +3,9 @@
 //   new value only    new | 01
 //   old value only    old | 00
 //   both              length of new, a zig-zag varint | new | old | 02
+
 import { writeVarint } from "../../proto/batch/build.ts";
+import { asWrapper } from "../schemas/schema-codecs.ts";
 import type { AnyCodec } from "../topology/operator.ts";
 
 export interface Change {
@@ -14,7 +16,7 @@ export interface Change {
 }
 
 export function changeCodec(values: AnyCodec): AnyCodec {
-  return {
+  const codec: AnyCodec = {
     name: `a change of ${values.name}`,
     encode: (given) => {
       const { value, old } = given as Change;
@@ -39,6 +41,7 @@ export function changeCodec(values: AnyCodec): AnyCodec {
       };
     },
   };
+  return asWrapper(codec, changeCodec, values);
 }
 
 /** Returns the number and the position after it. */

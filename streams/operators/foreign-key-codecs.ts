@@ -1,4 +1,5 @@
 // core: the bytes that a foreign-key join stores, and sends between the partitions of its two tables.
+import { asWrapper } from "../schemas/schema-codecs.ts";
 import type { AnyCodec } from "../topology/operator.ts";
 
 /** The subscription of a left entry to a right one. */
@@ -56,7 +57,7 @@ export const subscriptionCodec: AnyCodec = {
 
 /** int64 version | the right entry, if there is one */
 export function answerCodec(values: AnyCodec): AnyCodec {
-  return {
+  const codec: AnyCodec = {
     name: `an answer with ${values.name}`,
     encode: (given) => {
       const { version, right } = given as Answer;
@@ -74,6 +75,7 @@ export function answerCodec(values: AnyCodec): AnyCodec {
       return { version: bytes.readBigUInt64BE(0), right };
     },
   };
+  return asWrapper(codec, answerCodec, values);
 }
 
 /** The key of a right entry, and of a left entry that subscribes to it. */

@@ -2,9 +2,11 @@
 // different partitions, so each left entry subscribes to its right one, whose task answers at once and again
 // after each update. An answer carries a hash of the left value that it was meant for. If that value has
 // changed since, a newer answer is on its way, and this one is discarded.
+import { schemaCodecOf } from "../schemas/schema-codecs.ts";
 import { type Entry, textOf } from "../state/entry.ts";
 import type { EntryStore } from "../state/entry-store.ts";
 import type { StoreSpec } from "../state/store-spec.ts";
+import { copyValue } from "../task/copy-value.ts";
 import {
   type AnyCodec,
   type Operator,
@@ -24,7 +26,7 @@ import {
   versionOf,
 } from "./foreign-key-codecs.ts";
 import { topicNameOf } from "./repartition.ts";
-import { encoderOf, hasSameKey } from "./sink.ts";
+import { hasSameKey, internalEncoderOf } from "./sink.ts";
 import { TableUpdates } from "./table-updates.ts";
 import type { OpenView } from "./table-view.ts";
 import { tableFunction } from "./user-function.ts";
@@ -54,6 +56,25 @@ export interface ForeignKeyJoin {
 
 function outputOf(spec: RepartitionSpec): OutputTopic {
   return { name: topicNameOf(spec), isInternal: true };
+}
+
+/**
+ * Returns the hash that ties an answer to a left value. With schemas it covers only the foreign key: stored
+ * subscriptions outlive the program's schema, and a new one changes the bytes of every value.
+ */
+function versionerOf(
+  task: TaskContext,
+  join: ForeignKeyJoin,
+): (value: unknown, key: unknown) => bigint | null {
+  const { left, right, label } = join;
+  if (![left, ...left.stores].some(({ value }) => schemaCodecOf(value) !== null))
+    return (value) => versionOf(left.value.encode(value)!);
+  const foreignKeyOf = tableFunction(label, join.foreignKey);
+  const rightKey = task.codecs.internal(right.key);
+  return (value, key) => {
+    const foreignKey = foreignKeyOf(copyValue(value), copyValue(key));
+    return foreignKey === null ? null : versionOf(rightKey.encode(foreignKey)!);
+  };
 }
 
 /** Sets the result for a left entry. */
@@ -90,14 +111,16 @@ export function subscribeOperator(join: ForeignKeyJoin): OperatorDefinition {
       const setResult = resultsOf(task, join, next);
       const foreignKeyOf = tableFunction(label, join.foreignKey);
       const write = task.writer(outputOf(subscriptions));
-      const encode = encoderOf(label, right.key, subscriptionCodec);
+      const encode = internalEncoderOf(task, label, right.key, subscriptionCodec);
+      const leftKey = task.codecs.internal(left.key);
+      const versionFor = versionerOf(task, join);
       return (key, value, timestamp, old = null) => {
         if (old === outOfOrder) return;
-        const subscriber = { leftKey: left.key.encode(key)!, leftPartition: task.partition };
+        const subscriber = { leftKey: leftKey.encode(key)!, leftPartition: task.partition };
         const recordOf = (of: unknown, isEnd: boolean) => {
           const foreignKey = of === null ? null : foreignKeyOf(of, key);
           if (foreignKey === null) return null;
-          const version = isEnd ? null : versionOf(left.value.encode(of)!);
+          const version = isEnd ? null : versionFor(of, key);
           return encode(foreignKey, { ...subscriber, version }, timestamp, task.record);
         };
         const end = task.tolerate("earlier", () => recordOf(old, true));
@@ -123,11 +146,12 @@ export function answeredOperator(input: Operator, join: ForeignKeyJoin): Operato
     start: (task, next) => {
       const setResult = resultsOf(task, join, next);
       const read = left.view(task, "emitted");
+      const versionFor = versionerOf(task, join);
       return (key, given, timestamp) => {
         const { version, right } = given as Answer;
         const entry = read(key, Number.POSITIVE_INFINITY);
         if (entry === null) return;
-        if (task.tolerate("earlier", () => versionOf(left.value.encode(entry.value)!)) !== version) return;
+        if (task.tolerate("earlier", () => versionFor(entry.value, key)) !== version) return;
         setResult(key, entry.value, right, Math.max(timestamp, entry.timestamp));
       };
     },
@@ -183,7 +207,7 @@ type WriteAnswer = (to: ForeignKeySubscription, right: unknown, timestamp: numbe
 /** Writes to the partition of the left entry. A right value that cannot be sent counts as absent. */
 function answerWriter(task: TaskContext, join: ForeignKeyJoin, age: "new" | "earlier"): WriteAnswer {
   const write = task.writer(outputOf(join.answers));
-  const encode = encoderOf(join.label, join.left.key, answerCodec(join.right.value));
+  const encode = internalEncoderOf(task, join.label, join.left.key, answerCodec(join.right.value));
   return ({ leftKey, leftPartition, version }, right, timestamp) => {
     const send = (value: unknown): true => {
       const answer: Answer = { version: version!, right: value };
@@ -208,9 +232,10 @@ export function subscribedOperator(input: Operator, join: ForeignKeyJoin): Opera
       const subscribers = subscribersOf(task, join);
       const answer = answerWriter(task, join, "earlier");
       const read = right.view(task, "emitted");
+      const rightKey = task.codecs.internal(right.key);
       return (key, given, timestamp) => {
         const subscription = given as ForeignKeySubscription;
-        const foreignKey = right.key.encode(key)!;
+        const foreignKey = rightKey.encode(key)!;
         subscribers.set({ foreignKey, leftKey: subscription.leftKey }, subscription, timestamp);
         if (subscription.version === null) return;
         const entry = read(key, Number.POSITIVE_INFINITY);
@@ -232,9 +257,10 @@ export function answerOperator(join: ForeignKeyJoin): OperatorDefinition {
     start: (task) => {
       const subscribers = subscribersOf(task, join);
       const answer = answerWriter(task, join, "new");
+      const rightKey = task.codecs.internal(right.key);
       return (key, value, timestamp, old) => {
         if (old === outOfOrder) return;
-        for (const subscription of subscribers.of(right.key.encode(key)!))
+        for (const subscription of subscribers.of(rightKey.encode(key)!))
           answer(subscription, value, timestamp);
       };
     },

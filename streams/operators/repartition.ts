@@ -1,4 +1,5 @@
 // core: repartition topics, which bring the records with the same new key to one task.
+import { asWrapper } from "../schemas/schema-codecs.ts";
 import {
   type AnyCodec,
   type Operator,
@@ -9,7 +10,7 @@ import {
 } from "../topology/operator.ts";
 import type { OperatorDefinition } from "../topology/topology.ts";
 import { type Change, changeCodec } from "./change-codec.ts";
-import { encoderOf, hasSameKey } from "./sink.ts";
+import { hasSameKey, internalEncoderOf } from "./sink.ts";
 import { tableFunction } from "./user-function.ts";
 
 export interface RepartitionOptions {
@@ -49,7 +50,7 @@ export function repartitionSink(input: Operator, options: RepartitionOptions): O
     needsCopy: false,
     start: (task) => {
       const write = writerOf(task, topic);
-      const encode = encoderOf(label, keyCodec, valueCodec);
+      const encode = internalEncoderOf(task, label, keyCodec, valueCodec);
       return (key, value, timestamp) => {
         if ((key === null || key === undefined) && !keepsNoKey) return task.drop(definition, "no key");
         write(encode(key, value, timestamp, task.record));
@@ -81,7 +82,8 @@ export function repartitionSource(options: RepartitionOptions): OperatorDefiniti
 }
 
 function orNull(codec: AnyCodec): AnyCodec {
-  return { ...codec, decode: (bytes) => (bytes === null ? null : codec.decode(bytes)) };
+  const decode: AnyCodec["decode"] = (bytes) => (bytes === null ? null : codec.decode(bytes));
+  return asWrapper<AnyCodec>({ ...codec, decode }, orNull, codec);
 }
 
 type GroupKey = (value: never, key: never) => unknown;
@@ -101,7 +103,7 @@ export function tableGroupSink(
     sink: { name: topicNameOf(topic), repartition: topic },
     start: (task) => {
       const write = writerOf(task, topic);
-      const encode = encoderOf(label, keyCodec, changeCodec(valueCodec));
+      const encode = internalEncoderOf(task, label, keyCodec, changeCodec(valueCodec));
       const groupOf = tableFunction(label, select);
       return (key, value, timestamp, old = null) => {
         if (old === outOfOrder) return;

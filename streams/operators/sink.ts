@@ -1,7 +1,10 @@
 // core: operators that write records to the program's topics.
+
 import { type AnyTopic, type TextWriter, textWriterOf } from "../../client/core.ts";
 import { bytesOf, type RecordPart, utf8Part } from "../../proto/batch/byte-span.ts";
 import { StepError } from "../errors.ts";
+import { registeredParts } from "../schemas/schema-codecs.ts";
+import { withoutIdHeaders } from "../schemas/schema-input.ts";
 import { copyBytes } from "../task/copy-value.ts";
 import type { RecordView } from "../task/record-view.ts";
 import type { AnyCodec, Operator, OutputRecord, Receive, TaskContext } from "../topology/operator.ts";
@@ -18,6 +21,7 @@ export function sinkOperator(input: Operator, target: AnyTopic | OverRecord<AnyT
     label,
     inputs: [input],
     sink: { name: isFixed ? target.name : null, repartition: null },
+    output: isFixed ? target : null,
     needsCopy: !isFixed,
     start: (task) => {
       if (isFixed) return writeTo(task, label, target);
@@ -36,14 +40,27 @@ export function sinkOperator(input: Operator, target: AnyTopic | OverRecord<AnyT
 
 export function writeTo(task: TaskContext, label: string, topic: AnyTopic): Receive {
   const write = task.writer({ name: topic.name, isInternal: false });
-  const encode = encoderOf(label, topic.key, topic.value);
-  return (key, value, timestamp) => write(encode(key, value, timestamp, task.record));
+  const keyCodec = task.codecs.external(topic.key, topic.name, "key");
+  const valueCodec = task.codecs.external(topic.value, topic.name, "value");
+  const encode = encoderOf(label, keyCodec, valueCodec);
+  if (keyCodec === topic.key && valueCodec === topic.value)
+    return (key, value, timestamp) => write(encode(key, value, timestamp, task.record));
+  // Readers would trust a schema id in a header of the input more than the prefix.
+  const registered = registeredParts(topic);
+  return (key, value, timestamp) => {
+    const headers = withoutIdHeaders(task.record.headers, registered);
+    write({ ...encode(key, value, timestamp, task.record), headers });
+  };
+}
+
+export function internalEncoderOf(task: TaskContext, label: string, key: AnyCodec, value: AnyCodec): Encode {
+  return encoderOf(label, task.codecs.internal(key), task.codecs.internal(value));
 }
 
 type Encode = (key: unknown, value: unknown, timestamp: number, record: RecordView) => OutputRecord;
 
 /** Null bypasses the codecs: it is a record without a key, or a tombstone. */
-export function encoderOf(label: string, keyCodec: AnyCodec, valueCodec: AnyCodec): Encode {
+function encoderOf(label: string, keyCodec: AnyCodec, valueCodec: AnyCodec): Encode {
   const keyText = textWriterOf(keyCodec);
   const valueText = textWriterOf(valueCodec);
   return (key, value, timestamp, { headers }) => {

@@ -66,10 +66,10 @@ class SlidingAggregation {
 
   constructor(task: TaskContext, next: Receive, { store }: Aggregation, windows: SlidingWindows) {
     const difference = windows.differenceMs;
-    this.#spec = store;
     this.#windows = windows;
     this.#difference = difference;
     this.#entries = windowsOf(task, store);
+    this.#spec = this.#entries.store.spec;
     this.#updates = new TableUpdates(task, next, ({ from }) => ({ start: from, end: from + difference }));
     this.#open = new EntriesByTime(task, ({ from }) => from + difference);
     this.#clock = new WindowClock(task, store.name, windows, () => {

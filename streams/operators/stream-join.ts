@@ -2,6 +2,7 @@
 // with the stored records of the other side, and then stored itself for those that come later.
 //
 // A left or outer join also emits unmatched records, once their window and its grace period have passed.
+import { asWrapper } from "../schemas/schema-codecs.ts";
 import { decodeStored, type Entry, storedBytes } from "../state/entry.ts";
 import type { StoreSpec } from "../state/store-spec.ts";
 import { copyValue } from "../task/copy-value.ts";
@@ -33,7 +34,7 @@ interface Waiting {
 
 /** byte 1 if it is matched, else 0 | value */
 export function waitingCodec(values: AnyCodec): AnyCodec {
-  return {
+  const codec: AnyCodec = {
     name: values.name,
     encode: (given) => {
       const { value, isMatched } = given as Waiting;
@@ -41,6 +42,7 @@ export function waitingCodec(values: AnyCodec): AnyCodec {
     },
     decode: (bytes) => ({ isMatched: bytes![0] === 1, value: values.decode(bytes!.subarray(1)) }),
   };
+  return asWrapper(codec, waitingCodec, values);
 }
 
 // The flag is read and set in the stored bytes, which saves decoding the value.

@@ -1,5 +1,7 @@
 // core: buffers the updates of a table for a while, and emits only the last one of each key.
+
 import { MinHeap } from "../../base/min-heap.ts";
+import { asWrapper } from "../schemas/schema-codecs.ts";
 import { decodeStored, type Entry, textOf } from "../state/entry.ts";
 import type { StoreSpec } from "../state/store-spec.ts";
 import type { TableStore } from "../state/table-store.ts";
@@ -39,7 +41,7 @@ interface Waiting extends Change {
 /** int64 time of the first update | byte 1 if a change follows | change */
 export function suppressCodec(values: AnyCodec): AnyCodec & { readonly values: AnyCodec } {
   const changes = changeCodec(values);
-  return {
+  const codec: ReturnType<typeof suppressCodec> = {
     name: `a waiting ${values.name}`,
     values,
     encode: (given) => {
@@ -57,6 +59,7 @@ export function suppressCodec(values: AnyCodec): AnyCodec & { readonly values: A
       return { sinceMs, ...(change as Change) };
     },
   };
+  return asWrapper(codec, suppressCodec, values);
 }
 
 type SuppressStore = StoreSpec & { readonly value: ReturnType<typeof suppressCodec> };
@@ -73,9 +76,10 @@ export function suppressOperator(
     stores: [store],
     start: (task, next) => {
       const buffer = new SuppressBuffer(task, next, store, { ...spec, knowsOld: input.stores.length > 0 });
+      const values = task.codecs.internal(store.value.values);
       // A value that the codec rejects counts as absent once `onError` gives up on it, also as an old value.
       const storable = (age: "new" | "earlier", value: unknown): unknown =>
-        value === null ? null : task.tolerate(age, () => store.value.values.encode(value) && value);
+        value === null ? null : task.tolerate(age, () => values.encode(value) && value);
       return (key, value, timestamp, old = null) => {
         if (old === outOfOrder) return;
         task.tolerate("new", () => {
@@ -97,7 +101,7 @@ export function suppressOperator(
       const entry = buffer.find(key);
       const waiting = released.get(entry.keyId)?.[0] ?? entry;
       if (waiting.stored === null) return read(key, timestamp);
-      const { old } = decodeStored(store, waiting.stored) as Waiting;
+      const { old } = decodeStored(entry.spec, waiting.stored) as Waiting;
       return old === null ? null : { value: old, timestamp: waiting.timestamp };
     };
   };
@@ -188,7 +192,7 @@ class SuppressBuffer {
   }
 
   #release(entry: Entry): void {
-    const spec = this.#spec;
+    const spec = this.#store.spec as SuppressStore;
     const { knowsOld } = this.#settings;
     const { stored, timestamp } = entry;
     const read = (): Waiting => decodeStored(spec, stored) as Waiting;

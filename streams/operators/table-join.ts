@@ -99,7 +99,7 @@ type KeyUpdate = { readonly key: unknown } & { readonly [Each in Side]?: SideUpd
 class TableJoin implements DeferredJoin {
   readonly rank: number;
   readonly #task: TaskContext;
-  readonly #spec: TableJoinSpec;
+  readonly #keys: Pick<StoreSpec, "name" | "key">;
   readonly #next: Receive;
   readonly #join: Joiner;
   readonly #views: Record<Side, TableView>;
@@ -110,7 +110,7 @@ class TableJoin implements DeferredJoin {
     const { left, right } = spec;
     this.rank = Math.max(left.operator.number, right.operator.number);
     this.#task = task;
-    this.#spec = spec;
+    this.#keys = { name: spec.label, key: task.codecs.internal(spec.key) };
     this.#next = next;
     this.#join = joinerOf(spec);
     this.#views = { left: left.view(task, "emitted"), right: right.view(task, "emitted") };
@@ -124,7 +124,7 @@ class TableJoin implements DeferredJoin {
       this.#emit({ key, [side]: update });
       return;
     }
-    const id = keyIdOf({ name: this.#spec.label, key: this.#spec.key }, key);
+    const id = keyIdOf(this.#keys, key);
     const known = this.#pending.get(id);
     const { old } = known?.[side] ?? update;
     this.#setPending(id, { ...known, key, [side]: { ...update, old } });

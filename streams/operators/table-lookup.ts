@@ -73,8 +73,8 @@ function delay(task: TaskContext, graceMs: number, spec: StoreSpec, receive: Rec
         name: spec.name,
         timestamp,
         isTableUpdate: false,
-        run: () => receive(entry.key, decodeStored(spec, stored), timestamp),
-        encode: () => ({ key: entry.keyBytes, value: storedBytes(spec, stored) }),
+        run: () => receive(entry.key, decodeStored(entry.spec, stored), timestamp),
+        encode: () => ({ key: entry.keyBytes, value: storedBytes(entry.spec, stored) }),
       });
     }
   });

@@ -1,4 +1,5 @@
 // core: the entry of a versioned table: the values of a key, newest first, each valid from its timestamp.
+import { asWrapper } from "../schemas/schema-codecs.ts";
 import type { AnyCodec } from "../topology/operator.ts";
 
 export interface Version {
@@ -23,7 +24,7 @@ export function versionAt(versions: readonly Version[], timestamp: number): Vers
 
 /** Each version is: int64 timestamp | int32 length, -1 for a tombstone | value. */
 export function versionsCodec(values: AnyCodec): AnyCodec {
-  return {
+  const codec: AnyCodec = {
     name: `versions of ${values.name}`,
     encode: (given) => {
       const parts = (given as readonly Version[]).flatMap(({ value, timestamp }) => {
@@ -52,4 +53,5 @@ export function versionsCodec(values: AnyCodec): AnyCodec {
       return versions;
     },
   };
+  return asWrapper(codec, versionsCodec, values);
 }

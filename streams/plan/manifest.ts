@@ -13,6 +13,8 @@ export interface StoreLayout extends Pick<Lineage, "isRepartitioned" | "tableTop
   /** The names of the codecs. */
   readonly key: string;
   readonly value: string;
+  /** Only for a schema codec, whose id is part of each key. Null if its schema is not registered yet. */
+  readonly keySchemaId?: number | null;
   /** The options that determine the window boundaries; empty without windows. */
   readonly windows: Readonly<Record<string, number>>;
   /** The distinct partition counts of the topics that feed it. Normally there is one. */
@@ -95,6 +97,15 @@ export function layoutChanges(before: StoreLayout, now: StoreLayout): string[] {
   const pairs = [
     ...(topics.includes("") ? [] : [["its source topic", ...topics]]),
     ["its key codec", JSON.stringify(before.key), JSON.stringify(now.key)],
+    ...(typeof before.keySchemaId === "number" && now.keySchemaId !== undefined
+      ? [
+          [
+            "the id of its key schema, which is part of each key,",
+            before.keySchemaId,
+            now.keySchemaId ?? "a new one",
+          ],
+        ]
+      : []),
     ["its value codec", JSON.stringify(before.value), JSON.stringify(now.value)],
     ...options.map((name) => [name, before.windows[name] ?? "not set", now.windows[name] ?? "not set"]),
   ];

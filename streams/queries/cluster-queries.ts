@@ -1,6 +1,8 @@
 // shell: queries over all instances. The group's assignment only suggests whom to ask: a task counts as read
 // when an instance reports that it has read it, and the query retries until that is true of every task.
+
 import type { Clock } from "../../base/ports/clock.ts";
+import { hasClientCode } from "../../client/core.ts";
 import { codecFor } from "../dsl/codec-types.ts";
 import { StreamsError } from "../errors.ts";
 import { Position } from "./key-order.ts";
@@ -242,7 +244,9 @@ interface Page {
   readonly isLast: boolean;
 }
 
-function isTransient(error: unknown): error is StreamsError {
+function isTransient(error: unknown): error is Error {
+  // An instance of a newer version may answer with a schema that this one still has to fetch.
+  if (hasClientCode(error, "REGISTRY_UNAVAILABLE")) return true;
   return error instanceof StreamsError && error.code === "STORE_UNAVAILABLE";
 }
 

@@ -1,7 +1,10 @@
 // shell: answers the queries of other instances. Requests come from the network, so none of them is trusted.
+
+import { hasClientCode } from "../../client/core.ts";
 import { codecFor } from "../dsl/codec-types.ts";
 import type { Graph } from "../dsl/graph.ts";
 import { StreamsError } from "../errors.ts";
+import type { AppSchemas } from "../schemas/app-schemas.ts";
 import { Position } from "./key-order.ts";
 import { type LocalQueries, unavailable } from "./local-queries.ts";
 import {
@@ -18,7 +21,7 @@ import {
   toBase64,
   writeMessage,
 } from "./query-protocol.ts";
-import { type QueryTarget, type TargetId, targetById } from "./query-target.ts";
+import { bindTarget, type QueryTarget, type TargetId, targetById } from "./query-target.ts";
 import { RangeQuery } from "./range-query.ts";
 
 /** A page ends with the entry that reaches either limit. */
@@ -30,12 +33,14 @@ export class QueryResponder {
   readonly #graph: Graph;
   readonly #topology: string;
   readonly #local: LocalQueries;
+  readonly #schemas: AppSchemas | null;
   #scans = 0;
 
-  constructor(graph: Graph, topology: string, local: LocalQueries) {
+  constructor(graph: Graph, topology: string, local: LocalQueries, schemas: AppSchemas | null = null) {
     this.#graph = graph;
     this.#topology = topology;
     this.#local = local;
+    this.#schemas = schemas;
   }
 
   /** Never rejects. */
@@ -56,7 +61,7 @@ export class QueryResponder {
 
   #target(id: TargetId): QueryTarget {
     const target = targetById(this.#graph, id);
-    if (target !== null) return target;
+    if (target !== null) return bindTarget(target, this.#schemas);
     throw new StreamsError("INVALID_OPTION", `there is no table or store ${JSON.stringify(id)}`);
   }
 
@@ -128,6 +133,7 @@ function decoding<T>(what: string, decode: () => T): T {
 }
 
 function statusOf(error: unknown): number {
+  if (hasClientCode(error, "REGISTRY_UNAVAILABLE")) return 503;
   const code = error instanceof StreamsError ? error.code : null;
   if (code === "STORE_UNAVAILABLE" || code === "CLOSED") return 503;
   return code === "INVALID_OPTION" || code === "INVALID_TOPOLOGY" ? 400 : 422;

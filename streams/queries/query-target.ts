@@ -3,6 +3,7 @@
 // Queries are built in layers. task-reader.ts reads one task, and is all that the test driver needs.
 // task-scan.ts adds the keys on disk, local-queries.ts the tasks of an instance, and cluster-queries.ts the
 // other instances, which it reaches through query-protocol.ts.
+
 import { quote } from "../../client/core.ts";
 import { codecFor, type NodeCodec } from "../dsl/codec-types.ts";
 import { type Graph, nodeOf, type TableNode } from "../dsl/graph.ts";
@@ -12,6 +13,7 @@ import { StreamsError, topologyError } from "../errors.ts";
 import { storeView } from "../operators/table-operators.ts";
 import type { OpenView } from "../operators/table-view.ts";
 import type { Windowed } from "../operators/windows.ts";
+import type { AppSchemas } from "../schemas/app-schemas.ts";
 import type { Entry } from "../state/entry.ts";
 import type { StoreSpec } from "../state/store-spec.ts";
 import type { AnyCodec, Operator } from "../topology/operator.ts";
@@ -25,6 +27,8 @@ export type TargetId = number | string;
 /** A store that holds keys of a target. */
 export interface TargetStore {
   readonly spec: StoreSpec;
+  /** `spec` with bound codecs, if it has schemas. */
+  readonly boundSpec?: StoreSpec;
   /** Null if the store is not windowed. */
   windowOf(entry: Pick<Entry, "key" | "from" | "to">): Windowed<unknown> | null;
 }
@@ -130,6 +134,19 @@ function storeTarget(spec: StoreSpec, operator: Operator | null): QueryTarget {
     view: storeView({ spec, historyMs: null }),
     stores: [{ spec, windowOf: () => null }],
     isWindowed: false,
+  };
+}
+
+/** The target with codecs that are bound to the registry. */
+export function bindTarget(target: QueryTarget, schemas: AppSchemas | null): QueryTarget {
+  if (schemas === null) return target;
+  const { key, plainKey, value, stores } = target;
+  return {
+    ...target,
+    key: schemas.internal(key),
+    plainKey: schemas.internal(plainKey),
+    value: typeof value === "string" ? value : schemas.internal(value),
+    stores: stores.map((store) => ({ ...store, boundSpec: schemas.store(store.spec) })),
   };
 }
 

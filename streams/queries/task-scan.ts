@@ -86,7 +86,7 @@ async function offerFromDisk(
   after: Position | null,
   selection: KeySelection,
 ): Promise<void> {
-  const { spec } = store;
+  const spec = store.boundSpec ?? store.spec;
   const prefix = entriesPrefix(spec, task.partition);
   const segments =
     spec.kind === "table" ? [{ start: 0, base: prefix }] : windowsOnDisk(task, prefix, query, after);

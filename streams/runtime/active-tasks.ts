@@ -106,14 +106,16 @@ export class ActiveTasks {
   }
 
   #addSlots(partitions: ReadonlySet<string>): TaskSlot[] {
-    const { plan, folder } = this.#deps;
+    const { plan, folder, reader } = this.#deps;
     const added: TaskSlot[] = [];
     for (const subTopology of plan.subTopologies) {
       const topics = [...subTopology.topics.keys()];
       for (let partition = 0; partition < subTopology.partitions; partition++) {
         if (this.#slots.has(`${subTopology.number}_${partition}`)) continue;
         if (!topics.some((topic) => partitions.has(topicPartitionKey({ topic, partition })))) continue;
-        const stores = subTopology.stores.map((spec) => folder.entriesOf(plan, spec, partition));
+        const stores = subTopology.stores.map((spec) =>
+          folder.entriesOf(plan, spec, partition, reader.schemas),
+        );
         const slot = new TaskSlot(subTopology, partition, stores);
         this.#slots.set(slot.name, slot);
         added.push(slot);
@@ -150,6 +152,7 @@ export class ActiveTasks {
         operators,
         cachesUpdates: true,
         hasWatermark: this.#watermarks.covers(number),
+        isPartitioned: slot.subTopology.partitions > 1,
         onError,
         idleWaitMs,
         closeIdleAfterMs,
@@ -157,6 +160,7 @@ export class ActiveTasks {
         times,
       },
       {
+        schemas: this.#deps.reader.schemas,
         wallMs: () => env.clock.wallMs(),
         random: () => env.random.float(),
         tableStore: (spec, undo) => slot.state.tableStore(spec, undo),
@@ -229,11 +233,11 @@ export class ActiveTasks {
   }
 
   #storesOf(task: string): readonly StoreReplica[] {
-    const { plan, folder } = this.#deps;
+    const { plan, folder, reader } = this.#deps;
     const [number, partition] = task.split("_").map(Number);
     const stores = plan.subTopologies[number!]?.stores ?? [];
     return stores.flatMap((spec) =>
-      spec.changelog === "own" ? [folder.entriesOf(plan, spec, partition!)] : [],
+      spec.changelog === "own" ? [folder.entriesOf(plan, spec, partition!, reader.schemas)] : [],
     );
   }
 

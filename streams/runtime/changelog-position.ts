@@ -1,11 +1,13 @@
 // shell: decides where a replica resumes in its changelog. A replica that cannot be brought up to date from
 // there is emptied, and is then restored from the start.
+
 import type { ClientEnv } from "../../base/ports/env.ts";
 import { zeroUuid } from "../../base/uuid.ts";
 import { sleep } from "../../base/with-timeout.ts";
 import { type ConnectionConfig, hasBrokerCode } from "../../client/core.ts";
 import { type AdminClient, ConsumerClient } from "../../client/shells.ts";
 import { StreamsError } from "../errors.ts";
+import type { AppSchemas } from "../schemas/app-schemas.ts";
 import type { Lease, StoreReplica } from "./task-state.ts";
 
 /** How long a changelog may appear shorter than at the last commit, and how often it is checked. */
@@ -22,6 +24,8 @@ export interface ReaderDeps {
   /** The isolation level of the application's inputs. */
   readonly isolation: "readCommitted" | "readUncommitted";
   readonly admin: AdminClient;
+  /** Null if the application has no schema codecs. */
+  readonly schemas: AppSchemas | null;
 }
 
 /** The end of a replica's changelog at its task's last commit, or 0 if unknown. */

@@ -63,7 +63,7 @@ export async function restoreStores(
     for await (const batch of consumer.batches()) {
       const cursor = open.get(topicPartitionKey(batch))!;
       const { nextOffset } = batch;
-      await cursor.apply(batch);
+      await cursor.apply(batch, signal);
       calls.onProgress(cursor.lease.replica, nextOffset - cursor.first, Math.max(0, cursor.end - nextOffset));
       // The position also passes transaction markers and aborted records, which arrive in no batch.
       for (const [key, each] of open) {
@@ -92,7 +92,8 @@ export async function followChangelogs(
     await consumer.assign(
       [...cursors.values()].map(({ place, first }) => ({ ...place, from: { offset: first } })),
     );
-    for await (const batch of consumer.batches()) await cursors.get(topicPartitionKey(batch))!.apply(batch);
+    for await (const batch of consumer.batches())
+      await cursors.get(topicPartitionKey(batch))!.apply(batch, signal);
   });
 }
 
@@ -136,14 +137,17 @@ class Cursor {
     this.#goal = { offset: end, atMs: listedMs };
   }
 
-  async apply({ records, nextOffset, highWatermark }: ConsumerBatch<RawTopic>): Promise<void> {
+  async apply(
+    { records, nextOffset, highWatermark }: ConsumerBatch<RawTopic>,
+    signal: AbortSignal,
+  ): Promise<void> {
     const { replica } = this.lease;
     let { caughtUpMs } = replica;
     if (nextOffset >= this.#goal.offset) {
       caughtUpMs = this.#goal.atMs;
       this.#goal = { offset: highWatermark, atMs: this.#deps.env.clock.wallMs() };
     }
-    await replica.restore(this.lease, records, nextOffset, caughtUpMs);
+    await replica.restore(this.lease, records, nextOffset, caughtUpMs, signal);
   }
 
   /** Call it when no records are left before `end`. */

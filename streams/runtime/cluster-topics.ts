@@ -20,6 +20,7 @@ import {
 import type { TopicLimits } from "./output-buffer.ts";
 import type { StreamsSettings } from "./run-options.ts";
 import {
+  type CheckAccess,
   checkTopics,
   readConfigs,
   sourceTopicsOf,
@@ -27,15 +28,9 @@ import {
   type TopicCheck,
   warningsFor,
 } from "./topic-checks.ts";
-import {
-  type ClusterAccess,
-  createManifest,
-  isRefusal,
-  type TopicListings,
-  writeManifest,
-} from "./topic-owners.ts";
+import { createManifest, isRefusal, type TopicListings, writeManifest } from "./topic-owners.ts";
 
-export interface TopicDeps extends ClusterAccess {
+export interface TopicDeps extends CheckAccess {
   readonly app: StreamsDefinition;
   readonly settings: InternalTopicSettings &
     Pick<StreamsSettings, "replicationFactor" | "onError" | "metadataMaxAgeMs" | "offsetReset">;
@@ -56,6 +51,8 @@ export async function prepareTopics(deps: TopicDeps): Promise<PreparedTopics> {
   const { env, admin, app, settings } = deps;
   checkTopicSettings(settings);
   let check = await checkOrThrow(deps);
+  // One at a time, so that every instance registers the versions of a subject in the same order.
+  for (const codec of deps.schemas?.writers() ?? []) await codec.readyToEncode();
   // Logged at once: creating the topics and updating the manifest removes the evidence.
   for (const loss of storeLosses(check.plan, check)) env.log.warn({ application: app.id }, loss);
   const sources = sourceTopicsOf(app, check.plan);

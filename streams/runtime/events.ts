@@ -22,6 +22,10 @@ export type StreamsEvent =
       readonly offset: number;
       readonly error: Error;
     }
+  /** A request to the schema registry has failed `attempts` times. It is retried, and its records wait. */
+  | { readonly kind: "registryUnavailable"; readonly attempts: number; readonly error: Error }
+  /** The schema registry has answered all requests that had failed. */
+  | { readonly kind: "registryAvailable"; readonly afterMs: number }
   /** All tasks of the instance restart from the last commit. */
   | { readonly kind: "restarted"; readonly error: Error }
   /** The commit before closing failed or timed out. Its records will be processed again. */

@@ -1,13 +1,18 @@
 // shell: global tables, which every instance holds completely in memory. They are loaded up to the ends of
 // their topics before any task starts, and then follow those topics.
+
 import { asError, isRetriable, type TopicPartition } from "../../client/core.ts";
 import { ConsumerClient, WakeSignal } from "../../client/shells.ts";
 import type { GlobalTableSpec } from "../dsl/graph.ts";
+import type { StoreSchemas } from "../schemas/app-schemas.ts";
+import { type Part, registeredParts } from "../schemas/schema-codecs.ts";
+import { withIdsInPrefixes } from "../schemas/schema-input.ts";
 import type { StoreSpec } from "../state/store-spec.ts";
 import { TableStore } from "../state/table-store.ts";
 import { UndoLog } from "../state/undo-log.ts";
+import type { RawRecord } from "../task/input-queue.ts";
 import { isPositionLost, type ReaderDeps } from "./changelog-reader.ts";
-import type { ChangelogRecord } from "./task-state.ts";
+import { fetchSchemas } from "./stored-schemas.ts";
 
 const reloadRetryMs = 1_000;
 
@@ -34,7 +39,7 @@ export class GlobalTables {
   }
 
   storeOf(spec: StoreSpec): TableStore {
-    return this.#tables.find(({ store }) => store.spec === spec)!.store;
+    return this.#tables.find(({ store }) => store.spec.name === spec.name)!.store;
   }
 
   async close(): Promise<void> {
@@ -49,12 +54,17 @@ class GlobalTable {
   readonly #topic: string;
   readonly #ports: GlobalTablesPorts;
   readonly #closed = new WakeSignal();
+  readonly #schemas: StoreSchemas | null;
+  /** The parts that have a schema codec. */
+  readonly #parts: readonly Part[];
   #consumer: ConsumerClient | null = null;
   #following: Promise<void> = Promise.resolve();
   #isClosed = false;
 
   constructor(deps: ReaderDeps, { topic, store }: GlobalTableSpec, ports: GlobalTablesPorts) {
-    this.store = new TableStore(store, this.#undo, null);
+    this.store = new TableStore(deps.schemas?.store(store) ?? store, this.#undo, null);
+    this.#schemas = deps.schemas?.storeSchemas(store) ?? null;
+    this.#parts = registeredParts(store);
     this.#deps = deps;
     this.#topic = topic.name;
     this.#ports = ports;
@@ -78,7 +88,7 @@ class GlobalTable {
       this.#consumer = consumer;
       try {
         await consumer.assign([{ topic: this.#topic }]);
-        for await (const record of consumer.readToEnd()) this.#apply(record);
+        await this.#applyAll(consumer.readToEnd());
       } catch (error) {
         if (isPositionLost(error)) continue;
         throw error;
@@ -95,7 +105,7 @@ class GlobalTable {
   async #follow(): Promise<void> {
     while (!this.#isClosed) {
       try {
-        for await (const record of this.#consumer!) this.#apply(record);
+        await this.#applyAll(this.#consumer!);
         return;
       } catch (error) {
         if (!isPositionLost(error)) throw error;
@@ -121,10 +131,14 @@ class GlobalTable {
     }
   }
 
-  #apply(record: ChangelogRecord & RecordPlace): void {
-    const error = this.store.mirror(record);
-    const { topic, partition, offset } = record;
-    if (error !== null) this.#ports.onInvalid({ topic, partition, offset }, error);
+  async #applyAll(records: AsyncIterable<RawRecord & RecordPlace>): Promise<void> {
+    for await (const record of records) {
+      const raw = this.#schemas === null ? record : withIdsInPrefixes(record, this.#parts);
+      if (this.#schemas !== null) await fetchSchemas(this.#schemas, this.store.spec, [[raw.key, raw.value]]);
+      const error = this.store.mirror(raw);
+      const { topic, partition, offset } = record;
+      if (error !== null) this.#ports.onInvalid({ topic, partition, offset }, error);
+    }
   }
 
   async close(): Promise<void> {

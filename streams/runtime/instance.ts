@@ -8,14 +8,28 @@
 //       Committer        when and in which order everything is committed
 //
 // When the source topics change, the session commits and ends, and another starts with a new plan.
+
 import { Backoff } from "../../base/backoff.ts";
 import type { Timer } from "../../base/ports/clock.ts";
 import type { ClientEnv } from "../../base/ports/env.ts";
-import { asError, type ConnectionConfig, hasBrokerCode, isRetriable } from "../../client/core.ts";
-import { AdminClient, type ConsumerClient, WakeSignal } from "../../client/shells.ts";
+import {
+  asError,
+  type ClientEvent,
+  type ConnectionConfig,
+  hasBrokerCode,
+  isRetriable,
+} from "../../client/core.ts";
+import {
+  AdminClient,
+  type ConsumerClient,
+  openSchemaCache,
+  type SchemaCache,
+  WakeSignal,
+} from "../../client/shells.ts";
 import type { StreamsDefinition } from "../dsl/definition.ts";
 import { StreamsError } from "../errors.ts";
 import type { Plan } from "../plan/plan.ts";
+import { AppSchemas } from "../schemas/app-schemas.ts";
 import type { StateDisk, StateDisks } from "../state/state-disk.ts";
 import type { DroppedRecords } from "../task/dropped-records.ts";
 import type { ReaderDeps } from "./changelog-reader.ts";
@@ -38,6 +52,8 @@ interface StartedSession {
 
 export class StreamsInstance {
   readonly globals: GlobalTables;
+  /** Null if the application has no schema codecs. */
+  readonly schemas: AppSchemas | null;
   readonly #env: ClientEnv;
   readonly #disks: StateDisks;
   readonly #app: StreamsDefinition;
@@ -48,6 +64,7 @@ export class StreamsInstance {
   readonly #drops: DropLog;
   readonly #stopped = new WakeSignal();
   readonly #disconnected = new AbortController();
+  #registry: SchemaCache | null = null;
   /** The current session, or the last one. */
   #session: Session | null = null;
   /** The topics of the cluster when the instance started. */
@@ -65,11 +82,13 @@ export class StreamsInstance {
     this.#app = app;
     this.#settings = settings;
     this.#connection = connection;
+    this.schemas = AppSchemas.of(app, { source: () => this.#openRegistry(), mode: "run" });
     this.#reader = {
       env,
       connection,
       isolation: isolationOf(settings),
       admin: new AdminClient(env, connection),
+      schemas: this.schemas,
     };
     this.#reporter = new Reporter(env.log, app.id, settings.onEvent);
     this.#drops = new DropLog(env, app.id);
@@ -87,6 +106,16 @@ export class StreamsInstance {
         this.#session?.fail(error);
       },
     });
+  }
+
+  #openRegistry(): SchemaCache {
+    const onEvent = (event: ClientEvent): void => {
+      if (event.kind === "registryUnavailable" || event.kind === "registryAvailable")
+        this.#reporter.emit(event);
+    };
+    this.#registry = openSchemaCache(this.#env, { ...this.#connection, onEvent });
+    if (this.#disconnected.signal.aborted) this.#registry.close();
+    return this.#registry;
   }
 
   get tasks(): readonly TaskSlot[] {
@@ -161,6 +190,7 @@ export class StreamsInstance {
   /** Closes the clients that belong to no session, which aborts their pending calls. */
   async #disconnect(): Promise<void> {
     this.#disconnected.abort();
+    this.#registry?.close();
     await Promise.all([this.globals.close(), this.#reader.admin.close()]);
   }
 
@@ -174,9 +204,9 @@ export class StreamsInstance {
   }
 
   get #topicDeps(): TopicDeps {
-    const { env, admin, connection } = this.#reader;
+    const { env, admin, connection, schemas } = this.#reader;
     const { signal } = this.#disconnected;
-    return { env, admin, connection, signal, app: this.#app, settings: this.#settings };
+    return { env, admin, connection, schemas, signal, app: this.#app, settings: this.#settings };
   }
 
   async #runSession({ session, topics }: StartedSession): Promise<void> {

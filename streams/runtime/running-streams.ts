@@ -11,7 +11,13 @@ import { ClusterQueries } from "../queries/cluster-queries.ts";
 import { LocalQueries } from "../queries/local-queries.ts";
 import type { QueryPorts } from "../queries/query-protocol.ts";
 import { QueryResponder } from "../queries/query-responder.ts";
-import { encodeKey, type Queryable, type QueryTarget, resolveTarget } from "../queries/query-target.ts";
+import {
+  bindTarget,
+  encodeKey,
+  type Queryable,
+  type QueryTarget,
+  resolveTarget,
+} from "../queries/query-target.ts";
 import {
   type RangeOptions,
   RangeQuery,
@@ -98,7 +104,11 @@ export class RunningStreams implements AsyncDisposable {
     this.#local = local;
     this.#cluster = new ClusterQueries({ clock, instance, local, ports, ownAddress, topology });
     this.#rates = new TopicRates(clock);
-    this.ended = this.#run(ports, ownAddress, new QueryResponder(app.graph, topology, local));
+    this.ended = this.#run(
+      ports,
+      ownAddress,
+      new QueryResponder(app.graph, topology, local, instance.schemas),
+    );
     this.ended.then(this.#started.resolve, this.#started.reject);
     this.#started.promise.catch(() => {});
   }
@@ -275,7 +285,7 @@ export class RunningStreams implements AsyncDisposable {
   }
 
   #target(call: string, source: unknown): QueryTarget {
-    return resolveTarget(call, this.#app.graph, source);
+    return bindTarget(resolveTarget(call, this.#app.graph, source), this.#instance.schemas);
   }
 
   // ---- Monitoring and closing ----

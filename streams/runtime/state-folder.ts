@@ -1,9 +1,11 @@
 // shell: the state folder of an instance, which holds the stores of all its tasks. Instances that share a
 // `stateFolder` each lock a numbered subfolder.
+
 import type { ClientEnv } from "../../base/ports/env.ts";
 import { randomUuid } from "../../base/uuid.ts";
 import { StreamsError } from "../errors.ts";
 import { changelogName, type Plan, type PlannedSubTopology } from "../plan/plan.ts";
+import type { AppSchemas } from "../schemas/app-schemas.ts";
 import type { StateDisk, StateDisks } from "../state/state-disk.ts";
 import {
   decodeJson,
@@ -81,11 +83,16 @@ export class StateFolder {
   }
 
   /** The local replica of a store partition. Tasks and standby replicas share one object. */
-  entriesOf({ applicationId }: Plan, spec: StoreSpec, partition: number): StoreReplica {
+  entriesOf(
+    { applicationId }: Plan,
+    spec: StoreSpec,
+    partition: number,
+    schemas: AppSchemas | null,
+  ): StoreReplica {
     const key = `${spec.name} ${partition}`;
     const known = this.#replicas.get(key);
     if (known !== undefined) return known;
-    const ports = { disk: this.#disk, wallMs: this.#wallMs };
+    const ports = { disk: this.#disk, wallMs: this.#wallMs, schemas };
     const replica = new StoreReplica(ports, spec, partition, changelogName(applicationId, spec)!);
     this.#replicas.set(key, replica);
     return replica;

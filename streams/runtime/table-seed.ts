@@ -5,8 +5,10 @@
 // The source decides wherever it still has a valid record of a key before the committed offset. For keys that
 // compaction or retention has removed, the state folder of the earlier release and the existing changelog
 // fill in. The result is collected on disk, because a table may be larger than the heap.
+
 import type { CommittedOffset } from "../../client/core.ts";
 import { ConsumerClient } from "../../client/shells.ts";
+import type { SchemaInput } from "../schemas/schema-input.ts";
 import { withTimestamp } from "../state/entry.ts";
 import type { DiskChange } from "../state/state-disk.ts";
 import {
@@ -22,6 +24,7 @@ import type { StoreChange } from "../state/store.ts";
 import { InputQueue, type RawRecord } from "../task/input-queue.ts";
 import type { AnyCodec, SourceSpec } from "../topology/operator.ts";
 import type { ReaderDeps } from "./changelog-reader.ts";
+import { untilAborted } from "./stored-schemas.ts";
 import type { StoreReplica } from "./task-state.ts";
 
 export interface SeedInput {
@@ -123,21 +126,36 @@ export class TableSeed {
       signal,
     });
     await consumer.assign([{ topic, partition, from: { offset: start }, to: { offset: end } }]);
-    const queue = this.#createQueue();
+    const schemas = reader.schemas?.input(this.#input.source, topic, false) ?? null;
+    const queue = this.#createQueue(schemas);
     for await (const { records, nextOffset } of consumer.batches()) {
       if (isCancelled()) break;
       queue.add(records, nextOffset);
       await replica.disk.write(this.#drain(queue));
+      while (queue.size > 0) {
+        await untilAborted(schemas!.ready, signal);
+        if (isCancelled()) return;
+        await replica.disk.write(this.#drain(queue));
+      }
       onProgress(nextOffset - start, Math.max(0, end - nextOffset));
     }
   }
 
   /** Uses the same queue as a task, so that the same records are rejected. */
-  #createQueue(): InputQueue {
+  #createQueue(schemas: SchemaInput | null): InputQueue {
     const { reader, source, committed, aheadMaxMs } = this.#input;
     const { topic, partition } = committed;
     const wallMs = (): number => reader.env.clock.wallMs();
-    return new InputQueue({ source, topic, partition, position: -1, skipsValues: false, wallMs, aheadMaxMs });
+    return new InputQueue({
+      source,
+      topic,
+      partition,
+      position: -1,
+      schemas,
+      skipsValues: false,
+      wallMs,
+      aheadMaxMs,
+    });
   }
 
   #drain(queue: InputQueue): DiskChange[] {

@@ -110,7 +110,7 @@ async function startTask(ports: OpenerPorts, opening: Opening, signal: AbortSign
     for (const lease of leases) {
       if (isCancelled()) return;
       await seedIfNeeded(ports, opening, lease, signal);
-      await lease.replica.load(lease);
+      await lease.replica.load(lease, signal);
     }
   } catch (error) {
     if (!isCancelled()) throw error;

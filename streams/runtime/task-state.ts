@@ -1,6 +1,8 @@
 // shell: the local state of a task. A replica holds one partition of one store on disk, with a checkpoint
 // that says which changelog it mirrors and how far. Only data that is in the changelog ever reaches the disk.
+
 import { StreamsError } from "../errors.ts";
+import type { AppSchemas } from "../schemas/app-schemas.ts";
 import { diskKeyOf, entryKeyOfDisk, timeOfEntryKey, withTimestamp } from "../state/entry.ts";
 import { EntryStore } from "../state/entry-store.ts";
 import type { DiskChange, StateDisk } from "../state/state-disk.ts";
@@ -19,6 +21,7 @@ import type { Store, StoreChange } from "../state/store.ts";
 import type { StoreSpec } from "../state/store-spec.ts";
 import { TableStore } from "../state/table-store.ts";
 import type { UndoLog } from "../state/undo-log.ts";
+import { type EntryBytes, StoredSchemas } from "./stored-schemas.ts";
 
 /** Beyond this many, adjacent stretches are merged, and the changelog is deleted in larger steps. */
 const stretchesMax = 64;
@@ -27,6 +30,7 @@ const noProgress: StoreProgress = { offset: 0, expiredBefore: null, savedMs: 0, 
 
 export interface StorePorts {
   readonly disk: StateDisk;
+  readonly schemas?: AppSchemas | null;
   wallMs(): number;
 }
 
@@ -46,6 +50,7 @@ export interface Lease {
 }
 
 export class StoreReplica {
+  /** With bound codecs. */
   readonly spec: StoreSpec;
   readonly partition: number;
   readonly changelog: string;
@@ -53,6 +58,7 @@ export class StoreReplica {
   readonly #wallMs: () => number;
   readonly #prefix: Uint8Array;
   readonly #progressKey: Uint8Array;
+  readonly #schemas: StoredSchemas | null;
   #progress: StoreProgress;
   #loaded: (readonly [Uint8Array, Uint8Array])[] = [];
   #store: Store | null = null;
@@ -61,7 +67,9 @@ export class StoreReplica {
   constructor(ports: StorePorts, spec: StoreSpec, partition: number, changelog: string) {
     this.disk = ports.disk;
     this.#wallMs = () => ports.wallMs();
-    this.spec = spec;
+    this.spec = ports.schemas?.store(spec) ?? spec;
+    const schemas = ports.schemas?.storeSchemas(spec) ?? null;
+    this.#schemas = schemas && new StoredSchemas(schemas, spec, this.disk, partition);
     this.partition = partition;
     this.changelog = changelog;
     this.#prefix = entriesPrefix(spec, partition);
@@ -111,7 +119,13 @@ export class StoreReplica {
     records: readonly ChangelogRecord[],
     nextOffset: number,
     caughtUpMs: number,
+    signal?: AbortSignal,
   ): Promise<void> {
+    if (this.#schemas !== null && lease.isValid) {
+      const start = this.spec.kind === "table" ? 0 : 8;
+      const entries = records.map(({ key, value }): EntryBytes => [key, value?.subarray(start) ?? null]);
+      await this.#schemas.fetch(this.changelogId, entries, signal);
+    }
     if (lease.isValid)
       await this.disk.write(this.#advance(records, { offset: nextOffset, savedMs: caughtUpMs }));
   }
@@ -144,13 +158,25 @@ export class StoreReplica {
   // ---- Reading ----
 
   /** Reads the entries of a resident store, which `open` then puts into memory. */
-  async load(lease: Lease): Promise<void> {
+  async load(lease: Lease, signal?: AbortSignal): Promise<void> {
+    if (this.#schemas !== null) await this.#schemas.fetch(this.changelogId, []);
     if (!this.spec.isResident) return;
     const { expiredBefore } = this.#progress;
     const first = expiredBefore === null ? this.#prefix : expiredRange(this.#prefix, expiredBefore)[1];
     const loaded: (readonly [Uint8Array, Uint8Array])[] = [];
     for await (const chunk of this.disk.entries(first, endOf(this.#prefix)))
       for (const entry of chunk) loaded.push(entry);
+    if (this.#schemas !== null) {
+      const entries = loaded
+        .values()
+        .map(
+          ([key, value]): EntryBytes => [
+            entryKeyOfDisk(this.spec, key.subarray(this.#prefix.length)),
+            value.subarray(8),
+          ],
+        );
+      await this.#schemas.fetch(this.changelogId, entries, signal);
+    }
     if (lease.isValid) this.#loaded = loaded;
   }
 
@@ -209,6 +235,7 @@ export class StoreReplica {
     const { stretches, offset } = this.#progress;
     const extended = latestTime < 0 ? stretches : withStretch(stretches, { offset, latestTime });
     this.#progress = { ...this.#progress, ...progress, stretches: extended };
+    if (this.#schemas !== null && records.length > 0) batch.push(...this.#schemas.changes(this.changelogId));
     batch.push({ key: this.#progressKey, value: encodeJson(this.#progress) });
     return batch;
   }
@@ -276,14 +303,16 @@ export class TaskState {
   }
 
   #find(spec: StoreSpec): StoreReplica {
-    return this.stores.find((store) => store.spec === spec)!;
+    return this.stores.find((store) => store.spec.name === spec.name)!;
   }
 
   tableStore(spec: StoreSpec, undo: UndoLog): TableStore {
-    return this.#find(spec).open((disk) => new TableStore(spec, undo, spec.isResident ? null : disk));
+    const replica = this.#find(spec);
+    return replica.open((disk) => new TableStore(replica.spec, undo, spec.isResident ? null : disk));
   }
 
   entryStore(spec: StoreSpec, undo: UndoLog): EntryStore {
-    return this.#find(spec).open(() => new EntryStore(spec, undo));
+    const replica = this.#find(spec);
+    return replica.open(() => new EntryStore(replica.spec, undo));
   }
 }

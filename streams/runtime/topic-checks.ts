@@ -1,5 +1,6 @@
-// shell: compares what an application needs with what the cluster has. It changes nothing, so `plan` reports
+// shell: compares what an application needs with what the cluster has. It changes no topic, so `plan` reports
 // exactly the problems that would prevent a start.
+
 import { type FailurePolicy, hasBrokerCode, hasClientCode, isRetriable } from "../../client/core.ts";
 import type { AdminClient } from "../../client/shells.ts";
 import type { StreamsDefinition } from "../dsl/definition.ts";
@@ -7,6 +8,7 @@ import { StreamsError } from "../errors.ts";
 import { layoutChanges } from "../plan/manifest.ts";
 import { changelogName, type InternalTopic, outsideTopics, type Plan, planFor } from "../plan/plan.ts";
 import { isCompacted, retentionWarning, type TopicConfigs } from "../plan/topic-configs.ts";
+import type { AppSchemas } from "../schemas/app-schemas.ts";
 import {
   type ClusterAccess,
   checkVisible,
@@ -30,8 +32,13 @@ export interface TopicCheck {
   readonly problems: readonly StreamsError[];
 }
 
+export interface CheckAccess extends ClusterAccess {
+  /** Null if the application has no schema codecs. */
+  readonly schemas: AppSchemas | null;
+}
+
 export async function checkTopics(
-  access: ClusterAccess,
+  access: CheckAccess,
   app: StreamsDefinition,
   onError: FailurePolicy | null,
 ): Promise<TopicCheck> {
@@ -45,6 +52,11 @@ export async function checkTopics(
   } catch (error) {
     if (!(error instanceof StreamsError)) throw error;
     problems.push(error);
+  }
+  if (plan !== null && access.schemas !== null) {
+    await findKeyIds(access.schemas, plan);
+    plan = access.schemas.withKeyIds(plan);
+    problems.push(...access.schemas.keyConflicts(plan));
   }
   for (const name of outsideTopics(app).written.filter((each) => !topics.has(each))) {
     const text = `${app.id} writes to ${name}, which the cluster does not have`;
@@ -69,6 +81,15 @@ export async function checkTopics(
     }
   }
   return { plan, topics, traces, problems };
+}
+
+async function findKeyIds(schemas: AppSchemas, plan: Plan): Promise<void> {
+  for (const codec of schemas.keyWriters(plan)) {
+    await codec.readyToEncode()?.catch((error: unknown) => {
+      // A dry run only looks schemas up, and a new one has no id yet.
+      if (!schemas.isDryRun || !hasClientCode(error, "SCHEMA_REFUSED")) throw error;
+    });
+  }
 }
 
 export function partitionCountsOf(

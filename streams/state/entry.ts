@@ -137,6 +137,11 @@ export function encodeEntryKey(spec: StoreSpec, entry: Entry): Uint8Array {
   return bytes;
 }
 
+/** The user's key in a key of the changelog. */
+export function plainKeyOf(spec: StoreSpec, key: Uint8Array): Uint8Array {
+  return key.subarray(0, Math.max(0, key.length - suffixBytes[spec.kind]));
+}
+
 /** Returns an entry without a value for a key of the changelog. */
 export function decodeEntryKey(spec: StoreSpec, given: Uint8Array): Entry {
   const suffix = suffixBytes[spec.kind];

@@ -4,9 +4,10 @@
 //   01 | name | 00 | int32 partition             JSON: StoreProgress
 //   02 | name | 00 | int32 partition | entry     an entry of a store
 //   03 | name | 00 | int32 partition | key       scratch space while a table is seeded
+//   04 | name | 00 | int32 partition             JSON: the registered schemas that the entries use
 import type { StoreSpec } from "./store-spec.ts";
 
-const kinds = { instance: 0, progress: 1, entries: 2, seed: 3 } as const;
+const kinds = { instance: 0, progress: 1, entries: 2, seed: 3, schemas: 4 } as const;
 
 export const instanceKey: Uint8Array = Buffer.concat([Buffer.of(kinds.instance), Buffer.from("instance")]);
 
@@ -66,6 +67,10 @@ export function readProgressKey(key: Uint8Array): { readonly store: string; read
 
 export function entriesPrefix(store: NamedStore, partition: number): Uint8Array {
   return prefixOf(kinds.entries, diskNameOf(store), partition);
+}
+
+export function schemasKey(store: NamedStore, partition: number): Uint8Array {
+  return prefixOf(kinds.schemas, diskNameOf(store), partition);
 }
 
 export function seedPrefix(name: string, partition: number): Uint8Array {

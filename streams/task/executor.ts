@@ -7,8 +7,10 @@
 // A derived result first runs where it arises, under a savepoint. If it fails there, it waits in the backlog
 // with all later ones, and the unit that produced it carries on. So one bad result takes no others with it.
 // Nothing may be committed while the executor has pending work.
-import { type FailurePolicy, nextStep } from "../../client/core.ts";
+
+import { type FailurePolicy, nextStep, registryOutageIn } from "../../client/core.ts";
 import { messageOf, StepError, StreamsError } from "../errors.ts";
+import { type SchemaGate, type SchemaWait, schemaPollMs } from "../schemas/schema-gate.ts";
 import type { UndoLog } from "../state/undo-log.ts";
 import type { AsyncCall, DerivedResult, DropReason } from "../topology/operator.ts";
 import { AsyncCalls, type QueuedCall } from "./async-calls.ts";
@@ -33,6 +35,8 @@ export interface ExecutorDeps {
   readonly partition: number;
   readonly onError: FailurePolicy;
   readonly undo: UndoLog;
+  /** Null if the application has no schema codecs. */
+  readonly gate: SchemaGate | null;
   wallMs(): number;
   random(): number;
   deadLetter(failed: FailedRecord): void;
@@ -74,6 +78,8 @@ export interface Failure {
   readonly canRetry: boolean;
   /** A table function threw for a value from an earlier update. */
   readonly isEarlier: boolean;
+  /** Set if a schema was missing. That is no attempt, and `onError` never sees it. */
+  readonly wait?: SchemaWait | null;
 }
 
 export class Executor {
@@ -127,7 +133,8 @@ export class Executor {
   /** When a derived unit or an async call is retried next; infinity if none has failed. */
   get retryAtMs(): number {
     const unit = this.#backlog.first ?? this.#agenda.first;
-    return unit !== undefined && unit.attempts > 0 ? unit.retryAtMs : this.#calls.retryAtMs;
+    const isRetried = unit !== undefined && (unit.attempts > 0 || Boolean(unit.failure?.wait));
+    return isRetried ? unit.retryAtMs : this.#calls.retryAtMs;
   }
 
   // ---- Within a unit ----
@@ -203,6 +210,12 @@ export class Executor {
   begin(cause: Cause): void {
     this.#cause = cause;
     this.#tolerance = "none";
+    this.#deps.gate?.take();
+  }
+
+  /** Throws if the unit has missed a schema, even if something has caught that error. */
+  checkSchemas(): void {
+    this.#deps.gate?.throwIfMissed();
   }
 
   succeed(): void {
@@ -215,7 +228,7 @@ export class Executor {
   rollBack(thrown: unknown): Failure {
     this.#undo.rollBack();
     this.#cause = null;
-    return this.#failureOf(thrown);
+    return { ...this.#failureOf(thrown), wait: this.#deps.gate?.take() ?? null };
   }
 
   #failureOf(thrown: unknown): Failure {
@@ -261,8 +274,18 @@ export class Executor {
       unit.failure ??= this.#attempt(unit);
       const { failure } = unit;
       if (failure === null) return true;
+      if (failure.wait) {
+        const isOver = failure.wait.isOver();
+        unit.retryAtMs = isOver ? 0 : this.#deps.wallMs() + schemaPollMs;
+        if (!isOver) return false;
+        unit.failure = null;
+        continue;
+      }
+      // A codec that hides its schema codec from `bind` would fail every record.
+      if (registryOutageIn(failure.error)?.retriable === false) throw stopError(unit, failure.error, "");
+      if (unit.tolerance === "all") return true;
       const step = this.#nextStep(unit.attempts + 1, failure.canRetry);
-      if (step.kind === "stop") throw stopError(unit, failure.error);
+      if (step.kind === "stop") throw stopError(unit, failure.error, stopAdvice);
       unit.failure = null;
       unit.attempts++;
       if (step.kind === "retry") unit.retryAtMs = this.#deps.wallMs() + step.delayMs;
@@ -272,7 +295,9 @@ export class Executor {
         unit.attempts = 0;
       } else {
         this.#giveUp(unit, failure, step.kind === "deadLetter");
-        return true;
+        if (!unit.isTableUpdate || failure.reason !== "failed") return true;
+        unit.tolerance = "all";
+        unit.retryAtMs = 0;
       }
     }
   }
@@ -281,8 +306,10 @@ export class Executor {
     this.record.copyFrom(unit.record);
     this.#cause = unit.cause;
     this.#tolerance = unit.tolerance;
+    this.#deps.gate?.take();
     try {
       unit.run();
+      this.checkSchemas();
     } catch (error) {
       return this.rollBack(error);
     }
@@ -300,9 +327,6 @@ export class Executor {
     const place = isDerived(cause) ? cause.name : `read ${record.topic}`;
     this.#deps.onDropped(error instanceof StepError ? error.step : place, reason, record, error);
     this.unitCount++;
-    if (!unit.isTableUpdate || reason !== "failed") return;
-    unit.tolerance = "all";
-    this.#attempt(unit);
   }
 
   #letterOf({ record, cause }: Origin): Omit<FailedRecord, "attempts" | "error"> {
@@ -370,10 +394,11 @@ export function errorOf(thrown: unknown): Error {
   return thrown instanceof Error ? thrown : new Error(messageOf(thrown));
 }
 
-function stopError({ record, cause }: Origin, error: Error): StreamsError {
+const stopAdvice = "; fix the function, or set `onError` to another policy, such as skip() or deadLetter()";
+
+function stopError({ record, cause }: Origin, error: Error, advice: string): StreamsError {
   const place = isDerived(cause)
     ? `a result of ${cause.name} at time ${cause.timestamp}`
     : `${record.topic}-${record.partition} at offset ${record.offset}`;
-  const advice = "fix the function, or set `onError` to another policy, such as skip() or deadLetter()";
-  return new StreamsError("STEP_FAILED", `${place}: ${error.message}; ${advice}`, error);
+  return new StreamsError("STEP_FAILED", `${place}: ${error.message}${advice}`, error);
 }

@@ -1,4 +1,5 @@
 // core: the records of one partition that a task has not processed yet. Only the first one is decoded.
+
 import {
   IndexedRecord,
   IndexedRecords,
@@ -7,6 +8,7 @@ import {
   rangeDecoderOf,
 } from "../../client/core.ts";
 import { showValue } from "../errors.ts";
+import type { SchemaInput } from "../schemas/schema-input.ts";
 import type { SourceSpec } from "../topology/operator.ts";
 import { copyBytes } from "./copy-value.ts";
 import { type RecordHeader, RecordView } from "./record-view.ts";
@@ -37,6 +39,8 @@ export interface InputQueueSettings {
   readonly partition: number;
   /** The offset of the next record; -1 if it is not known yet. */
   readonly position: number;
+  /** For a source with schema codecs. */
+  readonly schemas?: SchemaInput | null;
   /** True if no operator reads the values, so that they stay bytes. */
   readonly skipsValues: boolean;
   wallMs(): number;
@@ -66,6 +70,7 @@ export class InputQueue {
   #head: HeadRecord | null = null;
   readonly #view = new RecordView();
   readonly #settings: InputQueueSettings;
+  readonly #codecs: Pick<SourceSpec, "key" | "value">;
   readonly #decodeKey: RangeDecoder | null;
   readonly #decodeValue: RangeDecoder | null;
   /** The highest acceptable timestamp, as of the last reading of the clock. */
@@ -78,8 +83,9 @@ export class InputQueue {
     this.position = settings.position;
     this.#end = settings.position;
     this.#settings = settings;
-    this.#decodeKey = rangeDecoderOf(settings.source.key);
-    this.#decodeValue = settings.skipsValues ? null : rangeDecoderOf(settings.source.value);
+    this.#codecs = settings.schemas ?? settings.source;
+    this.#decodeKey = rangeDecoderOf(this.#codecs.key);
+    this.#decodeValue = settings.skipsValues ? null : rangeDecoderOf(this.#codecs.value);
   }
 
   get size(): number {
@@ -107,8 +113,14 @@ export class InputQueue {
     this.emptySinceMs = null;
   }
 
+  /** Null if the queue is empty, or its first record is waiting for a schema. */
   get head(): HeadRecord | null {
-    if (this.#head === null && this.#size > 0) this.#head = this.#decode(this.#batches[0]!.at(this.#at)!);
+    if (this.#head !== null || this.#size === 0) return this.#head;
+    const raw = this.#batches[0]!.at(this.#at)!;
+    const { schemas } = this.#settings;
+    this.#head = schemas
+      ? schemas.read(raw, this.partition, (each) => this.#decode(each))
+      : this.#decode(raw);
     return this.#head;
   }
 
@@ -145,7 +157,7 @@ export class InputQueue {
     if (this.#decodeKey !== null && raw instanceof IndexedRecord && raw.keyLength >= 0)
       return detach(this.#decodeKey(raw.bytes, raw.keyAt, raw.keyAt + raw.keyLength));
     const { key } = raw;
-    return this.source.isTable && key === null ? null : detach(this.source.key.decode(key));
+    return this.source.isTable && key === null ? null : detach(this.#codecs.key.decode(key));
   }
 
   #valueOf(raw: RawRecord): unknown {
@@ -153,7 +165,7 @@ export class InputQueue {
       return detach(this.#decodeValue(raw.bytes, raw.valueAt, raw.valueAt + raw.valueLength));
     const { value } = raw;
     if (this.#settings.skipsValues || (this.source.isTable && value === null)) return value;
-    return detach(this.source.value.decode(value));
+    return detach(this.#codecs.value.decode(value));
   }
 
   /** A record with a problem gets the partition's time, so that it does not hold up the records behind it. */

@@ -1,7 +1,9 @@
 // core: a task: one sub-topology on one partition of its topics. It takes input records in the order of their
 // timestamps, keeps stream time, and decides when timers fire and cached updates are emitted. All of that
 // runs through the executor.
+
 import type { FailurePolicy } from "../../client/core.ts";
+import type { AppSchemas } from "../schemas/app-schemas.ts";
 import type { EntryStore } from "../state/entry-store.ts";
 import type { Store } from "../state/store.ts";
 import type { StoreSpec } from "../state/store-spec.ts";
@@ -17,6 +19,7 @@ import type {
   OutputTopic,
   Schedule,
   SourceSpec,
+  TaskCodecs,
   TaskContext,
   UpdateCache,
 } from "../topology/operator.ts";
@@ -47,6 +50,8 @@ export interface TaskFailure {
 }
 
 export interface TaskPorts {
+  /** Null if the application has no schema codecs. */
+  readonly schemas: AppSchemas | null;
   wallMs(): number;
   /** Uniform in [0, 1). */
   random(): number;
@@ -86,15 +91,19 @@ export interface TaskSettings {
   readonly times: ReadonlyMap<string, number>;
   /** True if stream time has to wait for `advanceWatermark`. */
   readonly hasWatermark?: boolean;
+  /** True if the sub-topology has other tasks too. */
+  readonly isPartitioned?: boolean;
 }
 
 /** How often stream time advances while the task is idle. */
 const idleStepMs = 500;
 const never = Number.POSITIVE_INFINITY;
+const plainCodecs: TaskCodecs = { internal: (codec) => codec, external: (codec) => codec };
 
 export class Task implements TaskContext {
   readonly partition: number;
   readonly cachesUpdates: boolean;
+  readonly codecs: TaskCodecs;
   readonly record: RecordView;
   readonly queues: InputQueue[] = [];
   readonly stores: Store[] = [];
@@ -129,11 +138,13 @@ export class Task implements TaskContext {
     this.#ports = ports;
     this.partition = id.partition;
     this.cachesUpdates = settings.cachesUpdates;
+    this.codecs = ports.schemas ?? plainCodecs;
     this.#executor = new Executor({
       applicationId,
       partition: id.partition,
       onError,
       undo: this.#undo,
+      gate: ports.schemas?.gate ?? null,
       wallMs: () => ports.wallMs(),
       random: () => ports.random(),
       deadLetter: (failed) => ports.deadLetter(failed),
@@ -149,7 +160,12 @@ export class Task implements TaskContext {
     const start = silentResult("start", Math.max(0, this.#streamTime.value), () => {});
     this.record.clear(start.timestamp);
     this.#executor.begin(start);
-    this.#sources = wireOperators(this, settings.operators);
+    try {
+      this.#sources = wireOperators(this, settings.operators);
+    } finally {
+      // Its error is transient, so the task is opened again.
+      this.#executor.checkSchemas();
+    }
     this.#barriers = asyncBarriers(settings.operators);
     this.#timerBarriers = timerBarriers(settings.operators);
     this.#executor.succeed();
@@ -272,6 +288,7 @@ export class Task implements TaskContext {
       topic,
       partition,
       position,
+      schemas: this.#ports.schemas?.input(source, topic, this.#settings.isPartitioned === true) ?? null,
       skipsValues: this.#sources.get(source)!.skipsValues,
       wallMs: () => this.#ports.wallMs(),
       aheadMaxMs: this.#settings.aheadMaxMs,
@@ -365,6 +382,8 @@ export class Task implements TaskContext {
     for (const queue of this.queues) {
       const { head } = queue;
       if (head === null) {
+        // Its first record is waiting for a schema, and may be the oldest.
+        if (queue.size > 0) return null;
         const hasWaited = nowMs - (queue.emptySinceMs ?? nowMs) >= idleWaitMs;
         if (!hasWaited || !this.#ports.isCaughtUp(queue.topic, queue.partition)) return null;
       } else if (next === null || head.timestamp < next.head!.timestamp) next = queue;
@@ -415,6 +434,7 @@ export class Task implements TaskContext {
     executor.begin(head.raw);
     try {
       this.#receive(queue, head);
+      executor.checkSchemas();
     } catch (error) {
       return executor.rollBack(error);
     }

@@ -1,15 +1,25 @@
 // shell: runs an application without a cluster, for tests. It drives the same tasks as a cluster does, with
 // one partition per topic and a clock that the test moves.
+
 import { type AnyTopic, type FailurePolicy, type KeyOf, stop, type ValueOf } from "../../client/core.ts";
 import type { StreamsDefinition } from "../dsl/definition.ts";
 import type { Table, TopicFor } from "../dsl/streams-and-tables.ts";
 import { StepError, StreamsError } from "../errors.ts";
 import type { Windowed } from "../operators/windows.ts";
 import { matchPatterns } from "../plan/plan.ts";
-import { encodeKey, type Queryable, type QueryTarget, resolveTarget } from "../queries/query-target.ts";
+import {
+  bindTarget,
+  encodeKey,
+  type Queryable,
+  type QueryTarget,
+  resolveTarget,
+} from "../queries/query-target.ts";
 import { type RangeOptions, RangeQuery, type WindowRangeOptions } from "../queries/range-query.ts";
 import { globalStores, TaskReader } from "../queries/task-reader.ts";
 import { payloadBytesMax, refusalOf } from "../runtime/record-limits.ts";
+import { AppSchemas } from "../schemas/app-schemas.ts";
+import { type Part, registeredParts } from "../schemas/schema-codecs.ts";
+import { withIdsInPrefixes } from "../schemas/schema-input.ts";
 import { textOf, withTimestamp } from "../state/entry.ts";
 import { EntryStore } from "../state/entry-store.ts";
 import type { Store } from "../state/store.ts";
@@ -20,7 +30,8 @@ import type { DroppedRecords } from "../task/dropped-records.ts";
 import type { RawRecord } from "../task/input-queue.ts";
 import type { RecordHeader } from "../task/record-view.ts";
 import { type FailedRecord, Task, type TaskPorts } from "../task/task.ts";
-import type { OutputRecord, OutputTopic, SourceSpec } from "../topology/operator.ts";
+import type { AnyCodec, OutputRecord, OutputTopic, SourceSpec } from "../topology/operator.ts";
+import { DriverRegistry } from "./driver-registry.ts";
 import { DriverTopics } from "./driver-topics.ts";
 
 /** A record for `driver.pipe`. */
@@ -78,6 +89,12 @@ export interface DriverOptions {
    * @default no limit
    */
   readonly maxRecordBytes?: number;
+  /**
+   * Topics whose schemas are registered first, with the ids 1, 2 and so on. Only codecs with the option
+   * `useLatest` or `id` need this.
+   * @default []
+   */
+  readonly schemas?: readonly AnyTopic[];
 }
 
 interface CommittedEntry {
@@ -95,7 +112,10 @@ interface CommittedEntry {
  */
 export class StreamsDriver {
   readonly #app: StreamsDefinition;
-  readonly #options: Required<DriverOptions>;
+  readonly #options: Required<Omit<DriverOptions, "schemas">>;
+  readonly #schemas: AppSchemas | null;
+  /** For the test's own records. */
+  readonly #testSchemas: AppSchemas;
   #nowMs: number;
   #tasks: Task[] = [];
   readonly #topics = new DriverTopics();
@@ -121,9 +141,24 @@ export class StreamsDriver {
     this.#app = app;
     this.#options = { nowMs, commits, idleWaitMs, closeIdleAfterMs, onError, maxRecordBytes };
     this.#nowMs = nowMs;
+    const registry = new DriverRegistry();
+    const access = { source: () => registry, mode: "test" } as const;
+    this.#testSchemas = AppSchemas.forClients(access, options.schemas ?? []);
+    this.#testSchemas.prepareNow();
+    this.#schemas = AppSchemas.of(app, access);
+    this.#schemas?.prepareNow();
     for (const { topic, store } of app.graph.globalTables)
-      this.#globalTables.set(topic.name, new TableStore(store, new UndoLog(), null));
+      this.#globalTables.set(topic.name, new TableStore(this.#bound(store), new UndoLog(), null));
     this.#start();
+  }
+
+  #bound(spec: StoreSpec): StoreSpec {
+    return this.#schemas?.store(spec) ?? spec;
+  }
+
+  /** The codec with which the test writes or reads a topic, as a client of the same registry would. */
+  #codecOf(topic: AnyTopic, part: Part): AnyCodec {
+    return this.#testSchemas.external(topic[part], topic.name, part);
   }
 
   #start(): void {
@@ -155,10 +190,11 @@ export class StreamsDriver {
   #ports(): TaskPorts {
     const limits = { recordBytesMax: this.#options.maxRecordBytes, needsKey: false };
     return {
+      schemas: this.#schemas,
       wallMs: () => this.#nowMs,
       random: () => 0.5,
-      tableStore: (spec, undo) => this.#restore(new TableStore(spec, undo, null)),
-      entryStore: (spec, undo) => this.#restore(new EntryStore(spec, undo)),
+      tableStore: (spec, undo) => this.#restore(new TableStore(this.#bound(spec), undo, null)),
+      entryStore: (spec, undo) => this.#restore(new EntryStore(this.#bound(spec), undo)),
       globalStore: (spec) => this.#globalStore(spec),
       changelogBytesMax: () => payloadBytesMax(limits),
       writer: (to, undo) => (record) => {
@@ -180,7 +216,7 @@ export class StreamsDriver {
   }
 
   #globalStore(spec: StoreSpec): TableStore {
-    return [...this.#globalTables.values()].find((store) => store.spec === spec)!;
+    return [...this.#globalTables.values()].find((store) => store.spec.name === spec.name)!;
   }
 
   /**
@@ -210,8 +246,8 @@ export class StreamsDriver {
     if (!this.#isRead(topic.name))
       throw new StreamsError("WRONG_TOPIC", `pipe: the application does not read the topic ${topic.name}`);
     const encoded = {
-      key: key === null ? null : topic.key.encode(key),
-      value: value === null ? null : topic.value.encode(value),
+      key: key === null ? null : this.#codecOf(topic, "key").encode(key),
+      value: value === null ? null : this.#codecOf(topic, "value").encode(value),
     };
     this.#deliver(topic.name, this.#topics.append(topic.name, { ...encoded, timestamp, headers }, "test"));
   }
@@ -240,7 +276,8 @@ export class StreamsDriver {
       for (const queue of queues) if (queue.topic === topic) queue.add([record], record.offset + 1);
     const global = this.#globalTables.get(topic);
     if (global === undefined) return;
-    const error = global.mirror(record);
+    const spec = this.#app.graph.globalTables.find((table) => table.topic.name === topic)!.store;
+    const error = global.mirror(withIdsInPrefixes(record, registeredParts(spec)));
     if (error === null) return;
     const view = { ...record, topic, partition: 0 };
     this.#tasks[0]?.dropped.add(`read ${topic}`, "cannot be decoded", view, error);
@@ -377,8 +414,8 @@ export class StreamsDriver {
   read<T extends AnyTopic>(topic: T): DriverOutput<KeyOf<T>, ValueOf<T>>[] {
     return this.#topics.takeUnread(topic.name).map(({ key, value, timestamp, headers }) => ({
       topic: topic.name,
-      key: (key === null ? null : topic.key.decode(key)) as KeyOf<T>,
-      value: (value === null ? null : topic.value.decode(value)) as ValueOf<T>,
+      key: (key === null ? null : this.#codecOf(topic, "key").decode(key)) as KeyOf<T>,
+      value: (value === null ? null : this.#codecOf(topic, "value").decode(value)) as ValueOf<T>,
       timestamp,
       headers,
     }));
@@ -392,7 +429,7 @@ export class StreamsDriver {
    * expect(driver.get(counts, "be")).toBe(2);
    */
   get<Key, Value>(source: Queryable<Key, Value>, key: Key): Value | null {
-    const target = resolveTarget("get", this.#app.graph, source);
+    const target = this.#target("get", source);
     encodeKey("get", target.label, target.key, key);
     return this.#readerOf(target).get(key) as Value | null;
   }
@@ -404,7 +441,7 @@ export class StreamsDriver {
    * expect(Object.fromEntries(driver.entries(counts))).toEqual({ to: 2, be: 2, or: 1, not: 1 });
    */
   entries<Key, Value>(source: Queryable<Key, Value>): [Key, Value][] {
-    const target = resolveTarget("entries", this.#app.graph, source);
+    const target = this.#target("entries", source);
     return this.#readerOf(target).readAll(RangeQuery.all(target)) as [Key, Value][];
   }
 
@@ -415,7 +452,7 @@ export class StreamsDriver {
    * expect(driver.range(counts, { from: "n", to: "p" })).toEqual([["not", 1], ["or", 1]]);
    */
   range<Key, Value>(source: Queryable<Key, Value>, options: RangeOptions<NoInfer<Key>> = {}): [Key, Value][] {
-    const target = resolveTarget("range", this.#app.graph, source);
+    const target = this.#target("range", source);
     return this.#readerOf(target).readAll(RangeQuery.ofKeys("range", target, options)) as [Key, Value][];
   }
 
@@ -429,9 +466,13 @@ export class StreamsDriver {
     table: Table<Windowed<Key>, Value>,
     options: WindowRangeOptions<NoInfer<Key>> = {},
   ): [Windowed<Key>, Value][] {
-    const target = resolveTarget("windows", this.#app.graph, table);
+    const target = this.#target("windows", table);
     const query = RangeQuery.ofWindows("windows", target, options);
     return this.#readerOf(target).readAll(query) as [Windowed<Key>, Value][];
+  }
+
+  #target(call: string, source: unknown): QueryTarget {
+    return bindTarget(resolveTarget(call, this.#app.graph, source), this.#schemas);
   }
 
   #readerOf(target: QueryTarget): TaskReader {

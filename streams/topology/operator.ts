@@ -1,6 +1,6 @@
 // core: an operator of a topology: what it reads, what it stores, and what it can use once it runs in a task.
 
-import type { Codec } from "../../client/core.ts";
+import type { AnyTopic, Codec } from "../../client/core.ts";
 import type { RecordPart } from "../../proto/batch/byte-span.ts";
 import type { EntryStore } from "../state/entry-store.ts";
 import type { StoreSpec } from "../state/store-spec.ts";
@@ -29,9 +29,18 @@ export type DropReason =
   | "cannot be decoded"
   | "failed";
 
+/** Binds codecs to the schema registry. Those that need none are returned as they are. */
+export interface TaskCodecs {
+  /** For stores, internal topics and queries. The `spec` of an open store already has such codecs. */
+  internal(codec: AnyCodec): AnyCodec;
+  /** For one of the program's topics. */
+  external(codec: AnyCodec, topic: string, part: "key" | "value"): AnyCodec;
+}
+
 /** What an operator can use in its task. If the current unit of work fails, all of it is rolled back. */
 export interface TaskContext {
   readonly partition: number;
+  readonly codecs: TaskCodecs;
   /** The current record, as user functions see it. */
   readonly record: RecordView;
   /** The value bytes of the input record, for an operator that directly follows a source. */
@@ -179,6 +188,8 @@ export interface Operator extends NamedOperator {
   readonly sink: { readonly name: string | null; readonly repartition: RepartitionSpec | null } | null;
   /** The topic to which it writes late records. */
   readonly lateTopic: string | null;
+  /** The program's topic that it writes results or late records to, unless it is chosen per record. */
+  readonly output: AnyTopic | null;
   /** Its inputs must be co-partitioned. */
   readonly needsSamePartitions: boolean;
   /** It only checks whether a value is null. */

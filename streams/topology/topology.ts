@@ -12,6 +12,7 @@ type Defaults =
   | "ignoresValues"
   | "needsCopy"
   | "lateTopic"
+  | "output"
   | "origin";
 export type OperatorDefinition = Omit<Operator, "number" | Defaults> & Partial<Pick<Operator, Defaults>>;
 
@@ -31,6 +32,7 @@ export class Topology {
       ignoresValues: false,
       needsCopy: true,
       lateTopic: null,
+      output: null,
       origin: definition.label,
     };
     const operator = { ...defaults, ...definition, number: this.operators.length };

@@ -41,6 +41,8 @@ export interface DefineOptions {
   readonly pause?: () => Promise<void>;
   /** With the policy "stop": the functions no longer fail. */
   readonly isCorrected?: boolean;
+  /** Instead of `string()` and `json()`, except for the values of topics with a Standard Schema. */
+  readonly codecs?: { readonly key: Codec<Any>; readonly value: Codec<Any> };
 }
 
 export interface Defined {
@@ -146,9 +148,9 @@ class Builder {
     this.#options = options;
     this.#structure = new Structure(program.nodes);
     for (const { name, hasSchema, hasOwnCodecs } of program.topics) {
-      const plain = hasOwnCodecs ? nullable(json<Value>()) : valueCodec;
+      const plain = hasOwnCodecs && !this.#options.codecs ? nullable(json<Value>()) : this.#codecs.value;
       const value = hasSchema ? (nullable(json(schema)) as Codec<Value>) : plain;
-      const key = hasOwnCodecs ? nullable(string()) : keyCodec;
+      const key = hasOwnCodecs && !this.#options.codecs ? nullable(string()) : this.#codecs.key;
       this.#sources.set(name, topic((options.topicPrefix ?? "") + name, { key, value }));
     }
   }
@@ -159,6 +161,10 @@ class Builder {
     this.#built.set(node.id, built);
     if (typeOf(node) === "table" && structure.isStored(node) && structure.windowOf(node) === null)
       this.tables.set(node.id, built as AnyTable);
+  }
+
+  get #codecs(): NonNullable<DefineOptions["codecs"]> {
+    return this.#options.codecs ?? { key: keyCodec, value: valueCodec };
   }
 
   /** Which codec the DSL knows for a node's values. Merging different ones needs an explicit choice. */
@@ -184,12 +190,12 @@ class Builder {
     const table: AnyTable = inputs[0];
     const user = this.#functions;
     const keyed = (made: Stream<Any, Any, string>): AnyStream =>
-      (made as AnyStream).codecs({ key: keyCodec });
+      (made as AnyStream).codecs({ key: this.#codecs.key });
     switch (node.op) {
       case "stream": {
         const read = this.#app.stream(node.topics.map((name) => this.#sources.get(name)!));
         const hasSchema = this.#program.topics.some((one) => one.hasSchema && node.topics.includes(one.name));
-        return hasSchema && node.topics.length > 1 ? read.codecs({ value: valueCodec }) : read;
+        return hasSchema && node.topics.length > 1 ? read.codecs({ value: this.#codecs.value }) : read;
       }
       case "table": {
         const name = node.isNamed ? { name: node.id } : {};
@@ -232,7 +238,7 @@ class Builder {
         return inputs[0][node.index];
       case "merge": {
         const merged = stream.merge(...inputs.slice(1));
-        return this.#isMixed(node) ? merged.codecs({ value: valueCodec }) : merged;
+        return this.#isMixed(node) ? merged.codecs({ value: this.#codecs.value }) : merged;
       }
       case "repartition":
       case "toTable":
@@ -242,7 +248,10 @@ class Builder {
         return keyed(table.toStream().selectKey((_value, key) => keyText(key)));
       case "to": {
         const name = outputOf(node);
-        const output = topic((this.#options.topicPrefix ?? "") + name, { key: keyCodec, value: valueCodec });
+        const output = topic((this.#options.topicPrefix ?? "") + name, {
+          key: this.#codecs.key,
+          value: this.#codecs.value,
+        });
         this.outputs.set(name, output);
         return stream.to(output);
       }
@@ -276,8 +285,10 @@ class Builder {
     const add = this.#functions.adder(fn, { isOrdered });
     const check = this.#functions.number({ ...fn, salt: fn.salt + 1 });
     return stream.process(id, {
-      key: keyCodec,
-      stores: { totals: store(`${id}-totals`, { key: string(), value: json<Value>() }) },
+      key: this.#codecs.key,
+      stores: {
+        totals: store(`${id}-totals`, this.#options.codecs ?? { key: string(), value: json<Value>() }),
+      },
       open: ({ stores: { totals }, forward, every }) => {
         const onTimer = (): void => {
           for (const [key, total] of totals.entries()) {
@@ -304,7 +315,7 @@ class Builder {
     const groups = inputs.map((stream, side): StreamGroup<Any, Any, Any> => {
       const name = `${id}-${side}`;
       const group =
-        by === null ? stream.groupByKey(name) : stream.groupBy(name, user.key(by), keyCodec as Any);
+        by === null ? stream.groupByKey(name) : stream.groupBy(name, user.key(by), this.#codecs.key as Any);
       return windows === null ? group : group.window(windows);
     });
     const first = groups[0]!;
@@ -321,7 +332,7 @@ class Builder {
 
   #regroup({ id, by, fold, fn }: NodeOf<"regroup">, table: AnyTable): AnyTable {
     const user = this.#functions;
-    const group = table.groupBy(`${id}-0`, user.key(by), keyCodec as Any);
+    const group = table.groupBy(`${id}-0`, user.key(by), this.#codecs.key as Any);
     if (fold === "count") return group.count(id);
     if (fold === "sum") return group.sum(id, user.number(fn));
     const add = user.adder(fn, {});

@@ -1,12 +1,12 @@
 // test: runs a generated program in the test driver, and compares it with the model.
 import { bytes } from "../../../client/topics/codecs.ts";
-import { topic } from "../../../client/topics/topic.ts";
+import { type Topic, topic } from "../../../client/topics/topic.ts";
 import { StreamsDefinition } from "../../../streams/dsl/definition.ts";
 import type { Table } from "../../../streams/dsl/streams-and-tables.ts";
 import { StepError, StreamsError } from "../../../streams/errors.ts";
 import { StreamsDriver } from "../../../streams/testing/driver.ts";
 import { differences, letterOf } from "./compare.ts";
-import { define, encodeInput } from "./define.ts";
+import { type DefineOptions, define, encodeInput } from "./define.ts";
 import { keys } from "./functions.ts";
 import { type Results, runModel } from "./model.ts";
 import { allows, type Program, type Value } from "./program.ts";
@@ -14,21 +14,38 @@ import { allows, type Program, type Value } from "./program.ts";
 /** The driver has one partition. */
 export const driverFreedoms = ["none", "none", "commits", "timing"] as const;
 
+type Bytes = Uint8Array | null;
+
+/** How the program's keys and values are written. */
+export interface Format {
+  readonly options: DefineOptions;
+  /** Accepts the text of keys and values. */
+  inputTopic(name: string, program: Program): Topic<Bytes, Bytes>;
+  keyText(key: Bytes): Bytes;
+}
+
+const plain: Format = {
+  options: {},
+  inputTopic: (name) => topic(name, { key: bytes(), value: bytes() }),
+  keyText: (key) => key,
+};
+
 /** Returns the differences from the model. */
 export async function checkInDriver(
   program: Program,
   expected: Results = runModel(program),
+  format: Format = plain,
 ): Promise<string[]> {
   try {
-    return differences(program, expected, await runInDriver(program));
+    return differences(program, expected, await runInDriver(program, format));
   } catch (error) {
     return [`it throws ${error instanceof StreamsError ? error.message : (error as Error).stack}`];
   }
 }
 
-async function runInDriver(program: Program): Promise<Results> {
+async function runInDriver(program: Program, format: Format): Promise<Results> {
   const app = new StreamsDefinition("app");
-  const { onError, outputs, tables, correct } = define(program, app);
+  const { onError, outputs, tables, correct } = define(program, app, format.options);
   const commits = allows(program, "commits") ? "manual" : "each";
   const driver = new StreamsDriver(app, { onError, commits, closeIdleAfterMs: program.closeIdleAfterMs });
   let mayStop = program.policy === "stop";
@@ -55,8 +72,7 @@ async function runInDriver(program: Program): Promise<Results> {
   };
   for (const [at, input] of program.inputs.entries()) {
     if (at === program.inputs.length - 1 && allows(program, "timing")) await commitAll();
-    if (input.kind === "record")
-      driver.add(topic(input.topic, { key: bytes(), value: bytes() }), encodeInput(input));
+    if (input.kind === "record") driver.add(format.inputTopic(input.topic, program), encodeInput(input));
     else if (input.kind === "advance") await step(() => driver.advance(input.ms));
     else if (input.kind === "commit") await step(() => driver.commit());
     else {
@@ -83,7 +99,7 @@ async function runInDriver(program: Program): Promise<Results> {
   };
   return {
     outputs: new Map([...outputs].map(([name, output]) => [name, driver.read(output)])),
-    deadLetters: driver.deadLetters().map((letter) => letterOf(letter.topic, letter.raw.key)),
+    deadLetters: driver.deadLetters().map((letter) => letterOf(letter.topic, format.keyText(letter.raw.key))),
     tables: new Map(
       [...tables].map(([id, table]) => [id, new Map(keys.flatMap((key) => entryOf(table, key)))]),
     ),

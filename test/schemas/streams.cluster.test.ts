@@ -1,0 +1,230 @@
+// test: Streams with Avro on a cluster: schemas that evolve, keys with several ids, and a registry that is
+// away.
+
+import { describe, expect, it, vi } from "vitest";
+import { type Codec, string, topic } from "../../client/index.ts";
+import { avro } from "../../registry/index.ts";
+import { Streams } from "../../streams/index.ts";
+import { memoryDisks } from "../../streams/state/memory-disk.ts";
+import { guarantees, patience } from "../streams/cluster/runtime-stage.ts";
+import { Scene } from "./streams-scene.ts";
+
+const name = { name: "name", type: "string" } as const;
+const team = { name: "team", type: "string" } as const;
+const city = { name: "city", type: "string", default: "?" } as const;
+const v1 = avro({ type: "record", name: "User", fields: [name, team] });
+const v2 = avro({ type: "record", name: "User", fields: [name, team, city] });
+const id = avro({ type: "record", name: "Id", fields: [{ name: "id", type: "int" }] });
+const otherId = avro({ type: "record", name: "Id", doc: "changed", fields: [{ name: "id", type: "int" }] });
+const text = { key: string(), value: string() };
+const ada = { name: "Ada", team: "red" };
+
+type User = typeof ada;
+type AnyCodec = Codec<unknown, unknown>;
+
+function until(check: () => unknown): Promise<unknown> {
+  return vi.waitFor(check, patience);
+}
+
+function defineTeams(value: AnyCodec) {
+  const app = new Streams("app");
+  const users = app.table(topic("users", { key: id, value: value as Codec<User> }), { name: "users" });
+  const last = users
+    .toStream()
+    .groupBy("by-team", (user) => user?.team ?? "")
+    .reduce("last", (_last, user) => user);
+  const joined = users.join(app.table(topic("teams", text)), {
+    name: "joined",
+    foreignKey: (user) => user.team,
+    join: (user, leader) => `${user.name} with ${leader}`,
+  });
+  users.suppress("calm", { waitMs: 1e9 });
+  return { app, users, last, joined };
+}
+
+describe("evolution", { timeout: 60_000 }, () => {
+  it.for(["its state folder", "a restore", "a standby replica"])(
+    "old entries are read after %s",
+    async (how) => {
+      await using scene = await Scene.open(["users", "teams"], 2);
+      const disks = memoryDisks();
+      await scene.send(topic("users", { key: id, value: v1 }), { id: 1 }, ada);
+      await scene.send(topic("teams", text), "red", "Bob");
+      const before = defineTeams(v1);
+      const first = scene.start(before.app, { copies: 1 }, disks);
+      await until(() => expect(first.get(before.joined, { id: 1 })).toBe("Ada with Bob"));
+      await until(() => expect(first.get(before.last, "red")).toEqual(ada));
+      expect(scene.subjects).toEqual(["users-key", "users-value"]);
+      const { app, users, last, joined } = defineTeams(v2);
+      const standby = how === "a standby replica" ? scene.start(app, { copies: 1 }) : null;
+      await standby?.ready();
+      await first.close();
+      if (how === "its state folder") {
+        for (const query of ["", "?permanent=true"])
+          scene.registry.call("DELETE", `/subjects/users-value${query}`);
+        expect(scene.registry.call("GET", "/schemas/ids/2").status).toBe(404);
+      }
+      const second = standby ?? scene.start(app, {}, how === "a restore" ? memoryDisks() : disks);
+      await until(() => {
+        expect(second.tasks().filter(({ isRestoring }) => !isRestoring).length).toBeGreaterThanOrEqual(6);
+      });
+      await second.ready();
+      scene.isAway = true;
+      expect(second.get(users, { id: 1 })).toEqual({ ...ada, city: "?" });
+      expect(await Array.fromAsync(second.entries(users))).toEqual([[{ id: 1 }, { ...ada, city: "?" }]]);
+      expect(await second.find(last, "red")).toEqual({ ...ada, city: "?" });
+      // The subscription was made with the old schema.
+      await scene.send(topic("teams", text), "red", "Cy");
+      await until(() => expect(second.get(joined, { id: 1 })).toBe("Ada with Cy"));
+      expect(scene.count("recordFailed")).toBe(0);
+      expect(scene.registry.call("GET", "/subjects/users-value/versions/2").status).toBe(404);
+    },
+  );
+});
+
+describe("keys", { timeout: 60_000 }, () => {
+  const counting = (key: AnyCodec, isRepartitioned = false) => {
+    const app = new Streams("app");
+    const input = app.stream(topic("in", { key: key as typeof id, value: string() }));
+    return {
+      app,
+      counts: (isRepartitioned ? input.repartition("moved") : input).groupByKey().count("counts"),
+    };
+  };
+
+  it("a changed id is reported by plan, which registers nothing, and prevents a start", async () => {
+    await using scene = await Scene.open(["in"]);
+    const running = scene.start(counting(id).app);
+    await running.ready();
+    await running.close();
+    const records = scene.registry.records.length;
+    expect(await scene.problems(counting(id).app)).toEqual([]);
+    const { app } = counting(otherId);
+    expect(await scene.problems(app)).toEqual([
+      expect.stringMatching(/key schema.* was 1 and is now a new one/),
+    ]);
+    expect(scene.registry.records.length).toBe(records);
+    await expect(scene.start(app).started()).rejects.toThrow(/key schema.* was 1 and is now 2/);
+    scene.isAway = true;
+    await expect(scene.problems(app)).rejects.toMatchObject({ code: "REGISTRY_UNAVAILABLE" });
+  });
+
+  it("another id in a record stops the application, unless it repartitions", async () => {
+    await using scene = await Scene.open(["in"], 4);
+    for (const key of [id, otherId]) await scene.send(topic("in", { ...text, key }), { id: 1 }, "x");
+    const stopped = scene.start(counting(id).app);
+    await expect(stopped.ended).rejects.toThrow(/the key has the schema id 2.*repartition/);
+    const { app, counts } = counting(id, true);
+    const running = scene.start(app);
+    await until(() => expect(running.get(counts, { id: 1 })).toBe(2));
+  });
+
+  it("a join of topics with different key schemas is refused", async () => {
+    await using scene = await Scene.open(["left", "right"], 2);
+    const app = new Streams("app");
+    const right = app.table(topic("right", { ...text, key: otherId }));
+    app.stream(topic("left", { ...text, key: id })).join(right, (one) => one);
+    await expect(scene.start(app).started()).rejects.toThrow(/keys of .* have different schemas/);
+  });
+});
+
+describe("a registry that is away", { timeout: 150_000 }, () => {
+  const users = topic("users", { key: string(), value: v1 });
+
+  it.for(guarantees)("makes input wait, with %s", async (guarantee) => {
+    await using scene = await Scene.open(["users", "out"]);
+    const app = new Streams("app");
+    app
+      .stream(users)
+      .mapValues(({ name }) => name)
+      .to(topic("out", text));
+    scene.start(app, { guarantee });
+    await scene.send(users, "k", ada);
+    await scene.stage.untilValues("out", ["Ada"]);
+    scene.isAway = true;
+    await scene.send(users, "k", { ...ada, name: "Bob" });
+    await scene.send(topic("users", { ...users, value: v2 }), "k", { ...ada, name: "Cy" });
+    await scene.send(users, "k", { ...ada, name: "Di" });
+    await scene.stage.untilValues("out", ["Ada", "Bob"]);
+    await scene.untilRetried();
+    expect(await scene.stage.committed(app, topic("users", text))).toBe(2);
+    scene.isAway = false;
+    await scene.stage.untilValues("out", ["Ada", "Bob", "Cy", "Di"]);
+    expect(
+      ["recordFailed", "restarted", "registryAvailable"].map((kind) => scene.count(kind as never)),
+    ).toEqual([0, 0, 1]);
+  });
+
+  it("makes results for a new topic wait, even if a processor catches the error", async () => {
+    await using scene = await Scene.open(["in", "red", "blue"]);
+    const app = new Streams("app");
+    const input = app.stream(topic("in", text));
+    input
+      .process<string, User>("careless", {
+        open:
+          ({ forward }) =>
+          (name, key) => {
+            try {
+              forward(key, { name, team: "red" });
+            } catch {
+              // It would lose the record.
+            }
+          },
+      })
+      .to(({ team }) => topic(team, users));
+    input
+      .groupByKey()
+      .count("counts")
+      .toStream()
+      .mapValues((count) => ({ name: `${count}`, team: "blue" }))
+      .to(({ team }) => topic(team, users));
+    await scene.start(app).ready();
+    scene.isAway = true;
+    await scene.send(topic("in", text), "k", "Ada");
+    await scene.untilRetried();
+    expect(await scene.stage.committed(app, topic("in", text))).toBe(0);
+    scene.isAway = false;
+    await scene.stage.untilValues("red", ["\0\0\0\0\x01\x06Ada\x06red"]);
+    await scene.stage.untilValues("blue", ["\0\0\0\0\x01\x021\x08blue"]);
+    expect(scene.count("recordFailed") + scene.count("restarted")).toBe(0);
+  });
+
+  it.for(["start", "input", "result", "restore", "global table"])(
+    "does not hold up closing: %s",
+    async (what) => {
+      await using scene = await Scene.open(["users", "out"]);
+      const app = new Streams("app");
+      if (what === "global table") {
+        app.globalTable(users);
+        app.stream(topic("out", text)).forEach(() => {});
+      } else if (what === "start") app.stream(users).to(topic("out", users));
+      else if (what === "result") {
+        const counts = app.stream(topic("users")).groupByKey().count("counts").toStream();
+        counts.mapValues(() => ada).to(() => topic("out", { value: v1 }));
+      } else app.table(users, { name: "users" });
+      await scene.send(users, "k", ada);
+      if (what === "restore") {
+        const first = scene.start(app);
+        await scene.stage.untilCommitted(app, topic("users", text), 1);
+        await first.close();
+      }
+      scene.isAway = true;
+      const running = scene.start(app, { closeTimeoutMs: 3_600_000 });
+      await scene.untilRetried();
+      await running.close();
+      await running.ended;
+      expect(scene.count("recordFailed")).toBe(0);
+      expect(await scene.stage.committed(app, topic("users", text))).toBe(what === "restore" ? 1 : 0);
+    },
+  );
+
+  it("is not the same as one that refuses a schema, which stops the application", async () => {
+    await using scene = await Scene.open(["users", "out"]);
+    await scene.send(topic("out", { key: string(), value: id }), "k", { id: 1 });
+    await scene.send(users, "k", ada);
+    const app = new Streams("app");
+    app.stream(users).to(() => topic("out", users));
+    await expect(scene.start(app).ended).rejects.toMatchObject({ code: "SCHEMA_REFUSED" });
+    expect(await scene.stage.committed(app, topic("users", text))).toBe(0);
+  });
+});
