@@ -84,9 +84,9 @@ describe("the tree", () => {
     const packages = inner.flatMap((file) =>
       file.packages
         .filter((name) => !rules.purePackages.includes(name))
-        .map((name) => `${file.path} -> ${name}`),
+        .map((name, index) => ({ path: file.path, size: index + 1, text: `${file.path} -> ${name}` })),
     );
-    expect(packages).toEqual([]);
+    expect(unexcused("packages", packages)).toEqual([]);
     const ambient = inner.flatMap((file) =>
       file.lines
         .map((line, index) => ({ line: line.replace(/\/\/.*$|^\s*\*.*$/, ""), at: index + 1 }))

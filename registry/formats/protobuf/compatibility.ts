@@ -35,6 +35,12 @@ export function protobufProblems(reader: Side, writer: Side, options: Comparison
   return new Comparison(reader, writer, options.candidate === "reader").run();
 }
 
+/** The fields of one message, which both sides must define, that the reader would misread. */
+export function typeConflicts(reader: Side, writer: Side, message: string): Incompatibility[] {
+  const problems = new Comparison(reader, writer, true).runFor(message);
+  return problems.filter(({ errorType }) => /^FIELD_(?:KIND|SCALAR_KIND|NAMED_TYPE)_/.test(errorType));
+}
+
 class Comparison {
   readonly #reader: Side;
   readonly #writer: Side;
@@ -62,6 +68,13 @@ class Comparison {
       this.#oneofs(read, written);
       if (written.file === writer.file) this.#nested(read, written.message!);
     }
+    return this.#problems;
+  }
+
+  runFor(message: string): Incompatibility[] {
+    const find = ({ names }: Side): Definition => names.message(`.${message}`, names.root, "the record");
+    this.#pairs.set(find(this.#writer), find(this.#reader));
+    for (const [written, read] of this.#pairs) this.#fields(read, written);
     return this.#problems;
   }
 

@@ -1,6 +1,5 @@
 // core: prints a .proto file in the layout of Confluent's registry. The text determines a schema's id and
 // guid, so every space counts, even those on the empty lines of a nested message.
-import { isUtf8 } from "node:buffer";
 import { limits } from "../../../base/limits.ts";
 import { SchemaError } from "../schema-error.ts";
 import {
@@ -24,7 +23,7 @@ const escapes = new Map(
 
 /** The inside of a string literal. Bytes that are not UTF-8, or all with `isAscii`, are written in octal. */
 export function escaped(bytes: Uint8Array, isAscii = false): string {
-  const isText = !isAscii && isUtf8(bytes);
+  const isText = !isAscii && Buffer.from(Buffer.from(bytes).toString()).equals(bytes);
   const special = isText ? /[^ -~\x80-\uffff]|["'\\]/g : /[^ -~]|["'\\]/g;
   return Buffer.from(bytes)
     .toString(isText ? "utf8" : "latin1")

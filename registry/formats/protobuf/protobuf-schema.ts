@@ -4,6 +4,7 @@
 import type { DescExtension, DescMessage, FileRegistry } from "@bufbuild/protobuf";
 import type { FileDescriptorProto } from "@bufbuild/protobuf/wkt";
 import { limits } from "../../../base/limits.ts";
+import { encodeMessageIndexes, readMessageIndexes } from "../../../proto/schemas/framing.ts";
 import type { SchemaText } from "../../../proto/schemas/types.ts";
 import type { ParsedSchema } from "../format.ts";
 import { SchemaError } from "../schema-error.ts";
@@ -147,6 +148,22 @@ export class ProtobufSchema implements ParsedSchema {
     return parent === this.file ? null : this.names.scopeOf(parent).fullName;
   }
 
+  /** The type of a record, and the bytes that follow its message indexes. Throws if they point nowhere. */
+  split(payload: Uint8Array, start = 0): { name: string; body: Uint8Array } {
+    const { indexes, end } = readMessageIndexes(payload, start);
+    const name = this.nameAt(indexes);
+    if (name !== null) return { name, body: payload.subarray(end) };
+    const problem = `its message indexes [${indexes.slice(0, 10)}] point to no message of its schema`;
+    throw new ProtobufDataError(`${problem}; some Protobuf serializers wrongly leave them out`);
+  }
+
+  /** The bytes between the id and a message of this type. Throws ProtobufDataError. */
+  prefixOf(fullName: string): Uint8Array {
+    const indexes = this.indexesOf(fullName);
+    if (indexes === null) throw this.#noMessage(fullName);
+    return encodeMessageIndexes(indexes);
+  }
+
   /** Null if this file does not define the message. */
   indexesOf(fullName: string): number[] | null {
     const found = this.names.find(`.${fullName}`, this.names.root, ["message"]);
@@ -161,10 +178,14 @@ export class ProtobufSchema implements ParsedSchema {
   /** Throws ProtobufDataError if there is no such message. */
   message(fullName: string): DescMessage {
     const message = this.registry().getMessage(fullName);
-    if (message !== undefined) return message;
+    if (message === undefined) throw this.#noMessage(fullName);
+    return message;
+  }
+
+  #noMessage(fullName: string): ProtobufDataError {
     const scope = this.names.scopeOf(this.file);
     const known = this.file.messages.slice(0, 10).map(({ name }) => qualified(scope, name));
-    throw new ProtobufDataError(`the schema has no message ${fullName}. It has ${known.join(", ") || "none"}`);
+    return new ProtobufDataError(`the schema has no message ${fullName}. It has ${known.join(", ") || "none"}`);
   }
 }
 

@@ -35,6 +35,9 @@ const wireTypes = new Map(
   }),
 );
 
+const narrowVarints = new Set<number>([typeCode.int32, typeCode.uint32, typeCode.sint32]);
+const utf8 = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
+
 const isGroup = (field: AnyField): boolean => "delimitedEncoding" in field && field.delimitedEncoding === true;
 
 const numbered = new WeakMap<DescMessage, Map<number, DescField>>();
@@ -178,9 +181,19 @@ class Decoder {
 
   #scalar(type: number, wireType: number, isKept: boolean): unknown {
     expectWireType(wireType, wireTypes.get(type)!);
-    if (!isKept) return this.#reader.skip(wireType);
-    if (type === typeCode.string) return this.#reader.string(true);
-    return this.#reader[scalarNames.get(type) as "int32"]();
+    const reader = this.#reader;
+    if (type === typeCode.string) return utf8.decode(reader.bytes());
+    const start = reader.pos;
+    const value = isKept ? reader[scalarNames.get(type) as "int32"]() : reader.skip(wireType);
+    if (reader.pos - start > 4 && narrowVarints.has(type)) {
+      // A field may change between 32 and 64 bits, and the library would drop the upper half.
+      reader.pos = start;
+      const whole = reader.int64();
+      if (whole >= 2n ** 32n || whole < (type === typeCode.int32 ? -(2n ** 31n) : 0n)) {
+        throw new Error(`the number is outside the range of ${scalarNames.get(type)}`);
+      }
+    }
+    return value;
   }
 }
 
