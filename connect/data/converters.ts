@@ -21,6 +21,7 @@ import { schemaFromJson } from "./json-schema.ts";
 import { fitFloat, fitInteger, isFloatType, roundToFloat32, typeMismatch } from "./numbers.ts";
 import { avroConverter } from "./registry/avro-converter.ts";
 import { jsonSchemaConverter } from "./registry/json-schema-converter.ts";
+import { protobufConverter } from "./registry/protobuf-converter.ts";
 import { type Data, exactNumber, kindOf, type Schema, type SchemaType } from "./schema.ts";
 import { isStructured, keyText, valueText } from "./value-text.ts";
 
@@ -244,6 +245,7 @@ const converterTypes: ReadonlyMap<string, ConverterType> = new Map([
   simpleHeader,
   avroConverter,
   jsonSchemaConverter,
+  protobufConverter,
   fixedWidth(
     "Long",
     "int64",

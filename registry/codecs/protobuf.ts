@@ -9,7 +9,12 @@ import { describedSchema } from "../formats/protobuf/described-schema.ts";
 import { library } from "../formats/protobuf/library.ts";
 import { ProtobufSchema } from "../formats/protobuf/protobuf-schema.ts";
 import { checkPayload } from "../formats/protobuf/wire.ts";
-import { type PayloadReader, type PayloadWriter, type SchemaCodecOptions, schemaCodec } from "./schema-codec.ts";
+import {
+  type PayloadReader,
+  type PayloadWriter,
+  type SchemaCodecOptions,
+  schemaCodec,
+} from "./schema-codec.ts";
 
 /**
  * Protobuf messages of one type, in the wire format of Confluent's serializers. Pass the schema that

@@ -3,8 +3,10 @@ import type { SchemaType } from "../../proto/schemas/types.ts";
 import { dynamicAvro } from "./avro/dynamic.ts";
 import type { DynamicFormat } from "./dynamic-format.ts";
 import { dynamicJson } from "./json/dynamic.ts";
+import { dynamicProtobuf } from "./protobuf/dynamic.ts";
 
 export const dynamicFormats: Readonly<Partial<Record<SchemaType, DynamicFormat>>> = {
   AVRO: dynamicAvro,
   JSON: dynamicJson,
+  PROTOBUF: dynamicProtobuf,
 };

@@ -7,4 +7,9 @@ import { jsonFormat } from "./json/json-format.ts";
 export const schemaFormats: Readonly<Partial<Record<SchemaType, SchemaFormat>>> = {
   AVRO: avroFormat,
   JSON: jsonFormat,
+import { protobufFormat } from "./protobuf/protobuf-format.ts";
+
+export const schemaFormats: Readonly<Partial<Record<SchemaType, SchemaFormat>>> = {
+  AVRO: avroFormat,
+  PROTOBUF: protobufFormat,
 };

@@ -109,7 +109,15 @@ export const ambient: readonly RegExp[] = [
  * Packages without effects, which any kind of file may use. re2js implements the RE2 syntax of subscription
  * patterns, which a core matches.
  */
-export const purePackages = ["@standard-schema/spec", "hdr-histogram-js", "fastest-levenshtein", "re2js"];
+export const purePackages = [
+  "@standard-schema/spec",
+  "hdr-histogram-js",
+  "fastest-levenshtein",
+  "re2js",
+  "@bufbuild/protobuf",
+  "@bufbuild/protobuf/wire",
+  "@bufbuild/protobuf/wkt",
+];
 
 export const bannedNameParts = ["manager", "util", "utils", "helper", "helpers", "common", "impl"];
 
@@ -130,4 +138,11 @@ export interface Exemption {
   reason: string;
 }
 
-export const exemptions: readonly Exemption[] = [];
+export const exemptions: readonly Exemption[] = [
+  {
+    path: "registry/formats/protobuf/library.ts",
+    rule: "packages",
+    allows: 1,
+    reason: "node:module loads a pure package at first use, from code that cannot await",
+  },
+];

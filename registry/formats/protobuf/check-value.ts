@@ -11,12 +11,16 @@ const isRecord = (value: unknown): value is Record<string, unknown> =>
 function described(value: unknown): string {
   if (typeof value === "string") return "a string";
   if (typeof value === "bigint") return `${value}n`;
-  if (typeof value !== "object" || value === null) return typeof value === "function" ? "a function" : String(value);
+  if (typeof value !== "object" || value === null)
+    return typeof value === "function" ? "a function" : String(value);
   return isRecord(value) ? "an object" : `a value of the class ${value.constructor?.name}`;
 }
 
 export function isWrapper({ typeName, fields }: DescMessage): boolean {
-  return fields.length === 1 && /^google\.protobuf\.(?:Double|Float|U?Int\d\d|Bool|String|Bytes)Value$/.test(typeName);
+  return (
+    fields.length === 1 &&
+    /^google\.protobuf\.(?:Double|Float|U?Int\d\d|Bool|String|Bytes)Value$/.test(typeName)
+  );
 }
 
 /** Null if the scalar type, such as `uint32`, holds the value. A 64-bit integer may be a string of digits. */
@@ -69,7 +73,9 @@ class Checker {
   }
 
   #fail(problem: string): never {
-    const steps = this.#path.slice(0, 12).map((step) => (typeof step === "number" ? `[${step}]` : `.${step}`));
+    const steps = this.#path
+      .slice(0, 12)
+      .map((step) => (typeof step === "number" ? `[${step}]` : `.${step}`));
     throw new ProtobufDataError(`${steps.join("").slice(1)}: ${problem}`);
   }
 
@@ -82,7 +88,8 @@ class Checker {
 
   #count(items: number): void {
     this.#items += items;
-    if (this.#items > limits.schemaItemsMax) this.#fail(`the value has more than ${limits.schemaItemsMax} items`);
+    if (this.#items > limits.schemaItemsMax)
+      this.#fail(`the value has more than ${limits.schemaItemsMax} items`);
   }
 
   message(type: DescMessage, value: unknown): void {
@@ -101,7 +108,8 @@ class Checker {
       if (members.has(key) || key === "$typeName" || value[key] === undefined) continue;
       if (key === "$unknown" && isCreated) continue;
       const meant = type.fields.find((field) => field.name === key || field.localName === key);
-      const place = meant?.oneof === undefined ? "" : `${meant.oneof.localName}: { case: "${meant.localName}", value }`;
+      const place =
+        meant?.oneof === undefined ? "" : `${meant.oneof.localName}: { case: "${meant.localName}", value }`;
       const hint = meant === undefined ? "" : `; write ${place || meant.localName}`;
       this.#fail(`there is no property ${JSON.stringify(key.slice(0, 100))}${hint}`);
     }
@@ -109,7 +117,9 @@ class Checker {
       const own = isCreated && !Object.hasOwn(value, key) ? undefined : value[key];
       this.#path.push(key);
       // create() fills in what a plain object lacks, but leaves a message as it is.
-      const isAbsent = isCreated ? own === undefined && member.kind === "field" && hasPresence(member) : own == null;
+      const isAbsent = isCreated
+        ? own === undefined && member.kind === "field" && hasPresence(member)
+        : own == null;
       if (!isAbsent) this.#member(member, own);
       this.#path.pop();
     }
@@ -118,10 +128,14 @@ class Checker {
 
   #member(member: DescField | DescOneof, value: unknown): void {
     if (member.kind === "oneof") {
-      const field = isRecord(value) ? member.fields.find(({ localName }) => localName === value.case) : undefined;
+      const field = isRecord(value)
+        ? member.fields.find(({ localName }) => localName === value.case)
+        : undefined;
       if (field !== undefined) this.#single(field, (value as { value: unknown }).value);
       else if (!isRecord(value) || Object.values(value).some((part) => part !== undefined)) {
-        this.#fail(`expected { case, value } with one of ${member.fields.map((one) => one.localName).join(", ")}`);
+        this.#fail(
+          `expected { case, value } with one of ${member.fields.map((one) => one.localName).join(", ")}`,
+        );
       }
     } else if (member.fieldKind === "list") {
       if (!Array.isArray(value)) this.#fail(`expected an array, found ${described(value)}`);
@@ -160,7 +174,10 @@ class Checker {
     } else if (message === undefined) this.#scalar(scalarNames.get(field.scalar!)!, value);
     else if (field.fieldKind === "message" && field.oneof === undefined && isWrapper(message)) {
       this.#scalar(scalarNames.get(message.fields[0]!.scalar!)!, value);
-    } else if (message.typeName === "google.protobuf.Struct" && field.parent.typeName !== "google.protobuf.Value") {
+    } else if (
+      message.typeName === "google.protobuf.Struct" &&
+      field.parent.typeName !== "google.protobuf.Value"
+    ) {
       if (!isRecord(value)) this.#fail(`expected an object, found ${described(value)}`);
       this.#json(value);
     } else this.message(message, value);

@@ -57,7 +57,8 @@ class Comparison {
   }
 
   run(): Incompatibility[] {
-    const [reader, writer] = [this.#reader, this.#writer];
+    const reader = this.#reader;
+    const writer = this.#writer;
     if (reader.file.package !== writer.file.package) {
       const change = this.#change(reader.file.package ?? "none", writer.file.package ?? "none");
       this.#add("PACKAGE_CHANGED", `the package ${change}`, "Keep the package, or use a new subject.");
@@ -110,7 +111,9 @@ class Comparison {
     };
     for (const field of allFields(read.message!)) {
       if (++this.#steps > limits.schemaComparisonStepsMax) {
-        throw new SchemaError(`comparing the schemas takes more than ${limits.schemaComparisonStepsMax} steps`);
+        throw new SchemaError(
+          `comparing the schemas takes more than ${limits.schemaComparisonStepsMax} steps`,
+        );
       }
       const other = unmatched.get(field.number);
       unmatched.delete(field.number);
@@ -126,13 +129,15 @@ class Comparison {
     const name = `${scope.fullName}.${(this.#isReaderNew ? field : other).name} (number ${field.number})`;
     const refuse = (errorType: string, change = this.#change(typeText(read), typeText(written))): void =>
       this.#add(errorType, `${name} ${change}`, "Keep it as it was, and add a field with a new number.");
-    const [group, otherGroup] = [groupOf(read.type), groupOf(written.type)];
+    const group = groupOf(read.type);
+    const otherGroup = groupOf(written.type);
     if ((read.mapKey === null) !== (written.mapKey === null) || (group === null) !== (otherGroup === null)) {
       refuse("FIELD_KIND_CHANGED");
     } else if (group !== otherGroup || groupOf(read.mapKey ?? "bool") !== groupOf(written.mapKey ?? "bool")) {
       refuse("FIELD_SCALAR_KIND_CHANGED");
     } else if (group === null) {
-      const [type, otherType] = [read.type as Definition, written.type as Definition];
+      const type = read.type as Definition;
+      const otherType = written.type as Definition;
       if (type.fullName !== otherType.fullName) refuse("FIELD_NAMED_TYPE_CHANGED");
       // An imported message may have changed with the version of its reference.
       else if (!this.#pairs.has(otherType)) this.#pairs.set(otherType, type);

@@ -10,7 +10,7 @@ import { checkPayload, defaultOf, type Fields, hasPresence, ProtobufDataError, r
 /** The library prepares a type by recursion through all the types that it uses, and needs stack for that. */
 const usedTypesMax = 1_000;
 
-export const protobufDynamicFormat: DynamicFormat = {
+export const dynamicProtobuf: DynamicFormat = {
   open(text): DynamicSchema {
     const schema = new ProtobufSchema(text, false);
     const registry = schema.registry();

@@ -34,7 +34,9 @@ import type { FindExtension } from "./wire.ts";
 export function fromDescriptor(file: FileDescriptorProto, findExtension: FindExtension): ProtoFile {
   if (file.syntax === "editions") throw new SchemaError(editionsRefusal);
   if (!["", "proto2", "proto3"].includes(file.syntax)) {
-    throw new SchemaError(`the descriptor has the unknown syntax ${JSON.stringify(file.syntax.slice(0, 40))}`);
+    throw new SchemaError(
+      `the descriptor has the unknown syntax ${JSON.stringify(file.syntax.slice(0, 40))}`,
+    );
   }
   return new Reader(file.syntax === "proto3", findExtension).file(file);
 }
@@ -72,7 +74,8 @@ class Reader {
 
   file(file: FileDescriptorProto): ProtoFile {
     const siblings = siblingsOf(file.messageType);
-    const [open, weak] = [new Set(file.publicDependency), new Set(file.weakDependency)];
+    const open = new Set(file.publicDependency);
+    const weak = new Set(file.weakDependency);
     return {
       syntax: this.#isProto3 ? "proto3" : "proto2",
       package: file.package === "" ? null : dotted(file.package),

@@ -46,7 +46,9 @@ function declarations(parent: ProtoFile | ProtoMessage, file: ProtoFile, names: 
   const scope = names.scopeOf(parent);
   return {
     options: sorted(parent.options),
-    messages: parent.messages.filter((one) => mapEntryOf(one) === null).map((one) => message(one, file, names)),
+    messages: parent.messages
+      .filter((one) => mapEntryOf(one) === null)
+      .map((one) => message(one, file, names)),
     enums: parent.enums.map((one) => sortedEnum(one, file)),
     extends: parent.extends.map((extend) => ({
       extendee: `.${names.message(extend.extendee, scope, "an extend block").fullName}`,

@@ -49,7 +49,9 @@ function setOption(into: Fields, type: DescMessage, option: ProtoOption, named: 
     if (!into.has(field)) into.set(field, new Map());
     for (const item of items) {
       if (item.kind !== "message") throw misfit;
-      const [key, inner] = ["key", "value"].map((part) => item.entries.find((one) => one.name === part)?.value);
+      const [key, inner] = ["key", "value"].map(
+        (part) => item.entries.find((one) => one.name === part)?.value,
+      );
       const absent = field.message === undefined ? zeroOf(field.scalar ?? 5) : new Map();
       (into.get(field) as Map<unknown, unknown>).set(
         key === undefined ? zeroOf(field.mapKey) : scalarValue(scalarNames.get(field.mapKey)!, key),

@@ -27,7 +27,10 @@ export function escaped(bytes: Uint8Array, isAscii = false): string {
   const special = isText ? /[^ -~\x80-\uffff]|["'\\]/g : /[^ -~]|["'\\]/g;
   return Buffer.from(bytes)
     .toString(isText ? "utf8" : "latin1")
-    .replace(special, (found) => escapes.get(found) ?? `\\${found.charCodeAt(0).toString(8).padStart(3, "0")}`);
+    .replace(
+      special,
+      (found) => escapes.get(found) ?? `\\${found.charCodeAt(0).toString(8).padStart(3, "0")}`,
+    );
 }
 
 const literal = (text: string): string => `"${escaped(Buffer.from(text))}"`;
@@ -130,7 +133,10 @@ class Printer {
       this.#field,
     );
     this.#section(message.extensions, ({ ranges, options }) =>
-      this.#statement(`extensions ${ranges.map((one) => rangeText(one, fieldNumberMax)).join(", ")}`, options),
+      this.#statement(
+        `extensions ${ranges.map((one) => rangeText(one, fieldNumberMax)).join(", ")}`,
+        options,
+      ),
     );
     this.#section([...message.messages, ...message.enums], this.#type);
     this.#section(message.extends, this.#extend);

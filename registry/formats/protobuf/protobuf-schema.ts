@@ -84,11 +84,15 @@ export class ProtobufSchema implements ParsedSchema {
       if (chain.includes(path)) throw new SchemaError(`the file ${name} imports itself`);
       const source = references.get(path) ?? builtInFile(path);
       if (source === null) {
-        throw new SchemaError(`the import ${name} is unknown. Register it, and add a reference with this name`);
+        throw new SchemaError(
+          `the import ${name} is unknown. Register it, and add a reference with this name`,
+        );
       }
       const imported = asSchemaError(`in the import ${name}: `, () => {
         const descriptor = typeof source === "string" ? descriptorIn(source) : source.proto;
-        return descriptor === null ? parsedText(source as string) : fromDescriptor(descriptor, () => undefined);
+        return descriptor === null
+          ? parsedText(source as string)
+          : fromDescriptor(descriptor, () => undefined);
       });
       this.#import(imported, references, [...chain, path]);
       asSchemaError(`in the import ${name}: `, () => this.names.add(imported, false));
@@ -107,7 +111,9 @@ export class ProtobufSchema implements ParsedSchema {
   formatted(format: string): string | null {
     if (format !== "serialized") return null;
     const { runtime, wellKnown } = library();
-    const bytes = asSchemaError("", () => runtime.toBinary(wellKnown.FileDescriptorProtoSchema, this.descriptor()));
+    const bytes = asSchemaError("", () =>
+      runtime.toBinary(wellKnown.FileDescriptorProtoSchema, this.descriptor()),
+    );
     return Buffer.from(bytes).toString("base64");
   }
 
@@ -185,7 +191,9 @@ export class ProtobufSchema implements ParsedSchema {
   #noMessage(fullName: string): ProtobufDataError {
     const scope = this.names.scopeOf(this.file);
     const known = this.file.messages.slice(0, 10).map(({ name }) => qualified(scope, name));
-    return new ProtobufDataError(`the schema has no message ${fullName}. It has ${known.join(", ") || "none"}`);
+    return new ProtobufDataError(
+      `the schema has no message ${fullName}. It has ${known.join(", ") || "none"}`,
+    );
   }
 }
 

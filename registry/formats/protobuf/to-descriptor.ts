@@ -37,7 +37,8 @@ const labelCodes = { optional: 1, required: 2, repeated: 3 } as const;
 
 const rangesIn = (reserved: Reserved[]): NumberRange[] =>
   reserved.flat().filter((item) => typeof item !== "string");
-const namesIn = (reserved: Reserved[]): string[] => reserved.flat().filter((item) => typeof item === "string");
+const namesIn = (reserved: Reserved[]): string[] =>
+  reserved.flat().filter((item) => typeof item === "string");
 
 /** `extension` finds the definition of a custom option by its full name. Throws SchemaError. */
 export function toDescriptor(
@@ -122,7 +123,11 @@ class Builder {
       if (field.mapKey !== null) {
         const name = mapEntryName(field.name);
         const parts = [plainField(field.mapKey, "key", 1), plainField(field.type, "value", 2)];
-        entries.push({ name, field: parts.map((one) => this.#field(one, scope)), options: { mapEntry: true } });
+        entries.push({
+          name,
+          field: parts.map((one) => this.#field(one, scope)),
+          options: { mapEntry: true },
+        });
         const typeName = `.${qualified(scope, name)}`;
         return { ...init, label: labelCodes.repeated, type: typeCode.message, typeName };
       }
@@ -172,8 +177,11 @@ class Builder {
       ...(typeof type === "string"
         ? { type: scalarCodes.get(type)! }
         : { type: typeCode[field.group === null ? kind : "group"], typeName: `.${type.fullName}` }),
-      jsonName: jsonName?.kind === "string" ? Buffer.from(jsonName.bytes).toString() : defaultJsonName(field.name),
-      ...(fallback !== undefined && { defaultValue: defaultText(fallback, type, qualified(scope, field.name)) }),
+      jsonName:
+        jsonName?.kind === "string" ? Buffer.from(jsonName.bytes).toString() : defaultJsonName(field.name),
+      ...(fallback !== undefined && {
+        defaultValue: defaultText(fallback, type, qualified(scope, field.name)),
+      }),
       ...(field.label === "optional" && this.#file.syntax === "proto3" && { proto3Optional: true }),
       ...this.#options(this.#types.FieldOptionsSchema, field.options, scope),
     };

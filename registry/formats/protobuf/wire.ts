@@ -21,7 +21,12 @@ export class ProtobufDataError extends Error {
   override readonly name = "ProtobufDataError";
 }
 
-const [varint, fixed64, delimited, startGroup, endGroup, fixed32] = [0, 1, 2, 3, 4, 5];
+const varint = 0;
+const fixed64 = 1;
+const delimited = 2;
+const startGroup = 3;
+const endGroup = 4;
+const fixed32 = 5;
 
 /** The scalar type of a field's values, with enums as int32. Undefined for messages. */
 export function scalarOf(field: AnyField): number | undefined {
@@ -38,7 +43,8 @@ const wireTypes = new Map(
 const narrowVarints = new Set<number>([typeCode.int32, typeCode.uint32, typeCode.sint32]);
 const utf8 = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
 
-const isGroup = (field: AnyField): boolean => "delimitedEncoding" in field && field.delimitedEncoding === true;
+const isGroup = (field: AnyField): boolean =>
+  "delimitedEncoding" in field && field.delimitedEncoding === true;
 
 const numbered = new WeakMap<DescMessage, Map<number, DescField>>();
 
@@ -150,7 +156,12 @@ class Decoder {
     if (this.#reader.pos > end) throw new RangeError();
   }
 
-  #entry(field: DescField & { fieldKind: "map" }, wireType: number, into: Fields | null, outer: number): void {
+  #entry(
+    field: DescField & { fieldKind: "map" },
+    wireType: number,
+    into: Fields | null,
+    outer: number,
+  ): void {
     expectWireType(wireType, delimited);
     this.#count(1);
     const end = this.#end(outer);
@@ -211,8 +222,9 @@ export function zeroOf(type: number): unknown {
 
 /** What a singular field that is not a message reads as when it is absent. */
 export function defaultOf(field: DescField): unknown {
-  const declared = field.fieldKind === "scalar" || field.fieldKind === "enum" ? field.getDefaultValue() : null;
-  return declared ?? field.enum?.values[0]!.number ?? zeroOf(field.scalar!);
+  const declared =
+    field.fieldKind === "scalar" || field.fieldKind === "enum" ? field.getDefaultValue() : null;
+  return declared ?? field.enum?.values[0]?.number ?? zeroOf(field.scalar!);
 }
 
 /** True if the encoding tells an absent field from one with the default value. */

@@ -1,0 +1,253 @@
+// core: the Connect schema and values for a Protobuf message, as Confluent's converter gives them to a sink.
+import type { DescEnum, DescField, DescMessage, DescOneof } from "@bufbuild/protobuf";
+import { limits } from "../../../base/limits.ts";
+import { isWrapper } from "../../../registry/formats/protobuf/check-value.ts";
+import { library } from "../../../registry/formats/protobuf/library.ts";
+import { confluentOptions } from "../../../registry/formats/protobuf/protobuf-schema.ts";
+import { scalarNames } from "../../../registry/formats/protobuf/syntax.ts";
+import { defaultOf, type Fields, hasPresence } from "../../../registry/formats/protobuf/wire.ts";
+import { DataError } from "../../errors.ts";
+import { FieldError, scaleOf } from "../json-payload.ts";
+import { decimalName, exactNumber, type Schema, type SchemaType, setField } from "../schema.ts";
+import { logicalMessages } from "./protobuf-logical-types.ts";
+import {
+  enumParameter,
+  type ProtobufOptions,
+  precisionParameter,
+  tagParameter,
+  typeParameter,
+  unionPrefix,
+} from "./protobuf-options.ts";
+
+export interface Mapped {
+  readonly schema: Schema;
+  /** Takes a value as `readFields` returns it. Throws DataError. */
+  convert(value: unknown): unknown;
+}
+
+/** A type that is used twice appears twice in a Connect schema, so a small file can describe a huge one. */
+const fieldsMax = 100_000;
+
+const connectTypes = new Map<string, SchemaType>([
+  ["double", "float64"],
+  ["float", "float32"],
+  ["bool", "boolean"],
+  ["string", "string"],
+  ["bytes", "bytes"],
+  ["int32", "int32"],
+  ["sint32", "int32"],
+  ["sfixed32", "int32"],
+]);
+
+/** Throws DataError. */
+export function fromProtobuf(type: DescMessage, options: ProtobufOptions): Mapped {
+  const mapper = new Mapper(options);
+  const isRaw = isWrapper(type) && options["wrapper.for.raw.primitives"];
+  return isRaw ? mapper.wrapper(type, {}) : mapper.struct(type);
+}
+
+type Parameters = Readonly<Record<string, string>>;
+
+function metaParameters({ proto }: DescField): Parameters {
+  if (proto.options?.$unknown === undefined) return {};
+  const extension = confluentOptions().getExtension("confluent.field_meta")!;
+  return (library().runtime.getExtension(proto.options, extension) as { params: Parameters }).params;
+}
+
+function tagged({ schema, convert }: Mapped, number: number): Mapped {
+  return {
+    schema: { ...schema, parameters: { ...schema.parameters, [tagParameter]: String(number) } },
+    convert,
+  };
+}
+
+function structOf(name: string, members: (Mapped & { readonly name: string })[]): Mapped {
+  return {
+    schema: { type: "struct", name, fields: members.map((one) => ({ field: one.name, schema: one.schema })) },
+    convert(fields) {
+      const result: Record<string, unknown> = {};
+      for (const member of members) {
+        try {
+          setField(result, member.name, member.convert(fields));
+        } catch (error) {
+          throw error instanceof DataError ? new FieldError(member.name, error) : error;
+        }
+      }
+      return result;
+    },
+  };
+}
+
+class Mapper {
+  readonly #options: ProtobufOptions;
+  /** Without either option, nothing says which fields can be null, so all are optional. */
+  readonly #marksNull: boolean;
+  readonly #enclosing = new Set<DescMessage>();
+  #size = 0;
+
+  constructor(options: ProtobufOptions) {
+    this.#options = options;
+    this.#marksNull = options["optional.for.nullables"] || options["wrapper.for.nullables"];
+  }
+
+  struct(type: DescMessage): Mapped {
+    if (this.#enclosing.has(type)) {
+      throw new DataError(
+        `the message ${type.typeName} contains itself, which a Connect schema cannot express`,
+      );
+    }
+    if (this.#enclosing.add(type).size > limits.schemaDepthMax) {
+      throw new DataError(`the schema is nested more than ${limits.schemaDepthMax} levels deep`);
+    }
+    const members = [
+      ...type.oneofs.map((oneof, index) => ({ name: `${oneof.name}_${index}`, ...this.#oneof(oneof) })),
+      ...type.fields.filter(({ oneof }) => oneof === undefined).map((field) => this.#member(field)),
+    ];
+    if (new Set(members.map(({ name }) => name)).size < members.length) {
+      throw new DataError(`a field of ${type.typeName} has the name that the converter gives to a oneof`);
+    }
+    this.#enclosing.delete(type);
+    return structOf(type.name, members);
+  }
+
+  wrapper(type: DescMessage, meta: Parameters): Mapped {
+    const field = type.fields[0]!;
+    const { schema, convert } = scalar(field.scalar!, meta);
+    return { schema, convert: (fields) => convert((fields as Fields).get(field) ?? defaultOf(field)) };
+  }
+
+  #grow(items: number): void {
+    this.#size += items;
+    if (this.#size > fieldsMax)
+      throw new DataError(`the schema has more than ${fieldsMax} fields and enum values`);
+  }
+
+  #oneof({ name, fields }: DescOneof): Mapped {
+    const members = fields.map((field) => this.#member(field));
+    const { schema, convert } = structOf(unionPrefix + name, members);
+    return {
+      schema: { ...schema, optional: true },
+      convert: (given) => (fields.some((field) => (given as Fields).has(field)) ? convert(given) : null),
+    };
+  }
+
+  /** Its `convert` takes the fields of the enclosing message. */
+  #member(field: DescField): Mapped & { name: string } {
+    this.#grow(1);
+    const isRepeated = field.fieldKind === "list" || field.fieldKind === "map";
+    const { schema, convert } = tagged(isRepeated ? this.#repeated(field) : this.#item(field), field.number);
+    const isNullable = hasPresence(field) && !Object.hasOwn(field.proto, "defaultValue");
+    const absent = isRepeated ? [] : isNullable ? undefined : defaultOf(field);
+    return {
+      name: field.name,
+      schema: isRepeated || isNullable ? { ...schema, optional: true } : schema,
+      convert(fields) {
+        const value = (fields as Fields).get(field) ?? absent;
+        return value === undefined ? null : convert(value);
+      },
+    };
+  }
+
+  #repeated(field: DescField): Mapped {
+    if (field.fieldKind === "map") {
+      const key = tagged(this.#loose(scalar(field.mapKey, {})), 1);
+      const value = tagged(this.#item(field), 2);
+      const name = field.proto.typeName.slice(field.proto.typeName.lastIndexOf(".") + 1);
+      return mapOf(name, key.schema, value.schema, (entries) =>
+        [...(entries as Map<unknown, unknown>)].map(([one, other]) => [
+          key.convert(one),
+          value.convert(other),
+        ]),
+      );
+    }
+    const { schema, convert } = this.#item(field);
+    const [key, value, ...others] = schema.fields ?? [];
+    if (
+      schema.name?.endsWith("Entry") &&
+      key?.field === "key" &&
+      value?.field === "value" &&
+      others.length === 0
+    ) {
+      return mapOf(schema.name, key.schema, value.schema, (entries) =>
+        (entries as unknown[]).map((entry) => Object.values(convert(entry) as object) as [unknown, unknown]),
+      );
+    }
+    return {
+      schema: { type: "array", items: schema },
+      convert: (items) => (items as unknown[]).map(convert),
+    };
+  }
+
+  #loose(mapped: Mapped): Mapped {
+    return this.#marksNull ? mapped : { ...mapped, schema: { ...mapped.schema, optional: true } };
+  }
+
+  #item(field: DescField): Mapped {
+    const meta = metaParameters(field);
+    const type = field.message;
+    if (field.enum !== undefined) return this.#loose(this.#enum(field.enum));
+    if (type === undefined) return this.#loose(scalar(field.scalar!, meta));
+    if (isWrapper(type)) return this.#loose(this.wrapper(type, meta));
+    const logical = logicalMessages.find(({ typeName }) => typeName === type.typeName);
+    if (logical === undefined) return this.#loose(this.struct(type));
+    let { schema } = logical;
+    if (schema.name === decimalName) {
+      const precision = meta.precision === undefined ? {} : { [precisionParameter]: meta.precision };
+      schema = { ...schema, parameters: { scale: meta.scale ?? "0", ...precision } };
+    }
+    const scale = schema.name === decimalName && meta.scale !== undefined ? scaleOf(schema) : null;
+    const parts = (fields: Fields): unknown[] =>
+      type.fields.map((part) => fields.get(part) ?? defaultOf(part));
+    return this.#loose({ schema, convert: (fields) => logical.fromParts(parts(fields as Fields), scale) });
+  }
+
+  #enum({ name, values, value: byNumber }: DescEnum): Mapped {
+    this.#grow(values.length);
+    const symbols = values.map((one) => [`${enumParameter}.${one.name}`, String(one.number)]);
+    const parameters = { [enumParameter]: name, ...Object.fromEntries(symbols) };
+    if (this.#options["int.for.enums"])
+      return { schema: { type: "int32", name, parameters }, convert: Number };
+    return {
+      schema: { type: "string", name, parameters },
+      convert: (number) => byNumber[number as number]?.name ?? `UNKNOWN_ENUM_VALUE_${name}_${number}`,
+    };
+  }
+}
+
+function mapOf(
+  entry: string,
+  keys: Schema,
+  values: Schema,
+  pairs: (value: unknown) => [unknown, unknown][],
+): Mapped {
+  const name = entry
+    .replace(/Entry$/, "")
+    .replace(/(?!^)[A-Z]/g, "_$&")
+    .toLowerCase();
+  return {
+    schema: { type: "map", name, keys, values },
+    convert(value) {
+      const entries = pairs(value);
+      const isPlain = keys.type === "string" && entries.every(([key]) => key !== null);
+      return isPlain ? Object.fromEntries(entries) : new Map(entries);
+    },
+  };
+}
+
+function scalar(code: number, meta: Parameters): Mapped {
+  const name = scalarNames.get(code)!;
+  const plain = connectTypes.get(name) ?? "int64";
+  const small = meta["connect.type"];
+  const type = plain === "int32" && (small === "int8" || small === "int16") ? small : plain;
+  const bits = type.startsWith("int") ? Number(type.slice(3)) : null;
+  return {
+    schema: bits === null || name === plain ? { type } : { type, parameters: { [typeParameter]: name } },
+    convert(value) {
+      if (value instanceof Uint8Array) return Buffer.from(value);
+      if (bits === null || bits === 32) return value;
+      const integer = BigInt(value as number);
+      if (BigInt.asIntN(bits, integer) === integer) return exactNumber(integer);
+      throw new DataError(`${value} is outside the range of ${type}`);
+    },
+  };
+}
