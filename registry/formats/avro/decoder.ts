@@ -27,6 +27,7 @@ type Fields = Record<string, unknown>;
 export type AvroDecode = (bytes: Uint8Array, start?: number) => unknown;
 
 const dateMsMax = 8.64e15;
+const addedKeysMax = 20;
 
 /** Reads one value in Avro's binary encoding, as in a file, and moves the input past it. */
 export function datumReader(
@@ -107,8 +108,19 @@ interface Plan {
   readonly names: readonly string[];
   /** The index of the reader's field, or -1 to drop the value. */
   readonly targets: readonly number[];
-  /** Has all keys in the reader's order. In a copy of it, `__proto__` is an ordinary key. */
-  readonly template: Fields;
+  readonly create: () => Fields;
+}
+
+/** Makes the objects of one record, so that their keys end up in the order of `entries`. */
+function creator(entries: readonly [string, unknown][], assigned: readonly string[]): () => Fields {
+  const template = Object.fromEntries(entries);
+  const isInOrder = entries.every(([key], i) => key === assigned[i] && key !== "__proto__");
+  // In a copy, `__proto__` is an ordinary key. V8 turns an object into a slow dictionary if many keys are added.
+  if (!isInOrder || entries.length > addedKeysMax) return () => ({ ...template });
+  // Copying is slow once a program has several records. A constructor learns how much room its objects need.
+  function Plain(): void {}
+  Plain.prototype = Object.prototype;
+  return () => new (Plain as unknown as new () => Fields)();
 }
 
 class Compiler {
@@ -265,7 +277,7 @@ class Compiler {
     const isRaw = this.form === "raw";
     let plan: Plan | undefined;
     return (input, depth) => {
-      const { reads, names, targets, template } = (plan ??= this.plan(writer, reader, hasTag));
+      const { reads, names, targets, create } = (plan ??= this.plan(writer, reader, hasTag));
       checkDepth(depth);
       input.spend(1 + reads.length);
       let i = 0;
@@ -278,7 +290,7 @@ class Compiler {
           }
           return values;
         }
-        const record = { ...template };
+        const record = create();
         for (; i < reads.length; i++) {
           const value = reads[i]!(input, depth + 1);
           if (targets[i]! >= 0) record[names[i]!] = value;
@@ -303,12 +315,13 @@ class Compiler {
     for (const [target, field] of reader.fields.entries()) {
       if (matches[target] === undefined) steps.push({ name: field.name, target, read: this.default(field) });
     }
+    const assigned = steps.filter(({ target }) => target >= 0).map(({ name }) => name);
     const entries = reader.fields.map(({ name }): [string, unknown] => [name, null]);
     return {
       reads: steps.map(({ read }) => read),
       names: steps.map(({ name }) => name),
       targets: steps.map(({ target }) => target),
-      template: Object.fromEntries(hasTag ? [["$type", reader.name], ...entries] : entries),
+      create: creator(hasTag ? [["$type", reader.name], ...entries] : entries, assigned),
     };
   }
 

@@ -1,0 +1,254 @@
+// test: generated schemas and values against avsc, and mutated input for the parser and the decoder.
+import { stripTypeScriptTypes } from "node:module";
+import { runInNewContext } from "node:vm";
+import avsc from "avsc";
+import fc from "fast-check";
+import { describe, expect, it } from "vitest";
+import { DataError } from "../../../base/data-error.ts";
+import { Decimal } from "../../../base/decimal.ts";
+import { parseJson, plainJson, printJson } from "../json-text.ts";
+import { SchemaError } from "../schema-error.ts";
+import { avroProblems } from "./compatibility.ts";
+import { payloadDecoder } from "./decoder.ts";
+import { dynamicAvro } from "./dynamic.ts";
+import { datumEncoder } from "./encoder.ts";
+import { parseAvro } from "./parse.ts";
+import { printAvro } from "./print.ts";
+import type { AvroType } from "./schema.ts";
+import { avroTypeModule } from "./type-module.ts";
+
+const numRuns = Number(process.env.AVRO_RUNS ?? 100);
+
+interface Shape {
+  readonly schema: unknown;
+  readonly values: fc.Arbitrary<unknown>;
+}
+
+const bytes = (limits = {}): fc.Arbitrary<Buffer> => fc.uint8Array(limits).map((array) => Buffer.from(array));
+const scalars: Shape[] = [
+  { schema: "boolean", values: fc.boolean() },
+  { schema: "int", values: fc.integer() },
+  // avsc corrupts longs beyond this.
+  { schema: "long", values: fc.integer({ min: 1 - 2 ** 52, max: 2 ** 52 - 1 }) },
+  { schema: "float", values: fc.float({ noNaN: true }) },
+  { schema: "double", values: fc.double({ noNaN: true }) },
+  {
+    schema: "string",
+    values: fc.oneof(fc.string({ maxLength: 80, size: "max" }), fc.string({ unit: "binary" })),
+  },
+  { schema: "bytes", values: bytes() },
+  { schema: { type: "fixed", name: "?", size: 3 }, values: bytes({ minLength: 3, maxLength: 3 }) },
+  { schema: { type: "enum", name: "?", symbols: ["A", "B"] }, values: fc.constantFrom("A", "B") },
+];
+
+function recordOf(fields: readonly Shape[]): Shape {
+  return {
+    schema: {
+      type: "record",
+      name: "?",
+      fields: fields.map(({ schema }, i) => ({ name: `f${i}`, type: schema })),
+    },
+    values: fc.record(Object.fromEntries(fields.map(({ values }, i) => [`f${i}`, values]))),
+  };
+}
+
+function shapes(depth: number): fc.Arbitrary<Shape> {
+  if (depth === 0) return fc.constantFrom(...scalars);
+  const inner = shapes(depth - 1);
+  const keys = fc.constantFrom("", "a", "é", "7");
+  return fc.oneof(
+    inner,
+    fc.array(inner, { maxLength: 3 }).map(recordOf),
+    inner.map(({ schema, values }) => ({
+      schema: { type: "array", items: schema },
+      values: fc.array(values, { maxLength: 3 }),
+    })),
+    inner.map(({ schema, values }) => ({
+      schema: { type: "map", values: schema },
+      values: fc.dictionary(keys, values, { maxKeys: 3 }),
+    })),
+    inner.map((shape) =>
+      Array.isArray(shape.schema)
+        ? shape
+        : { schema: ["null", shape.schema], values: fc.option(shape.values) },
+    ),
+  );
+}
+
+function textOf({ schema }: Shape): string {
+  let count = 0;
+  return JSON.stringify(schema).replaceAll('"?"', () => `"n.T${count++}"`);
+}
+
+const samples = fc
+  .array(shapes(3), { minLength: 1, maxLength: 4 })
+  .map(recordOf)
+  .chain((shape) => fc.record({ text: fc.constant(textOf(shape)), value: shape.values }));
+const parse = (text: string): AvroType => parseAvro({ text, imports: [] }, { isStrict: true }).root;
+const edits = fc.array(fc.tuple(fc.nat(), fc.nat(255)), { minLength: 1, maxLength: 3 });
+
+describe("generated schemas and values", () => {
+  it("have the same bytes as with avsc, and come back unchanged, also through JSON", () => {
+    const property = fc.property(samples, ({ text, value }) => {
+      const type = parse(text);
+      const theirs = avsc.Type.forSchema(JSON.parse(printAvro(type)), { wrapUnions: false }).toBuffer(value);
+      expect(datumEncoder(type, "number")(value)).toEqual(theirs);
+      expect(payloadDecoder(type, type, "number")(theirs)).toEqual(value);
+      expect(datumEncoder(type, "raw")(payloadDecoder(type, type, "raw")(theirs))).toEqual(theirs);
+      const dynamic = dynamicAvro.open({ type: "AVRO", text, imports: [] });
+      expect(dynamic.fromJson(dynamic.toJson(theirs))).toEqual(theirs);
+    });
+    fc.assert(property, { numRuns });
+  });
+
+  it("are read by each changed schema that passes the check, as avsc reads them", () => {
+    const changes = fc.subarray<[string, string]>([
+      ['"int"', '"long"'],
+      ['"long"', '"double"'],
+      ['"float"', '"double"'],
+      ['"string"', '"bytes"'],
+      ['"boolean"', '"int"'],
+      ['["A","B"]', '["C","B","A"]'],
+      ['"name":"f0"', '"name":"g","aliases":["f0"]'],
+      ['"name":"f1"', '"name":"h"'],
+      ['"fields":[{', '"fields":[{"name":"added","type":"int","default":4},{'],
+    ]);
+    const property = fc.property(samples, changes, ({ text, value }, chosen) => {
+      const changed = chosen.reduce((result, [from, to]) => result.replaceAll(from, to), text);
+      if (avroProblems(parse(changed), parse(text), "reader").length > 0) return;
+      const [writer, reader] = [text, changed].map((each) => avsc.Type.forSchema(JSON.parse(each)));
+      const payload = writer!.toBuffer(value);
+      const expected = reader!.fromBuffer(payload, reader!.createResolver(writer!));
+      expect(payloadDecoder(parse(text), parse(changed), "number")(payload)).toEqual(expected);
+    });
+    fc.assert(property, { numRuns });
+  });
+
+  it("keep every long and decimal exact", () => {
+    const type = parse('["long",{"type":"bytes","logicalType":"decimal","precision":20,"scale":3}]');
+    const encode = datumEncoder(type, "bigint");
+    const decode = payloadDecoder(type, type, "bigint");
+    const property = fc.property(
+      fc.bigInt(-(2n ** 63n), 2n ** 63n - 1n),
+      fc.bigInt(0n, 63n),
+      (all, shift) => {
+        const value = all >> shift;
+        expect(decode(encode(value))).toBe(value);
+        if (Number.isSafeInteger(Number(value))) expect(encode(Number(value))).toEqual(encode(value));
+        const decimal = new Decimal(value, 3);
+        expect(encode(decimal).subarray(2)).toEqual(decimal.toBytes());
+        expect(decode(encode(decimal))).toEqual(decimal);
+      },
+    );
+    fc.assert(property, { numRuns: 3 * numRuns });
+  });
+});
+
+describe("mutated input", () => {
+  it("is decoded or refused with a DataError, and a cut payload is always refused", () => {
+    const property = fc.property(samples, edits, ({ text, value }, changes) => {
+      const type = parse(text);
+      const payload = datumEncoder(type, "number")(value);
+      if (payload.length === 0) return;
+      const decode = payloadDecoder(type, type, "number");
+      expect(() => decode(payload.subarray(0, changes[0]![0] % payload.length))).toThrow(DataError);
+      for (const [at, byte] of changes) payload[at % payload.length] = byte;
+      try {
+        decode(payload);
+      } catch (error) {
+        expect(error).toBeInstanceOf(DataError);
+      }
+    });
+    fc.assert(property, { numRuns });
+  });
+
+  it("is parsed and printed stably, or refused with a SchemaError", () => {
+    const tokens = [
+      "null",
+      "1.5",
+      "[]",
+      "{}",
+      '""',
+      '"default"',
+      '"aliases"',
+      '"namespace"',
+      '"n.T0"',
+      '"."',
+      "/*",
+      '"int"',
+    ];
+    const property = fc.property(samples, edits, fc.boolean(), ({ text }, changes, isStrict) => {
+      const parts = text.split(/("[^"]*")/);
+      for (const [at, token] of changes) {
+        parts[(at % (parts.length - 1)) | 1] = tokens[token % tokens.length]!;
+        let printed: string;
+        try {
+          printed = printAvro(parseAvro({ text: parts.join(""), imports: [] }, { isStrict }).root);
+        } catch (error) {
+          expect(error).toBeInstanceOf(SchemaError);
+          continue;
+        }
+        expect(printAvro(parseAvro({ text: printed, imports: [] }, { isStrict }).root)).toBe(printed);
+      }
+    });
+    fc.assert(property, { numRuns });
+  });
+
+  it("is JSON for parseJson exactly if it is for JSON.parse", () => {
+    const property = fc.property(fc.json(), edits, (json, [edit]) => {
+      const at = edit![0] % json.length;
+      for (const text of [
+        json,
+        json.slice(0, at) + String.fromCharCode(edit![1] >> 1) + json.slice(at + 1),
+      ]) {
+        let expected: unknown;
+        try {
+          expected = JSON.parse(text);
+        } catch {
+          expect(() => parseJson(text)).toThrow(SchemaError);
+          continue;
+        }
+        expect(JSON.stringify(plainJson(parseJson(printJson(parseJson(text)))))).toBe(
+          JSON.stringify(expected),
+        );
+      }
+    });
+    fc.assert(property, { numRuns });
+  });
+
+  it("stays text in a module of types", () => {
+    const pieces = fc.constantFrom(
+      "*/",
+      "'",
+      '"',
+      "\\",
+      "\n",
+      "\u2028",
+      "`",
+      "}",
+      ";",
+      "ran()",
+      "/*",
+      "@",
+      "é",
+      "\ud800",
+    );
+    const texts = fc.array(pieces, { minLength: 1 }).map((parts) => parts.join(""));
+    const property = fc.property(texts, (name) => {
+      const type = [
+        { type: "enum", name: `E${name}`, doc: name, symbols: [name] },
+        name,
+        { type: "record", name: "Date", fields: [] },
+      ];
+      const text = JSON.stringify({ type: "record", name, doc: name, fields: [{ name, doc: name, type }] });
+      const module = avroTypeModule([{ name, schema: { text, imports: [] } }]);
+      const program = stripTypeScriptTypes(module).trim();
+      const statement = /^export const \w+ *= (\{\n.*\n.*\n\});$/m.exec(program)!;
+      expect(program.replace(statement[0], "").replace(/^\/\/.*|\/\*\*.*?\*\/|[\s;]/g, "")).toBe("");
+      expect(runInNewContext(`(${statement[1]}).avro`)).toBe(
+        printAvro(parseAvro({ text, imports: [] }).root),
+      );
+    });
+    fc.assert(property, { numRuns: numRuns / 2 });
+  });
+});
