@@ -1,4 +1,4 @@
-// test: the recorded cases of Apache Avro for Java, and those of Confluent's registry that concern Avro's text.
+// test: the cases recorded from Apache Avro for Java, and those about the text that Confluent stores.
 import { describe, expect, it } from "vitest";
 import { DataError } from "../../../base/data-error.ts";
 import { Decimal } from "../../../base/decimal.ts";

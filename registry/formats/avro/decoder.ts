@@ -114,8 +114,8 @@ interface Plan {
 /** Makes the objects of one record, so that their keys end up in the order of `entries`. */
 function creator(entries: readonly [string, unknown][], assigned: readonly string[]): () => Fields {
   const template = Object.fromEntries(entries);
-  const isInOrder = entries.every(([key], i) => key === assigned[i] && key !== "__proto__");
-  // In a copy, `__proto__` is an ordinary key. V8 turns an object into a slow dictionary if many keys are added.
+  const isInOrder = entries.every(([key], i) => key === assigned[i] && !(key in Object.prototype));
+  // In a copy, `__proto__` is an ordinary key, and many keys do not make V8 switch to a slow dictionary.
   if (!isInOrder || entries.length > addedKeysMax) return () => ({ ...template });
   // Copying is slow once a program has several records. A constructor learns how much room its objects need.
   function Plain(): void {}

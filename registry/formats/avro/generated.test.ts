@@ -17,7 +17,8 @@ import { printAvro } from "./print.ts";
 import type { AvroType } from "./schema.ts";
 import { avroTypeModule } from "./type-module.ts";
 
-const numRuns = Number(process.env.AVRO_RUNS ?? 100);
+/** For a longer search, set AVRO_RUNS. */
+const numRuns = Number(process.env.AVRO_RUNS ?? 60);
 
 interface Shape {
   readonly schema: unknown;

@@ -122,7 +122,8 @@ describe("values", () => {
     };
     const schema = dynamicAvro.open({ type: "AVRO", text: JSON.stringify(record("A", fields)), imports: [] });
     const json =
-      '{"id":9007199254740993,"sum":12345678901234567890.10,"at":"2024-02-29T10:00:00.000Z","b":"AP8=","d":"NaN"}';
+      '{"id":9007199254740993,"sum":12345678901234567890.10,' +
+      '"at":"2024-02-29T10:00:00.000Z","b":"AP8=","d":"NaN"}';
     expect(schema.toJson(schema.fromJson(json))).toBe(json);
     expect(() => schema.fromJson(json.replace("02-29", "02-30"))).toThrow("at: expected an ISO 8601 date");
     expect(() => schema.fromJson(json.replace(".10", ".105"))).toThrow(/^sum: .* 2 decimal places/);
