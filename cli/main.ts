@@ -23,6 +23,7 @@ const commands: Readonly<Record<string, () => Promise<AddCommand>>> = {
   config: async () => (await import("./commands/config.ts")).addConfigCommands,
   produce: async () => (await import("./commands/produce.ts")).addProduceCommand,
   consume: async () => (await import("./commands/consume.ts")).addConsumeCommand,
+  schemas: async () => (await import("./commands/schemas.ts")).addSchemasCommands,
   group: async () => (await import("./commands/group.ts")).addGroupCommands,
   transactions: async () => (await import("./commands/transactions.ts")).addTransactionCommands,
   streams: async () => (await import("./commands/streams.ts")).addStreamsCommands,

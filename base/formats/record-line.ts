@@ -33,9 +33,10 @@ function written(name: "key" | "value", bytes: Uint8Array | null): Record<string
 }
 
 const headerFields = ["key", "value", "valueEncoding"];
-const recordFields = [...headerFields, "keyEncoding", "headers", "topic", "partition", "offset", "timestamp"];
+const ignoredFields = ["topic", "partition", "offset", "timestamp", "decodedKey", "decodedValue"];
+const recordFields = [...headerFields, "keyEncoding", "headers", ...ignoredFields];
 
-/** Takes a parsed line. Its topic, partition, offset and timestamp are ignored. Throws if it is no record. */
+/** Takes a parsed line. Throws if it is no record. */
 export function contentOfLine(line: unknown): RecordContent {
   const record = fieldsOf(line, "a record", recordFields);
   const { headers = [] } = record;

@@ -2,6 +2,7 @@
 // the whole result to its clients and raw connections, so a new connection flag is added only in this file.
 import type { Command, Option } from "commander";
 import { type ConnectionConfig, pickConnection } from "../../client/options/connection-options.ts";
+import { type RegistryFlags, registryOf } from "./registry-flags.ts";
 import {
   addSecurityFlags,
   readCommandConfig,
@@ -10,7 +11,7 @@ import {
   securityOf,
 } from "./security-flags.ts";
 
-export interface ConnectionFlags extends SecurityFlags {
+export interface ConnectionFlags extends SecurityFlags, RegistryFlags {
   bootstrap: string;
 }
 
@@ -26,7 +27,14 @@ export function withConnection(command: Command, bootstrap: Option): Command {
  * that finds its brokers elsewhere, such as in a data folder, passes `{ ...options, bootstrap }`.
  */
 export function connectionOf(flags: ConnectionFlags): CommandConnection {
-  return { ...securityOf(flags), ...pickConnection(flags), bootstrap: flags.bootstrap };
+  const { schemaRegistry: _url, ...named } = pickConnection(flags);
+  const schemaRegistry = registryOf(flags);
+  return {
+    ...securityOf(flags),
+    ...named,
+    ...(schemaRegistry && { schemaRegistry }),
+    bootstrap: flags.bootstrap,
+  };
 }
 
 /** For the second cluster of a benchmark, to which the connection flags do not apply. */

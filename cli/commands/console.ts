@@ -4,13 +4,14 @@ import type { ConsoleFlags } from "../console/run.ts";
 import { UsageError } from "../usage-error.ts";
 import { withConnection } from "./connection.ts";
 import { httpAddresses, withHttpAccess } from "./http-access.ts";
+import { withRegistry } from "./registry-flags.ts";
 
 export function addConsoleCommand(program: Command): void {
   const bootstrap = new Option(
     "--bootstrap <host:port,...>",
     "brokers to connect to first (default: 127.0.0.1:9092)",
   ).env("KAFKA_BOOTSTRAP");
-  withWorkerLogin(withHttpAccess(withConnection(program.command("console"), bootstrap)))
+  withWorkerLogin(withHttpAccess(withRegistry(withConnection(program.command("console"), bootstrap))))
     .description("serve the web console for an Ottla or Apache Kafka cluster")
     .addOption(
       new Option("--listen <host:port>", "where to serve the console; port 0 picks a free one")

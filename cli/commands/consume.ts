@@ -2,11 +2,10 @@
 // With a group, an offset is committed only after its record was printed.
 
 import { type Command, Option } from "commander";
-import { recordLine } from "../../base/formats/record-line.ts";
 import type { Consumer, ConsumerRecord, From, RangePlace } from "../../client/index.ts";
 import { timeOf } from "../../client/options/times.ts";
-import { type Output, printed, printNext } from "../output/print.ts";
-import { jsonText } from "../output/visible.ts";
+import { printed, printNext } from "../output/print.ts";
+import { RecordOutput, type RecordShape } from "../output/record-output.ts";
 import { UsageError } from "../usage-error.ts";
 import { connectionOf } from "./connection.ts";
 import {
@@ -18,9 +17,11 @@ import {
   withReader,
   withTopicHelp,
 } from "./options.ts";
+import { withRegistry } from "./registry-flags.ts";
 
 interface ConsumeOptions extends GroupConsumeOptions {
   raw?: boolean;
+  decode: boolean;
   recordEnd?: string;
   fromOffset?: number;
   fromTime?: string;
@@ -33,7 +34,7 @@ interface ConsumeOptions extends GroupConsumeOptions {
 }
 
 export function addConsumeCommand(program: Command): void {
-  withCluster(program.command("consume <topic...>"))
+  withRegistry(withCluster(program.command("consume <topic...>")))
     .description("print the records of a topic (or several, with --group) as they arrive, until Ctrl-C")
     .option("--group <id>", "join this consumer group: resume from its offsets and commit new ones")
     .addOption(new Option("--protocol <name>", "group protocol (default: auto)").choices(groupProtocols))
@@ -50,6 +51,7 @@ export function addConsumeCommand(program: Command): void {
     .option("--to-time <time>", "stop before this time (UTC unless it has a zone), or at the end")
     .option("--exact", "with --to-time: keep reading to the end, in case earlier timestamps follow")
     .option("--in-order", "merge partitions by timestamp (with --to-end, --to-offset or --to-time)")
+    .option("--no-decode", "do not decode records that were written with a registered schema")
     .option("--raw", "print only the values, byte for byte, each followed by a newline")
     .option(
       "--record-end <text>",
@@ -71,8 +73,9 @@ async function consume(topics: string[], options: ConsumeOptions): Promise<void>
   checkGroupUse(topics, options);
   const [topic] = topics as [string];
   const bounds = boundsOf(options);
-  const output = recordOutput(shapeOf(topics, options));
   const stop = new AbortController();
+  using output = new RecordOutput(shapeOf(topics, options), options.decode ? connectionOf(options) : null);
+  stop.signal.addEventListener("abort", () => output.close());
   process.once("SIGINT", () => stop.abort());
   process.once("SIGTERM", () => stop.abort());
   process.stdout.on("error", (error: NodeJS.ErrnoException) => {
@@ -93,7 +96,10 @@ async function consume(topics: string[], options: ConsumeOptions): Promise<void>
     );
     let seen = 0;
     for await (const record of records) {
-      const isBehind = printNext(output(record));
+      const pending = output.of(record);
+      const content = pending instanceof Promise ? await pending : pending;
+      if (content === null) break;
+      const isBehind = printNext(content);
       if (isBehind !== undefined) await isBehind;
       if (++seen === options.max) break;
     }
@@ -247,7 +253,7 @@ function checkGroupUse(
 async function consumeGroup(
   topics: readonly string[],
   options: GroupConsumeOptions,
-  to: { readonly output: (record: ConsumerRecord) => Output; readonly signal: AbortSignal },
+  to: { readonly output: RecordOutput; readonly signal: AbortSignal },
 ): Promise<void> {
   const { Consumer } = await import("../../client/index.ts");
   // A consumer would wait for a topic that does not exist. Here a mistyped name is an error.
@@ -265,7 +271,8 @@ async function consumeGroup(
     let seen = 0;
     for await (const record of consumer.records({ signal: to.signal })) {
       // The record was not printed, so its offset is not committed.
-      if (!(await printed(to.output(record)))) break;
+      const content = await to.output.of(record);
+      if (content === null || !(await printed(content))) break;
       if (++seen !== options.max) continue;
       // The consumer commits a record when the next one is requested, so the last one needs a commit here.
       await consumer.commit();
@@ -274,29 +281,4 @@ async function consumeGroup(
   } finally {
     await consumer.close();
   }
-}
-
-type RecordShape =
-  | { readonly kind: "text"; readonly hasTopic: boolean }
-  | { readonly kind: "json" }
-  /** The bytes of the value and then `end`, in which \0, \n, \r and \t are escape sequences. */
-  | { readonly kind: "raw"; readonly end: string };
-
-function recordOutput(shape: RecordShape): (record: ConsumerRecord) => Output {
-  if (shape.kind === "json") return (record) => jsonText(recordLine(record.topic, record.partition, record));
-  if (shape.kind === "text")
-    return (record) => (shape.hasTopic ? `${record.topic}-${toText(record)}` : toText(record));
-  const escapes: Readonly<Record<string, string>> = { "0": "\0", n: "\n", r: "\r", t: "\t" };
-  const end = Buffer.from(shape.end.replace(/\\([0nrt])/g, (_, name: string) => escapes[name]!));
-  return ({ value }) => Buffer.concat([value ?? new Uint8Array(0), end]);
-}
-
-const decode = (bytes: Uint8Array | null): string | null =>
-  bytes === null ? null : Buffer.from(bytes).toString("utf8");
-
-function toText(record: ConsumerRecord): string {
-  const time = new Date(record.timestamp).toISOString();
-  const key = decode(record.key);
-  const value = decode(record.value) ?? "(tombstone)";
-  return `${record.partition}:${record.offset}  ${time}  ${key ?? "-"}  ${value}`;
 }

@@ -18,6 +18,14 @@ export const examples: Readonly<Record<string, readonly string[]>> = {
     "ottla completion fish | source     # in ~/.config/fish/config.fish",
   ],
 
+  "schemas list": ["ottla schemas list"],
+  "schemas show": ["ottla schemas show orders-value", "ottla schemas show --id 1"],
+  "schemas register": ["ottla schemas register orders-value order.avsc"],
+  "schemas check": ["ottla schemas check orders-value order.avsc"],
+  "schemas config": ["ottla schemas config orders-value --compatibility FULL"],
+  "schemas delete": ["ottla schemas delete orders-value 1 --execute"],
+  "schemas types": ["ottla schemas types orders-value --out schemas.ts"],
+
   "topic create": [
     "ottla topic create orders --partitions 6",
     "ottla topic create prices --config cleanup.policy=compact",

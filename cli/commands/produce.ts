@@ -3,6 +3,7 @@
 import { type Command, InvalidArgumentError, Option } from "commander";
 import { type FormatName, formatNames } from "../../base/formats/format.ts";
 import { checkReadable, type InputOptions, openInput } from "../../base/formats/read-input.ts";
+import type { Encoders } from "../input/write-records.ts";
 import { spanText } from "../output/amounts.ts";
 import { print, printJson, progress } from "../output/print.ts";
 import { ClusterFailure, isUsageError, UsageError } from "../usage-error.ts";
@@ -16,8 +17,10 @@ import {
   reachController,
   wholeNumber,
   withCluster,
+  withReader,
   withTopicHelp,
 } from "./options.ts";
+import { withRegistry } from "./registry-flags.ts";
 
 interface ProduceOptions extends ConnectionFlags {
   input?: string;
@@ -26,6 +29,9 @@ interface ProduceOptions extends ConnectionFlags {
   delimiter?: string;
   shortRows?: boolean;
   records?: boolean;
+  schema?: string;
+  keySchema?: string;
+  message?: string;
   skip: number;
   key?: string;
   keySeparator?: string;
@@ -42,7 +48,7 @@ interface ProduceOptions extends ConnectionFlags {
 const MiB = 1024 * 1024;
 
 export function addProduceCommand(program: Command): void {
-  withCluster(program.command("produce <topic>"))
+  withRegistry(withCluster(program.command("produce <topic>")))
     .description("write records from a file or standard input to a topic")
     .option("--input <file>", "CSV with a header, JSON lines, a JSON array or text (default: standard input)")
     .addOption(new Option("--format <name>", "input format (default: detected)").choices(formatNames))
@@ -60,8 +66,13 @@ export function addProduceCommand(program: Command): void {
         "key",
         "keySeparator",
         "header",
+        "schema",
+        "keySchema",
       ]),
     )
+    .option("--schema <file|latest|id>", "encode JSON values with this schema; a file is registered first")
+    .option("--key-schema <file|latest|id>", "the same for JSON keys (with --key-separator)")
+    .option("--message <name>", "the Protobuf message of the values (default: the schema's first)")
     .option("--skip <n>", "skip the first n records, to resume after a failure", wholeNumber(0), 0)
     .option("--key <column>", "column or JSON field to use as the key")
     .option("--key-separator <text>", "split each line into key and value at this text")
@@ -120,12 +131,14 @@ function header(text: string, before: readonly Header[] = []): Header[] {
 
 async function produce(topic: string, options: ProduceOptions): Promise<void> {
   checkTransaction(options);
+  checkSchemas(options);
   if (options.input !== undefined) await checkReadable(options.input, `--input ${options.input}`);
   const { Producer } = await import("../../client/index.ts");
   const { writeAll } = await import("../input/write-records.ts");
   // With acks=all a write needs an active controller.
   await (options.acks === "all" ? reachController(options) : reachCluster(options));
   await reachAdvertised(options);
+  const encoders = await encodersOf(topic, options);
   const input = await openInput(inputOptions(options));
   const { transactionalId, transactionTimeout: transactionTimeoutMs } = options;
   if (input.format.kind === "csv" && input.format.isFound)
@@ -155,6 +168,7 @@ async function produce(topic: string, options: ProduceOptions): Promise<void> {
     skip: options.skip,
     key,
     keySeparator,
+    encoders,
     isRecordLines: options.records === true,
     shared: { topic, headers, ...(partition === undefined ? {} : { partition }) },
     stop: stop.signal,
@@ -190,6 +204,29 @@ function checkTransaction({ transactionalId, acks }: ProduceOptions): void {
   if (transactionalId === undefined) return;
   if (transactionalId === "") throw new UsageError("--transactional-id must not be empty");
   if (acks !== "all") throw new UsageError("--transactional-id requires --acks all, the default");
+}
+
+function checkSchemas({ schema, keySchema, keySeparator, message }: ProduceOptions): void {
+  if (message !== undefined && schema === undefined) throw new UsageError("--message requires --schema");
+  if (keySchema !== undefined && keySeparator === undefined)
+    throw new UsageError("--key-schema requires --key-separator, with the key as JSON before it");
+}
+
+async function encodersOf(topic: string, options: ProduceOptions): Promise<Encoders> {
+  const { schema, keySchema, message } = options;
+  if (schema === undefined && keySchema === undefined) return {};
+  // A mistyped topic must not get a subject.
+  await withReader(options, (admin) => admin.describeTopics([topic]));
+  const { usingRegistry } = await import("../schemas/registry-access.ts");
+  const { jsonEncoder } = await import("../schemas/json-encoder.ts");
+  return await usingRegistry(options, async (registry) => ({
+    ...(keySchema !== undefined && {
+      key: await jsonEncoder(registry, { subject: `${topic}-key`, source: keySchema }),
+    }),
+    ...(schema !== undefined && {
+      value: await jsonEncoder(registry, { subject: `${topic}-value`, source: schema, message }),
+    }),
+  }));
 }
 
 function inputOptions(options: ProduceOptions): InputOptions {

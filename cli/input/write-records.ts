@@ -14,7 +14,11 @@ import {
   type Transaction,
 } from "../../client/index.ts";
 import { ottlaCommand } from "../output/ottla-command.ts";
+import type { JsonEncoder } from "../schemas/json-encoder.ts";
 import { ClusterFailure, isUsageError, UsageError } from "../usage-error.ts";
+
+/** They turn JSON text into registered bytes. */
+export type Encoders = Partial<Record<"key" | "value", JsonEncoder>>;
 
 export interface Writing {
   readonly producer: Producer;
@@ -27,6 +31,7 @@ export interface Writing {
   readonly key: string | null;
   /** Text between key and value in each line, or null. */
   readonly keySeparator: string | null;
+  readonly encoders?: Encoders;
   /** Each line holds the key, value and headers of a record. */
   readonly isRecordLines?: boolean;
   /** Fields that all records share. */
@@ -147,7 +152,7 @@ async function send(
   const { line } = record;
   let parts: Parts;
   try {
-    parts = partsOf(record, writing);
+    parts = encoded(partsOf(record, writing), line, writing.encoders);
   } catch (error) {
     throw new UsageError(`${input.name}, ${(error as Error).message}`);
   }
@@ -192,6 +197,23 @@ function partsOf(record: InputRecord, { key, keySeparator, isRecordLines }: Writ
   const names = record.names();
   const there = names.length === 0 ? `${shown(value)} has none` : `available: ${names.join(", ")}`;
   throw new Error(`line ${line}: no column or field ${excerpt(key)}; ${there}`);
+}
+
+const utf8 = new TextDecoder("utf-8", { fatal: true });
+
+/** Throws an error that starts with the line. */
+function encoded(parts: Parts, line: number, encoders: Encoders = {}): Parts {
+  if (!encoders.key && !encoders.value) return parts;
+  const encode = (part: "key" | "value"): Parts["key"] => {
+    const given = parts[part];
+    if (given === null || !encoders[part]) return given;
+    try {
+      return encoders[part](typeof given === "string" ? given : utf8.decode(given));
+    } catch (error) {
+      throw new Error(`line ${line}: the ${part} does not fit its schema: ${(error as Error).message}`);
+    }
+  };
+  return { key: encode("key"), value: encode("value") };
 }
 
 const sizeOf = (part: Uint8Array | string): number => Buffer.byteLength(part);

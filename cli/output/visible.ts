@@ -24,5 +24,10 @@ function shown(character: string): string {
 
 /** JSON without control characters. The meaning is the same. */
 export function jsonText(value: unknown, indent?: number): string {
-  return JSON.stringify(value, null, indent).replace(/[\u007f-\u009f\u202a-\u202e\u2066-\u2069]/g, shown);
+  return safeJson(JSON.stringify(value, null, indent));
+}
+
+/** Escapes the control characters that JSON allows. */
+export function safeJson(json: string): string {
+  return json.replace(/[\u007f-\u009f\u202a-\u202e\u2066-\u2069]/g, shown);
 }

@@ -14,6 +14,7 @@ import { guard } from "./guard.ts";
 import { ProblemError, problemOf, problemStatus } from "./problem.ts";
 import { recordsRoutes } from "./records/routes.ts";
 import { samplesRoutes } from "./samples/routes.ts";
+import { schemasRoutes } from "./schemas/routes.ts";
 import { sessionRoutes } from "./session.ts";
 import { streamsRoutes } from "./streams/routes.ts";
 import { topicsRoutes } from "./topics/routes.ts";
@@ -29,6 +30,7 @@ function routes(context: ConsoleContext) {
     .route("/", failoverRoutes(context))
     .route("/", topicsRoutes(context))
     .route("/", recordsRoutes(context))
+    .route("/", schemasRoutes(context))
     .route("/", groupsRoutes(context))
     .route("/", benchmarkRoutes(context))
     .route("/", samplesRoutes(context))

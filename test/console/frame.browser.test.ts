@@ -43,7 +43,7 @@ describe("the console's frame", { ...skipWhen(missingChromium), timeout: 240_000
 
     const links = page.getByRole("navigation", { name: "Pages" }).getByRole("link");
     const titles = await links.allInnerTexts();
-    expect(titles).toHaveLength(10);
+    expect(titles).toHaveLength(11);
     await page.getByRole("link", { name: "Ottla", exact: true }).focus();
     for (const [at, title] of titles.entries()) {
       await page.keyboard.press("Tab");

@@ -1,6 +1,7 @@
 // adapter: shows a key, a value or a header's value: on one line, or whole with a choice of views.
 import { type ReactNode, useMemo, useState } from "react";
 import type { Part } from "../../server/records/rows.ts";
+import { typeNames } from "../schemas/schemas-page.tsx";
 import { counted } from "../ui/amounts.ts";
 import { Button, CopyButton } from "../ui/controls.tsx";
 import { Badge } from "../ui/layout.tsx";
@@ -14,7 +15,16 @@ export function save(content: BlobPart, name: string): void {
   setTimeout(() => URL.revokeObjectURL(href), 60_000);
 }
 
+const schemaOf = (part: Part | null) => (part?.decoded && "json" in part.decoded ? part.decoded : undefined);
+
 export function PartLine({ part }: { part: Part | null }): ReactNode {
+  const schema = schemaOf(part);
+  if (schema)
+    return (
+      <span className="mono record-line">
+        <Text>{schema.json.length > 300 ? `${schema.json.slice(0, 300)}…` : schema.json}</Text>
+      </span>
+    );
   if (part === null || part.size === 0) return <Badge>{part === null ? "null" : "empty"}</Badge>;
   const { text, isCut, isHex } = lineOf(part);
   return (
@@ -36,7 +46,8 @@ interface PartProps {
 }
 
 export function WholePart({ title, part, file }: PartProps): ReactNode {
-  if (part !== null && part.size > 0) return <PartViews title={title} part={part} file={file} />;
+  if (part !== null && (part.size > 0 || part.decoded))
+    return <PartViews title={title} part={part} file={file} />;
   return (
     <div className="row">
       <strong>{title}</strong>
@@ -51,7 +62,8 @@ const lengths = { first: 20_000, most: 320_000 };
 
 function PartViews({ title, part, file }: PartProps & { part: Part }): ReactNode {
   const bytes = useMemo(() => bytesOf(part.base64), [part]);
-  const views = useMemo(() => viewsOf(bytes), [bytes]);
+  const schema = schemaOf(part);
+  const views = useMemo(() => viewsOf(bytes, schema?.json), [bytes, schema]);
   const [name, setName] = useState<ViewName>(views.names[0]!);
   const [length, setLength] = useState(lengths.first);
   const { text, isCut } = useMemo(() => views.render(name, length), [views, name, length]);
@@ -62,6 +74,12 @@ function PartViews({ title, part, file }: PartProps & { part: Part }): ReactNode
       <div className="row">
         <strong>{title}</strong>
         <span className="muted">{counted(part.size, "byte")}</span>
+        {schema && (
+          <Badge>
+            {typeNames[schema.type]}
+            {schema.id > 0 && ` id ${schema.id}`}
+          </Badge>
+        )}
         <div className="actions">
           {!isCut && !isLossy && <CopyButton text={text} label="Copy" />}
           {views.names.map((one) => (
@@ -74,6 +92,11 @@ function PartViews({ title, part, file }: PartProps & { part: Part }): ReactNode
           </Button>
         </div>
       </div>
+      {part.decoded && "problem" in part.decoded && (
+        <span className="muted">
+          Not decoded: <Text>{part.decoded.problem}</Text>
+        </span>
+      )}
       {isLossy && (
         <span className="muted">This is not UTF-8. Invalid bytes are shown as �; the hex view has them.</span>
       )}

@@ -1,5 +1,6 @@
 // core: the one place where the bytes of a key, value or header become something to read. No view alters
 // them silently: a byte order mark stays, and JSON only gains white space.
+import { indentJson } from "../../../base/formats/indent-json.ts";
 
 export type ViewName = "json" | "text" | "hex";
 
@@ -48,14 +49,15 @@ export function lineOf({ base64, size }: { base64: string; size: number }): Rend
   return { text: isHex ? hexOf(bytes) : text, isCut: bytes.length < size, isHex };
 }
 
-export function viewsOf(bytes: Uint8Array): Views {
+/** `decoded` is the JSON text of bytes that were written with a registered schema. */
+export function viewsOf(bytes: Uint8Array, decoded?: string): Views {
   const text = utf8Of(bytes, false);
   const usual: ViewName[] = text === null || looksBinary(text) ? ["hex", "text"] : ["text", "hex"];
   return {
-    names: text !== null && isJson(text) ? ["json", ...usual] : usual,
+    names: decoded !== undefined || (text !== null && isJson(text)) ? ["json", ...usual] : usual,
     isUtf8: text !== null,
     render(name, length) {
-      if (name === "json") return indented(text!, length);
+      if (name === "json") return indentJson(decoded ?? text!, length);
       const start = bytes.subarray(0, name === "hex" ? Math.ceil(length / 64) * 16 : length);
       const isCut = start.length < bytes.length;
       const lenient = new TextDecoder("utf-8", { ignoreBOM: true });
@@ -70,32 +72,6 @@ function isJson(text: string): boolean {
   } catch {
     return false;
   }
-}
-
-/** Works on the text, since parsing would round numbers, drop repeated keys and reorder numeric ones. */
-function indented(json: string, length: number): Rendering {
-  let text = "";
-  let depth = 0;
-  let isInString = false;
-  let hasOpened = false;
-  let at = 0;
-  const newLine = (): string => `\n${"  ".repeat(depth)}`;
-  for (; at < json.length && text.length < length; at++) {
-    const character = json[at]!;
-    if (isInString) {
-      text += character === "\\" ? character + json[++at] : character;
-      isInString = character !== '"';
-    } else if (character > " ") {
-      const closes = character === "}" || character === "]";
-      if (closes) depth--;
-      if (closes !== hasOpened) text += newLine();
-      hasOpened = character === "{" || character === "[";
-      if (hasOpened) depth++;
-      isInString = character === '"';
-      text += character + (character === "," ? newLine() : character === ":" ? " " : "");
-    }
-  }
-  return { text, isCut: at < json.trimEnd().length };
 }
 
 function hexDump(bytes: Uint8Array): string {

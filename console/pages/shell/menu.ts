@@ -10,6 +10,8 @@ import { ConnectorPage } from "../connect/connector-page.tsx";
 import { FailoverPage } from "../failover/failover-page.tsx";
 import { GroupPage } from "../groups/group-page.tsx";
 import { GroupsPage } from "../groups/groups-page.tsx";
+import { SchemasPage } from "../schemas/schemas-page.tsx";
+import { SubjectPage } from "../schemas/subject-page.tsx";
 import { ApplicationPage } from "../streams/application-page.tsx";
 import { StreamsPage } from "../streams/streams-page.tsx";
 import { TopicPage } from "../topics/topic-page.tsx";
@@ -33,6 +35,7 @@ export const menu: Readonly<Record<string, readonly MenuItem[]>> = {
   ],
   Data: [
     { title: "Topics", icon: "topics", pages: { topics: TopicsPage, topic: TopicPage } },
+    { title: "Schemas", icon: "schemas", pages: { schemas: SchemasPage, subject: SubjectPage } },
     { title: "Groups", icon: "groups", pages: { groups: GroupsPage, group: GroupPage } },
     { title: "Transactions", icon: "transactions", pages: { transactions: TransactionsPage } },
   ],

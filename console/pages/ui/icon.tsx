@@ -12,6 +12,7 @@ const paths = {
   streams: "M1.5 6.5h3v3h-3zM11.5 2.5h3v3h-3zM11.5 10.5h3v3h-3zM4.5 8H8M11.5 4H8v8h3.5",
   connect: "M6 1.5v3M10 1.5v3M4 4.5h8V7a4 4 0 01-8 0zM8 11v3.5",
   transactions: "M2.5 5h11L11 2.5M13.5 11h-11L5 13.5",
+  schemas: "M5.5 2.5C3 2.5 5 8 2 8c3 0 1 5.5 3.5 5.5M10.5 2.5C13 2.5 11 8 14 8c-3 0-1 5.5-3.5 5.5",
   access: "M3.5 7h9v6.5h-9zM5.5 7V5a2.5 2.5 0 015 0v2",
   benchmark: "M2.5 2.5v11h11M5 10.5l2.5-4 2.5 2 3.5-5",
   sun:

@@ -4,6 +4,7 @@
 import { compareDecimal, parseDecimal } from "../../../base/compare-decimal.ts";
 import type { RecordContent } from "../../../base/formats/record-line.ts";
 import { flag, object, oneOf, optional, refuse, text, type ValueOf } from "../input.ts";
+import type { Decoding } from "./decoding.ts";
 import { parsePath, someAtPath, stringAt } from "./json-path.ts";
 import type { Patterns } from "./patterns.ts";
 
@@ -19,7 +20,7 @@ export const conditionShape = object({
 
 export type Condition = ValueOf<typeof conditionShape>;
 
-/** A promise only where a regular expression is too costly for the main thread. */
+/** A promise only for a registered value, or a regular expression that is too costly for the main thread. */
 type Verdict = boolean | Promise<boolean>;
 export type Filter = (record: RecordContent) => Verdict;
 type Test = (bytes: Buffer) => Verdict;
@@ -27,11 +28,20 @@ type Test = (bytes: Buffer) => Verdict;
 export const asBuffer = (bytes: Uint8Array): Buffer =>
   bytes instanceof Buffer ? bytes : Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length);
 
-/** Throws a ProblemError for a condition that cannot be used. */
-export function compileFilter(conditions: readonly Condition[], patterns: Patterns): Filter {
+/** Throws a ProblemError for a condition that cannot be used. With `decoding`, paths reach registered values. */
+export function compileFilter(
+  conditions: readonly Condition[],
+  patterns: Patterns,
+  decoding?: Decoding,
+): Filter {
   const costOf = ({ field, operator }: Condition): number =>
     (operator === "matches" ? 2 : 0) + (field === "json" ? 1 : 0);
-  const filters = conditions.toSorted((a, b) => costOf(a) - costOf(b)).map((one) => compile(one, patterns));
+  const filters = conditions
+    .toSorted((a, b) => costOf(a) - costOf(b))
+    .map((one) => {
+      const filter = compile(one, patterns);
+      return one.field === "json" && decoding ? onDecodedValue(filter, decoding) : filter;
+    });
   const from = (first: number, record: RecordContent): Verdict => {
     for (let at = first; at < filters.length; at++) {
       const verdict = filters[at]!(record);
@@ -41,6 +51,19 @@ export function compileFilter(conditions: readonly Condition[], patterns: Patter
     return true;
   };
   return (record) => from(0, record);
+}
+
+/** While the registry is away, the verdict rejects, so that no match is missed unnoticed. */
+function onDecodedValue(filter: Filter, decoding: Decoding): Filter {
+  return (record) => {
+    if (!decoding.applies(record, "value")) return filter(record);
+    return decoding
+      .decode(record, "value")
+      .then(
+        (decoded) =>
+          decoded !== null && "json" in decoded && filter({ ...record, value: Buffer.from(decoded.json) }),
+      );
+  };
 }
 
 /**

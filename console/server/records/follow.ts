@@ -8,6 +8,7 @@ import type { ReadRecord } from "../../../proto/batch/read.ts";
 import { list, object, text, type ValueOf, whole } from "../input.ts";
 import { offlineReason } from "../plain-message.ts";
 import { ProblemError } from "../problem.ts";
+import type { Decoding } from "./decoding.ts";
 import type { Filter } from "./filter.ts";
 import { type Offline, type Send, Turns } from "./reading.ts";
 import { type Row, rowOf } from "./rows.ts";
@@ -43,6 +44,7 @@ const waitingMax = { live: 100, resumed: 1_000 };
 export class Follow {
   readonly #log: TopicLog;
   readonly #filter: Filter;
+  readonly #decoding: Decoding;
   readonly #signal: AbortSignal;
   readonly #turns: Turns;
   readonly #offsets = new Map<number, number>();
@@ -54,7 +56,8 @@ export class Follow {
   #hasOverflowed = false;
   #rotation = 0;
 
-  constructor(log: TopicLog, filter: Filter, signal: AbortSignal) {
+  constructor(log: TopicLog, filter: Filter, decoding: Decoding, signal: AbortSignal) {
+    this.#decoding = decoding;
     this.#log = log;
     this.#filter = filter;
     this.#signal = signal;
@@ -139,7 +142,11 @@ export class Follow {
       matches = this.#newest(matches);
       this.#offsets.set(partition, Math.max(offset, nextOffset));
     }
-    this.#waiting = this.#newest([...this.#waiting, ...matches.map((record) => rowOf(partition, record))]);
+    for (const record of matches) {
+      this.#waiting.push(await rowOf(partition, record, this.#decoding));
+      if (this.#turns.isOver) await this.#turns.giveWay();
+    }
+    this.#waiting = this.#newest(this.#waiting);
   }
 
   #newest<T>(matches: T[]): T[] {

@@ -6,6 +6,7 @@ import { readConsumerOptions } from "../../../client/core.ts";
 import { TopicLog } from "../../../client/operations/records/topic-log.ts";
 import { type ConsoleContext, patience } from "../context.ts";
 import { type Problem, ProblemError, problemOf } from "../problem.ts";
+import { Decoding } from "./decoding.ts";
 
 const atOnce = { searches: 4, "live views": 16, "reads and writes of whole records": 8 } as const;
 type Kind = keyof typeof atOnce;
@@ -112,6 +113,10 @@ export class Readings {
     signal.addEventListener("abort", () => log.close(), { once: true });
     await log.open(topicId);
     return log;
+  }
+
+  decoding(signal: AbortSignal): Decoding {
+    return new Decoding(this.#context.options.connection, signal);
   }
 
   #enter(kind: Kind, request: Request): AbortController {

@@ -82,9 +82,10 @@ export function recordsRoutes(context: ConsoleContext) {
     .post("/read/records/follow", body({ ...selection, positions: optional(positionsShape) }), async (c) => {
       const { positions, ...given } = c.req.valid("json");
       const stream = await readings.stream<FollowLine>("live views", c.req.raw, async (send, signal) => {
-        const filter = compileFilter(given.conditions ?? [], new Patterns(signal));
+        const decoding = readings.decoding(signal);
+        const filter = compileFilter(given.conditions ?? [], new Patterns(signal), decoding);
         const log = await readings.open({ ...given, topicId: positions?.topicId }, signal);
-        await new Follow(log, filter, signal).run(partitionsOf(log, given), positions, send);
+        await new Follow(log, filter, decoding, signal).run(partitionsOf(log, given), positions, send);
       });
       return c.body(stream, 200, lines);
     })
@@ -103,10 +104,11 @@ export function recordsRoutes(context: ConsoleContext) {
     })
     .get("/records/one", query({ topic, topicId, partition: digits(), offset: digits() }), async (c) => {
       const given = c.req.valid("query");
-      const record = await readings.run(wholeRecords, c.req.raw, async (signal) =>
-        recordAt(await readings.open(given, signal), given.partition, given.offset),
-      );
-      return c.json(wholeOf(given.partition, record));
+      const shown = await readings.run(wholeRecords, c.req.raw, async (signal) => {
+        const record = await recordAt(await readings.open(given, signal), given.partition, given.offset);
+        return await wholeOf(given.partition, record, readings.decoding(signal));
+      });
+      return c.json(shown);
     })
     .post("/records/write", body({ to: target, record: recordShape }), async (c) => {
       const { to, record } = c.req.valid("json");
@@ -152,7 +154,8 @@ async function search(
   const { from = "newest", at, cursor: resumed } = given;
   if ((from === "time" || from === "offset") !== (at !== undefined))
     refuse("at", "given for a search from a time or an offset, and only then");
-  const filter = compileFilter(given.conditions ?? [], new Patterns(signal));
+  const decoding = readings.decoding(signal);
+  const filter = compileFilter(given.conditions ?? [], new Patterns(signal), decoding);
   const isCommittedOnly = resumed?.isCommittedOnly ?? given.isCommittedOnly ?? false;
   const log = await readings.open({ topic: given.topic, topicId: resumed?.topicId, isCommittedOnly }, signal);
   const resumedPartitions = resumed?.spans.map(([number]) => number) ?? [];
@@ -173,5 +176,5 @@ async function search(
     ms: given.msMax ?? msMax,
   };
   const needles = needlesOf(given.conditions ?? []);
-  await new Search({ log, filter, needles, cursor, range, limits, send, signal }).run();
+  await new Search({ log, filter, decoding, needles, cursor, range, limits, send, signal }).run();
 }

@@ -1,11 +1,16 @@
-// adapter: records as the pages get them. Bytes travel as base64, so nothing is decoded on the way.
+// adapter: records as the pages get them. Bytes travel as base64, so nothing is altered on the way.
 import type { ReadRecord } from "../../../proto/batch/read.ts";
+import type { Decoded } from "../../../registry/tools/record-decoder.ts";
+import { ProblemError } from "../problem.ts";
+import type { Decoding } from "./decoding.ts";
 import { asBuffer } from "./filter.ts";
 
 export interface Part {
   /** Of the whole key or value, even if `base64` has only its start. */
   readonly size: number;
   readonly base64: string;
+  /** Only if the bytes name a registered schema. In a list, `json` may be only the start. */
+  readonly decoded?: Decoded;
 }
 
 export interface Row {
@@ -35,17 +40,43 @@ function partOf(bytes: Uint8Array | null, bytesMax?: number): Part | null {
   return bytes && { size: bytes.length, base64: asBuffer(bytes).toString("base64", 0, bytesMax) };
 }
 
-export function rowOf(partition: number, { offset, timestamp, key, value }: ReadRecord): Row {
-  return { partition, offset, timestamp, key: partOf(key, previewBytes), value: partOf(value, previewBytes) };
+export async function rowOf(
+  partition: number,
+  record: ReadRecord,
+  decoding: Decoding,
+  lengthMax = previewBytes,
+): Promise<Row> {
+  const shown = async (name: "key" | "value"): Promise<Part | null> => {
+    const part = partOf(record[name], lengthMax);
+    const decoded = await decoding.decode(record, name).catch((error: unknown) => {
+      if (error instanceof ProblemError) return { problem: error.message };
+      throw error;
+    });
+    if (part === null || decoded === null) return part;
+    return {
+      ...part,
+      decoded: "json" in decoded ? { ...decoded, json: decoded.json.slice(0, lengthMax) } : decoded,
+    };
+  };
+  const { offset, timestamp } = record;
+  return { partition, offset, timestamp, key: await shown("key"), value: await shown("value") };
 }
 
-export function wholeOf(partition: number, record: ReadRecord): WholeRecord {
-  const { offset, timestamp, key, value } = record;
+export async function wholeOf(
+  partition: number,
+  record: ReadRecord,
+  decoding: Decoding,
+): Promise<WholeRecord> {
   const headers = record.headers.map((header) => ({ key: header.key, value: partOf(header.value) }));
   const origin = originOf(record);
   const message = record.headers.findLast((header) => messageHeader.test(header.key))?.value;
   const failure = message?.length ? asBuffer(message).toString("utf8", 0, previewBytes) : null;
-  return { partition, offset, timestamp, key: partOf(key), value: partOf(value), headers, origin, failure };
+  return {
+    ...(await rowOf(partition, record, decoding, Number.POSITIVE_INFINITY)),
+    headers,
+    origin,
+    failure,
+  };
 }
 
 const messageHeader = /^(ottla-error-|__(connect|streams)\.errors\.(exception\.)?)message$/;

@@ -5,6 +5,7 @@ import { pause } from "../../../base/real/pause.ts";
 import type { LogAnswer, TopicLog } from "../../../client/operations/records/topic-log.ts";
 import type { ReadRecord } from "../../../proto/batch/read.ts";
 import { offlineReason } from "../plain-message.ts";
+import type { Decoding } from "./decoding.ts";
 import type { Filter } from "./filter.ts";
 import { Lane, type Loaded, type Span } from "./lane.ts";
 import { type Offline, type Send, Turns } from "./reading.ts";
@@ -38,6 +39,7 @@ export interface SearchLine extends Omit<Range, "spans"> {
 export interface SearchPlan {
   readonly log: TopicLog;
   readonly filter: Filter;
+  readonly decoding: Decoding;
   /** What every match contains. A batch that lacks one of them is not taken apart. */
   readonly needles: readonly Buffer[];
   readonly cursor: Cursor;
@@ -140,7 +142,7 @@ export class Search {
           first = lane;
       }
       if (first === null || !first.hasMatch) return;
-      this.#rows.push(rowOf(first.partition, first.next as ReadRecord));
+      this.#rows.push(await rowOf(first.partition, first.next as ReadRecord, this.#plan.decoding));
       this.#matches++;
       this.#scanned++;
       first.pass();

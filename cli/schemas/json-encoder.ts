@@ -1,0 +1,29 @@
+// adapter: for `ottla produce --schema`: finds or registers a schema, and encodes JSON text with it.
+import type { SchemaCache } from "../../client/schemas/schema-cache.ts";
+import type { WriterRequest } from "../../client/schemas/schema-source.ts";
+import { withIdPrefix } from "../../proto/schemas/framing.ts";
+import { openDynamic } from "../../registry/tools/open-dynamic.ts";
+import { UsageError } from "../usage-error.ts";
+import { readSchemaFile } from "./schema-file.ts";
+
+/** Throws an error that names the field. */
+export type JsonEncoder = (json: string) => Uint8Array;
+
+/** `source` is "latest", an id or a file. */
+export async function jsonEncoder(
+  registry: SchemaCache,
+  { subject, source, message }: { subject: string; source: string; message?: string | undefined },
+): Promise<JsonEncoder> {
+  const schema = await registry.writer(await requestOf(subject, source));
+  if (message !== undefined && schema.type !== "PROTOBUF")
+    throw new UsageError(`--message is for Protobuf, but schema ${schema.id} is ${schema.type}`);
+  const dynamic = await openDynamic(schema);
+  return (json) => withIdPrefix(schema.id, dynamic.fromJson(json, message));
+}
+
+async function requestOf(subject: string, source: string): Promise<WriterRequest> {
+  if (source === "latest") return { kind: "latest", subject };
+  if (/^\d+$/.test(source)) return { kind: "id", subject, id: Number(source) };
+  const { type, text } = await readSchemaFile(source);
+  return { kind: "register", subject, schema: { type, text, imports: [] }, normalize: false };
+}

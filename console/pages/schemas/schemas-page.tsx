@@ -1,0 +1,61 @@
+// adapter: the list of the schema registry's subjects.
+import type { ReactNode } from "react";
+import type { SubjectRow } from "../../server/schemas/routes.ts";
+import { api } from "../api/client.ts";
+import { usePolled } from "../api/polling.ts";
+import { Filter } from "../ui/controls.tsx";
+import { Card, Empty, Page } from "../ui/layout.tsx";
+import { NamedLink } from "../ui/links.tsx";
+import { Loaded } from "../ui/loaded.tsx";
+import { type Column, Table } from "../ui/table.tsx";
+import { useParameter } from "../ui/view.ts";
+
+export const typeNames = { AVRO: "Avro", JSON: "JSON Schema", PROTOBUF: "Protobuf" } as const;
+
+const columns: readonly Column<SubjectRow>[] = [
+  {
+    title: "Subject",
+    sortBy: ({ subject }) => subject,
+    cell: ({ subject }) => <NamedLink page="subject" name={subject} />,
+  },
+  { title: "Format", width: 130, sortBy: ({ type }) => type, cell: ({ type }) => typeNames[type] },
+  {
+    title: "Latest version",
+    width: 130,
+    isNumber: true,
+    sortBy: (row) => row.version,
+    cell: (row) => row.version,
+  },
+  { title: "Schema id", width: 110, isNumber: true, sortBy: ({ id }) => id, cell: ({ id }) => id },
+];
+
+export function SchemasPage(): ReactNode {
+  const list = usePolled(["schemas"], () => api.schemas.list.$get());
+  return (
+    <Page title="Schemas">
+      <Loaded from={list}>{(subjects) => <Subjects subjects={subjects} />}</Loaded>
+    </Page>
+  );
+}
+
+function Subjects({ subjects }: { subjects: readonly SubjectRow[] }): ReactNode {
+  const [filter, setFilter] = useParameter("filter");
+  const hasAny = subjects.length > 0;
+  const none = (
+    <Empty icon="schemas" title="No schemas">
+      A producer with a codec from <code>ottla/schemas</code> registers its schema before its first record. To
+      register a file, run <code>ottla schemas register</code>.
+    </Empty>
+  );
+  return (
+    <Card isFlush actions={hasAny && <Filter label="Filter subjects" value={filter} onChange={setFilter} />}>
+      <Table
+        label="Subjects"
+        columns={columns}
+        rows={subjects.filter(({ subject }) => subject.toLowerCase().includes(filter.toLowerCase()))}
+        keyOf={({ subject }) => subject}
+        empty={hasAny ? <Empty icon="search" title="No subject matches" /> : none}
+      />
+    </Card>
+  );
+}

@@ -1,0 +1,71 @@
+// adapter: decodes the registered keys and values of one request. Unlike a consumer, it does not wait for a
+// registry that is away: a page can still show the bytes.
+import type { RecordContent } from "../../../base/formats/record-line.ts";
+import { realClientEnv } from "../../../base/real/client-env.ts";
+import { type ConnectionConfig, hasClientCode } from "../../../client/core.ts";
+import { openSchemaCache, type SchemaCache } from "../../../client/shells.ts";
+import { schemaKeyOf } from "../../../proto/schemas/framing.ts";
+import { type Decoded, RecordDecoder } from "../../../registry/tools/record-decoder.ts";
+import { patience } from "../context.ts";
+import { ProblemError } from "../problem.ts";
+
+const attemptsMax = 2;
+const askAgainMs = 5_000;
+
+export class Decoding {
+  readonly #connection: ConnectionConfig;
+  readonly #signal: AbortSignal;
+  #open: { cache: SchemaCache; decoder: RecordDecoder } | null = null;
+  #outage: { message: string; atMs: number } | null = null;
+  #hasRegistry = true;
+
+  /** The connections close when `signal` aborts. */
+  constructor(connection: ConnectionConfig, signal: AbortSignal) {
+    this.#connection = connection;
+    this.#signal = signal;
+    signal.addEventListener("abort", () => this.#close(), { once: true });
+  }
+
+  /** False if `decode` would certainly resolve with null. */
+  applies(record: RecordContent, part: "key" | "value"): boolean {
+    return this.#hasRegistry && Boolean(schemaKeyOf(record[part], part, record.headers));
+  }
+
+  /** Null if the bytes name no schema, or the cluster has no registry. Rejects if the registry is away. */
+  async decode(record: RecordContent, part: "key" | "value"): Promise<Decoded | null> {
+    if (!this.applies(record, part)) return null;
+    this.#signal.throwIfAborted();
+    if (this.#outage === null || performance.now() - this.#outage.atMs > askAgainMs) {
+      try {
+        return await (this.#open ??= this.#connect()).decoder.decode(record[part], part, record.headers);
+      } catch (error) {
+        this.#signal.throwIfAborted();
+        if (hasClientCode(error, "REGISTRY_UNAVAILABLE")) {
+          this.#hasRegistry = false;
+          return null;
+        }
+        if (this.#outage === null || !hasClientCode(error, "CLOSED")) throw error;
+      }
+    }
+    throw new ProblemError("unavailable", this.#outage.message);
+  }
+
+  #connect(): { cache: SchemaCache; decoder: RecordDecoder } {
+    const { apiTimeoutMs: _, ...timeouts } = patience;
+    const cache = openSchemaCache(realClientEnv(), {
+      ...this.#connection,
+      ...timeouts,
+      onEvent: (event) => {
+        if (event.kind !== "registryUnavailable" || event.attempts < attemptsMax) return;
+        this.#outage = { message: event.error.message, atMs: performance.now() };
+        this.#close();
+      },
+    });
+    return { cache, decoder: new RecordDecoder(cache) };
+  }
+
+  #close(): void {
+    this.#open?.cache.close();
+    this.#open = null;
+  }
+}

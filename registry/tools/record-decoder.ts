@@ -1,0 +1,73 @@
+// shell: turns registered keys and values into JSON text, for tools that show topics of unknown types.
+//
+// Any bytes can begin like a registered record, as a 64-bit number does. So a failure is a result and never
+// an error, and a topic whose ids keep being unknown stops causing requests.
+import { limits } from "../../base/limits.ts";
+import type { RecordHeaders } from "../../client/schemas/bound-codec.ts";
+import type { SchemaSource } from "../../client/schemas/schema-source.ts";
+import { readFrame, schemaKeyOf } from "../../proto/schemas/framing.ts";
+import type { RegisteredSchema, SchemaKey, SchemaType } from "../../proto/schemas/types.ts";
+import type { DynamicSchema } from "../formats/dynamic-format.ts";
+import { openDynamic } from "./open-dynamic.ts";
+
+export type Decoded =
+  | { readonly id: number; readonly type: SchemaType; readonly json: string }
+  | { readonly problem: string };
+
+type Part = "key" | "value";
+
+const unknownIdsMax = 100;
+
+export class RecordDecoder {
+  readonly #source: SchemaSource;
+  readonly #opened = new Map<SchemaKey, { schema: RegisteredSchema; dynamic: DynamicSchema } | string>();
+  readonly #unknownIds = { key: 0, value: 0 };
+
+  constructor(source: SchemaSource) {
+    this.#source = source;
+  }
+
+  /** Null if the bytes name no schema. Waits while the registry is away, and rejects as the source does. */
+  async decode(bytes: Uint8Array | null, part: Part, headers: RecordHeaders): Promise<Decoded | null> {
+    const key = schemaKeyOf(bytes, part, headers);
+    if (!key) return null;
+    if (!this.#opened.has(key)) {
+      if (this.#unknownIds[part] >= unknownIdsMax)
+        return {
+          problem: `schema ${key} was not looked up, because ${unknownIdsMax} other ids were unknown`,
+        };
+      while (this.#source.known(key) === undefined) await this.#source.load(key);
+      const opened = await this.#open(key, part);
+      if (this.#opened.size >= limits.schemasCachedMax) this.#opened.clear();
+      this.#opened.set(key, opened);
+    }
+    const opened = this.#opened.get(key)!;
+    if (typeof opened === "string") return { problem: opened };
+    const { schema, dynamic } = opened;
+    try {
+      return {
+        id: schema.id,
+        type: schema.type,
+        json: dynamic.toJson(readFrame(bytes!, part, headers).payload),
+      };
+    } catch (error) {
+      return { problem: `it does not fit schema ${key}: ${(error as Error).message}` };
+    }
+  }
+
+  async #open(
+    key: SchemaKey,
+    part: Part,
+  ): Promise<{ schema: RegisteredSchema; dynamic: DynamicSchema } | string> {
+    const schema = this.#source.known(key);
+    if (!schema) {
+      this.#unknownIds[part]++;
+      return `the registry has no schema ${key}`;
+    }
+    try {
+      return { schema, dynamic: await openDynamic(schema) };
+    } catch (error) {
+      return `schema ${key} cannot be used: ${(error as Error).message}`;
+    }
+  }
+}

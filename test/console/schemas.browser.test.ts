@@ -1,0 +1,66 @@
+// test: the Schemas pages, and registered records on a topic's page, in Chromium.
+import { expect, it } from "vitest";
+import { topic } from "../../client/index.ts";
+import { builtPages } from "../../console/built-pages.ts";
+import { avro } from "../../registry/index.ts";
+import { Cluster } from "../../testing/index.ts";
+import { skipWhen } from "../parts/missing.ts";
+import { testConsole, testToken } from "./api-client.ts";
+import { missingChromium, openConsole } from "./browser.ts";
+import { searchPage } from "./records-fixture.ts";
+
+const id = { name: "id", type: "long" } as const;
+const first = avro({ type: "record", name: "Order", fields: [id, { name: "note", type: "string" }] });
+const second = avro({
+  type: "record",
+  name: "Order",
+  fields: [id, { name: "tax", type: "int", doc: "<img src=x>", default: 0 }],
+});
+
+it("shows versions, their differences and decoded records", {
+  ...skipWhen(missingChromium),
+  timeout: 240_000,
+}, async () => {
+  await using cluster = await Cluster.start({ brokers: 1 });
+  await using served = await testConsole({ connection: cluster.connection, pages: await builtPages() });
+  await using tab = await openConsole(`${served.url}/#token=${testToken}`);
+  const { page } = tab;
+  const see = async (text: string, screenshot: string): Promise<void> => {
+    await page.getByText(text).first().waitFor();
+    await tab.screenshot(screenshot);
+    await tab.check();
+  };
+  await tab.go("schemas");
+  await see("No schemas", "schemas-empty");
+
+  await cluster.createTopic("orders", { partitions: 1 });
+  await using producer = cluster.producer();
+  await producer.send({ topic: topic("orders", { value: first }), value: { id: 1, note: "first" } });
+  await producer.send({ topic: topic("orders", { value: second }), value: { id: 2, tax: 19 } });
+  await expect.poll(() => page.getByRole("row", { name: /orders-value Avro 2/ }).count()).toBe(1);
+  await see("orders-value", "schemas-list");
+  await page.getByRole("link", { name: "orders-value" }).click();
+  await see("compared with version 1", "schemas-subject");
+  expect(await page.locator("del").allTextContents()).toContain('      "name": "note",');
+  expect((await page.locator("ins").allTextContents()).join()).toContain("<img src=x>");
+
+  await tab.go("topic?name=orders&tab=records");
+  await page.getByText('{"id":2,"tax":19}').click();
+  await see("Avro id 2", "schemas-record");
+  await tab.go("subject?name=gone");
+  await see("Not found.", "schemas-missing");
+
+  const conditions = [{ field: "json", name: "tax", operator: "greater", text: "10" } as const];
+  const { rows } = await searchPage(served, { topic: "orders", conditions });
+  expect(rows.map(({ offset }) => offset)).toEqual([1]);
+
+  // The client port is no registry. Bytes can still be shown, but a search by path must not miss matches.
+  const connection = { ...cluster.connection, schemaRegistry: `http://${cluster.bootstrap}` };
+  await using lost = await testConsole({ connection });
+  const listed = await searchPage(lost, { topic: "orders" });
+  expect(listed.rows.map(({ value }) => Object.keys(value?.decoded ?? {}))).toEqual([
+    ["problem"],
+    ["problem"],
+  ]);
+  await expect(searchPage(lost, { topic: "orders", conditions })).rejects.toThrow(/registry/);
+});

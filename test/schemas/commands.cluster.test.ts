@@ -1,0 +1,100 @@
+// test: `ottla schemas`, `ottla produce --schema` and the decoding of `ottla consume`, on a cluster.
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { afterAll, beforeAll, expect, it } from "vitest";
+import { Cluster } from "../../testing/index.ts";
+import { type CommandEnd, ottla, runCommand } from "../process/command.ts";
+
+let cluster: Cluster;
+const folder = mkdtempSync(join(tmpdir(), "ottla-schemas-"));
+beforeAll(async () => {
+  cluster = await Cluster.start({ brokers: 1 });
+});
+afterAll(async () => {
+  await cluster.stop();
+  rmSync(folder, { recursive: true });
+});
+
+const slow = { timeout: 240_000 };
+const at = (): string[] => ["--bootstrap", cluster.bootstrap];
+const run = (...args: string[]): Promise<CommandEnd> => ottla([...args, ...at()]);
+
+function file(name: string, content: string | object): string {
+  writeFileSync(join(folder, name), typeof content === "string" ? content : JSON.stringify(content));
+  return join(folder, name);
+}
+
+const sum = (scale: number) => ({ type: "bytes", logicalType: "decimal", precision: 20, scale });
+const order = (scale: number, ...more: object[]) => ({
+  type: "record",
+  name: "Order",
+  fields: [{ name: "id", type: "long" }, { name: "sum", type: sum(scale) }, ...more],
+});
+
+it("registers, checks, shows, describes as types and deletes", slow, async () => {
+  const first = file("order.avsc", order(2));
+  expect((await run("schemas", "register", "a/b", first)).out).toContain("is version 1 of a/b");
+  const refused = await run(
+    "schemas",
+    "check",
+    "a/b",
+    file("tax.json", order(3, { name: "tax", type: "int" })),
+  );
+  expect(refused.code).toBe(1);
+  expect(refused.err).toMatch(/warning: sum changes its scale.*cannot read version 1: tax .*default/s);
+  const broken = await run("schemas", "register", "a/b", file("broken.avsc", '{"type":"recrod"}'));
+  expect([broken.code, broken.err]).toEqual([2, expect.stringMatching(/broken.avsc: .*recrod/)]);
+  expect((await run("schemas", "config", "a/b", "--compatibility", "FULL")).out).toMatch(/a\/b +FULL/);
+  expect(JSON.parse((await run("schemas", "show", "a/b", "1")).out)).toEqual(order(2));
+
+  const out = join(folder, "types.ts");
+  expect((await run("schemas", "types", "a/b", "--out", out)).code).toBe(0);
+  expect(readFileSync(out, "utf8")).toContain("Decimal");
+  expect((await run("schemas", "types", "a/b", "--out", out, "--check")).code).toBe(0);
+  expect((await run("schemas", "types", first, "--out", out, "--check")).code).toBe(1);
+
+  expect((await run("schemas", "delete", "a/b")).out).toContain("would delete version 1");
+  expect((await run("schemas", "list", "--prefix", "a/")).out).toMatch(/a\/b +1 +\d+ +AVRO/);
+  await run("schemas", "delete", "a/b", "--execute");
+  expect((await run("schemas", "list", "--prefix", "a/", "--json")).out).toBe("[]\n");
+});
+
+it("writes and prints exact values, and copies their bytes", slow, async () => {
+  for (const name of ["orders", "copy"]) await cluster.createTopic(name, { partitions: 1 });
+  const good = '{"id":9007199254740993,"sum":123456789012345678.90}';
+  const input = file("orders.jsonl", `${good}\n{"id":"x","sum":1}\n`);
+  const written = await run("produce", "orders", "--schema", file("o.avsc", order(2)), "--input", input);
+  expect([written.code, written.err]).toEqual([2, expect.stringMatching(/line 2: .*id.*--skip 1/)]);
+  await using producer = cluster.producer();
+  await producer.send({ topic: "orders", value: Uint8Array.of(0, 0, 0, 9, 9, 65) });
+
+  const all = ["--from-beginning", "--to-end"];
+  const text = await run("consume", "orders", ...all);
+  expect(text.out).toMatch(/"id":9007199254740993,"sum":"?123456789012345678.90/);
+  expect(text.err).toContain("orders-0:1 is printed undecoded: the registry has no schema 2313");
+  const lines = await run("consume", "orders", ...all, "--json");
+  expect(lines.out).toContain('"decodedValue":{"id":9007199254740993');
+  await run("produce", "copy", "--records", "--input", file("copy.jsonl", lines.out));
+  const values = (json: string): unknown[] =>
+    json
+      .trim()
+      .split("\n")
+      .map((line) => JSON.parse(line).value);
+  const copy = await run("consume", "copy", ...all, "--json", "--no-decode");
+  expect([values(copy.out), copy.out.includes("decoded")]).toEqual([values(lines.out), false]);
+});
+
+it("commits nothing while it waits for a registry, and can be stopped", slow, async () => {
+  await cluster.createTopic("waits", { partitions: 1 });
+  await using producer = cluster.producer();
+  await producer.send({ topic: "waits", value: Uint8Array.of(0, 0, 0, 0, 1, 65) });
+  // The client port is no registry.
+  const wrong = ["--schema-registry", `http://${cluster.bootstrap}`];
+  const member = ["consume", "waits", "--group", "g", "--from-beginning"];
+  await using waiting = runCommand([...member, ...wrong, ...at()]);
+  await expect.poll(() => waiting.output(), { timeout: 120_000 }).toContain("--no-decode");
+  process.kill(waiting.pid, "SIGINT");
+  expect(await waiting.ended).toMatchObject({ code: 0, out: "" });
+  expect((await run(...member, "--no-decode", "--max", "1")).out).toMatch(/^0:0 /);
+});
