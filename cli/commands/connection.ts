@@ -27,7 +27,8 @@ export function withConnection(command: Command, bootstrap: Option): Command {
  * that finds its brokers elsewhere, such as in a data folder, passes `{ ...options, bootstrap }`.
  */
 export function connectionOf(flags: ConnectionFlags): CommandConnection {
-  const { schemaRegistry: _url, ...named } = pickConnection(flags);
+  const { schemaRegistry: _url, ...others } = flags;
+  const named = pickConnection(others);
   const schemaRegistry = registryOf(flags);
   return {
     ...securityOf(flags),

@@ -4,9 +4,14 @@ import type { SchemaRegistryOptions } from "../../client/options/registry-option
 import { UsageError } from "../usage-error.ts";
 
 export interface RegistryFlags {
-  schemaRegistry?: string;
-  schemaRegistryUser?: string;
-  schemaRegistryCa?: string;
+  schemaRegistry?: string | undefined;
+  schemaRegistryUser?: string | undefined;
+  schemaRegistryCa?: string | undefined;
+}
+
+export function registryFlagsOf(flags: RegistryFlags): RegistryFlags {
+  const { schemaRegistry, schemaRegistryUser, schemaRegistryCa } = flags;
+  return { schemaRegistry, schemaRegistryUser, schemaRegistryCa };
 }
 
 const variable = "OTTLA_SCHEMA_REGISTRY";

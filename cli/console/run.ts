@@ -10,6 +10,7 @@ import { type RunningConsole, startConsole } from "../../console/server/start.ts
 import { type ConnectionFlags, connectionArguments, connectionOf } from "../commands/connection.ts";
 import { type HttpFlags, readSecret } from "../commands/http-access.ts";
 import { checkLogin, defaultBootstrap } from "../commands/options.ts";
+import { registryFlagsOf } from "../commands/registry-flags.ts";
 import { readCluster, resumeOrphans } from "../launch/cluster-folder.ts";
 import { EndSignals } from "../launch/end-signals.ts";
 import { ottlaCommand } from "../output/ottla-command.ts";
@@ -72,7 +73,7 @@ async function optionsOf(flags: ConsoleFlags, token: string): Promise<ConsoleOpt
   const httpAccess = await listenerAccess(flags);
   const dev = flags.data === undefined ? null : devLogin(flags.data, flags);
   const cluster = dev?.flags ?? { ...flags, bootstrap: flags.bootstrap ?? (await defaultBootstrap(flags)) };
-  const connection = connectionOf(cluster);
+  const connection = connectionOf({ ...registryFlagsOf(flags), ...cluster });
   await checkLoginBriefly(cluster);
   // The folder gives power over the whole cluster. Everything that uses it must depend on `data`.
   const data = dev?.isAdmin ? flags.data : undefined;

@@ -2,7 +2,7 @@
 import type { SchemaCache } from "../../client/schemas/schema-cache.ts";
 import type { WriterRequest } from "../../client/schemas/schema-source.ts";
 import { withIdPrefix } from "../../proto/schemas/framing.ts";
-import { openDynamic } from "../../registry/tools/open-dynamic.ts";
+import { dynamicFormats } from "../../registry/formats/dynamic-formats.ts";
 import { UsageError } from "../usage-error.ts";
 import { readSchemaFile } from "./schema-file.ts";
 
@@ -17,7 +17,7 @@ export async function jsonEncoder(
   const schema = await registry.writer(await requestOf(subject, source));
   if (message !== undefined && schema.type !== "PROTOBUF")
     throw new UsageError(`--message is for Protobuf, but schema ${schema.id} is ${schema.type}`);
-  const dynamic = await openDynamic(schema);
+  const dynamic = dynamicFormats[schema.type]!.open(schema);
   return (json) => withIdPrefix(schema.id, dynamic.fromJson(json, message));
 }
 

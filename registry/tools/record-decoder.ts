@@ -8,7 +8,7 @@ import type { SchemaSource } from "../../client/schemas/schema-source.ts";
 import { readFrame, schemaKeyOf } from "../../proto/schemas/framing.ts";
 import type { RegisteredSchema, SchemaKey, SchemaType } from "../../proto/schemas/types.ts";
 import type { DynamicSchema } from "../formats/dynamic-format.ts";
-import { openDynamic } from "./open-dynamic.ts";
+import { dynamicFormats } from "../formats/dynamic-formats.ts";
 
 export type Decoded =
   | { readonly id: number; readonly type: SchemaType; readonly json: string }
@@ -37,7 +37,7 @@ export class RecordDecoder {
           problem: `schema ${key} was not looked up, because ${unknownIdsMax} other ids were unknown`,
         };
       while (this.#source.known(key) === undefined) await this.#source.load(key);
-      const opened = await this.#open(key, part);
+      const opened = this.#open(key, part);
       if (this.#opened.size >= limits.schemasCachedMax) this.#opened.clear();
       this.#opened.set(key, opened);
     }
@@ -55,17 +55,14 @@ export class RecordDecoder {
     }
   }
 
-  async #open(
-    key: SchemaKey,
-    part: Part,
-  ): Promise<{ schema: RegisteredSchema; dynamic: DynamicSchema } | string> {
+  #open(key: SchemaKey, part: Part): { schema: RegisteredSchema; dynamic: DynamicSchema } | string {
     const schema = this.#source.known(key);
     if (!schema) {
       this.#unknownIds[part]++;
       return `the registry has no schema ${key}`;
     }
     try {
-      return { schema, dynamic: await openDynamic(schema) };
+      return { schema, dynamic: dynamicFormats[schema.type]!.open(schema) };
     } catch (error) {
       return `schema ${key} cannot be used: ${(error as Error).message}`;
     }
