@@ -60,6 +60,7 @@ describe("the format", () => {
     [proto3("message M { reserved 1 to 3; int32 a = 2; }"), "p.M.a has the reserved number 2"],
     [proto3('import "x.proto";'), 'the import "x.proto" is unknown'],
     ["message M { int32 a = 1; }", "needs optional, required or repeated"],
+    [`message M { extensions ${"1, ".repeat(10)}2 [a = 1]; }`, "more than 10 ranges share options"],
     ['edition = "2023";', "editions are not supported"],
     ["message M {".repeat(5_000), "nested more than 100 levels"],
     [`option a = ${"[".repeat(5_000)}`, "nested more than 100 levels"],

@@ -25,6 +25,9 @@ import { Tokens, unescaped } from "./tokens.ts";
 
 export const editionsRefusal = 'Protobuf editions are not supported. Use syntax = "proto3" or "proto2"';
 
+/** A descriptor repeats the options of an `extensions` statement for each of its ranges. */
+const rangesWithOptionsMax = 10;
+
 /** Throws SchemaError. */
 export function parseProto(text: string): ProtoFile {
   return new Parser(text).file();
@@ -107,7 +110,11 @@ class Parser {
       else if (tokens.accept("reserved")) message.reserved.push(this.#reserved(fieldNumberMax));
       else if (tokens.accept("extensions")) {
         const ranges = this.#separated(() => this.#range(fieldNumberMax));
-        message.extensions.push({ ranges, options: this.#bracketedOptions() });
+        const options = this.#bracketedOptions();
+        if (options.length > 0 && ranges.length > rangesWithOptionsMax) {
+          throw tokens.error(`more than ${rangesWithOptionsMax} ranges share options. Split the statement`);
+        }
+        message.extensions.push({ ranges, options });
         tokens.expect(";");
       } else message.fields.push(this.#field());
     });

@@ -22,6 +22,9 @@ import { checkPayload, ProtobufDataError } from "./wire.ts";
 /** The text of a schema has no file name. This is the one that Confluent's registry gives it. */
 const ownPath = "default";
 
+/** All imports are parsed with each schema, while the registry answers nobody else. */
+const importedBytesMax = 4 * limits.schemaBytesMax;
+
 /** Throws SchemaError for the library's errors too. */
 function asSchemaError<Result>(prefix: string, run: () => Result): Result {
   try {
@@ -66,6 +69,9 @@ export class ProtobufSchema implements ParsedSchema {
   constructor(schema: Pick<SchemaText, "text" | "imports">, isStrict: boolean) {
     if (schema.imports.length > limits.schemaReferencesMax) {
       throw new SchemaError(`the schema has more than ${limits.schemaReferencesMax} references`);
+    }
+    if (isStrict && schema.imports.reduce((sum, { text }) => sum + text.length, 0) > importedBytesMax) {
+      throw new SchemaError(`the files that the schema imports have more than ${importedBytesMax} bytes`);
     }
     this.file = asSchemaError("", () => ownFile(schema));
     this.#import(this.file, new Map(schema.imports.map(({ name, text }) => [name, text])), []);

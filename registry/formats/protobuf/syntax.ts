@@ -160,7 +160,9 @@ export function isOn(options: readonly ProtoOption[], option: string): boolean {
 
 /** The key and value of a message that spells out the entry of a map, as text made from a descriptor does. */
 export function mapEntryOf(message: ProtoMessage): { key: ProtoField; value: ProtoField } | null {
-  if (message.fields.length !== 2 || !isOn(message.options, "map_entry")) return null;
+  // This runs for each use of a message, so it does not search a long list of options.
+  if (message.fields.length !== 2 || message.options.length > 10 || !isOn(message.options, "map_entry"))
+    return null;
   const [key, value] = message.fields.toSorted((a, b) => a.number - b.number) as [ProtoField, ProtoField];
   return key.number === 1 && value.number === 2 ? { key, value } : null;
 }

@@ -136,6 +136,7 @@ class Decoder {
     else {
       const value = this.#value(field, wireType, into !== null, into?.get(field), end);
       if (into === null) return;
+      this.#count((field.oneof?.fields.length ?? 0) >> 4);
       if (!into.has(field)) for (const other of field.oneof?.fields ?? []) into.delete(other);
       into.set(field, value);
     }
