@@ -18,7 +18,8 @@ export const everyProto2Feature = String.raw`
   message M {
     reserved 20 to 29, 0x30; reserved "old"; extensions 100 to max;
     required bytes raw = 1 [default = "\xff\0\"", json_name = "RAW"];
-    optional string text = 2 [default = "é\n", (rule) = { min: -9223372036854775808 in: ["a", "b"] inner <min: 1> }];
+    optional string text = 2 [default = "é\n",
+      (rule) = { min: -9223372036854775808 in: ["a", "b"] inner <min: 1> }];
     optional double low = 3 [default = -inf, (rule).inner.min = 010, (weight) = 1.5, (weight) = 2];
     repeated int32 packed = 4 [packed = true];
     repeated group Line = 5 { optional int32 n = 1; }

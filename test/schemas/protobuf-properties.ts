@@ -94,7 +94,8 @@ export function protobufProperties(numRuns: number): void {
 
   it("refuses a damaged payload with a plain error", () => {
     const dynamic = dynamicProtobuf.open(protoText(everyProto2Feature));
-    const json = `{"raw":"AQ==","packed":[1,-1],"line":[{"n":1}],"children":{"-5":{"raw":""}},"other":{"in":["x"]}}`;
+    const json = `{"raw":"AQ==","packed":[1,-1],"line":[{"n":1}],
+      "children":{"-5":{"raw":""}},"other":{"in":["x"]}}`;
     const property = fc.property(damaged([...dynamic.fromJson(json, "a.b.M")], fc.nat(255)), (bytes) => {
       try {
         dynamic.decode(Uint8Array.from(bytes));

@@ -11,7 +11,8 @@ describe("Protobuf", { timeout: 120_000 }, () => {
       (file) => new URL(`../../registry/${file}`, import.meta.url),
     );
     const script = `require("node:module").registerHooks({
-      resolve(name, context, next) { if (name.includes("bufbuild")) console.log(name); return next(name, context); } });
+      resolve(name, context, next) {
+        if (name.includes("bufbuild")) console.log(name); return next(name, context); } });
       for (const file of ${JSON.stringify(files)}) import(file);`;
     expect(execFileSync(process.execPath, ["-e", script], { encoding: "utf8" })).toBe("");
   });

@@ -1,4 +1,4 @@
-// test: the Protobuf format, codec and converter. The `rest-*` and `compat-*` cases run with the registry's core.
+// test: the Protobuf format, codec and converter. The registry's core runs the cases for its API.
 import { createHash } from "node:crypto";
 import { create, createFileRegistry, type DescMessage, fromBinary } from "@bufbuild/protobuf";
 import { FileDescriptorProtoSchema, FileDescriptorSetSchema, TimestampSchema } from "@bufbuild/protobuf/wkt";
@@ -147,8 +147,10 @@ describe("protobuf()", () => {
 
   const varied = typeOf(`import "google/protobuf/timestamp.proto"; import "google/protobuf/struct.proto";
     import "google/protobuf/wrappers.proto";
-    message M { string first_name = 1; int64 big = 2; uint32 n = 3; bool yes = 4; google.protobuf.Timestamp at = 5;
-      repeated M all = 6; map<int32, string> by = 7; oneof pick { string one = 8; } google.protobuf.Struct json = 9;
+    message M { string first_name = 1; int64 big = 2; uint32 n = 3; bool yes = 4;
+      google.protobuf.Timestamp at = 5;
+      repeated M all = 6; map<int32, string> by = 7; oneof pick { string one = 8; }
+      google.protobuf.Struct json = 9;
       google.protobuf.Int32Value boxed = 10; map<string, int32> counts = 11; }`);
   const cyclic = { all: [] as object[] };
   cyclic.all.push(cyclic);

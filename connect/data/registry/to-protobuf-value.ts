@@ -1,5 +1,5 @@
-// core: turns Connect's values into the fields of a Protobuf message. Fields match by name, so the message may
-// be one that somebody else has registered.
+// core: turns Connect's values into the fields of a Protobuf message. Fields match by name, so the message
+// may be one that somebody else has registered.
 import type { DescField, DescMessage } from "@bufbuild/protobuf";
 import { isWrapper, scalarProblem } from "../../../registry/formats/protobuf/check-value.ts";
 import { scalarNames } from "../../../registry/formats/protobuf/syntax.ts";

@@ -84,7 +84,7 @@ class Printer {
     this.#write(`\n${this.#indent}`);
   }
 
-  /** Each item on a line of its own, one level deeper. Ends at the start of a new line, unless it is empty. */
+  /** Each item on its own line, one level deeper. Ends at the start of a new line, unless it is empty. */
   #section<Item>(items: readonly Item[], print: Print<Item>, separator = ""): void {
     if (items.length === 0) return;
     const outer = this.#indent;
