@@ -33,7 +33,7 @@ export const mayImport: Readonly<Record<string, readonly string[]>> = {
   "console/pages": ["console", "base"],
   cli: ["services", "client", "streams", "connect", "registry", "console", "proto", "base", "bench"],
   bench: ["services", "client", "streams", "connect", "registry", "testing", "proto", "base"],
-  scripts: ["services", "cluster", "client", "connect", "proto", "base", "cli", "bench"],
+  scripts: ["services", "cluster", "client", "connect", "registry", "proto", "base", "cli", "bench"],
   test: [
     "base",
     "proto",
