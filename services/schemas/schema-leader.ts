@@ -129,6 +129,8 @@ export class SchemaLeader {
       if (partition.logEndOffset === offset && partition.leaderEpoch === leaderEpoch) throw error;
       throw new BrokerError("REQUEST_TIMED_OUT", expectedError(error).message);
     }
+    // The next write, or this one's sender, waits for that round and reports its failure.
+    view.catchUpOnce().catch(() => {});
     return response;
   }
 

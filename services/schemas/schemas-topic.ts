@@ -9,8 +9,8 @@ import { forwardToController, waitForImage } from "../broker/forwarding.ts";
 import type { SchemaDeps } from "./schema-deps.ts";
 
 const replicasMax = 3;
-/** A record has the schema as a JSON string, and its references and metadata. */
-const messageBytesMax = 8 * 1024 * 1024;
+/** Enough for the largest record, whatever the brokers' default is. */
+const messageBytesMax = 2 * 1024 * 1024;
 const segmentBytes = 64 * 1024 * 1024;
 
 /**

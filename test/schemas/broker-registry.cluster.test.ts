@@ -57,10 +57,11 @@ describe("the recorded cases over HTTP", slow, () => {
   });
 
   it("stores a schema of the largest size", async () => {
-    const schema = JSON.stringify({ type: "record", name: "Large", doc: '"'.repeat(500_000), fields: [] });
+    const schema = JSON.stringify({ type: "record", name: "Large", doc: "x".repeat(1_040_000), fields: [] });
     const { json } = await served(cluster.broker(1).schemaRegistry, "POST /subjects/large/versions", {
       schema,
     });
+    expect(json.message).toBeUndefined();
     const read = await served(cluster.broker(4).schemaRegistry, `GET /schemas/ids/${json.id}`);
     expect(read.json.schema).toHaveLength(schema.length);
   });
@@ -169,6 +170,7 @@ describe("the registry under failures", slow, () => {
     await cluster.waitForReady();
     const deposed = cluster.leaderOf("_schemas");
     const other = cluster.brokers.find((broker) => broker !== deposed)!;
+    await served(deposed.schemaRegistry, `GET /schemas/ids/${known}`);
     await deposed.isolate({ from: "brokers" });
     const lonely = call(deposed.schemaRegistry, "POST /subjects/lonely/versions", schemaNamed("lonely"));
     const id = await register(other.schemaRegistry, "successor");
