@@ -357,8 +357,10 @@ export interface SchemaReadRequest {
 }
 
 export interface SchemaRecord {
-  key: Uint8Array | null;
-  value: Uint8Array | null;
+  /** Empty if the record has none. */
+  key: Uint8Array;
+  value: Uint8Array;
+  isTombstone: boolean;
 }
 
 export interface SchemaReadResponse {

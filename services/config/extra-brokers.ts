@@ -87,7 +87,7 @@ function checkPorts(config: NodeConfig, indexes: readonly number[]): void {
   if (registryPort !== 0 && taker !== undefined)
     throw new ConfigError(
       `${setting}: each extra broker adds ${portStep} to every port, so broker ${idOf(config, taker)} ` +
-        `would need port ${registryPort} of ottla.schemas.listener; choose ports that end in different digits`,
+        `would need port ${registryPort} of ottla.schemas.listener; choose another port for that`,
     );
   for (const addresses of [bound, [...advertised, peerAdvertised]]) {
     const owners = new Map<number, number>();

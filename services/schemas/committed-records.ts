@@ -9,6 +9,7 @@ import type { SchemaReadRequest, SchemaReadResponse, SchemaRecord } from "../../
 
 /** About 10 ms of work for the reader. */
 const bytesPerRead = 256 * 1024;
+const noBytes = new Uint8Array(0);
 
 /** `partition` must be the leader. Throws BrokerError, or ProtocolError for a damaged batch. */
 export function readCommitted(
@@ -44,7 +45,9 @@ export function readCommitted(
       if (marker?.key && readControlRecord({ key: marker.key, value: marker.value }).type === "abort")
         aborted = aborted.filter((one) => one !== transaction);
     } else if (!batch.isTransactional || transaction === undefined) {
-      for (const { key, value, offset: at } of batch.records) if (at >= from) records.push({ key, value });
+      for (const { key, value, offset: at } of batch.records)
+        if (at >= from)
+          records.push({ key: key ?? noBytes, value: value ?? noBytes, isTombstone: value === null });
     }
   }
   return {

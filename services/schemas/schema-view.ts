@@ -106,7 +106,11 @@ export class SchemaView {
       // The registry was turned off meanwhile.
       if (this.#read !== before) continue;
       const base = isFromStart ? emptyState : before.state;
-      const state = records.length === 0 ? base : replay(base, records, md5);
+      const plain = records.map(({ key, value, isTombstone }) => ({
+        key,
+        value: isTombstone ? null : value,
+      }));
+      const state = plain.length === 0 ? base : replay(base, plain, md5);
       this.#read = { state, next: { topicId, offset, lastEpoch, purgedEnd } };
       if (isAtEnd) {
         this.#published = this.#read;
@@ -117,7 +121,7 @@ export class SchemaView {
     }
   }
 
-  /** Null only if the controller has confirmed that there is no topic: another broker may just have made it. */
+  /** Null only if the controller confirms that there is none: another broker may just have created it. */
   async #confirmedTopic(): Promise<TopicImage | null> {
     const { metadata, leadership } = this.#deps;
     if (!metadata.isComplete) throw new BrokerError("BROKER_NOT_AVAILABLE", "this broker is starting");

@@ -92,7 +92,8 @@ export class SubjectRights {
     const subjects = this.#subjectsOfSchema(state);
     if (subjects.length === 0 || subjects.some((subject) => this.#maySee(subject))) return null;
     this.#subjectDenial("DESCRIBE", subjects[0]!);
-    return `${this.#rights.principal} is not allowed to DESCRIBE the topic of any subject that has this schema`;
+    const { principal } = this.#rights;
+    return `${principal} is not allowed to DESCRIBE the topic of any subject that has this schema`;
   }
 
   /** Leaves out the subjects that a listing must not show. Only for reads. */

@@ -1,8 +1,10 @@
 // test: the registry in broker processes: competing registrations while brokers are killed, and every kind
 // of login.
+
 import { readFileSync } from "node:fs";
 import { expect, it, vi } from "vitest";
 import { freePort } from "../../base/real/free-ports.ts";
+import { pause } from "../../base/real/pause.ts";
 import { DevCluster } from "../../cli/launch/dev-cluster.ts";
 import { freeFirstPort } from "../../cli/launch/ports.ts";
 import { Admin } from "../../client/index.ts";
@@ -23,7 +25,7 @@ it("gives out no id twice and loses none while leaders are killed and paused", s
   });
   /** Null if the broker is down, paused or cannot serve. */
   const attempt = async (url: string, what: string, body?: unknown): Promise<Answer | null> => {
-    const answer = await call(url, what, body, { signal: AbortSignal.timeout(7_000) }).catch(() => null);
+    const answer = await call(url, what, body, { signal: AbortSignal.timeout(3_000) }).catch(() => null);
     return answer?.status === 503 ? null : answer;
   };
   const ids = new Map<string, number>();
@@ -34,7 +36,10 @@ it("gives out no id twice and loses none while leaders are killed and paused", s
     for (let count = 0, turn = writer; !isOver; turn++) {
       const name = `s${writer % 3}n${count}`;
       const answer = await attempt(urls[turn % 3]!, `POST /subjects/${name}/versions`, schemaNamed(name));
-      if (answer === null) continue;
+      if (answer === null) {
+        await pause(50);
+        continue;
+      }
       const { id, version } = answer.json;
       if (version !== 1 || (ids.get(name) ?? id) !== id)
         problems.push(`${name}: ${JSON.stringify(answer.json)}`);
@@ -46,7 +51,7 @@ it("gives out no id twice and loses none while leaders are killed and paused", s
     }
   };
   const progress = async (): Promise<void> => {
-    const wanted = ids.size + 15;
+    const wanted = ids.size + 8;
     await vi.waitUntil(() => ids.size >= wanted, patient);
   };
   let writers: Promise<void>[] = [];

@@ -366,15 +366,17 @@ export const schemaReadRequestTable: MessageTable<SchemaReadRequest> = {
 };
 
 export interface SchemaRecord {
-  key: Uint8Array | null;
-  value: Uint8Array | null;
+  key: Uint8Array;
+  value: Uint8Array;
+  isTombstone: boolean;
 }
 
 export const schemaRecordTable: MessageTable<SchemaRecord> = {
   name: "SchemaRecord",
   fields: [
-    { id: 1, name: "key", type: "bytes", optional: true },
-    { id: 2, name: "value", type: "bytes", optional: true },
+    { id: 1, name: "key", type: "bytes" },
+    { id: 2, name: "value", type: "bytes" },
+    { id: 3, name: "isTombstone", type: "bool" },
   ],
 };
 
