@@ -36,6 +36,7 @@ import { MarkerWriter } from "./marker-writer.ts";
 import type { PeerConnections } from "./peer-connections.ts";
 import { BrokerLogs, RetentionRounds } from "./replica-logs.ts";
 import { BrokerSchemas } from "./schemas/broker-schemas.ts";
+import { ProduceValidation } from "./schemas/produce-validation.ts";
 import type { Audit } from "./security/audit-event.ts";
 import { createGate } from "./security/gate/gate.ts";
 import { brokerQuotas } from "./security/quotas/broker-quotas.ts";
@@ -169,6 +170,7 @@ export class BrokerServer implements MetadataFollower {
       topicConfigs,
       intake: directories.intake,
       quotas: brokerQuotas(config, env, () => metadata.image.quotas),
+      validation: new ProduceValidation(options, this.schemas),
       groups: this.groups,
       groupSettings: () => settings,
       producerIds,

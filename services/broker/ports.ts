@@ -14,6 +14,7 @@ import type { AllocateProducerIdsResponse } from "../../proto/peer/peer-api.ts";
 import type { TopicConfigs } from "../config/dynamic-settings.ts";
 import type { NodeConfig } from "../config/node-config.ts";
 import type { MarkerWriter } from "../marker-writer.ts";
+import type { ProduceValidation } from "../schemas/produce-validation.ts";
 import type { TransactionPartitions } from "../transaction-partitions.ts";
 import type { ProducerIds } from "./producer-ids.ts";
 
@@ -151,5 +152,6 @@ export interface BrokerPorts {
   readonly markerWriter: Pick<MarkerWriter, "write">;
   readonly intake: RecordIntake;
   readonly quotas?: BrokerQuotas;
+  readonly validation?: Pick<ProduceValidation, "concerns" | "run">;
   readonly logDirs: () => readonly LogDirState[];
 }

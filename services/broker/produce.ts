@@ -13,6 +13,7 @@ import { RecordsRefused } from "../../proto/batch/validate.ts";
 import type { RequestContext } from "../../proto/broker-api.ts";
 import { BrokerError, ErrorCode } from "../../proto/errors.ts";
 import type { RequestOf, ResponseOf } from "../../proto/kafka/apis.ts";
+import type { Refusals } from "../schemas/produce-validation.ts";
 import {
   expectedError,
   LeaderHints,
@@ -29,6 +30,8 @@ type Request = RequestOf<"Produce">;
 type Response = ResponseOf<"Produce">;
 type Result = Response["responses"][number]["partitionResponses"][number];
 type Acks = -1 | 0 | 1;
+/** `refusals` is set only for a request that schema validation concerns. */
+type Context = RequestContext & { readonly refusals?: Refusals };
 type Appended = ReturnType<ClientPartition["append"]>;
 
 const firstVersionWithZstd = 7;
@@ -58,6 +61,21 @@ export function handleProduce(
   request: Request,
   context: RequestContext,
 ): Response | Promise<Response> {
+  if (ports.validation?.concerns(request, context.signal)) return validateAndProduce(ports, request, context);
+  return produce(ports, request, context);
+}
+
+function validateAndProduce(
+  ports: BrokerPorts,
+  request: Request,
+  context: RequestContext,
+): Response | Promise<Response> {
+  return ports.validation!.run(request, context.signal, (refusals) =>
+    produce(ports, request, { ...context, refusals }),
+  );
+}
+
+function produce(ports: BrokerPorts, request: Request, context: Context): Response | Promise<Response> {
   if (hasTransactionalId(request)) return produceInTransaction(ports, request, context);
   try {
     return acknowledge(ports, request, context, appendAll(ports, request, context));
@@ -193,7 +211,7 @@ function allCommitted(
 
 interface Item {
   readonly request: Request;
-  readonly context: RequestContext;
+  readonly context: Context;
   readonly name: string;
   readonly index: number;
   readonly records: Uint8Array | null;
@@ -205,14 +223,14 @@ interface Item {
 
 type Target =
   | { readonly partition: PartitionImage; readonly replica: ClientPartition }
-  /** Nothing can be written there, whatever the records are. */
+  /** Nothing can be written there, or schema validation refuses the records. */
   | {
       readonly partition: PartitionImage | undefined;
       readonly replica: undefined;
       readonly problem: BrokerError;
     };
 
-function findTarget(ports: BrokerPorts, { request, context, name, index }: Item): Target {
+function findTarget(ports: BrokerPorts, { request, context, name, index, records }: Item): Target {
   let partition: PartitionImage | undefined;
   try {
     checkRequest(request);
@@ -221,7 +239,11 @@ function findTarget(ports: BrokerPorts, { request, context, name, index }: Item)
     checkTopic(name, request, context);
     if (isRegistryTopic(ports.metadata.image, name))
       throw new BrokerError("INVALID_TOPIC_EXCEPTION", `cannot write to "${name}": ${registryOwnsTopic}`);
-    return { partition, replica: needReplica(ports, partition) };
+    const replica = needReplica(ports, partition);
+    const refusal = records === null ? undefined : context.refusals?.get(records);
+    // A follower's refusal would hide from the client that it has to look for the leader.
+    if (refusal !== undefined && replica.isLeader) throw refusal;
+    return { partition, replica };
   } catch (error) {
     return { partition, replica: undefined, problem: expectedError(error) };
   }

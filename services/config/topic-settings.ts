@@ -19,6 +19,13 @@ const throttle = "Every replica that is not in sync is throttled: see leader.rep
 const later = "Ottla does not have this feature yet.";
 const flush = "See ottla.flush.policy.";
 
+const subjects = "io.confluent.kafka.serializers.subject";
+const strategy = choice(
+  `${subjects}.TopicNameStrategy`,
+  `${subjects}.RecordNameStrategy`,
+  `${subjects}.TopicRecordNameStrategy`,
+);
+
 const rows = [
   setting(
     "cleanup.policy",
@@ -129,6 +136,30 @@ const rows = [
     null,
     "Whether an out-of-sync replica may become leader when no in-sync replica is left. This loses " +
       "records.",
+  ),
+  setting(
+    "confluent.key.schema.validation",
+    boolean,
+    "false",
+    "Whether brokers refuse a record whose key lacks the id of a schema that is registered for the topic.",
+  ),
+  setting(
+    "confluent.key.subject.name.strategy",
+    strategy,
+    `${subjects}.TopicNameStrategy`,
+    "Which subjects confluent.key.schema.validation accepts.",
+  ),
+  setting(
+    "confluent.value.schema.validation",
+    boolean,
+    "false",
+    "Whether brokers refuse a record whose value lacks the id of a schema that is registered for the topic.",
+  ),
+  setting(
+    "confluent.value.subject.name.strategy",
+    strategy,
+    `${subjects}.TopicNameStrategy`,
+    "Which subjects confluent.value.schema.validation accepts.",
   ),
   withoutEffect("leader.replication.throttled.replicas", list, "", throttle),
   withoutEffect("follower.replication.throttled.replicas", list, "", throttle),

@@ -1,6 +1,7 @@
 // shell: answers the registry's REST requests on one broker. A schema that it knows by id or version is
 // answered from memory. For everything else it first catches up with the leader, and if it cannot, the answer
 // is 503, never 404. A request that changes something is forwarded to the leader, which decides it again.
+
 import { InvariantError } from "../../base/assert.ts";
 import { sleep, waitForChange, withTimeout } from "../../base/with-timeout.ts";
 import { BrokerError } from "../../proto/errors.ts";
@@ -15,11 +16,13 @@ import { registryListenerName } from "../config/schema-settings.ts";
 import { Decisions } from "../security/gate/decisions.ts";
 import { denialRecorder } from "../security/gate/gate.ts";
 import { type Denial, RequestRights } from "../security/gate/request-rights.ts";
+import { checkBatch, type Verdict } from "./record-check.ts";
 import type { RegistryCaller, SchemaDeps } from "./schema-deps.ts";
 import { SchemaLeader } from "./schema-leader.ts";
 import { retryMs, SchemaView } from "./schema-view.ts";
 import { askLeader, createSchemasTopic, leaderOf, usableTopic } from "./schemas-topic.ts";
 import { SubjectRights } from "./subject-rights.ts";
+import type { PartRule } from "./validation-rules.ts";
 
 /** Long enough for most changes of leader, and shorter than the timeouts of clients. */
 const requestTimeoutMs = 5_000;
@@ -68,6 +71,11 @@ export class RegistryService {
       const text = `The registry on broker ${this.#deps.config.nodeId} is not available`;
       return errorResponse(errorCodes.behind, `${text}: ${expectedError(error).message}.`, request);
     }
+  }
+
+  /** Against what this broker knows now. Null if the batch is acceptable. */
+  checkBatch(bytes: Uint8Array, rules: readonly PartRule[]): Verdict | null {
+    return checkBatch(bytes, rules, { state: this.view.state, codecs: this.#deps.env.codecs });
   }
 
   stop(): void {

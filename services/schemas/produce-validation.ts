@@ -1,0 +1,131 @@
+// shell: schema validation of Produce requests. A batch whose ids this broker knows is checked and appended
+// in the same turn. Otherwise the broker first catches up with the registry, once. That request is held
+// meanwhile, and so are those behind it on its connection, so that all are appended in their order.
+
+import type { MetadataImage } from "../../cluster/metadata/image.ts";
+import { isRegistryOn } from "../../cluster/metadata/schema-registry.ts";
+import type { CancelSignal } from "../../proto/broker-api.ts";
+import { BrokerError } from "../../proto/errors.ts";
+import type { RequestOf } from "../../proto/kafka/apis.ts";
+import { expectedError } from "../broker/lookups.ts";
+import type { BrokerSchemas } from "./broker-schemas.ts";
+import type { RegistryService } from "./registry-service.ts";
+import type { SchemaDeps } from "./schema-deps.ts";
+import { type PartRule, validationRules } from "./validation-rules.ts";
+
+type Request = RequestOf<"Produce">;
+/** Why batches must not be appended, by their bytes. */
+export type Refusals = ReadonlyMap<Uint8Array, BrokerError>;
+
+/** Short, since the connection's later requests wait too. */
+const catchUpMs = 1_500;
+
+interface Hold {
+  /** Resolves once the last held request of the connection is appended. */
+  last: Promise<unknown>;
+  /** By topic, why a batch has to be sent again. The batches behind it must not overtake it. */
+  readonly postponed: Map<string, BrokerError>;
+}
+
+export class ProduceValidation {
+  readonly #deps: Pick<SchemaDeps, "metadata" | "env">;
+  readonly #schemas: Pick<BrokerSchemas, "load" | "loaded">;
+  /** A connection has one signal for all its requests. */
+  readonly #holds = new Map<CancelSignal, Hold>();
+  #configs: MetadataImage["configs"] | null = null;
+  #rules: ReadonlyMap<string, readonly PartRule[]> = new Map();
+
+  constructor(deps: Pick<SchemaDeps, "metadata" | "env">, schemas: Pick<BrokerSchemas, "load" | "loaded">) {
+    this.#deps = deps;
+    this.#schemas = schemas;
+  }
+
+  /** Whether the request has to go through `run`. This is all that other topics pay. */
+  concerns(request: Request, connection: CancelSignal): boolean {
+    const { configs } = this.#deps.metadata.image;
+    if (configs !== this.#configs) {
+      this.#configs = configs;
+      this.#rules = validationRules(configs);
+    }
+    if (this.#holds.size > 0 && this.#holds.has(connection)) return true;
+    if (this.#rules.size === 0) return false;
+    for (const { name } of request.topicData) if (this.#rules.has(name)) return true;
+    return false;
+  }
+
+  /** `append` must do its appends before it returns. */
+  run<T>(
+    request: Request,
+    connection: CancelSignal,
+    append: (refusals: Refusals) => T | Promise<T>,
+  ): T | Promise<T> {
+    const earlier = this.#holds.get(connection);
+    const first = this.#check(request, this.#schemas.loaded);
+    if (earlier === undefined && first.unsure.size === 0) return append(first.refusals);
+    // The caller may reuse its buffer as soon as this returns.
+    for (const { partitionData } of request.topicData)
+      for (const data of partitionData) data.records &&= Buffer.from(data.records);
+    const caughtUp = first.unsure.size === 0 ? null : this.#catchUp();
+    const hold = earlier ?? { last: Promise.resolve(), postponed: new Map() };
+    this.#holds.set(connection, hold);
+    const appended = Promise.all([caughtUp, hold.last]).then(([failure]) => {
+      const { refusals, unsure } = this.#check(request, this.#schemas.loaded);
+      for (const { name, partitionData } of request.topicData) {
+        if (failure !== null && unsure.has(name)) hold.postponed.set(name, failure);
+        const postponed = hold.postponed.get(name);
+        if (postponed === undefined) continue;
+        for (const { records } of partitionData) if (records !== null) refusals.set(records, postponed);
+      }
+      // Wrapped, because the next request waits for the appends and not for their acknowledgement.
+      return { response: append(refusals) };
+    });
+    const release = (): void => {
+      if (hold.last === last) this.#holds.delete(connection);
+    };
+    const last: Promise<void> = appended.then(release, release);
+    hold.last = last;
+    return appended.then(({ response }) => response);
+  }
+
+  /** `unsure` has the topics with batches that a later state of the registry could accept. */
+  #check(request: Request, service: RegistryService | null) {
+    const refusals = new Map<Uint8Array, BrokerError>();
+    const unsure = new Set<string>();
+    for (const { name, partitionData } of request.topicData) {
+      const rules = this.#rules.get(name);
+      if (rules === undefined) continue;
+      const isOn = isRegistryOn(this.#deps.metadata.image);
+      for (const { records } of partitionData) {
+        if (records === null) continue;
+        if (!isOn) {
+          const text = `topic "${name}" has schema validation, but no broker has ottla.schemas.listener`;
+          refusals.set(records, new BrokerError("INVALID_RECORD", text));
+        } else if (service === null) {
+          unsure.add(name);
+          refusals.set(records, unavailable("it is being loaded"));
+        } else {
+          const verdict = service.checkBatch(records, rules);
+          if (verdict !== null) refusals.set(records, verdict.refusal);
+          if (verdict?.dependsOnState) unsure.add(name);
+        }
+      }
+    }
+    return { refusals, unsure };
+  }
+
+  /** Resolves with null, or with a retriable error. */
+  async #catchUp(): Promise<BrokerError | null> {
+    const { view } = await this.#schemas.load();
+    try {
+      await view.catchUp(this.#deps.env.clock.monotonicMs() + catchUpMs);
+      return null;
+    } catch (error) {
+      return unavailable(expectedError(error).message);
+    }
+  }
+}
+
+/** After this error, producers try again without asking for new metadata first. */
+function unavailable(reason: string): BrokerError {
+  return new BrokerError("NOT_ENOUGH_REPLICAS", `schema validation cannot read the registry: ${reason}`);
+}
