@@ -28,6 +28,16 @@ it("masks literal secrets, including those of client overrides, and shows variab
   });
 });
 
+it("masks the secrets of a converter's registry", () => {
+  const names = ["basic.auth.user.info", "bearer.auth.token", "schema.registry.ssl.keystore.key"];
+  const config = {
+    "connector.class": "vault",
+    "value.converter.schema.registry.url": "https://ada:opensesame@registry",
+    ...Object.fromEntries(names.map((name) => [`value.converter.${name}`, "opensesame"])),
+  };
+  expect(JSON.stringify(maskedConfig(worker, config))).not.toContain("opensesame");
+});
+
 it("masks every option of a connector that the worker lacks, which another worker can still restore", () => {
   const masked = maskedConfig(lacking, stored);
   expect(masked).toMatchObject({

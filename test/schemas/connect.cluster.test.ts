@@ -1,0 +1,150 @@
+// test: tasks with AvroConverter on a cluster: discovery, outages, refused schemas, secrets and preview.
+import { setTimeout as pause } from "node:timers/promises";
+import { afterAll, beforeAll, expect, it } from "vitest";
+import { realClientEnv } from "../../base/real/client-env.ts";
+import { sink, source } from "../../connect/connector.ts";
+import type { Schema } from "../../connect/data/schema.ts";
+import { loadWorkerFacts } from "../../connect/real/worker-facts.ts";
+import { type Preview, previewConnector } from "../../connect/runtime/preview.ts";
+import { Cluster } from "../../testing/index.ts";
+import { recordsOf, soon, TestWorker } from "../connect/test-worker.ts";
+import { avroClass, newSchemaRecord, registryRelay, tolerant } from "./connect-fixture.ts";
+
+let cluster: Cluster;
+
+beforeAll(async () => {
+  cluster = await Cluster.start({ brokers: 1 });
+});
+afterAll(() => cluster?.[Symbol.asyncDispose]());
+
+const avro = { "value.converter": avroClass };
+const through = (url: string) => ({ ...avro, "value.converter.schema.registry.url": url });
+const rowSchema = (n: Schema): Schema => ({
+  type: "struct",
+  name: "Row",
+  fields: [{ field: "n", schema: n }],
+});
+const int32 = rowSchema({ type: "int32" });
+
+/** Yields `{ n }` for 1 to 3. */
+const counter = (valueSchema: Schema | null) =>
+  source({
+    start: { n: 0 },
+    async *read({ offset }) {
+      for (let n = offset.n + 1; n <= 3; n++) {
+        yield { value: { n }, ...(valueSchema && { valueSchema }), offset: { n } };
+      }
+    },
+  });
+
+function collector() {
+  const values: unknown[] = [];
+  return { values, connector: sink({ write: (all) => void values.push(...all.map(({ value }) => value)) }) };
+}
+
+const subjects = async (): Promise<unknown> =>
+  await (await fetch(`${cluster.schemaRegistry}/subjects`)).json();
+
+it("finds the brokers' registry, and keeps bad records apart", async () => {
+  const { values, connector } = collector();
+  await cluster.createTopic("found", { partitions: 1 });
+  await using producer = cluster.producer();
+  const bad = [Buffer.from("{}"), Buffer.of(0, 0, 9, 9, 9, 2)];
+  await producer.sendBatch(bad.map((value) => ({ topic: "found", value })));
+  await using worker = await TestWorker.start(cluster, { from: counter(int32), to: connector });
+  await worker.put("from", { topic: "found", ...avro });
+  await worker.put("to", { topics: "found", ...avro, ...tolerant("found-dead") });
+  await soon(() => values).toEqual([{ n: 1 }, { n: 2 }, { n: 3 }]);
+  await soon(async () => (await recordsOf(cluster, "found-dead")).map(({ value }) => value)).toEqual(bad);
+});
+
+it("a sink waits for the registry, says so, and can be stopped", async () => {
+  await using relay = await registryRelay(cluster.schemaRegistry);
+  relay.state = "failing";
+  const { values, connector } = collector();
+  await cluster.createTopic("waits", { partitions: 1 });
+  await using producer = cluster.producer();
+  await producer.send({
+    topic: "waits",
+    value: await newSchemaRecord(cluster.schemaRegistry, "waits-value", 1),
+  });
+  await using worker = await TestWorker.start(cluster, { waits: connector }, { "rest.mask.secrets": true });
+  const login = { "value.converter.basic.auth.user.info": "ada:opensesame" };
+  await worker.put("waits", { topics: "waits", ...through(relay.url), ...login, ...tolerant("waits-dead") });
+  await soon(() => worker.state("waits")).toMatch(/^RUNNING: waiting for the schema registry.*503/);
+  expect(JSON.stringify(await worker.ask("GET", "/connectors/waits/config"))).not.toContain("opensesame");
+  expect([...relay.authorizations]).toEqual([`Basic ${btoa("ada:opensesame")}`]);
+  await worker.stop("waits");
+  expect(await worker.offsets("waits")).toEqual([]);
+  relay.state = "up";
+  await worker.ask("PUT", "/connectors/waits/resume");
+  await soon(() => values).toEqual([{ n: 1 }]);
+  expect(await recordsOf(cluster, "waits-dead")).toEqual([]);
+}, 60_000);
+
+it("an exactly-once source writes each record once, although it is stopped while it waits", async () => {
+  await using relay = await registryRelay(cluster.schemaRegistry);
+  relay.state = "closing";
+  const settings = { "exactly.once.source.support": "enabled" };
+  await using worker = await TestWorker.start(cluster, { once: counter(int32) }, settings);
+  await worker.put("once", { topic: "once", ...through(relay.url), "errors.tolerance": "all" });
+  await soon(() => worker.state("once")).toMatch(/^RUNNING: waiting for the schema registry/);
+  await worker.stop("once");
+  expect(await worker.offsets("once")).toEqual([]);
+  await worker.ask("PUT", "/connectors/once/resume");
+  relay.state = "up";
+  await soon(() => worker.offsets("once")).toEqual([{ n: 3 }]);
+  expect((await recordsOf(cluster, "once")).map(({ value }) => value![5]! / 2)).toEqual([1, 2, 3]);
+}, 60_000);
+
+it("records that wait for their offset are not committed during a long outage", async () => {
+  await using relay = await registryRelay(cluster.schemaRegistry);
+  const held = source({
+    start: { isDone: false },
+    async *read({ offset }) {
+      if (offset.isDone) return;
+      yield { value: { n: 1 }, valueSchema: int32 };
+      relay.state = "failing";
+      yield { value: { n: 2 }, valueSchema: { ...int32, doc: "new" }, offset: { isDone: true } };
+    },
+  });
+  await using worker = await TestWorker.start(
+    cluster,
+    { held },
+    { "exactly.once.source.support": "enabled" },
+  );
+  await worker.put("held", { topic: "held", ...through(relay.url) });
+  await soon(() => worker.state("held")).toMatch(/waiting for the schema registry/);
+  // Longer than a record usually waits for its offset.
+  await pause(6_000);
+  expect(await recordsOf(cluster, "held")).toEqual([]);
+  relay.state = "up";
+  await soon(() => worker.offsets("held")).toEqual([{ isDone: true }]);
+  expect(await recordsOf(cluster, "held")).toHaveLength(2);
+}, 60_000);
+
+it("a refused or missing schema fails a source that tolerates errors", async () => {
+  await newSchemaRecord(cluster.schemaRegistry, "refused-value", 1);
+  await using worker = await TestWorker.start(cluster, { refused: counter(int32), bare: counter(null) });
+  for (const name of ["refused", "bare"])
+    await worker.put(name, { topic: name, ...avro, "errors.tolerance": "all" });
+  await soon(() => worker.state("refused")).toMatch(/^FAILED: value.converter cannot write to refused/);
+  await soon(() => worker.state("bare")).toMatch(/^FAILED: the values for bare have no schema.*valueSchema/);
+  expect([await worker.offsets("refused"), await worker.offsets("bare")]).toEqual([[], []]);
+});
+
+it("preview checks compatibility, registers nothing, and points out defaults", async () => {
+  await newSchemaRecord(cluster.schemaRegistry, "taken-value", 1);
+  const before = await subjects();
+  const rows = counter(rowSchema({ type: "int32", optional: true, default: 7 }));
+  const plain = await loadWorkerFacts({}, { bootstrap: cluster.bootstrap });
+  const type = { name: "rows", className: "rows", aliases: [], version: "1", connector: rows };
+  const facts = { ...plain, types: plain.types.with([type]) };
+  const preview = (topic: string): Promise<Preview> =>
+    previewConnector(realClientEnv(), facts, { "connector.class": "rows", name: "rows", topic, ...avro }, 1);
+  const fresh = await preview("fresh");
+  expect(fresh.records[0]!.error).toBeNull();
+  expect(fresh.warnings.join()).toMatch(/Null in "n" .*ignore.default.for.nullables=true/);
+  expect((await preview("taken")).records[0]!.error).toMatch(/taken-value/);
+  expect(await subjects()).toEqual(before);
+});
