@@ -1,5 +1,4 @@
 // core: Kafka Connect's converters, which turn the bytes of a topic into values and back.
-import type { SchemaRegistryOptions, SchemaSource } from "../../client/core.ts";
 import { ConfigError, DataError } from "../errors.ts";
 import {
   type Config,
@@ -13,6 +12,7 @@ import {
   text,
 } from "../options.ts";
 import { type Charset, charsets, findCharset, fromUtf8, utf8 } from "./bytes.ts";
+import type { Converter, ConverterPart, ConverterType } from "./converter.ts";
 import { guessValue } from "./header-values.ts";
 import { JsonConverter, readJson } from "./json-converter.ts";
 import { jsonFormText } from "./json-form.ts";
@@ -25,45 +25,7 @@ import { protobufConverter } from "./registry/protobuf-converter.ts";
 import { type Data, exactNumber, kindOf, type Schema, type SchemaType } from "./schema.ts";
 import { isStructured, keyText, valueText } from "./value-text.ts";
 
-export interface ReadContext {
-  readonly topic: string;
-  readonly headers: readonly { readonly key: string; readonly value: Uint8Array | null }[];
-}
-
-export interface RegistryUse {
-  /** Null for the registry in the brokers. */
-  readonly address: SchemaRegistryOptions | null;
-  /** Call it before the first record. */
-  attach(source: SchemaSource): void;
-  /** What `preview` points out about writing records of this schema. */
-  warningsFor(schema: Schema): readonly string[];
-}
-
-export interface Converter {
-  /** Kafka's class, for messages and dead letters. */
-  readonly className: string;
-  /** Throws DataError. */
-  read(bytes: Uint8Array | null, schemaHeader?: Uint8Array | null, context?: ReadContext): Data;
-  /** Throws DataError. */
-  write(data: Data, topic?: string): Uint8Array | null;
-  /** Only a converter that uses a schema registry has this, and the two `ready` calls. */
-  readonly registry?: RegistryUse;
-  /** Await it until it returns undefined, then call `read`. It never fails because of a bad record. */
-  readyToRead?(bytes: Uint8Array | null, context: ReadContext): Promise<void> | undefined;
-  /** The same for `write`. Throws or rejects with ConfigError if the schema is refused. */
-  readyToWrite?(data: Data, topic: string): Promise<void> | undefined;
-  /** The header that `read` needs to restore `data` from `bytes`. Only the default converters have one. */
-  schemaHeader?(data: Data, bytes: Uint8Array): Uint8Array | null;
-}
-
-export type ConverterPart = "key" | "value" | "header";
-
-export interface ConverterType {
-  readonly options: OptionTable;
-  /** Throws ConfigError. */
-  // biome-ignore lint/suspicious/noExplicitAny: each type has its own options.
-  readonly create: (options: any, part: ConverterPart) => Converter;
-}
+export type { Converter, ConverterPart, ConverterType };
 
 const storagePackage = "org.apache.kafka.connect.storage.";
 const convertersPackage = "org.apache.kafka.connect.converters.";

@@ -3,7 +3,7 @@
 import type { ConnectorSettings } from "../config/connector-settings.ts";
 import type { RecordSteps } from "../config/record-steps.ts";
 import type { Sink, SourceRecord } from "../connector.ts";
-import type { Converter, ReadContext } from "../data/converters.ts";
+import type { Converter, ReadContext } from "../data/converter.ts";
 import { excerptText } from "../data/json-form.ts";
 import type { Data } from "../data/schema.ts";
 import { isPlainMarker, isSchemaHeader, keySchemaHeader, valueSchemaHeader } from "../data/schema-header.ts";

@@ -6,7 +6,7 @@ import { type ConnectionConfig, hasClientCode } from "../../client/core.ts";
 import { openSchemaCache, type SchemaCache } from "../../client/shells.ts";
 import { connectionOf } from "../config/client-settings.ts";
 import type { ConnectorSettings } from "../config/connector-settings.ts";
-import type { RegistryUse } from "../data/converters.ts";
+import type { RegistryUse } from "../data/converter.ts";
 import type { Stalls } from "./stalls.ts";
 import type { TaskDeps } from "./task.ts";
 

@@ -1,4 +1,4 @@
-// test: AvroConverter in a worker with threads: from one PostgreSQL database to another, and through an outage.
+// test: AvroConverter from one PostgreSQL database to another, with tasks in threads, and through an outage.
 import { setTimeout as pause } from "node:timers/promises";
 import { afterAll, beforeAll, expect, it } from "vitest";
 import { sink } from "../../connect/connector.ts";

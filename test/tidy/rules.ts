@@ -84,6 +84,8 @@ export const bindsRealEnv = [
   "streams/runtime/query-ports.ts",
   "services/http/http-security.ts",
   "registry/http/registry-server.ts",
+  // Only the size check of snappy blocks.
+  "connect/connectors/storage/avro-container.ts",
   // Only the TLS handshakes.
   "services/peer/tls.ts",
   // A separate thread with its own disk and codecs.

@@ -1,9 +1,9 @@
 // adapter: AvroFormat, for the sinks and for s3-source. The Avro code is loaded on first use.
-import { avroSchemaOptions } from "../../data/registry/avro-converter.ts";
+import { avroSchemaOptions } from "../../data/registry/avro-options.ts";
 import type { Data, Schema } from "../../data/schema.ts";
 import { ConfigError, DataError } from "../../errors.ts";
 import { type OptionsOf, text } from "../../options.ts";
-import type { FileFormat } from "./file-formats.ts";
+import type { FileFormat } from "./file-format.ts";
 
 const codecs = ["null", "deflate", "snappy", "zstandard"];
 

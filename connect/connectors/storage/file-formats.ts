@@ -10,6 +10,7 @@ import { type OptionsOf, oneOf, text } from "../../options.ts";
 import { type CsvRow, CsvWriter, csvFile, csvOptions, csvRow } from "../csv-writer.ts";
 import { optionalPackage } from "../optional-package.ts";
 import { avroFileFormat, avroFileOptions } from "./avro-files.ts";
+import type { FileFormat } from "./file-format.ts";
 import { simpleName } from "./file-paths.ts";
 import { inferredTable, type Table, tableOf } from "./parquet-columns.ts";
 
@@ -33,25 +34,6 @@ export const formatOptions = {
 };
 
 export type FormatOptions = OptionsOf<typeof formatOptions>;
-
-export interface Row<Content = unknown> {
-  readonly content: Content;
-  /** An estimate of its memory. */
-  readonly bytes: number;
-  /** Only rows of the same layout can share a file. */
-  readonly layout: string;
-}
-
-export interface FileFormat<Content = unknown> {
-  readonly extension: string;
-  readonly contentType: string;
-  /** Await it before the first `row`. */
-  load?(): Promise<void>;
-  /** Throws DataError. */
-  row(data: Data): Row<Content>;
-  /** The same rows always give the same bytes. */
-  encode(rows: readonly Content[]): Promise<Uint8Array>;
-}
 
 /** Approximate object overhead of a buffered value. */
 const overheadBytes = 100;

@@ -6,7 +6,8 @@ import type { Data, Schema } from "../../data/schema.ts";
 import { ConfigError, DataError } from "../../errors.ts";
 import { flag, ignored, integer, type OptionsOf, oneOf, text } from "../../options.ts";
 import type { SinkRecord } from "../../record.ts";
-import { type FileFormat, findFormat, formatOptions } from "./file-formats.ts";
+import type { FileFormat } from "./file-format.ts";
+import { findFormat, formatOptions } from "./file-formats.ts";
 import { FilePaths, type NamingRules, pathOptions } from "./file-paths.ts";
 import type { BufferedFile, Entry, RoundRules } from "./file-rounds.ts";
 

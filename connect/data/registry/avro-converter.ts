@@ -1,33 +1,10 @@
-// core: Confluent's AvroConverter: its options. The code that converts is loaded on first use.
-import { flag, ignored, type OptionsOf, unsupported } from "../../options.ts";
+// core: Confluent's AvroConverter. The code that converts is loaded on first use.
+import { avroOptions } from "./avro-options.ts";
 import { registryConverter } from "./registry-converter.ts";
-
-/** Avro files have these too. */
-export const avroSchemaOptions = {
-  "connect.meta.data": flag("Keep Connect's names, versions and parameters in Avro schemas.", true),
-  "enhanced.avro.schema.support": flag("Write Avro enums as enums, and use full names in unions.", false),
-  "scrub.invalid.names": flag("Replace the characters that Avro does not allow in names.", false),
-};
-
-const options = {
-  ...avroSchemaOptions,
-  "allow.optional.map.keys": unsupported("A map with optional keys is an array of entries.", "false"),
-  "discard.type.doc.default": unsupported("Documentation and defaults are kept.", "false"),
-  "generalized.sum.type.support": unsupported("Unions are io.confluent.connect.avro.Union.", "false"),
-  "flatten.singleton.unions": unsupported("A union of one type is read as that type.", "true"),
-  "avro.*": unsupported("It configures Java's classes.", "false"),
-  "specific.avro.*": unsupported("It configures Java's classes.", "false"),
-  "schema.reflection": unsupported("It configures Java's classes.", "false"),
-  "schema.cache.size": ignored("The size of the cache is fixed."),
-};
-
-export type AvroOptions = OptionsOf<typeof avroSchemaOptions> & {
-  readonly "ignore.default.for.nullables": boolean;
-};
 
 export const avroConverter = registryConverter({
   className: "io.confluent.connect.avro.AvroConverter",
   type: "AVRO",
-  options,
+  options: avroOptions,
   load: (given) => import("./avro-mapping.ts").then(({ avroMapping }) => avroMapping(given)),
 });

@@ -8,7 +8,7 @@ import { type AvroType, isNamed } from "../../../registry/formats/avro/schema.ts
 import { SchemaError } from "../../../registry/formats/schema-error.ts";
 import { DataError } from "../../errors.ts";
 import type { Schema } from "../schema.ts";
-import type { AvroOptions } from "./avro-converter.ts";
+import type { AvroOptions } from "./avro-options.ts";
 import { AvroReaders } from "./avro-reader.ts";
 import { AvroWriters } from "./avro-writer.ts";
 import type { Encode, SchemaMapping } from "./schema-mapping.ts";

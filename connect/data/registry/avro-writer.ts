@@ -17,8 +17,8 @@ import { isHeldInDate, temporalType } from "../logical-types.ts";
 import { fitFloat, fitInteger, isNumeric, toDecimal, typeMismatch } from "../numbers.ts";
 import { quoted } from "../quoted.ts";
 import { Decimal, decimalName, getField, isObject, type Schema } from "../schema.ts";
-import type { AvroOptions } from "./avro-converter.ts";
 import { avroNames, scrubbedName, simpleAvroName } from "./avro-names.ts";
+import type { AvroOptions } from "./avro-options.ts";
 import { avroScale, inField, isMapEntry } from "./avro-reader.ts";
 
 /** Throws DataError or AvroValueError. */

@@ -2,7 +2,7 @@
 //
 // `read` and `write` are synchronous, so a task first awaits the matching `ready` call until it returns
 // undefined. Those calls wait for as long as the registry is away, and never fail because of a bad record.
-// That keeps an outage away from `errors.tolerance`. A SchemaMapping does the rest, and is loaded on first use.
+// That keeps an outage away from `errors.tolerance`. A SchemaMapping does the rest, and is loaded lazily.
 import { limits } from "../../../base/limits.ts";
 import { hasClientCode, type SchemaSource, type WriterRequest } from "../../../client/core.ts";
 import { readFrame, schemaKeyOf, withIdPrefix } from "../../../proto/schemas/framing.ts";
@@ -10,7 +10,7 @@ import type { RegisteredSchema, SchemaKey, SchemaType } from "../../../proto/sch
 import { ConfigError, DataError, fullMessage, SchemaMissingError } from "../../errors.ts";
 import type { OptionsOf, OptionTable } from "../../options.ts";
 import type { PartName } from "../../record.ts";
-import type { Converter, ConverterType, ReadContext, RegistryUse } from "../converters.ts";
+import type { Converter, ConverterType, ReadContext, RegistryUse } from "../converter.ts";
 import { quoted } from "../quoted.ts";
 import { type Data, depthMax, type Schema } from "../schema.ts";
 import {
@@ -190,8 +190,9 @@ class RegistryConverter implements Converter {
     const { part, type } = this.#identity;
     const plain = part === "key" ? "StringConverter" : "JsonConverter with schemas.enable=false";
     return new ConfigError(
-      `the ${part}s for ${topic} have no schema, which ${classNames[type]} needs. Give them one (${part}Schema ` +
-        `in your own source, ${part}.schema in the folder source), or set ${this.#option} to ${plain}`,
+      `the ${part}s for ${topic} have no schema, which ${classNames[type]} needs. Give them one ` +
+        `(${part}Schema in your own source, ${part}.schema in the folder source), ` +
+        `or set ${this.#option} to ${plain}`,
       this.#option,
     );
   }

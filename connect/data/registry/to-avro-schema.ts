@@ -7,8 +7,8 @@ import { scaleOf, toPayload } from "../json-payload.ts";
 import { schemaToJson } from "../json-schema.ts";
 import { quoted } from "../quoted.ts";
 import { dateName, decimalName, getField, type Schema, timeName, timestampName } from "../schema.ts";
-import type { AvroOptions } from "./avro-converter.ts";
 import { avroName, avroNames, defaultPrecision, simpleAvroName } from "./avro-names.ts";
+import type { AvroOptions } from "./avro-options.ts";
 
 type Json = Record<string, unknown>;
 

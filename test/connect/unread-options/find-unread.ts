@@ -82,6 +82,11 @@ class References {
       const { fileName } = top.getSourceFile();
       for (const node of descendants(top)) {
         nodes.add(node);
+        if (ast.isCallExpression(node) && node.expression.kind === ast.SyntaxKind.ImportKeyword) {
+          const from = join(dirname(fileName), (node.arguments[0] as ast.StringLiteral).text ?? "");
+          for (const [key, statement] of this.#statements)
+            if (key.startsWith(`${from}#`)) tops.add(statement);
+        }
         if (!ast.isIdentifier(node) || ast.isTypeQueryNode(node.parent)) continue;
         if (
           (node.parent as { name?: ast.Node }).name === node &&
@@ -159,8 +164,8 @@ function readsIn(checker: Checker, nodes: readonly ast.Node[]): Read[] {
 }
 
 /** The implemented options in the table that a call takes, as an argument or as that argument's `options`. */
-function optionsOf(checker: Checker, call: ast.CallExpression): TypeSymbol[] {
-  const tables = checker.getTypeAtLocation([...call.arguments]).flatMap((type) => {
+function optionsOf(checker: Checker, given: readonly ast.Node[]): TypeSymbol[] {
+  const tables = checker.getTypeAtLocation([...given]).flatMap((type) => {
     const options = type?.isObjectType() ? checker.getPropertyOfType(type, "options") : undefined;
     return [type, options && checker.getTypeOfSymbol(options)];
   });
@@ -195,9 +200,16 @@ function analyze(checker: Checker, files: readonly ast.SourceFile[]): OptionOwne
     const next = read.copiedTo.flatMap((id) => byDeclaration.get(id) ?? []);
     return read.copiedTo.length === 0 || next.some((item) => isUsed(item, [...trail, read]));
   };
+  // Each converter with a registry has these besides the options that it passes.
+  const shared = nodes
+    .filter(ast.isVariableDeclaration)
+    .map(({ name }) => name)
+    .filter((name) => ast.isIdentifier(name) && name.text === "registryOptions")
+    .filter((name) => name.getSourceFile().fileName.endsWith("registry-options.ts"));
   return nodes.filter(ast.isCallExpression).flatMap((call) => {
     const callee = ast.isIdentifier(call.expression) ? call.expression.text : "";
-    const options = definers.test(callee) || readers.test(callee) ? optionsOf(checker, call) : [];
+    const given = [...call.arguments, ...(callee === "registryConverter" ? shared : [])];
+    const options = definers.test(callee) || readers.test(callee) ? optionsOf(checker, given) : [];
     if (options.length === 0) return [];
     const statement = statementOf(call);
     const reachable = references.reachableFrom(definers.test(callee) ? call : statement);
