@@ -80,13 +80,13 @@ function checkFlags(command: Command): void {
   requires("--listen-cert", /^--listen-key$/);
 }
 
-function collect(name: string, names: readonly string[] = []): string[] {
+export function collect(name: string, names: readonly string[] = []): string[] {
   if (!/^[\w.-]+$/.test(name))
     throw new InvalidArgumentError("it should be a name without a port, such as console.example.com.");
   return [...names, name];
 }
 
-function listenAddress(text: string): { host: string; port: number } {
+export function listenAddress(text: string): { host: string; port: number } {
   const [, host, port] = /^(\[[\da-f:.]+\]|[^\s:/]+):(\d{1,5})$/i.exec(text) ?? [];
   if (host === undefined || Number(port) > 65_535)
     throw new InvalidArgumentError("it should be HOST:PORT, such as 127.0.0.1:9095.");

@@ -108,7 +108,10 @@ const core = new RegistryCore({ md5, clusterId: () => "" });
 function rowsOf(state: RegistryState): Row[] {
   const { body } = core.decide(state, jsonRequest("GET", "/schemas?deleted=true")).response;
   return (JSON.parse(body) as Row[]).map(({ subject, version, id, schema, deleted }) => ({
-    ...{ subject, version, id, schema },
+    subject,
+    version,
+    id,
+    schema,
     ...(deleted && { deleted }),
   }));
 }

@@ -95,6 +95,8 @@ function apply(draft: Draft, entry: Entry, md5: RegistryDeps["md5"]): boolean {
       else draft.contexts.add(key.context);
       return true;
     case "NOOP":
+      // With a subject it is another key, which does not replace the highest ids.
+      if (subject !== "") return true;
       draft.recordedIds.clear();
       for (const [context, id] of Object.entries(isObject(value?.highestIds) ? value.highestIds : {})) {
         if (!isIdOrVersion(id)) continue;

@@ -94,6 +94,8 @@ export const bindsRealEnv = [
   "base/virtual/world.ts",
   // Only MD5.
   "registry/memory-source.ts",
+  // Only the HTTP server and the requests to other nodes.
+  "registry/standalone/serve.ts",
   "test/",
 ];
 

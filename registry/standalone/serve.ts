@@ -1,0 +1,121 @@
+// adapter: serves a standalone registry over HTTP, and forwards writes to the node that was chosen for them.
+import type { ClientEnv } from "../../base/ports/env.ts";
+import type { ClientTls, ServerTls } from "../../base/ports/tls.ts";
+import { fetchWith } from "../../base/real/http-client.ts";
+import type { HttpLogins } from "../../base/real/http-logins.ts";
+import { serverTlsOf } from "../../base/real/http-server.ts";
+import { RefusalLog } from "../../base/refusal-log.ts";
+import { asError, type ConnectionConfig } from "../../client/core.ts";
+import { errorCodes, errorResponse, mediaTypes } from "../core/responses.ts";
+import { classify } from "../core/routes.ts";
+import { listenRegistry, type RegistryHandler, type RegistryOrigin } from "../http/registry-server.ts";
+import { type Forward, RegistryNode } from "./registry-node.ts";
+
+export interface StandaloneOptions {
+  readonly env: ClientEnv;
+  readonly connection: ConnectionConfig;
+  readonly topic: string;
+  readonly groupId: string;
+  readonly host: string;
+  /** 0 picks a free port. */
+  readonly port: number;
+  /** The name under which other nodes reach this one. The defaults are `host` and the bound port. */
+  readonly advertised?: { readonly host: string; readonly port?: number };
+  readonly allowedHosts?: readonly string[];
+  /** For a new topic. The default is up to three. */
+  readonly replicationFactor?: number;
+  /** Serves both the listener and requests to other nodes. */
+  readonly tls?: ClientTls | null;
+  readonly clientAuth?: ServerTls["clientAuth"];
+  readonly logins?: HttpLogins | null;
+  /** How long one step of a request may wait for the cluster. */
+  readonly timeoutMs?: number;
+}
+
+export interface StandaloneRegistry extends AsyncDisposable {
+  readonly url: string;
+  readonly isWriter: () => boolean;
+  /** Resolves if the node cannot continue. The caller then closes it. */
+  readonly failed: Promise<Error>;
+  close(): Promise<void>;
+}
+
+function forwarder(
+  tls: ClientTls | null,
+  { authorization }: RegistryOrigin,
+  signal: () => AbortSignal,
+): Forward {
+  return async (url, { method, path, query, headers, body }) => {
+    const target = new URL(`${url}${path}?${query}`);
+    if (target.protocol !== (tls === null ? "http:" : "https:")) {
+      return errorResponse(
+        errorCodes.forwarding,
+        `The writer is at ${url}. Use TLS on all nodes or on none.`,
+      );
+    }
+    // A URL resolves "." and "..", and reads a backslash as a slash, which would make the request another one.
+    if (/\/(\.|%2e){1,2}(\/|$)|[\\#]/i.test(path) || query.includes("#")) {
+      return errorResponse(errorCodes.invalidSubject, `This path cannot be forwarded. Send it to ${url}.`);
+    }
+    const given = Object.entries(headers).filter(
+      (entry): entry is [string, string] => entry[1] !== undefined,
+    );
+    const response = await fetchWith({ tls, authorization: authorization ?? null }, target, {
+      method,
+      headers: Object.fromEntries(given),
+      ...(body === "" ? {} : { body }),
+      redirect: "error",
+      signal: signal(),
+    });
+    const type = response.headers.get("content-type") ?? mediaTypes[0]!;
+    return { status: response.status, headers: { "content-type": type }, body: await response.text() };
+  };
+}
+
+/** Resolves when the node has read the topic and knows the writer. Until then it responds with 503. */
+export async function serveRegistry(options: StandaloneOptions): Promise<StandaloneRegistry> {
+  const { env, connection, topic, groupId, host, advertised, tls = null, timeoutMs = 10_000 } = options;
+  const failed = Promise.withResolvers<Error>();
+  const stopping = new AbortController();
+  const refusals = new RefusalLog(env.clock, env.log, "the registry refused a caller");
+  const signal = (): AbortSignal => AbortSignal.any([stopping.signal, AbortSignal.timeout(3 * timeoutMs)]);
+  let node: RegistryNode | null = null;
+  const admit =
+    async (origin: RegistryOrigin): Promise<RegistryHandler> =>
+    async (request) => {
+      if (origin.caller?.mayWrite === false && classify(request).kind === "write") {
+        return errorResponse(40301, `${origin.caller.name} may only read this registry.`, request);
+      }
+      if (node === null) return errorResponse(errorCodes.behind, "This node is starting.", request);
+      return await node.handle(request, forwarder(tls, origin, signal));
+    };
+  const listener = await listenRegistry({
+    host,
+    port: options.port,
+    ownHosts: advertised === undefined ? [] : [advertised.host],
+    ...(options.allowedHosts && { allowedHosts: options.allowedHosts }),
+    allowedHostsName: "--allow-host",
+    tls: tls && serverTlsOf(tls, options.clientAuth ?? "none"),
+    logins: options.logins ?? null,
+    onFailure: (remote, reason) => refusals.add({ remote, reason }),
+    onError: (error) => env.log.error({ reason: asError(error).stack }, "a request to the registry failed"),
+    admit,
+  });
+  const url = `${tls === null ? "http" : "https"}://${advertised?.host ?? host}:${advertised?.port ?? listener.port}`;
+  const close = async (): Promise<void> => {
+    await node?.close();
+    stopping.abort();
+    await listener.close();
+  };
+  try {
+    const replicationFactor = options.replicationFactor ?? null;
+    const onError = failed.resolve;
+    node = new RegistryNode({ env, connection, topic, groupId, url, replicationFactor, timeoutMs, onError });
+    const error = await Promise.race([node.start(), failed.promise]);
+    if (error !== undefined) throw error;
+  } catch (error) {
+    await close();
+    throw error;
+  }
+  return { url, isWriter: () => node.isWriter, failed: failed.promise, close, [Symbol.asyncDispose]: close };
+}
