@@ -3,6 +3,7 @@ import { type Command, InvalidArgumentError, Option } from "commander";
 import type { SchemaReference } from "../../proto/schemas/types.ts";
 import { wholeNumber, withCluster, withExecute } from "./options.ts";
 import { withRegistry } from "./registry-flags.ts";
+import { addSchemasServeCommand } from "./schemas-serve.ts";
 
 const levels = ["BACKWARD", "FORWARD", "FULL"].flatMap((level) => [level, `${level}_TRANSITIVE`]);
 const positive = wholeNumber(1, 2 ** 31 - 1);
@@ -51,6 +52,7 @@ export function addSchemasCommands(program: Command): void {
     .option("--out <file>", "write to this file instead of standard output")
     .option("--check", "with --out: write nothing, and exit with 1 if the file is out of date")
     .action(async (sources, options) => (await import("../schemas/types.ts")).writeTypes(sources, options));
+  addSchemasServeCommand(schemas);
 }
 
 function withSchemaFile(command: Command): Command {

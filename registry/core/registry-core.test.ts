@@ -48,7 +48,7 @@ describe("the recorded cases", () => {
     expect(registry.state.skipped).toBe(0);
   });
 
-  it.skipIf(!storeCase.canRunSteps)("writes the same bytes as Confluent's registry", async () => {
+  it("writes the same bytes as Confluent's registry", async () => {
     const registry = new MemoryRegistry(md5);
     await storeCase.runSteps((request) => registry.handle(request));
     const data = (records: readonly RegistryRecord[]) => texts(records).filter(([key]) => !/NOOP/.test(key!));

@@ -2,7 +2,6 @@
 import { expect } from "vitest";
 import type { RegistryRecord, RegistryRequest, RegistryResponse } from "../../registry/core/exchange.ts";
 import { jsonRequest } from "../../registry/core/memory-registry.ts";
-import { schemaFormats } from "../../registry/formats/formats.ts";
 import { casesNamed } from "./cases.ts";
 
 export type Send = (request: RegistryRequest) => RegistryResponse | Promise<RegistryResponse>;
@@ -137,19 +136,12 @@ function compatSteps({ input, expected }: CompatCase): Step[] {
   ];
 }
 
-function isSupported(steps: readonly Step[]): boolean {
-  const text = JSON.stringify(steps);
-  return ["JSON", "PROTOBUF"].every((type) => type in schemaFormats || !text.includes(`"${type}"`));
-}
-
 /** The `rest-*` and `compat-*` cases. They can share a registry whose global settings are the defaults. */
 export function registryCases(): { readonly id: string; run(send: Send): Promise<void> }[] {
   return [
     ...casesNamed<{ steps: Step[] }>("rest-"),
     ...casesNamed<CompatCase>("compat-").map((each) => ({ id: each.id, steps: compatSteps(each) })),
-  ]
-    .filter(({ steps }) => isSupported(steps))
-    .map(({ id, steps }) => ({ id, run: (send) => runSteps(send, forNewRun(steps)) }));
+  ].map(({ id, steps }) => ({ id, run: (send) => runSteps(send, forNewRun(steps)) }));
 }
 
 const store = casesNamed<StoreCase>("store-take-over")[0]!;
@@ -160,7 +152,6 @@ export const storeCase = {
     key: Buffer.from(key),
     value: value === null ? null : Buffer.from(value),
   })) satisfies RegistryRecord[],
-  canRunSteps: isSupported(store.steps),
   /** The requests that made it write them. Needs an empty registry. */
   runSteps: (send: Send): Promise<void> => runSteps(send, store.steps),
   /** Needs a registry that has read `records`, or has run the steps. */

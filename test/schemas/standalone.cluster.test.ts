@@ -109,7 +109,13 @@ it("gives out each id once even if three nodes all think that they write", async
 
 it("does not commit a decision that a record of another registry has overtaken", async () => {
   const connection = { bootstrap: cluster.bootstrap };
-  const deps = { env, connection, topic: "overtaken", timeoutMs: 10_000, onError: expect.unreachable };
+  const deps = {
+    env,
+    connection,
+    topic: "overtaken",
+    timeoutMs: 10_000,
+    onError: (error: Error) => expect.unreachable(error.message),
+  };
   // Reports the state from before the foreign record once, as a node would that has not read it yet.
   class Lagging extends SchemasTopic {
     stale: RegistryState | null = null;
