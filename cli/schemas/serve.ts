@@ -63,8 +63,8 @@ function loginsOf(flags: ServeFlags, env: ClientEnv): FileLogins | null {
   }
 }
 
-/** Returns a warning, or null. Throws if anyone on the network could act with a secured node's credentials. */
-export function checkExposure(flags: ServeFlags): string | null {
+/** Returns a warning, or null. Throws if anyone on the network could use a secured node's credentials. */
+function checkExposure(flags: ServeFlags): string | null {
   const host = flags.listen.host.replace(/^\[|\]$/g, "");
   if (host === "localhost" || (/^[\d.:]+$/.test(host) && isLoopback(host))) return null;
   if (/^[0.:]+$/.test(host) && flags.advertise === undefined) {

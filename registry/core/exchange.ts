@@ -41,7 +41,7 @@ export interface RegistryRecord {
 }
 
 export interface RegistryDecision {
-  /** To be appended in this order. Every prefix leaves a valid state, from which the request can be repeated. */
+  /** In this order. Every prefix leaves a valid state, from which the request can be repeated. */
   readonly records: readonly { readonly key: Uint8Array; readonly value: Uint8Array | null }[];
   /** To be sent once all records are committed. */
   readonly response: RegistryResponse;

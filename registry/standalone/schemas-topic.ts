@@ -82,8 +82,8 @@ export class SchemasTopic {
   }
 
   /**
-   * Like `catchUp`, but writes a record and reads up to it. In Apache Kafka a deposed leader can report a stale
-   * end offset, whereas only the current leader can acknowledge a write.
+   * Like `catchUp`, but writes a record and reads up to it. In Apache Kafka a deposed leader can report a
+   * stale end offset, whereas only the current leader can acknowledge a write.
    */
   catchUpWithProof(): Promise<void> {
     return this.#inTime(this.#barriers.join());
@@ -121,7 +121,7 @@ export class SchemasTopic {
     const { topic } = this.#deps;
     const count = (await this.#admin.describeTopics([topic]))[0]!.partitions.length;
     if (count !== 1) {
-      const text = `the topic ${topic} has ${count} partitions, and a registry needs exactly 1; use another topic`;
+      const text = `the topic ${topic} has ${count} partitions, but needs exactly 1; use another topic`;
       throw new ClientError("INVALID_OPTION", text);
     }
     const [found] = await this.#admin.describeConfigs([{ type: "topic", name: topic }]);

@@ -53,7 +53,7 @@ function forwarder(
         `The writer is at ${url}. Use TLS on all nodes or on none.`,
       );
     }
-    // A URL resolves "." and "..", and reads a backslash as a slash, which would make the request another one.
+    // A URL resolves "." and "..", and reads a backslash as a slash, which would change the request.
     if (/\/(\.|%2e){1,2}(\/|$)|[\\#]/i.test(path) || query.includes("#")) {
       return errorResponse(errorCodes.invalidSubject, `This path cannot be forwarded. Send it to ${url}.`);
     }
@@ -101,7 +101,8 @@ export async function serveRegistry(options: StandaloneOptions): Promise<Standal
     onError: (error) => env.log.error({ reason: asError(error).stack }, "a request to the registry failed"),
     admit,
   });
-  const url = `${tls === null ? "http" : "https"}://${advertised?.host ?? host}:${advertised?.port ?? listener.port}`;
+  const scheme = tls === null ? "http" : "https";
+  const url = `${scheme}://${advertised?.host ?? host}:${advertised?.port ?? listener.port}`;
   const close = async (): Promise<void> => {
     await node?.close();
     stopping.abort();

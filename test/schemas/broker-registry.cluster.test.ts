@@ -90,7 +90,7 @@ describe("the recorded cases over HTTP", slow, () => {
 });
 
 describe("the registry's topic", slow, () => {
-  it.runIf(storeCase.canRunSteps)("store-take-over: runs the steps", async () => {
+  it("store-take-over: runs the steps", async () => {
     await using cluster = await Cluster.start({ brokers: 1, settings: steady });
     await storeCase.runSteps(overHttp(cluster.schemaRegistry));
     await cluster.broker(1).restart();
@@ -127,7 +127,7 @@ describe("the registry's topic", slow, () => {
     await cluster.admin().alterConfigs([{ subject, set: { "cleanup.policy": "compact" } }]);
     expect((await served(url, "GET /schemas/ids/900")).status).toBe(404);
     const send: Send = overHttp(url);
-    if (storeCase.canRunSteps) await storeCase.runThen(send);
+    await storeCase.runThen(send);
     const ids = storeCase.records.map(({ value }) => JSON.parse(String(value))?.id ?? 0);
     expect(await register(url, "afterwards")).toBeGreaterThan(Math.max(...ids));
     const [described] = await cluster.admin().describeConfigs([{ type: "broker", id: 1 }]);
