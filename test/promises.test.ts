@@ -90,6 +90,7 @@ describe("the page of promises", () => {
       "Transactions",
       "Streams",
       "Connect",
+      "Schema registry",
       "Security",
       "Scaling and upgrades",
       "Limits and recovery",

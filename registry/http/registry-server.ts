@@ -1,7 +1,9 @@
 // adapter: the HTTP server of a schema registry, in a broker or on its own. It turns requests into plain
 // data, and bounds what callers can make it hold. The code of the registry itself is not loaded here.
+
 import type { IncomingMessage, ServerResponse } from "node:http";
 import { limits } from "../../base/limits.ts";
+import { openFilesLimit } from "../../base/real/descriptor-pool.ts";
 import type { HttpCaller } from "../../base/real/http-logins.ts";
 import {
   ForeignSiteRefusal,
@@ -43,7 +45,8 @@ export interface RegistryServerOptions
   onError(error: unknown): void;
 }
 
-const connectionsMax = 1_024;
+/** Fewer under a low limit of open files, most of which are for logs and Kafka connections. */
+const connectionsMax = (): number => Math.min(1_024, Math.ceil(openFilesLimit() / 16));
 const requestsMax = 4_096;
 /** A schema of the largest size still fits if every character of it is escaped with a backslash. */
 const bodyBytesMax = 2 * limits.schemaBytesMax + 64 * 1024;
@@ -94,7 +97,7 @@ export function listenRegistry(options: RegistryServerOptions): Promise<HttpList
     ...options,
     checksWritersItself: true,
     bodyBytesMax,
-    connectionsMax,
+    connectionsMax: connectionsMax(),
     receiveTimeoutMs: 30_000,
     headerBytesMax: 32 * 1024,
     handle,

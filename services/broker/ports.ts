@@ -10,11 +10,12 @@ import type * as transactions from "../../cluster/coordinator/transactions/trans
 import type { MetadataImage } from "../../cluster/metadata/image.ts";
 import type { Partition } from "../../cluster/replication/partition.ts";
 import type { BrokerQuotas, CancelSignal, RecordIntake } from "../../proto/broker-api.ts";
+import type { BrokerError } from "../../proto/errors.ts";
+import type { RequestOf } from "../../proto/kafka/apis.ts";
 import type { AllocateProducerIdsResponse } from "../../proto/peer/peer-api.ts";
 import type { TopicConfigs } from "../config/dynamic-settings.ts";
 import type { NodeConfig } from "../config/node-config.ts";
 import type { MarkerWriter } from "../marker-writer.ts";
-import type { ProduceValidation } from "../schemas/produce-validation.ts";
 import type { TransactionPartitions } from "../transaction-partitions.ts";
 import type { ProducerIds } from "./producer-ids.ts";
 
@@ -109,6 +110,21 @@ interface LeadershipPort {
   confirm(partitions: readonly LedPartition[]): Promise<ReadonlySet<LedPartition>>;
 }
 
+/** Why batches must not be appended, by their bytes. */
+export type Refusals = ReadonlyMap<Uint8Array, BrokerError>;
+
+/** Schema validation. A connection is identified by the signal that all its requests share. */
+export interface ValidationPort {
+  /** Whether the request has to go through `run`. This is all that other topics pay. */
+  concerns(request: RequestOf<"Produce">, connection: CancelSignal): boolean;
+  /** Calls `append` in the order of the connection's requests. It must do its appends before it returns. */
+  run<T>(
+    request: RequestOf<"Produce">,
+    connection: CancelSignal,
+    append: (refusals: Refusals) => T | Promise<T>,
+  ): T | Promise<T>;
+}
+
 /** One log directory of this broker. */
 export interface LogDirState {
   readonly path: string;
@@ -152,6 +168,6 @@ export interface BrokerPorts {
   readonly markerWriter: Pick<MarkerWriter, "write">;
   readonly intake: RecordIntake;
   readonly quotas?: BrokerQuotas;
-  readonly validation?: Pick<ProduceValidation, "concerns" | "run">;
+  readonly validation?: ValidationPort;
   readonly logDirs: () => readonly LogDirState[];
 }

@@ -13,7 +13,6 @@ import { RecordsRefused } from "../../proto/batch/validate.ts";
 import type { RequestContext } from "../../proto/broker-api.ts";
 import { BrokerError, ErrorCode } from "../../proto/errors.ts";
 import type { RequestOf, ResponseOf } from "../../proto/kafka/apis.ts";
-import type { Refusals } from "../schemas/produce-validation.ts";
 import {
   expectedError,
   LeaderHints,
@@ -23,7 +22,7 @@ import {
   needTopicByName,
   noLeaderHint,
 } from "./lookups.ts";
-import type { BrokerPorts, ClientPartition } from "./ports.ts";
+import type { BrokerPorts, ClientPartition, Refusals } from "./ports.ts";
 import { isTransactional, TransactionCheck } from "./transactions/transaction-check.ts";
 
 type Request = RequestOf<"Produce">;

@@ -1,4 +1,4 @@
-// core: reads the next committed records of _schemas for a broker that keeps their state in memory.
+// shell: reads the next committed records of _schemas for a broker that keeps their state in memory.
 import type { Codecs } from "../../base/ports/codecs.ts";
 import { schemasTopic } from "../../cluster/metadata/schema-registry.ts";
 import type { Partition } from "../../cluster/replication/partition.ts";

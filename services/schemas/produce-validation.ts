@@ -8,14 +8,13 @@ import type { CancelSignal } from "../../proto/broker-api.ts";
 import { BrokerError } from "../../proto/errors.ts";
 import type { RequestOf } from "../../proto/kafka/apis.ts";
 import { expectedError } from "../broker/lookups.ts";
+import type { Refusals, ValidationPort } from "../broker/ports.ts";
 import type { BrokerSchemas } from "./broker-schemas.ts";
 import type { RegistryService } from "./registry-service.ts";
 import type { SchemaDeps } from "./schema-deps.ts";
 import { type PartRule, validationRules } from "./validation-rules.ts";
 
 type Request = RequestOf<"Produce">;
-/** Why batches must not be appended, by their bytes. */
-export type Refusals = ReadonlyMap<Uint8Array, BrokerError>;
 
 /** Short, since the connection's later requests wait too. */
 const catchUpMs = 1_500;
@@ -27,10 +26,9 @@ interface Hold {
   readonly postponed: Map<string, BrokerError>;
 }
 
-export class ProduceValidation {
+export class ProduceValidation implements ValidationPort {
   readonly #deps: Pick<SchemaDeps, "metadata" | "env">;
   readonly #schemas: Pick<BrokerSchemas, "load" | "loaded">;
-  /** A connection has one signal for all its requests. */
   readonly #holds = new Map<CancelSignal, Hold>();
   #configs: MetadataImage["configs"] | null = null;
   #rules: ReadonlyMap<string, readonly PartRule[]> = new Map();
@@ -40,7 +38,6 @@ export class ProduceValidation {
     this.#schemas = schemas;
   }
 
-  /** Whether the request has to go through `run`. This is all that other topics pay. */
   concerns(request: Request, connection: CancelSignal): boolean {
     const { configs } = this.#deps.metadata.image;
     if (configs !== this.#configs) {
@@ -53,7 +50,6 @@ export class ProduceValidation {
     return false;
   }
 
-  /** `append` must do its appends before it returns. */
   run<T>(
     request: Request,
     connection: CancelSignal,
