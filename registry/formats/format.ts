@@ -37,6 +37,6 @@ export interface SchemaFormat<Parsed extends ParsedSchema = ParsedSchema> {
    * those for Avro's names and defaults.
    */
   parse(schema: SchemaText, options: { readonly isStrict: boolean }): Parsed;
-  /** Empty if `reader` can read everything that `writer` can write. Throws SchemaError if it takes too long. */
+  /** Empty if `reader` can read all that `writer` can write. Throws SchemaError if it takes too long. */
   problems(reader: Parsed, writer: Parsed, options: ComparisonOptions): Incompatibility[];
 }

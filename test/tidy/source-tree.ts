@@ -28,7 +28,8 @@ export interface SourceFile {
 }
 
 const folders =
-  "base,proto,cluster,services,client,streams,connect,registry,testing,testcontainers,console,cli,bench,scripts,test";
+  "base,proto,cluster,services,client,streams,connect,registry," +
+  "testing,testcontainers,console,cli,bench,scripts,test";
 
 export function readTree(): SourceFile[] {
   const paths = globSync(`{${folders}}/**/*.{ts,tsx}`, {

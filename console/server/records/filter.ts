@@ -28,7 +28,7 @@ type Test = (bytes: Buffer) => Verdict;
 export const asBuffer = (bytes: Uint8Array): Buffer =>
   bytes instanceof Buffer ? bytes : Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length);
 
-/** Throws a ProblemError for a condition that cannot be used. With `decoding`, paths reach registered values. */
+/** Throws a ProblemError for an unusable condition. With `decoding`, paths reach registered values. */
 export function compileFilter(
   conditions: readonly Condition[],
   patterns: Patterns,
