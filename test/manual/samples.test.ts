@@ -10,7 +10,7 @@ import { PageRunner } from "./page-runner.ts";
 import { type Block, blocksOf, guidePages, type Page, proseOf } from "./pages.ts";
 
 const pages = guidePages();
-const tools = ["typescript", "@types/node", "vitest", "testcontainers"];
+const tools = ["typescript", "@types/node", "vitest", "testcontainers", "zod"];
 const compilerOptions = {
   target: "esnext",
   module: "nodenext",

@@ -144,6 +144,13 @@ export interface Exemption {
 
 export const exemptions: readonly Exemption[] = [
   {
+    path: "connect/data/registry/ajv-validation.ts",
+    rule: "packages",
+    allows: 4,
+    reason:
+      "ajv has no effects, but it generates code from schemas, so only this converter option may use it.",
+  },
+  {
     path: "registry/formats/protobuf/library.ts",
     rule: "packages",
     allows: 1,

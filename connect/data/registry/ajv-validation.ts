@@ -1,11 +1,10 @@
-// adapter: validates records with the optional package ajv, for `json.fail.invalid.schema`. ajv generates
+// core: validates records with the optional package ajv, for `json.fail.invalid.schema`. ajv generates
 // code from a schema, so nothing else uses it. Patterns run on RE2, which cannot backtrack.
-import type { Options } from "ajv";
+import type { Ajv, Options } from "ajv";
 import { compilePattern } from "../../../registry/formats/json/patterns.ts";
-import { draftOf } from "../../../registry/formats/json/read-schema.ts";
+import { type Draft, draftOf } from "../../../registry/formats/json/read-schema.ts";
 import { parseJson } from "../../../registry/formats/json-text.ts";
-import { optionalPackage } from "../../connectors/optional-package.ts";
-import { DataError } from "../../errors.ts";
+import { ConfigError, DataError } from "../../errors.ts";
 import { quoted } from "../quoted.ts";
 import type { Validation } from "./json-schema-mapping.ts";
 
@@ -28,12 +27,21 @@ const options: Options = {
   code: { regExp: Object.assign(linearPattern, { code: "linearPattern" }) },
 };
 
-export async function loadAjv(): Promise<Validation> {
-  const [{ Ajv }, { Ajv2019 }, { Ajv2020 }] = await optionalPackage("ajv", () =>
-    Promise.all([import("ajv"), import("ajv/dist/2019.js"), import("ajv/dist/2020.js")]),
+/** Rejects with ConfigError if ajv is not installed. */
+export function loadAjv(): Promise<Validation> {
+  return Promise.all([import("ajv"), import("ajv/dist/2019.js"), import("ajv/dist/2020.js")]).then(
+    ([{ Ajv }, { Ajv2019 }, { Ajv2020 }]) => validationWith({ 7: Ajv, 2019: Ajv2019, 2020: Ajv2020 }),
+    (error: { code?: unknown }) => {
+      if (error.code !== "ERR_MODULE_NOT_FOUND") throw error;
+      const option = "json.fail.invalid.schema";
+      throw new ConfigError(`${option} needs the package ajv; install it with: npm install ajv`, option);
+    },
   );
+}
+
+function validationWith(classes: Record<Draft, new (options: Options) => Ajv>): Validation {
   const compile = ({ text, imports }: Parameters<Validation>[0]) => {
-    const ajv = new { 7: Ajv, 2019: Ajv2019, 2020: Ajv2020 }[draftOf(parseJson(text), 7)](options);
+    const ajv = new classes[draftOf(parseJson(text), 7)](options);
     // Tracking evaluated properties makes ajv throw a TypeError for some valid records, so it is avoided.
     if (![{ text }, ...imports].some((one) => one.text.includes("unevaluated"))) ajv.opts.unevaluated = false;
     try {

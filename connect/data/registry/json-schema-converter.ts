@@ -1,5 +1,5 @@
 // core: Confluent's JsonSchemaConverter: its options. The code that converts is loaded on first use.
-import { flag, type OptionsOf, oneOf, unsupported } from "../../options.ts";
+import { flag, oneOf, unsupported } from "../../options.ts";
 import { registryConverter } from "./registry-converter.ts";
 
 const options = {
@@ -14,10 +14,6 @@ const options = {
   "json.write.dates.iso8601": unsupported("Dates are written as numbers.", "false"),
   "json.oneof.for.nullables": unsupported("An optional field is a oneOf with null.", "true"),
   "json.indent.output": unsupported("JSON is written without white space.", "false"),
-};
-
-export type JsonSchemaOptions = OptionsOf<typeof options> & {
-  readonly "ignore.default.for.nullables": boolean;
 };
 
 export const jsonSchemaConverter = registryConverter({

@@ -3,9 +3,15 @@ import type { SchemaText } from "../../../proto/schemas/types.ts";
 import { jsonFormat } from "../../../registry/formats/json/json-format.ts";
 import { readJson } from "../json-converter.ts";
 import { fromJsonSchema } from "./from-json-schema.ts";
-import type { JsonSchemaOptions } from "./json-schema-converter.ts";
 import type { Encode, SchemaMapping } from "./schema-mapping.ts";
 import { toJsonSchema, toJsonText } from "./to-json-schema.ts";
+
+interface JsonSchemaOptions {
+  readonly "decimal.format": "BASE64" | "NUMERIC";
+  readonly "object.additional.properties": boolean;
+  readonly "use.optional.for.nonrequired": boolean;
+  readonly "ignore.default.for.nullables": boolean;
+}
 
 /** Both calls throw DataError. */
 export type Validation = (schema: SchemaText) => (json: string) => void;
