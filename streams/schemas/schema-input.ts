@@ -2,7 +2,7 @@
 // head of its queue until the schema has arrived.
 import { prefixKey, schemaIdHeader, schemaIdHeaders } from "../../proto/schemas/framing.ts";
 import { StreamsError } from "../errors.ts";
-import type { HeadRecord, RawRecord } from "../task/input-queue.ts";
+import type { HeadRecord, RawRecord, SchemaReader } from "../task/input-queue.ts";
 import type { AnyCodec } from "../topology/operator.ts";
 import type { Part } from "./schema-codecs.ts";
 import type { SchemaGate, SchemaWait } from "./schema-gate.ts";
@@ -18,7 +18,7 @@ export interface SchemaInputSettings {
   readonly keyId: number | null;
 }
 
-export class SchemaInput {
+export class SchemaInput implements SchemaReader {
   readonly key: AnyCodec;
   readonly value: AnyCodec;
   readonly #settings: SchemaInputSettings;
@@ -35,7 +35,6 @@ export class SchemaInput {
     return this.#wait?.ended ?? Promise.resolve();
   }
 
-  /** Null while a schema is missing. What it throws ends the application, and is not for `onError`. */
   read(raw: RawRecord, partition: number, decode: (raw: RawRecord) => HeadRecord): HeadRecord | null {
     const { gate, headerParts, keyId, topic } = this.#settings;
     if (this.#wait?.isOver() === false) return null;

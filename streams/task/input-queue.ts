@@ -8,7 +8,6 @@ import {
   rangeDecoderOf,
 } from "../../client/core.ts";
 import { showValue } from "../errors.ts";
-import type { SchemaInput } from "../schemas/schema-input.ts";
 import type { SourceSpec } from "../topology/operator.ts";
 import { copyBytes } from "./copy-value.ts";
 import { type RecordHeader, RecordView } from "./record-view.ts";
@@ -33,6 +32,12 @@ export interface HeadRecord {
   readonly error: unknown;
 }
 
+/** The bound codecs of a source that has schemas. */
+export interface SchemaReader extends Pick<SourceSpec, "key" | "value"> {
+  /** Null while a schema is missing. What it throws ends the application, and is not for `onError`. */
+  read(raw: RawRecord, partition: number, decode: (raw: RawRecord) => HeadRecord): HeadRecord | null;
+}
+
 export interface InputQueueSettings {
   readonly source: SourceSpec;
   readonly topic: string;
@@ -40,7 +45,7 @@ export interface InputQueueSettings {
   /** The offset of the next record; -1 if it is not known yet. */
   readonly position: number;
   /** For a source with schema codecs. */
-  readonly schemas?: SchemaInput | null;
+  readonly schemas?: SchemaReader | null;
   /** True if no operator reads the values, so that they stay bytes. */
   readonly skipsValues: boolean;
   wallMs(): number;
