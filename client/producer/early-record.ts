@@ -34,7 +34,7 @@ export function encodeEarly<Key, Value>(
     });
   };
   const { name } = topic;
-  const drafts = { name, key: drafting("key"), value: drafting("value") };
+  const drafts = { name, bound: topic.bound, key: drafting("key"), value: drafting("value") };
   const draft = withOwnBytes(encodeTopicRecord(drafts, record, nowMs, onDelivered));
   const finished = (part: Part): PendingRecord[Part] => {
     const early = later[part];

@@ -2,6 +2,7 @@
 import { limits } from "../../base/limits.ts";
 import { type RecordToWrite, recordBytes } from "../../proto/batch/build.ts";
 import { ByteSpan, type RecordPart } from "../../proto/batch/byte-span.ts";
+import { schemaIdHeaders } from "../../proto/schemas/framing.ts";
 import { ClientError } from "../errors.ts";
 import { type RawPart, rawBytes } from "../topics/codecs.ts";
 import { type AnyTopic, encodePart, rawTopic, type Topic } from "../topics/topic.ts";
@@ -163,7 +164,7 @@ export function encodeTopicRecord<Key, Value>(
     topic: topic.name,
     key: key instanceof ByteSpan ? key : encodePart(topic, "key", key),
     value: value instanceof ByteSpan ? value : encodePart(topic, "value", value),
-    headers: readHeaders(topic.name, record.headers),
+    headers: record.headers === undefined ? noHeaders : headersOf(topic, record.headers, { key, value }),
     timestamp: readTimestamp(topic.name, record.timestamp, nowMs),
     partition,
     onDelivered,
@@ -202,8 +203,23 @@ function readTimestamp(topic: string, given: number | Date | undefined, nowMs: n
   throw new ClientError("INVALID_RECORD", text);
 }
 
-function readHeaders(topic: string, given: HeadersInput | undefined): typeof noHeaders {
-  if (given === undefined) return noHeaders;
+type Parts = Readonly<Record<"key" | "value", unknown>>;
+
+/** Drops a forwarded schema id where a codec writes its own, because readers prefer the header. */
+function headersOf(
+  topic: AnyTopic & { readonly bound?: Parts },
+  given: HeadersInput,
+  record: Parts,
+): typeof noHeaders {
+  const headers = readHeaders(topic.name, given);
+  const { bound } = topic;
+  if (bound === undefined) return headers;
+  const isOutdated = (name: string, part: keyof Parts): boolean =>
+    name === schemaIdHeaders[part] && bound[part] !== null && !(record[part] instanceof ByteSpan);
+  return headers.filter(({ key }) => !isOutdated(key, "key") && !isOutdated(key, "value"));
+}
+
+function readHeaders(topic: string, given: HeadersInput): typeof noHeaders {
   const pairs = Array.isArray(given)
     ? (given as readonly { key: string; value: RawPart }[])
     : Object.entries(given).map(([key, value]) => ({ key, value: value as RawPart }));

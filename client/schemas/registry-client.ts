@@ -43,7 +43,14 @@ interface ListOptions extends Deleted {
   readonly limit?: number | undefined;
 }
 
-const notFound = { subject: 40401, version: 40402, schema: 40403, config: 40408, mode: 40409 } as const;
+const notFound = {
+  path: 404,
+  subject: 40401,
+  version: 40402,
+  schema: 40403,
+  config: 40408,
+  mode: 40409,
+} as const;
 
 export class RegistryClient implements Disposable {
   readonly #requests: RegistryRequests;
@@ -84,7 +91,18 @@ export class RegistryClient implements Disposable {
   /** Null only if the registry itself says that there is no such schema. `subject` selects a context. */
   async schema(key: SchemaKey, options: { readonly subject?: string } = {}): Promise<StoredSchema | null> {
     const path = `/schemas/${typeof key === "number" ? "ids" : "guids"}/${segment(key)}${query(options)}`;
-    return await orNull(this.#get(`get schema ${key}`, path, readSchema), notFound.schema);
+    const action = `get schema ${key}`;
+    const isNewPath = typeof key === "string";
+    const ask = (): Promise<StoredSchema> =>
+      this.#requests.send({ action, method: "GET", path, read: readSchema, isNewPath });
+    try {
+      return await orNull(ask(), notFound.schema);
+    } catch (error) {
+      if (!(error instanceof RegistryError) || error.errorCode !== notFound.path) throw error;
+      // Either the URL is wrong, or the registry has no guids. Only in the second case does this succeed.
+      await this.#get(action, "/schemas/types", listOf(readText));
+      return await orNull(ask(), notFound.schema, notFound.path);
+    }
   }
 
   /** The subjects and versions that have this schema. */

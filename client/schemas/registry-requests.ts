@@ -17,6 +17,8 @@ export interface RegistryRequest<Result> {
   /** With the query, and already encoded. */
   readonly path: string;
   readonly body?: object;
+  /** Older registries lack this path, so their bare 404 is a RegistryError. */
+  readonly isNewPath?: boolean;
   /** Returns undefined if the answer does not have the expected form. */
   readonly read: (answer: unknown) => Result | undefined;
 }
@@ -148,7 +150,8 @@ function resultOf<Result>(request: RegistryRequest<Result>, answer: HttpAnswer, 
   if (typeof code !== "number" || !String(code).startsWith(String(status)))
     throw new UnusableAnswer(status, "the response is not that of a schema registry");
   // A bare 404 means that the path is unknown, so the URL is wrong.
-  const isRefusal = status === 404 ? code !== 404 : [400, 409, 413, 422].includes(status);
+  const isRefusal =
+    status === 404 ? code !== 404 || request.isNewPath : [400, 409, 413, 422].includes(status);
   throw isRefusal ? new RegistryError(request.action, code, text) : new UnusableAnswer(status, text);
 }
 

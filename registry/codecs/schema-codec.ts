@@ -278,15 +278,21 @@ class Writing<In> {
 
   encodeEarly(value: In): EarlyBytes {
     const draft = this.#writeOwn(value);
-    if (!("schema" in this.#request)) {
-      const snapshot = snapshotOf(value);
-      return { draft, finish: () => this.encode(snapshot) };
-    }
+    const snapshot = "schema" in this.#request ? null : snapshotOf(value);
     const finish = (): Uint8Array => {
-      writeIdPrefix(draft, this.#need().id);
-      return draft;
+      const { id, write } = this.#need();
+      const bytes = write === this.#writeOwn ? draft : write(this.#unchanged(snapshot as In, draft));
+      writeIdPrefix(bytes, id);
+      return bytes;
     };
     return { draft, finish };
+  }
+
+  /** A snapshot shares instances of classes with the caller, who may have changed them since the draft. */
+  #unchanged(snapshot: In, draft: Uint8Array): In {
+    const now = this.#writeOwn(snapshot).subarray(idPrefixBytes);
+    if (Buffer.compare(now, draft.subarray(idPrefixBytes)) === 0) return snapshot;
+    throw formatProblem("it was changed while it waited for its schema; use plain objects, or await send");
   }
 
   #choose(schema: RegisteredSchema): void {

@@ -231,6 +231,23 @@ describe("records", () => {
     await stage.world.run(consumer.close());
   });
 
+  it("are bad if they begin like a guid, but the registry is too old to have guids", async () => {
+    const stage = new SchemaStage();
+    const { consumer, seen, invalid, loop } = open(stage);
+    const noRoute = answer(404, { error_code: 404, message: "HTTP 404 Not Found" });
+    stage.fault = () => noRoute;
+    stage.put(0, Buffer.alloc(20, 1), framed(1, "good"));
+    await stage.world.run(consumer.assign([{ ...first, from: "earliest" }]));
+    const reading = loop();
+    await stage.pass(5_000);
+    expect(invalid).toEqual([]);
+    stage.fault = ({ url }) =>
+      url.includes("/guids/") ? noRoute : url.endsWith("/types") ? answer(200, ["AVRO"]) : null;
+    await stage.pass(5_000);
+    expect([seen, invalid.length]).toEqual([["good"], 1]);
+    await stage.world.run(Promise.all([consumer.close(), reading]));
+  });
+
   it("stay readable when their schemas leave the cache before the handler runs", async () => {
     const stage = new SchemaStage();
     const { consumer, seen, invalid } = open(stage);

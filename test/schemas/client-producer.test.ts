@@ -1,9 +1,11 @@
 // test: producers whose records wait for a schema id.
 import { expect, it } from "vitest";
+import { ConsumerClient } from "../../client/consumer/consumer.ts";
 import { ProducerClient } from "../../client/producer/producer.ts";
 import type { ProducerOptions } from "../../client/producer/producer-options.ts";
 import { nullable } from "../../client/topics/codecs.ts";
 import { topic } from "../../client/topics/topic.ts";
+import { avro } from "../../registry/codecs/avro.ts";
 import { snapshotOf } from "../../registry/codecs/snapshot.ts";
 import { answer, framed, SchemaStage, textCodec } from "../fakes/schema-stage.ts";
 
@@ -141,4 +143,34 @@ it("copies a value that waits to be encoded", () => {
   value.list[0]!.bytes.fill(2);
   value.map.get("a")!.push(2);
   expect(copy).toEqual({ list: [{ at: new Date(1), bytes: Buffer.of(1) }], map: new Map([["a", [1]]]) });
+});
+
+it("drops a forwarded header that names another schema than the prefix", async () => {
+  const { stage, producer } = open();
+  const headers = { __key_schema_id: framed(1, ""), __value_schema_id: framed(1, ""), trace: "t" };
+  // The first record waits for its id, and the second does not.
+  for (const value of ["a", "b"])
+    await stage.world.run(producer.send({ topic: out, partition: 0, value, headers }));
+  const consumer = new ConsumerClient(stage.env, { ...stage.connection, topics: [out] });
+  const read = await stage.world.run(Array.fromAsync(consumer.range({ topic: out })));
+  expect(read.map(({ value }) => value)).toEqual(["a", "b"]);
+  expect(read[0]!.headers.map(({ key }) => key)).toEqual(["__key_schema_id", "trace"]);
+  await stage.world.run(Promise.all([consumer.close(), producer.close()]));
+});
+
+it("never writes what an instance of a class was changed to while it waited", async () => {
+  class Count {
+    n = 1;
+  }
+  const { stage, producer } = open();
+  const schema = { type: "record", name: "Count", fields: [{ name: "n", type: "int" }] } as const;
+  stage.schemas.push(JSON.stringify({ ...schema, fields: [{ name: "n", type: "long" }] }));
+  const counts = topic("out", { value: avro(schema, { useLatest: true }) });
+  const value = new Count();
+  const first = producer.send({ topic: counts, value }).catch((error: Error) => error.message);
+  value.n = 2;
+  await stage.world.run(producer.send({ topic: counts, value }));
+  expect(stage.committed()).toEqual([`${framed(3, "\x04")}`]);
+  expect(await first).toMatch(/changed while it waited/);
+  await stage.world.run(producer.close());
 });
