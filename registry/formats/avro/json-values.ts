@@ -48,6 +48,15 @@ function dateOf(text: string): Date | null {
   return day !== undefined && new Date(day).toJSON()?.startsWith(day) ? new Date(text) : null;
 }
 
+/** In either alphabet, padded or not. Node would drop whatever does not fit. */
+function isBase64(text: string): boolean {
+  const bare = text
+    .replace(/={1,2}$/, "")
+    .replaceAll("+", "-")
+    .replaceAll("/", "_");
+  return Buffer.from(bare, "base64url").toString("base64url") === bare;
+}
+
 export class JsonEncoder {
   private readonly output: AvroOutput;
   private readonly isPlain: boolean;
@@ -77,7 +86,7 @@ export class JsonEncoder {
         return json instanceof JsonNumber || notFinite.has(json);
       case "bytes":
       case "fixed":
-        return typeof json === "string" && !(this.isPlain ? /[^\w+/=-]/ : /[\u0100-\uffff]/).test(json);
+        return typeof json === "string" && (this.isPlain ? isBase64(json) : !/[\u0100-\uffff]/.test(json));
       case "string":
         return typeof json === "string";
       case "enum":

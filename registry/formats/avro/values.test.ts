@@ -112,6 +112,16 @@ describe("values", () => {
     expect(read("bytes", "6162")).toEqual(Buffer.from("ab"));
   });
 
+  it("takes only text for base64 of which nothing would be dropped", () => {
+    const open = (text: string) => dynamicAvro.open({ type: "AVRO", text, imports: [] });
+    for (const json of ['"hello"', '"AP8=AP8="', '"a"', '"hi"']) {
+      expect(() => open('"bytes"').fromJson(json)).toThrow("expected base64");
+      const either = open('["bytes","string"]');
+      expect(either.toJson(either.fromJson(json))).toBe(json);
+    }
+    for (const json of ['"+/8="', '"-_8"']) expect([...open('"bytes"').fromJson(json)]).toEqual([251, 255]);
+  });
+
   it("converts to JSON and back", () => {
     const fields = {
       id: "long",
