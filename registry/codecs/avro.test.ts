@@ -113,6 +113,15 @@ describe("avro()", () => {
     });
   });
 
+  it("keeps to the precision of the schema that it writes with", async () => {
+    const { bind } = registry();
+    const cents = { type: "bytes", logicalType: "decimal", precision: 9, scale: 2 } as const;
+    await bind(avro({ ...cents, precision: 4 })).readyToEncode();
+    const codec = bind(avro(cents, { useLatest: true }));
+    expect(String(codec.decode(await written(codec, Decimal.parse("12.34"))))).toBe("12.34");
+    expect(() => codec.encode(Decimal.parse("12345.67"))).toThrow("too many digits");
+  });
+
   it("keeps a bigint default exact", async () => {
     const { bind } = registry();
     const old = await written(bind(avro({ type: "record", name: "A", fields: [] })), {});

@@ -6,9 +6,10 @@ import type { SchemaText } from "../../proto/schemas/types.ts";
 import { avroProblems, logicalChanges } from "../formats/avro/compatibility.ts";
 import { payloadDecoder } from "../formats/avro/decoder.ts";
 import { payloadEncoder } from "../formats/avro/encoder.ts";
+import { visitPairs } from "../formats/avro/matching.ts";
 import { parseAvro } from "../formats/avro/parse.ts";
 import { printAvro } from "../formats/avro/print.ts";
-import { type AvroType, isNamed } from "../formats/avro/schema.ts";
+import { type AvroType, decimalOf, isNamed } from "../formats/avro/schema.ts";
 import { SchemaError } from "../formats/schema-error.ts";
 import type { AvroInput, AvroLongs, AvroValue, TypedAvroSchema } from "./avro-types.ts";
 import { type PayloadWriter, type SchemaCodecOptions, schemaCodec } from "./schema-codec.ts";
@@ -134,6 +135,14 @@ function parsed(given: unknown, references: readonly unknown[]): { schema: Schem
   return { schema: { type: "AVRO", text, imports }, root };
 }
 
+function losesPrecision(own: AvroType, target: AvroType): boolean {
+  let loses = false;
+  visitPairs(target, own, ({ reader, writer }) => {
+    loses ||= (decimalOf(reader)?.precision ?? Infinity) < (decimalOf(writer)?.precision ?? 0);
+  });
+  return loses;
+}
+
 /** Writes what a reader with the schema `target` would read. */
 function convertingWriter(
   write: PayloadWriter<unknown>,
@@ -143,8 +152,8 @@ function convertingWriter(
   if (printAvro(own) === printAvro(target)) return write;
   const [first] = avroProblems(target, own, "reader");
   if (first !== undefined) throw new Error(`compared with the program's schema, ${first.problem}`);
-  // Raw values keep their union branches, but not their meaning if a scale or a unit differs.
-  const form = logicalChanges(own, target).length === 0 ? "raw" : "bigint";
+  // Raw values keep their union branches, but ignore scales, units and precisions.
+  const form = logicalChanges(own, target).length === 0 && !losesPrecision(own, target) ? "raw" : "bigint";
   const decode = payloadDecoder(own, target, form);
   const encode = payloadEncoder(target, form);
   return (value) => {
