@@ -3,8 +3,9 @@
 // Any bytes can begin like a registered record, as a 64-bit number does. So a failure is a result and never
 // an error, and a topic whose ids keep being unknown stops causing requests.
 import { limits } from "../../base/limits.ts";
+import { hasClientCode } from "../../client/errors.ts";
 import type { RecordHeaders } from "../../client/schemas/bound-codec.ts";
-import type { SchemaSource } from "../../client/schemas/schema-source.ts";
+import type { SchemaCache } from "../../client/schemas/schema-cache.ts";
 import { readFrame, schemaKeyOf } from "../../proto/schemas/framing.ts";
 import type { RegisteredSchema, SchemaKey, SchemaType } from "../../proto/schemas/types.ts";
 import type { DynamicSchema } from "../formats/dynamic-format.ts";
@@ -15,15 +16,17 @@ export type Decoded =
   | { readonly problem: string };
 
 type Part = "key" | "value";
+/** A string says why the schema cannot be used. */
+type Opened = { schema: RegisteredSchema; dynamic: DynamicSchema } | string;
 
 const unknownIdsMax = 100;
 
 export class RecordDecoder {
-  readonly #source: SchemaSource;
-  readonly #opened = new Map<SchemaKey, { schema: RegisteredSchema; dynamic: DynamicSchema } | string>();
+  readonly #source: SchemaCache;
+  readonly #opened = new Map<SchemaKey, Opened>();
   readonly #unknownIds = { key: 0, value: 0 };
 
-  constructor(source: SchemaSource) {
+  constructor(source: SchemaCache) {
     this.#source = source;
   }
 
@@ -36,8 +39,7 @@ export class RecordDecoder {
         return {
           problem: `schema ${key} was not looked up, because ${unknownIdsMax} other ids were unknown`,
         };
-      while (this.#source.known(key) === undefined) await this.#source.load(key);
-      const opened = this.#open(key, part);
+      const opened = await this.#open(key, part);
       if (this.#opened.size >= limits.schemasCachedMax) this.#opened.clear();
       this.#opened.set(key, opened);
     }
@@ -55,7 +57,15 @@ export class RecordDecoder {
     }
   }
 
-  #open(key: SchemaKey, part: Part): { schema: RegisteredSchema; dynamic: DynamicSchema } | string {
+  async #open(key: SchemaKey, part: Part): Promise<Opened> {
+    try {
+      while (this.#source.known(key) === undefined) await this.#source.load(key);
+    } catch (error) {
+      if (!hasClientCode(error, "REGISTRY_UNAVAILABLE")) throw error;
+      // This rejects if there is no registry. Otherwise only this schema cannot be had.
+      await this.#source.client.urls();
+      return `schema ${key} cannot be used: ${error.message}`;
+    }
     const schema = this.#source.known(key);
     if (!schema) {
       this.#unknownIds[part]++;

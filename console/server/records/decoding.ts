@@ -41,10 +41,11 @@ export class Decoding {
       } catch (error) {
         this.#signal.throwIfAborted();
         if (hasClientCode(error, "REGISTRY_UNAVAILABLE")) {
-          this.#hasRegistry = false;
-          return null;
-        }
-        if (this.#outage === null || !hasClientCode(error, "CLOSED")) throw error;
+          // With a cause, the brokers did not say whether they have a registry.
+          this.#hasRegistry = error.cause !== undefined;
+          if (!this.#hasRegistry) return null;
+          this.#outage = { message: error.message, atMs: performance.now() };
+        } else if (this.#outage === null || !hasClientCode(error, "CLOSED")) throw error;
       }
     }
     throw new ProblemError("unavailable", this.#outage.message);

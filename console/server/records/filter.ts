@@ -57,12 +57,11 @@ export function compileFilter(
 function onDecodedValue(filter: Filter, decoding: Decoding): Filter {
   return (record) => {
     if (!decoding.applies(record, "value")) return filter(record);
-    return decoding
-      .decode(record, "value")
-      .then(
-        (decoded) =>
-          decoded !== null && "json" in decoded && filter({ ...record, value: Buffer.from(decoded.json) }),
-      );
+    return decoding.decode(record, "value").then((decoded) => {
+      // If a header names the schema, the stored bytes may be plain JSON.
+      if (decoded === null || "problem" in decoded) return filter(record);
+      return filter({ ...record, value: Buffer.from(decoded.json) });
+    });
   };
 }
 

@@ -53,10 +53,9 @@ export async function rowOf(
       throw error;
     });
     if (part === null || decoded === null) return part;
-    return {
-      ...part,
-      decoded: "json" in decoded ? { ...decoded, json: decoded.json.slice(0, lengthMax) } : decoded,
-    };
+    if ("problem" in decoded || decoded.json.length <= lengthMax) return { ...part, decoded };
+    // A slice would keep the whole text in memory, and a few bytes can decode to megabytes.
+    return { ...part, decoded: { ...decoded, json: structuredClone(decoded.json.slice(0, lengthMax)) } };
   };
   const { offset, timestamp } = record;
   return { partition, offset, timestamp, key: await shown("key"), value: await shown("value") };

@@ -1,0 +1,67 @@
+// test: rows and conditions for records that name a registered schema.
+import { setFlagsFromString } from "node:v8";
+import { runInNewContext } from "node:vm";
+import { afterEach, expect, test, vi } from "vitest";
+import { ClientError } from "../../../client/core.ts";
+import { RegistryClient } from "../../../client/shells.ts";
+import type { ReadRecord } from "../../../proto/batch/read.ts";
+import type { Decoded } from "../../../registry/tools/record-decoder.ts";
+import { Decoding } from "./decoding.ts";
+import { compileFilter } from "./filter.ts";
+import { Patterns } from "./patterns.ts";
+import { type Row, rowOf } from "./rows.ts";
+
+const decodingTo = (result: () => Decoded | null): Decoding =>
+  ({ applies: () => true, decode: async () => result() }) as unknown as Decoding;
+
+const content = { key: null, value: Buffer.from('{"id":7}'), headers: [] };
+
+test("a path still reaches plain JSON whose header names a schema that cannot be had", async () => {
+  for (const result of [null, { problem: "the registry has no such schema" }]) {
+    const filter = compileFilter(
+      [{ field: "json", name: "id", operator: "equals", text: "7" }],
+      new Patterns(new AbortController().signal),
+      decodingTo(() => result),
+    );
+    expect(await filter(content)).toBe(true);
+  }
+});
+
+test("a row does not keep the whole decoded text in memory", async () => {
+  setFlagsFromString("--expose-gc");
+  const collect = runInNewContext("gc") as () => void;
+  const decoding = decodingTo(() => ({ id: 1, type: "AVRO", json: "1".repeat(4 << 20) }));
+  const rows: Row[] = [];
+  collect();
+  const before = process.memoryUsage().heapUsed;
+  for (let i = 0; i < 10; i++) rows.push(await rowOf(0, content as unknown as ReadRecord, decoding));
+  collect();
+  expect(process.memoryUsage().heapUsed - before).toBeLessThan(20 << 20);
+  expect(rows).toHaveLength(10);
+});
+
+afterEach(() => void vi.restoreAllMocks());
+
+const framed = (id: number) => ({ ...content, value: Buffer.from([0, 0, 0, 0, id, 14]) });
+const realDecoding = (): Decoding => new Decoding({ bootstrap: "127.0.0.1:1" }, new AbortController().signal);
+
+test("a schema with too many references does not end the decoding of others", async () => {
+  const references = Array.from({ length: 101 }, (_, i) => ({ name: `r${i}`, subject: "r", version: 1 }));
+  const int = { type: "AVRO", text: '"int"', references: [] };
+  vi.spyOn(RegistryClient.prototype, "urls").mockResolvedValue([]);
+  vi.spyOn(RegistryClient.prototype, "version").mockResolvedValue(int as never);
+  vi.spyOn(RegistryClient.prototype, "schema").mockImplementation(
+    async (id) => (id === 1 ? { ...int, references } : int) as never,
+  );
+  const decoding = realDecoding();
+  const first = await decoding.decode(framed(1), "value");
+  expect(await decoding.decode(framed(2), "value")).toMatchObject({ json: "7" });
+  expect(first).toEqual({ problem: expect.stringContaining("more than 100") });
+});
+
+test("brokers that refuse to name their registry are not taken to have none", async () => {
+  const denied = new ClientError("REGISTRY_UNAVAILABLE", "denied", { cause: new Error(), retriable: false });
+  vi.spyOn(RegistryClient.prototype, "urls").mockRejectedValue(denied);
+  vi.spyOn(RegistryClient.prototype, "schema").mockRejectedValue(denied);
+  await expect(realDecoding().decode(framed(1), "value")).rejects.toThrow("denied");
+});
