@@ -31,9 +31,12 @@ class Printer {
   /** Says whether the name is enough, and is asked once for each use of a type. */
   private readonly isKnown: (type: AvroNamed) => boolean;
   private readonly sorts: boolean;
+  /** The full names that a parser of the text knows so far. */
+  private readonly names: Set<string>;
   private depth = 0;
 
-  constructor(isKnown: (type: AvroNamed) => boolean, sorts: boolean) {
+  constructor(isKnown: (type: AvroNamed) => boolean, sorts: boolean, imported: Iterable<AvroNamed> = []) {
+    this.names = new Set([...imported].map(({ name }) => name));
     this.isKnown = isKnown;
     this.sorts = sorts;
   }
@@ -54,6 +57,8 @@ class Printer {
     if (type.kind === "union") return type.branches.map((branch) => this.type(branch, namespace));
     if (isNamed(type)) {
       if (!this.isKnown(type)) return this.definition(type, namespace);
+      // Without the dot, a local type with that name would be found instead.
+      if (type.namespace === "" && this.names.has(`${namespace}.${type.name}`)) return `.${type.name}`;
       return type.namespace === namespace && !keywords.has(type.shortName) ? type.shortName : type.name;
     }
     const json: JsonObject = new Map([["type", type.kind]]);
@@ -64,6 +69,7 @@ class Printer {
   }
 
   definition(type: AvroNamed, namespace: string): Json {
+    this.names.add(type.name);
     const json: JsonObject = new Map();
     json
       .set("type", type.kind === "record" && type.isError ? "error" : type.kind)
@@ -111,7 +117,8 @@ export interface AvroPrinting {
 export function printAvro(root: AvroType, options: AvroPrinting = {}): string {
   const known = new Set(options.imported);
   const isKnown = (type: AvroNamed): boolean => known.size === known.add(type).size;
-  return printJson(new Printer(isKnown, options.normalizes ?? false).type(root, ""), { number: javaNumber });
+  const printer = new Printer(isKnown, options.normalizes ?? false, options.imported);
+  return printJson(printer.type(root, ""), { number: javaNumber });
 }
 
 /** One named type, normalized, with all others as names. */

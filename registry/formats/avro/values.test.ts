@@ -6,7 +6,7 @@ import { payloadDecoder } from "./decoder.ts";
 import { dynamicAvro } from "./dynamic.ts";
 import { payloadEncoder } from "./encoder.ts";
 import { parseAvro } from "./parse.ts";
-import { lookupKeyOf } from "./print.ts";
+import { lookupKeyOf, printAvro } from "./print.ts";
 import type { AvroType, ValueForm } from "./schema.ts";
 import { avroTypeModule } from "./type-module.ts";
 
@@ -105,6 +105,12 @@ describe("values", () => {
     const decode = payloadDecoder(parse(record("A", {})), reader, "number");
     (decode(new Uint8Array()) as { list: number[] }).list.push(2);
     expect(decode(new Uint8Array())).toEqual({ list: [1] });
+  });
+
+  it("keeps a type without a namespace apart from a local one when it prints", () => {
+    const fixed = (name: string, size: number): object => ({ type: "fixed", name, size });
+    const root = parse(record("a.R", { bare: fixed(".X", 1), local: fixed("X", 2), again: ".X" }));
+    expect(parse(JSON.parse(printAvro(root)))).toEqual(root);
   });
 
   it("writes no length before top-level bytes", () => {
