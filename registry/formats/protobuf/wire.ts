@@ -200,7 +200,7 @@ class Decoder {
     if (reader.pos - start > 4 && narrowVarints.has(type)) {
       // A field may change between 32 and 64 bits, and the library would drop the upper half.
       reader.pos = start;
-      const whole = reader.int64();
+      const whole = BigInt(reader.int64());
       if (whole >= 2n ** 32n || whole < (type === typeCode.int32 ? -(2n ** 31n) : 0n)) {
         throw new Error(`the number is outside the range of ${scalarNames.get(type)}`);
       }
