@@ -1,9 +1,17 @@
 // shell: what the cluster's ACLs let the sender of one request do in the registry. A subject is treated as
 // the topic of its name without "-key" or "-value". What affects all subjects belongs to the cluster.
 import { type AclOperation, clusterResourceName } from "../../proto/security/acl.ts";
-import type { Call, Route } from "../../registry/core/routes.ts";
+import { type Call, flag, type Route } from "../../registry/core/routes.ts";
 import { SharedMap } from "../../registry/core/shared-map.ts";
-import { type IdEntry, idKey, type RegistryState, type Version } from "../../registry/core/state.ts";
+import {
+  type IdEntry,
+  idKey,
+  type RegistryState,
+  type StoredSchema,
+  type Version,
+  versionAt,
+  versionsOf,
+} from "../../registry/core/state.ts";
 import { contextOf, qualified, splitSubject } from "../../registry/core/subject-names.ts";
 import type { RequestRights } from "../security/gate/request-rights.ts";
 
@@ -81,17 +89,23 @@ export class SubjectRights {
     return denial;
   }
 
-  /** True if the request names a schema that exists, but only in subjects that the sender may not see. */
+  /** True if the response would show a schema that is only in subjects that the sender may not see. */
   isHidden(state: RegistryState): boolean {
+    return this.#isInHiddenSubjects(state) || this.#inlined(state).some((each) => !this.#maySee(each));
+  }
+
+  #isInHiddenSubjects(state: RegistryState): boolean {
     const subjects = this.#subjectsOfSchema(state);
     return subjects.length > 0 && !subjects.some((subject) => this.#maySee(subject));
   }
 
   /** Like `isHidden`, but records the denial, and returns its message. */
   schemaDenial(state: RegistryState): string | null {
-    const subjects = this.#subjectsOfSchema(state);
-    if (subjects.length === 0 || subjects.some((subject) => this.#maySee(subject))) return null;
-    this.#subjectDenial("DESCRIBE", subjects[0]!);
+    if (!this.#isInHiddenSubjects(state)) {
+      const hidden = this.#inlined(state).find((subject) => !this.#maySee(subject));
+      return hidden === undefined ? null : this.#subjectDenial("DESCRIBE", hidden);
+    }
+    this.#subjectDenial("DESCRIBE", this.#subjectsOfSchema(state)[0]!);
     const { principal } = this.#rights;
     return `${principal} is not allowed to DESCRIBE the topic of any subject that has this schema`;
   }
@@ -125,6 +139,27 @@ export class SubjectRights {
 
   #subjectsOfSchema(state: RegistryState): string[] {
     return this.#entries(state).flatMap(({ uses }) => uses.map(({ subject }) => subject));
+  }
+
+  /** The subjects whose schemas `format=resolved` copies into the response, indirect ones included. */
+  #inlined(state: RegistryState): string[] {
+    const call = this.#call;
+    if (call.request.method !== "GET" || call.query.get("format")?.toLowerCase() !== "resolved") return [];
+    const versions = versionsOf(state, call.subject, flag(call, "deleted"));
+    const named = versions.findLast(({ version }) => call.version === "latest" || call.version === version);
+    const roots = named === undefined ? this.#entries(state) : [named];
+    const schemas = new Set<StoredSchema>(roots.map(({ schema }) => schema));
+    const subjects = new Set<string>();
+    // The loop also visits what it adds.
+    for (const { references, context } of schemas) {
+      for (const reference of references) {
+        const target = versionAt(state, qualified(reference.subject, context), reference.version);
+        if (target === undefined) continue;
+        subjects.add(target.subject);
+        schemas.add(target.schema);
+      }
+    }
+    return [...subjects];
   }
 
   #maySee(subject: string): boolean {

@@ -231,7 +231,18 @@ describe("the registry of a secure cluster", slow, () => {
     expect((await stranger("GET /subjects")).json).toEqual([]);
 
     const references = [{ name: "Salary", subject: "salaries-value", version: 1 }];
+    await admin("POST /subjects/orders-key/versions", { schema: '["null","Salary"]', references });
+    const keys = [{ name: "Key", subject: "orders-key", version: 1 }];
+    await admin("PUT /config/orders-value", { compatibility: "NONE" });
+    const outer = { schema: '{"type":"array","items":"Salary"}', references: keys };
+    const indirect = (await writer("POST /subjects/orders-value/versions", outer)).json;
+    expect((await writer(`GET /schemas/ids/${indirect.id}`)).status).toBe(200);
+    expect((await writer(`GET /schemas/ids/${order.id}?format=resolved`)).status).toBe(200);
     const denied: [string, unknown?][] = [
+      ["GET /subjects/orders-key/versions/1?format=resolved"],
+      ["GET /subjects/orders-value/versions/latest/schema?format=RESOLVED"],
+      [`GET /schemas/ids/${indirect.id}?format=resolved`],
+      [`GET /schemas/guids/${indirect.guid}?format=resolved`],
       [`GET /schemas/ids/${secret.id}`],
       [`GET /schemas/ids/0${secret.id}/schema`],
       [`GET /schemas/guids/${secret.guid}`],
