@@ -111,8 +111,21 @@ export class RegistryNode {
     if (writer.url !== this.#chosen?.url)
       this.#deps.env.log.info({ writer: writer.url }, "the writer is chosen");
     this.#chosen = writer;
-    if (writer.isSelf) this.#writer.takeOver();
-    else void this.#writer.resign();
+    if (writer.isSelf) {
+      this.#writer.takeOver();
+      void this.#announce(writer);
+    } else void this.#writer.resign();
+  }
+
+  /** Tries until it succeeds or the group chooses again. */
+  async #announce(writer: ChosenWriter): Promise<void> {
+    while (this.#chosen === writer && this.#phase !== "stopping") {
+      try {
+        return await this.#topic.announceWriter(writer.url);
+      } catch {
+        await sleep(this.#deps.env.clock, retryMs);
+      }
+    }
   }
 
   async #write(request: RegistryRequest, forward: Forward): Promise<RegistryResponse> {
@@ -134,6 +147,12 @@ export class RegistryNode {
 
   async #forward(request: RegistryRequest, forward: Forward): Promise<WriteResult> {
     const { url } = this.#chosen!;
+    // Joining the group takes only the right to read it. That must not be enough to be sent callers' logins.
+    if (!this.#topic.hasAnnouncedWriter(url)) {
+      const { groupId, topic } = this.#deps;
+      const reason = `the group ${groupId} has chosen ${url}, which has not written to ${topic}`;
+      return notWritten(errorCodes.noLeader, reason);
+    }
     try {
       const response = await forward(url, { ...request, query: `${request.query}&${forwardedMark}=true` });
       if (notTheWriter.some((code) => response.body.startsWith(`{"error_code":${code},`))) {

@@ -13,6 +13,11 @@ const retryMs = 200;
 const barrierGapMs = 100;
 /** Registries ignore it. It is not the key that holds the highest ids. */
 const barrierKey = Buffer.from('{"keytype":"NOOP","subject":"ottla-barrier","magic":0}');
+/** Its value has the URL of the node that was last chosen to write. Registries ignore it too. */
+const writerKey = Buffer.from('{"keytype":"NOOP","subject":"ottla-writer","magic":0}');
+const uncleanSetting = "unclean.leader.election.enable";
+
+const writerValue = (url: string): string => JSON.stringify({ url });
 
 export interface NodeDeps {
   readonly env: ClientEnv;
@@ -31,6 +36,8 @@ export class SchemasTopic {
   readonly #producer: ProducerClient;
   readonly #ends = new SharedRounds(() => this.#inTime(this.#findEnd()).then((end) => this.readUpTo(end)));
   readonly #barriers = new SharedRounds(() => this.#passBarrier());
+  /** The values of `writerKey`. A deposed writer's record can arrive last, so earlier ones are kept. */
+  readonly #writers = new Set<string>();
   #state = emptyState;
   #lastBarrierMs = Number.NEGATIVE_INFINITY;
   #isClosed = false;
@@ -64,7 +71,7 @@ export class SchemasTopic {
         name: topic,
         partitions: 1,
         replicationFactor: replicationFactor ?? Math.min(3, brokers.length),
-        configs: { "cleanup.policy": "compact" },
+        configs: { "cleanup.policy": "compact", [uncleanSetting]: "false" },
       });
     }
     await this.#checkTopic();
@@ -87,6 +94,16 @@ export class SchemasTopic {
    */
   catchUpWithProof(): Promise<void> {
     return this.#inTime(this.#barriers.join());
+  }
+
+  /** Proves to the other nodes that the node at `url` may write to the topic. */
+  async announceWriter(url: string): Promise<void> {
+    const value = Buffer.from(writerValue(url));
+    await this.#producer.send({ topic: this.#deps.topic, partition: 0, key: writerKey, value });
+  }
+
+  hasAnnouncedWriter(url: string): boolean {
+    return this.#writers.has(writerValue(url));
   }
 
   /** Resolves once every record before `end` is in the state or was aborted. Rejects after the timeout. */
@@ -125,7 +142,12 @@ export class SchemasTopic {
       throw new ClientError("INVALID_OPTION", text);
     }
     const [found] = await this.#admin.describeConfigs([{ type: "topic", name: topic }]);
-    const policy = found?.configs.find(({ name }) => name === "cleanup.policy")?.value;
+    const setting = (wanted: string) => found?.configs.find(({ name }) => name === wanted)?.value;
+    if (setting(uncleanSetting)?.toLowerCase() === "true") {
+      const problem = `the topic ${topic} has ${uncleanSetting}=true and could give out an id twice`;
+      throw new ClientError("INVALID_OPTION", `${problem}; set it to false`);
+    }
+    const policy = setting("cleanup.policy");
     if (policy === "compact") return;
     const text = `the topic ${topic} has cleanup.policy=${policy} and would lose schemas; set it to compact`;
     throw new ClientError("INVALID_OPTION", text);
@@ -137,7 +159,11 @@ export class SchemasTopic {
     while (!this.#isClosed) {
       try {
         for await (const { records } of this.#consumer.batches()) {
-          const changes = records.filter(({ key }) => key === null || !barrierKey.equals(key));
+          const changes = records.filter(({ key, value }) => {
+            if (key === null || !writerKey.equals(key)) return key === null || !barrierKey.equals(key);
+            if (value !== null) this.#writers.add(Buffer.from(value).toString());
+            return false;
+          });
           this.#state = replay(this.#state, changes, md5);
         }
       } catch (error) {

@@ -7,7 +7,9 @@ import { clientTlsOf } from "../../client/shells.ts";
 import { jsonRequest } from "../../registry/core/memory-registry.ts";
 import { RegistryCore } from "../../registry/core/registry-core.ts";
 import type { RegistryState } from "../../registry/core/state.ts";
+import { listenRegistry, refusalResponse } from "../../registry/http/registry-server.ts";
 import { md5 } from "../../registry/memory-source.ts";
+import { Election } from "../../registry/standalone/election.ts";
 import { FencedWriter } from "../../registry/standalone/fenced-writer.ts";
 import { SchemasTopic } from "../../registry/standalone/schemas-topic.ts";
 import {
@@ -181,9 +183,37 @@ it("forwards over TLS with the caller's login, and refuses readers and strangers
   expect(await statusOf("bob", "/subjects/a")).toBe(200);
 });
 
+it("does not forward to a member of the group that has not written to the topic", async () => {
+  const handle = vi.fn(async () => refusalResponse(418, "This is no registry."));
+  const onError = (): void => {};
+  const address = { host: "127.0.0.1", port: 0, tls: null, logins: null, ownHosts: [], allowedHostsName: "" };
+  const server = await listenRegistry({ ...address, onFailure: onError, onError, admit: async () => handle });
+  await cluster.createTopic("joined", { partitions: 1, configs: { "cleanup.policy": "compact" } });
+  const chosen = Promise.withResolvers<unknown>();
+  const member = new Election({
+    env,
+    connection: { bootstrap: cluster.bootstrap },
+    topic: "joined",
+    groupId: "joined",
+    url: `http://127.0.0.1:${server.port}`,
+    timeoutMs: 1_000,
+    onError,
+    onChosen: chosen.resolve,
+  });
+  await member.start();
+  await chosen.promise;
+  const node = await start("joined", { timeoutMs: 500 });
+  const { status } = await overHttp(node.url)(registration("a"));
+  await Promise.all([member.close(), server.close()]);
+  expect([status, handle.mock.calls]).toEqual([500, []]);
+});
+
 it("refuses to start where it would lose or mix up schemas", async () => {
   await cluster.createTopic("wide", { partitions: 2 });
   await cluster.createTopic("expiring", { partitions: 1 });
+  const configs = { "cleanup.policy": "compact", "unclean.leader.election.enable": "true" };
+  await cluster.createTopic("unclean", { partitions: 1, configs });
+  await expect(start("unclean")).rejects.toThrow("could give out an id twice");
   await expect(start("wide")).rejects.toThrow("needs exactly 1");
   await expect(start("expiring")).rejects.toThrow("would lose schemas");
   await expect(start("_schemas")).rejects.toThrow("already serve a registry");
