@@ -87,7 +87,7 @@ describe("protobuf()", () => {
     const codec = await bound(type, source, { subjectStrategy: byRecord ? "topicRecord" : "topic" });
     expect(source.registry.call("GET", "/subjects").answer).toEqual([expected.subject]);
     const header = expected.headers.__value_schema_id;
-    if (header === undefined) expect(hex(codec.encode(input.value))).toBe(expected.hex);
+    if (header === undefined) expect(hex(codec.encode({ ...input.value }))).toBe(expected.hex);
     else expect(header).toContain(createHash("md5").update(expected.schema).digest("hex"));
     const theirs = memorySource();
     theirs.registry.call("POST", "/subjects/s/versions", { schemaType: "PROTOBUF", schema: expected.schema });
@@ -172,7 +172,7 @@ describe("protobuf()", () => {
     [cyclic, "nested more than 100"],
   ])("refuses value %#", async (value, message) => {
     const codec = await bound(varied, memorySource());
-    expect(() => codec.encode(value)).toThrow(message);
+    expect(() => codec.encode(value as Record<string, unknown>)).toThrow(message);
   });
 
   it("reads what it writes, and refuses damaged payloads", async () => {
