@@ -84,6 +84,19 @@ function withFullKeys<T>(prefix: string, fallback: string, create: () => T): T {
 }
 
 /**
+ * The worker's settings that a connector inherits. If it changes the address or the TLS settings of a
+ * converter's registry, it gets only the trust store, so that the worker's login reaches no other server.
+ */
+function inheritedSettings(worker: Config, connector: Config, prefix: string): Config {
+  const isMoved = Object.entries(subConfig(connector, prefix)).some(
+    ([name, value]) => /^schema\.registry\.(url$|ssl\.)/.test(name) && value !== worker[prefix + name],
+  );
+  if (!isMoved) return worker;
+  const access = /^(basic\.auth|bearer\.auth|schema\.registry)\.(?!ssl\.truststore\.)/;
+  return Object.fromEntries(Object.entries(worker).filter(([key]) => !access.test(key.slice(prefix.length))));
+}
+
+/**
  * The converter that the connector names, or else the worker's. The connector's converter options apply in
  * both cases, although Kafka ignores them in the second.
  */
@@ -92,7 +105,7 @@ function converterFor(part: ConverterPart, connector: Config, worker: Config, wa
   const prefix = `${option}.`;
   const config = connector[option]?.trim()
     ? connector
-    : { ...worker, ...connector, [option]: worker[option] ?? "" };
+    : { ...inheritedSettings(worker, connector, prefix), ...connector, [option]: worker[option] ?? "" };
   const className = config[option]?.trim() || (part === "header" ? headerClass : null);
   if (className === null && Object.keys(subConfig(connector, prefix)).length === 0) {
     for (const name of Object.keys(subConfig(worker, prefix))) {

@@ -1,5 +1,6 @@
 // core: takes a record through its transforms and converters, from a source to a topic or from a topic to a
 // sink.
+import { schemaIdHeaders } from "../../proto/schemas/framing.ts";
 import type { ConnectorSettings } from "../config/connector-settings.ts";
 import type { RecordSteps } from "../config/record-steps.ts";
 import type { Sink, SourceRecord } from "../connector.ts";
@@ -192,6 +193,8 @@ export class RecordPath {
     for (const item of record.headers) {
       // A schema header that was copied from another topic would describe other bytes.
       if (isSchemaHeader(item.key)) continue;
+      if (key.registry !== undefined && item.key === schemaIdHeaders.key) continue;
+      if (value.registry !== undefined && item.key === schemaIdHeaders.value) continue;
       const bytes = item.bytes === undefined ? write(header, "HEADER_CONVERTER", item, topic) : item.bytes;
       headers.push({ key: item.key, value: bytes });
     }

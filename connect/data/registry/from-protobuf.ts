@@ -8,6 +8,7 @@ import { scalarNames } from "../../../registry/formats/protobuf/syntax.ts";
 import { defaultOf, type Fields, hasPresence } from "../../../registry/formats/protobuf/wire.ts";
 import { DataError } from "../../errors.ts";
 import { FieldError, scaleOf } from "../json-payload.ts";
+import { roundToFloat32 } from "../numbers.ts";
 import { decimalName, exactNumber, type Schema, type SchemaType, setField } from "../schema.ts";
 import { logicalMessages } from "./protobuf-logical-types.ts";
 import {
@@ -136,7 +137,8 @@ class Mapper {
     this.#grow(1);
     const isRepeated = field.fieldKind === "list" || field.fieldKind === "map";
     const { schema, convert } = tagged(isRepeated ? this.#repeated(field) : this.#item(field), field.number);
-    const isNullable = hasPresence(field) && !Object.hasOwn(field.proto, "defaultValue");
+    const usesDefault = field.oneof === undefined && Object.hasOwn(field.proto, "defaultValue");
+    const isNullable = hasPresence(field) && !usesDefault;
     const absent = isRepeated ? [] : isNullable ? undefined : defaultOf(field);
     return {
       name: field.name,
@@ -244,6 +246,7 @@ function scalar(code: number, meta: Parameters): Mapped {
     schema: bits === null || name === plain ? { type } : { type, parameters: { [typeParameter]: name } },
     convert(value) {
       if (value instanceof Uint8Array) return Buffer.from(value);
+      if (type === "float32") return roundToFloat32(value as number);
       if (bits === null || bits === 32) return value;
       const integer = BigInt(value as number);
       if (BigInt.asIntN(bits, integer) === integer) return exactNumber(integer);

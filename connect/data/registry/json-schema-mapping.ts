@@ -43,7 +43,8 @@ export function jsonSchemaMapping(options: JsonSchemaOptions, validation: Valida
     reader(registered) {
       const { root, name } = jsonFormat.parse(registered, { isStrict: false });
       const validate = validation?.(registered);
-      const { schema, read } = fromJsonSchema(root, payloadFormat, options["use.optional.for.nonrequired"]);
+      const keepingNull = { ...payloadFormat, replacesNull: false };
+      const { schema, read } = fromJsonSchema(root, keepingNull, options["use.optional.for.nonrequired"]);
       return {
         name,
         decode(payload) {

@@ -1,0 +1,75 @@
+// test: the registry converters keep a worker's login to itself, and change no value on the way.
+import { expect, it } from "vitest";
+import { readRecordSteps } from "../../connect/config/record-steps.ts";
+import type { Config } from "../../connect/options.ts";
+import { RecordPath } from "../../connect/task/record-path.ts";
+import type { SchemaText } from "../../proto/schemas/types.ts";
+import { converterOn, ListedSchemas } from "./converter-cases.ts";
+import { protoText } from "./proto-files.ts";
+
+const prefixed = (config: Config): Config =>
+  Object.fromEntries(Object.entries(config).map(([key, value]) => [`value.converter.${key}`, value]));
+
+const stepsOf = (connector: Config, worker: Config = {}) =>
+  readRecordSteps(prefixed(connector), {
+    config: { "value.converter": "AvroConverter", ...prefixed(worker) },
+    transforms: new Map(),
+  });
+
+it.each<Config>([
+  { "schema.registry.url": "https://home", "basic.auth.user.info": "ada:opensesame" },
+  { "schema.registry.url": "https://home", "schema.registry.basic.auth.user.info": "ada:opensesame" },
+  { "schema.registry.url": "https://home", "bearer.auth.token": "opensesame" },
+  { "schema.registry.url": "https://ada:opensesame@home" },
+])("a worker's login goes only to its own registry: %j", (worker) => {
+  const addressOf = (connector: Config) => stepsOf(connector, worker).value.registry!.address;
+  const same = { "schema.registry.url": worker["schema.registry.url"]!, "normalize.schemas": "true" };
+  expect(JSON.stringify(addressOf(same))).toContain("opensesame");
+  expect(addressOf({ "schema.registry.url": "https://other" })).toEqual({ url: ["https://other/"] });
+  const unverified = { "schema.registry.ssl.endpoint.identification.algorithm": "" };
+  expect(() => addressOf(unverified)).toThrow("schema.registry.url");
+});
+
+it("a source drops a copied id header, which would override the id that it writes", async () => {
+  const steps = stepsOf({});
+  steps.value.registry!.attach(new ListedSchemas());
+  const path = new RecordPath(steps, "t");
+  const headers = { __value_schema_id: "old", __key_schema_id: "kept" };
+  const record = path.fromSource({ value: 1, valueSchema: { type: "int32" }, headers })!;
+  for (let ready = path.readyToWrite(record); ready; ready = path.readyToWrite(record)) await ready;
+  expect(path.write(record).headers?.map(({ key }) => key)).toEqual(["__key_schema_id"]);
+});
+
+async function sinkValue(className: string, schema: SchemaText, payload: Uint8Array): Promise<unknown> {
+  const registry = new ListedSchemas();
+  registry.add("t-value", schema);
+  const bytes = Buffer.concat([Buffer.of(0, 0, 0, 0, 1), payload]);
+  return (await converterOn(registry, className).read(bytes)).value;
+}
+
+it("a sink gets JSON's null, and the default only for an absent property", async () => {
+  const property = { oneOf: [{ type: "null" }, { type: "integer", default: 7 }] };
+  const text = JSON.stringify({ type: "object", properties: { a: property, b: property } });
+  const schema = { type: "JSON", text, imports: [] } as const;
+  expect(await sinkValue("JsonSchemaConverter", schema, Buffer.from('{"a":null}'))).toEqual({
+    a: null,
+    b: 7,
+  });
+});
+
+it("a sink gets a Protobuf float at its shortest digits", async () => {
+  const schema = protoText('syntax = "proto3"; message M { float f = 1; }');
+  expect(await sinkValue("ProtobufConverter", schema, Buffer.from("000dcdcccc3d", "hex"))).toEqual({
+    f: 0.1,
+  });
+});
+
+it("a default does not set a second field of a oneof", async () => {
+  const body = "message M { oneof o { int32 a = 1 [default = 7]; int32 b = 2; } }";
+  const value = await sinkValue(
+    "ProtobufConverter",
+    protoText(`syntax = "proto2"; ${body}`),
+    Buffer.of(0, 16, 1),
+  );
+  expect(value).toEqual({ o_0: { a: null, b: 1 } });
+});
