@@ -32,6 +32,8 @@ export interface SeedInput {
   /** Caught up with its changelog. */
   readonly replica: StoreReplica;
   readonly source: SourceSpec;
+  /** True if the sub-topology has other tasks too. */
+  readonly isPartitioned: boolean;
   readonly committed: CommittedOffset;
   readonly aheadMaxMs: number;
   readonly signal: AbortSignal;
@@ -126,7 +128,7 @@ export class TableSeed {
       signal,
     });
     await consumer.assign([{ topic, partition, from: { offset: start }, to: { offset: end } }]);
-    const schemas = reader.schemas?.input(this.#input.source, topic, false) ?? null;
+    const schemas = reader.schemas?.input(this.#input.source, topic, this.#input.isPartitioned) ?? null;
     const queue = this.#createQueue(schemas);
     for await (const { records, nextOffset } of consumer.batches()) {
       if (isCancelled()) break;

@@ -143,6 +143,7 @@ async function seedIfNeeded(
       replica,
       committed,
       source: slot.subTopology.topics.get(topic)!.source,
+      isPartitioned: slot.subTopology.partitions > 1,
       aheadMaxMs,
       signal,
       isCancelled: () => slot.isClosed || signal.aborted || !lease.isValid,

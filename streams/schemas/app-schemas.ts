@@ -201,7 +201,18 @@ export class AppSchemas implements TaskCodecs {
       }
       if (missing !== undefined) throw this.gate.miss(this.#inTime(missing, unbound));
     };
-    const readyToEncode = (): Promise<void> | undefined => bound.readyToEncode();
+    // A query does not keep its wait, so it learns of a refusal from its next attempt.
+    let refusal: Error | null = null;
+    const readyToEncode = (): Promise<void> | undefined => {
+      const earlier = refusal;
+      refusal = null;
+      if (earlier !== null) throw earlier;
+      const ready = bound.readyToEncode();
+      ready?.catch((error: unknown) => {
+        if (hasClientCode(error, "SCHEMA_REFUSED")) refusal = error;
+      });
+      return ready;
+    };
     const readyToDecode = (bytes: Uint8Array | null): Promise<void> | undefined => bound.readyToDecode(bytes);
     const codec: AnyCodec = {
       name: unbound.name,
