@@ -1,4 +1,5 @@
 // shell: jsonSchema(), the codec for JSON whose schema is a Standard Schema and is kept in a registry.
+import { isDeepStrictEqual } from "node:util";
 import type { StandardJSONSchemaV1, StandardSchemaV1 } from "@standard-schema/spec";
 import {
   ClientError,
@@ -95,8 +96,22 @@ function payloadOf(schema: StandardSchemaV1, { root }: ParsedJsonSchema, value: 
       "the schema keeps this key, but its JSON Schema has no place for it; declare it",
     );
   }
-  validate(schema, trimmed.value);
-  return stringifyJson(trimmed.value);
+  const written = stringifyJson(trimmed.value);
+  if (isReadDifferently(schema, payload, written)) {
+    const problem = "the schema's output depends on a key that its JSON Schema has no place for; declare it";
+    throw problemAt(trimmed.dropped[0]!, problem);
+  }
+  return written;
+}
+
+/** A schema may use a key under another name, as with `z.preprocess`. Throws if `trimmed` is invalid. */
+function isReadDifferently(schema: StandardSchemaV1, whole: Uint8Array, trimmed: Uint8Array): boolean {
+  const read = (payload: Uint8Array): unknown => validate(schema, parseJson(payload));
+  const before = read(whole);
+  if (isDeepStrictEqual(before, read(trimmed))) return false;
+  // A default such as the time or a random id differs from call to call, which proves nothing.
+  for (let round = 0; round < 20; round++) if (!isDeepStrictEqual(before, read(whole))) return false;
+  return true;
 }
 
 function hasPath(value: unknown, path: ValuePath): boolean {

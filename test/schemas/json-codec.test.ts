@@ -105,3 +105,14 @@ it("writes with the latest version only if that accepts its values", async () =>
   expect((await latest({ a: z.number() })).written({ a: 1 })).toEqual({ a: 1 });
   await expect(latest({ a: z.string() })).rejects.toMatchObject({ code: "SCHEMA_REFUSED" });
 });
+
+it("does not leave out a key that the output depends on", async () => {
+  const renamed = (value: unknown) => ({ name: (value as { login?: string }).login });
+  const { written } = await bound(
+    jsonSchema(z.preprocess(renamed, z.object({ name: z.string().optional() }))),
+  );
+  expect(() => written({ login: "frieda" })).toThrow(/depends on a key/);
+  let count = 0;
+  const counting = await bound(jsonSchema(z.object({ id: z.number().default(() => count++) })));
+  expect(counting.written({ other: 1 })).toEqual({});
+});

@@ -157,3 +157,22 @@ describe("generated schemas", () => {
   it("agree with ajv", () => checkGeneratedSchemas(12));
   it("are read or refused when damaged", () => fuzzJsonSchemas(100));
 });
+
+it("resolves a local $ref in its own document, even if another has the same $id", () => {
+  const $id = "https://example.com/copied";
+  const withPart = (type: string) =>
+    parse(
+      { $id, definitions: { id: {} }, properties: { part: { $ref: "part.json" } } },
+      { "part.json": { $id, definitions: { id: { type } }, items: { $ref: "#/definitions/id" } } },
+    );
+  expect(jsonFormat.problems(withPart("string"), withPart("number"), backward)).toHaveLength(1);
+});
+
+it("bounds the work for Unicode classes and references", () => {
+  const named = closed({ a: {} });
+  const patterned = (pattern: string) => closed({}, { patternProperties: { [pattern]: {} } });
+  expect(problems(patterned("(?i)A"), named)).toHaveLength(1);
+  expect(() => problems(patterned("\\pL".repeat(600)), named)).toThrow(/steps/);
+  const large = { title: "x".repeat(900_000) };
+  expect(() => parse({}, { a: large, b: large, c: large, d: large, e: large })).toThrow(/4194304 bytes/);
+});

@@ -5,9 +5,11 @@ import { RE2JS } from "re2js";
 const patternLengthMax = 1_000;
 const expandedSizeMax = 50_000;
 
-/** RE2 has no lookarounds and no backreferences. Returns null for those, and for very large patterns. */
+/** Returns null for lookarounds and backreferences, which RE2 lacks, for `(?i)` and for large patterns. */
 export function compilePattern(pattern: string): RE2JS | null {
   if (pattern.length > patternLengthMax) return null;
+  // With the flag i, RE2 goes through each range letter by letter, which can take seconds.
+  if (/\(\?[a-zA-Z-]*i/.test(pattern)) return null;
   // RE2 writes out counted repetitions, and refuses nested ones that multiply to more than 1,000.
   let size = pattern.length;
   let factor = 1;
@@ -37,9 +39,12 @@ export class Patterns {
   matches(pattern: string, text: string): boolean | null {
     let compiled = this.#compiled.get(pattern);
     if (compiled === undefined) {
+      // A Unicode class is hundreds of ranges, although it counts as one instruction.
+      const classes = pattern.match(/\\p/gi)?.length ?? 0;
+      this.#spend(500 + 20 * Math.min(pattern.length, patternLengthMax) + 2_000 * classes);
       compiled = compilePattern(pattern);
       this.#compiled.set(pattern, compiled);
-      this.#spend(500 + 10 * (compiled?.programSize() ?? 0));
+      this.#spend((classes > 0 ? 100 : 10) * (compiled?.programSize() ?? 0));
     }
     this.#spend(1 + ((compiled?.programSize() ?? 0) * text.length) / 100);
     return compiled?.matcher(text).find() ?? null;

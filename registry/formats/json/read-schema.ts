@@ -28,10 +28,17 @@ export interface JsonSchemaDocument {
   readonly root: SchemaNode;
 }
 
+/** All imports are read with each schema, while the registry answers nobody else. */
+const importedBytesMax = 4 * limits.schemaBytesMax;
+const objectsMax = 100_000;
+
 /** Unless `isStrict`, invalid keywords are ignored and a `$ref` may lead nowhere. Throws SchemaError. */
 export function readJsonSchema(schema: SchemaText, isStrict: boolean): JsonSchemaDocument {
   if (schema.imports.length > limits.schemaReferencesMax) {
     throw new SchemaError(`the schema has more than ${limits.schemaReferencesMax} references`);
+  }
+  if (schema.imports.reduce((sum, { text }) => sum + text.length, 0) > importedBytesMax) {
+    throw new SchemaError(`the references of the schema have more than ${importedBytesMax} bytes`);
   }
   const json = parseDocument(schema.text);
   const reader = new SchemaReader();
@@ -71,7 +78,12 @@ interface Place {
   readonly depth: number;
   readonly draft: Draft;
   readonly isStrict: boolean;
+  /** The resources of its own document. They come first, because two documents may use one `$id`. */
+  readonly own: Resources;
 }
+
+/** By URI; anchors with their fragment. */
+type Resources = Map<string, { json: Json; place: Place }>;
 
 /** The base of a schema without `$id`. It only serves to resolve relative names. */
 const defaultBase = "schema://registry/";
@@ -90,17 +102,20 @@ function absolute(reference: string, base: string): { uri: string; fragment: str
 
 class SchemaReader {
   readonly #nodes = new Map<JsonObject, SchemaNode>();
-  /** By URI; anchors with their fragment. */
-  readonly #resources = new Map<string, { json: Json; place: Place }>();
+  readonly #resources: Resources = new Map();
   readonly #places = new Map<Json, Place>();
   readonly #refs: { node: RefNode; text: string; place: Place }[] = [];
   readonly #targets = new Map<JsonObject, Json[]>();
 
   addDocument(json: Json, name: string, draft: Draft, isStrict: boolean): SchemaNode {
     const base = absolute(name, defaultBase).uri;
-    const place = { base, path: `${shown(name)}#`, depth: 0, draft, isStrict };
-    this.#resources.set(base, { json, place });
+    const place: Place = { base, path: `${shown(name)}#`, depth: 0, draft, isStrict, own: new Map() };
+    this.#define(base, json, place);
     return this.#node(json, place);
+  }
+
+  #define(uri: string, json: Json, place: Place): void {
+    for (const resources of [place.own, this.#resources]) resources.set(uri, { json, place });
   }
 
   /** Points each `$ref` to its target. */
@@ -122,10 +137,10 @@ class SchemaReader {
 
   #find(text: string, from: Place): { json: Json; place: Place } | null {
     const { uri, fragment } = absolute(text, from.base);
-    if (fragment !== "" && !fragment.startsWith("/"))
-      return this.#resources.get(`${uri}#${fragment}`) ?? null;
+    const named = (key: string) => from.own.get(key) ?? this.#resources.get(key);
+    if (fragment !== "" && !fragment.startsWith("/")) return named(`${uri}#${fragment}`) ?? null;
     // The name of a reference is the `$ref` as it is written, whatever the `$id` around it.
-    const resource = this.#resources.get(uri) ?? this.#resources.get(absolute(text, defaultBase).uri);
+    const resource = named(uri) ?? named(absolute(text, defaultBase).uri);
     if (resource === undefined) return null;
     let json: Json | undefined = resource.json;
     let place = this.#places.get(json) ?? resource.place;
@@ -151,6 +166,9 @@ class SchemaReader {
     if (outer.depth > limits.schemaDepthMax) {
       throw new SchemaError(`the schema is nested more than ${limits.schemaDepthMax} levels deep`);
     }
+    if (this.#nodes.size >= objectsMax) {
+      throw new SchemaError(`the schema and its references have more than ${objectsMax} subschemas`);
+    }
     const place = this.#enter(json, outer);
     const node = this.#combined(new Keywords(json, place, (member, at) => this.#node(member, at)));
     this.#nodes.set(json, node);
@@ -166,13 +184,12 @@ class SchemaReader {
       anchors.push(fragment);
       if (uri !== outer.base) {
         place = { ...outer, base: uri };
-        this.#resources.set(uri, { json, place });
+        this.#define(uri, json, place);
         this.#places.set(json, place);
       }
     }
     for (const anchor of anchors) {
-      if (typeof anchor === "string" && anchor)
-        this.#resources.set(`${place.base}#${anchor}`, { json, place });
+      if (typeof anchor === "string" && anchor) this.#define(`${place.base}#${anchor}`, json, place);
     }
     return place;
   }
