@@ -8,6 +8,7 @@ import { Decimal, decimalSchema, type Schema, timestampSchema } from "../../conn
 import { protobuf } from "../../registry/codecs/protobuf.ts";
 import type { SchemaCodecOptions } from "../../registry/codecs/schema-codec.ts";
 import { builtInPaths } from "../../registry/formats/protobuf/built-in-files.ts";
+import { protobufProblems } from "../../registry/formats/protobuf/compatibility.ts";
 import { dynamicProtobuf } from "../../registry/formats/protobuf/dynamic.ts";
 import { ProtobufSchema } from "../../registry/formats/protobuf/protobuf-schema.ts";
 import { memorySource } from "../../registry/memory-source.ts";
@@ -266,4 +267,24 @@ describe("ProtobufConverter", () => {
   ])("refuses data %#", async (schema, value, message) => {
     await expect(converterOn(memorySource(), className).write({ schema, value })).rejects.toThrow(message);
   });
+});
+
+it("refuses to turn a group into a message, which has another encoding", () => {
+  const group = parse("message M { optional group G = 1 {} }");
+  const message = parse("message M { message G {} optional G g = 1; }");
+  expect(protobufProblems(message, group, { candidate: "reader", isLenient: false })).toMatchObject([
+    { problem: "M.g (number 1) changed from a group to a message" },
+  ]);
+});
+
+it("bounds the size of a descriptor with long names", () => {
+  const fields = Array.from({ length: 5_000 }, (_, at) => `repeated M f${at} = ${at + 1};`).join("");
+  expect(() => parse(`package ${"p".repeat(990)}; message M { ${fields} }`)).toThrow(/full names/);
+});
+
+it("does not read a large positive number as a negative int32", () => {
+  const open = (type: string) => dynamicProtobuf.open(protoText(proto3(`message M { ${type} a = 1; }`)));
+  const read = (a: number): unknown => open("int32").decode(open("int64").fromJson(`{"a":${a}}`));
+  for (const a of [2 ** 31 - 1, -(2 ** 31)]) expect(read(a)).toEqual({ a });
+  expect(() => read(3_000_000_000)).toThrow(/outside the range of int32/);
 });

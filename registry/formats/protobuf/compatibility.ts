@@ -138,7 +138,10 @@ class Comparison {
     } else if (group === null) {
       const type = read.type as Definition;
       const otherType = written.type as Definition;
+      const form = ({ group }: ProtoField): string => (group === null ? "a message" : "a group");
       if (type.fullName !== otherType.fullName) refuse("FIELD_NAMED_TYPE_CHANGED");
+      else if (form(field) !== form(other))
+        refuse("FIELD_KIND_CHANGED", this.#change(form(field), form(other)));
       // An imported message may have changed with the version of its reference.
       else if (!this.#pairs.has(otherType)) this.#pairs.set(otherType, type);
     } else if (read.mapKey === null && !group.includes("string") && field.label !== other.label) {

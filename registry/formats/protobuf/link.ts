@@ -20,6 +20,11 @@ import {
 /** Every type carries its full name, so long names would multiply the memory that a schema needs. */
 const fullNameMax = 1_000;
 
+/** Of a file and its imports together. Descriptors are built while the registry answers nobody else. */
+const partsMax = 50_000;
+/** A descriptor spells out the full name of a type at each use. */
+const usedNamesLengthMax = 4 * limits.schemaBytesMax;
+
 /** Something with a name: a package, a message, an enum, an extension or a service. */
 export interface Definition {
   readonly fullName: string;
@@ -43,6 +48,8 @@ export interface FieldType {
 export class Names {
   readonly root: Definition = newDefinition("", null, "package", null, null);
   readonly #scopes = new Map<ProtoFile | ProtoMessage, Definition>();
+  #parts = 0;
+  #usedNamesLength = 0;
 
   /** Add a file after its imports. `isStrict` also checks the rules that do not affect reading. */
   add(file: ProtoFile, isStrict: boolean): void {
@@ -57,7 +64,7 @@ export class Names {
     for (const { name } of file.services) define(scope, name, "service", null, file);
     this.#check(file, file, isStrict);
     for (const { name, input, output } of file.services.flatMap(({ methods }) => methods)) {
-      for (const { type } of [input, output]) this.message(type, scope, `the method ${name}`);
+      for (const { type } of [input, output]) this.#use(this.message(type, scope, `the method ${name}`));
     }
   }
 
@@ -100,8 +107,21 @@ export class Names {
     return { mapKey: entry.key.type, type: this.declaredType(entry.value, type) };
   }
 
+  #count(parts: number): void {
+    this.#parts += parts;
+    if (this.#parts <= partsMax) return;
+    throw new SchemaError(`the schema and its imports have more than ${partsMax} types, fields and values`);
+  }
+
+  #use(type: string | Definition, times = 1): void {
+    this.#usedNamesLength += typeof type === "string" ? 0 : times * type.fullName.length;
+    if (this.#usedNamesLength <= usedNamesLengthMax) return;
+    throw new SchemaError(`the full names of the fields' types have more than ${usedNamesLengthMax} bytes`);
+  }
+
   #declare(parent: ProtoFile | ProtoMessage, scope: Definition, file: ProtoFile): void {
     this.#scopes.set(parent, scope);
+    this.#count(parent.enums.reduce((sum, { values }) => sum + 1 + values.length, 1));
     for (const message of nestedMessages(parent)) {
       this.#declare(message, define(scope, message.name, "message", message, file), file);
     }
@@ -116,7 +136,7 @@ export class Names {
   #check(parent: ProtoFile | ProtoMessage, file: ProtoFile, isStrict: boolean): void {
     const scope = this.scopeOf(parent);
     for (const { extendee, fields } of parent.extends) {
-      this.message(extendee, scope, "an extend block");
+      this.#use(this.message(extendee, scope, "an extend block"), fields.length);
       for (const field of fields) this.#checkField(field, scope, "extension", file, isStrict);
     }
     for (const one of parent.enums) checkEnum(one, qualified(scope, one.name), file, isStrict);
@@ -147,7 +167,10 @@ export class Names {
       throw new SchemaError(`the field ${qualified(scope, field.name)} ${problem}`);
     };
     const { label, number } = field;
-    const { mapKey } = this.typeOf(field, scope);
+    const { mapKey, type } = this.typeOf(field, scope);
+    this.#count(1);
+    this.#use(type);
+    if (field.mapKey !== null) this.#use(scope);
     if (number < 1 || number > fieldNumberMax) {
       refuse(`has the number ${number}, but numbers go from 1 to ${fieldNumberMax}`);
     }

@@ -70,7 +70,7 @@ export class ProtobufSchema implements ParsedSchema {
     if (schema.imports.length > limits.schemaReferencesMax) {
       throw new SchemaError(`the schema has more than ${limits.schemaReferencesMax} references`);
     }
-    if (isStrict && schema.imports.reduce((sum, { text }) => sum + text.length, 0) > importedBytesMax) {
+    if (schema.imports.reduce((sum, { text }) => sum + text.length, 0) > importedBytesMax) {
       throw new SchemaError(`the files that the schema imports have more than ${importedBytesMax} bytes`);
     }
     this.file = asSchemaError("", () => ownFile(schema));

@@ -201,7 +201,7 @@ class Decoder {
       // A field may change between 32 and 64 bits, and the library would drop the upper half.
       reader.pos = start;
       const whole = BigInt(reader.int64());
-      if (whole >= 2n ** 32n || whole < (type === typeCode.int32 ? -(2n ** 31n) : 0n)) {
+      if (rangeProblem(type === typeCode.int32 ? "int32" : "uint32", whole) !== null) {
         throw new Error(`the number is outside the range of ${scalarNames.get(type)}`);
       }
     }
