@@ -1,5 +1,4 @@
 // shell: jsonSchema(), the codec for JSON whose schema is a Standard Schema and is kept in a registry.
-import { isDeepStrictEqual } from "node:util";
 import type { StandardJSONSchemaV1, StandardSchemaV1 } from "@standard-schema/spec";
 import {
   ClientError,
@@ -108,9 +107,9 @@ function payloadOf(schema: StandardSchemaV1, { root }: ParsedJsonSchema, value: 
 function isReadDifferently(schema: StandardSchemaV1, whole: Uint8Array, trimmed: Uint8Array): boolean {
   const read = (payload: Uint8Array): unknown => validate(schema, parseJson(payload));
   const before = read(whole);
-  if (isDeepStrictEqual(before, read(trimmed))) return false;
+  if (isSame(before, read(trimmed))) return false;
   // A default such as the time or a random id differs from call to call, which proves nothing.
-  for (let round = 0; round < 20; round++) if (!isDeepStrictEqual(before, read(whole))) return false;
+  for (let round = 0; round < 20; round++) if (!isSame(before, read(whole))) return false;
   return true;
 }
 
@@ -126,4 +125,18 @@ function hasPath(value: unknown, path: ValuePath): boolean {
 function problemAt(path: ValuePath, message: string): FormatProblem {
   const parts = path.map((key, at) => (typeof key === "number" ? `[${key}]` : at === 0 ? key : `.${key}`));
   return new FormatProblem([{ path: parts.join(""), message }]);
+}
+
+/** Compares two outputs of a schema, which transforms may have turned into more than JSON. */
+function isSame(a: unknown, b: unknown, seen = new Set<unknown>()): boolean {
+  if (Object.is(a, b) || seen.has(a)) return true;
+  if (typeof a !== "object" || typeof b !== "object" || a === null || b === null) return false;
+  seen.add(a);
+  const partsOf = (value: object): unknown[] => {
+    if (value instanceof Date) return [value.getTime()];
+    return value instanceof Map || value instanceof Set ? [...value] : Object.entries(value).flat();
+  };
+  const own = partsOf(a);
+  const other = partsOf(b);
+  return own.length === other.length && own.every((part, at) => isSame(part, other[at], seen));
 }
