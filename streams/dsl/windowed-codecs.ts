@@ -27,10 +27,18 @@ function passingBind<Key>(
   const bind: AnyCodec["bind"] = (binding): BoundCodec<unknown> => {
     const inner = key.bind!(binding);
     const { encode, decode } = wrap(inner);
+    const encodeEarly: BoundCodec<unknown>["encodeEarly"] = (given) => {
+      const { key: innerKey, start, end } = given as Windowed<unknown>;
+      const early = inner.encodeEarly!(innerKey);
+      const framed = (bytes: Uint8Array | null): Uint8Array | null =>
+        wrap({ name: inner.name, encode: () => bytes, decode: () => null }).encode({ key: null, start, end });
+      return { draft: framed(early.draft), finish: () => framed(early.finish()) };
+    };
     return {
       name: codec.name,
       readyToEncode: () => inner.readyToEncode(),
       encode,
+      ...(inner.encodeEarly && { encodeEarly }),
       readyToDecode: (bytes, headers) => inner.readyToDecode(bytes?.subarray(0, -timeBytes) ?? null, headers),
       decode: (bytes, headers) =>
         headers === undefined || headers.length === 0

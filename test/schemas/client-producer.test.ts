@@ -7,6 +7,7 @@ import { nullable } from "../../client/topics/codecs.ts";
 import { topic } from "../../client/topics/topic.ts";
 import { avro } from "../../registry/codecs/avro.ts";
 import { snapshotOf } from "../../registry/codecs/snapshot.ts";
+import { sessionWindowed } from "../../streams/dsl/windowed-codecs.ts";
 import { answer, framed, SchemaStage, textCodec } from "../fakes/schema-stage.ts";
 
 const out = topic("out", { value: nullable(textCodec()) });
@@ -173,4 +174,20 @@ it("never writes what an instance of a class was changed to while it waited", as
   expect(stage.committed()).toEqual([`${framed(3, "\x04")}`]);
   expect(await first).toMatch(/changed while it waited/);
   await stage.world.run(producer.close());
+});
+
+it("writes a windowed key as it was when it was sent", async () => {
+  const { stage, producer } = open();
+  const user = avro({ type: "record", name: "User", fields: [{ name: "n", type: "int" }] });
+  const visits = topic("out", { key: sessionWindowed(user) });
+  const key = { key: { n: 1 }, start: 3, end: 4 };
+  const first = producer.send({ topic: visits, partition: 0, key, value: "a" });
+  key.key.n = 2;
+  key.start = 0;
+  await stage.world.run(first);
+  const consumer = new ConsumerClient(stage.env, { ...stage.connection, topics: [visits] });
+  await stage.world.run(consumer.assign([{ topic: "out", partition: 0, from: { offset: 0 } }]));
+  const { value: record } = await stage.world.run(consumer.records().next());
+  expect(record.key).toEqual({ key: { n: 1 }, start: 3, end: 4 });
+  await stage.world.run(Promise.all([consumer.close(), producer.close()]));
 });
