@@ -111,7 +111,7 @@ export function avroMapping(options: AvroOptions): SchemaMapping {
       return {
         name: nameOf(root),
         decode(payload) {
-          const input = new AvroInput(root.kind === "bytes" ? withLength(payload) : payload);
+          const input = AvroInput.ofPayload(root.kind === "bytes" ? withLength(payload) : payload);
           const value = read(input);
           checkEnd(input);
           return { schema, value };

@@ -230,6 +230,7 @@ export class AvroReaders {
       schema: withParameters({ type: "struct", fields }, this.#hasMetadata ? docs : []),
       read(input) {
         input.spend(members.length + 1);
+        const start = input.at;
         const struct: Record<string, unknown> = {};
         for (const { field, read } of members) {
           try {
@@ -238,6 +239,7 @@ export class AvroReaders {
             throw inField(field, error);
           }
         }
+        input.endRecord(start);
         return struct;
       },
     };

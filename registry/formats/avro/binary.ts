@@ -4,6 +4,10 @@ import { AvroValueError } from "./messages.ts";
 
 /** A record may take no bytes, and so may a record of such records. This bounds them. */
 const stepsMax = 4 * limits.schemaItemsMax;
+/** How many more items than bytes a key or value may have. A batch can hold 100,000 tiny records. */
+const spareItemsMax = 100;
+/** A writer counts the bytes of the id, and a reader may not. */
+const idSlack = 20;
 /** Payloads up to this size become one string, of which their ASCII strings are slices. */
 const slicedMax = 2048;
 /** Up to this length, a loop is faster than a call into Node. */
@@ -22,6 +26,10 @@ function tooManyItems(): AvroValueError {
   return new AvroValueError(`the arrays and maps have more than ${limits.schemaItemsMax} items`, true);
 }
 
+function tooManyEmpty(): AvroValueError {
+  return new AvroValueError("the value has too many items or records that take no bytes", true);
+}
+
 function tooManySteps(): AvroValueError {
   return new AvroValueError("the value has too many fields", true);
 }
@@ -35,7 +43,17 @@ export class AvroInput {
   at: number;
   private itemsLeft: number = limits.schemaItemsMax;
   private stepsLeft: number;
+  private itemsForSize: number = limits.schemaItemsMax;
+  private emptyRecordsLeft = 2 ** 30 - 1;
   private latin1: string | null = null;
+
+  /** For a key or value, whose decoded size must stay in proportion to its bytes. */
+  static ofPayload(bytes: Uint8Array, start = 0): AvroInput {
+    const input = new AvroInput(bytes, start);
+    input.itemsForSize = spareItemsMax + idSlack + bytes.length;
+    input.emptyRecordsLeft = spareItemsMax + idSlack + 4 * bytes.length;
+    return input;
+  }
 
   constructor(bytes: Uint8Array, start = 0) {
     this.at = start;
@@ -45,6 +63,11 @@ export class AvroInput {
 
   spend(steps: number): void {
     if ((this.stepsLeft -= steps) < 0) throw tooManySteps();
+  }
+
+  /** Call it after the fields of a record that began at `start`. */
+  endRecord(start: number): void {
+    if (this.at === start && --this.emptyRecordsLeft < 0) throw tooManyEmpty();
   }
 
   private byte(): number {
@@ -151,6 +174,7 @@ export class AvroInput {
       throw new AvroValueError(`the payload ends early: it announces ${count} items in ${left} bytes`);
     }
     if ((this.itemsLeft -= count) < 0) throw tooManyItems();
+    if ((this.itemsForSize -= count) < 0) throw itemsTakeBytes ? endsEarly() : tooManyEmpty();
     return count;
   }
 }
@@ -175,6 +199,7 @@ export class AvroOutput {
   /** A copy of what has been written. */
   result(): Uint8Array {
     const { bytes, at } = this;
+    if (limits.schemaItemsMax - this.itemsLeft > spareItemsMax + at) throw tooManyEmpty();
     const result = Buffer.allocUnsafe(at);
     if (at > 64) bytes.copy(result, 0, 0, at);
     else for (let i = 0; i < at; i++) result[i] = bytes[i]!;

@@ -42,7 +42,7 @@ export function datumReader(
 /** For a Kafka record, in which a schema `"bytes"` has no length before its bytes. */
 export function payloadDecoder(writer: AvroType, reader: AvroType, form: ValueForm): AvroDecode {
   const read = new Compiler(form).reader(writer, reader);
-  if (writer.kind !== "bytes") return (bytes, start = 0) => read(new AvroInput(bytes, start), 0);
+  if (writer.kind !== "bytes") return (bytes, start = 0) => read(AvroInput.ofPayload(bytes, start), 0);
   return (bytes, start = 0) => {
     const output = new AvroOutput();
     output.sized(bytes.subarray(start));
@@ -280,6 +280,8 @@ class Compiler {
       const { reads, names, targets, create } = (plan ??= this.plan(writer, reader, hasTag));
       checkDepth(depth);
       input.spend(1 + reads.length);
+      const start = input.at;
+      let result: unknown;
       let i = 0;
       try {
         if (isRaw) {
@@ -288,17 +290,20 @@ class Compiler {
             const value = reads[i]!(input, depth + 1);
             if (targets[i]! >= 0) values[targets[i]!] = value;
           }
-          return values;
+          result = values;
+        } else {
+          const record = create();
+          for (; i < reads.length; i++) {
+            const value = reads[i]!(input, depth + 1);
+            if (targets[i]! >= 0) record[names[i]!] = value;
+          }
+          result = record;
         }
-        const record = create();
-        for (; i < reads.length; i++) {
-          const value = reads[i]!(input, depth + 1);
-          if (targets[i]! >= 0) record[names[i]!] = value;
-        }
-        return record;
       } catch (error) {
         throw inField(error, names[i]!);
       }
+      input.endRecord(start);
+      return result;
     };
   }
 

@@ -181,7 +181,18 @@ describe("limits", () => {
     expect(() => hexOf(list, cyclic)).toThrow("nested more than 100 deep");
     expect(() => read(list, "02".repeat(5000))).toThrow("nested more than 100 deep");
     expect(() => read(record("L", { next: "L" }), "")).toThrow("nested more than 100 deep");
-    expect(() => read(doubling({}), "76")).toThrow("too many fields");
+    expect(() => read(doubling({}), "76")).toThrow("take no bytes");
+  });
+
+  it("keep what takes no bytes in proportion to the payload", () => {
+    const empties = { type: "array", items: record("E", {}) };
+    const some = (length: number): object[] => Array.from({ length }, () => ({}));
+    expect(() => read(empties, "80897a00")).toThrow("take no bytes");
+    expect(() => read({ type: "array", items: "null" }, "80897a00")).toThrow("take no bytes");
+    expect(() => hexOf(empties, some(200))).toThrow("take no bytes");
+    expect(resolved(empties, some(100), empties)).toEqual(some(100));
+    const marks = { type: "array", items: ["null", record("E", {})] };
+    expect(resolved(marks, some(5000), marks)).toHaveLength(5000);
   });
 
   it("refuse schemas that are too large, too deep or cyclic", () => {
