@@ -25,6 +25,7 @@ export const examples: Readonly<Record<string, readonly string[]>> = {
   "schemas config": ["ottla schemas config orders-value --compatibility FULL"],
   "schemas delete": ["ottla schemas delete orders-value 1 --execute"],
   "schemas types": ["ottla schemas types orders-value --out schemas.ts"],
+  "schemas serve": ["ottla schemas serve --bootstrap kafka-1:9092"],
 
   "topic create": [
     "ottla topic create orders --partitions 6",

@@ -1,5 +1,5 @@
 // adapter: `ottla schemas list | show | config | delete`.
-import { indentJson } from "../../base/formats/indent-json.ts";
+import { indentJson } from "../../base/indent-json.ts";
 import type { RegistryConfig, StoredSchema } from "../../client/schemas/registry-answers.ts";
 import type { RegistryClient } from "../../client/schemas/registry-client.ts";
 import { type ConnectionFlags, type ExecuteOptions, isExecuted, notExecuted } from "../commands/options.ts";

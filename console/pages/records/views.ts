@@ -1,6 +1,6 @@
 // core: the one place where the bytes of a key, value or header become something to read. No view alters
 // them silently: a byte order mark stays, and JSON only gains white space.
-import { indentJson } from "../../../base/formats/indent-json.ts";
+import { indentJson } from "../../../base/indent-json.ts";
 
 export type ViewName = "json" | "text" | "hex";
 

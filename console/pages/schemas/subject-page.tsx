@@ -1,7 +1,7 @@
 // adapter: one subject: a version of its schema, and how that differs from another version.
 import "./schemas.css";
 import { type ReactNode, useMemo } from "react";
-import { indentJson } from "../../../base/formats/indent-json.ts";
+import { indentJson } from "../../../base/indent-json.ts";
 import { showSchema } from "../../commands/schemas.ts";
 import type { SchemaVersion, Subject } from "../../server/schemas/routes.ts";
 import { api } from "../api/client.ts";
