@@ -25,9 +25,6 @@ export class Candidate {
   readonly #body: JsonObject;
   readonly #sent: SchemaContent;
   readonly #normalizes: boolean;
-  #parsed: ParsedSchema | null = null;
-  /** Why the schema is acceptable only as an old or imported one. */
-  #flaw: SchemaError | null = null;
 
   constructor(scene: Scene, body: JsonObject) {
     const { state, call } = scene;
@@ -60,24 +57,24 @@ export class Candidate {
 
   /** Throws SchemaError. */
   parsed(): ParsedSchema {
-    if (this.#parsed !== null) return this.#parsed;
+    const { state, call, progress } = this.#scene;
+    if (progress.candidate !== null) return progress.candidate.parsed;
     const format = formatOf(this.type);
-    const { state, call } = this.#scene;
     const source: SchemaText = withImports(state, this.#sent, contextOf(call.subject));
     try {
-      this.#parsed = format.parse(source, { isStrict: true });
+      progress.candidate = { parsed: format.parse(source, { isStrict: true }), flaw: null };
     } catch (error) {
       if (!(error instanceof SchemaError)) throw error;
-      this.#flaw = error;
-      this.#parsed = format.parse(source, { isStrict: false });
+      progress.candidate = { parsed: format.parse(source, { isStrict: false }), flaw: error };
     }
-    return this.#parsed;
+    return progress.candidate.parsed;
   }
 
   /** Applies the rules that old and imported schemas are exempt from. */
   checkAsNew(): void {
     this.parsed();
-    if (this.#flaw !== null) throw this.#flaw;
+    const { flaw } = this.#scene.progress.candidate!;
+    if (flaw !== null) throw flaw;
     for (const reference of this.#sent.references) {
       const { name, subject, version } = reference;
       if (versionAt(this.#scene.state, this.#subjectOf(reference), version)?.isDeleted === false) continue;
@@ -111,10 +108,17 @@ export class Candidate {
     if (asSent !== undefined && !this.#normalizes) return asSent;
     const identical = withText(this.content().text) ?? asSent;
     if (identical !== undefined || possible.length === 0) return identical;
-    const isEquivalent = this.#scene.parsed.equivalentTo(this.#scene.state, this.parsed());
+    const { state, parsed, progress } = this.#scene;
+    // Costly to make, and a resumed decision may not need it.
+    let test: ((schema: StoredSchema) => boolean) | undefined;
+    const isEquivalent = (each: Version): boolean =>
+      progress.once("lookup", each, () => {
+        test ??= parsed.equivalentTo(state, this.parsed());
+        return test(each.schema);
+      });
     // Java's serializers spell out what a schema refers to, and send no references.
     return possible.findLast(
-      ({ schema }) => (sent.references.length === 0 || hasReferences(schema)) && isEquivalent(schema),
+      (each) => (sent.references.length === 0 || hasReferences(each.schema)) && isEquivalent(each),
     );
   }
 

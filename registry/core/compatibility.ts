@@ -82,7 +82,7 @@ export function conflicts(scene: Scene, candidate: Candidate, versions: readonly
   const level = levelOf(scene);
   if (level === "NONE") return [];
   for (const old of level.endsWith("_TRANSITIVE") ? versions.toReversed() : versions.slice(-1)) {
-    const found = conflictsWith(scene, candidate, old, level);
+    const found = scene.progress.once("comparison", old, () => conflictsWith(scene, candidate, old, level));
     if (found.length > 0) return found;
   }
   return [];

@@ -5,6 +5,7 @@ import { checkCompatibility } from "./compatibility.ts";
 import { deleteSubject, deleteVersion } from "./deletes.ts";
 import type { RegistryDecision, RegistryDeps, RegistryRequest } from "./exchange.ts";
 import { ParsedSchemas } from "./parsed-schemas.ts";
+import { Paused, Progress } from "./progress.ts";
 import * as reads from "./reads.ts";
 import { takeOverRecords } from "./records.ts";
 import { lookUp, register } from "./register.ts";
@@ -75,9 +76,30 @@ export class RegistryCore {
 
   /** Changes nothing. Bad input is a response, not an exception. Only a successful write has records. */
   decide(state: RegistryState, request: RegistryRequest): RegistryDecision {
+    return this.#decide(state, request, new Progress());
+  }
+
+  /** Like `decide`. Each call of the result works until `shouldPause`, and returns null if there is more. */
+  begin(
+    state: RegistryState,
+    request: RegistryRequest,
+  ): (shouldPause: () => boolean) => RegistryDecision | null {
+    const progress = new Progress();
+    return (shouldPause) => {
+      progress.beginSlice(shouldPause);
+      try {
+        return this.#decide(state, request, progress);
+      } catch (error) {
+        if (error instanceof Paused) return null;
+        throw error;
+      }
+    };
+  }
+
+  #decide(state: RegistryState, request: RegistryRequest, progress: Progress): RegistryDecision {
     try {
       const call = readCall(request);
-      const outcome = handlers[call.route]({ state, call, parsed: this.#parsed, deps: this.#deps });
+      const outcome = handlers[call.route]({ state, call, parsed: this.#parsed, progress, deps: this.#deps });
       if ("text" in outcome) return { records: [], response: textResponse(200, outcome.text, request) };
       const { answer, records = [] } = outcome;
       return {

@@ -1,6 +1,7 @@
 // core: what the handler of a route gets and returns, and the checks that several handlers share.
 import type { RegistryDeps } from "./exchange.ts";
 import type { ParsedSchemas } from "./parsed-schemas.ts";
+import type { Progress } from "./progress.ts";
 import type { NewRecord } from "./records.ts";
 import { quoted, Refusal } from "./responses.ts";
 import type { Call } from "./routes.ts";
@@ -12,6 +13,7 @@ export interface Scene {
   readonly state: RegistryState;
   readonly call: Call;
   readonly parsed: ParsedSchemas;
+  readonly progress: Progress;
   readonly deps: RegistryDeps;
 }
 

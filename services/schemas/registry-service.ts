@@ -6,7 +6,7 @@ import { InvariantError } from "../../base/assert.ts";
 import { sleep, waitForChange, withTimeout } from "../../base/with-timeout.ts";
 import { BrokerError } from "../../proto/errors.ts";
 import type { SchemaWriteRequest } from "../../proto/peer/peer-api.ts";
-import type { RegistryRequest, RegistryResponse } from "../../registry/core/exchange.ts";
+import type { RegistryDecision, RegistryRequest, RegistryResponse } from "../../registry/core/exchange.ts";
 import { RegistryCore } from "../../registry/core/registry-core.ts";
 import { errorCodes, errorResponse } from "../../registry/core/responses.ts";
 import { classify, readCall } from "../../registry/core/routes.ts";
@@ -21,6 +21,7 @@ import type { RegistryCaller, SchemaDeps } from "./schema-deps.ts";
 import { SchemaLeader } from "./schema-leader.ts";
 import { retryMs, SchemaView } from "./schema-view.ts";
 import { askLeader, createSchemasTopic, leaderOf, usableTopic } from "./schemas-topic.ts";
+import { SlicedDecisions } from "./sliced-decisions.ts";
 import { SubjectRights } from "./subject-rights.ts";
 import type { PartRule } from "./validation-rules.ts";
 
@@ -37,6 +38,7 @@ export class RegistryService {
   readonly leader: SchemaLeader;
   readonly #deps: SchemaDeps;
   readonly #core: RegistryCore;
+  readonly #sliced: SlicedDecisions;
   /** Null without an authorizer. */
   readonly #acls: { readonly decisions: Decisions; readonly record: (denial: Denial) => void } | null;
 
@@ -48,9 +50,10 @@ export class RegistryService {
       clusterId: () => directories.clusterId,
     });
     this.#core = core;
+    this.#sliced = new SlicedDecisions(core, env.clock);
     const view = new SchemaView(deps, (request) => this.leader.read(request));
     this.view = view;
-    this.leader = new SchemaLeader({ ...deps, view, decide: (request) => core.decide(view.state, request) });
+    this.leader = new SchemaLeader({ ...deps, view, decisions: this.#sliced });
     this.#acls = config.values.need("authorizer.class.name")
       ? { decisions: new Decisions(config, metadata), record: denialRecorder(deps) }
       : null;
@@ -89,19 +92,27 @@ export class RegistryService {
     const deadlineMs = this.#deps.env.clock.monotonicMs() + requestTimeoutMs;
     const rights = await this.#rightsOf(request, caller);
     const denied = (reason: string) => errorResponse(forbidden, `${reason}.`, request);
-    const decide = () => this.#core.decide(rights?.visible(view.state) ?? view.state, request);
+    const decide = async (): Promise<RegistryDecision> => {
+      const state = rights?.visible(view.state) ?? view.state;
+      // Only a POST compares a schema with others.
+      if (request.method !== "POST") return this.#core.decide(state, request);
+      return await this.#sliced.decide(state, request, deadlineMs);
+    };
     const denial = rights?.denial() ?? null;
     if (denial !== null) return denied(denial);
     if (kind === "memory" && rights?.isHidden(view.state) !== true) {
-      const { response } = decide();
+      const { response } = await decide();
       if (response.status === 200) return response;
     }
     await view.catchUp(deadlineMs);
+    const caughtUpMs = this.#deps.env.clock.monotonicMs();
     const schemaDenial = rights?.schemaDenial(view.state) ?? null;
     if (schemaDenial !== null) return denied(schemaDenial);
-    const { records, response } = decide();
+    const { records, response } = await decide();
     if (records.length === 0) return response;
-    const written = await this.#forward(request, deadlineMs);
+    // The leader has to do the same work again.
+    const decidingMs = this.#deps.env.clock.monotonicMs() - caughtUpMs;
+    const written = await this.#forward(request, deadlineMs + decidingMs);
     if (written.status !== 200) return written;
     const what = `${request.method} ${request.path.slice(0, 1_000)}`;
     this.#deps.audit.add({ kind: "change", listener: registryListenerName, ...caller, api, what });

@@ -2,8 +2,9 @@
 // one at a time.
 //
 // No id is given out twice, because a write is decided on a state that has every record of this leader's log,
-// appended in the same turn and leader epoch, and answered once it is committed. A deposed leader can append
-// but cannot commit. It cannot report the end of the log either, as it must first confirm its leadership.
+// appended only if that log and the leader epoch are still the same, and answered once it is committed. A
+// deposed leader can append but cannot commit. It cannot report the end of the log either, as it must first
+// confirm its leadership.
 import { limits } from "../../base/limits.ts";
 import { withTimeout } from "../../base/with-timeout.ts";
 import { schemasTopic } from "../../cluster/metadata/schema-registry.ts";
@@ -24,6 +25,7 @@ import { noRecordsRead, nothingWritten } from "./no-results.ts";
 import type { SchemaDeps } from "./schema-deps.ts";
 import type { SchemaView } from "./schema-view.ts";
 import { usableTopic } from "./schemas-topic.ts";
+import type { SlicedDecisions } from "./sliced-decisions.ts";
 
 const queuedWritesMax = 1_024;
 const queuedBytesMax = 64 * limits.schemaBytesMax;
@@ -35,8 +37,7 @@ const noError = { errorCode: ErrorCode.NONE, errorMessage: "" };
 
 interface LeaderDeps extends SchemaDeps {
   readonly view: SchemaView;
-  /** Decides on the view's state. */
-  decide(request: RegistryRequest): RegistryDecision;
+  readonly decisions: SlicedDecisions;
 }
 
 export class SchemaLeader {
@@ -111,10 +112,10 @@ export class SchemaLeader {
     await withTimeout(env.clock, leftMs(), view.catchUpOnce(), tooLate);
 
     const { topicId, offset } = view.position;
+    const { records, response } = await this.#deps.decisions.decide(view.state, request, deadlineMs);
     const isSame = this.#ledPartition() === partition && partition.leaderEpoch === leaderEpoch;
     if (!isSame || topicId !== partition.id.topicId || offset !== partition.logEndOffset)
       throw this.#notLeader();
-    const { records, response } = this.#deps.decide(request);
     if (records.length === 0) return response;
     const batches = this.#batchesOf(records, partition.config.maxMessageBytes);
     if (batches === null) {
