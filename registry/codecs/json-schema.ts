@@ -86,6 +86,7 @@ function payloadOf(schema: StandardSchemaV1, { root }: ParsedJsonSchema, value: 
   const trimmed = withoutUndeclared(root, parseJson(payload));
   if (!trimmed.fits)
     throw problemAt(trimmed.path, `as JSON it ${trimmed.problem}, which its JSON Schema refuses`);
+  checkNothingLost(value, trimmed.value, []);
   if (trimmed.dropped.length === 0) return payload;
   // A key may only be left out if a consumer would not have seen it anyway.
   const visible = trimmed.dropped.find((path) => hasPath(output, path));
@@ -101,6 +102,21 @@ function payloadOf(schema: StandardSchemaV1, { root }: ParsedJsonSchema, value: 
     throw problemAt(trimmed.dropped[0]!, problem);
   }
   return written;
+}
+
+/** `z.unknown()` lets through what JSON turns into null or `{}`. Only the parts that are written count. */
+function checkNothingLost(value: unknown, json: unknown, path: (string | number)[]): void {
+  if (json === null && typeof value === "number") throw problemAt(path, `JSON cannot hold ${value}`);
+  if (typeof json !== "object" || json === null || typeof value !== "object" || value === null) return;
+  if (typeof (value as { toJSON?: unknown }).toJSON === "function") return;
+  if (value instanceof Map || value instanceof Set) {
+    throw problemAt(path, "JSON cannot hold a Map or a Set; use a plain object or an array");
+  }
+  for (const key of Array.isArray(json) ? json.keys() : Object.keys(json)) {
+    path.push(key);
+    checkNothingLost(Reflect.get(value, key), Reflect.get(json, key), path);
+    path.pop();
+  }
 }
 
 /** A schema may use a key under another name, as with `z.preprocess`. Throws if `trimmed` is invalid. */

@@ -34,6 +34,13 @@ it("registers the input with closed objects, and reads the output", async () => 
   expect(() => own.encode({ at: 7 } as never)).toThrow(/expected string/);
 });
 
+it("refuses what JSON would turn into null or an empty object", async () => {
+  const { written } = await bound(jsonSchema(z.object({ a: z.unknown() })));
+  expect(() => written({ a: [Number.NaN] })).toThrow("cannot hold NaN");
+  expect(() => written({ a: new Map([[1, 2]]) })).toThrow("cannot hold a Map");
+  expect(written({ a: null, undeclared: new Set([1]) })).toEqual({ a: null });
+});
+
 it("leaves out, keeps or refuses undeclared keys, as the schema does", async () => {
   const shape = { a: z.number() };
   const { written } = await bound(

@@ -202,6 +202,13 @@ describe("dynamic records", () => {
     expect(() => dynamic.fromJson("{}", "M")).toThrow("It has p.A, p.M");
   });
 
+  it("keeps the sign of a zero", () => {
+    const text = proto3("message M { double d = 1; repeated float f = 2; int32 n = 3; }");
+    const dynamic = dynamicProtobuf.open(protoText(text));
+    const json = '{"d":-0.0,"f":[-0.0,0],"n":0}';
+    expect(dynamic.toJson(dynamic.fromJson(json))).toBe(json);
+  });
+
   it("limits the items of a record", () => {
     const dynamic = dynamicProtobuf.open(protoText(proto3("message M { repeated bool b = 1; }")));
     const payload = Buffer.concat([Buffer.from("000a808040", "hex"), Buffer.alloc(2 ** 20)]);

@@ -296,6 +296,9 @@ export class AvroOutput {
       }
     }
     const size = Buffer.byteLength(value);
+    if (size !== length && !value.isWellFormed()) {
+      throw new AvroValueError("the string has half of a surrogate pair, which UTF-8 cannot hold");
+    }
     this.long(size);
     this.room(size).write(value, this.at);
     this.at += size;

@@ -145,6 +145,69 @@ describe("generated schemas and values", () => {
   });
 });
 
+describe("generated unions", () => {
+  const texts = fc.constantFrom("", "A", "abcd", "NaN", "1.5", "1970-01-01", "string", "n.T0", "n.T1");
+  const numbers = fc.constantFrom(0, -0, 1, 1.5, 2 ** 60, 1e30, Number.NaN, Number.NEGATIVE_INFINITY);
+  const decimal = { logicalType: "decimal", precision: 4, scale: 1 };
+  const longs = fc.constantFrom(0, 1, 86_400_000, 2n ** 60n);
+  const leaves: Shape[] = [
+    ...scalars,
+    { schema: "null", values: fc.constant(null) },
+    { schema: "string", values: texts },
+    { schema: "long", values: longs },
+    { schema: "float", values: numbers },
+    { schema: "double", values: numbers },
+    { schema: { type: "int", logicalType: "date" }, values: fc.oneof(fc.nat(9), fc.integer()) },
+    { schema: { type: "long", logicalType: "timestamp-millis" }, values: longs },
+    { schema: { type: "bytes", ...decimal }, values: bytes({ minLength: 1, maxLength: 1 }) },
+    { schema: { type: "fixed", name: "?", size: 2, ...decimal }, values: fc.constant(Buffer.from([0, 10])) },
+  ];
+  const unionOf = (shapes: Shape[]): Shape => ({
+    schema: shapes.map(({ schema }) => schema),
+    values: fc.oneof(...shapes.map(({ values }, branch) => values.map((value) => ({ branch, value })))),
+  });
+  const kindOf = ({ schema }: Shape): unknown => {
+    const { name, type = schema } = schema as { name?: string; type?: unknown };
+    return name === undefined ? type : schema;
+  };
+  const keys = fc.constantFrom("f0", "7", "3", "$type", "$value");
+  /** With raw values, which say their branch. */
+  const unions = (depth: number): fc.Arbitrary<Shape> => {
+    const leaf = fc.constantFrom(...leaves);
+    const inner = depth === 0 ? leaf : fc.oneof(leaf, unions(depth - 1));
+    const branch = fc.oneof(
+      { weight: 4, arbitrary: leaf },
+      fc.array(inner, { maxLength: 2 }).map((fields) => ({
+        schema: recordOf(fields).schema,
+        values: fc.tuple(...fields.map(({ values }) => values)),
+      })),
+      inner.map(({ schema, values }) => ({
+        schema: { type: "array", items: schema },
+        values: fc.array(values, { maxLength: 2 }),
+      })),
+      inner.map(({ schema, values }) => ({
+        schema: { type: "map", values: schema },
+        values: fc.array(fc.tuple(keys, values), { maxLength: 3 }).map((entries) => new Map(entries)),
+      })),
+    );
+    return fc.uniqueArray(branch, { minLength: 1, maxLength: 5, selector: kindOf }).map(unionOf);
+  };
+
+  it("have the same bytes after a trip through JSON", () => {
+    const cases = unions(2).chain((shape) =>
+      fc.tuple(fc.constant(textOf(shape)), fc.array(shape.values, { minLength: 5, maxLength: 5 })),
+    );
+    const property = fc.property(cases, ([text, values]) => {
+      const dynamic = dynamicAvro.open({ type: "AVRO", text, imports: [] });
+      for (const value of values) {
+        const payload = datumEncoder(parse(text), "raw")(value);
+        expect(dynamic.fromJson(dynamic.toJson(payload))).toEqual(payload);
+      }
+    });
+    fc.assert(property, { numRuns });
+  });
+});
+
 describe("mutated input", () => {
   it("is decoded or refused with a DataError, and a cut payload is always refused", () => {
     const property = fc.property(samples, edits, ({ text, value }, changes) => {

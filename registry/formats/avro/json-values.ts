@@ -11,6 +11,7 @@ import {
   type AvroUnion,
   decimalOf,
   isDate,
+  isNamed,
   timeOf,
 } from "./schema.ts";
 
@@ -55,6 +56,22 @@ function isBase64(text: string): boolean {
     .replaceAll("+", "-")
     .replaceAll("/", "_");
   return Buffer.from(bare, "base64url").toString("base64url") === bare;
+}
+
+const labels = new WeakMap<AvroUnion, readonly string[]>();
+
+/** What `$type` calls each branch. A type may be named `map`, so a repeated label gets its index. */
+export function branchLabels(union: AvroUnion): readonly string[] {
+  if (!labels.has(union)) {
+    const found = new Set<string>();
+    for (const [index, type] of union.branches.entries()) {
+      let label = isNamed(type) ? type.name : type.kind;
+      while (found.has(label)) label += `#${index}`;
+      found.add(label);
+    }
+    labels.set(union, [...found]);
+  }
+  return labels.get(union)!;
 }
 
 export class JsonEncoder {
@@ -135,11 +152,16 @@ export class JsonEncoder {
     }
   }
 
+  /** Other registries accept a default with half of a surrogate pair, so it must stay usable. */
+  private string(text: string): void {
+    this.output.string(this.isPlain ? text : text.toWellFormed());
+  }
+
   private scalar(type: AvroType, json: Json): void {
     const { output } = this;
     if (type.kind === "boolean") output.byte(json === true ? 1 : 0);
     else if (type.kind === "int" || type.kind === "long") output.bigLong(longOf(json)!);
-    else if (type.kind === "string") output.string(json as string);
+    else if (type.kind === "string") this.string(json as string);
     else if (type.kind === "enum") output.int(type.indexes.get(json as string)!);
     else if (type.kind === "float" || type.kind === "double") {
       const value = json instanceof JsonNumber ? json.value : Number(json);
@@ -160,8 +182,8 @@ export class JsonEncoder {
     }
   }
 
-  private union(union: AvroUnion, json: Json, depth: number): void {
-    this.output.spend(union.branches.length);
+  /** The branches that a bare value may be meant for, in the order in which they are tried. */
+  candidates(union: AvroUnion, json: Json): [index: number, type: AvroType][] {
     let fitting = [...union.branches.entries()].filter(([, type]) => this.accepts(type, json));
     if (this.isPlain && json instanceof Map) {
       const named = fitting.filter(([, type]) => type.kind === "record" && type.name === json.get("$type"));
@@ -173,6 +195,20 @@ export class JsonEncoder {
       };
       fitting.sort(([, one], [, other]) => loss(one) - loss(other));
     }
+    return fitting;
+  }
+
+  private union(union: AvroUnion, json: Json, depth: number): void {
+    this.output.spend(union.branches.length);
+    if (this.isPlain && json instanceof Map && json.size === 2 && json.has("$value")) {
+      const index = branchLabels(union).indexOf(json.get("$type") as string);
+      if (index >= 0) {
+        this.output.int(index);
+        this.write(union.branches[index]!, json.get("$value")!, depth);
+        return;
+      }
+    }
+    const fitting = this.candidates(union, json);
     if (fitting.length === 0) throw mismatch(typeText(union), json);
     this.output.firstOf(fitting, ([index, type]) => {
       this.output.int(index);
@@ -210,7 +246,7 @@ export class JsonEncoder {
       try {
         if (typeof key === "string") {
           if (!this.isPlain) this.output.spend(13 * key.length);
-          this.output.string(key);
+          this.string(key);
         }
         this.write(type, item, depth + 1);
       } catch (error) {

@@ -128,6 +128,30 @@ describe("values", () => {
     for (const json of ['"+/8="', '"-_8"']) expect([...open('"bytes"').fromJson(json)]).toEqual([251, 255]);
   });
 
+  it("names a union's branch in JSON only if the bare value would be read as another", () => {
+    const at = '"2024-02-29T10:00:00.000Z"';
+    for (const [union, json] of [
+      [["bytes", "string"], '{"$type":"string","$value":"abcd"}'],
+      [["string", "bytes"], '{"$type":"bytes","$value":"AP8="}'],
+      [["double", "string"], '{"$type":"string","$value":"NaN"}'],
+      [["string", time("timestamp-millis")], `{"$type":"long","$value":${at}}`],
+      [["long", "double"], '{"$type":"double","$value":100000000000000000}'],
+      [["long", "double"], "1.5"],
+      [["null", time("timestamp-millis")], at],
+      [["null", "string", "int"], '"7"'],
+    ]) {
+      const schema = dynamicAvro.open({ type: "AVRO", text: JSON.stringify(union), imports: [] });
+      expect(schema.toJson(schema.fromJson(json as string))).toBe(json);
+    }
+  });
+
+  it("refuses half of a surrogate pair", () => {
+    const schema = dynamicAvro.open({ type: "AVRO", text: '{"type":"map","values":"string"}', imports: [] });
+    for (const json of ['{"a":"\\ud800"}', '{"\\udc00":""}']) {
+      expect(() => schema.fromJson(json)).toThrow("half of a surrogate pair");
+    }
+  });
+
   it("converts to JSON and back", () => {
     const fields = {
       id: "long",

@@ -32,7 +32,7 @@ export const dynamicProtobuf: DynamicFormat = {
         const type = forLibrary(name);
         checkPayload(type, body);
         const options = { registry, useProtoFieldName: true, alwaysEmitImplicit: true };
-        return runtime.toJsonString(type, runtime.fromBinary(type, body), options);
+        return JSON.stringify(runtime.toJson(type, runtime.fromBinary(type, body), options), withSignedZero);
       },
       fromJson(json, name = schema.name ?? undefined) {
         if (name === undefined) throw new ProtobufDataError("the schema has no message");
@@ -45,6 +45,13 @@ export const dynamicProtobuf: DynamicFormat = {
     };
   },
 };
+
+/** `JSON.stringify` alone writes -0 as 0. */
+function withSignedZero(_key: string, value: unknown): unknown {
+  return Object.is(value, -0)
+    ? (JSON as unknown as { rawJSON(text: string): unknown }).rawJSON("-0.0")
+    : value;
+}
 
 /** Integers beyond 2^53 become strings, which the mapping accepts for every number. */
 function exactJson(json: string): JsonValue {
