@@ -123,7 +123,9 @@ export function produceOutcome(
   }
   const details = response.recordErrors
     .slice(0, namedRecordsMax)
-    .map((item) => `record ${item.batchIndex} of the batch: ${item.batchIndexErrorMessage ?? "refused"}`);
+    .map((item) => `record ${item.batchIndex} of the batch: ${item.batchIndexErrorMessage ?? "refused"}`)
+    // Schema validation names the first record in its message too, for clients that show nothing else.
+    .filter((detail) => !response.errorMessage?.endsWith(detail));
   const message = [response.errorMessage ?? "", ...details].filter((text) => text !== "").join("; ");
   return { kind: "refused", message: message === "" ? null : message };
 }

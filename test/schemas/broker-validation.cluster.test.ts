@@ -39,6 +39,7 @@ it("accepts null and the ids of the topic's subject, and names what it refuses",
   const guid = Buffer.from(`01${order.guid.replaceAll("-", "")}`, "hex");
   await producer.send({ topic: "orders", value: "bare", headers: { __value_schema_id: guid } });
   await expect(send("{}")).rejects.toThrow('has no schema id, but needs one of the subject "orders-value"');
+  await expect(send("{}")).rejects.not.toThrow(/has no schema id.*has no schema id/s);
   for (const id of [click.id, 999])
     await expect(send(framed(id))).rejects.toThrow(`has schema ${id}, which is not registered under`);
 
