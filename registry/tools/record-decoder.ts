@@ -13,7 +13,8 @@ import { dynamicFormats } from "../formats/dynamic-formats.ts";
 
 export type Decoded =
   | { readonly id: number; readonly type: SchemaType; readonly json: string }
-  | { readonly problem: string };
+  /** With `isSkipped`, the record may well have a schema. */
+  | { readonly problem: string; readonly isSkipped?: true };
 
 type Part = "key" | "value";
 /** A string says why the schema cannot be used. */
@@ -38,6 +39,7 @@ export class RecordDecoder {
       if (this.#unknownIds[part] >= unknownIdsMax)
         return {
           problem: `schema ${key} was not looked up, because ${unknownIdsMax} other ids were unknown`,
+          isSkipped: true,
         };
       const opened = await this.#open(key, part);
       if (this.#opened.size >= limits.schemasCachedMax) this.#opened.clear();

@@ -59,6 +59,17 @@ test("a schema with too many references does not end the decoding of others", as
   expect(first).toEqual({ problem: expect.stringContaining("more than 100") });
 });
 
+test("a search by path fails once ids are no longer looked up", async () => {
+  vi.spyOn(RegistryClient.prototype, "schema").mockResolvedValue(null as never);
+  const filter = compileFilter(
+    [{ field: "json", name: "id", operator: "equals", text: "7" }],
+    new Patterns(new AbortController().signal),
+    realDecoding(),
+  );
+  for (let id = 1; id <= 100; id++) expect(await filter(framed(id))).toBe(false);
+  await expect(filter(framed(101))).rejects.toThrow("could miss records");
+});
+
 test("brokers that refuse to name their registry are not taken to have none", async () => {
   const denied = new ClientError("REGISTRY_UNAVAILABLE", "denied", { cause: new Error(), retriable: false });
   vi.spyOn(RegistryClient.prototype, "urls").mockRejectedValue(denied);

@@ -4,6 +4,7 @@
 import { compareDecimal, parseDecimal } from "../../../base/compare-decimal.ts";
 import type { RecordContent } from "../../../base/formats/record-line.ts";
 import { flag, object, oneOf, optional, refuse, text, type ValueOf } from "../input.ts";
+import { ProblemError } from "../problem.ts";
 import type { Decoding } from "./decoding.ts";
 import { parsePath, someAtPath, stringAt } from "./json-path.ts";
 import type { Patterns } from "./patterns.ts";
@@ -58,6 +59,10 @@ function onDecodedValue(filter: Filter, decoding: Decoding): Filter {
   return (record) => {
     if (!decoding.applies(record, "value")) return filter(record);
     return decoding.decode(record, "value").then((decoded) => {
+      if (decoded !== null && "problem" in decoded && decoded.isSkipped) {
+        const remedy = "Narrow the range, or search without a JSON path.";
+        throw new ProblemError("unavailable", `The search could miss records: ${decoded.problem}. ${remedy}`);
+      }
       // If a header names the schema, the stored bytes may be plain JSON.
       if (decoded === null || "problem" in decoded) return filter(record);
       return filter({ ...record, value: Buffer.from(decoded.json) });
