@@ -77,6 +77,10 @@ export async function configure(subject: string | undefined, options: ConfigOpti
   );
 }
 
+const runningProducers =
+  "warning: stop the producers first. A running one keeps writing with a deleted id, and its records " +
+  "cannot be read until you register the schema under that id again, in the mode IMPORT";
+
 export async function deleteSchemas(
   subject: string,
   version: number | undefined,
@@ -89,6 +93,7 @@ export async function deleteSchemas(
     if (version === undefined) return await client.versions(subject, { deleted: permanent });
     return [(await client.version(subject, version, { deleted: permanent })).version];
   });
+  if (permanent) progress(runningProducers);
   if (options.json) return printJson({ subject, versions, permanent, executed: executes });
   const what = `version${versions.length === 1 ? "" : "s"} ${versions.join(", ")} of ${visible(subject)}`;
   const effect = permanent

@@ -60,6 +60,25 @@ it("registers, checks, shows, describes as types and deletes", slow, async () =>
   expect((await run("schemas", "list", "--prefix", "a/", "--json")).out).toBe("[]\n");
 });
 
+it("warns at a permanent delete, which an import undoes", slow, async () => {
+  const call = async (method: string, path: string, body?: object): Promise<{ id: number }> => {
+    const headers = { "Content-Type": "application/json" };
+    const init = { method, headers, body: body === undefined ? null : JSON.stringify(body) };
+    return (await (await fetch(`${cluster.schemaRegistry}${path}`, init)).json()) as { id: number };
+  };
+  const schema = '{"type":"fixed","name":"Gone","size":1}';
+  const { id } = await call("POST", "/subjects/gone/versions", { schema });
+  await call("DELETE", "/subjects/gone");
+  const deleted = await run("schemas", "delete", "gone", "--permanent", "--execute");
+  expect(deleted.err).toContain("stop the producers first");
+  expect(await call("GET", `/schemas/ids/${id}`)).toMatchObject({ error_code: 40403 });
+  await call("PUT", "/mode/gone?force=true", { mode: "IMPORT" });
+  await call("POST", "/subjects/gone/versions", { id, schemaType: "AVRO", schema });
+  await call("DELETE", "/mode/gone");
+  expect(await call("GET", `/schemas/ids/${id}`)).toMatchObject({ schema });
+  expect(await call("GET", "/mode/gone?defaultToGlobal=true")).toEqual({ mode: "READWRITE" });
+});
+
 it("writes and prints exact values, and copies their bytes", slow, async () => {
   for (const name of ["orders", "copy"]) await cluster.createTopic(name, { partitions: 1 });
   const good = '{"id":9007199254740993,"sum":123456789012345678.90}';
