@@ -8,6 +8,8 @@ import { expectedMachines } from "../broker/find-coordinator.ts";
 import { forwardToController, waitForImage } from "../broker/forwarding.ts";
 import type { SchemaDeps } from "./schema-deps.ts";
 
+/** gRPC's status for a method that the server does not know. */
+const unimplemented = 12;
 const replicasMax = 3;
 /** Enough for the largest record, whatever the brokers' default is. */
 const messageBytesMax = 2 * 1024 * 1024;
@@ -48,10 +50,11 @@ export async function askLeader<Response extends { errorCode: number; errorMessa
     response = await call();
   } catch (error) {
     if (error instanceof InvariantError) throw error;
+    const who = `broker ${leader}, which leads ${schemasTopic},`;
+    if (error instanceof Error && (error.cause as { code?: unknown } | undefined)?.code === unimplemented)
+      throw new BrokerError("UNSUPPORTED_VERSION", `${who} runs a release without the registry; upgrade it`);
     const reason = error instanceof Error ? error.message : String(error);
-    const isOlder = reason.includes("UNIMPLEMENTED");
-    const what = isOlder ? "runs a release without the registry; upgrade it" : `did not respond (${reason})`;
-    throw new BrokerError("NETWORK_EXCEPTION", `broker ${leader}, which leads ${schemasTopic}, ${what}`);
+    throw new BrokerError("NETWORK_EXCEPTION", `${who} did not respond (${reason})`);
   }
   if (response.errorCode === ErrorCode.NONE) return response;
   throw new BrokerError(errorName(response.errorCode), response.errorMessage);
