@@ -32,10 +32,15 @@ function leftoversOf(state: RegistryState, versions: readonly Version[]): Leftov
     .filter(({ subject, id }) => subjects.has(subject) || ids.has(`${id} ${contextOf(subject)}`));
 }
 
+/** Must precede a record that replaces or removes those of `versions`. */
+export function leftoverRecords(state: RegistryState, versions: readonly Version[]): NewRecord[] {
+  const leftovers = versions.length === 0 ? [] : tombstones(leftoversOf(state, versions));
+  return leftovers.length === 0 ? [] : [...highestIdsRecords(state), ...leftovers];
+}
+
 function softly(state: RegistryState, versions: readonly Version[], record: NewRecord): NewRecord[] {
   checkUnreferenced(state, versions, false);
-  const leftovers = tombstones(leftoversOf(state, versions));
-  return leftovers.length === 0 ? [record] : [...highestIdsRecords(state), ...leftovers, record];
+  return [...leftoverRecords(state, versions), record];
 }
 
 /**

@@ -1,7 +1,8 @@
 // core: registers, imports and looks up schemas.
 import { Candidate } from "./candidate.ts";
 import { conflicts, levelOf } from "./compatibility.ts";
-import { contextRecord, type NewRecord, schemaRecord, tombstones } from "./records.ts";
+import { leftoverRecords } from "./deletes.ts";
+import { contextRecord, schemaRecord, tombstones } from "./records.ts";
 import { quoted, Refusal } from "./responses.ts";
 import { flag, readBody } from "./routes.ts";
 import {
@@ -21,6 +22,7 @@ import {
   numberMax,
   referrersOf,
   type StoredSchema,
+  type Version,
   versionAt,
   versionsOf,
 } from "./state.ts";
@@ -116,8 +118,7 @@ function addVersion(scene: Scene, candidate: Candidate, wanted: number | null): 
   const replaced = versionsOf(state, subject, true).filter(
     (each) => each.isDeleted && each.schema.id === id && referrersOf(state, [each]).length === 0,
   );
-  // The tombstones come last, so that the id resolves at every point in between.
-  return stored(scene, version, { ...content, context, id, guid }, tombstones(replaced));
+  return stored(scene, version, { ...content, context, id, guid }, replaced);
 }
 
 function importSchema(scene: Scene, candidate: Candidate, id: number, wanted: number | null): Outcome {
@@ -141,7 +142,7 @@ function importSchema(scene: Scene, candidate: Candidate, id: number, wanted: nu
   return stored(scene, version, { ...content, context, id, guid: guidOf(content, deps.md5) }, []);
 }
 
-function stored(scene: Scene, version: number, schema: StoredSchema, last: readonly NewRecord[]): Outcome {
+function stored(scene: Scene, version: number, schema: StoredSchema, replaced: readonly Version[]): Outcome {
   const { state, call } = scene;
   const { subject } = call;
   const { context } = schema;
@@ -149,10 +150,16 @@ function stored(scene: Scene, version: number, schema: StoredSchema, last: reado
   if (isNewContext && !state.highestIds.has(context) && state.highestIds.size >= contextsMax) {
     throw new Refusal("notPermitted", `The registry has ${contextsMax} contexts already. Use one of those.`);
   }
-  const keys = versionAt(state, subject, version)?.keys ?? [];
-  const entry = { subject, version, schema, isDeleted: false, keys };
+  const occupant = versionAt(state, subject, version);
+  const entry = { subject, version, schema, isDeleted: false, keys: occupant?.keys ?? [] };
   return {
     answer: versionFields(entry),
-    records: [...(isNewContext ? [contextRecord(context)] : []), schemaRecord(entry), ...last],
+    records: [
+      ...leftoverRecords(state, occupant === undefined ? replaced : [occupant, ...replaced]),
+      ...(isNewContext ? [contextRecord(context)] : []),
+      schemaRecord(entry),
+      // These come last, so that the id resolves at every point in between.
+      ...tombstones(replaced),
+    ],
   };
 }

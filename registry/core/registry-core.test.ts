@@ -94,6 +94,28 @@ describe("a log of another registry", () => {
     expect(compacted(registry.records).call("GET", "/subjects/a/versions?deleted=true").answer).toEqual([1]);
   });
 
+  it("keeps an id's schema through compaction when a record that hid another is replaced", () => {
+    const scoped = (keytype: string) => record({ keytype, subject: "a", magic: 0 }, { version: 1 });
+    const first = stored("a", 1, 5, '"int"');
+    const second = stored("b", 1, 5, '"long"');
+    const schemaOf = ({ records }: MemoryRegistry) =>
+      compacted(records).call("GET", "/schemas/ids/5/schema").answer;
+    const cleared = new MemoryRegistry(md5, [
+      first,
+      scoped("DELETE_SUBJECT"),
+      scoped("CLEAR_SUBJECT"),
+      second,
+    ]);
+    expect(codeOf(cleared, "PUT", "/mode/a", { mode: "IMPORT" })).toBe(200);
+    expect.soft(schemaOf(cleared)).toBe("long");
+    for (const more of [{}, { id: 5, version: 1 }]) {
+      const registry = new MemoryRegistry(md5, [first, second, scoped("DELETE_SUBJECT")]);
+      if ("id" in more) registry.call("PUT", "/mode/a?force=true", { mode: "IMPORT" });
+      expect(register(registry, "a", '"int"', more).id).toBe(5);
+      expect.soft(schemaOf(registry)).toBe("int");
+    }
+  });
+
   it("serves a schema that does not parse, and says so when it has to be compared", () => {
     const registry = new MemoryRegistry(md5, [stored("a", 1, 1, '"nothing"')]);
     expect(registry.call("GET", "/schemas/ids/1/schema").answer).toBe("nothing");

@@ -1,7 +1,7 @@
 // core: the config and the mode of a subject, a context or the whole registry.
 import { compatibilityLevels } from "./compatibility.ts";
 import { permanently } from "./deletes.ts";
-import { type NewRecord, scopeRecord, tombstones } from "./records.ts";
+import { highestIdsRecords, type NewRecord, scopeRecord, tombstones } from "./records.ts";
 import { quoted, Refusal } from "./responses.ts";
 import { flag, readBody } from "./routes.ts";
 import { checkName, checkWritable, type Outcome, type Scene, scopeName } from "./scene.ts";
@@ -93,8 +93,16 @@ function clearForImport({ state, call }: Scene): NewRecord[] {
       `${scopeName(call.subject)} already has schemas. Add force=true to import next to them.`,
     );
   }
+  // Compaction will drop the previous CLEAR_SUBJECT, which may be all that hides these.
+  const hidden = [...state.leftovers.entries()].flatMap(([, leftover]) =>
+    isInScope(leftover.subject, call.subject) ? tombstones([leftover]) : [],
+  );
   // CLEAR_SUBJECT alone depends on earlier records that compaction may drop, so write tombstones too.
-  return [...permanently(state, versions), scopeRecord("CLEAR_SUBJECT", call.subject, {})];
+  return [
+    ...(hidden.length === 0 ? [] : [...highestIdsRecords(state), ...hidden]),
+    ...permanently(state, versions),
+    scopeRecord("CLEAR_SUBJECT", call.subject, {}),
+  ];
 }
 
 export function putMode(scene: Scene): Outcome {
