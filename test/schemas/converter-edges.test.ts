@@ -1,6 +1,7 @@
 // test: the registry converters keep a worker's login to itself, and change no value on the way.
 import { expect, it } from "vitest";
 import { readRecordSteps } from "../../connect/config/record-steps.ts";
+import { avroReader } from "../../connect/data/registry/avro-mapping.ts";
 import type { Config } from "../../connect/options.ts";
 import { RecordPath } from "../../connect/task/record-path.ts";
 import type { SchemaText } from "../../proto/schemas/types.ts";
@@ -72,4 +73,17 @@ it("a default does not set a second field of a oneof", async () => {
     Buffer.of(0, 16, 1),
   );
   expect(value).toEqual({ o_0: { a: null, b: 1 } });
+});
+
+it("an Avro file's block may have more items than one value", () => {
+  const { values } = avroReader('{"type":"array","items":"boolean"}');
+  const thousand = Buffer.concat([Buffer.of(0xd0, 0x0f), Buffer.alloc(1001)]);
+  expect([...values(Buffer.concat(new Array(1001).fill(thousand)), 1001)]).toHaveLength(1001);
+});
+
+it("Avro defaults are kept however many items the earlier ones had", () => {
+  const type = { type: "array", items: "int" };
+  const fields = [new Array(200).fill(1), [2]].map((value, i) => ({ name: `f${i}`, type, default: value }));
+  const { schema } = avroReader(JSON.stringify({ type: "record", name: "R", fields }));
+  expect(schema.fields![1]!.schema.default).toEqual([2]);
 });

@@ -40,10 +40,10 @@ function encoder(schema: Schema, root: AvroType, options: AvroOptions): Encode {
     output.reset();
     try {
       write(output, value);
+      return output.payload();
     } catch (error) {
       throw asDataError(error);
     }
-    return output.result();
   };
 }
 
@@ -84,7 +84,7 @@ export function avroReader(text: string): AvroBlockReader {
   return {
     schema,
     *values(block, count) {
-      const input = new AvroInput(block);
+      const input = AvroInput.ofBlock(block);
       for (let index = 0; index < count; index++) yield read(input);
       checkEnd(input);
     },

@@ -1,7 +1,7 @@
 // core: builds the closures that write values of a Connect schema with an Avro schema. That is usually the
 // one made from it, but may be any that can hold its values: fields are matched by name.
 import type { AvroOutput } from "../../../registry/formats/avro/binary.ts";
-import { defaultBytes } from "../../../registry/formats/avro/json-values.ts";
+import { defaultWriter } from "../../../registry/formats/avro/json-values.ts";
 import { pad } from "../../../registry/formats/avro/logical.ts";
 import {
   type AvroField,
@@ -160,6 +160,7 @@ export class AvroWriters {
       if (!isObject(value)) throw typeMismatch(value, "struct");
       const set = members.filter(({ field }) => !isNull(getField(value, field)));
       if (set.length !== 1) throw new DataError(`a union needs one field with a value, not ${set.length}`);
+      output.spend(members.length);
       set[0]!.write(output, getField(value, set[0]!.field));
     };
   }
@@ -222,13 +223,15 @@ export class AvroWriters {
       const own = [target.name, ...target.aliases].map((name) => byName.get(name)).find((one) => one);
       try {
         if (own !== undefined) return { field: own.field, write: this.of(own.schema, target.type) };
-        return { field: target.name, write: defaultWriter(target) };
+        return { field: target.name, write: absentWriter(target) };
       } catch (error) {
         throw inField(target.name, error);
       }
     });
     return (output, value) => {
       if (!isObject(value)) throw typeMismatch(value, "struct");
+      output.spend(members.length + 1);
+      const start = output.at;
       for (const { field, write } of members) {
         try {
           write(output, getField(value, field));
@@ -236,12 +239,13 @@ export class AvroWriters {
           throw inField(field, error);
         }
       }
+      output.endRecord(start);
     };
   }
 }
 
-function defaultWriter(field: AvroField): Write {
+function absentWriter(field: AvroField): Write {
   if (field.default === undefined) throw new DataError("the records lack it, and it has no default");
-  const bytes = defaultBytes(field);
-  return (output) => output.fixed(bytes);
+  const write = defaultWriter(field);
+  return (output) => write(output, 0);
 }

@@ -4,8 +4,8 @@ import { AvroValueError } from "./messages.ts";
 
 /** A record may take no bytes, and so may a record of such records. This bounds them. */
 const stepsMax = 4 * limits.schemaItemsMax;
-/** How many more items than bytes a key or value may have. A batch can hold 100,000 tiny records. */
-const spareItemsMax = 100;
+/** How many items, and how many empty records, a key or value of this size may have. */
+const countForSize = (size: number): number => Math.min(10_000 + 16 * size, 2 ** 30 - 1);
 /** A writer counts the bytes of the id, and a reader may not. */
 const idSlack = 20;
 /** Payloads up to this size become one string, of which their ASCII strings are slices. */
@@ -50,15 +50,23 @@ export class AvroInput {
   /** For a key or value, whose decoded size must stay in proportion to its bytes. */
   static ofPayload(bytes: Uint8Array, start = 0): AvroInput {
     const input = new AvroInput(bytes, start);
-    input.itemsForSize = spareItemsMax + idSlack + bytes.length;
-    input.emptyRecordsLeft = spareItemsMax + idSlack + 4 * bytes.length;
+    input.itemsForSize = countForSize(bytes.length + idSlack);
+    input.emptyRecordsLeft = input.itemsForSize;
+    return input;
+  }
+
+  /** For a block of a file, whose values together may have more items than one value. */
+  static ofBlock(bytes: Uint8Array): AvroInput {
+    const input = new AvroInput(bytes);
+    input.itemsLeft += bytes.length;
+    input.itemsForSize += bytes.length;
     return input;
   }
 
   constructor(bytes: Uint8Array, start = 0) {
     this.at = start;
     this.bytes = bytes instanceof Buffer ? bytes : Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length);
-    this.stepsLeft = stepsMax + 4 * bytes.length;
+    this.stepsLeft = stepsMax + 4 * (bytes.length + idSlack);
   }
 
   spend(steps: number): void {
@@ -184,11 +192,13 @@ export class AvroOutput {
   at = 0;
   itemsLeft: number = limits.schemaItemsMax;
   stepsLeft: number = stepsMax;
+  private emptyRecords = 0;
 
   reset(): void {
     this.at = 0;
     this.itemsLeft = limits.schemaItemsMax;
     this.stepsLeft = stepsMax;
+    this.emptyRecords = 0;
   }
 
   /** Allows what AvroInput allows: more steps for more bytes. */
@@ -196,10 +206,21 @@ export class AvroOutput {
     if ((this.stepsLeft -= steps) < 0 && this.stepsLeft + 4 * this.at < 0) throw tooManySteps();
   }
 
+  /** Call it after the fields of a record that began at `start`. */
+  endRecord(start: number): void {
+    if (this.at === start) this.emptyRecords++;
+  }
+
+  /** The result as a key or value. Refuses what `AvroInput.ofPayload` would refuse. */
+  payload(): Uint8Array {
+    const count = Math.max(limits.schemaItemsMax - this.itemsLeft, this.emptyRecords);
+    if (count > countForSize(this.at)) throw tooManyEmpty();
+    return this.result();
+  }
+
   /** A copy of what has been written. */
   result(): Uint8Array {
     const { bytes, at } = this;
-    if (limits.schemaItemsMax - this.itemsLeft > spareItemsMax + at) throw tooManyEmpty();
     const result = Buffer.allocUnsafe(at);
     if (at > 64) bytes.copy(result, 0, 0, at);
     else for (let i = 0; i < at; i++) result[i] = bytes[i]!;
@@ -312,7 +333,7 @@ export class AvroOutput {
 
   /** Writes with the first candidate that `write` does not refuse. Otherwise throws the first refusal. */
   firstOf<Candidate>(candidates: readonly Candidate[], write: (candidate: Candidate) => void): void {
-    const { at, itemsLeft } = this;
+    const { at, itemsLeft, emptyRecords } = this;
     let first: unknown;
     for (const candidate of candidates) {
       try {
@@ -325,6 +346,7 @@ export class AvroOutput {
         const steps = 100 + 4 * (this.at - at);
         this.at = at;
         this.itemsLeft = itemsLeft;
+        this.emptyRecords = emptyRecords;
         this.spend(steps);
       }
     }

@@ -279,7 +279,8 @@ class Compiler {
     return (input, depth) => {
       const { reads, names, targets, create } = (plan ??= this.plan(writer, reader, hasTag));
       checkDepth(depth);
-      input.spend(1 + reads.length);
+      // The reader's defaults cost nothing, or adding a field could make a stored value unreadable.
+      input.spend(1 + writer.fields.length);
       const start = input.at;
       let result: unknown;
       let i = 0;
@@ -337,12 +338,11 @@ class Compiler {
     const read = this.reader(field.type, field.type);
     let bytes: Uint8Array | undefined;
     let constant: unknown;
-    return (input, depth) => {
+    return () => {
       if (constant !== undefined) return constant;
       bytes ??= defaultBytes(field);
-      input.spend(bytes.length);
       // Each record gets its own array or object, since a program may change it.
-      const value = read(new AvroInput(bytes), depth);
+      const value = read(new AvroInput(bytes), 0);
       if (typeof value !== "object" || value === null) constant = value;
       return value;
     };

@@ -26,7 +26,7 @@ export const dynamicAvro: DynamicFormat = {
           throw new AvroValueError("only a Protobuf schema has messages to choose from");
         const output = new AvroOutput();
         new JsonEncoder(output, "plain").write(root, parseJson(json), 0);
-        return root.kind === "bytes" ? withoutLength(output.result()) : output.result();
+        return root.kind === "bytes" ? withoutLength(output.result()) : output.payload();
       },
     };
   },

@@ -1,7 +1,7 @@
 // core: turns an Avro schema into closures that check and encode values.
 import { Decimal } from "../../../base/decimal.ts";
 import { AvroInput, AvroOutput, checkDepth } from "./binary.ts";
-import { defaultBytes } from "./json-values.ts";
+import { defaultWriter } from "./json-values.ts";
 import { dayMs, unitsOfDate, writeDecimal } from "./logical.ts";
 import { AvroValueError, inField, inItem, listText, mismatch, nameText, typeText } from "./messages.ts";
 import {
@@ -36,7 +36,7 @@ export function datumEncoder(type: AvroType, form: ValueForm): AvroEncode {
     for (let i = 0; i < headroom; i++) output.byte(0);
     write(output, value, 0);
     if (output.bytes.length <= keptBytesMax) spare = output;
-    return output.result();
+    return output.payload();
   };
 }
 
@@ -208,11 +208,11 @@ class Compiler {
     const names = fields.map(({ name }) => name);
     // Every object seems to have fields such as `constructor`.
     const inherits = names.some((name) => name in Object.prototype);
-    const defaults = new Map<AvroField, Uint8Array>();
-    const writeDefault = (output: AvroOutput, field: AvroField): void => {
+    const defaults = new Map<AvroField, ReturnType<typeof defaultWriter>>();
+    const writeDefault = (output: AvroOutput, field: AvroField, depth: number): void => {
       if (field.default === undefined) throw new AvroValueError("the field is missing and has no default");
-      if (!defaults.has(field)) defaults.set(field, defaultBytes(field));
-      output.fixed(defaults.get(field)!);
+      if (!defaults.has(field)) defaults.set(field, defaultWriter(field));
+      defaults.get(field)!(output, depth);
     };
     let writers: Write[] | undefined;
     return (output, value, depth) => {
@@ -220,18 +220,20 @@ class Compiler {
       checkDepth(depth);
       output.spend(1 + names.length);
       writers ??= fields.map(({ type }) => this.writer(type));
+      const start = output.at;
       let i = 0;
       try {
         for (; i < names.length; i++) {
           const name = names[i]!;
           const isAbsent = inherits && name in Object.prototype && !Object.hasOwn(value, name);
           const item = isAbsent ? undefined : value[name];
-          if (item === undefined) writeDefault(output, fields[i]!);
+          if (item === undefined) writeDefault(output, fields[i]!, depth + 1);
           else writers[i]!(output, item, depth + 1);
         }
       } catch (error) {
         throw inField(error, names[i]!);
       }
+      output.endRecord(start);
     };
   }
 
@@ -244,12 +246,14 @@ class Compiler {
       checkDepth(depth);
       output.spend(1 + fields.length);
       writers ??= fields.map(({ type }) => this.writer(type));
+      const start = output.at;
       let i = 0;
       try {
         for (; i < fields.length; i++) writers[i]!(output, value[i], depth + 1);
       } catch (error) {
         throw inField(error, fields[i]!.name);
       }
+      output.endRecord(start);
     };
   }
 

@@ -208,6 +208,52 @@ describe("generated unions", () => {
   });
 });
 
+describe("generated values that take few bytes", () => {
+  const empty = recordOf([]).schema;
+  const holding = (...schemas: unknown[]): unknown =>
+    recordOf(schemas.map((schema) => ({ schema, values: fc.constant(null) }))).schema;
+  const defaulted = (type: unknown, value: unknown): unknown => ({
+    type: "record",
+    name: "?",
+    fields: [{ name: "d", type, default: value }],
+  });
+  const items = fc.constantFrom<[schema: unknown, value: unknown]>(
+    ["null", null],
+    [empty, {}],
+    [holding("null", empty, empty), { f0: null, f1: {}, f2: {} }],
+    [
+      holding("int", ...new Array(20).fill(empty)),
+      { ...Object.fromEntries(Array.from({ length: 21 }, (_, i) => [`f${i}`, {}])), f0: 1 },
+    ],
+    [defaulted(holding(empty), { f0: {} }), {}],
+    [defaulted({ type: "array", items: "null" }, new Array(60).fill(null)), {}],
+  );
+
+  it("are read if they were written, also with added fields, and written if they are of a usual size", () => {
+    const counts = fc.oneof(fc.nat(200), fc.constantFrom(3400, 5100, 10_040, 10_500));
+    const property = fc.property(items, counts, fc.boolean(), ([schema, item], count, isJson) => {
+      const text = textOf({ schema: { type: "array", items: schema }, values: fc.constant(null) });
+      const added = '{"name":"added","type":{"type":"array","items":"null"},"default":[null]}';
+      const reader = text.replaceAll('"fields":[', `"fields":[${added},`).replaceAll(",]", "]");
+      const value = new Array(count).fill(item);
+      let payload: Uint8Array;
+      try {
+        payload = isJson
+          ? dynamicAvro.open({ type: "AVRO", text, imports: [] }).fromJson(JSON.stringify(value))
+          : datumEncoder(parse(text), "number")(value, 5).subarray(5);
+      } catch (error) {
+        expect(String(error)).toContain("take no bytes");
+        expect(count).toBeGreaterThan(200);
+        return;
+      }
+      for (const each of [text, reader]) {
+        expect(payloadDecoder(parse(text), parse(each), "number")(payload)).toHaveLength(count);
+      }
+    });
+    fc.assert(property, { numRuns: Math.ceil(numRuns / 4) });
+  });
+});
+
 describe("mutated input", () => {
   it("is decoded or refused with a DataError, and a cut payload is always refused", () => {
     const property = fc.property(samples, edits, ({ text, value }, changes) => {

@@ -37,6 +37,14 @@ export function defaultBytes(field: AvroField): Uint8Array {
   return output.result();
 }
 
+/** Writes a field's default. What it holds counts towards the value's limits, as it does for a reader. */
+export function defaultWriter(field: AvroField): (output: AvroOutput, depth: number) => void {
+  const bytes = defaultBytes(field);
+  const json = field.default ?? null;
+  if (!Array.isArray(json) && !(json instanceof Map)) return (output) => output.fixed(bytes);
+  return (output, depth) => new JsonEncoder(output, "default").write(field.type, json, depth);
+}
+
 function longOf(json: Json): bigint | null {
   if (!(json instanceof JsonNumber) || json.text.length > 20 || !json.isInteger) return null;
   const value = BigInt(json.text);
@@ -227,6 +235,7 @@ export class JsonEncoder {
       }
     }
     const defaults = this.isPlain ? new JsonEncoder(this.output, "default") : this;
+    const start = this.output.at;
     for (const field of record.fields) {
       const value = json.get(field.name);
       try {
@@ -237,6 +246,7 @@ export class JsonEncoder {
         throw inField(error, field.name);
       }
     }
+    this.output.endRecord(start);
   }
 
   private items(type: AvroType, json: Json[] | JsonObject, depth: number): void {

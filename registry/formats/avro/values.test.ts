@@ -213,10 +213,22 @@ describe("limits", () => {
     const some = (length: number): object[] => Array.from({ length }, () => ({}));
     expect(() => read(empties, "80897a00")).toThrow("take no bytes");
     expect(() => read({ type: "array", items: "null" }, "80897a00")).toThrow("take no bytes");
-    expect(() => hexOf(empties, some(200))).toThrow("take no bytes");
-    expect(resolved(empties, some(100), empties)).toEqual(some(100));
+    expect(() => hexOf(empties, some(20_000))).toThrow("take no bytes");
+    expect(resolved(empties, some(10_000), empties)).toHaveLength(10_000);
     const marks = { type: "array", items: ["null", record("E", {})] };
     expect(resolved(marks, some(5000), marks)).toHaveLength(5000);
+  });
+
+  it("do not count the defaults that a reader adds", () => {
+    const rows = (fields: Record<string, unknown>, defaults = {}): object => ({
+      type: "array",
+      items: record("R", fields, defaults),
+    });
+    const reader = rows(
+      { note: "string", tags: { type: "array", items: "string" } },
+      { note: "", tags: ["x".repeat(1000)] },
+    );
+    expect(resolved(rows({}), new Array(5000).fill({}), reader)).toHaveLength(5000);
   });
 
   it("refuse schemas that are too large, too deep or cyclic", () => {
