@@ -128,6 +128,7 @@ function decoding<T>(what: string, decode: () => T): T {
   try {
     return decode();
   } catch (error) {
+    if (statusOf(error) === 503) throw error;
     throw new StreamsError("INVALID_OPTION", `the ${what} is malformed: ${(error as Error).message}`, error);
   }
 }

@@ -4,7 +4,7 @@
 // task-scan.ts adds the keys on disk, local-queries.ts the tasks of an instance, and cluster-queries.ts the
 // other instances, which it reaches through query-protocol.ts.
 
-import { quote } from "../../client/core.ts";
+import { hasClientCode, quote } from "../../client/core.ts";
 import { codecFor, type NodeCodec } from "../dsl/codec-types.ts";
 import { type Graph, nodeOf, type TableNode } from "../dsl/graph.ts";
 import type { StoreDefinition } from "../dsl/stores.ts";
@@ -150,13 +150,15 @@ export function bindTarget(target: QueryTarget, schemas: AppSchemas | null): Que
   };
 }
 
-/** Throws `StreamsError` INVALID_OPTION if the codec rejects the key. */
+/** Throws `StreamsError` INVALID_OPTION if the codec rejects the key, or STORE_UNAVAILABLE. */
 export function encodeKey(call: string, label: string, codec: AnyCodec, key: unknown): Uint8Array {
   try {
     const bytes = codec.encode(key);
     if (bytes === null) throw new Error("entries always have a key");
     return bytes;
   } catch (error) {
+    if (hasClientCode(error, "REGISTRY_UNAVAILABLE"))
+      throw new StreamsError("STORE_UNAVAILABLE", `${call}: ${error.message}`, error);
     const problem = `${quote(key)} is not a valid key of "${label}": ${(error as Error).message}`;
     throw new StreamsError("INVALID_OPTION", `${call}: ${problem}`, error);
   }
