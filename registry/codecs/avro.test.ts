@@ -122,6 +122,21 @@ describe("avro()", () => {
     expect(() => codec.encode(Decimal.parse("12345.67"))).toThrow("too many digits");
   });
 
+  it("does not write with a schema that would round its integers", async () => {
+    const { bind } = registry();
+    await bind(avro("float")).readyToEncode();
+    await expect(bind(avro("long", { useLatest: true })).readyToEncode()).rejects.toThrow("rounded");
+  });
+
+  it("does not take a record of another type for its own, unless that is an alias", async () => {
+    const { bind } = registry();
+    const fields = [{ name: "cents", type: "long" }] as const;
+    const refund = await written(bind(avro({ type: "record", name: "pay.Refund", fields })), { cents: 1 });
+    const charge = { type: "record", name: "pay.Charge", fields } as const;
+    expect(() => bind(avro(charge)).decode(refund)).toThrow(/pay.Refund.*pay.Charge/);
+    expect(bind(avro({ ...charge, aliases: ["Refund"] })).decode(refund)).toEqual({ cents: 1 });
+  });
+
   it("keeps a bigint default exact", async () => {
     const { bind } = registry();
     const old = await written(bind(avro({ type: "record", name: "A", fields: [] })), {});

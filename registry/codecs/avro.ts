@@ -6,7 +6,8 @@ import type { SchemaText } from "../../proto/schemas/types.ts";
 import { avroProblems, logicalChanges } from "../formats/avro/compatibility.ts";
 import { payloadDecoder } from "../formats/avro/decoder.ts";
 import { payloadEncoder } from "../formats/avro/encoder.ts";
-import { visitPairs } from "../formats/avro/matching.ts";
+import { namesMatch, visitPairs } from "../formats/avro/matching.ts";
+import { nameText } from "../formats/avro/messages.ts";
 import { parseAvro } from "../formats/avro/parse.ts";
 import { printAvro } from "../formats/avro/print.ts";
 import { type AvroType, decimalOf, isNamed } from "../formats/avro/schema.ts";
@@ -75,7 +76,8 @@ export function avro(given: unknown, options: AvroOptions = {}): Codec<unknown> 
       write,
       writerFor: (target) => convertingWriter(write, root, parseAvro(target).root),
       readerFor(writer) {
-        const decode = payloadDecoder(parseAvro(writer).root, root, longs);
+        const written = parseAvro(writer).root;
+        const decode = otherRecordRefusal(written, root) ?? payloadDecoder(written, root, longs);
         return (bytes, start) => {
           try {
             return decode(bytes, start);
@@ -135,6 +137,23 @@ function parsed(given: unknown, references: readonly unknown[]): { schema: Schem
   return { schema: { type: "AVRO", text, imports }, root };
 }
 
+/** Avro's own library ignores the name, and would read a Refund as a Charge if their fields are alike. */
+function otherRecordRefusal(written: AvroType, own: AvroType): (() => never) | null {
+  if (written.kind !== "record" || own.kind !== "record" || namesMatch(own, written)) return null;
+  const remedy = "if the type was renamed, add the old name to aliases; for several types, use a union";
+  return () => {
+    throw new DataError(`it is a ${nameText(written.name)}, not a ${nameText(own.name)}; ${remedy}`);
+  };
+}
+
+/** Avro lets a reader round integers. A producer that did so would lose their digits for good. */
+function refuseRounding(own: AvroType, target: AvroType): void {
+  visitPairs(target, own, ({ reader: { kind: to }, writer: { kind: from } }) => {
+    if ((from === "long" && to === "double") || ((from === "long" || from === "int") && to === "float"))
+      throw new Error(`it has a ${to} where the program's schema has a ${from}, which would be rounded`);
+  });
+}
+
 function losesPrecision(own: AvroType, target: AvroType): boolean {
   let loses = false;
   visitPairs(target, own, ({ reader, writer }) => {
@@ -152,6 +171,7 @@ function convertingWriter(
   if (printAvro(own) === printAvro(target)) return write;
   const [first] = avroProblems(target, own, "reader");
   if (first !== undefined) throw new Error(`compared with the program's schema, ${first.problem}`);
+  refuseRounding(own, target);
   // Raw values keep their union branches, but ignore scales, units and precisions.
   const form = logicalChanges(own, target).length === 0 && !losesPrecision(own, target) ? "raw" : "bigint";
   const decode = payloadDecoder(own, target, form);
