@@ -257,7 +257,7 @@ const named: readonly Part[] = [
     files: ["test/schemas/**/*.cluster.test.ts"],
     needs: [],
     covers: ["registry/", "client/schemas/", "test/schemas/"],
-    seconds: 120,
+    seconds: 90,
   },
   {
     name: "schemas-processes",

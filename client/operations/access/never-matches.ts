@@ -15,7 +15,8 @@ export function whyNeverMatches(acl: Acl): string | null {
   if (/^User:\w+=.*[^\\], \w+=/.test(principal)) return "a certificate's subject has no space after a comma";
   if (host !== "*" && canonicalAddress(host) === null) return "a host must be one IP address or *";
   const isAll = resourceName === "*" && patternType === "LITERAL";
-  if (resourceType === "TOPIC" && !isAll && !/^[\w.-]+$/.test(resourceName)) {
+  // The schema registry checks subjects as topics, and an import path or a context has a slash or a colon.
+  if (resourceType === "TOPIC" && !isAll && !/^[\w./:-]+$/.test(resourceName)) {
     return resourceName.includes("*")
       ? "this star is part of the name, not a wildcard, and no topic name has one"
       : "a topic name has only letters, digits, '.', '_' and '-'";
