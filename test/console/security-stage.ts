@@ -57,6 +57,7 @@ export async function readEverything(
   const queries = [
     "",
     `name=${name}`,
+    `name=${name}&version=1`,
     "id=1",
     "internal=true",
     "spanMs=900000",
