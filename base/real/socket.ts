@@ -1,9 +1,11 @@
 // adapter: the port Socket over one of Node's sockets, with or without TLS.
-import { writeSync } from "node:fs";
 import type { Socket as NodeSocket } from "node:net";
 import { assert } from "../assert.ts";
 import { limits } from "../limits.ts";
 import type { Address, Socket, SocketEvents } from "../ports/network.ts";
+
+// An import of node:fs would also load its promises and streams, which slows down the client's start.
+const { writeSync } = process.getBuiltinModule("node:fs");
 
 export class RealSocket implements Socket {
   readonly remote: Address;
