@@ -141,9 +141,17 @@ export class LogDirectory implements ParentDirectory {
       rounds: this.rounds,
       backlog: this.backlog,
       room: this.room,
-      writeCheckpoints: () => this.writeCheckpoints(),
+      writeCheckpoints: () =>
+        this.writeCheckpoints().catch((error) => {
+          this.#checkpointFailed(error);
+          throw error;
+        }),
       onSynced: (ms) => roundMs.observe(ms),
-      onFailed: onSyncFailed,
+      // The journal also reads the logs and writes its own files.
+      onFailed: (error) =>
+        error instanceof DiskError && !error.doing.startsWith("sync")
+          ? onDiskFailed(error)
+          : onSyncFailed(error),
     });
     this.deletion = new FileDeletion(env, onDiskFailed);
     this.idleFiles = new IdleFiles(options.segmentFilesOpenMax ?? limits.segmentFilesOpenMax);

@@ -1,6 +1,7 @@
 // test: the sync journal: which syncs it saves, when it stays out of the way, and what a replay restores or
 // leaves alone.
 import { describe, expect, it } from "vitest";
+import { DiskError } from "../../base/disk-error.ts";
 import { createVirtualWorld } from "../../base/virtual/world.ts";
 import { buildBatch } from "../../proto/batch/build.ts";
 import { readBatches } from "../../proto/batch/read.ts";
@@ -137,6 +138,19 @@ describe("the sync journal", () => {
     expect(node.disk.lastingBytes(journal)!.subarray(0, 21)).toEqual(new Uint8Array(21));
     cutPower();
     expect((await open()).values()).toBe("ab");
+  });
+
+  it("reports a failed read of a log as a read, and acknowledges nothing", async () => {
+    const { write, logs, failures } = await stage();
+    const { tail } = logs[0];
+    const entry = tail.entry.bind(tail);
+    const read = (): never => {
+      throw new DiskError({ code: "EIO", path: segment, doing: "read" });
+    };
+    tail.entry = () => ({ ...entry(), read });
+    await write("b");
+    expect(failures).toEqual([`read ${segment}: EIO`]);
+    expect(logs.map((log) => log.durableEnd)).toEqual([1, 1]);
   });
 
   it("acknowledges nothing after a failed sync", async () => {
