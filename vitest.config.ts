@@ -21,7 +21,7 @@ process.env.NODE_COMPILE_CACHE ??= join(tmpdir(), "node-compile-cache");
  */
 const sharing = [
   "{proto,cluster,client,streams,registry}/**/*.test.ts",
-  "test/{broker,controller,coordinator,log,replication,scenarios,streams}/**/*.test.ts",
+  "test/{broker,scenarios,streams}/**/*.test.ts",
 ];
 
 /** Tests that call `vi.resetModules` or `vi.mock`, which need Vite's module runner. Each is in a part. */

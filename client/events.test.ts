@@ -1,7 +1,7 @@
 // test: the events that clients report to `onEvent`.
 import { describe, expect, it } from "vitest";
 import { ErrorCode } from "../proto/errors.ts";
-import { FakeCluster } from "../test/fakes/fake-cluster.ts";
+import { FakeCluster } from "../test/support/fakes/fake-cluster.ts";
 import type { ClientEvent } from "./events.ts";
 import { ProducerClient } from "./producer/producer.ts";
 

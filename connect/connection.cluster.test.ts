@@ -2,7 +2,7 @@
 import { afterAll, beforeAll, expect, it } from "vitest";
 import { realClientEnv } from "../base/real/client-env.ts";
 import { soon, TestWorker, valuesOf } from "../test/connect/test-worker.ts";
-import { probeConnections } from "../test/fakes/connection-probe.ts";
+import { probeConnections } from "../test/support/fakes/connection-probe.ts";
 import { Cluster } from "../testing/index.ts";
 import { connectionOf } from "./config/client-settings.ts";
 import { ConnectWorker, runConnector, sink, source } from "./index.ts";

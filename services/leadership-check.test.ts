@@ -2,7 +2,7 @@
 import { describe, expect, it } from "vitest";
 import { emptyImage, type MetadataImage } from "../cluster/metadata/image.ts";
 import type { LeaderEpochsRequest, LeaderEpochsResponse } from "../proto/peer/peer-api.ts";
-import { VirtualTime } from "../test/replication/virtual-time.ts";
+import { VirtualTime } from "../test/support/replication/virtual-time.ts";
 import type { LedPartition } from "./broker/ports.ts";
 import { LeadershipCheck } from "./leadership-check.ts";
 

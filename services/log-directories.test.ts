@@ -4,7 +4,7 @@ import { describe, expect, it } from "vitest";
 import { createVirtualWorld } from "../base/virtual/world.ts";
 import { emptyImage } from "../cluster/metadata/image.ts";
 import { metadataVersionFeature } from "../cluster/metadata/metadata-version.ts";
-import { openDirectory } from "../test/log/log-model.ts";
+import { openDirectory } from "../test/support/log/log-model.ts";
 import { TopicConfigs } from "./config/dynamic-settings.ts";
 import { resolveConfig } from "./config/node-config.ts";
 import { mayHaveLostWrites } from "./log-directories.ts";

@@ -4,7 +4,7 @@ import { createVirtualWorld } from "../base/virtual/world.ts";
 import type { PartitionLog } from "../cluster/log/partition-log.ts";
 import type { TopicIdPartition } from "../cluster/replication/replication-ports.ts";
 import { buildBatch } from "../proto/batch/build.ts";
-import { key, logConfig, openDirectory, topicId } from "../test/log/log-model.ts";
+import { key, logConfig, openDirectory, topicId } from "../test/support/log/log-model.ts";
 import { BrokerLogs } from "./replica-logs.ts";
 
 const count = 20;

@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { parseSync, Visitor } from "oxc-parser";
 import { describe, expect, it } from "vitest";
 import { invariants } from "./sim/invariants.ts";
-import { root } from "./tidy/source-tree.ts";
+import { root } from "./support/tidy/source-tree.ts";
 
 interface PromiseRow {
   readonly area: string;

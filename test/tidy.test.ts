@@ -1,8 +1,8 @@
-// test: checks the structure of the tree: folders, imports, kinds of files, sizes and names. tidy/rules.ts
-// has the rules.
+// test: checks the structure of the tree: folders, imports, kinds of files, sizes and names.
+// support/tidy/rules.ts has the rules.
 import { describe, expect, it } from "vitest";
-import * as rules from "./tidy/rules.ts";
-import { readTree, type SourceFile } from "./tidy/source-tree.ts";
+import * as rules from "./support/tidy/rules.ts";
+import { readTree, type SourceFile } from "./support/tidy/source-tree.ts";
 
 const tree = readTree();
 const byPath = new Map(tree.map((file) => [file.path, file]));

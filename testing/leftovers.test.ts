@@ -8,7 +8,7 @@ import { fileURLToPath } from "node:url";
 import { expect, it } from "vitest";
 
 it("leaves no timer, socket, port, file or rejection behind, and the process ends by itself", () => {
-  const script = fileURLToPath(new URL("../test/testing/leftovers.ts", import.meta.url));
+  const script = fileURLToPath(new URL("../test/support/leftovers.ts", import.meta.url));
   const folder = mkdtempSync(join(tmpdir(), "ottla-leftovers-"));
   const env = { ...process.env, TMPDIR: folder, TEMP: folder, TMP: folder };
   const done = spawnSync(process.execPath, [script], { encoding: "utf8", timeout: 25_000, env });

@@ -1,6 +1,6 @@
 // test: a benchmark passes its whole connection value to the clients that it creates for a running cluster.
 import { expect, it } from "vitest";
-import { probeConnections } from "../../test/fakes/connection-probe.ts";
+import { probeConnections } from "../../test/support/fakes/connection-probe.ts";
 import { Cluster } from "../../testing/index.ts";
 import { writtenOnce } from "../load/write-each.ts";
 import { withTopic } from "../topics.ts";

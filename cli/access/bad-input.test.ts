@@ -1,7 +1,7 @@
 // test: `ottla user`, `acl` and `quota` refuse wrong input before they contact a cluster.
 import { expect, it } from "vitest";
-import { runMain } from "../../test/commands/run-main.ts";
-import { unusedServer } from "../../test/commands/unused-server.ts";
+import { runMain } from "../../test/support/commands/run-main.ts";
+import { unusedServer } from "../../test/support/commands/unused-server.ts";
 
 it.each([
   ["user add *", "cannot be the name of a user"],

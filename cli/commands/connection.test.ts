@@ -7,7 +7,7 @@ import type { Command } from "commander";
 import { afterAll, beforeAll, expect, it, vi } from "vitest";
 import { realClientEnv } from "../../base/real/client-env.ts";
 import { parseBootstrap } from "../../client/options/connection-options.ts";
-import { probeConnections } from "../../test/fakes/connection-probe.ts";
+import { probeConnections } from "../../test/support/fakes/connection-probe.ts";
 import { Cluster } from "../../testing/index.ts";
 import { findBootstrap } from "../contact/wait-for-cluster.ts";
 import { commandTree } from "../main.ts";

@@ -1,7 +1,7 @@
 // test: wrong usage of `ottla consume` is refused before the command connects to a cluster.
 
 import { expect, it } from "vitest";
-import { unusedServer } from "../../test/commands/unused-server.ts";
+import { unusedServer } from "../../test/support/commands/unused-server.ts";
 import { commandTree } from "../main.ts";
 import { UsageError } from "../usage-error.ts";
 

@@ -4,7 +4,7 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, beforeAll, expect, it } from "vitest";
-import { type MainEnd, runMain } from "../../test/commands/run-main.ts";
+import { type MainEnd, runMain } from "../../test/support/commands/run-main.ts";
 import { Cluster } from "../../testing/cluster.ts";
 
 const folder = mkdtempSync(join(tmpdir(), "ottla-given-"));

@@ -1,7 +1,7 @@
 // test: control characters in records and names have no effect on a terminal. Into files and pipes `ottla
 // consume` writes the original bytes.
 import { afterAll, beforeAll, expect, it } from "vitest";
-import { type MainEnd, runMain } from "../../test/commands/run-main.ts";
+import { type MainEnd, runMain } from "../../test/support/commands/run-main.ts";
 import { Cluster } from "../../testing/cluster.ts";
 
 const trick = "\u001b]0;owned\u0007\u001b[31mred\u009b1m\r";

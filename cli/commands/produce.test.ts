@@ -4,8 +4,8 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import type { OpenInput } from "../../base/formats/read-input.ts";
-import { csvFiles, type InputFile, jsonFiles } from "../../test/commands/input-files.ts";
-import { type MainEnd, runMain } from "../../test/commands/run-main.ts";
+import { csvFiles, type InputFile, jsonFiles } from "../../test/support/commands/input-files.ts";
+import { type MainEnd, runMain } from "../../test/support/commands/run-main.ts";
 import { Cluster } from "../../testing/cluster.ts";
 import { writeAll } from "../input/write-records.ts";
 

@@ -7,7 +7,7 @@ import { RawConnection } from "../../bench/load/raw-connection.ts";
 import { ask } from "../../bench/load/wire.ts";
 import { apis } from "../../proto/kafka/apis.ts";
 import { encodeRequest } from "../../proto/kafka/frames.ts";
-import { runMain } from "../../test/commands/run-main.ts";
+import { runMain } from "../../test/support/commands/run-main.ts";
 import { Cluster } from "../../testing/index.ts";
 import { connectionArguments, connectionOf } from "./connection.ts";
 

@@ -3,7 +3,7 @@
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { encodeRecordPart } from "../../proto/kafka/codec.ts";
 import { recordSchemas } from "../../proto/kafka/record-schemas.ts";
-import { type MainEnd, runMain } from "../../test/commands/run-main.ts";
+import { type MainEnd, runMain } from "../../test/support/commands/run-main.ts";
 import { Cluster } from "../../testing/cluster.ts";
 
 let cluster: Cluster;

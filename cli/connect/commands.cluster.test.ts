@@ -4,7 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { ConnectWorker, secret, source, text } from "../../connect/index.ts";
-import { runMain } from "../../test/commands/run-main.ts";
+import { runMain } from "../../test/support/commands/run-main.ts";
 import { Cluster } from "../../testing/index.ts";
 
 const folder = mkdtempSync(join(tmpdir(), "ottla-commands-"));

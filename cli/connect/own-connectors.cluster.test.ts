@@ -7,7 +7,7 @@ import { dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
 import { afterAll, beforeAll, expect, it } from "vitest";
-import { runMain } from "../../test/commands/run-main.ts";
+import { runMain } from "../../test/support/commands/run-main.ts";
 import { Cluster } from "../../testing/index.ts";
 
 const bin = fileURLToPath(new URL("../../bin/ottla.mjs", import.meta.url));

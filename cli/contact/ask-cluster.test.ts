@@ -5,7 +5,7 @@ import { sleep } from "../../base/with-timeout.ts";
 import { askCluster } from "../../client/operations/status/ask-cluster.ts";
 import { problemsOf } from "../../client/operations/status/cluster-problems.ts";
 import { ErrorCode } from "../../proto/errors.ts";
-import { FakeCluster } from "../../test/fakes/fake-cluster.ts";
+import { FakeCluster } from "../../test/support/fakes/fake-cluster.ts";
 import { findBootstrap, waitForController } from "./wait-for-cluster.ts";
 
 /** Three brokers that always report all three. `controller` is null while there is none. */

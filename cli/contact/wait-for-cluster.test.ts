@@ -1,6 +1,6 @@
 // test: how long a command waits for a cluster, and what it says if there is none, on a virtual network.
 import { describe, expect, it } from "vitest";
-import { FakeCluster } from "../../test/fakes/fake-cluster.ts";
+import { FakeCluster } from "../../test/support/fakes/fake-cluster.ts";
 import { waitForBootstrap } from "./wait-for-cluster.ts";
 
 function setUp() {

@@ -3,7 +3,7 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, describe, expect, it } from "vitest";
-import { csvFiles, type InputFile, jsonFiles } from "../../test/commands/input-files.ts";
+import { csvFiles, type InputFile, jsonFiles } from "../../test/support/commands/input-files.ts";
 import { eventTime, readSource } from "./source.ts";
 
 const folder = mkdtempSync(join(tmpdir(), "ottla-source-"));

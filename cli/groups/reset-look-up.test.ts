@@ -2,7 +2,7 @@
 import { expect, it } from "vitest";
 import { AdminClient } from "../../client/admin/admin.ts";
 import { lookUpReset, partitionKey, refuseLive } from "../../client/operations/reset/look-up.ts";
-import { FakeCluster } from "../../test/fakes/fake-cluster.ts";
+import { FakeCluster } from "../../test/support/fakes/fake-cluster.ts";
 import { parseTopicPartitions } from "./group-arguments.ts";
 import { resetTarget, type TargetOptions } from "./reset-target.ts";
 

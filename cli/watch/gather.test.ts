@@ -2,7 +2,7 @@
 // the canary topic is deleted. The brokers have no HTTP here, so all data come by the Kafka protocol.
 
 import { describe, expect, it } from "vitest";
-import { probeConnections } from "../../test/fakes/connection-probe.ts";
+import { probeConnections } from "../../test/support/fakes/connection-probe.ts";
 import { Cluster } from "../../testing/index.ts";
 import { canaryTopic } from "./canary.ts";
 import { Gatherer } from "./gather.ts";

@@ -2,7 +2,7 @@
 import { describe, expect, it } from "vitest";
 import { sleep } from "../../base/with-timeout.ts";
 import { BrokerError, ErrorCode } from "../../proto/errors.ts";
-import { FakeCluster } from "../../test/fakes/fake-cluster.ts";
+import { FakeCluster } from "../../test/support/fakes/fake-cluster.ts";
 import { AdminClient } from "./admin.ts";
 import { createTopicIfMissing, ensureTopic } from "./ensure-topic.ts";
 

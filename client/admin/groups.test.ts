@@ -7,7 +7,7 @@ import {
   type FakeOptions,
   type FakeRequest,
   type Fault,
-} from "../../test/fakes/fake-cluster.ts";
+} from "../../test/support/fakes/fake-cluster.ts";
 import { AdminClient } from "./admin.ts";
 
 function setUp(options: FakeOptions = {}) {

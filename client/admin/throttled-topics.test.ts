@@ -1,7 +1,7 @@
 // test: the admin client sends topics again that a mutation quota throttled.
 import { expect, it } from "vitest";
 import { ErrorCode } from "../../proto/errors.ts";
-import { FakeCluster } from "../../test/fakes/fake-cluster.ts";
+import { FakeCluster } from "../../test/support/fakes/fake-cluster.ts";
 import { AdminClient } from "./admin.ts";
 
 const throttleTimeMs = 3_000;

@@ -2,8 +2,8 @@
 // missing, lost responses, and transactions that their coordinators do not know.
 import { describe, expect, it } from "vitest";
 import { ErrorCode } from "../../proto/errors.ts";
-import { FakeCluster, type FakeRequest, type Fault } from "../../test/fakes/fake-cluster.ts";
-import { StandingTransactions } from "../../test/fakes/standing-transactions.ts";
+import { FakeCluster, type FakeRequest, type Fault } from "../../test/support/fakes/fake-cluster.ts";
+import { StandingTransactions } from "../../test/support/fakes/standing-transactions.ts";
 import { AdminClient } from "./admin.ts";
 
 const hourMs = 3_600_000;

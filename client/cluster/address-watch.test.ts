@@ -1,7 +1,7 @@
 // test: what clients say and do when a broker advertises an address that does not lead to it, on a virtual
 // network.
 import { describe, expect, it } from "vitest";
-import { FakeCluster } from "../../test/fakes/fake-cluster.ts";
+import { FakeCluster } from "../../test/support/fakes/fake-cluster.ts";
 import { AdminClient } from "../admin/admin.ts";
 import { ConsumerClient } from "../consumer/consumer.ts";
 import type { ClientEvent } from "../events.ts";

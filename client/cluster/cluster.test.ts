@@ -1,6 +1,6 @@
 // test: the metadata of a client: when it is refreshed, from which brokers, and what it keeps.
 import { describe, expect, it } from "vitest";
-import { FakeCluster, type FakeOptions } from "../../test/fakes/fake-cluster.ts";
+import { FakeCluster, type FakeOptions } from "../../test/support/fakes/fake-cluster.ts";
 import { connectionRules } from "../options/connection-options.ts";
 import { readOptions } from "../options/read-options.ts";
 import { Cluster } from "./cluster.ts";

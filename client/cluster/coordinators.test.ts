@@ -2,7 +2,7 @@
 import { describe, expect, it } from "vitest";
 import { ErrorCode } from "../../proto/errors.ts";
 import { apis } from "../../proto/kafka/apis.ts";
-import { FakeCluster, type FakeOptions } from "../../test/fakes/fake-cluster.ts";
+import { FakeCluster, type FakeOptions } from "../../test/support/fakes/fake-cluster.ts";
 import { readAdminOptions } from "../admin/admin-calls.ts";
 import { Cluster } from "./cluster.ts";
 import { Coordinators, lookUpCoordinator } from "./coordinators.ts";

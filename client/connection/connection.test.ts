@@ -4,7 +4,7 @@ import { virtualEnv } from "../../base/virtual/world.ts";
 import { apis } from "../../proto/kafka/apis.ts";
 import { FrameSplitter } from "../../proto/kafka/frame-splitter.ts";
 import { decodeRequestHeader, encodeApiVersionsFallback, encodeResponse } from "../../proto/kafka/frames.ts";
-import { FakeCluster, type FakeOptions } from "../../test/fakes/fake-cluster.ts";
+import { FakeCluster, type FakeOptions } from "../../test/support/fakes/fake-cluster.ts";
 import { ClientError } from "../errors.ts";
 import { addressText, parseBootstrap } from "../options/connection-options.ts";
 import { Connection } from "./connection.ts";

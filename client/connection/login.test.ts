@@ -5,7 +5,7 @@ import type { ClientEnv } from "../../base/ports/env.ts";
 import { TlsError } from "../../base/tls-error.ts";
 import { ErrorCode } from "../../proto/errors.ts";
 import { apis } from "../../proto/kafka/apis.ts";
-import { FakeCluster } from "../../test/fakes/fake-cluster.ts";
+import { FakeCluster } from "../../test/support/fakes/fake-cluster.ts";
 import { AdminClient } from "../admin/admin.ts";
 import { ConsumerClient } from "../consumer/consumer.ts";
 import { type ConnectionConfig, readConnection } from "../options/connection-options.ts";

@@ -5,7 +5,7 @@ import { describe, expect, it } from "vitest";
 import { SeededRandom } from "../../base/virtual/seeded-random.ts";
 import { buildBatch } from "../../proto/batch/build.ts";
 import { ErrorCode } from "../../proto/errors.ts";
-import { FakeCluster, type Fault } from "../../test/fakes/fake-cluster.ts";
+import { FakeCluster, type Fault } from "../../test/support/fakes/fake-cluster.ts";
 import { ConsumerClient } from "./consumer.ts";
 
 const partitions = 3;

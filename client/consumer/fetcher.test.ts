@@ -3,7 +3,7 @@
 import { describe, expect, it } from "vitest";
 import { buildBatch } from "../../proto/batch/build.ts";
 import { ErrorCode } from "../../proto/errors.ts";
-import { FakeCluster, type FakeOptions } from "../../test/fakes/fake-cluster.ts";
+import { FakeCluster, type FakeOptions } from "../../test/support/fakes/fake-cluster.ts";
 import type { RawTopic } from "../topics/topic.ts";
 import { ConsumerClient } from "./consumer.ts";
 import type { ConsumerOptions } from "./consumer-options.ts";

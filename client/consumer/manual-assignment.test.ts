@@ -1,7 +1,7 @@
 // test: partitions that are added to an assigned topic while it is read.
 import { expect, it } from "vitest";
 import { buildBatch } from "../../proto/batch/build.ts";
-import { FakeCluster } from "../../test/fakes/fake-cluster.ts";
+import { FakeCluster } from "../../test/support/fakes/fake-cluster.ts";
 import { ConsumerClient } from "./consumer.ts";
 
 function setUp() {

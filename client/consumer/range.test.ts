@@ -3,8 +3,8 @@
 import { describe, expect, it } from "vitest";
 import { createVirtualWorld } from "../../base/virtual/world.ts";
 import { buildBatch } from "../../proto/batch/build.ts";
-import { FakeCluster, type FakeOptions } from "../../test/fakes/fake-cluster.ts";
-import type { FakeLog } from "../../test/fakes/fake-log.ts";
+import { FakeCluster, type FakeOptions } from "../../test/support/fakes/fake-cluster.ts";
+import type { FakeLog } from "../../test/support/fakes/fake-log.ts";
 import { OffsetOutOfRangeError } from "../errors.ts";
 import { string } from "../topics/codecs.ts";
 import { topic } from "../topics/topic.ts";

@@ -4,8 +4,8 @@
 import { describe, expect, it } from "vitest";
 import { SeededRandom } from "../../base/virtual/seeded-random.ts";
 import { ErrorCode } from "../../proto/errors.ts";
-import type { FakeRequest, Fault } from "../../test/fakes/fake-cluster.ts";
-import { GroupStage, type Protocol, type Reading } from "../../test/fakes/group-stage.ts";
+import type { FakeRequest, Fault } from "../../test/support/fakes/fake-cluster.ts";
+import { GroupStage, type Protocol, type Reading } from "../../test/support/fakes/group-stage.ts";
 import type { AssignorName } from "./assignors/known-assignors.ts";
 
 const partitions = 4;

@@ -6,7 +6,7 @@ import { describe, expect, it } from "vitest";
 import { SeededRandom } from "../../base/virtual/seeded-random.ts";
 import { sleep } from "../../base/with-timeout.ts";
 import { ErrorCode } from "../../proto/errors.ts";
-import { FakeCluster, type Fault } from "../../test/fakes/fake-cluster.ts";
+import { FakeCluster, type Fault } from "../../test/support/fakes/fake-cluster.ts";
 import { ClientError } from "../errors.ts";
 import { ProducerClient } from "./producer.ts";
 

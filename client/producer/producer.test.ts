@@ -2,7 +2,7 @@
 // responses, timeouts and a full buffer.
 import { describe, expect, it } from "vitest";
 import { ErrorCode } from "../../proto/errors.ts";
-import { FakeCluster, type FakeOptions } from "../../test/fakes/fake-cluster.ts";
+import { FakeCluster, type FakeOptions } from "../../test/support/fakes/fake-cluster.ts";
 import { ClientError } from "../errors.ts";
 import { string } from "../topics/codecs.ts";
 import { topic } from "../topics/topic.ts";

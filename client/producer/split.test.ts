@@ -3,7 +3,7 @@
 import { describe, expect, it } from "vitest";
 import { SeededRandom } from "../../base/virtual/seeded-random.ts";
 import { ErrorCode } from "../../proto/errors.ts";
-import { FakeCluster } from "../../test/fakes/fake-cluster.ts";
+import { FakeCluster } from "../../test/support/fakes/fake-cluster.ts";
 import { ProducerClient } from "./producer.ts";
 import type { ProducerOptions } from "./producer-options.ts";
 

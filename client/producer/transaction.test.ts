@@ -4,8 +4,8 @@ import { describe, expect, it } from "vitest";
 import { sleep } from "../../base/with-timeout.ts";
 import { ErrorCode } from "../../proto/errors.ts";
 import type { ApiName } from "../../proto/kafka/apis.ts";
-import type { Fault } from "../../test/fakes/fake-cluster.ts";
-import { TransactionStage } from "../../test/fakes/transaction-stage.ts";
+import type { Fault } from "../../test/support/fakes/fake-cluster.ts";
+import { TransactionStage } from "../../test/support/fakes/transaction-stage.ts";
 import { type ClientError, hasBrokerCode } from "../errors.ts";
 import type { Transaction } from "./transaction.ts";
 

@@ -1,7 +1,7 @@
 // test: handlers of batches: which records they get, how they report a part of a batch as processed, and what
 // happens to the rest if they fail.
 import { describe, expect, it } from "vitest";
-import { type FakeRecord, FakeRunWorld } from "../../test/fakes/fake-run.ts";
+import { type FakeRecord, FakeRunWorld } from "../../test/support/fakes/fake-run.ts";
 import type { HandlerError } from "../errors.ts";
 import { deadLetter, retry, skip } from "./failure-policy.ts";
 import {

@@ -5,7 +5,7 @@ import fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { SeededRandom } from "../../base/virtual/seeded-random.ts";
 import { BrokerError } from "../../proto/errors.ts";
-import { type FakeConsumer, type FakeRecord, FakeRunWorld } from "../../test/fakes/fake-run.ts";
+import { type FakeConsumer, type FakeRecord, FakeRunWorld } from "../../test/support/fakes/fake-run.ts";
 import { ClientError } from "../errors.ts";
 import { deadLetter, type FailurePolicy, retry, retryTopics, skip } from "./failure-policy.ts";
 import type { RunOptions } from "./run-options.ts";

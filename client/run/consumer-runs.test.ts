@@ -1,6 +1,6 @@
 // test: the producer and the topics that a run creates, against brokers on a virtual network.
 import { describe, expect, it } from "vitest";
-import { FakeCluster } from "../../test/fakes/fake-cluster.ts";
+import { FakeCluster } from "../../test/support/fakes/fake-cluster.ts";
 import { readConsumerOptions } from "../consumer/consumer-options.ts";
 import { RunClients } from "./consumer-runs.ts";
 

@@ -1,6 +1,6 @@
 // test: how a run ends, and how a partition is revoked or lost while handlers work on its records.
 import { describe, expect, it } from "vitest";
-import { heldRun as setUp } from "../../test/fakes/held-run.ts";
+import { heldRun as setUp } from "../../test/support/fakes/held-run.ts";
 import { HandlerError } from "../errors.ts";
 
 describe("the end of a run", () => {

@@ -2,8 +2,8 @@
 // producer in memory. A record that is moved counts as processed only once its copy is acknowledged.
 import { describe, expect, it } from "vitest";
 import { BrokerError } from "../../proto/errors.ts";
-import type { FakeRecord } from "../../test/fakes/fake-run.ts";
-import { FakeRunWorld } from "../../test/fakes/fake-run.ts";
+import type { FakeRecord } from "../../test/support/fakes/fake-run.ts";
+import { FakeRunWorld } from "../../test/support/fakes/fake-run.ts";
 import { ClientError, type HandlerError, RecordFormatError } from "../errors.ts";
 import { deadLetter, retry, retryTopics, skip, stop } from "./failure-policy.ts";
 import type { EachRecordOptions } from "./run-options.ts";

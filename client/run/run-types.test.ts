@@ -1,7 +1,7 @@
 // test: a run writes dead letters with the client's producer, byte for byte, and its handlers get the types
 // of their topics.
 import { describe, expect, expectTypeOf, it } from "vitest";
-import { FakeCluster } from "../../test/fakes/fake-cluster.ts";
+import { FakeCluster } from "../../test/support/fakes/fake-cluster.ts";
 import type { ConsumerBatch, ConsumerRecord, RecordOf } from "../consumer/consumer-record.ts";
 import { ProducerClient } from "../producer/producer.ts";
 import { json, string } from "../topics/codecs.ts";

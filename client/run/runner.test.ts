@@ -1,7 +1,7 @@
 // test: handlers of single records: how many run at the same time, in which order, and which records are
 // reported as processed.
 import { describe, expect, it } from "vitest";
-import { heldRun as setUp } from "../../test/fakes/held-run.ts";
+import { heldRun as setUp } from "../../test/support/fakes/held-run.ts";
 import { retryTopics } from "./failure-policy.ts";
 import { retryHeaders } from "./retry-topics.ts";
 

@@ -1,6 +1,6 @@
 // test: reading a compacted topic as a table, against fake brokers.
 import { describe, expect, it } from "vitest";
-import { FakeCluster } from "../../test/fakes/fake-cluster.ts";
+import { FakeCluster } from "../../test/support/fakes/fake-cluster.ts";
 import { AdminClient } from "../admin/admin.ts";
 import { ensureTopic } from "../admin/ensure-topic.ts";
 import { ProducerClient } from "../producer/producer.ts";

@@ -6,8 +6,8 @@ import { errorName } from "../../proto/errors.ts";
 import type { Acl, AclFilter } from "../../proto/security/acl.ts";
 import { aclFinder, matchesFilter } from "../../proto/security/acl-filter.ts";
 import { aclFromFields, filterFromFields, filterToFields } from "../../proto/security/admin-codes.ts";
-import { DecisionHarness } from "../../test/controller/decision-harness.ts";
-import { aclWith, creationOf, deletionOf } from "../../test/controller/security-requests.ts";
+import { DecisionHarness } from "../../test/support/controller/decision-harness.ts";
+import { aclWith, creationOf, deletionOf } from "../../test/support/controller/security-requests.ts";
 import { decideCreateAcls, decideDeleteAcls } from "./acls.ts";
 
 type Row = Record<string, unknown>;

@@ -1,7 +1,7 @@
 // test: AlterPartition and AllocateProducerIds.
 import { describe, expect, it } from "vitest";
 import { ErrorCode, errorName } from "../../proto/errors.ts";
-import { DecisionHarness, uuid } from "../../test/controller/decision-harness.ts";
+import { DecisionHarness, uuid } from "../../test/support/controller/decision-harness.ts";
 import type { PartitionImage } from "../metadata/image.ts";
 import { decideAllocateProducerIds } from "./broker-requests.ts";
 

@@ -2,7 +2,7 @@
 import { describe, expect, it } from "vitest";
 import { zeroUuid } from "../../base/uuid.ts";
 import { errorName } from "../../proto/errors.ts";
-import { DecisionHarness, uuid } from "../../test/controller/decision-harness.ts";
+import { DecisionHarness, uuid } from "../../test/support/controller/decision-harness.ts";
 import { deltaBetween } from "../metadata/image.ts";
 import { decideRegisterBroker, decideUnregisterBroker } from "./brokers.ts";
 import { eventsBetween } from "./controller-events.ts";

@@ -1,7 +1,7 @@
 // test: AlterConfigs and IncrementalAlterConfigs.
 import { describe, expect, it } from "vitest";
 import { errorName } from "../../proto/errors.ts";
-import { DecisionHarness } from "../../test/controller/decision-harness.ts";
+import { DecisionHarness } from "../../test/support/controller/decision-harness.ts";
 import { activationRecords, decideAlterConfigs, decideIncrementalAlterConfigs } from "./configs.ts";
 
 const topicType = 2;

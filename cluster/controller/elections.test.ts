@@ -2,7 +2,7 @@
 import { describe, expect, it } from "vitest";
 import { SeededRandom } from "../../base/virtual/seeded-random.ts";
 import { ErrorCode, errorName } from "../../proto/errors.ts";
-import { DecisionHarness, uuid } from "../../test/controller/decision-harness.ts";
+import { DecisionHarness, uuid } from "../../test/support/controller/decision-harness.ts";
 import { allPartitions, type MetadataImage, type PartitionImage } from "../metadata/image.ts";
 import { decideElectLeaders, rebalanceRecords } from "./elections.ts";
 

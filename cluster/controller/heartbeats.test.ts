@@ -2,7 +2,7 @@
 import { describe, expect, it } from "vitest";
 import { errorName } from "../../proto/errors.ts";
 import type { SessionBeat } from "../../proto/peer/peer-api.ts";
-import { DecisionHarness } from "../../test/controller/decision-harness.ts";
+import { DecisionHarness } from "../../test/support/controller/decision-harness.ts";
 import type { BrokerImage } from "../metadata/image.ts";
 import { BrokerSessions, heartbeatAnswer, heartbeatRecords } from "./heartbeats.ts";
 

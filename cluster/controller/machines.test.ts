@@ -2,7 +2,7 @@
 import fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { errorName } from "../../proto/errors.ts";
-import { DecisionHarness } from "../../test/controller/decision-harness.ts";
+import { DecisionHarness } from "../../test/support/controller/decision-harness.ts";
 import { decodeImage, encodeImage } from "../metadata/metadata-machine.ts";
 import { requiredVersion } from "../metadata/metadata-version.ts";
 import { replacementRecords } from "./reassignments.ts";

@@ -1,8 +1,8 @@
 // test: changes of client quotas.
 import { describe, expect, it } from "vitest";
 import { ErrorCode } from "../../proto/errors.ts";
-import { DecisionHarness } from "../../test/controller/decision-harness.ts";
-import { quotaEntryOf as entry } from "../../test/controller/security-requests.ts";
+import { DecisionHarness } from "../../test/support/controller/decision-harness.ts";
+import { quotaEntryOf as entry } from "../../test/support/controller/security-requests.ts";
 import { decideAlterQuotas } from "./quotas.ts";
 
 type Entry = ReturnType<typeof entry>;

@@ -1,7 +1,7 @@
 // test: reassignments step by step, and the replacement of dead brokers.
 import { describe, expect, it } from "vitest";
 import { errorName } from "../../proto/errors.ts";
-import { DecisionHarness } from "../../test/controller/decision-harness.ts";
+import { DecisionHarness } from "../../test/support/controller/decision-harness.ts";
 import type { PartitionImage } from "../metadata/image.ts";
 import { DeadBrokers, replacementRecords } from "./reassignments.ts";
 

@@ -4,7 +4,7 @@ import { limits } from "../../base/limits.ts";
 import { zeroUuid } from "../../base/uuid.ts";
 import { BrokerError, errorName } from "../../proto/errors.ts";
 import type { CreateTopicsRequestCreatableTopic } from "../../proto/kafka/generated/messages.ts";
-import { DecisionHarness, uuid } from "../../test/controller/decision-harness.ts";
+import { DecisionHarness, uuid } from "../../test/support/controller/decision-harness.ts";
 import { findTopic } from "../metadata/image.ts";
 import { decideCreatePartitions, decideCreateTopics, decideDeleteTopics } from "./topics.ts";
 

@@ -1,7 +1,7 @@
 // test: metadata.version: its initial level, and how it is raised and lowered.
 import { describe, expect, it } from "vitest";
 import { ErrorCode, errorName } from "../../proto/errors.ts";
-import { DecisionHarness } from "../../test/controller/decision-harness.ts";
+import { DecisionHarness } from "../../test/support/controller/decision-harness.ts";
 import { findTopic } from "../metadata/image.ts";
 import { knownVersions, metadataVersionFeature, metadataVersionOf } from "../metadata/metadata-version.ts";
 import { decideUpdateFeatures, type QuorumVersion } from "./update-features.ts";

@@ -1,8 +1,8 @@
 // test: what a group coordinator does for all of its shards: heartbeat intervals and the clock of sessions.
 import { afterEach, describe, expect, it } from "vitest";
 import { ErrorCode } from "../../proto/errors.ts";
-import { joinOf } from "../../test/coordinator/consumer-group.ts";
-import { GroupStage, settle } from "../../test/coordinator/group-stage.ts";
+import { joinOf } from "../../test/support/coordinator/consumer-group.ts";
+import { GroupStage, settle } from "../../test/support/coordinator/group-stage.ts";
 import { heartbeatIntervalFor } from "./coordinator-settings.ts";
 
 const settings = { consumerHeartbeatIntervalMs: 500, consumerSessionTimeoutMs: 45_000 };

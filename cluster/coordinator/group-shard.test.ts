@@ -10,7 +10,7 @@ import {
   settle,
   subscription,
   textOf,
-} from "../../test/coordinator/group-stage.ts";
+} from "../../test/support/coordinator/group-stage.ts";
 import { unpackRecord } from "./shard/coordinator-topic.ts";
 import { encodeGroupRecord } from "./state/record-codec.ts";
 

@@ -4,7 +4,7 @@ import { describe, expect, it } from "vitest";
 import type { Disk } from "../../base/ports/disk.ts";
 import { createVirtualWorld } from "../../base/virtual/world.ts";
 import { buildBatch } from "../../proto/batch/build.ts";
-import { key, logConfig, openDirectory, topicId } from "../../test/log/log-model.ts";
+import { key, logConfig, openDirectory, topicId } from "../../test/support/log/log-model.ts";
 import type { LogDirectory } from "./log-directory.ts";
 import type { PartitionLog } from "./partition-log.ts";
 

@@ -4,8 +4,8 @@ import { DiskError } from "../../base/disk-error.ts";
 import type { Disk } from "../../base/ports/disk.ts";
 import { createVirtualWorld } from "../../base/virtual/world.ts";
 import { buildBatch } from "../../proto/batch/build.ts";
-import { caseBlind, countingDisk } from "../../test/log/disks.ts";
-import { key, logConfig, openDirectory, topicId } from "../../test/log/log-model.ts";
+import { caseBlind, countingDisk } from "../../test/support/log/disks.ts";
+import { key, logConfig, openDirectory, topicId } from "../../test/support/log/log-model.ts";
 
 const logs = 60;
 

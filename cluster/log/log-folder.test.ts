@@ -5,8 +5,8 @@ import type { VirtualNode } from "../../base/virtual/node.ts";
 import { createVirtualWorld } from "../../base/virtual/world.ts";
 import { buildBatch } from "../../proto/batch/build.ts";
 import { BrokerError } from "../../proto/errors.ts";
-import { caseBlind } from "../../test/log/disks.ts";
-import { key, logConfig, openDirectory, topicId } from "../../test/log/log-model.ts";
+import { caseBlind } from "../../test/support/log/disks.ts";
+import { key, logConfig, openDirectory, topicId } from "../../test/support/log/log-model.ts";
 import { LogBeingDeletedError } from "./directory-health.ts";
 
 const config = { ...logConfig, isCreatedLazily: true };

@@ -4,7 +4,7 @@ import { describe, expect, it } from "vitest";
 import { createVirtualWorld } from "../../base/virtual/world.ts";
 import { buildBatch } from "../../proto/batch/build.ts";
 import { readBatches } from "../../proto/batch/read.ts";
-import { key, logConfig, openDirectory, topicId } from "../../test/log/log-model.ts";
+import { key, logConfig, openDirectory, topicId } from "../../test/support/log/log-model.ts";
 import type { PartitionLog } from "./partition-log.ts";
 
 function stage(fileDeleteDelayMs = 0) {

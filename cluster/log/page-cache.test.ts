@@ -3,7 +3,7 @@ import { describe, expect, it } from "vitest";
 import type { DiskFile } from "../../base/ports/disk.ts";
 import { createVirtualWorld } from "../../base/virtual/world.ts";
 import { buildBatch } from "../../proto/batch/build.ts";
-import { key, logConfig, openDirectory, topicId } from "../../test/log/log-model.ts";
+import { key, logConfig, openDirectory, topicId } from "../../test/support/log/log-model.ts";
 import { CachedRanges, PageCache, RecentRanges } from "./page-cache.ts";
 
 const MiB = 1024 * 1024;

@@ -7,8 +7,8 @@ import type { CutMode } from "../../base/virtual/file-content.ts";
 import { createVirtualWorld } from "../../base/virtual/world.ts";
 import { buildBatch } from "../../proto/batch/build.ts";
 import { ErrorCode } from "../../proto/errors.ts";
-import { watchDisk } from "../../test/log/disks.ts";
-import { key, logConfig, openDirectory, topicId } from "../../test/log/log-model.ts";
+import { watchDisk } from "../../test/support/log/disks.ts";
+import { key, logConfig, openDirectory, topicId } from "../../test/support/log/log-model.ts";
 import { paddedOffset } from "./file-names.ts";
 import { LogDamagedError } from "./recovery.ts";
 

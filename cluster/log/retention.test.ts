@@ -2,7 +2,7 @@
 import { describe, expect, it } from "vitest";
 import { createVirtualWorld } from "../../base/virtual/world.ts";
 import { buildBatch } from "../../proto/batch/build.ts";
-import { key, logConfig, openDirectory, topicId } from "../../test/log/log-model.ts";
+import { key, logConfig, openDirectory, topicId } from "../../test/support/log/log-model.ts";
 import { expiredSegments } from "./retention.ts";
 
 const nowMs = 1_000_000;

@@ -3,7 +3,7 @@ import { expect, it } from "vitest";
 import { createVirtualWorld } from "../../base/virtual/world.ts";
 import { buildBatch } from "../../proto/batch/build.ts";
 import { validateProduced } from "../../proto/batch/validate.ts";
-import { key, logConfig, openDirectory, topicId } from "../../test/log/log-model.ts";
+import { key, logConfig, openDirectory, topicId } from "../../test/support/log/log-model.ts";
 
 async function stage() {
   const world = createVirtualWorld({ seed: 1 });

@@ -7,8 +7,8 @@ import { buildBatch } from "../../proto/batch/build.ts";
 import { buildEndTransactionMarker } from "../../proto/batch/control.ts";
 import { readInt16 } from "../../proto/batch/header.ts";
 import { ErrorCode } from "../../proto/errors.ts";
-import { watchDisk } from "../../test/log/disks.ts";
-import { key, logConfig, openDirectory, topicId } from "../../test/log/log-model.ts";
+import { watchDisk } from "../../test/support/log/disks.ts";
+import { key, logConfig, openDirectory, topicId } from "../../test/support/log/log-model.ts";
 import { paddedOffset } from "./file-names.ts";
 import { footerBytes } from "./index-files.ts";
 

@@ -4,7 +4,7 @@ import { describe, expect, it, vi } from "vitest";
 import { InvariantError } from "../../base/assert.ts";
 import type { Log } from "../../base/ports/log.ts";
 import { BrokerError } from "../../proto/errors.ts";
-import { ManualClock } from "../../test/controller/manual-clock.ts";
+import { ManualClock } from "../../test/support/controller/manual-clock.ts";
 import { MemoryJournal } from "./memory-journal.ts";
 import { MachineRuntime, type RuntimeOptions } from "./runtime.ts";
 import type { MachineSnapshot, StateMachine } from "./state-machine.ts";

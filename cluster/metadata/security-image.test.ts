@@ -1,7 +1,7 @@
 // test: ACLs, users and quotas in images and snapshots, and the stored form of their records.
 import { describe, expect, it } from "vitest";
 import { aclToFields } from "../../proto/security/admin-codes.ts";
-import { aclWith } from "../../test/controller/security-requests.ts";
+import { aclWith } from "../../test/support/controller/security-requests.ts";
 import { applyRecords } from "./apply.ts";
 import { areEqual, emptyImage, type MetadataImage } from "./image.ts";
 import { decodeImage, encodeImage } from "./metadata-machine.ts";

@@ -1,6 +1,6 @@
 // test: logs with different leader epochs, and the rounds of truncation until they agree.
 import { describe, expect, it } from "vitest";
-import { SeededRandom } from "../../test/replication/virtual-time.ts";
+import { SeededRandom } from "../../test/support/replication/virtual-time.ts";
 import { checkPosition, epochOfLastRecord, repairOutOfRange, truncationOffset } from "./epoch-divergence.ts";
 
 /** A log as a list of leader epochs, one for each offset. */

@@ -2,9 +2,9 @@
 import { describe, expect, it, vi } from "vitest";
 import { ErrorCode } from "../../proto/errors.ts";
 import type { PullPart } from "../../proto/peer/peer-api.ts";
-import { MemoryDisk, MemoryLog } from "../../test/replication/memory-log.ts";
-import { namedBatch } from "../../test/replication/named-batch.ts";
-import { VirtualTime } from "../../test/replication/virtual-time.ts";
+import { MemoryDisk, MemoryLog } from "../../test/support/replication/memory-log.ts";
+import { namedBatch } from "../../test/support/replication/named-batch.ts";
+import { VirtualTime } from "../../test/support/replication/virtual-time.ts";
 import { FollowerRole } from "./follower-role.ts";
 import type { RoleHost } from "./replica-context.ts";
 import type { ReplicationEvent } from "./replication-ports.ts";

@@ -4,8 +4,8 @@ import { realCodecs } from "../../base/real/codecs.ts";
 import { buildBatch } from "../../proto/batch/build.ts";
 import { batch } from "../../proto/batch/header.ts";
 import { BrokerError } from "../../proto/errors.ts";
-import { batchId, namedBatch } from "../../test/replication/named-batch.ts";
-import { topicId, VirtualCluster, type VirtualNode } from "../../test/replication/virtual-cluster.ts";
+import { batchId, namedBatch } from "../../test/support/replication/named-batch.ts";
+import { topicId, VirtualCluster, type VirtualNode } from "../../test/support/replication/virtual-cluster.ts";
 import type { Partition } from "./partition.ts";
 
 async function startCluster(options: { min?: number; flushPolicy?: "durable" | "os"; nodes?: number } = {}) {

@@ -1,7 +1,7 @@
 // test: how long a follower waits for a silent leader.
 import { expect, it } from "vitest";
 import type { PeerCaller } from "../../proto/peer/peer-api.ts";
-import { topicId, VirtualCluster } from "../../test/replication/virtual-cluster.ts";
+import { topicId, VirtualCluster } from "../../test/support/replication/virtual-cluster.ts";
 import type { FollowerRole } from "./follower-role.ts";
 import { PullClient, type PullClientHost } from "./pull-client.ts";
 

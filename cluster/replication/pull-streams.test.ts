@@ -11,9 +11,9 @@ import type {
   PullPosition,
   PullPositions,
 } from "../../proto/peer/peer-api.ts";
-import type { MemoryLog } from "../../test/replication/memory-log.ts";
-import { namedBatch } from "../../test/replication/named-batch.ts";
-import { topicId, VirtualCluster } from "../../test/replication/virtual-cluster.ts";
+import type { MemoryLog } from "../../test/support/replication/memory-log.ts";
+import { namedBatch } from "../../test/support/replication/named-batch.ts";
+import { topicId, VirtualCluster } from "../../test/support/replication/virtual-cluster.ts";
 
 /** Broker 1 leads all partitions. The test sends the messages of its follower, broker 2. */
 async function withManualFollower(partitions: number) {

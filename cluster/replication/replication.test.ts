@@ -1,7 +1,7 @@
 // test: three replicas with random appends, leader changes, crashes and broken streams. No committed record
 // may be lost or changed, and after healing all replicas must have the same log.
 import { describe, expect, it } from "vitest";
-import { VirtualCluster, type VirtualNode } from "../../test/replication/virtual-cluster.ts";
+import { VirtualCluster, type VirtualNode } from "../../test/support/replication/virtual-cluster.ts";
 
 const seeds = 100;
 

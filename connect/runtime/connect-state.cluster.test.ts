@@ -3,7 +3,7 @@
 import { expect, it, vi } from "vitest";
 import type { ClientEnv } from "../../base/ports/env.ts";
 import { realClientEnv } from "../../base/real/client-env.ts";
-import { DeposedLeaders } from "../../test/fakes/deposed-leaders.ts";
+import { DeposedLeaders } from "../../test/support/fakes/deposed-leaders.ts";
 import { Cluster } from "../../testing/index.ts";
 import { readWorkerSettings } from "../config/worker-settings.ts";
 import { configRecords } from "../state/config-state.ts";

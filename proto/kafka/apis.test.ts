@@ -4,7 +4,7 @@ import { readFileSync } from "node:fs";
 import { describe, expect, it } from "vitest";
 import { messageTypes } from "../../scripts/generate-kafka-types.ts";
 import { protocolDoc } from "../../scripts/generate-protocol-doc.ts";
-import { versionsOf } from "../../test/kafka/arbitrary-message.ts";
+import { versionsOf } from "../../test/support/arbitrary-message.ts";
 import { ErrorCode, type ErrorName, errorName } from "../errors.ts";
 import { buildErrorResponse, isVersionServed, replaceNewErrors } from "./api.ts";
 import { type ApiDefinition, type ApiName, apiByKey, apis, offeredVersions } from "./apis.ts";

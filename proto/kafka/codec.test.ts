@@ -3,7 +3,7 @@
 import * as fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { allSchemas } from "../../scripts/generate-kafka-types.ts";
-import { arbitraryMessage, versionsOf } from "../../test/kafka/arbitrary-message.ts";
+import { arbitraryMessage, versionsOf } from "../../test/support/arbitrary-message.ts";
 import { BrokerError, ProtocolError } from "../errors.ts";
 import { apis } from "./apis.ts";
 import { decodeMessage, defaultMessage, encodeMessage, encodeMessageParts } from "./codec.ts";

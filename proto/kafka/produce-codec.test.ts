@@ -2,7 +2,7 @@
 // the same damaged bytes.
 import * as fc from "fast-check";
 import { describe, expect, it } from "vitest";
-import { arbitraryMessage, versionsOf } from "../../test/kafka/arbitrary-message.ts";
+import { arbitraryMessage, versionsOf } from "../../test/support/arbitrary-message.ts";
 import { ProtocolError } from "../errors.ts";
 import { apis } from "./apis.ts";
 import { readPlan, structWrite } from "./compile.ts";

@@ -5,7 +5,7 @@ import { ErrorCode, errorName } from "../../proto/errors.ts";
 import { apis } from "../../proto/kafka/apis.ts";
 import { decodeMessage, encodeMessage } from "../../proto/kafka/codec.ts";
 import { ask, stage, zero } from "../../test/broker/broker-stage.ts";
-import { topicId } from "../../test/replication/virtual-cluster.ts";
+import { topicId } from "../../test/support/replication/virtual-cluster.ts";
 
 describe("metadata", () => {
   const named = (name: string | null, id = zero) => ({ topicId: id, name });

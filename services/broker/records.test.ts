@@ -16,8 +16,8 @@ import {
   stage,
   values,
 } from "../../test/broker/broker-stage.ts";
-import { namedBatch } from "../../test/replication/named-batch.ts";
-import { topicId } from "../../test/replication/virtual-cluster.ts";
+import { namedBatch } from "../../test/support/replication/named-batch.ts";
+import { topicId } from "../../test/support/replication/virtual-cluster.ts";
 
 const recordCountAt = 57;
 

@@ -10,8 +10,8 @@ import { cleanLog } from "../../cluster/log/cleaning/clean-log.ts";
 import { LogDirectory } from "../../cluster/log/log-directory.ts";
 import { buildBatch } from "../../proto/batch/build.ts";
 import { readBatches } from "../../proto/batch/read.ts";
-import { compression } from "../../test/log/compaction-model.ts";
-import { key, logConfig, topicId } from "../../test/log/log-model.ts";
+import { compression } from "../../test/support/log/compaction-model.ts";
+import { key, logConfig, topicId } from "../../test/support/log/log-model.ts";
 import { CleanerThread } from "./cleaner-thread.ts";
 
 const policy = { minDirtyRatio: 0, minLagMs: 0, maxLagMs: 1e15, deleteRetentionMs: 1_000 };

@@ -4,7 +4,7 @@ import type { CompactionPolicy } from "../../cluster/log/cleaning/cleanable.ts";
 import type { CleaningExecutor, CleaningJob } from "../../cluster/log/cleaning/cleaning-executor.ts";
 import { CleaningError } from "../../cluster/log/cleaning/segment-copy.ts";
 import type { PartitionLog } from "../../cluster/log/partition-log.ts";
-import { CompactionModel } from "../../test/log/compaction-model.ts";
+import { CompactionModel } from "../../test/support/log/compaction-model.ts";
 import { Cleaner } from "./cleaner.ts";
 
 const backoffMs = 1_000;

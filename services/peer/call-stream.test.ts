@@ -14,7 +14,7 @@ import type {
   LeaderEpochsResponse,
   PeerCaller,
 } from "../../proto/peer/peer-api.ts";
-import { StreamPair, VirtualTime } from "../../test/replication/virtual-time.ts";
+import { StreamPair, VirtualTime } from "../../test/support/replication/virtual-time.ts";
 import { reopenMs, type StreamedApi, serveCalls, withCallStreams } from "./call-stream.ts";
 
 const log: Log = { debug() {}, info() {}, warn() {}, error() {}, child: () => log };

@@ -16,7 +16,7 @@ import { hasOwnRegistration } from "../../services/cluster-metadata.ts";
 import { TopicConfigs } from "../../services/config/dynamic-settings.ts";
 import { resolveConfig } from "../../services/config/node-config.ts";
 import { coordinatorSettingsOf } from "../../services/coordinators.ts";
-import { topicId, VirtualCluster } from "../replication/virtual-cluster.ts";
+import { topicId, VirtualCluster } from "../support/replication/virtual-cluster.ts";
 
 export const zero = "AAAAAAAAAAAAAAAAAAAAAA";
 

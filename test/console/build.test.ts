@@ -5,7 +5,7 @@ import { gzipSync } from "node:zlib";
 import { parseSync } from "oxc-parser";
 import { expect, it } from "vitest";
 import { builtPages } from "../../console/built-pages.ts";
-import { root } from "../tidy/source-tree.ts";
+import { root } from "../support/tidy/source-tree.ts";
 
 /** The project's files that load with `entry`. Imports of types alone and `import()` do not count. */
 function loadedWith(entry: string): string[] {

@@ -12,7 +12,7 @@ import { securityHeaders, tokenHeader } from "../../console/server/guard.ts";
 import * as streams from "../../streams/index.ts";
 import { Cluster } from "../../testing/index.ts";
 import { temporaryFolder } from "../process/running-cluster.ts";
-import { root } from "../tidy/source-tree.ts";
+import { root } from "../support/tidy/source-tree.ts";
 import { type TestConsole, testConsole, testToken } from "./api-client.ts";
 import {
   allRoutes,

@@ -1,6 +1,6 @@
 // test: what the plan of a run reads from git.
 import { spawnSync } from "node:child_process";
-import { root } from "../tidy/source-tree.ts";
+import { root } from "../support/tidy/source-tree.ts";
 
 export function git(...args: readonly string[]): string {
   return spawnSync("git", args, { cwd: root, encoding: "utf8" }).stdout?.trim() ?? "";

@@ -5,7 +5,7 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { parseArgs } from "node:util";
-import { root } from "../tidy/source-tree.ts";
+import { root } from "../support/tidy/source-tree.ts";
 import { git, turnOfCommit } from "./git.ts";
 import { everyday, type Need, type Part, parts } from "./parts.ts";
 import { fits, inOrder, plan } from "./plan.ts";

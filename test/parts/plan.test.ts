@@ -3,7 +3,7 @@
 import { globSync } from "node:fs";
 import { describe, expect, it } from "vitest";
 import { regressionSeeds, regressionShare, shareCount } from "../sim/regression-seeds.ts";
-import { root } from "../tidy/source-tree.ts";
+import { root } from "../support/tidy/source-tree.ts";
 import { everyday, filesOf, type Part, parts, remainingProcessTests } from "./parts.ts";
 import { fits, inOrder, plan } from "./plan.ts";
 

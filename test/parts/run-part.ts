@@ -2,7 +2,7 @@
 import { spawn, spawnSync } from "node:child_process";
 import { globSync } from "node:fs";
 import { join } from "node:path";
-import { root } from "../tidy/source-tree.ts";
+import { root } from "../support/tidy/source-tree.ts";
 import type { Need, Part } from "./parts.ts";
 import { readResults, recordVariable, type TestResult } from "./record.ts";
 

@@ -18,8 +18,8 @@ import {
   serveRegistry,
 } from "../../registry/standalone/serve.ts";
 import { Cluster } from "../../testing/index.ts";
-import { runMain } from "../commands/run-main.ts";
 import { PemFiles } from "../security/pem-files.ts";
+import { runMain } from "../support/commands/run-main.ts";
 import { overHttp, registryCases, storeCase } from "./rest-cases.ts";
 
 vi.setConfig({ testTimeout: 120_000, hookTimeout: 60_000 });

@@ -7,9 +7,9 @@ import { createAuthority, issueCertificate } from "../../base/real/tls/authority
 import type { ConnectionConfig } from "../../client/core.ts";
 import { Admin, type ClientEvent, Consumer, Producer, type SaslOptions } from "../../client/index.ts";
 import { allow, parseResource } from "../../client/operations/access/acl-text.ts";
-import { runMain } from "../commands/run-main.ts";
 import { installed } from "../conformance/clients/installed.ts";
 import { skipWhen } from "../parts/missing.ts";
+import { runMain } from "../support/commands/run-main.ts";
 import { PemFiles } from "./pem-files.ts";
 import { type SecuredKafka, startSecuredKafka } from "./secured-kafka.ts";
 

@@ -6,7 +6,7 @@ import { expect } from "vitest";
 import { clientProperties } from "../../cli/access/client-properties.ts";
 import { accessInLine } from "../../client/operations/access/learn.ts";
 import { Cluster, type Settings } from "../../testing/index.ts";
-import { type MainEnd, runMain } from "../commands/run-main.ts";
+import { type MainEnd, runMain } from "../support/commands/run-main.ts";
 
 export type Login = ReturnType<CommandsStage["connectionAs"]>;
 

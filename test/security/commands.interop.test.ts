@@ -4,9 +4,9 @@ import { execFile } from "node:child_process";
 import { join } from "node:path";
 import { promisify } from "node:util";
 import { afterAll, beforeAll, describe, expect, it, vi } from "vitest";
-import { runMain } from "../commands/run-main.ts";
 import { installed } from "../conformance/clients/installed.ts";
 import { skipWhen } from "../parts/missing.ts";
+import { runMain } from "../support/commands/run-main.ts";
 import { PemFiles } from "./pem-files.ts";
 import { type SecuredKafka, startSecuredKafka } from "./secured-kafka.ts";
 

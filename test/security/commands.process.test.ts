@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { afterAll, afterEach, beforeAll, describe, expect, it, vi } from "vitest";
 import { Admin } from "../../client/index.ts";
 import { Cluster } from "../../testing/index.ts";
-import { runMain } from "../commands/run-main.ts";
+import { runMain } from "../support/commands/run-main.ts";
 import { CommandsStage } from "./commands-stage.ts";
 
 let stage: CommandsStage;

@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { expect, it } from "vitest";
 import type { Admin } from "../../client/index.ts";
 import { Cluster } from "../../testing/index.ts";
-import { aclWith } from "../controller/security-requests.ts";
+import { aclWith } from "../support/controller/security-requests.ts";
 
 const authorizer = {
   "authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer",

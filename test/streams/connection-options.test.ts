@@ -6,7 +6,7 @@ import { expect, it, onTestFinished, vi } from "vitest";
 import { string, topic } from "../../client/index.ts";
 import { Streams, type StreamsEvent } from "../../streams/index.ts";
 import { Cluster } from "../../testing/index.ts";
-import { probeConnections } from "../fakes/connection-probe.ts";
+import { probeConnections } from "../support/fakes/connection-probe.ts";
 
 const codecs = { key: string(), value: string() };
 const orders = topic("orders", codecs);

@@ -1,7 +1,7 @@
 // test: a classic group under random faults never breaks the protocol, and becomes stable when the faults
 // end.
 import { describe, expect, it } from "vitest";
-import { ClassicClient, ClassicModel } from "../../../test/coordinator/classic-model.ts";
+import { ClassicClient, ClassicModel } from "../../../test/support/coordinator/classic-model.ts";
 
 const seeds = 200;
 const steps = 400;

@@ -2,7 +2,7 @@
 import { afterEach, describe, expect, it } from "vitest";
 import { ErrorCode } from "../../../proto/errors.ts";
 import { encodeSubscription } from "../../../proto/kafka/consumer-protocol.ts";
-import { subscriptionOf } from "../../../test/coordinator/consumer-group.ts";
+import { subscriptionOf } from "../../../test/support/coordinator/consumer-group.ts";
 import {
   GroupStage,
   isLeader,
@@ -11,7 +11,7 @@ import {
   settle,
   subscription,
   textOf,
-} from "../../../test/coordinator/group-stage.ts";
+} from "../../../test/support/coordinator/group-stage.ts";
 
 let stage: GroupStage;
 afterEach(() => stage.stop());

@@ -9,7 +9,7 @@ import {
   subscriptionOf,
   TestGroup,
   testSettings,
-} from "../../../test/coordinator/consumer-group.ts";
+} from "../../../test/support/coordinator/consumer-group.ts";
 import { decideClassicLeave } from "./classic-members.ts";
 import { consumerGroupStateOf } from "./describe.ts";
 

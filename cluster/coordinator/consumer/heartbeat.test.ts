@@ -7,7 +7,7 @@ import {
   refusal,
   TestGroup,
   testSettings,
-} from "../../../test/coordinator/consumer-group.ts";
+} from "../../../test/support/coordinator/consumer-group.ts";
 import { memberState } from "../state/group-image.ts";
 import { decideHeartbeat } from "./heartbeat.ts";
 

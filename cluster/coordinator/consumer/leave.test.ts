@@ -1,7 +1,12 @@
 // test: members that leave a consumer group, timers, descriptions of groups, and who may commit and fetch
 // offsets.
 import { describe, expect, it } from "vitest";
-import { owning, refusal, TestGroup, testSettings } from "../../../test/coordinator/consumer-group.ts";
+import {
+  owning,
+  refusal,
+  TestGroup,
+  testSettings,
+} from "../../../test/support/coordinator/consumer-group.ts";
 import type { MemberMetadata } from "../state/group-image.ts";
 import { initialTimers } from "./consumer-handler.ts";
 import { consumerGroupStateOf, deleteConsumerGroup, describeConsumerGroup } from "./describe.ts";

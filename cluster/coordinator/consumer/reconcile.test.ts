@@ -3,14 +3,14 @@
 // end, every member gets its target assignment, and the assignments are balanced.
 import fc from "fast-check";
 import { expect, it } from "vitest";
-import { imageOf, TestGroup, testSettings } from "../../../test/coordinator/consumer-group.ts";
+import { imageOf, TestGroup, testSettings } from "../../../test/support/coordinator/consumer-group.ts";
 import {
   ClassicTestMember,
   ConsumerTestMember,
   type OwnedPartition,
   type TestMember,
   type TestSubscription,
-} from "../../../test/coordinator/consumer-members.ts";
+} from "../../../test/support/coordinator/consumer-members.ts";
 import { memberState, type PartitionsByTopic } from "../state/group-image.ts";
 import { consumerGroupStateOf } from "./describe.ts";
 import { expireMember } from "./leave.ts";

@@ -1,7 +1,7 @@
 // test: subscriptions by regular expression: matches, invalid expressions, and groups that follow new topics.
 import { describe, expect, it } from "vitest";
 import { limits } from "../../../base/limits.ts";
-import { refusal, TestGroup } from "../../../test/coordinator/consumer-group.ts";
+import { refusal, TestGroup } from "../../../test/support/coordinator/consumer-group.ts";
 import { checkRegex, matchTopicNames } from "./regexes.ts";
 
 const namesOf = (...names: string[]): Map<string, string> =>

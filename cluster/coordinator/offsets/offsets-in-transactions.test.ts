@@ -3,8 +3,8 @@
 // or the coordinator goes away.
 import { afterEach, describe, expect, it } from "vitest";
 import { ErrorCode } from "../../../proto/errors.ts";
-import { joinOf } from "../../../test/coordinator/consumer-group.ts";
-import { GroupStage, isSettled, outcome, settle } from "../../../test/coordinator/group-stage.ts";
+import { joinOf } from "../../../test/support/coordinator/consumer-group.ts";
+import { GroupStage, isSettled, outcome, settle } from "../../../test/support/coordinator/group-stage.ts";
 
 let stage: GroupStage;
 afterEach(() => stage.stop());

@@ -2,7 +2,7 @@
 // from a compacted log.
 import fc from "fast-check";
 import { describe, expect, it } from "vitest";
-import { groupRecord } from "../../../test/coordinator/group-records.ts";
+import { groupRecord } from "../../../test/support/coordinator/group-records.ts";
 import type { ReplayEntry } from "../../machine/state-machine.ts";
 import type { OwnedMaps } from "../shard/bucket-table.ts";
 import { unpackRecord } from "../shard/coordinator-topic.ts";

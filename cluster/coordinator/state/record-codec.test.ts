@@ -3,7 +3,7 @@
 import fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { BrokerError, ProtocolError } from "../../../proto/errors.ts";
-import { groupRecord, recordsByKind } from "../../../test/coordinator/group-records.ts";
+import { groupRecord, recordsByKind } from "../../../test/support/coordinator/group-records.ts";
 import { packRecord, unpackRecord } from "../shard/coordinator-topic.ts";
 import type { GroupRecord, WrittenRecord } from "./group-image.ts";
 import { decodeGroupRecord, encodeGroupRecord } from "./record-codec.ts";

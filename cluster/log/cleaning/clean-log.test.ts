@@ -3,8 +3,8 @@ import { describe, expect, it } from "vitest";
 import { batch } from "../../../proto/batch/header.ts";
 import { readBatches } from "../../../proto/batch/read.ts";
 import { walkBatches } from "../../../proto/batch/walk.ts";
-import { CompactionModel } from "../../../test/log/compaction-model.ts";
-import { key } from "../../../test/log/log-model.ts";
+import { CompactionModel } from "../../../test/support/log/compaction-model.ts";
+import { key } from "../../../test/support/log/log-model.ts";
 import { findCleanable } from "./clean-log.ts";
 
 async function stage(options: Partial<ConstructorParameters<typeof CompactionModel>[0]> = {}) {

@@ -3,8 +3,8 @@
 import { describe, expect, it } from "vitest";
 import { cutModes } from "../../../base/virtual/file-content.ts";
 import { readBatches } from "../../../proto/batch/read.ts";
-import { CompactionModel } from "../../../test/log/compaction-model.ts";
-import { transactionsOf } from "../../../test/log/transaction-model.ts";
+import { CompactionModel } from "../../../test/support/log/compaction-model.ts";
+import { transactionsOf } from "../../../test/support/log/transaction-model.ts";
 import { findCleanable } from "./clean-log.ts";
 
 async function stage(options: Partial<ConstructorParameters<typeof CompactionModel>[0]> = {}) {

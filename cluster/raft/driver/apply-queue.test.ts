@@ -2,7 +2,7 @@
 import { expect, it } from "vitest";
 import { createVirtualWorld } from "../../../base/virtual/world.ts";
 import { buildBatch } from "../../../proto/batch/build.ts";
-import { key, logConfig, openDirectory, topicId } from "../../../test/log/log-model.ts";
+import { key, logConfig, openDirectory, topicId } from "../../../test/support/log/log-model.ts";
 import { ApplyQueue } from "./apply-queue.ts";
 
 const batches = 40;

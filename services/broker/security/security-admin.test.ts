@@ -8,14 +8,14 @@ import type { RequestContext } from "../../../proto/broker-api.ts";
 import { ErrorCode } from "../../../proto/errors.ts";
 import type { RequestOf } from "../../../proto/kafka/apis.ts";
 import type { ForwardRequest, PeerCaller } from "../../../proto/peer/peer-api.ts";
-import { DecisionHarness } from "../../../test/controller/decision-harness.ts";
+import { DecisionHarness } from "../../../test/support/controller/decision-harness.ts";
 import {
   aclWith,
   creationOf,
   deletionOf,
   quotaEntryOf,
   upsertionOf,
-} from "../../../test/controller/security-requests.ts";
+} from "../../../test/support/controller/security-requests.ts";
 import { ControllerChannel } from "../../controller-channel.ts";
 import type { BrokerPorts } from "../ports.ts";
 import { handleCreateAcls, handleDeleteAcls } from "./acls.ts";

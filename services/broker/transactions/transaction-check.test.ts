@@ -14,7 +14,7 @@ import {
   stage,
   values,
 } from "../../../test/broker/broker-stage.ts";
-import { topicId } from "../../../test/replication/virtual-cluster.ts";
+import { topicId } from "../../../test/support/replication/virtual-cluster.ts";
 
 const producer = { producerId: 7, producerEpoch: 2 };
 

@@ -5,7 +5,7 @@ import { realCodecs } from "../../../base/real/codecs.ts";
 import { buildBatch } from "../../../proto/batch/build.ts";
 import { type ApiDefinition, type ApiName, apis } from "../../../proto/kafka/apis.ts";
 import { encodeRequest } from "../../../proto/kafka/frames.ts";
-import { arbitraryMessage } from "../../kafka/arbitrary-message.ts";
+import { arbitraryMessage } from "../../support/arbitrary-message.ts";
 
 export const hostileTopic = "hostile";
 

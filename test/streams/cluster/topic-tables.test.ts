@@ -5,7 +5,7 @@ import { json, skip, string, topic } from "../../../client/index.ts";
 import { Streams } from "../../../streams/index.ts";
 import { withTimestamp } from "../../../streams/state/entry.ts";
 import { encodeJson, entriesPrefix, progressKey, withPrefix } from "../../../streams/state/state-keys.ts";
-import { DeposedLeaders } from "../../fakes/deposed-leaders.ts";
+import { DeposedLeaders } from "../../support/fakes/deposed-leaders.ts";
 import { applicationId, eventually, input, output, Stage } from "./restore-stage.ts";
 
 const changelog = "app-table-changelog";
