@@ -1,0 +1,39 @@
+// test: waits for a condition in real time. It does not import vitest, so fixtures and scripts can use it too.
+import { setTimeout as sleep } from "node:timers/promises";
+
+export interface UntilOptions {
+  /** Default: 60 s. */
+  readonly timeoutMs?: number;
+  /** Default: 20 ms. */
+  readonly intervalMs?: number;
+  /** If true, a probe that throws is tried again. By default its error ends the wait. */
+  readonly retriesErrors?: boolean;
+  /** The current state, such as a process's output, for the message of a timeout. */
+  readonly state?: () => string;
+}
+
+type Falsy = false | 0 | "" | null | undefined;
+
+/** Polls `probe` until it returns a truthy value, and returns that value. `what` names the condition. */
+export async function until<T>(
+  what: string,
+  probe: () => T | Falsy | Promise<T | Falsy>,
+  { timeoutMs = 60_000, intervalMs = 20, retriesErrors = false, state }: UntilOptions = {},
+): Promise<T> {
+  const deadline = performance.now() + timeoutMs;
+  for (;;) {
+    let failure = "";
+    try {
+      const value = await probe();
+      if (value) return value;
+    } catch (error) {
+      if (!retriesErrors) throw error;
+      failure = String(error);
+    }
+    if (performance.now() > deadline) {
+      const details = [failure, state?.() ?? ""].filter((text) => text !== "");
+      throw new Error([`not within ${timeoutMs} ms: ${what}`, ...details].join("\n"));
+    }
+    await sleep(intervalMs);
+  }
+}
