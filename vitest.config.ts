@@ -67,7 +67,7 @@ export default defineConfig({
     testTimeout: 60_000,
     hookTimeout: 60_000,
     // Conditions are waited for on slow machines too.
-    expect: { poll: { timeout: 20_000 } },
+    expect: { poll: { timeout: 45_000, interval: 25 } },
     pool: "forks",
     // Of tests of one file that run side by side.
     maxConcurrency: 2,

@@ -1,7 +1,7 @@
 // test: a connection option reaches every client of a worker, even if no code in Connect knows its name.
 import { afterAll, beforeAll, expect, it } from "vitest";
 import { realClientEnv } from "../base/real/client-env.ts";
-import { soon, TestWorker, valuesOf } from "../test/connect/test-worker.ts";
+import { TestWorker, valuesOf } from "../test/connect/test-worker.ts";
 import { probeConnections } from "../test/support/fakes/connection-probe.ts";
 import { Cluster } from "../testing/index.ts";
 import { connectionOf } from "./config/client-settings.ts";
@@ -50,14 +50,14 @@ it("reaches the clients of a worker, its tasks, its REST API and a preview", asy
     "exactly.once.support": "required",
     "offsets.storage.topic": "own-offsets",
   });
-  await soon(() => worker.offsets("once")).toEqual([{ isDone: true }]);
+  await expect.poll(() => worker.offsets("once")).toEqual([{ isDone: true }]);
   await worker.put("rejecting", {
     topics: "numbers",
     "tasks.max": "auto",
     "errors.tolerance": "all",
     "errors.deadletterqueue.topic.name": "rejected",
   });
-  await soon(() => worker.offsets("rejecting")).toEqual([{ kafka_offset: expect.any(Number) }]);
+  await expect.poll(() => worker.offsets("rejecting")).toEqual([{ kafka_offset: expect.any(Number) }]);
   const facts = await loadWorkerFacts({}, { bootstrap: cluster.bootstrap, ...probe.option });
   const config = { name: "shown", "connector.class": "file-sink", topics: "rejected" };
   expect((await previewConnector(realClientEnv(), facts, config, 1)).records).toHaveLength(1);
@@ -93,9 +93,9 @@ it("reaches a task in its own thread", async () => {
   const config = { name: "threaded", "connector.class": "file-sink", topics: "quiet" };
   await worker.put({ name: "threaded", config, initialState: "RUNNING" });
   await using admin = cluster.admin();
-  await soon(() => admin.describeGroups(["connect-threaded"])).toMatchObject([
-    { members: [{ clientId: "from-the-worker" }] },
-  ]);
+  await expect
+    .poll(() => admin.describeGroups(["connect-threaded"]))
+    .toMatchObject([{ members: [{ clientId: "from-the-worker" }] }]);
 });
 
 it("follows a connector's override to additional clients, except for tuning options", () => {

@@ -18,11 +18,6 @@ async function readAll(): Promise<{ offset: number; key: string; value: string |
   return found;
 }
 
-/** Waits until the condition holds; the test's own time limit ends it. */
-async function until(condition: () => boolean | Promise<boolean>): Promise<void> {
-  while (!(await condition())) await new Promise((resolve) => setTimeout(resolve, 20));
-}
-
 /** The ids of the brokers that have compacted a log. */
 function compactedBy(): number[] {
   const lines = cluster.log.filter(({ message }) => message === "compacted a log");
@@ -54,7 +49,7 @@ describe("a compacted topic", () => {
       }
     };
     await write(200);
-    await until(() => compactedBy().length === 3);
+    await expect.poll(() => compactedBy().length === 3).toBeTruthy();
     const check = async (): Promise<number> => {
       const found = await readAll();
       const left = new Map(found.map(({ key, ...rest }) => [key, rest]));
@@ -64,7 +59,7 @@ describe("a compacted topic", () => {
       );
       return found.length;
     };
-    await until(async () => (await readAll()).length < 100);
+    await expect.poll(async () => (await readAll()).length < 100).toBeTruthy();
     expect(await check()).toBeLessThan(100);
     const removed = cluster.brokers.map((broker) =>
       broker.metric("ottla_log_cleaner_records_removed_total", { why: "superseded" }),
@@ -76,7 +71,9 @@ describe("a compacted topic", () => {
     await killed.kill();
     const before = cluster.log.length;
     await write(150);
-    await until(() => cluster.log.slice(before).some(({ message }) => message === "compacted a log"));
+    await expect
+      .poll(() => cluster.log.slice(before).some(({ message }) => message === "compacted a log"))
+      .toBeTruthy();
     await killed.restart();
     await cluster.waitForReady();
     await write(50);

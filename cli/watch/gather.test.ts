@@ -3,19 +3,18 @@
 
 import { describe, expect, it } from "vitest";
 import { probeConnections } from "../../test/support/fakes/connection-probe.ts";
+import { until } from "../../test/support/until.ts";
 import { Cluster } from "../../testing/index.ts";
 import { canaryTopic } from "./canary.ts";
 import { Gatherer } from "./gather.ts";
 import type { WatchState } from "./state.ts";
 
-async function until(gatherer: Gatherer, isSo: (state: WatchState) => boolean): Promise<WatchState> {
-  const deadline = performance.now() + 30_000;
-  for (;;) {
+async function stateWhere(gatherer: Gatherer, isSo: (state: WatchState) => boolean): Promise<WatchState> {
+  const probe = () => {
     const state = gatherer.state();
-    if (isSo(state)) return state;
-    if (performance.now() > deadline) throw new Error(`not in 30 s: ${JSON.stringify(state)}`);
-    await new Promise((resolve) => setTimeout(resolve, 20));
-  }
+    return isSo(state) && state;
+  };
+  return until("the expected state", probe, { state: () => JSON.stringify(gatherer.state()) });
 }
 
 const written = ({ canary }: WatchState): number => canary?.acknowledged ?? 0;
@@ -28,7 +27,7 @@ describe("what a watcher gathers", () => {
     const gatherer = new Gatherer({ connection, http: [], topic: null, writes: true, patienceMs: 5_000 });
     try {
       await gatherer.look();
-      await until(gatherer, (state) => written(state) > 0);
+      await stateWhere(gatherer, (state) => written(state) > 0);
     } finally {
       await gatherer.close();
     }
@@ -52,24 +51,27 @@ describe("what a watcher gathers", () => {
     try {
       await gatherer.look();
       expect(gatherer.state().controller).toBe(cluster.controllerId());
-      await until(gatherer, (state) => written(state) > 5);
+      await stateWhere(gatherer, (state) => written(state) > 5);
 
       await cluster.admin().deleteTopics([canaryTopic]);
       const { acknowledged } = gatherer.state().canary!;
-      await until(gatherer, (state) => written(state) > acknowledged + 5);
+      await stateWhere(gatherer, (state) => written(state) > acknowledged + 5);
       expect((await cluster.admin().listTopics({ internal: true })).map(({ name }) => name)).toContain(
         canaryTopic,
       );
 
       await first!.kill();
-      await until(gatherer, ({ brokers }) => brokers[0]!.state === "silent");
+      await stateWhere(gatherer, ({ brokers }) => brokers[0]!.state === "silent");
       const before = written(gatherer.state());
-      const after = await until(gatherer, (state) => written(state) > before + 5 && state.controller > 1);
+      const after = await stateWhere(
+        gatherer,
+        (state) => written(state) > before + 5 && state.controller > 1,
+      );
       expect(after.canary!.trouble).toBeNull();
       expect(after.notes).toEqual([]);
 
       await second!.kill();
-      const lost = await until(gatherer, ({ controller }) => controller < 0);
+      const lost = await stateWhere(gatherer, ({ controller }) => controller < 0);
       expect(lost.brokers.map(({ isController }) => isController)).toEqual([false, false, false]);
       expect(lost.notes).toEqual([]);
       expect(lost.partitions).toHaveLength(3);

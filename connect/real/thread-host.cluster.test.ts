@@ -2,9 +2,9 @@
 import { mkdtemp, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { it, onTestFinished } from "vitest";
+import { expect, it, onTestFinished } from "vitest";
 import { realClientEnv } from "../../base/real/client-env.ts";
-import { soon, valuesOf } from "../../test/connect/test-worker.ts";
+import { valuesOf } from "../../test/connect/test-worker.ts";
 import { Cluster } from "../../testing/index.ts";
 import { ThreadHost } from "./thread-host.ts";
 
@@ -41,5 +41,5 @@ it("resumes a paused task that has not started yet", async () => {
   await using _stop = { [Symbol.asyncDispose]: () => task.stop() };
   task.resume();
   await started.promise;
-  await soon(() => valuesOf(cluster, "slow")).toEqual([1]);
+  await expect.poll(() => valuesOf(cluster, "slow")).toEqual([1]);
 });

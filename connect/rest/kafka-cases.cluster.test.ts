@@ -1,9 +1,11 @@
 // test: the REST API of a worker in a group responds as Kafka Connect's does.
+
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { type Case, casesOf, expectLike } from "../../test/connect/case-data.ts";
+import { until } from "../../test/support/until.ts";
 import { Cluster } from "../../testing/index.ts";
 import { ConnectWorker } from "../worker.ts";
 import { type ApiDeps, ConnectorsApi } from "./connectors-api.ts";
@@ -30,13 +32,11 @@ async function call(method: string, path: string, body?: unknown): Promise<Respo
 }
 
 /** Polls until the response satisfies `isReached`. */
-async function until(path: string, isReached: (body: never) => boolean): Promise<void> {
-  for (;;) {
+async function waitForBody(path: string, isReached: (body: never) => boolean): Promise<void> {
+  await until(`the expected body of ${path}`, async () => {
     const response = await call("GET", path);
-    const body = response.status === 200 ? await response.json() : null;
-    if (body !== null && isReached(body as never)) return;
-    await new Promise((resolve) => setTimeout(resolve, 10));
-  }
+    return response.status === 200 && isReached((await response.json()) as never);
+  });
 }
 
 const isRunning = (status: { connector: { state: string }; tasks: { state: string }[] }): boolean =>
@@ -46,19 +46,19 @@ async function prepare(given: string): Promise<void> {
   if (given === "running" || given === "stopped") {
     const config = { "connector.class": "FileStreamSource", file, topic: "t" };
     await call("POST", "/connectors", { name: "c", config });
-    await until("/connectors/c/status", isRunning);
-    await until("/connectors/c/offsets", ({ offsets }: { offsets: unknown[] }) => offsets.length === 1);
-    await until("/connectors/c/topics", ({ c }: { c: { topics: string[] } }) => c.topics.length === 1);
+    await waitForBody("/connectors/c/status", isRunning);
+    await waitForBody("/connectors/c/offsets", ({ offsets }: { offsets: unknown[] }) => offsets.length === 1);
+    await waitForBody("/connectors/c/topics", ({ c }: { c: { topics: string[] } }) => c.topics.length === 1);
   }
   if (given !== "stopped") return;
   await call("PUT", "/connectors/c/stop");
-  await until("/connectors/c/tasks", (tasks: unknown[]) => tasks.length === 0);
+  await waitForBody("/connectors/c/tasks", (tasks: unknown[]) => tasks.length === 0);
 }
 
 async function clear(): Promise<void> {
   if ((await call("GET", "/connectors/c")).status === 404) return;
   await call("PUT", "/connectors/c/stop");
-  await until("/connectors/c/tasks", (tasks: unknown[]) => tasks.length === 0);
+  await waitForBody("/connectors/c/tasks", (tasks: unknown[]) => tasks.length === 0);
   await call("DELETE", "/connectors/c/offsets");
   await call("DELETE", "/connectors/c");
 }
@@ -77,7 +77,7 @@ beforeAll(async () => {
     },
   });
   own = worker.localUrl;
-  await until("/health", ({ status }: { status: string }) => status === "healthy");
+  await waitForBody("/health", ({ status }: { status: string }) => status === "healthy");
 });
 
 afterAll(async () => {

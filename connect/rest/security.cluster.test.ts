@@ -4,7 +4,7 @@ import { realClientEnv } from "../../base/real/client-env.ts";
 import { fetchWith } from "../../base/real/http-client.ts";
 import { basicAuthorization } from "../../base/real/http-logins.ts";
 import { clientTlsOf } from "../../client/shells.ts";
-import { soon, TestWorker, untilAborted } from "../../test/connect/test-worker.ts";
+import { TestWorker, untilAborted } from "../../test/connect/test-worker.ts";
 import { PemFiles } from "../../test/security/pem-files.ts";
 import { runMain } from "../../test/support/commands/run-main.ts";
 import { Cluster } from "../../testing/index.ts";
@@ -118,9 +118,9 @@ describe("a group with TLS and logins", { timeout: 60_000 }, () => {
       text: '{"error_code":403,"message":"The user bob may only read."}',
     });
     expect((await ask("ada", "PUT", path, config)).status).toBe(201);
-    await soon(async () => (await ask("bob", "GET", "/connectors/rights/tasks/0/status")).text).toContain(
-      "RUNNING",
-    );
+    await expect
+      .poll(async () => (await ask("bob", "GET", "/connectors/rights/tasks/0/status")).text)
+      .toContain("RUNNING");
     expect((await ask("bob", "POST", "/ottla/connectors/rights/differences", config)).status).toBe(403);
     expect((await ask("ada", "POST", "/connectors/rights/tasks/0/restart")).status).toBe(204);
     expect((await ask("ada", "DELETE", "/connectors/rights")).status).toBe(204);
@@ -129,7 +129,7 @@ describe("a group with TLS and logins", { timeout: 60_000 }, () => {
   it("masks literal secrets, and keeps them when a masked configuration is put back", async () => {
     await follower.put({ name: "masked", config, initialState: "RUNNING" });
     const path = "/connectors/masked/config";
-    await soon(async () => (await ask("ada", "GET", path)).status).toBe(200);
+    await expect.poll(async () => (await ask("ada", "GET", path)).status).toBe(200);
     const shown = JSON.parse((await ask("ada", "GET", path)).text);
     expect(shown).toEqual({
       ...config,
@@ -138,14 +138,14 @@ describe("a group with TLS and logins", { timeout: 60_000 }, () => {
       url: "postgres://app:[hidden]@db/shop",
     });
     const put = await ask("ada", "PUT", path, { ...shown, user: "edited" });
-    await soon(() => started).toContain(`edited 1234-pin ${config.url}`);
+    await expect.poll(() => started).toContain(`edited 1234-pin ${config.url}`);
     const validation = await ask("ada", "PUT", "/connector-plugins/vault/config/validate", {
       ...shown,
       user: "",
     });
     expect(validation.text).toContain('"error_count":0');
     const others = ["/connectors/masked", "/connectors?expand=info", "/connectors/masked/tasks"];
-    await soon(async () => (await ask("bob", "GET", others[2]!)).text).toContain("edited");
+    await expect.poll(async () => (await ask("bob", "GET", others[2]!)).text).toContain("edited");
     const answers = await Promise.all(others.map((other) => ask("bob", "GET", other)));
     expect(JSON.stringify([put, validation, answers, logged])).not.toMatch(/1234-pin|url-secret|-pw/);
 
@@ -163,7 +163,7 @@ describe("a group with TLS and logins", { timeout: 60_000 }, () => {
       config: { "connector.class": "feed", topic: "feed", url },
       initialState: "RUNNING",
     });
-    await soon(async () => (await ask("ada", "GET", "/connectors/feed/offsets")).text).toContain(url);
+    await expect.poll(async () => (await ask("ada", "GET", "/connectors/feed/offsets")).text).toContain(url);
     expect((await ask("bob", "GET", "/connectors/feed/offsets")).text).toContain("app:[hidden]@db");
     await ask("ada", "DELETE", "/connectors/feed");
   });
@@ -190,7 +190,7 @@ describe("a group with TLS and logins", { timeout: 60_000 }, () => {
     const fileWith = (pin: string) =>
       files.write("a.json", JSON.stringify({ ...config, user: "u", name: "a", pin }));
     expect(await connect("apply", fileWith("first-pin"), ...access)).toBe("a  created");
-    await soon(() => connect("status", "a", ...access)).toMatch(/task 0 +RUNNING/);
+    await expect.poll(() => connect("status", "a", ...access)).toMatch(/task 0 +RUNNING/);
     expect(await connect("plan", fileWith("first-pin"), ...access)).toBe("a  up to date");
     expect(await connect("plan", fileWith("second-pin"), ...access)).toBe(
       "a  changes\n  pin: [hidden] → [hidden]",
@@ -237,7 +237,7 @@ describe("a single worker", { timeout: 60_000 }, () => {
     {
       await using first = await start(settings);
       await first.put({ name: "a", config, initialState: "RUNNING" });
-      await soon(() => tasksAt(first)).toContain('"pin"');
+      await expect.poll(() => tasksAt(first)).toContain('"pin"');
     }
     await using second = await start({ ...settings, "rest.mask.secrets": "true" }, {});
     expect(await tasksAt(second)).toContain('"pin":"[hidden]"');

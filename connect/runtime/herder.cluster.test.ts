@@ -3,7 +3,7 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from "vitest";
-import { soon, TestWorker, untilAborted, valuesOf } from "../../test/connect/test-worker.ts";
+import { TestWorker, untilAborted, valuesOf } from "../../test/connect/test-worker.ts";
 import { Cluster } from "../../testing/index.ts";
 import { type Connector, sink, source } from "../connector.ts";
 import { retriable } from "../errors.ts";
@@ -47,14 +47,14 @@ describe("a group of workers", () => {
     await using first = await member("handover", { tables }, settings);
     await using second = await member("handover", { tables }, settings);
     await first.put("tables", { topic: "handover" });
-    await soon(() => events).toHaveLength(2);
+    await expect.poll(() => events).toHaveLength(2);
     const { generation } = second.worker.herder;
     await first.put("tables", { topic: "handover", "tasks.max": 2 });
-    await soon(() => second.worker.herder.generation).toBeGreaterThan(generation);
+    await expect.poll(() => second.worker.herder.generation).toBeGreaterThan(generation);
     // Without the wait, the second task would have read its offsets by the time that these barriers pass.
     for (let round = 0; round < 10; round++) await second.worker.herder.state.offsetsOf("tables");
     mayEnd.resolve();
-    await soon(() => events.toSorted()).toEqual(["a from 0", "a from 1", "b from 0", "b from 1"]);
+    await expect.poll(() => events.toSorted()).toEqual(["a from 0", "a from 1", "b from 0", "b from 1"]);
     expect((await valuesOf(cluster, "handover")).sort()).toEqual(["a", "b"]);
   });
 
@@ -71,7 +71,8 @@ describe("a group of workers", () => {
       }),
       store: sink({ write: (records) => void stored.push(...records.map(({ value }) => String(value))) }),
     };
-    const progress = (): Promise<void> => soon(() => stored.length).toBeGreaterThan(stored.length + 100);
+    const progress = (): Promise<void> =>
+      expect.poll(() => stored.length).toBeGreaterThan(stored.length + 100);
     await cluster.createTopic("churn", { partitions: 4 });
     const settings = { "offset.flush.interval.ms": 1_000 };
     await using first = await member("churn", connectors, settings);
@@ -99,7 +100,7 @@ describe("a group of workers", () => {
       written.length,
       written.length,
     ]);
-    await soon(() => new Set(stored).size).toBe(written.length);
+    await expect.poll(() => new Set(stored).size).toBe(written.length);
     expect(stored).toHaveLength(written.length);
   }, 120_000);
 
@@ -113,12 +114,12 @@ describe("a group of workers", () => {
     });
     await using worker = await member("capitals", { counted });
     await worker.put("counted", { topics: "capitals" });
-    await soon(() => worker.state("counted")).toMatch(/^RUNNING/);
+    await expect.poll(() => worker.state("counted")).toMatch(/^RUNNING/);
     const before = starts;
     expect(await worker.ask("POST", "/connectors/counted/restart?includeTasks=True")).toMatchObject({
       tasks: [{ state: "RESTARTING" }],
     });
-    await soon(() => starts).toBeGreaterThan(before);
+    await expect.poll(() => starts).toBeGreaterThan(before);
     const path = "/connectors/counted/restart?includeTasks=true&onlyFailed=True";
     expect(await worker.ask("POST", path)).toMatchObject({ connector: { state: "RUNNING" } });
   });
@@ -133,7 +134,7 @@ describe("a group of workers", () => {
     await using second = await member("stalls", { down });
     await first.put("down", { topic: "down" });
     const stalled = "RUNNING: could not read from the source, retrying: the server is down";
-    for (const worker of [first, second]) await soon(() => worker.state("down")).toBe(stalled);
+    for (const worker of [first, second]) await expect.poll(() => worker.state("down")).toBe(stalled);
     const late = {
       state: "UNASSIGNED",
       trace: null,
@@ -142,7 +143,7 @@ describe("a group of workers", () => {
       version: null,
     } as const;
     await first.worker.herder.state.writeStatuses([statusRecord({ connector: "down", task: 0 }, late)]);
-    await soon(() => first.state("down")).toBe(stalled);
+    await expect.poll(() => first.state("down")).toBe(stalled);
   });
 });
 
@@ -165,22 +166,22 @@ describe("a worker", () => {
     await using worker = await TestWorker.start(cluster, { echo });
     await worker.put("fixed", { ...config, word: `\${file:${file}:fixed}`, "config.action.reload": "none" });
     await worker.put("live", { ...config, word: `\${file:${file}:live}` });
-    await soon(() => seen).toEqual(expect.arrayContaining(["fixed-1", "live-1"]));
+    await expect.poll(() => seen).toEqual(expect.arrayContaining(["fixed-1", "live-1"]));
     writeFileSync(file, "fixed=fixed-2\nlive=live-2\n");
-    await soon(() => seen.filter((word) => word === "live-2").length).toBeGreaterThan(3);
+    await expect.poll(() => seen.filter((word) => word === "live-2").length).toBeGreaterThan(3);
     expect(seen).not.toContain("fixed-2");
   });
 
   it("does not resume the old tasks of a connector that was reconfigured while paused", async () => {
     await using worker = await TestWorker.start(cluster, { echo });
     await worker.put("echo", { ...config, word: "old" });
-    await soon(() => seen).toContain("old");
+    await expect.poll(() => seen).toContain("old");
     await worker.ask("PUT", "/connectors/echo/pause");
-    await soon(() => worker.state("echo")).toBe("PAUSED");
+    await expect.poll(() => worker.state("echo")).toBe("PAUSED");
     await worker.put("echo", { ...config, word: "new" });
     seen.length = 0;
     await worker.ask("PUT", "/connectors/echo/resume");
-    await soon(() => seen).toContain("new");
+    await expect.poll(() => seen).toContain("new");
     expect(seen).not.toContain("old");
   });
 
@@ -189,10 +190,12 @@ describe("a worker", () => {
     for (const state of ["STOPPED", "PAUSED"]) {
       const body = { name: state, config: { ...config, word: state }, initial_state: state };
       await worker.ask("POST", "/connectors", body);
-      await soon(() => worker.ask("GET", `/connectors/${state}/status`)).toMatchObject({
-        connector: { state },
-        tasks: [],
-      });
+      await expect
+        .poll(() => worker.ask("GET", `/connectors/${state}/status`))
+        .toMatchObject({
+          connector: { state },
+          tasks: [],
+        });
     }
   });
 
@@ -200,10 +203,12 @@ describe("a worker", () => {
     await using worker = await TestWorker.start(cluster, { idle: sink({ write() {} }) });
     const stored = { name: "idle", "connector.class": "idle", topics: "idle", "tasks.max": "2147483647" };
     await worker.worker.herder.state.writeConfigs([configRecords.connector("idle", stored)]);
-    await soon(() => worker.ask("GET", "/connectors/idle/status")).toMatchObject({
-      connector: { state: "FAILED", trace: expect.stringContaining("no more than 1000") },
-    });
+    await expect
+      .poll(() => worker.ask("GET", "/connectors/idle/status"))
+      .toMatchObject({
+        connector: { state: "FAILED", trace: expect.stringContaining("no more than 1000") },
+      });
     await worker.put("idle", { ...stored, "tasks.max": 1_000 });
-    await soon(() => worker.ask("GET", "/connectors/idle/tasks")).toHaveLength(16);
+    await expect.poll(() => worker.ask("GET", "/connectors/idle/tasks")).toHaveLength(16);
   });
 });

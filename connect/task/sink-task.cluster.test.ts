@@ -1,6 +1,6 @@
 // test: a sink task commits only what is stored, and repeats nothing after a stop or a rebalance.
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
-import { recordsOf, soon, TestWorker } from "../../test/connect/test-worker.ts";
+import { recordsOf, TestWorker } from "../../test/connect/test-worker.ts";
 import { Cluster } from "../../testing/index.ts";
 import { type Sink, type SinkWriter, sink } from "../connector.ts";
 import { retriable } from "../errors.ts";
@@ -41,14 +41,14 @@ const tolerant = (topic: string) => ({
 describe("the offsets of a sink", () => {
   it("never pass what it has consumed", async () => {
     await using task = await run(opened({ safe: () => 1_000 }), ["1", "2"]);
-    await soon(task.committed).toEqual([2]);
+    await expect.poll(task.committed).toEqual([2]);
   });
 
   it("do not follow a stored offset beyond the end of the partition", async () => {
     await using task = await run(opened({ startOf: () => 1_000 }), ["1", "2"]);
-    await soon(task.shown).toMatch(
-      /^FAILED: the sink has stored offset 1000 for sink-\d+-0, which ends at 2/,
-    );
+    await expect
+      .poll(task.shown)
+      .toMatch(/^FAILED: the sink has stored offset 1000 for sink-\d+-0, which ends at 2/);
     expect(await task.committed()).toEqual([]);
   });
 
@@ -57,7 +57,7 @@ describe("the offsets of a sink", () => {
       write: (records, { reject }) => reject(records[1]!, "too long").catch(() => {}),
     });
     await using task = await run(careless, ["1", "2", "3"]);
-    await soon(task.shown).toMatch(/^FAILED: .* at offset 1: .*too long/);
+    await expect.poll(task.shown).toMatch(/^FAILED: .* at offset 1: .*too long/);
     expect(await task.committed()).toEqual([1]);
   });
 
@@ -69,7 +69,7 @@ describe("the offsets of a sink", () => {
       ["1", "{"],
       config,
     );
-    await soon(task.shown).toMatch(/^FAILED: .* at offset 1/);
+    await expect.poll(task.shown).toMatch(/^FAILED: .* at offset 1/);
     expect([stored, await task.committed()]).toEqual([[1], [1]]);
   });
 
@@ -86,7 +86,7 @@ describe("the offsets of a sink", () => {
       }),
     });
     await using task = await run(noting, ["1", "2"]);
-    await soon(() => notes).toEqual(["cut=2"]);
+    await expect.poll(() => notes).toEqual(["cut=2"]);
     expect(await task.committed()).toEqual([1]);
   });
 });
@@ -108,7 +108,7 @@ describe("a sink that is stopped", () => {
       }),
     });
     await using task = await run(slow, ["1", "2"]);
-    await soon(() => events).toEqual(["writing"]);
+    await expect.poll(() => events).toEqual(["writing"]);
     await task.stop(task.name);
     expect([events, await task.committed()]).toEqual([["writing", "released", "disposed"], [2]]);
   });
@@ -130,7 +130,7 @@ describe("a sink that is stopped", () => {
       }),
     });
     await using task = await run(partial, ["1", "2", "3"], tolerant("partial-letters"));
-    await soon(() => isWriting).toBe(true);
+    await expect.poll(() => isWriting).toBe(true);
     await task.stop(task.name);
     expect(await task.committed()).toEqual([2]);
     expect((await recordsOf(cluster, "partial-letters")).map(({ value }) => String(value))).toEqual(["1"]);
@@ -142,7 +142,7 @@ describe("a sink that is stopped", () => {
       [Symbol.asyncDispose]: () => Promise.reject(new Error("cannot dispose")),
     });
     await using task = await run(broken, ["1"]);
-    await soon(task.committed).toEqual([1]);
+    await expect.poll(task.committed).toEqual([1]);
     await task.stop(task.name);
     expect(await task.log(task.name)).toMatch(/cannot release.*cannot dispose/s);
     expect(await cluster.admin().describeGroups([`connect-${task.name}`])).toMatchObject([{ members: [] }]);
@@ -159,14 +159,16 @@ describe("a transient error", () => {
       write: (records) => void stored.push(...valuesIn(records)),
     });
     await using task = await run(flaky, ["1", "2"]);
-    await soon(task.committed).toEqual([2]);
+    await expect.poll(task.committed).toEqual([2]);
     expect([stored, await task.log(task.name)]).toEqual([[2], expect.not.stringContaining("restarting")]);
   });
 
   it("fails the task after errors.retry.timeout, and is never a bad record", async () => {
     const down = opened({ write: () => Promise.reject(retriable("down")) });
     await using task = await run(down, ["1"], { "errors.retry.timeout": 100, "errors.tolerance": "all" });
-    await soon(task.shown).toBe("FAILED: could not write to the sink within errors.retry.timeout=100: down");
+    await expect
+      .poll(task.shown)
+      .toBe("FAILED: could not write to the sink within errors.retry.timeout=100: down");
     expect(await task.committed()).toEqual([]);
   });
 
@@ -180,19 +182,19 @@ describe("a transient error", () => {
       },
     });
     await using task = await run(outage, ["1", "2"], {}, 2);
-    await soon(task.shown).toBe("RUNNING: could not write to the sink, retrying: down");
+    await expect.poll(task.shown).toBe("RUNNING: could not write to the sink, retrying: down");
     await using other = cluster.consumer({
       groupId: `connect-${task.name}`,
       assignors: ["cooperativeSticky"],
       autoCommit: false,
     });
     await other.subscribe([task.name]);
-    await soon(() => other.assignment().length).toBe(1);
+    await expect.poll(() => other.assignment().length).toBe(1);
     await other.close();
     isDown = false;
-    await soon(task.committed).toEqual([2, 2]);
+    await expect.poll(task.committed).toEqual([2, 2]);
     expect(stored.sort()).toEqual(["0@0", "0@1", "1@0", "1@1"]);
-    await soon(task.shown).toBe("RUNNING");
+    await expect.poll(task.shown).toBe("RUNNING");
   });
 });
 
@@ -206,7 +208,7 @@ describe("a dead letter", () => {
       },
     });
     await using task = await run(flaky, ['"secret"'], { ...tolerant("once"), "errors.log.enable": true });
-    await soon(task.committed).toEqual([1]);
+    await expect.poll(task.committed).toEqual([1]);
     const letters = await recordsOf(cluster, "once");
     expect(
       letters.map(({ headers }) => Object.fromEntries(headers.map((h) => [h.key, String(h.value)]))),
@@ -230,7 +232,7 @@ describe("a dead letter", () => {
     const configs = { "max.message.bytes": "5000" };
     await cluster.admin().createTopics([{ name: "small", partitions: 1, configs }]);
     await using task = await run(rejecting, [`"${"x".repeat(9_000)}"`, "2"], tolerant("small"));
-    await soon(task.committed).toEqual([2]);
+    await expect.poll(task.committed).toEqual([2]);
     const letters = (await recordsOf(cluster, "small")).map(({ value, headers }) => [
       String(value),
       headers.find(({ key }) => key === "__ottla.omitted")?.value?.toString(),
@@ -245,7 +247,7 @@ describe("a dead letter", () => {
     const configs = { "cleanup.policy": "compact" };
     await cluster.admin().createTopics([{ name: "keyed", partitions: 1, configs }]);
     await using task = await run(rejecting, ["1"], tolerant("keyed"));
-    await soon(task.shown).toMatch(/^FAILED: could not write to the dead-letter topic keyed/);
+    await expect.poll(task.shown).toMatch(/^FAILED: could not write to the dead-letter topic keyed/);
     expect(await task.committed()).toEqual([]);
   });
 
@@ -259,7 +261,7 @@ describe("a dead letter", () => {
       "consumer.override.bootstrap.servers": other.bootstrap,
       "producer.override.bootstrap.servers": other.bootstrap,
     });
-    await soon(task.committed).toEqual([1]);
+    await expect.poll(task.committed).toEqual([1]);
     expect(await recordsOf(other, "abroad-letters")).toHaveLength(1);
   });
 });
@@ -273,7 +275,7 @@ describe("a sink", () => {
       ["1", "2", "3"],
       config,
     );
-    await soon(task.committed).toEqual([3]);
+    await expect.poll(task.committed).toEqual([3]);
     expect(calls).toEqual([[1, 2], [3]]);
   });
 
@@ -290,11 +292,11 @@ describe("a sink", () => {
     },
   ])("says that $topic is missing, and reads it once it exists", async ({ config, topic, reason }) => {
     await using task = await run(opened({}), [], config);
-    await soon(task.shown).toBe(`RUNNING: ${reason}`);
+    await expect.poll(task.shown).toBe(`RUNNING: ${reason}`);
     await cluster.createTopic(topic, { partitions: 1 });
     await cluster.producer().send({ topic, value: "1" });
-    await soon(task.committed).toEqual([1]);
-    await soon(task.shown).toBe("RUNNING");
+    await expect.poll(task.committed).toEqual([1]);
+    await expect.poll(task.shown).toBe("RUNNING");
   });
 });
 
@@ -316,13 +318,13 @@ describe("a sink that stores its own offsets", () => {
     });
     const config = { ...tolerant("lost-letters"), "consumer.override.heartbeat.interval.ms": 50 };
     await using task = await run(own, ["1", "2"], config);
-    await soon(() => isWriting).toBe(true);
+    await expect.poll(() => isWriting).toBe(true);
     const members = [{ instanceId: `connect-${task.name}-0` }];
     await cluster.admin().removeGroupMembers(`connect-${task.name}`, { members });
     // Nothing shows that a heartbeat has failed until the write ends.
     await new Promise((resolve) => setTimeout(resolve, 1_000));
     lost.resolve();
-    await soon(task.committed).toEqual([2]);
+    await expect.poll(task.committed).toEqual([2]);
     expect((await recordsOf(cluster, "lost-letters")).map(({ value }) => String(value))).toEqual(["1"]);
   });
 
@@ -336,11 +338,11 @@ describe("a sink that stores its own offsets", () => {
       release: () => void events.push("released"),
     });
     await using task = await run(own, ["1"]);
-    await soon(task.committed).toEqual([1]);
+    await expect.poll(task.committed).toEqual([1]);
     await task.ask("PUT", `/connectors/${task.name}/pause`);
-    await soon(task.shown).toBe("PAUSED");
+    await expect.poll(task.shown).toBe("PAUSED");
     await task.ask("POST", `/connectors/${task.name}/tasks/0/restart`);
-    await soon(() => task.worker.herder.jobs.get(`${task.name}-0`)?.metrics?.partitions).toBe(1);
+    await expect.poll(() => task.worker.herder.jobs.get(`${task.name}-0`)?.metrics?.partitions).toBe(1);
     await task.stop(task.name);
     expect(events).toEqual(["started", "released"]);
   });

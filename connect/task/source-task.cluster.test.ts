@@ -1,7 +1,7 @@
 // test: a source task repeats nothing without a crash, treats only bad records as bad, and says why it waits.
 import { randomBytes } from "node:crypto";
 import { afterAll, beforeAll, describe, expect, it, vi } from "vitest";
-import { recordsOf, soon, TestWorker, untilAborted, valuesOf } from "../../test/connect/test-worker.ts";
+import { recordsOf, TestWorker, untilAborted, valuesOf } from "../../test/connect/test-worker.ts";
 import { Cluster } from "../../testing/index.ts";
 import { type Source, source } from "../connector.ts";
 import { retriable } from "../errors.ts";
@@ -48,7 +48,7 @@ describe.each([
       },
     });
     await using task = await run(pages, { ...config, "errors.retry.delay.max.ms": 10 });
-    await soon(() => task.offsets(task.name)).toEqual([{ page: 1 }]);
+    await expect.poll(() => task.offsets(task.name)).toEqual([{ page: 1 }]);
     expect(await task.values()).toEqual([1, 2, 3]);
   });
 
@@ -74,7 +74,7 @@ describe.each([
       },
     });
     await using task = await run(endless, config, { "task.shutdown.graceful.timeout.ms": 60_000 });
-    await soon(() => events).toEqual(["halfway"]);
+    await expect.poll(() => events).toEqual(["halfway"]);
     await task.ask("PUT", `/connectors/${task.name}/stop`);
     release.resolve();
     await task.stop(task.name);
@@ -90,7 +90,7 @@ describe.each([
       },
     });
     await using task = await run(failing, { ...config, "errors.restart": "never" });
-    await soon(() => task.state(task.name)).toBe("FAILED: permission denied");
+    await expect.poll(() => task.state(task.name)).toBe("FAILED: permission denied");
     expect([await task.values(), await task.offsets(task.name)]).toEqual([[1], [{ next: 1 }]]);
   });
 
@@ -99,7 +99,7 @@ describe.each([
     await cluster.admin().createTopics([{ name, partitions: 1, configs: { "max.message.bytes": "2000" } }]);
     const values = ["a", "x".repeat(2_000_000), "b", "x".repeat(3_000), "x".repeat(1_900), "c"];
     await using task = await run(listSource(values), { ...config, "errors.tolerance": "all" }, {}, name);
-    await soon(() => task.offsets(name)).toEqual([{ next: 6 }]);
+    await expect.poll(() => task.offsets(name)).toEqual([{ next: 6 }]);
     expect(await task.values()).toEqual(["a", "b", values[4], "c"]);
   });
 
@@ -109,30 +109,30 @@ describe.each([
       ...config,
       "producer.override.max.request.size": 2_000,
     });
-    await soon(() => task.state(task.name)).toMatch(
-      /^FAILED: .*max\.request\.size.* after offset \{"next":1\}/,
-    );
+    await expect
+      .poll(() => task.state(task.name))
+      .toMatch(/^FAILED: .*max\.request\.size.* after offset \{"next":1\}/);
     expect(await task.ask("GET", "/ottla/tasks")).toMatchObject([{ nextAttemptMs: null }]);
     await task.configure({ "producer.override.max.request.size": 9_000 });
-    await soon(task.values).toEqual(values);
+    await expect.poll(task.values).toEqual(values);
   });
 
   it("continues in offsets.storage.topic from the worker's topic, and back", async () => {
     const values = [1];
     await using task = await run(listSource(values), config);
     const own = `${task.name}-offsets`;
-    await soon(() => task.offsets(task.name)).toEqual([{ next: 1 }]);
+    await expect.poll(() => task.offsets(task.name)).toEqual([{ next: 1 }]);
     await task.stop(task.name);
     values.push(2);
     await task.configure({ "offsets.storage.topic": own });
     await task.ask("PUT", `/connectors/${task.name}/resume`);
-    await soon(() => task.offsets(task.name)).toEqual([{ next: 2 }]);
+    await expect.poll(() => task.offsets(task.name)).toEqual([{ next: 2 }]);
     expect((await recordsOf(cluster, own)).flatMap(({ value }) => value?.toString() ?? [])).toEqual([
       '{"next":2}',
     ]);
     values.push(3);
     await task.configure();
-    await soon(() => task.offsets(task.name)).toEqual([{ next: 3 }]);
+    await expect.poll(() => task.offsets(task.name)).toEqual([{ next: 3 }]);
     expect(await task.values()).toEqual([1, 2, 3]);
 
     await task.stop(task.name);
@@ -148,7 +148,7 @@ describe.each([
     await using other = await Cluster.start({ brokers: 1 });
     const override = { ...config, "producer.override.bootstrap.servers": other.bootstrap };
     await using task = await run(listSource([1, 2]), override);
-    await soon(() => task.offsets(task.name)).toEqual([{ next: 2 }]);
+    await expect.poll(() => task.offsets(task.name)).toEqual([{ next: 2 }]);
     expect(await valuesOf(other, task.name)).toEqual([1, 2]);
     expect((await cluster.admin().listTopics()).map(({ name }) => name)).not.toContain(task.name);
   });
@@ -158,7 +158,7 @@ describe("a source", () => {
   it("writes in transactions if the worker enables them for all sources", async () => {
     const settings = { "exactly.once.source.support": "enabled" };
     await using task = await run(listSource([1]), { "transaction.boundary": "interval" }, settings);
-    await soon(task.values).toEqual([1]);
+    await expect.poll(task.values).toEqual([1]);
     const transactions = await cluster.admin().listTransactions();
     expect(transactions.map(({ transactionalId }) => transactionalId)).toContain(`connect-${task.name}-0`);
   });
@@ -172,7 +172,7 @@ describe("a source", () => {
       },
     });
     await using task = await run(torn, { "exactly.once.support": "required", "errors.restart": "never" });
-    await soon(() => task.state(task.name)).toMatch(/^FAILED/);
+    await expect.poll(() => task.state(task.name)).toMatch(/^FAILED/);
     expect(await task.values()).toEqual([1]);
   });
 
@@ -188,7 +188,7 @@ describe("a source", () => {
       },
     });
     await using task = await run(stamped, { "exactly.once.support": "required" });
-    await soon(() => task.offsets(task.name)).toEqual([{ page: 1 }]);
+    await expect.poll(() => task.offsets(task.name)).toEqual([{ page: 1 }]);
     expect(await task.values()).toEqual([{ id: 1, attempt: 3 }, { id: 2 }]);
   });
 
@@ -201,7 +201,7 @@ describe("a source", () => {
       },
     });
     await using task = await run(broken, { "exactly.once.support": "required", "errors.retry.timeout": 100 });
-    await soon(() => task.state(task.name)).toMatch(/^FAILED: .*errors\.retry\.timeout=100/);
+    await expect.poll(() => task.state(task.name)).toMatch(/^FAILED: .*errors\.retry\.timeout=100/);
     expect(await task.values()).toEqual([]);
   });
 
@@ -215,7 +215,7 @@ describe("a source", () => {
       },
     });
     await using task = await run(reusing);
-    await soon(() => task.offsets(task.name)).toEqual([{ next: 1 }]);
+    await expect.poll(() => task.offsets(task.name)).toEqual([{ next: 1 }]);
   });
 
   it("keeps nested offsets apart from the source's objects, and from other partitions", async () => {
@@ -229,7 +229,7 @@ describe("a source", () => {
       },
     });
     await using task = await run(reusing);
-    await soon(() => task.offsets(task.name)).toHaveLength(2);
+    await expect.poll(() => task.offsets(task.name)).toHaveLength(2);
     expect(await task.offsets(task.name)).toEqual([{ files: { lines: 1 } }, { files: { lines: 1 } }]);
     expect(await task.values()).toEqual([1, 1]);
   });
@@ -247,17 +247,17 @@ describe("a source", () => {
       },
     });
     await using task = await run(paging, { "exactly.once.support": "required" });
-    await soon(task.values).toEqual([1]);
+    await expect.poll(task.values).toEqual([1]);
     const { clock } = task.worker.herder.env;
     const after = clock.after.bind(clock);
     using _spy = vi.spyOn(clock, "after").mockImplementation((ms, run) => after(ms === 5_000 ? 50 : ms, run));
     await task.ask("PUT", `/connectors/${task.name}/pause`);
-    await soon(() => task.state(task.name)).toBe("PAUSED");
+    await expect.poll(() => task.state(task.name)).toBe("PAUSED");
     paused.resolve();
     await new Promise((resolve) => setTimeout(resolve, 700));
     expect(await task.values()).toEqual([1]);
     await task.ask("PUT", `/connectors/${task.name}/resume`);
-    await soon(task.values).toEqual([1, 2, 3]);
+    await expect.poll(task.values).toEqual([1, 2, 3]);
   });
 
   it("accepts an existing offsets topic with more partitions than the worker would create", async () => {
@@ -265,7 +265,7 @@ describe("a source", () => {
     await admin.createTopics([{ name: "wide", partitions: 3, configs: { "cleanup.policy": "compact" } }]);
     await using task = await run(listSource([1]), { "offsets.storage.topic": "wide" });
     await task.offsets(task.name);
-    await soon(() => task.offsets(task.name)).toEqual([{ next: 1 }]);
+    await expect.poll(() => task.offsets(task.name)).toEqual([{ next: 1 }]);
   });
 
   it("resumes from the offset of an alias, and keeps its name", async () => {
@@ -282,7 +282,7 @@ describe("a source", () => {
     await cluster.producer().send({ topic: "connect-offsets", key, value: '{"next":5}' });
     await worker.put("renamed", { topic: "renamed" });
     const offsets = [{ partition: { table: "orders" }, offset: { next: 6 } }];
-    await soon(() => worker.ask("GET", "/connectors/renamed/offsets")).toEqual({ offsets });
+    await expect.poll(() => worker.ask("GET", "/connectors/renamed/offsets")).toEqual({ offsets });
     expect(await valuesOf(cluster, "renamed")).toEqual([5]);
   });
 
@@ -290,13 +290,15 @@ describe("a source", () => {
     await using worker = await TestWorker.start(cluster, { garbled: listSource([1]) });
     await cluster.producer().send({ topic: "connect-offsets", key: '["garbled",{}]', value: "{next:1}" });
     await using other = await run(listSource([2]));
-    await soon(other.values).toEqual([2]);
+    await expect.poll(other.values).toEqual([2]);
     await worker.put("garbled", { topic: "garbled" });
-    await soon(() => worker.state("garbled")).toMatch(/^FAILED: the stored offset of \{\} is not JSON/);
+    await expect
+      .poll(() => worker.state("garbled"))
+      .toMatch(/^FAILED: the stored offset of \{\} is not JSON/);
     await worker.stop("garbled");
     await worker.ask("DELETE", "/connectors/garbled/offsets");
     await worker.ask("PUT", "/connectors/garbled/resume");
-    await soon(() => valuesOf(cluster, "garbled")).toEqual([1]);
+    await expect.poll(() => valuesOf(cluster, "garbled")).toEqual([1]);
   });
 
   it("measures a record after compression", async () => {
@@ -305,14 +307,14 @@ describe("a source", () => {
     const values = [randomBytes(3_000).toString("hex"), "x".repeat(50_000)];
     const config = { "errors.tolerance": "all", "producer.override.compression.type": "gzip" };
     await using task = await run(listSource(values), config, {}, name);
-    await soon(task.values).toEqual([values[1]]);
+    await expect.poll(task.values).toEqual([values[1]]);
   });
 
   it("does not skip records that the broker refuses for another reason", async () => {
     const name = "keyless";
     await cluster.admin().createTopics([{ name, partitions: 1, configs: { "cleanup.policy": "compact" } }]);
     await using task = await run(listSource([1]), { "errors.tolerance": "all" }, {}, name);
-    await soon(() => task.state(name)).toMatch(/^FAILED: .*INVALID_RECORD/);
+    await expect.poll(() => task.state(name)).toMatch(/^FAILED: .*INVALID_RECORD/);
     expect(await task.offsets(name)).toEqual([]);
   });
 
@@ -326,9 +328,9 @@ describe("a source", () => {
       },
     });
     await using task = await run(picky);
-    await soon(() => task.state(task.name)).toMatch(/^FAILED: .*line 1 is not JSON/);
+    await expect.poll(() => task.state(task.name)).toMatch(/^FAILED: .*line 1 is not JSON/);
     await task.configure({ "errors.tolerance": "all" });
-    await soon(task.values).toEqual([2]);
+    await expect.poll(task.values).toEqual([2]);
   });
 
   it("shows why it waits, and a successful read does not erase the connector's reason", async () => {
@@ -345,22 +347,22 @@ describe("a source", () => {
     });
     await using task = await run(moody, { "errors.retry.delay.max.ms": 10 });
     const state = () => task.state(task.name);
-    await soon(state).toBe("RUNNING: could not read from the source, retrying: the server is down");
+    await expect.poll(state).toBe("RUNNING: could not read from the source, retrying: the server is down");
     trouble = "stuck";
-    await soon(state).toBe("RUNNING: a.csv cannot be moved");
+    await expect.poll(state).toBe("RUNNING: a.csv cannot be moved");
     trouble = null;
-    await soon(state).toBe("RUNNING");
+    await expect.poll(state).toBe("RUNNING");
   });
 
   it("waits for a topic that it may not create, and names one that it cannot create", async () => {
     await using waiting = await run(listSource([1]), {}, { "topic.creation.enable": false });
     await using failing = await run(listSource([1]), { "topic.creation.default.replication.factor": 3 });
-    await soon(() => waiting.state(waiting.name)).toMatch(/^RUNNING: .*topic\.creation\.enable=false/);
-    await soon(() => failing.state(failing.name)).toContain(
-      `${failing.name} does not exist and cannot be created`,
-    );
+    await expect.poll(() => waiting.state(waiting.name)).toMatch(/^RUNNING: .*topic\.creation\.enable=false/);
+    await expect
+      .poll(() => failing.state(failing.name))
+      .toContain(`${failing.name} does not exist and cannot be created`);
     await cluster.createTopic(waiting.name, { partitions: 1 });
-    await soon(waiting.values).toEqual([1]);
+    await expect.poll(waiting.values).toEqual([1]);
   });
 });
 
@@ -373,9 +375,11 @@ it("a source keeps the offset key that Kafka Connect wrote for a null partition"
   );
   await task.worker.herder.state.writeOffsets([{ key: '["java",null]', value: '{"next":1}' }]);
   await task.put("java", { topic: "java" });
-  await soon(() => task.ask("GET", "/connectors/java/offsets")).toEqual({
-    offsets: [{ partition: {}, offset: { next: 2 } }],
-  });
+  await expect
+    .poll(() => task.ask("GET", "/connectors/java/offsets"))
+    .toEqual({
+      offsets: [{ partition: {}, offset: { next: 2 } }],
+    });
   const keys = (await recordsOf(cluster, topic)).map(({ key }) => String(key));
   expect(new Set(keys.filter((key) => key.includes("java")))).toEqual(new Set(['["java",null]']));
 });
@@ -415,7 +419,7 @@ it("a source leaves no transaction timer behind", async () => {
     "transaction.boundary": "interval",
     "transaction.boundary.interval.ms": intervalMs,
   });
-  await soon(() => valuesOf(cluster, "stuck")).toContain(1);
+  await expect.poll(() => valuesOf(cluster, "stuck")).toContain(1);
   await new Promise((resolve) => setTimeout(resolve, 200));
   await task.stop("stuck");
   expect([pending, await valuesOf(cluster, "stuck")]).toEqual([0, [1, 2]]);

@@ -1,10 +1,12 @@
 // test: the timeline as server-sent events over a real socket: past and new events, where a client resumes,
 // which clients are disconnected, and how clients learn that they missed events.
+
 import { connect } from "node:net";
 import { afterEach, describe, expect, it } from "vitest";
 import { limits } from "../../base/limits.ts";
 import type { Clock } from "../../base/ports/clock.ts";
 import type { Log } from "../../base/ports/log.ts";
+import { until } from "../../test/support/until.ts";
 import { NodeTimeline } from "../timeline.ts";
 import { type HttpServer, startHttpServer } from "./server.ts";
 import type { StreamTiming } from "./timeline-stream.ts";
@@ -180,15 +182,8 @@ describe("the stream of a timeline", () => {
     socket.write("GET /timeline/stream HTTP/1.1\r\nHost: localhost\r\n\r\n");
     // 80 MB: more than fits into the buffers of two sockets.
     for (let n = 0; n < 8_000; n++) timeline.addOwn("peer-heard", { reason });
-    const deadline = performance.now() + 10_000;
-    const watched = async (count: number): Promise<void> => {
-      while (timeline.events.watchers !== count) {
-        expect(performance.now()).toBeLessThan(deadline);
-        await new Promise((resolve) => setTimeout(resolve, 5));
-      }
-    };
-    await watched(1);
-    await watched(0);
+    await until("the client watches", () => timeline.events.watchers === 1, { intervalMs: 5 });
+    await until("it is disconnected", () => timeline.events.watchers === 0);
     let bytes = 0;
     socket.on("data", (chunk) => void (bytes += chunk.length));
     socket.resume();

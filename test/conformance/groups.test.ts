@@ -1,5 +1,6 @@
 // test: consumer groups of Ottla's client on both clusters, with both protocols and mixed with kafkajs.
 // Protocols that a cluster does not support are skipped.
+
 import { AssignerProtocol, Kafka, logLevel } from "kafkajs";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { realClientEnv } from "../../base/real/client-env.ts";
@@ -7,6 +8,7 @@ import { Connection } from "../../client/connection/connection.ts";
 import { Admin, Consumer, type ConsumerOptions, Producer } from "../../client/index.ts";
 import { parseBootstrap } from "../../client/options/connection-options.ts";
 import { apis } from "../../proto/kafka/apis.ts";
+import { until } from "../support/until.ts";
 import { type ClusterKind, clusterKinds } from "./cluster-kinds.ts";
 
 const run = `groups-conformance-${Date.now()}`;
@@ -15,14 +17,6 @@ interface Member {
   readonly consumer: Consumer;
   readonly seen: string[];
   readonly ended: Promise<unknown>;
-}
-
-async function until(condition: () => boolean, what: string, withinMs = 30_000): Promise<void> {
-  const endMs = Date.now() + withinMs;
-  while (!condition()) {
-    if (Date.now() > endMs) throw new Error(`not within ${withinMs} ms: ${what}`);
-    await new Promise((done) => setTimeout(done, 20));
-  }
 }
 
 const share = (member: Member): number => member.consumer.assignment().length;
@@ -116,16 +110,16 @@ describe.each(clusterKinds)("consumer groups on $name", (clusterKind) => {
       const groupId = `${topic}-group`;
       const wanted = await write(topic, 60);
       const one = join([topic], { groupId, ...options });
-      await until(() => one.seen.length === 60, "the first reads all");
+      await until("the first reads all", () => one.seen.length === 60);
       const two = join([topic], { groupId, ...options });
-      await until(() => share(one) === 3 && share(two) === 3, "three each");
+      await until("three each", () => share(one) === 3 && share(two) === 3);
       wanted.push(...(await write(topic, 60)));
-      await until(() => all([one, two]).length >= 120, "both read all");
+      await until("both read all", () => all([one, two]).length >= 120);
       await one.consumer.close();
       expect(await one.ended).toBe(null);
-      await until(() => share(two) === 6, "the remaining member has all partitions");
+      await until("the remaining member has all partitions", () => share(two) === 6);
       wanted.push(...(await write(topic, 60)));
-      await until(() => all([one, two]).length >= 180, "it reads all");
+      await until("it reads all", () => all([one, two]).length >= 180);
       expect(all([one, two]).sort()).toEqual(wanted.sort());
       await two.consumer.commit();
       const committed = await two.consumer.committed();
@@ -134,7 +128,7 @@ describe.each(clusterKinds)("consumer groups on $name", (clusterKind) => {
       await two.consumer.close();
       const three = join([topic], { groupId, ...options });
       const late = await write(topic, 6);
-      await until(() => three.seen.length >= 6, "it continues from the committed offsets");
+      await until("it continues from the committed offsets", () => three.seen.length >= 6);
       expect(three.seen.sort()).toEqual(late.sort());
       await three.consumer.close();
     },
@@ -145,14 +139,14 @@ describe.each(clusterKinds)("consumer groups on $name", (clusterKind) => {
     const topic = await makeTopic("both", 4);
     const groupId = `${topic}-group`;
     const classic = join([topic], { groupId, groupProtocol: "classic" });
-    await until(() => share(classic) === 4, "the classic member has all");
+    await until("the classic member has all", () => share(classic) === 4);
     const modern = join([topic], { groupId, groupProtocol: "consumer" });
-    await until(() => share(classic) === 2 && share(modern) === 2, "two each");
+    await until("two each", () => share(classic) === 2 && share(modern) === 2);
     const wanted = await write(topic, 40);
-    await until(() => all([classic, modern]).length >= 40, "both read all");
+    await until("both read all", () => all([classic, modern]).length >= 40);
     expect(all([classic, modern]).sort()).toEqual(wanted.sort());
     await classic.consumer.close();
-    await until(() => share(modern) === 4, "the other has all");
+    await until("the other has all", () => share(modern) === 4);
     await modern.consumer.close();
   });
 
@@ -163,12 +157,13 @@ describe.each(clusterKinds)("consumer groups on $name", (clusterKind) => {
     if (supported.has(apis.ConsumerGroupHeartbeat.key)) {
       readers.push(join({ re2: `${run}-pattern-.*` }, { groupId: `${first}-b` }));
     }
-    for (const reader of readers) await until(() => share(reader) === 1, "the first topic");
+    for (const reader of readers) await until("the first topic", () => share(reader) === 1);
     const second = await makeTopic("pattern-2", 2);
-    for (const reader of readers) await until(() => share(reader) === 3, "the second topic too", 60_000);
+    for (const reader of readers)
+      await until("the second topic too", () => share(reader) === 3, { timeoutMs: 60_000 });
     const wanted = await write(second, 10);
     for (const reader of readers) {
-      await until(() => reader.seen.length >= 10, "its records");
+      await until("its records", () => reader.seen.length >= 10);
       expect(reader.seen.sort()).toEqual([...wanted].sort());
       await reader.consumer.close();
     }
@@ -183,15 +178,15 @@ describe.each(clusterKinds)("consumer groups on $name", (clusterKind) => {
       const own = { groupId: `${topic}-group`, groupProtocol: protocol };
       const one = join([topic], { ...own, groupInstanceId: "one" });
       const two = join([topic], { ...own, groupInstanceId: "two" });
-      await until(() => share(one) === 1 && share(two) === 1, "one each");
+      await until("one each", () => share(one) === 1 && share(two) === 1);
       const before = two.consumer.assignment();
       await two.consumer.close();
       const again = join([topic], { ...own, groupInstanceId: "two" });
-      await until(() => share(again) === 1, "it has its partition again");
+      await until("it has its partition again", () => share(again) === 1);
       expect(again.consumer.assignment()).toEqual(before);
       expect(share(one)).toBe(1);
       await again.consumer.close({ leaveGroup: true });
-      await until(() => share(one) === 2, "the other member has both partitions");
+      await until("the other member has both partitions", () => share(one) === 2);
       await one.consumer.close();
     },
   );
@@ -219,16 +214,16 @@ describe.each(clusterKinds)("consumer groups on $name", (clusterKind) => {
       if (isFirst) await startOther();
       const own = join([topic], options);
       if (!isFirst) {
-        await until(() => share(own) === 4, "alone");
+        await until("alone", () => share(own) === 4);
         await startOther();
       }
-      await until(() => share(own) === 2, "two partitions");
+      await until("two partitions", () => share(own) === 2);
       const wanted = await write(topic, 40);
-      await until(() => own.seen.length + seen.length >= 40, "both read all");
+      await until("both read all", () => own.seen.length + seen.length >= 40);
       expect(seen.length).toBeGreaterThan(0);
       expect([...own.seen, ...seen].sort()).toEqual(wanted.sort());
       await other.disconnect();
-      await until(() => share(own) === 4, "alone again");
+      await until("alone again", () => share(own) === 4);
       await own.consumer.close();
     }
   });

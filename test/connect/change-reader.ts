@@ -23,10 +23,6 @@ export function summary({ topic, key, value }: SourceRecord): string {
   return [operation, topic!.split(".").at(-1), ...Object.values(key ?? {})].join(" ");
 }
 
-export async function until(condition: () => unknown): Promise<void> {
-  await expect.poll(async () => Boolean(await condition()), { timeout: 30_000, interval: 10 }).toBe(true);
-}
-
 /** Stores each offset as soon as it is yielded. The connector only advances during `take` and `until`. */
 export class ChangeReader implements AsyncDisposable {
   readonly warnings = new Set<string>();
@@ -105,7 +101,8 @@ export class ChangeReader implements AsyncDisposable {
   async [Symbol.asyncDispose](): Promise<void> {
     this.#stopping.abort();
     await this.#batches.return?.();
-    if (this.#usesSlot) await until(async () => (await this.#fixture.slot())?.active !== true);
+    if (this.#usesSlot)
+      await expect.poll(async () => (await this.#fixture.slot())?.active !== true).toBeTruthy();
   }
 }
 
@@ -167,7 +164,7 @@ export class ChangeFixture implements AsyncDisposable {
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
-    await until(async () => (await this.slot())?.active !== true);
+    await expect.poll(async () => (await this.slot())?.active !== true).toBeTruthy();
     if ((await this.slot()) !== undefined)
       await this.db.sql(`SELECT pg_drop_replication_slot('${this.db.name}')`);
     await this.db[Symbol.asyncDispose]();

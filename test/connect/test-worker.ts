@@ -13,8 +13,6 @@ export interface ShownStatus {
   readonly trace?: string;
 }
 
-export const soon = <T>(read: () => T) => expect.poll(read, { timeout: 30_000, interval: 25 });
-
 export class TestWorker implements AsyncDisposable {
   readonly worker: ConnectWorker;
 

@@ -35,7 +35,6 @@ async function done<T>(call: Call<T>): Promise<T> {
 }
 
 const read = async <T>(call: Call<{ data: T }>): Promise<T> => (await done(call)).data;
-const soon = <T>(get: () => Promise<T>) => expect.poll(get, { timeout: 30_000, interval: 200 });
 const topicOf = (name: string) => read(api.topics.one.$get({ query: { name } }));
 
 async function create(name: string, partitions = 1): Promise<{ name: string; topicId: string }> {
@@ -66,9 +65,9 @@ async function changeSetting(type: "topic" | "broker", name: string, setting: st
   const before = await shown();
   expect((await change("many")).status).toBe(400);
   await done(change("2000000"));
-  await soon(shown).toBe("2000000");
+  await expect.poll(shown).toBe("2000000");
   await done(change(null));
-  await soon(shown).toBe(before);
+  await expect.poll(shown).toBe(before);
 }
 
 const suite = { ...skipWhen(java.missing ?? missingChromium), timeout: 120_000 };
@@ -94,16 +93,16 @@ describe("topics and records on Apache Kafka", suite, () => {
     expect((await api.topics.create.$post({ json: { name, settings: [] } })).status).toBe(409);
     await changeSetting("topic", name, "max.message.bytes");
     await done(api.topics["add-partitions"].$post({ json: { ...shown, partitions: 3 } }));
-    await soon(() => topicOf(name)).toMatchObject({ partitions: 3 });
+    await expect.poll(() => topicOf(name)).toMatchObject({ partitions: 3 });
     for (const value of ["a", "b", "c"]) await write(name, value);
     const partitions = [{ partition: 0, before: 2 }];
     await done(api.topics["delete-records"].$post({ json: { ...shown, partitions } }));
     expect(await search({ topic: name })).toEqual(["c"]);
-    await soon(() => read(api.read.topics.figures.$post({ json: { names: [name] } }))).toMatchObject([
-      { offsets: 1, sizeBytes: expect.any(Number), cleanup: "delete" },
-    ]);
+    await expect
+      .poll(() => read(api.read.topics.figures.$post({ json: { names: [name] } })))
+      .toMatchObject([{ offsets: 1, sizeBytes: expect.any(Number), cleanup: "delete" }]);
     await done(api.topics.delete.$post({ json: shown }));
-    await soon(async () => (await api.topics.one.$get({ query: { name } })).status).toBe(404);
+    await expect.poll(async () => (await api.topics.one.$get({ query: { name } })).status).toBe(404);
   });
 
   it("searches compressed batches and transactions in both directions", async () => {
@@ -118,7 +117,7 @@ describe("topics and records on Apache Kafka", suite, () => {
       all.push(...values);
     }
     const committed = all.filter((value) => !value.startsWith("lz4"));
-    await soon(() => search({ topic, from: "oldest", isCommittedOnly: true })).toEqual(committed);
+    await expect.poll(() => search({ topic, from: "oldest", isCommittedOnly: true })).toEqual(committed);
     expect(await search({ topic, isCommittedOnly: true })).toEqual(committed.toReversed());
     expect(await search({ topic, from: "oldest" })).toEqual(all);
     expect(await search({ topic, from: "time", at: 1 })).toEqual(all);
@@ -154,7 +153,7 @@ describe("groups, transactions and access on Apache Kafka", suite, () => {
         new client.Consumer({ bootstrap, groupId: group, groupProtocol: type, autoCommit: false }),
       );
       await consumer.subscribe(["orders"]);
-      await soon(shown).toMatchObject({ type, members: 1, state: "Stable" });
+      await expect.poll(shown).toMatchObject({ type, members: 1, state: "Stable" });
       return consumer;
     };
     await admin.alterGroupOffsets(group, [{ topic: "orders", partition: 0, offset: 4 }]);
@@ -162,11 +161,11 @@ describe("groups, transactions and access on Apache Kafka", suite, () => {
     expect(await shown()).toMatchObject({ lag: 12, topics: ["orders"], problem: null });
     expect((await preview()).status).toBe(409);
     await consumer.close();
-    await soon(shown).toMatchObject({ members: 0 });
+    await expect.poll(shown).toMatchObject({ members: 0 });
     const { basis, rows: planned } = await done(preview());
     const rows = planned.map((row) => ({ topic: row.topic, partition: row.partition, new: row.new }));
     await done(api.groups.reset.$post({ json: { group, basis, rows } }));
-    await soon(shown).toMatchObject({ lag: 16 });
+    await expect.poll(shown).toMatchObject({ lag: 16 });
     await join();
   });
 
@@ -174,7 +173,7 @@ describe("groups, transactions and access on Apache Kafka", suite, () => {
     const json = { group: "retired" };
     await admin.alterGroupOffsets(json.group, [{ topic: "orders", partition: 0, offset: 0 }]);
     await done(api.groups.delete.$post({ json }));
-    await soon(async () => (await api.read.groups.one.$post({ json })).status).toBe(404);
+    await expect.poll(async () => (await api.read.groups.one.$post({ json })).status).toBe(404);
   });
 
   it("aborts an open transaction", async () => {
@@ -182,7 +181,7 @@ describe("groups, transactions and access on Apache Kafka", suite, () => {
     const producer = owned.use(new client.Producer({ bootstrap, transactionalId: "stuck" }));
     const transaction = producer.beginTransaction();
     await transaction.send({ topic: "copies", value: "open" });
-    await soon(open).toMatchObject([{ transactionalId: "stuck", isAbortable: true }]);
+    await expect.poll(open).toMatchObject([{ transactionalId: "stuck", isAbortable: true }]);
     expect(await read(api.transactions.blockers.$get())).toMatchObject({
       rows: [{ topic: "copies", startOffset: 1, isHanging: false }],
       problem: null,
@@ -191,7 +190,7 @@ describe("groups, transactions and access on Apache Kafka", suite, () => {
     const json = { transactionalId, producerId, producerEpoch, startedAtMs };
     await done(api.transactions.abort.$post({ json }));
     await expect(transaction.commit()).rejects.toThrow();
-    await soon(open).toEqual([]);
+    await expect.poll(open).toEqual([]);
   });
 
   it("manages users, ACLs and quotas", async () => {
@@ -209,17 +208,17 @@ describe("groups, transactions and access on Apache Kafka", suite, () => {
       const json = { name, password: "secret", isNew: true, acceptsLockOut: false };
       await done(api.access.password.$post({ json }));
     }
-    await soon(users).toEqual(["ann", "bob"]);
+    await expect.poll(users).toEqual(["ann", "bob"]);
     const rule = { operations: "describe", resource: "topic:orders", isDeny: false };
     await apply({ grant: { principal: "User:ann", rule, host: "*" } });
-    await soon(() => read(api.access.acls.$get())).toMatchObject([{ resource: "topic:orders" }]);
+    await expect.poll(() => read(api.access.acls.$get())).toMatchObject([{ resource: "topic:orders" }]);
     const query = { principal: "User:ann", operation: "describe", resource: "topic:orders" };
     expect(await done(api.access.why.$get({ query }))).toMatchObject({ isAllowed: true });
     await apply({ deleteUser: "bob" });
-    await soon(users).toEqual(["ann"]);
+    await expect.poll(users).toEqual(["ann"]);
     const set = [{ key: "producer_byte_rate", limit: 1_000_000 } as const];
     await done(api.access.quotas.$post({ json: { entity: { user: "ann" }, set, remove: [] } }));
-    await soon(() => read(api.access.quotas.$get())).toMatchObject([{ entity: { user: "ann" } }]);
+    await expect.poll(() => read(api.access.quotas.$get())).toMatchObject([{ entity: { user: "ann" } }]);
   });
 });
 
@@ -232,12 +231,14 @@ describe("the broker on Apache Kafka", suite, () => {
 
   it("runs the canary, and counts its records as traffic", async () => {
     await done(api.failover.canary.$post({ json: { isOn: true } }));
-    await soon(async () => {
-      await done(api.failover.canary.renew.$post({ json: {} }));
-      const { waits } = await read(api.failover.lanes.$get({ query: { spanMs: "60000" } }));
-      const { origin, points } = await read(api.cluster.traffic.$get());
-      return { origin, hasWaits: waits.length > 0, hasRate: (points.at(-1)!.inRecords ?? 0) > 0 };
-    }).toEqual({ origin: "offsets", hasWaits: true, hasRate: true });
+    await expect
+      .poll(async () => {
+        await done(api.failover.canary.renew.$post({ json: {} }));
+        const { waits } = await read(api.failover.lanes.$get({ query: { spanMs: "60000" } }));
+        const { origin, points } = await read(api.cluster.traffic.$get());
+        return { origin, hasWaits: waits.length > 0, hasRate: (points.at(-1)!.inRecords ?? 0) > 0 };
+      })
+      .toEqual({ origin: "offsets", hasWaits: true, hasRate: true });
     await done(api.failover.canary.$post({ json: { isOn: false } }));
   });
 

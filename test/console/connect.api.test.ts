@@ -6,7 +6,7 @@ import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { openAccess } from "../../base/real/http-client.ts";
 import type { Verdict } from "../../console/server/connect/connectors.ts";
 import { Cluster } from "../../testing/index.ts";
-import { soon, TestWorker } from "../connect/test-worker.ts";
+import { TestWorker } from "../connect/test-worker.ts";
 import { type TestConsole, testConsole } from "./api-client.ts";
 import { vault } from "./connect-stage.ts";
 
@@ -58,8 +58,8 @@ describe("with an Ottla worker", { timeout: 60_000 }, () => {
     expect(stored()).toBeUndefined();
     expect(await save(true, settings)).toEqual({ findings: [], open: null });
     expect((await connect.save.$post(draftOf(name, true, settings))).status).toBe(409);
-    await soon(view).toMatchObject({ state: "RUNNING", topics: ["orders"], tasks: [{ records: 1 }] });
-    await soon(() => everything(shown, name)).toContain("kafka_offset");
+    await expect.poll(view).toMatchObject({ state: "RUNNING", topics: ["orders"], tasks: [{ records: 1 }] });
+    await expect.poll(() => everything(shown, name)).toContain("kafka_offset");
     expect(await everything(shown, name)).not.toContain(password);
 
     expect((await save(false, { "tasks.max": "2" })).findings).toEqual([]);
@@ -74,10 +74,10 @@ describe("with an Ottla worker", { timeout: 60_000 }, () => {
       ["restart", "RUNNING"],
     ] as const) {
       expect((await connect.control.$post({ json: { name, control } })).status).toBe(200);
-      await soon(view).toMatchObject({ state });
+      await expect.poll(view).toMatchObject({ state });
     }
     await save(false, { address: "broken", pin: `${password}0` });
-    await soon(() => everything(shown, name)).toContain("refused the PIN [hidden]");
+    await expect.poll(() => everything(shown, name)).toContain("refused the PIN [hidden]");
     expect(await everything(shown, name)).not.toContain(password);
     await connect.control.$post({ json: { name, control: "delete" } });
     expect((await connect.connector.$get({ query: { name } })).status).toBe(404);

@@ -9,8 +9,6 @@ import { temporaryFolder } from "../process/running-cluster.ts";
 import { testConsole } from "./api-client.ts";
 import { wordCount } from "./streams-stage.ts";
 
-const soon = <T>(read: () => T) => expect.poll(read, { timeout: 30_000, interval: 100 });
-
 it("shows the graph, tasks, standbys and drops, and what remains after a stop", {
   timeout: 90_000,
 }, async () => {
@@ -30,7 +28,7 @@ it("shows the graph, tasks, standbys and drops, and what remains after a stop", 
     });
   await using one = await start("one");
   await using two = await start("two");
-  await soon(view).toMatchObject({
+  await expect.poll(view).toMatchObject({
     instances: Array(2).fill({
       tasks: [expect.any(String), expect.any(String)],
       standbys: [expect.any(String)],
@@ -41,8 +39,8 @@ it("shows the graph, tasks, standbys and drops, and what remains after a stop", 
   for (const partition of [0, 1])
     await producer.send({ topic: "lines", key: "k", partition, value: "a - b -" });
   const drops = [{ reason: "no key", count: 4 }];
-  await soon(view).toMatchObject({ library: "ottla", state: "running", lag: 0, drops });
-  await soon(async () => (await view()).rate).toBeGreaterThan(0);
+  await expect.poll(view).toMatchObject({ library: "ottla", state: "running", lag: 0, drops });
+  await expect.poll(async () => (await view()).rate).toBeGreaterThan(0);
   const { graph, inputs } = await view();
   const topics = graph!.subTopologies.map(({ nodes }) =>
     nodes.flatMap(({ name, isTopic }) => (isTopic ? name : [])),
@@ -64,7 +62,7 @@ it("shows the graph, tasks, standbys and drops, and what remains after a stop", 
 
   await Promise.all([one.close(), two.close()]);
   await producer.send({ topic: "lines", key: "k", value: "c" });
-  await soon(view).toMatchObject({
+  await expect.poll(view).toMatchObject({
     state: "stopped",
     graph: null,
     lag: 1,
@@ -89,10 +87,12 @@ it.for(["atLeastOnce", "exactlyOnce"] as const)(
     await using running = await app.start({ bootstrap, stateFolder: folder.path, guarantee });
     await using shown = await testConsole({ connection: { bootstrap } });
     const view = () => shown.api.streams.application.$get({ query: { name: "copy" } });
-    await soon(async () => (await (await view()).json()).data).toMatchObject({
-      lag: 0,
-      tasks: [{ state: "assigned", dropped: null }],
-    });
+    await expect
+      .poll(async () => (await (await view()).json()).data)
+      .toMatchObject({
+        lag: 0,
+        tasks: [{ state: "assigned", dropped: null }],
+      });
     await running.close();
     const consumer = cluster.consumer({ isolation: "readCommitted", offsetReset: "earliest" });
     await cluster.producer().send({ topic: "out", value: "end" });
@@ -110,7 +110,7 @@ it("tells stopped applications, Kafka Streams and plain groups apart", { timeout
   for (const [groupId, metadata] of Object.entries(groups)) {
     await using consumer = cluster.consumer({ groupId, groupProtocol: "classic", autoCommit: false });
     await consumer.subscribe(["lines"]);
-    await soon(() => consumer.assignment()).toHaveLength(1);
+    await expect.poll(() => consumer.assignment()).toHaveLength(1);
     await consumer.commit([{ topic: "lines", partition: 0, offset: 0, metadata }]);
   }
   await using shown = await testConsole({ connection: { bootstrap: cluster.bootstrap } });
@@ -137,7 +137,7 @@ it("describes an application during a rebalance, and refuses plain consumers", {
   const plain = cluster.consumer({ groupId: "plain" });
   await plain.subscribe(["lines"]);
   const polled = plain[Symbol.asyncIterator]().next();
-  await soon(async () => (await admin.listGroups()).map(({ groupId }) => groupId)).toContain("words");
+  await expect.poll(async () => (await admin.listGroups()).map(({ groupId }) => groupId)).toContain("words");
   const states = new Set<string>();
   for (let instances = 0; instances === 0; ) {
     const found = await describeApplication(admin, "words");
@@ -146,7 +146,7 @@ it("describes an application during a rebalance, and refuses plain consumers", {
   }
   await using _running = await starting;
   expect(states).toContain("PreparingRebalance");
-  await soon(() => describeApplication(admin, "plain").catch(String)).toContain("plain consumers");
+  await expect.poll(() => describeApplication(admin, "plain").catch(String)).toContain("plain consumers");
   await plain.close();
   await polled.catch(() => {});
 });

@@ -5,7 +5,7 @@ import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { SteadyLoad } from "../../cli/failover/steady-load.ts";
 import { Consumer, Producer } from "../../client/index.ts";
 import { skipWhen } from "../parts/missing.ts";
-import { ContainerCluster, until } from "./container-cluster.ts";
+import { ContainerCluster } from "./container-cluster.ts";
 import { findDocker } from "./docker.ts";
 
 const found = await findDocker();
@@ -63,9 +63,7 @@ describe("three brokers in containers", { ...skipWhen(found.missing), timeout: 9
     await reader.connect();
     await reader.subscribe({ topic: name, fromBeginning: true });
     await reader.run({ eachMessage: async ({ message }) => void readByOther.push(String(message.value)) });
-    await until("kafkajs has read all", async () =>
-      readByOther.length === sent.length ? null : `${readByOther.length} records`,
-    );
+    await expect.poll(() => readByOther.length).toBe(sent.length);
     await reader.disconnect();
     expect(readByOther.toSorted()).toEqual(sent.toSorted());
   });
@@ -91,10 +89,7 @@ describe("three brokers in containers", { ...skipWhen(found.missing), timeout: 9
     const controller = await cluster.controllerId();
     await cluster.kill(controller);
     await load.progress(300);
-    await until("another controller is active", async () => {
-      const now = await cluster.controllerId();
-      return now >= 0 && now !== controller ? null : `it is ${now}`;
-    });
+    await expect.poll(() => cluster.controllerId()).not.toBeOneOf([-1, controller]);
     await cluster.admin.createTopics([{ name: "made-meanwhile", partitions: 1, replicationFactor: 2 }]);
     await cluster.startAgain(controller);
     await cluster.ready(controller);

@@ -5,8 +5,8 @@ import { describe, expect, it } from "vitest";
 import { freePort } from "../../base/real/free-ports.ts";
 import { Admin, Consumer, Producer } from "../../client/index.ts";
 import { skipWhen } from "../parts/missing.ts";
+import { inSync } from "../process/running-cluster.ts";
 import { ComposeProject, combinedNodes, isolatedNodes, singleNode } from "./compose.ts";
-import { until } from "./container-cluster.ts";
 import { findCompose, findDocker } from "./docker.ts";
 
 const found = await findDocker();
@@ -23,17 +23,9 @@ async function expectServing(ports: readonly number[]): Promise<void> {
   const bootstrap = ports.map((port) => `localhost:${port}`).join(",");
   const replicationFactor = ports.length;
   await using admin = new Admin({ bootstrap });
-  await until("every broker is there", async () => {
-    const { brokers } = await admin.describeCluster();
-    return brokers.length === ports.length ? null : `${brokers.length} brokers`;
-  });
+  await expect.poll(async () => (await admin.describeCluster()).brokers).toHaveLength(ports.length);
   await admin.createTopics([{ name: "flights", partitions: 3, replicationFactor }]);
-  await until("all replicas are in sync", async () => {
-    const { partitions } = (await admin.describeTopics(["flights"]))[0]!;
-    return partitions.every(({ isr }) => isr.length === replicationFactor)
-      ? null
-      : JSON.stringify(partitions);
-  });
+  await inSync(admin, "flights", replicationFactor);
   await using producer = new Producer({ bootstrap });
   const sent = Array.from({ length: 100 }, (_, n) => `flight ${n}`);
   await Promise.all(sent.map((value) => producer.send({ topic: "flights", key: value, value })));
@@ -75,14 +67,7 @@ describe(name, { ...skipWhen(missing), timeout: 120_000 }, () => {
     project.must("up", "-d");
     const inWorker = (command: string): string => project.must("exec", "-T", "connect", "sh", "-c", command);
     const answers = (command: string, text: string): Promise<void> =>
-      until(text, async () => {
-        try {
-          const output = inWorker(command);
-          return output.includes(text) ? null : output;
-        } catch (error) {
-          return (error as Error).message;
-        }
-      });
+      expect.poll(() => inWorker(command)).toContain(text);
     await answers("ottla connect list", "there are no connectors");
     const config = JSON.stringify({ name: "made", "connector.class": "generator", topic: "made" });
     inWorker(`echo '${config}' > /tmp/made.json && ottla connect apply /tmp/made.json`);

@@ -1,6 +1,7 @@
 // test: a cluster in containers, which tests can kill, freeze, cut off, and start again with or without its
 // disks.
 import { getContainerRuntimeClient } from "testcontainers";
+import { expect, vi } from "vitest";
 import { Admin } from "../../client/index.ts";
 import { OttlaContainer, type StartedOttlaContainer } from "../../testcontainers/index.ts";
 
@@ -41,10 +42,7 @@ export class ContainerCluster implements AsyncDisposable {
   /** With cgroups version 1 a freeze may fail while a process starts in the container, so it is retried. */
   async pause(id: number): Promise<void> {
     const container = await this.#container(id);
-    await until(`broker ${id} is frozen`, async () => {
-      await container.pause();
-      return null;
-    });
+    await vi.waitFor(() => container.pause(), { timeout: timeoutMs });
   }
 
   async unpause(id: number): Promise<void> {
@@ -95,28 +93,34 @@ export class ContainerCluster implements AsyncDisposable {
   async ready(id: number): Promise<void> {
     const broker = this.#started.getBrokers()[id - 1]!;
     const url = `http://${broker.getHost()}:${broker.getMappedPort(8080)}/readyz`;
-    await until(`broker ${id} is ready`, async () => {
-      const answer = await fetch(url, { signal: AbortSignal.timeout(1_000) });
-      return answer.ok ? null : answer.text();
-    });
+    await vi.waitFor(
+      async () => {
+        const answer = await fetch(url, { signal: AbortSignal.timeout(1_000) });
+        expect(answer.ok, `broker ${id}: ${await answer.text()}`).toBe(true);
+      },
+      { timeout: timeoutMs },
+    );
   }
 
   /** Resolves when the broker is one of three voters and has fetched from the metadata log. */
   async votes(id: number): Promise<void> {
-    await until(`broker ${id} votes`, async () => {
-      const { voters, observers } = await this.admin.describeQuorum();
-      const isVoter = voters.some((voter) => voter.id === id && voter.logEndOffset >= 0);
-      return isVoter && voters.length === 3 ? null : JSON.stringify({ voters, observers });
-    });
+    await vi.waitFor(
+      async () => {
+        const { voters, observers } = await this.admin.describeQuorum();
+        const isVoter = voters.some((voter) => voter.id === id && voter.logEndOffset >= 0);
+        expect(isVoter && voters.length === 3, JSON.stringify({ voters, observers })).toBe(true);
+      },
+      { timeout: timeoutMs },
+    );
   }
 
   /** Resolves when the topic's first partition has so many in-sync replicas. */
   async inSync(topic: string, replicas: number): Promise<void> {
-    const what = `${replicas} replicas of ${topic} are in sync`;
-    await until(what, async () => {
+    const check = async () => {
       const { leader, isr } = await this.partition(topic);
-      return leader >= 0 && isr.length === replicas ? null : `leader ${leader}, in sync ${isr}`;
-    }).catch(async (error: Error) => {
+      expect(leader >= 0 && isr.length === replicas, `${topic}: leader ${leader}, in sync ${isr}`).toBe(true);
+    };
+    await vi.waitFor(check, { timeout: timeoutMs }).catch(async (error: Error) => {
       const logs = await Promise.all(
         this.#started.getBrokers().map((_, at) => this.log(at + 1).catch(String)),
       );
@@ -144,22 +148,5 @@ export class ContainerCluster implements AsyncDisposable {
   async #container(id: number) {
     const { container } = await getContainerRuntimeClient();
     return container.getById(this.#started.getBrokers()[id - 1]!.getId());
-  }
-}
-
-/** Calls `check` until it returns null. The error has its last result. */
-export async function until(what: string, check: () => Promise<string | null>): Promise<void> {
-  const deadline = performance.now() + timeoutMs;
-  let last = "no result";
-  for (;;) {
-    try {
-      const state = await check();
-      if (state === null) return;
-      last = state;
-    } catch (error) {
-      last = String(error);
-    }
-    if (performance.now() > deadline) throw new Error(`${what}: not within ${timeoutMs} ms; ${last}`);
-    await new Promise((resolve) => setTimeout(resolve, 50));
   }
 }

@@ -5,7 +5,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, describe, expect, it } from "vitest";
 import { skipWhen } from "../parts/missing.ts";
-import { until } from "./container-cluster.ts";
+import { until } from "../support/until.ts";
 import { docker, findDocker, run } from "./docker.ts";
 
 const found = await findDocker();
@@ -30,9 +30,10 @@ describe("the image", { ...skipWhen(found.missing), timeout: 60_000 }, () => {
   const stop = (name: string): string => docker("stop", "--time", "30", name);
 
   async function healthy(name: string): Promise<void> {
-    await until(`${name} is healthy`, async () => {
-      const status = inspected(name, "{{.State.Status}} {{.State.Health.Status}}");
-      return status === "running healthy" ? null : `${status}: ${docker("logs", name)}`;
+    const status = () => inspected(name, "{{.State.Status}} {{.State.Health.Status}}");
+    await until(`${name} is healthy`, () => status() === "running healthy", {
+      retriesErrors: true,
+      state: () => `${status()}: ${docker("logs", name)}`,
     });
   }
 
@@ -53,9 +54,7 @@ describe("the image", { ...skipWhen(found.missing), timeout: 60_000 }, () => {
   it("stops in order while it waits for missing controllers", async () => {
     const voters = "KAFKA_CONTROLLER_QUORUM_VOTERS=1@here:9093,2@nowhere:9093,3@nowhere:9094";
     const name = start("-h", "here", "-e", voters, "-e", "KAFKA_NODE_ID=1");
-    await until("it has started", async () =>
-      docker("logs", name).includes('"msg":"node started"') ? null : docker("logs", name),
-    );
+    await expect.poll(() => docker("logs", name)).toContain('"msg":"node started"');
     stop(name);
     expect(inspected(name, "{{.State.ExitCode}}")).toBe("0");
   });

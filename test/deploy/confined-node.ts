@@ -1,10 +1,12 @@
 // test: runs a node like the systemd units and the chart: as a user without privileges, on a file system
 // that is read-only except for its data folder and a temporary one. Needs root on Linux, for the mounts.
+
 import { type ChildProcess, spawn, spawnSync } from "node:child_process";
 import { chmodSync, chownSync, mkdirSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
+import { until } from "../support/until.ts";
 
 const launcher = fileURLToPath(new URL("../../bin/ottla.mjs", import.meta.url));
 const user = 1000;
@@ -66,13 +68,12 @@ export class ConfinedNode {
   }
 
   async ready(http: string): Promise<void> {
-    const deadline = performance.now() + 60_000;
-    while (!(await fetch(`http://${http}/readyz`).catch(() => null))?.ok) {
+    const isReady = async () => {
       if (this.#child.exitCode !== null)
         throw new Error(`it ended with ${this.#child.exitCode}: ${this.output}`);
-      if (performance.now() > deadline) throw new Error(`not ready within 60 s: ${this.output}`);
-      await new Promise((resolve) => setTimeout(resolve, 20));
-    }
+      return (await fetch(`http://${http}/readyz`).catch(() => null))?.ok;
+    };
+    await until("the node is ready", isReady, { state: () => this.output });
   }
 
   /** Sends SIGTERM to the process group, and returns the exit code. */

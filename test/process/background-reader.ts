@@ -1,6 +1,8 @@
 // test: a consumer in a group that reads a topic in the background, and collects its errors.
+
 import { Consumer } from "../../client/index.ts";
 import type { ConnectionConfig } from "../../client/options/connection-options.ts";
+import { until } from "../support/until.ts";
 
 export class BackgroundReader {
   readonly failures: string[] = [];
@@ -27,12 +29,9 @@ export class BackgroundReader {
 
   /** Resolves when it has read so many different records; rejects after a minute. */
   async waitFor(records: number): Promise<void> {
-    const deadline = performance.now() + 60_000;
-    while (this.seen.size < records) {
-      if (performance.now() > deadline)
-        throw new Error(`read ${this.seen.size} of ${records} records: ${this.failures}`);
-      await new Promise((resolve) => setTimeout(resolve, 50));
-    }
+    await until(`${records} records are read`, () => this.seen.size >= records, {
+      state: () => `read ${this.seen.size}; ${this.failures}`,
+    });
   }
 
   async stop(): Promise<void> {

@@ -1,6 +1,7 @@
 // test: what the commands report about a cluster of three brokers while one after another is killed.
+
 import { describe, expect, it } from "vitest";
-import { until } from "../../bench/interruption.ts";
+import { until } from "../support/until.ts";
 import { ottla } from "./command.ts";
 import { createTopic, runCluster } from "./running-cluster.ts";
 
@@ -19,11 +20,9 @@ describe("commands on a cluster that loses its brokers", () => {
     expect(healthy.out).toContain("2 partitions, 0 under-replicated, 0 without a leader\n");
 
     await cluster.kill(1);
-    await until(
-      "broker 1 is fenced",
-      30_000,
-      async () => (await admin.describeCluster()).brokers.length === 2,
-    );
+    await until("broker 1 is fenced", async () => (await admin.describeCluster()).brokers.length === 2, {
+      retriesErrors: true,
+    });
     const { kafka } = cluster.broker(1);
     const missing = `broker 1 (${kafka}) does not answer: nothing listens there (ECONNREFUSED)`;
     expect(await status()).toMatchObject({ code: 1, err: expect.stringContaining(`ottla: ${missing}\n`) });
@@ -40,10 +39,14 @@ describe("commands on a cluster that loses its brokers", () => {
     };
     let lost = healthy;
     // The controller steps down once it has not heard from the others for a while.
-    await until("broker 3 has stepped down", 30_000, async () => {
-      lost = await status();
-      return lost.out.includes(", no controller\n");
-    });
+    await until(
+      "broker 3 has stepped down",
+      async () => {
+        lost = await status();
+        return lost.out.includes(", no controller\n");
+      },
+      { retriesErrors: true },
+    );
     expect(lost).toMatchObject({ ...refused, out: expect.stringContaining(", no controller\n") });
     for (const command of [
       ["cluster", "quorum"],
@@ -58,10 +61,14 @@ describe("commands on a cluster that loses its brokers", () => {
     // A broker that has just started does not: an empty list would be wrong.
     await cluster.kill(3);
     cluster.startBroker(3);
-    await until("broker 3 listens", 30_000, async () => {
-      lost = await list();
-      return !lost.err.includes("ECONNREFUSED");
-    });
+    await until(
+      "broker 3 listens",
+      async () => {
+        lost = await list();
+        return !lost.err.includes("ECONNREFUSED");
+      },
+      { retriesErrors: true },
+    );
     const text = expect.stringMatching(/^ottla: no controller is active/);
     expect(lost).toMatchObject({ code: 1, out: "", err: text });
   });

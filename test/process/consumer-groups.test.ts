@@ -1,16 +1,12 @@
 // test: groups of Ottla's consumers in processes of their own, with both protocols. Members and
 // coordinators are killed, members join and leave, and all brokers are restarted one by one. Every record
 // is read, no committed record is read again, and no partition has two owners.
+
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { SteadyLoad } from "../../cli/failover/steady-load.ts";
 import type { Admin } from "../../client/index.ts";
-import {
-  findProblems,
-  findSharedPartitions,
-  GroupMembers,
-  type MemberProcess,
-  until,
-} from "./group-members.ts";
+import { until } from "../support/until.ts";
+import { findProblems, findSharedPartitions, GroupMembers, type MemberProcess } from "./group-members.ts";
 import { createTopic, inSync, type RunningCluster, runCluster, temporaryFolder } from "./running-cluster.ts";
 
 const partitions = 4;
@@ -113,7 +109,9 @@ describe("groups whose members are processes", { timeout: 240_000 }, () => {
       const member = on.join(groupId, protocol);
       const firsts = () => [0, 1, 2, 3].map((partition) => member.firstOf(partition));
       const isGoing = () => member.count >= 150 && firsts().every((offset) => offset !== null);
-      await until(isGoing, () => `life ${life} has read ${member.count} records, first ${firsts()}`);
+      await until("the member reads", isGoing, {
+        state: () => `life ${life} has read ${member.count} records, first ${firsts()}`,
+      });
       if (before !== null) expect(firsts()).toEqual(before);
       if (life < 3) await member.kill();
     }
@@ -130,11 +128,12 @@ describe("groups whose members are processes", { timeout: 240_000 }, () => {
     const other = on.join(groupId, protocol, { ...ofOne, instanceId: "other" });
     const one = on.join(groupId, protocol, ofOne);
     const isEven = () => one.owned.length === 2 && other.owned.length === 2;
-    await until(isEven, () => `they own ${one.owned} and ${other.owned}`);
-    await until(
-      () => one.count >= 50 && other.count >= 50,
-      () => `${one.count} and ${other.count} read`,
-    );
+    await until("each owns two partitions", isEven, {
+      state: () => `they own ${one.owned} and ${other.owned}`,
+    });
+    await until("both read", () => one.count >= 50 && other.count >= 50, {
+      state: () => `${one.count} and ${other.count} read`,
+    });
     await one.kill();
     const before = await settledCommits(groupId, one.owned);
     const assigned = () => other.notes.filter(({ kind }) => kind === "assigned");
@@ -142,7 +141,10 @@ describe("groups whose members are processes", { timeout: 240_000 }, () => {
     const again = on.join(groupId, protocol, ofOne);
     const firsts = () => one.owned.map((partition) => again.firstOf(partition));
     const isGoing = () => again.count >= 50 && firsts().every((offset) => offset !== null);
-    await until(isGoing, () => `it has read ${again.count}`, 30_000);
+    await until("the new member reads", isGoing, {
+      state: () => `it has read ${again.count}`,
+      timeoutMs: 30_000,
+    });
     expect({ owned: again.owned, firsts: firsts() }).toEqual({ owned: one.owned, firsts: before });
     expect(assigned()).toEqual(ofOther);
     await finish(on, [groupId]);
@@ -156,10 +158,9 @@ describe("groups whose members are processes", { timeout: 240_000 }, () => {
     }
     const counts = (groupId: string) => on.members.of(groupId).map((member) => member.count);
     for (const { groupId } of groups) {
-      await until(
-        () => counts(groupId).every((count) => count >= 50),
-        () => `${groupId}: ${counts(groupId)}`,
-      );
+      await until("every member reads", () => counts(groupId).every((count) => count >= 50), {
+        state: () => `${groupId}: ${counts(groupId)}`,
+      });
     }
     for (const { groupId } of groups) {
       const [description] = await admin.describeGroups([groupId]);
@@ -167,7 +168,9 @@ describe("groups whose members are processes", { timeout: 240_000 }, () => {
       await running.cluster.kill(id);
       const committed = await committedBy(groupId);
       const isAhead = async () => (await committedBy(groupId)).every((offset, at) => offset > committed[at]!);
-      await until(isAhead, () => `${groupId} has not committed more than ${committed}`);
+      await until("the commits advance", isAhead, {
+        state: () => `${groupId} has not committed more than ${committed}`,
+      });
       running.cluster.startBroker(id);
       await running.cluster.ready({ timeoutMs: 60_000, only: id });
       await inSync(admin, on.topic, 3);
@@ -185,20 +188,18 @@ describe("groups whose members are processes", { timeout: 240_000 }, () => {
     const options = { commitEvery: null, sessionTimeoutMs: 45_000 };
     const leavers = groups.map((groupId) => on.join(groupId, protocol, options));
     const share = (member: MemberProcess) => member.owned.length;
-    await until(
-      () => leavers.every((member) => member.count >= 50),
-      () => "the first members read",
-    );
+    await until("the first members read", () => leavers.every((member) => member.count >= 50));
     const stayers = groups.map((groupId) => on.join(groupId, protocol, options));
     const members = [...leavers, ...stayers];
     const shares = () => `shares are ${members.map(share)}`;
-    await until(() => members.every((member) => share(member) === partitions / 2), shares);
-    await until(
-      () => stayers.every((member) => member.count >= 50),
-      () => "the second members read",
-    );
+    await until("each owns half", () => members.every((member) => share(member) === partitions / 2), {
+      state: shares,
+    });
+    await until("the second members read", () => stayers.every((member) => member.count >= 50));
     await Promise.all(leavers.map((member) => member.stop()));
-    await until(() => stayers.every((member) => share(member) === partitions), shares);
+    await until("the second members own all", () => stayers.every((member) => share(member) === partitions), {
+      state: shares,
+    });
     const ends = await finish(on, groups);
     for (const groupId of groups) {
       const reads = on.members.reads(groupId);
@@ -217,10 +218,9 @@ describe("groups whose members are processes", { timeout: 240_000 }, () => {
     }
     const names = groups.map(({ groupId }) => groupId);
     const counts = () => names.map((groupId) => on.members.reads(groupId).length);
-    await until(
-      () => counts().every((count) => count >= 200),
-      () => `read ${counts()}`,
-    );
+    await until("every group reads", () => counts().every((count) => count >= 200), {
+      state: () => `read ${counts()}`,
+    });
     const watch = new CommitWatch(names);
     for (const id of [1, 2, 3]) {
       await running.cluster.stopBroker(id);
@@ -228,10 +228,9 @@ describe("groups whose members are processes", { timeout: 240_000 }, () => {
       await running.cluster.ready({ timeoutMs: 60_000, only: id });
       await inSync(admin, on.topic, 3);
       const before = counts();
-      await until(
-        () => counts().every((count, at) => count >= before[at]! + 50),
-        () => `read ${counts()}`,
-      );
+      await until("every group reads again", () => counts().every((count, at) => count >= before[at]! + 50), {
+        state: () => `read ${counts()}`,
+      });
     }
     await finish(on, names);
     await watch.stop();

@@ -1,5 +1,6 @@
 // test: damaged segments on the disk of a broker. The checksum shows the damage, the broker sets the log
 // aside and copies it from the leader again, and no consumer reads damaged records.
+
 import { randomBytes } from "node:crypto";
 import { closeSync, existsSync, openSync, readdirSync, readFileSync, rmSync, writeSync } from "node:fs";
 import { join } from "node:path";
@@ -8,6 +9,7 @@ import { limits } from "../../base/limits.ts";
 import { SteadyLoad } from "../../cli/failover/steady-load.ts";
 import { Producer } from "../../client/index.ts";
 import { walkBatches } from "../../proto/batch/walk.ts";
+import { until } from "../support/until.ts";
 import { createTopic, inSync, type RunningCluster, runCluster } from "./running-cluster.ts";
 
 const topic = "orders";
@@ -41,14 +43,6 @@ async function leaderOf(running: RunningCluster, partition: number): Promise<num
   return described!.partitions[partition]!.leader;
 }
 
-async function until(holds: () => boolean | Promise<boolean>, what: string): Promise<void> {
-  const deadline = performance.now() + 60_000;
-  while (!(await holds())) {
-    if (performance.now() > deadline) throw new Error(`not so after 60 s: ${what}`);
-    await new Promise((resolve) => setTimeout(resolve, 50));
-  }
-}
-
 /**
  * Waits until the recovery point of the replica is at `end`: damage below it does not count as a torn
  * write.
@@ -61,7 +55,7 @@ async function waitForRecoveryPoint(running: RunningCluster, id: number, end: nu
       .find((one) => one.startsWith(`${topic} 0 `));
     return Number(line?.split(" ")[2] ?? -1);
   };
-  await until(() => existsSync(file) && pointOf() >= end, `broker ${id} has a recovery point at ${end}`);
+  await until(`broker ${id} has a recovery point at ${end}`, () => existsSync(file) && pointOf() >= end);
 }
 
 async function loaded(running: RunningCluster): Promise<SteadyLoad> {
@@ -120,7 +114,7 @@ describe("damaged bytes", () => {
     for (const id of [...others, last]) await cluster.stopBroker(id);
     rmSync(folderOf(running, last, 0), { recursive: true });
     for (const id of [last, others[0]!]) cluster.startBroker(id);
-    await until(async () => !cluster.running.has(last), "the broker that has lost the folder ends");
+    await until("the broker that has lost the folder ends", async () => !cluster.running.has(last));
     expect(readFileSync(cluster.folder.logPath(last), "utf8")).toContain(`the logs ${topic}-0 are missing`);
     for (const id of [last, others[1]!]) cluster.startBroker(id);
     await cluster.ready({ timeoutMs: 60_000 });
@@ -138,7 +132,7 @@ describe("damaged bytes", () => {
     rmSync(segmentsOf(folderOf(running, 1, 0)).at(-1)!);
     rmSync(folderOf(running, 1, 1), { recursive: true });
     cluster.startBroker(1);
-    await until(async () => !cluster.running.has(1), "the broker that has lost the folder ends");
+    await until("the broker that has lost the folder ends", async () => !cluster.running.has(1));
     cluster.startBroker(1);
     await cluster.ready({ timeoutMs: 60_000 });
     expect(setAside(running, 1)).toHaveLength(2);
@@ -174,14 +168,14 @@ describe("damaged bytes", () => {
       outOfOrder: [],
       foreign: [],
     });
-    await until(async () => {
+    await until("the broker with the damaged disk ends", async () => {
       if (!running.cluster.running.has(leader)) return true;
       // On a slow machine another broker may lead by now. Then nothing reads the damaged segment: make this
       // broker the leader again, and read again.
       await running.admin.electLeaders({ election: "preferred" }).catch(() => undefined);
       await load.verdict().catch(() => undefined);
       return false;
-    }, "the broker with the damaged disk ends");
+    });
     running.cluster.startBroker(leader);
     await running.cluster.ready({ timeoutMs: 60_000, only: leader });
     await inSync(running.admin, topic, 3);

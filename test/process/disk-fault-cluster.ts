@@ -1,5 +1,6 @@
 // test: three brokers, one of which, the victim, has failing or slow disk calls, with a load on a new topic
 // for each test. At the end no acknowledged record may be missing, and the three logs must agree.
+
 import { mkdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout } from "node:timers/promises";
@@ -8,6 +9,7 @@ import { compareLogs } from "../../cli/demo/compare-logs.ts";
 import { SteadyLoad } from "../../cli/failover/steady-load.ts";
 import type { BrokerExit, BrokerProcess } from "../../cli/launch/broker-process.ts";
 import type { Admin } from "../../client/index.ts";
+import { until } from "../support/until.ts";
 import { type DiskFault, Fiu } from "./fiu.ts";
 import { createTopic, inSync, type RunningCluster, runCluster, temporaryFolder } from "./running-cluster.ts";
 
@@ -85,11 +87,7 @@ export class DiskFaultCluster implements AsyncDisposable {
   }
 
   async until(what: string, condition: () => boolean | Promise<boolean>): Promise<void> {
-    const deadline = performance.now() + 60_000;
-    while (!(await condition())) {
-      if (performance.now() > deadline) throw new Error(`not within 60 s: ${what}; ${this.log.slice(-2000)}`);
-      await setTimeout(20);
-    }
+    await until(what, condition, { state: () => this.log.slice(-2000) });
   }
 
   async leadsAgain(topic: string): Promise<void> {

@@ -1,15 +1,16 @@
 // test: `ottla dev` and the demo end at signals, also through npx, and with their parent or their brokers.
 // They leave no broker and no temporary folder behind.
+
 import { type ChildProcess, spawn } from "node:child_process";
 import { once } from "node:events";
 import { existsSync, mkdirSync, readdirSync, symlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { describe, expect, it } from "vitest";
-import { until } from "../../bench/interruption.ts";
 import { isProcessAlive } from "../../cli/launch/broker-process.ts";
 import { readCluster } from "../../cli/launch/cluster-folder.ts";
 import { freeFirstPort } from "../../cli/launch/ports.ts";
+import { until } from "../support/until.ts";
 import { temporaryFolder } from "./running-cluster.ts";
 
 const launcher = fileURLToPath(new URL("../../bin/ottla.mjs", import.meta.url));
@@ -37,10 +38,14 @@ class Launched implements Disposable {
   }
 
   async prints(text: string): Promise<void> {
-    await until(`it prints "${text}"`, 60_000, async () => {
-      if (this.text.includes(text)) return true;
-      throw new Error(this.text);
-    });
+    await until(
+      `it prints "${text}"`,
+      async () => {
+        if (this.text.includes(text)) return true;
+        throw new Error(this.text);
+      },
+      { retriesErrors: true },
+    );
   }
 
   /** The pids of the launcher and of its brokers. */
@@ -51,7 +56,7 @@ class Launched implements Disposable {
   }
 
   async leavesNothing(processes: readonly number[]): Promise<void> {
-    await until("all have ended", 30_000, async () => !processes.some(isProcessAlive));
+    await until("all have ended", async () => !processes.some(isProcessAlive), { retriesErrors: true });
     expect(this.folders).toEqual([]);
   }
 

@@ -1,5 +1,6 @@
 // test: `ottla failover` on a temporary cluster, and on one of `ottla dev`: the report has every phase, no
 // acknowledged record is lost, and nothing is left behind.
+
 import { execFile, spawn } from "node:child_process";
 import { once } from "node:events";
 import { existsSync, readdirSync, readFileSync } from "node:fs";
@@ -8,11 +9,11 @@ import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
 import { describe, expect, it } from "vitest";
-import { until } from "../../bench/interruption.ts";
 import type { FailoverReport } from "../../cli/failover/report.ts";
 import { notReady } from "../../cli/launch/broker-process.ts";
 import { freeFirstPort } from "../../cli/launch/ports.ts";
 import { failoverPhases, type PhaseName } from "../../client/operations/timeline/phases.ts";
+import { until } from "../support/until.ts";
 import { runCommand } from "./command.ts";
 import { runCluster, temporaryFolder } from "./running-cluster.ts";
 
@@ -100,8 +101,10 @@ describe("ottla failover", () => {
     await using command = runCommand([
       ...["failover", "--kill", "2", "--rounds", "100", "--data", cluster.folder.path],
     ]);
-    await until("one round is done", 60_000, async () => command.output().includes("\nround 1: "));
-    await until("broker 2 is killed again", 60_000, async () => !cluster.running.has(2));
+    await until("one round is done", async () => command.output().includes("\nround 1: "), {
+      retriesErrors: true,
+    });
+    await until("broker 2 is killed again", async () => !cluster.running.has(2), { retriesErrors: true });
     process.kill(command.pid, "SIGINT");
     const { code, out, err } = await command.ended;
     expect(err).toContain("\nstopping, restoring broker 2\n");
@@ -114,17 +117,25 @@ describe("ottla failover", () => {
   it("leaves nothing of a temporary cluster when it must end at once", { timeout: 120_000 }, async () => {
     const before = leftovers();
     await using command = runCommand(["failover", "--kill", "leader", "--rounds", "100"]);
-    await until("its folder is there", 60_000, async () => leftovers().length > before.length);
+    await until("its folder is there", async () => leftovers().length > before.length, {
+      retriesErrors: true,
+    });
     process.kill(command.pid, "SIGINT");
-    await until("it says that it is stopping", 60_000, async () => command.output().includes("stopping\n"));
+    await until("it says that it is stopping", async () => command.output().includes("stopping\n"), {
+      retriesErrors: true,
+    });
     // Signals in quick succession count as one key press. A signal that arrives while the process is
     // exiting may end it directly; shells give both the same exit code.
     let hasEnded = false;
     void command.ended.then(() => (hasEnded = true));
-    await until("it has ended", 60_000, async () => {
-      if (!hasEnded) process.kill(command.pid, "SIGINT");
-      return hasEnded;
-    });
+    await until(
+      "it has ended",
+      async () => {
+        if (!hasEnded) process.kill(command.pid, "SIGINT");
+        return hasEnded;
+      },
+      { retriesErrors: true },
+    );
     expect((await command.ended).code).toBe(130);
     expect(leftovers()).toEqual(before);
   });

@@ -1,9 +1,11 @@
 // test: starts group members in processes of their own, and checks their notes: no record is skipped, no
 // committed record is read again, and no partition has two owners.
+
 import { type ChildProcess, spawn } from "node:child_process";
 import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
+import { until } from "../support/until.ts";
 
 const script = fileURLToPath(new URL("group-member.ts", import.meta.url));
 
@@ -133,27 +135,14 @@ export class GroupMembers implements AsyncDisposable {
   /** Waits until the group has read all records up to these end offsets. */
   async readTo(groupId: string, ends: readonly number[], timeoutMs = 60_000): Promise<void> {
     const total = ends.reduce((sum, end) => sum + end, 0);
-    await until(
-      () => new Set(this.reads(groupId)).size >= total,
-      () => `${groupId} has read ${new Set(this.reads(groupId)).size} of ${total} records`,
-      timeoutMs,
-    );
+    await until("all records are read", () => new Set(this.reads(groupId)).size >= total, {
+      state: () => `${groupId} has read ${new Set(this.reads(groupId)).size} of ${total} records`,
+      timeoutMs: timeoutMs,
+    });
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
     await Promise.all([...this.#all.values()].flat().map((member) => member.kill()));
-  }
-}
-
-export async function until(
-  condition: () => boolean | Promise<boolean>,
-  what: () => string,
-  timeoutMs = 60_000,
-): Promise<void> {
-  const deadline = performance.now() + timeoutMs;
-  while (!(await condition())) {
-    if (performance.now() > deadline) throw new Error(`after ${timeoutMs} ms: ${what()}`);
-    await new Promise((resolve) => setTimeout(resolve, 50));
   }
 }
 

@@ -1,9 +1,11 @@
 // test: a leader that is paused (SIGSTOP) for longer than its session timeout is fenced and replaced. When
 // it continues, it acknowledges no record that the others lack, and gets in sync again. The same holds for
 // a leader that is cut off from its peers in one direction.
+
 import { describe, expect, it } from "vitest";
 import { SteadyLoad } from "../../cli/failover/steady-load.ts";
 import { Admin } from "../../client/index.ts";
+import { until } from "../support/until.ts";
 import {
   createTopic,
   inSync,
@@ -20,13 +22,8 @@ async function leaderOf({ admin }: RunningCluster): Promise<number> {
 }
 
 async function waitForOtherLeader(running: RunningCluster, old: number): Promise<void> {
-  const deadline = performance.now() + 30_000;
-  for (;;) {
-    const leader = await leaderOf(running);
-    if (leader >= 0 && leader !== old) return;
-    if (performance.now() > deadline) throw new Error(`broker ${old} still leads after 30 s`);
-    await new Promise((resolve) => setTimeout(resolve, 50));
-  }
+  const hasMoved = async () => ![-1, old].includes(await leaderOf(running));
+  await until(`a broker other than ${old} leads`, hasMoved, { timeoutMs: 30_000 });
 }
 
 describe("an unreachable leader", () => {

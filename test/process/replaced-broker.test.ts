@@ -15,16 +15,8 @@ async function brokersWithReplicas(admin: Admin): Promise<Set<number>> {
 }
 
 async function waitForReplicasOn(admin: Admin, expected: string): Promise<void> {
-  const deadline = performance.now() + 60_000;
-  let last = "";
-  while (last !== expected) {
-    if (performance.now() > deadline) throw new Error(`${topic} is on brokers ${last}, not on ${expected}`);
-    await new Promise((resolve) => setTimeout(resolve, 100));
-    last = await brokersWithReplicas(admin).then(
-      (ids) => [...ids].sort().join(),
-      (error: unknown) => String(error),
-    );
-  }
+  const brokers = async () => [...(await brokersWithReplicas(admin))].sort().join();
+  await expect.poll(brokers, { timeout: 60_000 }).toBe(expected);
 }
 
 describe("a broker that does not return", () => {

@@ -1,5 +1,6 @@
 // test: a cluster of broker processes on free ports, with or without proxies between them, in a temporary
 // folder that is removed at the end of the test.
+
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -7,6 +8,7 @@ import { DevCluster, type DevClusterOptions } from "../../cli/launch/dev-cluster
 import { freeFirstPort } from "../../cli/launch/ports.ts";
 import { type OneWayProxy, startProxiedCluster } from "../../cli/launch/proxied-cluster.ts";
 import { Admin } from "../../client/index.ts";
+import { until } from "../support/until.ts";
 
 /** A folder that is removed at the end of its scope, after later resources of that scope were disposed. */
 export function temporaryFolder(name: string): Disposable & { path: string } {
@@ -70,26 +72,17 @@ export async function createTopic(
 
 /** Waits until every partition of the topic has a leader and so many in-sync replicas. */
 export async function inSync(admin: Admin, name: string, replicas: number): Promise<void> {
-  const deadline = performance.now() + 60_000;
-  for (;;) {
-    const state = await describe(admin, name);
-    if (
-      state.length > 0 &&
-      state.every((partition) => partition.leader >= 0 && partition.isr.length === replicas)
-    )
-      return;
-    if (performance.now() > deadline)
-      throw new Error(`${name} is not in sync after 60 s: ${JSON.stringify(state)}`);
-    await new Promise((resolve) => setTimeout(resolve, 50));
-  }
-}
-
-async function describe(admin: Admin, name: string) {
-  try {
-    return (await admin.describeTopics([name]))[0]!.partitions;
-  } catch {
-    return [];
-  }
+  let partitions: readonly { leader: number; isr: readonly number[] }[] = [];
+  const isInSync = async () => {
+    partitions = (await admin.describeTopics([name]))[0]!.partitions;
+    return (
+      partitions.length > 0 && partitions.every(({ leader, isr }) => leader >= 0 && isr.length === replicas)
+    );
+  };
+  await until(`${name} is in sync`, isInSync, {
+    retriesErrors: true,
+    state: () => JSON.stringify(partitions),
+  });
 }
 
 export interface ProxiedCluster extends RunningCluster {

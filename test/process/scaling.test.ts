@@ -1,10 +1,12 @@
 // test: a cluster grows from three brokers to five and shrinks again under load, with the commands that
 // users have. No record is refused, no consumer fails, and the partitions are spread evenly.
+
 import { join } from "node:path";
 import { describe, expect, it } from "vitest";
 import { SteadyLoad } from "../../cli/failover/steady-load.ts";
 import { freeFirstPort } from "../../cli/launch/ports.ts";
 import { type Admin, Consumer } from "../../client/index.ts";
+import { until } from "../support/until.ts";
 import { BackgroundReader } from "./background-reader.ts";
 import { ottla, ottlaJson, type RunningCommand, runCommand } from "./command.ts";
 import { createTopic, inSync, runCluster, temporaryFolder } from "./running-cluster.ts";
@@ -17,18 +19,10 @@ interface ClusterStatus {
   offline: number;
 }
 
-async function until(what: string, condition: () => Promise<boolean>, output: () => string): Promise<void> {
-  const deadline = performance.now() + 60_000;
-  while (!(await condition().catch(() => false))) {
-    if (performance.now() > deadline) throw new Error(`${what}: not within 60 s; ${output()}`);
-    await new Promise((resolve) => setTimeout(resolve, 100));
-  }
-}
-
 async function waitForBroker(admin: Admin, id: number, broker: RunningCommand): Promise<void> {
   const isThere = async (): Promise<boolean> =>
     (await admin.describeCluster()).brokers.some((one) => one.id === id);
-  await until(`broker ${id} is part of the cluster`, isThere, broker.output);
+  await until(`broker ${id} is part of the cluster`, isThere, { retriesErrors: true, state: broker.output });
 }
 
 /** 0 if all counts are equal, 0.5 if the largest is 50% above the smallest. */
@@ -68,7 +62,7 @@ describe("scaling out and in", () => {
     await waitForBroker(admin, 5, five);
     const voter = async (): Promise<boolean> =>
       (await ottla(["cluster", "add-voter", "4", ...at])).code === 0;
-    await until("broker 4 votes", voter, four.output);
+    await until("broker 4 votes", voter, { retriesErrors: true, state: four.output });
 
     const plan = await ottlaJson<{ moves: unknown[] }>(["cluster", "rebalance", ...at]);
     expect(plan.moves.length).toBeGreaterThan(0);

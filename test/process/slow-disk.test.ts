@@ -1,6 +1,7 @@
 // test: a disk whose fsync hangs for a while, under load from many clients. The broker acknowledges
 // nothing, does not keep the records in memory, logs the reason, and serves other requests. Afterwards it
 // acknowledges everything.
+
 import { readFileSync, rmSync, writeFileSync } from "node:fs";
 import { connect, type Socket } from "node:net";
 import { join } from "node:path";
@@ -12,6 +13,7 @@ import { buildBatch } from "../../proto/batch/build.ts";
 import { apis } from "../../proto/kafka/apis.ts";
 import { FrameSplitter } from "../../proto/kafka/frame-splitter.ts";
 import { decodeResponse, encodeRequest } from "../../proto/kafka/frames.ts";
+import { until } from "../support/until.ts";
 import { createTopic, runCluster, temporaryFolder } from "./running-cluster.ts";
 import { brokerMemory } from "./soak/memory.ts";
 
@@ -61,14 +63,6 @@ function requests(): Uint8Array[] {
     const body = { transactionalId: null, acks: -1, timeoutMs: 120_000, topicData: [data] };
     return encodeRequest({ api: apis.Produce, version, correlationId, clientId: "writer", body });
   });
-}
-
-async function until(what: string, condition: () => boolean | Promise<boolean>): Promise<void> {
-  const deadline = performance.now() + 60_000;
-  while (!(await condition())) {
-    if (performance.now() > deadline) throw new Error(`not within 60 s: ${what}`);
-    await new Promise((resolve) => setTimeout(resolve, 20));
-  }
 }
 
 describe("a disk that hangs", () => {

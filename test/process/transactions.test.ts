@@ -1,8 +1,9 @@
 // test: transactions with real processes, of Ottla's client and of others. Brokers and the processes that
 // write are killed with `kill -9` all the time, and readers of committed records see each record once.
+
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { skipWhen } from "../parts/missing.ts";
-import { until } from "./group-members.ts";
+import { until } from "../support/until.ts";
 import { inSync, type RunningCluster, runCluster } from "./running-cluster.ts";
 import { confluentKafka, kafkajs, messageCopier, ottla } from "./transactions/copier-kinds.ts";
 import { CopyRun, noFaults } from "./transactions/copy-run.ts";
@@ -92,17 +93,11 @@ async function pauseOverSession(run: CopyRun, { flights, perSecond }: Load): Pro
   await run.progress(500);
   const all = await members();
   copier!.pause();
-  await until(
-    async () => (await members()) === all - 1,
-    () => "the paused copier is still a member",
-  );
+  await until("the paused copier is removed from the group", async () => (await members()) === all - 1);
   run.write(flights, perSecond);
   await run.progress(flights / 2);
   copier!.resume();
-  await until(
-    async () => (await members()) === all,
-    () => "the paused copier is not a member again",
-  );
+  await until("the paused copier is a member again", async () => (await members()) === all);
 }
 
 it("transfers between 20 accounts never change the sum", { timeout: 120_000 }, async () => {

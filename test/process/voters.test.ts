@@ -1,10 +1,11 @@
 // test: changes of the voters while the cluster is used: one is added, the leader is removed, one returns
 // with an empty disk, and one joins after snapshots have replaced the start of the log.
+
 import { rmSync } from "node:fs";
 import { describe, expect, it } from "vitest";
-import { until } from "../../bench/interruption.ts";
 import { SteadyLoad } from "../../cli/failover/steady-load.ts";
 import type { Admin, QuorumDescription } from "../../client/index.ts";
+import { until } from "../support/until.ts";
 import { createTopic, type RunningCluster, runCluster } from "./running-cluster.ts";
 
 /** Four nodes, of which the first three vote. */
@@ -26,14 +27,12 @@ async function quorumWhere(
   what: string,
   condition: (quorum: QuorumDescription) => boolean,
 ): Promise<QuorumDescription> {
-  const deadline = performance.now() + 60_000;
   let last: QuorumDescription | null = null;
-  while (performance.now() < deadline) {
-    last = await admin.describeQuorum().catch(() => last);
-    if (last !== null && condition(last)) return last;
-    await new Promise((resolve) => setTimeout(resolve, 100));
-  }
-  throw new Error(`${what}: not within 60 s; the quorum is ${JSON.stringify(last)}`);
+  const probe = async () => {
+    last = await admin.describeQuorum();
+    return condition(last) && last;
+  };
+  return until(what, probe, { retriesErrors: true, state: () => JSON.stringify(last) });
 }
 
 /** The quorum, once it has the directory id of each voter. */
@@ -70,10 +69,14 @@ async function expectItsVoteCounts(
 /** Until a killed broker is fenced, it gets replicas of new topics. */
 async function killAndFence({ admin, cluster }: RunningCluster, id: number): Promise<void> {
   await cluster.kill(id);
-  await until(`broker ${id} is fenced`, 60_000, async () => {
-    const { brokers } = await admin.describeCluster();
-    return !brokers.some((broker) => broker.id === id);
-  });
+  await until(
+    `broker ${id} is fenced`,
+    async () => {
+      const { brokers } = await admin.describeCluster();
+      return !brokers.some((broker) => broker.id === id);
+    },
+    { retriesErrors: true },
+  );
 }
 
 const ids = (members: QuorumDescription["voters"]): number[] => members.map(({ id }) => id).sort();
@@ -82,20 +85,14 @@ const ids = (members: QuorumDescription["voters"]): number[] => members.map(({ i
  * Retries, because no change is possible before the first Voters record is committed, soon after the start.
  */
 async function addVoter(admin: Admin, id: number): Promise<void> {
-  const deadline = performance.now() + 60_000;
-  for (;;) {
-    const { observers, voters } = await quorumWhere(admin, `node ${id} follows`, (quorum) =>
-      [...quorum.observers, ...quorum.voters].some((one) => one.id === id),
-    );
-    if (voters.some((one) => one.id === id)) return;
-    try {
-      await admin.addVoter(observers.find((one) => one.id === id)!);
-      return;
-    } catch (error) {
-      if (performance.now() > deadline) throw error;
-      await new Promise((resolve) => setTimeout(resolve, 200));
-    }
-  }
+  const add = async () => {
+    const { observers, voters } = await admin.describeQuorum();
+    if (voters.some((one) => one.id === id)) return true;
+    const observer = observers.find((one) => one.id === id);
+    if (observer !== undefined) await admin.addVoter(observer);
+    return observer !== undefined;
+  };
+  await until(`node ${id} is added as a voter`, add, { retriesErrors: true, intervalMs: 200 });
 }
 
 async function removeVoter(admin: Admin, id: number): Promise<void> {

@@ -7,7 +7,7 @@ import type { Schema } from "../../connect/data/schema.ts";
 import { loadWorkerFacts } from "../../connect/real/worker-facts.ts";
 import { type Preview, previewConnector } from "../../connect/runtime/preview.ts";
 import { Cluster } from "../../testing/index.ts";
-import { recordsOf, soon, TestWorker } from "../connect/test-worker.ts";
+import { recordsOf, TestWorker } from "../connect/test-worker.ts";
 import { avroClass, newSchemaRecord, registryRelay, tolerant } from "./connect-fixture.ts";
 
 let cluster: Cluster;
@@ -54,8 +54,10 @@ it("finds the brokers' registry, and keeps bad records apart", async () => {
   await using worker = await TestWorker.start(cluster, { from: counter(int32), to: connector });
   await worker.put("from", { topic: "found", ...avro });
   await worker.put("to", { topics: "found", ...avro, ...tolerant("found-dead") });
-  await soon(() => values).toEqual([{ n: 1 }, { n: 2 }, { n: 3 }]);
-  await soon(async () => (await recordsOf(cluster, "found-dead")).map(({ value }) => value)).toEqual(bad);
+  await expect.poll(() => values).toEqual([{ n: 1 }, { n: 2 }, { n: 3 }]);
+  await expect
+    .poll(async () => (await recordsOf(cluster, "found-dead")).map(({ value }) => value))
+    .toEqual(bad);
 });
 
 it("a sink waits for the registry, says so, and can be stopped", async () => {
@@ -71,14 +73,14 @@ it("a sink waits for the registry, says so, and can be stopped", async () => {
   await using worker = await TestWorker.start(cluster, { waits: connector }, { "rest.mask.secrets": true });
   const login = { "value.converter.basic.auth.user.info": "ada:opensesame" };
   await worker.put("waits", { topics: "waits", ...through(relay.url), ...login, ...tolerant("waits-dead") });
-  await soon(() => worker.state("waits")).toMatch(/^RUNNING: waiting for the schema registry.*503/);
+  await expect.poll(() => worker.state("waits")).toMatch(/^RUNNING: waiting for the schema registry.*503/);
   expect(JSON.stringify(await worker.ask("GET", "/connectors/waits/config"))).not.toContain("opensesame");
   expect([...relay.authorizations]).toEqual([`Basic ${btoa("ada:opensesame")}`]);
   await worker.stop("waits");
   expect(await worker.offsets("waits")).toEqual([]);
   relay.state = "up";
   await worker.ask("PUT", "/connectors/waits/resume");
-  await soon(() => values).toEqual([{ n: 1 }]);
+  await expect.poll(() => values).toEqual([{ n: 1 }]);
   expect(await recordsOf(cluster, "waits-dead")).toEqual([]);
 }, 60_000);
 
@@ -88,12 +90,12 @@ it("an exactly-once source writes each record once, although it is stopped while
   const settings = { "exactly.once.source.support": "enabled" };
   await using worker = await TestWorker.start(cluster, { once: counter(int32) }, settings);
   await worker.put("once", { topic: "once", ...through(relay.url), "errors.tolerance": "all" });
-  await soon(() => worker.state("once")).toMatch(/^RUNNING: waiting for the schema registry/);
+  await expect.poll(() => worker.state("once")).toMatch(/^RUNNING: waiting for the schema registry/);
   await worker.stop("once");
   expect(await worker.offsets("once")).toEqual([]);
   await worker.ask("PUT", "/connectors/once/resume");
   relay.state = "up";
-  await soon(() => worker.offsets("once")).toEqual([{ n: 3 }]);
+  await expect.poll(() => worker.offsets("once")).toEqual([{ n: 3 }]);
   expect((await recordsOf(cluster, "once")).map(({ value }) => value![5]! / 2)).toEqual([1, 2, 3]);
 }, 60_000);
 
@@ -114,12 +116,12 @@ it("records that wait for their offset are not committed during a long outage", 
     { "exactly.once.source.support": "enabled" },
   );
   await worker.put("held", { topic: "held", ...through(relay.url) });
-  await soon(() => worker.state("held")).toMatch(/waiting for the schema registry/);
+  await expect.poll(() => worker.state("held")).toMatch(/waiting for the schema registry/);
   // Longer than a record usually waits for its offset.
   await pause(6_000);
   expect(await recordsOf(cluster, "held")).toEqual([]);
   relay.state = "up";
-  await soon(() => worker.offsets("held")).toEqual([{ isDone: true }]);
+  await expect.poll(() => worker.offsets("held")).toEqual([{ isDone: true }]);
   expect(await recordsOf(cluster, "held")).toHaveLength(2);
 }, 60_000);
 
@@ -128,8 +130,12 @@ it("a refused or missing schema fails a source that tolerates errors", async () 
   await using worker = await TestWorker.start(cluster, { refused: counter(int32), bare: counter(null) });
   for (const name of ["refused", "bare"])
     await worker.put(name, { topic: name, ...avro, "errors.tolerance": "all" });
-  await soon(() => worker.state("refused")).toMatch(/^FAILED: value.converter cannot write to refused/);
-  await soon(() => worker.state("bare")).toMatch(/^FAILED: the values for bare have no schema.*valueSchema/);
+  await expect
+    .poll(() => worker.state("refused"))
+    .toMatch(/^FAILED: value.converter cannot write to refused/);
+  await expect
+    .poll(() => worker.state("bare"))
+    .toMatch(/^FAILED: the values for bare have no schema.*valueSchema/);
   expect([await worker.offsets("refused"), await worker.offsets("bare")]).toEqual([[], []]);
 });
 

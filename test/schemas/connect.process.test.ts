@@ -6,7 +6,7 @@ import { ConnectWorker } from "../../connect/worker.ts";
 import { Cluster } from "../../testing/index.ts";
 import { password } from "../connect/servers/database-server.ts";
 import { missingPostgres, startPostgres } from "../connect/servers/postgres.ts";
-import { recordsOf, soon, TestWorker } from "../connect/test-worker.ts";
+import { recordsOf, TestWorker } from "../connect/test-worker.ts";
 import { skipWhen } from "../parts/missing.ts";
 import { avroClass, newSchemaRecord, registryRelay, tolerant } from "./connect-fixture.ts";
 
@@ -124,7 +124,7 @@ it("a sink skips nothing while the registry is away for a minute", { timeout: 20
   const converter = { "value.converter": avroClass, "value.converter.schema.registry.url": relay.url };
   await worker.put("away", { topics: "away", ...converter, ...tolerant("away-dead") });
   await send(0);
-  await soon(() => worker.offsets("away")).toEqual([{ kafka_offset: 1 }]);
+  await expect.poll(() => worker.offsets("away")).toEqual([{ kafka_offset: 1 }]);
   for (const [index, state] of (["silent", "closing", "failing"] as const).entries()) {
     relay.state = state;
     await send(index + 1);
@@ -135,6 +135,6 @@ it("a sink skips nothing while the registry is away for a minute", { timeout: 20
   }
   relay.state = "up";
   await expect.poll(() => values, { timeout: 60_000 }).toEqual([0, 1, 2, 3].map((n) => ({ n })));
-  await soon(() => worker.state("away")).toBe("RUNNING");
+  await expect.poll(() => worker.state("away")).toBe("RUNNING");
   expect(await recordsOf(cluster, "away-dead")).toEqual([]);
 });

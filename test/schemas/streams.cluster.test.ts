@@ -22,10 +22,6 @@ const ada = { name: "Ada", team: "red" };
 type User = typeof ada;
 type AnyCodec = Codec<unknown, unknown>;
 
-function until(check: () => unknown): Promise<unknown> {
-  return vi.waitFor(check, patience);
-}
-
 function defineTeams(value: AnyCodec) {
   const app = new Streams("app");
   const users = app.table(topic("users", { key: id, value: value as Codec<User> }), { name: "users" });
@@ -52,8 +48,8 @@ describe("evolution", { timeout: 60_000 }, () => {
       await scene.send(topic("teams", text), "red", "Bob");
       const before = defineTeams(v1);
       const first = scene.start(before.app, { copies: 1 }, disks);
-      await until(() => expect(first.get(before.joined, { id: 1 })).toBe("Ada with Bob"));
-      await until(() => expect(first.get(before.last, "red")).toEqual(ada));
+      await vi.waitFor(() => expect(first.get(before.joined, { id: 1 })).toBe("Ada with Bob"), patience);
+      await vi.waitFor(() => expect(first.get(before.last, "red")).toEqual(ada), patience);
       expect(scene.subjects).toEqual(["users-key", "users-value"]);
       const { app, users, last, joined } = defineTeams(v2);
       const standby = how === "a standby replica" ? scene.start(app, { copies: 1 }) : null;
@@ -65,9 +61,9 @@ describe("evolution", { timeout: 60_000 }, () => {
         expect(scene.registry.call("GET", "/schemas/ids/2").status).toBe(404);
       }
       const second = standby ?? scene.start(app, {}, how === "a restore" ? memoryDisks() : disks);
-      await until(() => {
+      await vi.waitFor(() => {
         expect(second.tasks().filter(({ isRestoring }) => !isRestoring).length).toBeGreaterThanOrEqual(6);
-      });
+      }, patience);
       await second.ready();
       scene.isAway = true;
       expect(second.get(users, { id: 1 })).toEqual({ ...ada, city: "?" });
@@ -75,7 +71,7 @@ describe("evolution", { timeout: 60_000 }, () => {
       expect(await second.find(last, "red")).toEqual({ ...ada, city: "?" });
       // The subscription was made with the old schema.
       await scene.send(topic("teams", text), "red", "Cy");
-      await until(() => expect(second.get(joined, { id: 1 })).toBe("Ada with Cy"));
+      await vi.waitFor(() => expect(second.get(joined, { id: 1 })).toBe("Ada with Cy"), patience);
       expect(scene.count("recordFailed")).toBe(0);
       expect(scene.registry.call("GET", "/subjects/users-value/versions/2").status).toBe(404);
     },
@@ -116,7 +112,7 @@ describe("keys", { timeout: 60_000 }, () => {
     await expect(stopped.ended).rejects.toThrow(/the key has the schema id 2.*repartition/);
     const { app, counts } = counting(id, true);
     const running = scene.start(app);
-    await until(() => expect(running.get(counts, { id: 1 })).toBe(2));
+    await vi.waitFor(() => expect(running.get(counts, { id: 1 })).toBe(2), patience);
   });
 
   it("a join of topics with different key schemas is refused", async () => {

@@ -16,7 +16,6 @@ let kafka: SecuredKafka;
 let admin: string[];
 
 const run = (line: string, flags = admin) => runMain([...line.split(" "), ...flags]);
-const soon = <T>(read: () => T) => expect.poll(read, { timeout: 20_000, interval: 100 });
 
 async function out(line: string, flags = admin): Promise<string> {
   const end = await run(line, flags);
@@ -60,9 +59,9 @@ describe("the security commands on Apache Kafka", { ...skipWhen(java.missing), t
       "--save",
       file,
     ]);
-    await soon(async () => (await run("topic list --names", ["--command-config", file])).out).toBe(
-      "orders\n",
-    );
+    await expect
+      .poll(async () => (await run("topic list --names", ["--command-config", file])).out)
+      .toBe("orders\n");
     const tool = [
       "org.apache.kafka.tools.TopicCommand",
       "--list",
@@ -74,27 +73,31 @@ describe("the security commands on Apache Kafka", { ...skipWhen(java.missing), t
     expect(listed.stdout).toBe("orders\n");
     expect(await out("user list")).toMatch(/^shop +SCRAM-SHA-256 SCRAM-SHA-512$/m);
     await out("user password shop");
-    await soon(async () => (await run("topic list", ["--command-config", file])).code).toBe(1);
+    await expect.poll(async () => (await run("topic list", ["--command-config", file])).code).toBe(1);
     await out("user delete shop");
-    await soon(async () => (await out("user list")) + (await out("acl list shop"))).toBe("");
+    await expect.poll(async () => (await out("user list")) + (await out("acl list shop"))).toBe("");
   });
 
   it("apply and explain ACLs", async () => {
     const file = files.write("acls.txt", "bob role consumer:ord*\nbob deny read topic:orders from ::1");
     await out("acl apply --principal bob --delete", [...admin, file]);
-    await soon(() => out("acl plan --principal bob", [...admin, file])).toBe("the ACLs are up to date");
+    await expect
+      .poll(() => out("acl plan --principal bob", [...admin, file]))
+      .toBe("the ACLs are up to date");
     expect(await out("acl list bob --resource topic:orders")).toContain("User:bob allow read topic:ord*");
     expect(await out("acl why bob read topic:orders")).toContain("it is denied from 0:0:0:0:0:0:0:1");
     expect((await run("acl why bob write topic:orders")).out).toContain("is hidden");
     await out("acl remove bob --all");
-    await soon(() => out("acl list bob")).toBe("");
+    await expect.poll(() => out("acl list bob")).toBe("");
   });
 
   it("set and delete quotas", async () => {
     await out("quota set default-user client:a producer_byte_rate=10M");
-    await soon(() => out("quota list")).toMatch(/^default-user client:a +producer_byte_rate +10000000/m);
+    await expect
+      .poll(() => out("quota list"))
+      .toMatch(/^default-user client:a +producer_byte_rate +10000000/m);
     await out("quota delete default-user client:a");
-    await soon(() => out("quota list")).toBe("");
+    await expect.poll(() => out("quota list")).toBe("");
   });
 
   it("check its listeners and certificates", async () => {

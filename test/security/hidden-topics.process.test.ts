@@ -9,7 +9,7 @@ import { allow, parseResource } from "../../client/operations/access/acl-text.ts
 import { Streams } from "../../streams/index.ts";
 import { planApplicationReset } from "../../streams/inspect/reset.ts";
 import { Cluster } from "../../testing/index.ts";
-import { recordsOf, soon, valuesOf } from "../connect/test-worker.ts";
+import { recordsOf, valuesOf } from "../connect/test-worker.ts";
 
 const stateFolder = mkdtempSync(join(tmpdir(), "ottla-hidden-topics-"));
 let cluster: Cluster;
@@ -42,7 +42,7 @@ async function startCounting(id: string, isPattern = false) {
   const start = () => app.start({ ...user, stateFolder, metadataMaxAgeMs: 200 });
   const running = await start();
   await cluster.producer().send({ topic: input, key: "a", value: "a" });
-  await soon(() => recordsOf(cluster, output.name)).toHaveLength(1);
+  await expect.poll(() => recordsOf(cluster, output.name)).toHaveLength(1);
   return { user, running, start };
 }
 
@@ -97,7 +97,7 @@ it("a record that fits its topic is not skipped if the topic's settings are deni
   const options = { ...user, stateFolder, onError: skip() };
   await using running = await app.start(options);
   const lengths = async () => (await recordsOf(cluster, output.name)).map(({ value }) => value!.length);
-  await soon(lengths).toContain(1);
+  await expect.poll(lengths).toContain(1);
   expect(await lengths()).toEqual([2_000_000, 1]);
   await running.close();
   await cluster
@@ -120,7 +120,9 @@ it("a record that fits its source is not skipped if the source's settings are de
   const run = app.run({ ...options, signal: AbortSignal.timeout(20_000) });
   await expect(run).rejects.toThrow(/MESSAGE_TOO_LARGE|too large/);
   await using _running = await app.start({ ...options, maxRecordBytes: 5_000_000 });
-  await soon(async () => (await recordsOf(cluster, "wide-latest-changelog")).length).toBeGreaterThan(0);
+  await expect
+    .poll(async () => (await recordsOf(cluster, "wide-latest-changelog")).length)
+    .toBeGreaterThan(0);
 }, 60_000);
 
 it("the size limit of a changelog is not lowered if its settings are denied", async () => {
@@ -144,13 +146,15 @@ it("state that is behind is rebuilt if the changelog's tombstone retention is de
   await cluster.admin().alterConfigs([{ subject: { type: "topic", name }, set }]);
   const producer = cluster.producer();
   await producer.send({ topic: name, key: "a", value: null });
-  await soon(async () => {
-    await producer.send({ topic: name, key: "filler", value: "1" });
-    return (await recordsOf(cluster, name)).map(({ key }) => String(key));
-  }).not.toContain("a");
+  await expect
+    .poll(async () => {
+      await producer.send({ topic: name, key: "filler", value: "1" });
+      return (await recordsOf(cluster, name)).map(({ key }) => String(key));
+    })
+    .not.toContain("a");
   await deny("stale", "DESCRIBE_CONFIGS", name);
   await producer.send({ topic: "in.stale", key: "a", value: "a" });
   await using _running = await start();
-  await soon(() => recordsOf(cluster, "out.stale")).toHaveLength(2);
+  await expect.poll(() => recordsOf(cluster, "out.stale")).toHaveLength(2);
   expect(await valuesOf(cluster, "out.stale")).toEqual([1, 1]);
 }, 60_000);

@@ -8,7 +8,7 @@ import { allow, parseResource } from "../../client/operations/access/acl-text.ts
 import { sink, source } from "../../connect/index.ts";
 import { Streams } from "../../streams/index.ts";
 import { Cluster } from "../../testing/index.ts";
-import { recordsOf, soon, TestWorker, valuesOf } from "../connect/test-worker.ts";
+import { recordsOf, TestWorker, valuesOf } from "../connect/test-worker.ts";
 
 const stateFolder = mkdtempSync(join(tmpdir(), "ottla-revoked-rights-"));
 const patience = { timeout: 40_000 };
@@ -95,11 +95,11 @@ it.each([
       const values = await valuesOf(cluster, `${name}.data`);
       return support === "required" ? values : [...new Set(values)];
     };
-    await soon(written).toEqual(upTo(5));
+    await expect.poll(written).toEqual(upTo(5));
     await stage.revoke();
     await vi.waitUntil(() => available++ > 0 && stage.hasFailed(), patience);
     await stage.resume();
-    await soon(written).toEqual(upTo(available));
+    await expect.poll(written).toEqual(upTo(available));
   },
   100_000,
 );
@@ -131,7 +131,7 @@ it.each([
     await feeder.until(stage.hasFailed);
     await stage.resume();
     const handled = async () => new Set([...stored, ...(await valuesOf(cluster, `${name}.dead`))]);
-    await soon(handled).toEqual(new Set(upTo(feeder.count)));
+    await expect.poll(handled).toEqual(new Set(upTo(feeder.count)));
   },
   100_000,
 );
@@ -156,12 +156,12 @@ it("consumer.run stops at a record whose dead letter is denied", async () => {
   await revoke();
   await feeder.until(() => failure);
   await restore();
-  await soon(async () => (await cluster.admin(connection).listTopics()).map(({ name }) => name)).toContain(
-    "jobs-dlq",
-  );
+  await expect
+    .poll(async () => (await cluster.admin(connection).listTopics()).map(({ name }) => name))
+    .toContain("jobs-dlq");
   const stopping = new AbortController();
   const second = run(stopping.signal);
-  await Promise.race([second, soon(letters).toEqual(new Set(upTo(feeder.count)))]);
+  await Promise.race([second, expect.poll(letters).toEqual(new Set(upTo(feeder.count)))]);
   stopping.abort();
   await second;
 }, 100_000);
@@ -188,9 +188,9 @@ it("a throttled count is exact after its changelog was denied and a broker resta
   await Promise.all([leader.restart(), revoke().then(() => feeder.until(() => failure))]);
   expect(failure!.message).toContain("count-counts-changelog");
   await restore();
-  await soon(async () => (await cluster.admin(connection).listTopics()).map(({ name }) => name)).toContain(
-    changelog!.name,
-  );
+  await expect
+    .poll(async () => (await cluster.admin(connection).listTopics()).map(({ name }) => name))
+    .toContain(changelog!.name);
   await using _running = await app.start(options);
-  await soon(total).toBe(feeder.count);
+  await expect.poll(total).toBe(feeder.count);
 }, 120_000);

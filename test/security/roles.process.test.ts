@@ -15,7 +15,7 @@ import {
 } from "../../client/index.ts";
 import { sink, source } from "../../connect/index.ts";
 import { Streams } from "../../streams/index.ts";
-import { recordsOf, soon, TestWorker, valuesOf } from "../connect/test-worker.ts";
+import { recordsOf, TestWorker, valuesOf } from "../connect/test-worker.ts";
 import { CommandsStage, type Login } from "./commands-stage.ts";
 
 let stage: CommandsStage;
@@ -60,7 +60,7 @@ it("a consumer creates and uses the topics of its failure policy", async () => {
     },
     onError: retryTopics({ delaysMs: [10] }).then(deadLetter()),
   });
-  await Promise.race([run, soon(() => textsIn("orders-dlq")).toEqual(["bad"])]);
+  await Promise.race([run, expect.poll(() => textsIn("orders-dlq")).toEqual(["bad"])]);
   await consumer.close();
   await run;
   expect(seen.sort()).toEqual(["orders bad", "orders good", "orders-retry-1 bad"]);
@@ -79,7 +79,7 @@ it("a pipeline needs a consumer's and a producer's role", async () => {
     each: ({ value }, output) => output.send({ topic: "invoices", value }),
     signal: stop.signal,
   });
-  await Promise.race([run, soon(() => textsIn("invoices")).toEqual(["tea"])]);
+  await Promise.race([run, expect.poll(() => textsIn("invoices")).toEqual(["tea"])]);
   stop.abort();
   await run;
   expect(stage.denials("invoicing")).toEqual([]);
@@ -111,13 +111,13 @@ async function countWords(id: string, connection: Login, round = 1): Promise<voi
   await using first = await start("a");
   await first.ready();
   await using second = await start("b");
-  await soon(() => second.tasks().length).toBeGreaterThan(0);
+  await expect.poll(() => second.tasks().length).toBeGreaterThan(0);
   await send(lines, "to be", "or not", "bad");
-  await soon(totals).toEqual({ to: before + 1, be: before + 1, or: before + 1, not: before + 1 });
-  await soon(async () => (await textsIn(`${lines}-dlq`)).length).toBe(round);
+  await expect.poll(totals).toEqual({ to: before + 1, be: before + 1, or: before + 1, not: before + 1 });
+  await expect.poll(async () => (await textsIn(`${lines}-dlq`)).length).toBe(round);
   await first.close();
   await send(lines, "to be or not");
-  await soon(totals).toEqual({ to: before + 2, be: before + 2, or: before + 2, not: before + 2 });
+  await expect.poll(totals).toEqual({ to: before + 2, be: before + 2, or: before + 2, not: before + 2 });
   await second.close();
   await Promise.all([first.ended, second.ended]);
 }
@@ -197,10 +197,10 @@ it.each([
   {
     await using worker = await TestWorker.start(stage.cluster, connectors, { ...topics, ...settings }, login);
     await worker.put(`${name}-in`, { topic: data, "exactly.once.support": "required" });
-    await soon(() => valuesOf(stage.cluster, data)).toEqual([1, 2, 3]);
+    await expect.poll(() => valuesOf(stage.cluster, data)).toEqual([1, 2, 3]);
     await worker.put(`${name}-out`, { topics: data, ...tolerant });
-    await soon(() => stored.toSorted()).toEqual([1, 3]);
-    await soon(() => valuesOf(stage.cluster, dead)).toEqual([2]);
+    await expect.poll(() => stored.toSorted()).toEqual([1, 3]);
+    await expect.poll(() => valuesOf(stage.cluster, dead)).toEqual([2]);
     for (const connector of Object.keys(connectors)) {
       await worker.stop(connector);
       expect(await worker.offsets(connector)).not.toEqual([]);

@@ -1,5 +1,6 @@
 // test: runs the cases of cases.json on a cluster, and compares the last value of each key. A case uses
 // several partitions if its result does not depend on the order of records with different keys.
+
 import { describe, expect, it } from "vitest";
 import { realClientEnv } from "../../base/real/client-env.ts";
 import type { Admin } from "../../client/index.ts";
@@ -9,6 +10,7 @@ import { readStreamsOptions } from "../../streams/runtime/run-options.ts";
 import { RunningStreams } from "../../streams/runtime/running-streams.ts";
 import { memoryDisks } from "../../streams/state/memory-disk.ts";
 import { Cluster } from "../../testing/index.ts";
+import { until } from "../support/until.ts";
 import { type Case, type CaseRecord, cases, lastOfEachKey, outputTopics } from "./case-data.ts";
 import { caseTopic, defineCase } from "./topologies.ts";
 
@@ -44,18 +46,17 @@ function isPossible(one: Case): boolean {
 
 /** Resolves when everything is committed, in internal topics too. */
 async function waitUntilDone(admin: Admin, group: string, topics: readonly string[]): Promise<void> {
-  for (;;) {
+  const isDone = async () => {
     const ends = (
       await Promise.all(topics.map((topic) => admin.listOffsets({ topic, at: "latest" })))
     ).flat();
     const committed = await admin.listGroupOffsets(group);
-    const isDone = ends.every(({ topic, partition, offset }) => {
+    return ends.every(({ topic, partition, offset }) => {
       const found = committed.find((each) => each.topic === topic && each.partition === partition);
       return offset === 0 || (found?.offset ?? -1) >= offset;
     });
-    if (isDone) return;
-    await new Promise((resolve) => setTimeout(resolve, 2));
-  }
+  };
+  await until(`${group} has committed all its input`, isDone, { intervalMs: 2 });
 }
 
 async function play(one: Case, guarantee: "atLeastOnce" | "exactlyOnce"): Promise<CaseRecord[]> {

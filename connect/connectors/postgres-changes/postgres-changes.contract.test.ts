@@ -1,6 +1,6 @@
 // test: postgres-changes keeps the connector contract on a real server.
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
-import { ChangeFixture, until } from "../../../test/connect/change-reader.ts";
+import { ChangeFixture } from "../../../test/connect/change-reader.ts";
 import type { DatabaseServer } from "../../../test/connect/servers/database-server.ts";
 import { missingPostgres, startPostgres } from "../../../test/connect/servers/postgres.ts";
 import { skipWhen } from "../../../test/parts/missing.ts";
@@ -41,7 +41,7 @@ describe("postgres-changes", { ...skipWhen(missingPostgres), timeout: 300_000 },
       changes: "deletes",
       async write(changes) {
         // The snapshot would only see the last of several changes to a row.
-        if (!hasSlot) await until(async () => (await shop.slot())?.confirmed);
+        if (!hasSlot) await expect.poll(async () => (await shop.slot())?.confirmed).toBeTruthy();
         hasSlot = true;
         const upsert = "INSERT INTO t VALUES ($1, $2) ON CONFLICT (id) DO UPDATE SET text = $2";
         await writer.sql("BEGIN");

@@ -1,6 +1,6 @@
 // test: postgres-changes misses and repeats nothing on a real server, or says what it cannot deliver.
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
-import { ChangeFixture, envelopeOf, summary, until } from "../../../test/connect/change-reader.ts";
+import { ChangeFixture, envelopeOf, summary } from "../../../test/connect/change-reader.ts";
 import type { DatabaseServer } from "../../../test/connect/servers/database-server.ts";
 import { missingPostgres, startPostgres } from "../../../test/connect/servers/postgres.ts";
 import { skipWhen } from "../../../test/parts/missing.ts";
@@ -35,7 +35,7 @@ describe("postgres-changes", { ...skipWhen(missingPostgres), timeout: 60_000 }, 
       await shop.db.sql("INSERT INTO t VALUES (2)");
       const reader = shop.start({}, first.offset);
       expect(await reader.summaries()).toEqual(["c t 2"]);
-      await until(async () => (await shop.slot())!.confirmed >= Number(reader.offset.lsn));
+      await expect.poll(async () => (await shop.slot())!.confirmed >= Number(reader.offset.lsn)).toBeTruthy();
       await reader[Symbol.asyncDispose]();
       await other.sql("COMMIT");
       expect((await shop.run({}, reader.offset)).summaries).toEqual(["c t 1"]);
@@ -69,7 +69,7 @@ describe("postgres-changes", { ...skipWhen(missingPostgres), timeout: 60_000 }, 
       await reader.take(1);
       const isBlockedForLong = `SELECT FROM pg_stat_activity a JOIN pg_stat_replication r USING (pid)
         WHERE wait_event = 'WalSenderWriteData' AND reply_time > a.backend_start + interval '2.5 s'`;
-      await until(async () => (await shop.db.sql(isBlockedForLong)).length > 0);
+      await expect.poll(async () => (await shop.db.sql(isBlockedForLong)).length > 0).toBeTruthy();
       const ids = (await reader.drain()).map((record) => envelopeOf(record).after!.id);
       expect(ids).toEqual(Array.from({ length: 19_999 }, (_id, index) => index + 2));
     });
@@ -92,7 +92,7 @@ describe("postgres-changes", { ...skipWhen(missingPostgres), timeout: 60_000 }, 
       };
       let batches = 0;
       for await (const _batch of postgresChanges.definition.read(context as never)) if (++batches > 3) break;
-      await until(async () => !(await shop.slot())!.active);
+      await expect.poll(async () => !(await shop.slot())!.active).toBeTruthy();
       expect((await shop.slot())!.confirmed).toBe(confirmed);
       expect((await shop.run({}, offset)).summaries).toEqual(["c t 1", "c t 2"]);
     });
@@ -193,11 +193,13 @@ describe("postgres-changes", { ...skipWhen(missingPostgres), timeout: 60_000 }, 
         await shop.db.sql("SELECT pg_reload_conf()");
       };
       await limit("0");
-      await until(async () => {
-        await shop.db.sql("INSERT INTO t VALUES (1) ON CONFLICT (id) DO UPDATE SET note = 'x'");
-        await shop.db.sql("SELECT pg_switch_wal(); CHECKPOINT");
-        return (await shop.db.sql("SELECT FROM pg_replication_slots WHERE wal_status = 'lost'")).length;
-      });
+      await expect
+        .poll(async () => {
+          await shop.db.sql("INSERT INTO t VALUES (1) ON CONFLICT (id) DO UPDATE SET note = 'x'");
+          await shop.db.sql("SELECT pg_switch_wal(); CHECKPOINT");
+          return (await shop.db.sql("SELECT FROM pg_replication_slots WHERE wal_status = 'lost'")).length;
+        })
+        .toBeTruthy();
       await limit("-1");
       await expect(shop.run({}, offset)).rejects.toThrow(/has been invalidated/);
       await expect(shop.run()).rejects.toThrow(/pg_drop_replication_slot/);
@@ -225,7 +227,7 @@ describe("postgres-changes", { ...skipWhen(missingPostgres), timeout: 60_000 }, 
       await other.sql("BEGIN; INSERT INTO t VALUES (1)");
       await using reader = shop.start();
       const reading = reader.summaries();
-      await until(() => reader.stalled?.includes("open transactions"));
+      await expect.poll(() => reader.stalled?.includes("open transactions")).toBeTruthy();
       await other.sql("COMMIT");
       expect([await reading, reader.stalled]).toEqual([["r t 1"], null]);
     });
@@ -324,7 +326,9 @@ describe("postgres-changes", { ...skipWhen(missingPostgres), timeout: 60_000 }, 
         name: "RetriableError",
         message: expect.stringMatching(/rewritten/),
       });
-      await until(async () => (await shop.db.sql("SELECT FROM pg_locks WHERE NOT granted")).length);
+      await expect
+        .poll(async () => (await shop.db.sql("SELECT FROM pg_locks WHERE NOT granted")).length)
+        .toBeTruthy();
       await other.sql("COMMIT");
       await verdict;
     });

@@ -1,12 +1,13 @@
 // test: what the real servers of connector tests share. Each listens on loopback, keeps its data in a
 // temporary folder, runs in a time zone other than UTC, and has accounts with few privileges.
+
 import { type ChildProcess, type SpawnOptions, spawn, spawnSync } from "node:child_process";
 import { once } from "node:events";
 import { chownSync, mkdtempSync, readdirSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { setTimeout as sleep } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
+import { until } from "../../support/until.ts";
 
 /** Three and a half hours behind UTC, with daylight saving time. */
 export const serverTimeZone = "America/St_Johns";
@@ -83,19 +84,17 @@ export class ServerProcess {
 
   /** Calls `probe` until it no longer throws or returns false. */
   async until(probe: () => unknown): Promise<void> {
-    const deadline = Date.now() + startTimeoutMs;
-    for (;;) {
-      let reason: unknown = "it is not ready";
-      try {
-        if ((await probe()) !== false) return;
-      } catch (error) {
-        reason = error;
-      }
-      if (this.child.exitCode !== null || this.child.signalCode !== null || Date.now() > deadline) {
-        this.child.kill("SIGKILL");
-        throw new Error(`${this.#command} did not start: ${reason}\n${this.output}`);
-      }
-      await sleep(100);
+    const hasEnded = () => this.child.exitCode !== null || this.child.signalCode !== null;
+    try {
+      await until("it is ready", async () => hasEnded() || (await probe()) !== false, {
+        timeoutMs: startTimeoutMs,
+        intervalMs: 100,
+        retriesErrors: true,
+      });
+      if (hasEnded()) throw new Error("it has ended");
+    } catch (error) {
+      this.child.kill("SIGKILL");
+      throw new Error(`${this.#command} did not start: ${error}\n${this.output}`);
     }
   }
 

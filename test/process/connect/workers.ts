@@ -3,6 +3,7 @@
 import { type ChildProcess, spawn } from "node:child_process";
 import { fileURLToPath } from "node:url";
 import { freePort } from "../../../base/real/free-ports.ts";
+import { until } from "../../support/until.ts";
 
 const command = fileURLToPath(new URL("../../../bin/ottla.mjs", import.meta.url));
 
@@ -32,12 +33,14 @@ export class Workers implements AsyncDisposable {
     const keep = (chunk: Buffer): void => void this.output.set(own, (this.output.get(own) ?? "") + chunk);
     child.stdout.on("data", keep);
     child.stderr.on("data", keep);
-    while (child.exitCode === null && child.signalCode === null) {
-      const answer = await fetch(`http://127.0.0.1:${own}/health`).catch(() => null);
-      if (answer?.status === 200) return own;
-      await new Promise((resolve) => setTimeout(resolve, 20));
-    }
-    throw new Error(`the worker has ended: ${this.output.get(own)}`);
+    const state = (): string => this.output.get(own) ?? "";
+    const isHealthy = async () => {
+      if (child.exitCode !== null || child.signalCode !== null)
+        throw new Error(`the worker has ended: ${state()}`);
+      return (await fetch(`http://127.0.0.1:${own}/health`).catch(() => null))?.status === 200;
+    };
+    await until("the worker is healthy", isHealthy, { state, timeoutMs: 120_000 });
+    return own;
   }
 
   async end(port: number, signal: NodeJS.Signals): Promise<void> {

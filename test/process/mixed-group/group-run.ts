@@ -1,5 +1,6 @@
 // test: runs some group members on one topic, notes the records that they have processed and the partitions
 // that they own, and waits for conditions.
+import { until } from "../../support/until.ts";
 import type { Assignment, Client, GroupMember, MemberOptions, Subscription } from "./group-member.ts";
 
 export class GroupRun implements AsyncDisposable {
@@ -76,12 +77,7 @@ export class GroupRun implements AsyncDisposable {
   }
 
   async until(what: string, condition: () => boolean, timeoutMs = 30_000): Promise<void> {
-    const deadline = performance.now() + timeoutMs;
-    while (!condition()) {
-      if (performance.now() > deadline)
-        throw new Error(`not within ${timeoutMs} ms: ${what}\n${this.#state()}`);
-      await new Promise((resolve) => setTimeout(resolve, 20));
-    }
+    await until(what, condition, { timeoutMs, state: () => this.#state() });
   }
 
   #state(): string {

@@ -1,9 +1,10 @@
 // test: numbered flights go through two copies, one after the other, each made by several copiers. A reader
 // of committed records reads along.
+
 import { readFileSync } from "node:fs";
 import { type Seen, type Verification, verify } from "../../../cli/failover/verify-records.ts";
 import { type ConsumerRecord, Producer } from "../../../client/index.ts";
-import { until } from "../group-members.ts";
+import { until } from "../../support/until.ts";
 import { createTopic, type RunningCluster } from "../running-cluster.ts";
 import { type CommittedReader, readAlong, readWhole } from "./committed-reader.ts";
 import type { CopierKind } from "./copier-kinds.ts";
@@ -93,10 +94,9 @@ export class CopyRun implements AsyncDisposable {
   async #readUpTo(target: number): Promise<void> {
     const ends = () => this.copiers.flatMap((copier) => copier.ends);
     const problems = () => [this.#writeError, this.#reader.failure, ...ends()].join("\n");
-    await until(
-      () => this.#seen.length >= target,
-      () => `${this.#seen.length} of ${target} records are copied; ${problems()}`,
-    );
+    await until("the copy advances", () => this.#seen.length >= target, {
+      state: () => `${this.#seen.length} of ${target} records are copied; ${problems()}`,
+    });
   }
 
   /** Waits for the last record. Returns what is wrong with each copy, and with what the reader has got. */

@@ -1,10 +1,11 @@
 // test: several processes transfer amounts between accounts, and a reader of committed records reads along.
+
 import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
 import type { ConsumerRecord } from "../../../client/index.ts";
-import { until } from "../group-members.ts";
+import { until } from "../../support/until.ts";
 import { createTopic, type RunningCluster, temporaryFolder } from "../running-cluster.ts";
 import { Accounts, type Posting } from "./accounts.ts";
 import { type CommittedReader, readAlong, readWhole } from "./committed-reader.ts";
@@ -56,10 +57,9 @@ export class TransferRun implements AsyncDisposable {
   async progress(more: number): Promise<void> {
     const target = this.accounts.sumsChecked + more;
     const state = () => [this.#reader.failure, ...this.tellers.flatMap(({ ends }) => ends)].join("\n");
-    await until(
-      () => this.accounts.sumsChecked >= target,
-      () => `${target - this.accounts.sumsChecked} of ${more} sums are missing; ${state()}`,
-    );
+    await until("more sums are checked", () => this.accounts.sumsChecked >= target, {
+      state: () => `${target - this.accounts.sumsChecked} of ${more} sums are missing; ${state()}`,
+    });
   }
 
   /**

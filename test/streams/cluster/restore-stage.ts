@@ -1,5 +1,5 @@
 // test: a cluster and a set of in-memory state folders on which the restore tests start and stop instances.
-import { expect, vi } from "vitest";
+import { expect } from "vitest";
 import type { ClientEnv } from "../../../base/ports/env.ts";
 import { realClientEnv } from "../../../base/real/client-env.ts";
 import { type Admin, json, type Producer, string, topic } from "../../../client/index.ts";
@@ -13,10 +13,6 @@ import { Cluster } from "../../../testing/index.ts";
 export const applicationId = "app";
 export const input = topic("input", { key: string(), value: json<number>() });
 export const output = topic("output", { key: string(), value: json<unknown>() });
-
-export async function eventually(read: () => unknown, expected: unknown): Promise<void> {
-  await vi.waitFor(async () => expect(await read()).toEqual(expected), { timeout: 20_000, interval: 30 });
-}
 
 type Options = Partial<StreamsOptions> & { readonly env?: ClientEnv; readonly disks?: StateDisks };
 
@@ -82,7 +78,7 @@ export class Stage implements AsyncDisposable {
       }
       return true;
     };
-    await Promise.race([running.ended, eventually(isCaughtUp, true)]);
+    await Promise.race([running.ended, expect.poll(isCaughtUp).toEqual(true)]);
   }
 
   async endOf(name: string): Promise<number> {

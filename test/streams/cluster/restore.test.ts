@@ -6,7 +6,7 @@ import { json, string, topic } from "../../../client/index.ts";
 import { Streams, session, sliding, tumbling } from "../../../streams/index.ts";
 import type { StateDisks } from "../../../streams/state/state-disk.ts";
 import { decodeJson, encodeJson, progressKey } from "../../../streams/state/state-keys.ts";
-import { applicationId, eventually, input, output, Stage } from "./restore-stage.ts";
+import { applicationId, input, output, Stage } from "./restore-stage.ts";
 
 const changelog = "app-sums-changelog";
 
@@ -78,7 +78,7 @@ describe.concurrent("a state folder", () => {
       await stage.producer.send({ topic: changelog, key: "filler", value: "1" });
       return (await stage.read(changelog)).some((record) => record.startsWith("a="));
     };
-    await eventually(hasTombstone, false);
+    await expect.poll(hasTombstone).toEqual(false);
     await stage.send(["a", 1]);
     await stage.run(summer(), "stale");
     expect(await stage.readTable()).toEqual(["a=1"]);
@@ -156,7 +156,7 @@ describe.concurrent("a restore", () => {
       await stage.producer.send({ topic: changelog, key: "b", value: "10" });
       await stage.send(["a", 1], ["b", 1]);
       const running = stage.start(summer(), "two", { guarantee });
-      await eventually(() => stage.restoredTopics(), [changelog]);
+      await expect.poll(() => stage.restoredTopics()).toEqual([changelog]);
       expect(running.tasks()).toMatchObject([{ isRestoring: true }]);
       await transaction.abort();
       await stage.caughtUp(running);
@@ -183,8 +183,8 @@ describe.concurrent("a restore", () => {
     const instances = ["one", "two"].map((folder) => stage.start(summer(), folder, { copies: 1 }));
     for (let round = 1; round <= 3; round++) {
       await stage.send(["a", 1]);
-      await eventually(() => stage.readTable(), [`a=${round}`]);
-      await eventually(() => instances.filter((each) => each.tasks().length > 0).length, 1);
+      await expect.poll(() => stage.readTable()).toEqual([`a=${round}`]);
+      await expect.poll(() => instances.filter((each) => each.tasks().length > 0).length).toEqual(1);
       const active = instances.findIndex((each) => each.tasks().length > 0);
       await instances[active]!.close();
       instances[active] = stage.start(summer(), active === 0 ? "one" : "two", { copies: 1 });
