@@ -12,6 +12,7 @@ function setUp() {
   for (const log of cluster.addTopic("t", 2).logs) [log.startOffset, log.endOffset] = [5, 50];
   cluster.addTopic("u").logs[0]!.endOffset = 9;
   const { world, groups } = cluster;
+  groups.add("g");
   groups.commit("g", "t", 1, 20);
   groups.commit("g", "u", 0, 3);
   const plan = async (options: TargetOptions, topics: string | null, offsets = new Map<string, number>()) => {
@@ -58,7 +59,11 @@ it("is refused where there is nothing to reset", async () => {
   const { cluster, groups, plan } = setUp();
   await expect(plan({ toLatest: true }, "nope")).rejects.toMatchObject({ code: "UNKNOWN_TOPIC" });
   await expect(plan({ toLatest: true }, "t:2")).rejects.toThrow("topic t has partitions 0 to 1, not 2");
-  groups.groups.get("g")!.offsets.clear();
+  const tombstone = { kind: "offset", groupId: "g", value: null } as const;
+  groups.write([
+    { ...tombstone, topic: "t", partition: 1 },
+    { ...tombstone, topic: "u", partition: 0 },
+  ]);
   await expect(plan({ toLatest: true }, null)).rejects.toThrow("group g has no committed offsets");
   expect(cluster.count("OffsetCommit")).toBe(0);
 });

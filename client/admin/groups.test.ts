@@ -155,7 +155,7 @@ describe("a coordinator", () => {
   it("that has moved is found again", async () => {
     const { cluster, admin, world, groups } = setUp();
     await world.run(admin.describeGroups(["idle"]));
-    groups.groups.get("idle")!.coordinator = 3;
+    groups.placed.set("idle", 3);
     const [moved] = await world.run(admin.describeGroups(["idle"]));
     expect(moved!.coordinator.id).toBe(3);
     expect(cluster.count("FindCoordinator")).toBe(2);
@@ -166,7 +166,7 @@ describe("a coordinator", () => {
     await world.run(admin.describeGroups(["idle"]));
     cluster.crash(2);
     cluster.fenced.add(2);
-    groups.groups.get("idle")!.coordinator = 1;
+    groups.placed.set("idle", 1);
     const code = ErrorCode.COORDINATOR_NOT_AVAILABLE;
     cluster.fault = first(3, "FindCoordinator", { kind: "code", code });
     const [moved] = await world.run(admin.describeGroups(["idle"]));
@@ -186,9 +186,9 @@ describe("a coordinator", () => {
   it("that responds for some groups only is asked again for the others", async () => {
     const { cluster, admin, world, groups } = setUp();
     groups.add("idle2", { coordinator: 2 });
-    groups.groups.get("idle")!.coordinator = 2;
+    groups.placed.set("idle", 2);
     await world.run(admin.describeGroups(["idle", "idle2"]));
-    groups.groups.get("idle2")!.coordinator = 1;
+    groups.placed.set("idle2", 1);
     const found = await world.run(admin.describeGroups(["idle", "idle2"]));
     expect(found.map(({ coordinator }) => coordinator.id)).toEqual([2, 1]);
     const requests = cluster.requests.filter(({ api }) => api === "ConsumerGroupDescribe");
@@ -210,10 +210,10 @@ describe("offsets of groups", () => {
       await world.run(
         admin.alterGroupOffsets("fresh", [{ topic: "t", partition: 1, offset: 9, metadata: "x" }]),
       );
-      expect(groups.offset("fresh", "t", 1)).toBe(9);
+      expect(groups.committed("fresh", "t", 1)).toBe(9);
       const partitions = [{ topic: "t", partition: 1 }];
       await world.run(admin.deleteGroupOffsets("fresh", partitions));
-      expect(groups.offset("fresh", "t", 1)).toBe(-1);
+      expect(groups.committed("fresh", "t", 1)).toBe(-1);
       expect(await failing(admin.deleteGroupOffsets("nobody", partitions))).toMatchObject({
         errorName: "GROUP_ID_NOT_FOUND",
       });
@@ -234,7 +234,7 @@ describe("offsets of groups", () => {
     const error = await failing(admin.alterGroupOffsets("idle", offsets));
     expect(error).toMatchObject({ code: "UNKNOWN_TOPIC" });
     expect(error.message).toContain("the cluster does not have t-7; 1 other partitions succeeded");
-    expect(groups.offset("idle", "t", 0)).toBe(1);
+    expect(groups.committed("idle", "t", 0)).toBe(1);
     const wrong = await failing(admin.alterGroupOffsets("idle", [{ topic: "t", partition: 0, offset: -1 }]));
     expect(wrong.message).toContain("the offset of t-0 is -1; it should be a whole number of 0 or more");
   });
@@ -251,7 +251,7 @@ describe("offsets of groups", () => {
     const { cluster, admin, world, groups } = setUp();
     cluster.fault = first(1, "OffsetCommit", { kind: "cutAfter" });
     await world.run(admin.alterGroupOffsets("idle", [{ topic: "t", partition: 1, offset: 3 }]));
-    expect(groups.offset("idle", "t", 1)).toBe(3);
+    expect(groups.committed("idle", "t", 1)).toBe(3);
     expect(cluster.count("OffsetCommit")).toBe(2);
   });
 });
@@ -262,7 +262,12 @@ describe("groups and members", () => {
     groups.add("idle2", { coordinator: 3 });
     cluster.fault = first(1, "DeleteGroups", { kind: "cutAfter" });
     await world.run(admin.deleteGroups(["idle", "idle2"]));
-    expect([...groups.groups.keys()]).toEqual(["classic", "newer"]);
+    expect(
+      groups.shard
+        .listGroups()
+        .map(({ groupId }) => groupId)
+        .sort(),
+    ).toEqual(["classic", "newer"]);
     const error = await failing(admin.deleteGroups(["classic", "nobody"]));
     expect(error.message).toMatch(
       /NON_EMPTY_GROUP.*nobody failed too|GROUP_ID_NOT_FOUND.*classic failed too/,
@@ -271,14 +276,14 @@ describe("groups and members", () => {
 
   it("are removed by name, and all of them", async () => {
     const { admin, world, groups, failing } = setUp();
-    const group = groups.groups.get("classic")!;
-    group.members.push({ memberId: "m2" }, { memberId: "m3" });
+    const members = [{ memberId: "m1", instanceId: "i1" }, { memberId: "m2" }, { memberId: "m3" }];
+    groups.add("classic", { members });
     const unknown = await failing(admin.removeGroupMembers("classic", { members: [{ instanceId: "i9" }] }));
     expect(unknown.message).toMatch(/^remove members of group classic: i9: UNKNOWN_MEMBER_ID/);
     const byName = { members: [{ instanceId: "i1" }] };
     expect(await world.run(admin.removeGroupMembers("classic", byName))).toBe(1);
     expect(await world.run(admin.removeGroupMembers("classic", { members: "all" }))).toBe(2);
-    expect(group.members).toEqual([]);
+    expect(groups.members("classic")).toEqual([]);
     expect(await world.run(admin.removeGroupMembers("classic", { members: "all" }))).toBe(0);
     expect(await failing(admin.removeGroupMembers("nobody", { members: "all" }))).toMatchObject({
       errorName: "GROUP_ID_NOT_FOUND",

@@ -3,6 +3,7 @@
 // processed in the end, and as long as no member is removed, no partition is read by two members.
 import { describe, expect, it } from "vitest";
 import { SeededRandom } from "../../base/virtual/seeded-random.ts";
+import type { Offsets } from "../../cluster/coordinator/state/group-image.ts";
 import { ErrorCode } from "../../proto/errors.ts";
 import type { FakeRequest, Fault } from "../../test/support/fakes/fake-cluster.ts";
 import { GroupStage, type Protocol, type Reading } from "../../test/support/fakes/group-stage.ts";
@@ -33,6 +34,10 @@ class RandomGroup {
   readonly violations: string[] = [];
   readonly alive: Reading[] = [];
   isFaulty = true;
+  /** The number of members that were removed without leaving. */
+  removals = 0;
+  #members: string[] = [];
+  #offsets: Offsets | undefined;
   #made = 0;
 
   constructor(protocol: Protocol, seed: number) {
@@ -43,12 +48,35 @@ class RandomGroup {
     const rate = this.random.float() * 0.15;
     this.stage.cluster.fault = (request) =>
       this.isFaulty && this.random.float() < rate ? this.#fault(request) : null;
-    this.stage.groups.onCommit = ({ partition, offset }) => {
+    this.stage.world.scheduler.afterEvent.push(() => {
+      this.#checkCommitted();
+      this.#countRemovals();
+    });
+  }
+
+  #checkCommitted(): void {
+    const offsets = this.stage.groups.shard.store.group("g")?.offsets;
+    if (offsets === this.#offsets) return;
+    this.#offsets = offsets;
+    for (const [partition, { offset }] of offsets?.get("t") ?? []) {
       for (let at = 0; at < offset; at++) {
         if (!this.processed[partition]!.has(at))
           this.violations.push(`${partition} ${offset} committed before ${at} was processed`);
       }
-    };
+    }
+  }
+
+  #countRemovals(): void {
+    const members = this.stage.groups.members("g");
+    for (const id of this.#members) if (!members.includes(id) && !this.#hasLeft(id)) this.removals++;
+    this.#members = members;
+  }
+
+  #hasLeft(id: string): boolean {
+    const last = this.stage.cluster.requests.findLast(
+      ({ body }) => (body.members?.[0] ?? body).memberId === id,
+    );
+    return last?.api === "LeaveGroup" || last?.body.memberEpoch === -1;
   }
 
   #fault({ api }: FakeRequest): Fault | null {
@@ -60,11 +88,6 @@ class RandomGroup {
     const errorCode = codes[this.random.uint32() % codes.length]!;
     const isWhole = groupApis.slice(0, 4).includes(api);
     return isWhole ? { kind: "answer", body: { errorCode } } : null;
-  }
-
-  get removals(): number {
-    const groups = [this.stage.groups.classic.get("g"), this.stage.groups.consumer.get("g")];
-    return groups.reduce((sum, group) => sum + (group?.removals ?? 0), 0);
   }
 
   start(): void {

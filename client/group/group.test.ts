@@ -136,9 +136,7 @@ describe.each(protocols)("a group of the %s protocol", (protocol) => {
     stage.write("t", 0, 3);
     await stage.until(() => share(one) === 4 && one.seen.length === 3);
     const { memberId } = one.consumer.groupMetadata();
-    if (protocol === "classic")
-      stage.groups.group("g").expire(stage.groups.group("g").members.get(memberId)!);
-    else stage.groups.consumerGroup("g").expire(memberId);
+    stage.groups.expire("g", memberId);
     await stage.until(() => one.log.includes("!t0,t1,t2,t3"));
     await stage.until(() => share(one) === 4);
     stage.write("t", 0, 1);
@@ -361,9 +359,7 @@ describe.each(protocols)("a group of the %s protocol", (protocol) => {
     ]) {
       const before = one.log.length;
       const { memberId } = one.consumer.groupMetadata();
-      const classic = stage.groups.group("g");
-      if (protocol === "classic") classic.expire(classic.members.get(memberId)!);
-      else stage.groups.consumerGroup("g").expire(memberId);
+      stage.groups.expire("g", memberId);
       const outcome = commit().catch((error) => error);
       expect(await stage.world.run(outcome)).toMatchObject({ code: "COMMIT_FENCED" });
       await stage.until(() => one.log.length === before + 2 && one.consumer.lag()[0]?.lag === 0);

@@ -8,6 +8,10 @@ import type { Assignor } from "./assignors/assignor.ts";
 
 const share = (reading: Reading): number => reading.consumer.assignment().length;
 
+function refuseHeartbeats({ cluster }: GroupStage, code: number): void {
+  cluster.fault = ({ api }) => (api === "ConsumerGroupHeartbeat" ? { kind: "code", code } : null);
+}
+
 describe("the classic protocol", () => {
   it("revokes only the partitions that move, with a cooperative assignor", async () => {
     const stage = new GroupStage("classic");
@@ -26,9 +30,10 @@ describe("the classic protocol", () => {
 
   it("revokes all partitions by default, with Kafka's default assignors", async () => {
     const stage = new GroupStage("classic");
-    const one = stage.read();
+    // The range assignor sorts members by their ids, which begin with the client id.
+    const one = stage.read({ clientId: "a" });
     await stage.until(() => share(one) === 4);
-    const two = stage.read();
+    const two = stage.read({ clientId: "b" });
     await stage.until(() => share(one) === 2 && share(two) === 2);
     expect(one.log).toEqual(["+t0,t1,t2,t3", "-t0,t1,t2,t3", "+t0,t1"]);
     const join = stage.cluster.requests.find(({ api }) => api === "JoinGroup")!.body;
@@ -66,7 +71,7 @@ describe("the classic protocol", () => {
       },
     };
     const two = [stage.read({ assignors: [own] }), stage.read({ assignors: [own] })];
-    await stage.until(() => stage.isDivided(two) && stage.groups.group("g").members.size === 2);
+    await stage.until(() => stage.isDivided(two) && stage.groups.members("g").length === 2);
     expect(two.map(share).sort()).toEqual([0, 4]);
     await stage.close();
     const twice: Assignor = {
@@ -122,13 +127,12 @@ describe("the classic protocol", () => {
     stage.write("t", 0, 3);
     const one = stage.read({ groupInstanceId: "same", autoCommit: false });
     await stage.until(() => one.seen.length === 3);
-    const group = stage.groups.group("g");
     const { memberId } = one.consumer.groupMetadata();
     // The commit arrives after the next join, and is refused since the instance has another member id then.
     stage.cluster.fault = ({ api }) => (api === "OffsetCommit" ? { kind: "delay", ms: 1_000 } : null);
     const commit = one.consumer.commit();
     await stage.world.runFor(10);
-    group.expire(group.members.get(memberId)!);
+    stage.groups.expire("g", memberId);
     await expect(stage.world.run(commit)).rejects.toMatchObject({ code: "COMMIT_FENCED" });
     await stage.until(() => share(one) === 1);
     expect(one.consumer.groupMetadata().memberId).not.toBe(memberId);
@@ -156,7 +160,7 @@ describe("the classic protocol", () => {
       stage.write("t", 0, 3);
       await stage.until(() => stage.groups.committed("g", "t", 0) === 3);
       await stage.close();
-      expect(stage.groups.group("g").members.size).toBe(0);
+      expect(stage.groups.members("g").length).toBe(0);
     }
   });
 
@@ -239,7 +243,7 @@ describe("the consumer protocol", () => {
     await stage.until(() => share(one) === 2 && share(two) === 2);
     expect(one.log).toEqual(["+t0,t1,t2,t3", expect.stringMatching(/^-t\d,t\d$/)]);
     await stage.close();
-    expect(stage.groups.consumerGroup("g").members.size).toBe(0);
+    expect(stage.groups.members("g").length).toBe(0);
   });
 
   it("lets the broker match a pattern, and looks up the names of the assigned topics", async () => {
@@ -263,10 +267,9 @@ describe("the consumer protocol", () => {
 
     for (const code of [ErrorCode.UNSUPPORTED_VERSION, ErrorCode.GROUP_ID_NOT_FOUND]) {
       const stage = new GroupStage("consumer");
-      stage.groups.consumerGroup("h").refuse = code;
+      refuseHeartbeats(stage, code);
       const two = stage.read({ groupId: "h" });
-      await stage.until(() => stage.groups.group("h").members.size === 1);
-      stage.groups.consumer.delete("h");
+      await stage.until(() => stage.groups.shard.classic.find("h")?.members.size === 1);
       await stage.until(() => share(two) === 4);
       await stage.close();
     }
@@ -287,11 +290,11 @@ describe("the consumer protocol", () => {
 
   it("waits until the group has released a static member that died", async () => {
     const stage = new GroupStage("consumer");
-    stage.groups.consumerGroup("g").refuse = ErrorCode.UNRELEASED_INSTANCE_ID;
+    refuseHeartbeats(stage, ErrorCode.UNRELEASED_INSTANCE_ID);
     const one = stage.read();
     await stage.world.runFor(3_000);
     expect(share(one)).toBe(0);
-    stage.groups.consumerGroup("g").refuse = null;
+    stage.cluster.fault = () => null;
     await stage.until(() => share(one) === 4);
     await stage.close();
   });
@@ -300,7 +303,7 @@ describe("the consumer protocol", () => {
     "fails with error %i, which a retry cannot help",
     async (code) => {
       const stage = new GroupStage("consumer");
-      stage.groups.consumerGroup("g").refuse = code;
+      refuseHeartbeats(stage, code);
       const one = stage.read();
       expect(await stage.world.run(one.ended)).toMatchObject({ code });
       await stage.close();
@@ -312,9 +315,15 @@ describe("the consumer protocol", () => {
     const one = stage.read({ autoCommit: false });
     stage.write("t", 0, 2);
     await stage.until(() => one.seen.length === 2);
-    stage.groups.consumerGroup("g").members.get(one.consumer.groupMetadata().memberId)!.epoch += 1;
-    stage.groups.consumerGroup("g").epoch += 1;
+    const { memberId } = one.consumer.groupMetadata();
+    const epoch = () => stage.groups.shard.store.group("g")!.consumer!.members.get(memberId)!.memberEpoch;
+    const old = epoch();
+    // A second member raises the epoch. The commit starts before the heartbeat response with it arrives.
+    stage.read({ autoCommit: false });
+    await stage.until(() => epoch() > old);
     await stage.world.run(one.consumer.commit());
+    const commits = stage.cluster.requests.filter(({ api }) => api === "OffsetCommit");
+    expect(commits.map(({ body }) => body.generationIdOrMemberEpoch)).toEqual([old, epoch()]);
     expect(stage.groups.committed("g", "t", 0)).toBe(2);
     expect(one.log).toEqual(["+t0"]);
     await stage.close();

@@ -86,7 +86,6 @@ describe.each(["classic", "consumer"] as const)(
       await stage.settled([one]);
       stage.cluster.topics.delete("t");
       await stage.until(() => one.consumer.assignment().length === 0);
-      stage.groups.offsets.clear();
       stage.cluster.addTopic("t", 2);
       stage.write("t", 0, 2);
       await stage.seen([one], ["t 0 0", "t 0 1"]);
@@ -155,7 +154,7 @@ describe.each(["classic", "consumer"] as const)(
     it("starts at the end of an old partition that the group never committed", async () => {
       const stage = new LatestStage(protocol);
       stage.writeNow("t", 0, 2, -100);
-      stage.groups.offsets.set("g", new Map([["t 0", { offset: 5, metadata: "", leaderEpoch: 0 }]]));
+      stage.groups.commit("g", "t", 0, 5);
       const one = stage.begin();
       await stage.settled([one]);
       stage.writeNow("t", 1);

@@ -284,8 +284,7 @@ describe("a pipeline", () => {
       },
     });
     await stage.until(() => stage.committed().length > 5);
-    const group = stage.groups.consumerGroup("g");
-    for (const id of [...group.members.keys()]) group.expire(id);
+    for (const id of stage.groups.members("g")) stage.groups.expire("g", id);
     await stage.until(() => stage.committed().length >= 40);
     pipeline.stop();
     expect(await stage.world.run(pipeline.ended)).toBeNull();
@@ -368,13 +367,9 @@ function pickFault(random: SeededRandom): Fault {
 
 /** As if the session of a member had ended. */
 function removeMember({ groups }: TransactionStage, random: SeededRandom): void {
-  const consumer = groups.consumer.get("g");
-  const classic = groups.classic.get("g");
-  const ids = [...(consumer?.members.keys() ?? classic?.members.keys() ?? [])];
+  const ids = groups.members("g");
   const id = ids[random.uint32() % Math.max(1, ids.length)];
-  if (id === undefined) return;
-  if (consumer !== undefined) consumer.expire(id);
-  else classic!.leave(id, null);
+  if (id !== undefined) groups.expire("g", id);
 }
 
 /** Several instances copy records, while members come and go, leaders move, and requests fail. */

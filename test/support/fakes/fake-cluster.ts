@@ -15,13 +15,14 @@ import {
   sessionErrorResponse,
   type TopicResults,
 } from "../../../services/broker/fetch-sessions.ts";
+import { FakeGroups, groupApis } from "./fake-groups.ts";
 import { FakeLog } from "./fake-log.ts";
-import { groupApis, StandingGroups } from "./standing-groups.ts";
 
 export interface FakeRequest {
   broker: number;
   api: ApiName;
   version: number;
+  clientId: string;
   // biome-ignore lint/suspicious/noExplicitAny: tests read the fields of many kinds of requests.
   body: any;
 }
@@ -50,7 +51,7 @@ export interface FakeTopic {
 export interface FakeOptions {
   seed?: number | string;
   brokers?: number;
-  /** The highest offered versions, by API name. Default: the newest. */
+  /** The highest offered versions, by API name; -1: none. Default: the newest. */
   versions?: Partial<Record<ApiName, number>>;
   /** How many fetch sessions a broker keeps. Default: many. */
   sessionSlots?: number;
@@ -61,7 +62,9 @@ export interface FakeOptions {
 }
 
 /** Null means that no response is sent. */
-export type FakeAnswers = Partial<Record<ApiName, (request: FakeRequest) => object | null | Promise<object>>>;
+export type FakeAnswers = Partial<
+  Record<ApiName, (request: FakeRequest) => object | null | Promise<object | null>>
+>;
 
 const served: readonly ApiName[] = [
   "Produce",
@@ -81,7 +84,7 @@ const served: readonly ApiName[] = [
 export class FakeCluster {
   readonly world: VirtualWorld;
   readonly topics = new Map<string, FakeTopic>();
-  readonly groups = new StandingGroups((topic, at) => this.topics.get(topic)?.logs[at] !== undefined);
+  readonly groups = new FakeGroups(this);
   readonly requests: FakeRequest[] = [];
   fault: (request: FakeRequest) => Fault | null = () => null;
   /** Asked before a batch is appended. Returns an error code. */
@@ -175,7 +178,8 @@ export class FakeCluster {
       const head = decodeRequestHeader(frame);
       const api = apiByKey(head.apiKey) as ApiDefinition;
       const body = decodeRequestBody(api, head, frame);
-      const request = { broker: id, api: api.name as ApiName, version: head.apiVersion, body };
+      const { apiVersion: version, correlationId } = head;
+      const request = { broker: id, api: api.name as ApiName, version, clientId: head.clientId ?? "", body };
       this.requests.push(request);
       const fault = this.fault(request);
       if (fault?.kind === "cutBefore") return socket.destroy();
@@ -188,7 +192,6 @@ export class FakeCluster {
       const response = fault?.kind === "answer" ? fault.body : await this.#carryOut(env, request, code);
       if (fault?.kind === "cutAfter") return socket.destroy();
       if (response === null) return;
-      const { apiVersion: version, correlationId } = head;
       const bytes = encodeResponse({ api, version, correlationId, body: response as never });
       for (let n = fault?.kind === "twice" ? 2 : 1; n > 0; n--) socket.write([Uint8Array.from(bytes)]);
     };
@@ -207,6 +210,7 @@ export class FakeCluster {
     const { broker, version, body, api } = request;
     const more = this.#more[api];
     if (more !== undefined) return await more(request);
+    if (groupApis.includes(api)) return await this.groups.answer(request, code);
     if (api !== "Fetch") return this.#answer(request, code);
     const sessions = this.sessions.get(broker)!;
     const scope = sessions.open(body, version >= 13, env.clock.monotonicMs(), "User:ANONYMOUS");
@@ -258,11 +262,8 @@ export class FakeCluster {
         return { clusterId: "fake", controllerId: this.ids[0]!, brokers: this.#brokers("brokerId") };
       case "DescribeConfigs":
         return this.#describeConfigs(broker, body);
-      default: {
-        const answer = this.groups.answer(request, code);
-        if (answer !== null) return answer;
+      default:
         throw new Error(`the fake cluster does not know ${request.api}`);
-      }
     }
   }
 

@@ -1,387 +1,237 @@
-// test: an in-memory group coordinator for the fake cluster, with both group protocols and committed offsets.
-// To clients it behaves like the real one. `coordinator` is the broker that has all groups.
-import type { Clock, Timer } from "../../../base/ports/clock.ts";
-import { ErrorCode } from "../../../proto/errors.ts";
-import type * as messages from "../../../proto/kafka/generated/messages.ts";
-import type { FakeAnswers, FakeCluster, FakeRequest } from "./fake-cluster.ts";
-import { FakeConsumerGroup } from "./fake-consumer-group.ts";
+// test: the groups of the fake cluster, with the product's own coordinator and request handlers. One
+// coordinator with a log in memory holds all groups; a test decides which broker answers for which of them.
+import type { Env } from "../../../base/ports/env.ts";
+import { GroupCoordinator } from "../../../cluster/coordinator/group-coordinator.ts";
+import type { GroupShard } from "../../../cluster/coordinator/group-shard.ts";
+import type { WrittenRecord } from "../../../cluster/coordinator/state/group-image.ts";
+import { emptyImage, type MetadataImage, type TopicImage } from "../../../cluster/metadata/image.ts";
+import { offsetsTopic } from "../../../cluster/metadata/internal-topics.ts";
+import type { RequestContext } from "../../../proto/broker-api.ts";
+import { BrokerError, ErrorCode, errorName } from "../../../proto/errors.ts";
+import { buildErrorResponse } from "../../../proto/kafka/api.ts";
+import { type ApiDefinition, type ApiName, apis } from "../../../proto/kafka/apis.ts";
+import * as admin from "../../../services/broker/groups/group-admin.ts";
+import * as members from "../../../services/broker/groups/members.ts";
+import * as offsets from "../../../services/broker/groups/offsets.ts";
+import type { BrokerPorts } from "../../../services/broker/ports.ts";
+import { stageSettings } from "../coordinator/group-stage.ts";
+import { MemoryPartition } from "../coordinator/memory-partition.ts";
+import type { FakeCluster, FakeRequest } from "./fake-cluster.ts";
+import { recordsOfGroup, type StandingGroup } from "./standing-groups.ts";
 
-interface ClassicMember {
-  readonly id: string;
-  readonly instanceId: string | null;
-  protocols: messages.JoinGroupRequest["protocols"];
-  sessionTimeoutMs: number;
-  rebalanceTimeoutMs: number;
-  expiry: Timer | null;
-  joining: PromiseWithResolvers<object> | null;
-  syncing: PromiseWithResolvers<object> | null;
-}
+type Handler = (ports: BrokerPorts, request: never, context: RequestContext) => Promise<object>;
+type PartitionsOfTransaction = Parameters<BrokerPorts["transactionPartitions"]["ask"]>[0];
 
-/** How long the first rebalance of a group waits for more members. */
-const initialDelayMs = 50;
+const handlers: Partial<Record<ApiName, Handler>> = {
+  JoinGroup: members.handleJoinGroup,
+  SyncGroup: members.handleSyncGroup,
+  Heartbeat: members.handleHeartbeat,
+  LeaveGroup: members.handleLeaveGroup,
+  ConsumerGroupHeartbeat: members.handleConsumerGroupHeartbeat,
+  OffsetCommit: offsets.handleOffsetCommit,
+  TxnOffsetCommit: offsets.handleTxnOffsetCommit,
+  OffsetFetch: offsets.handleOffsetFetch,
+  OffsetDelete: offsets.handleOffsetDelete,
+  ListGroups: admin.handleListGroups,
+  DescribeGroups: admin.handleDescribeGroups,
+  ConsumerGroupDescribe: admin.handleConsumerGroupDescribe,
+  DeleteGroups: admin.handleDeleteGroups,
+};
 
-class FakeClassicGroup {
-  readonly members = new Map<string, ClassicMember>();
-  /** The number of members that were removed without leaving. */
-  removals = 0;
-  generation = 0;
-  phase: "empty" | "preparing" | "completing" | "stable" = "empty";
-  leader = "";
-  protocol = "";
-  assignments = new Map<string, Uint8Array>();
-  readonly #clock: Clock;
-  #deadline: Timer | null = null;
+export const groupApis = ["FindCoordinator", ...Object.keys(handlers)] as readonly ApiName[];
 
-  constructor(clock: Clock) {
-    this.#clock = clock;
-  }
+const settings = {
+  ...stageSettings,
+  initialRebalanceDelayMs: 50,
+  sessionTimeoutMinMs: 1,
+  consumerSessionTimeoutMs: 5_000,
+  consumerHeartbeatIntervalMs: 500,
+};
 
-  async join(body: messages.JoinGroupRequest, version: number, newId: () => string): Promise<object> {
-    let id = body.memberId;
-    const twin = [...this.members.values()].find(
-      (item) => item.instanceId !== null && item.instanceId === body.groupInstanceId,
-    );
-    if (id === "" && body.groupInstanceId === null && version >= 4) {
-      id = newId();
-      this.#pending.add(id);
-      return { errorCode: ErrorCode.MEMBER_ID_REQUIRED, memberId: id };
-    }
-    if (id !== "" && twin !== undefined && twin.id !== id) return { errorCode: ErrorCode.FENCED_INSTANCE_ID };
-    if (id !== "" && !this.members.has(id) && !this.#pending.delete(id)) {
-      return { errorCode: ErrorCode.UNKNOWN_MEMBER_ID };
-    }
-    if (id === "") id = newId();
-    if (twin !== undefined && twin.id !== id) this.#drop(twin);
-    const { groupInstanceId: instanceId, protocols, sessionTimeoutMs } = body;
-    const rebalanceTimeoutMs = version === 0 ? sessionTimeoutMs : body.rebalanceTimeoutMs;
-    const known = this.members.get(id);
-    const member: ClassicMember = known ?? {
-      id,
-      instanceId,
-      protocols,
-      sessionTimeoutMs,
-      rebalanceTimeoutMs,
-      expiry: null,
-      joining: null,
-      syncing: null,
-    };
-    member.protocols = protocols;
-    this.members.set(id, member);
-    member.expiry?.cancel();
-    const joining = Promise.withResolvers<object>();
-    member.joining = joining;
-    this.#prepare(known === undefined && this.phase === "empty" ? initialDelayMs : 0);
-    return await joining.promise;
-  }
-
-  async sync(body: messages.SyncGroupRequest): Promise<object> {
-    const refusal = this.refusal(body.memberId, body.generationId, body.groupInstanceId);
-    if (refusal !== null) return { errorCode: refusal };
-    const member = this.members.get(body.memberId)!;
-    this.renewSession(member);
-    if (this.phase === "preparing") return { errorCode: ErrorCode.REBALANCE_IN_PROGRESS };
-    if (this.phase === "completing" && member.id === this.leader) {
-      this.assignments = new Map(body.assignments.map((item) => [item.memberId, item.assignment]));
-      this.phase = "stable";
-      for (const each of this.members.values()) {
-        each.syncing?.resolve(this.#answerOf(each));
-        each.syncing = null;
-      }
-    }
-    if (this.phase === "stable") return this.#answerOf(member);
-    const syncing = Promise.withResolvers<object>();
-    member.syncing = syncing;
-    return await syncing.promise;
-  }
-
-  heartbeat(body: messages.HeartbeatRequest): number {
-    const refusal = this.refusal(body.memberId, body.generationId, body.groupInstanceId);
-    if (refusal !== null) return refusal;
-    this.renewSession(this.members.get(body.memberId)!);
-    return this.phase === "preparing" ? ErrorCode.REBALANCE_IN_PROGRESS : ErrorCode.NONE;
-  }
-
-  leave(memberId: string, instanceId: string | null): void {
-    const member = [...this.members.values()].find(
-      (item) => item.id === memberId || (instanceId !== null && item.instanceId === instanceId),
-    );
-    if (member !== undefined) this.expire(member);
-  }
-
-  /** Removes a member as if its session had timed out. */
-  expire(member: ClassicMember): void {
-    this.#drop(member);
-    if (this.members.size === 0) this.phase = "empty";
-    else this.#prepare(0);
-  }
-
-  refusal(memberId: string, generation: number, instanceId: string | null): number | null {
-    const twin = [...this.members.values()].find(
-      (item) => instanceId !== null && item.instanceId === instanceId,
-    );
-    if (twin !== undefined && twin.id !== memberId) return ErrorCode.FENCED_INSTANCE_ID;
-    if (!this.members.has(memberId)) return ErrorCode.UNKNOWN_MEMBER_ID;
-    return generation === this.generation ? null : ErrorCode.ILLEGAL_GENERATION;
-  }
-
-  renewSession(member: ClassicMember): void {
-    member.expiry?.cancel();
-    member.expiry = this.#clock.after(member.sessionTimeoutMs, () => {
-      this.removals++;
-      this.expire(member);
-    });
-  }
-
-  readonly #pending = new Set<string>();
-
-  #drop(member: ClassicMember): void {
-    member.expiry?.cancel();
-    this.members.delete(member.id);
-    for (const waiting of [member.joining, member.syncing]) {
-      waiting?.resolve({ errorCode: ErrorCode.UNKNOWN_MEMBER_ID });
-    }
-  }
-
-  #prepare(delayMs: number): void {
-    if (this.phase !== "preparing") {
-      this.phase = "preparing";
-      for (const member of this.members.values()) {
-        member.syncing?.resolve({ errorCode: ErrorCode.REBALANCE_IN_PROGRESS });
-        member.syncing = null;
-      }
-      const longest = Math.max(...[...this.members.values()].map((member) => member.rebalanceTimeoutMs));
-      this.#deadline?.cancel();
-      this.#deadline = this.#clock.after(delayMs > 0 ? delayMs : longest, () => this.#complete());
-      if (delayMs > 0) return;
-    }
-    if (this.generation > 0 && [...this.members.values()].every((member) => member.joining !== null))
-      this.#complete();
-  }
-
-  #complete(): void {
-    if (this.phase !== "preparing") return;
-    this.#deadline?.cancel();
-    for (const member of this.members.values()) {
-      if (member.joining !== null) continue;
-      this.removals++;
-      this.#drop(member);
-    }
-    if (this.members.size === 0) {
-      this.phase = "empty";
-      return;
-    }
-    this.generation++;
-    this.phase = "completing";
-    const all = [...this.members.values()];
-    const names = all.map((member) => member.protocols.map((item) => item.name));
-    const chosen = names[0]!.find((name) => names.every((list) => list.includes(name)));
-    if (!this.members.has(this.leader)) this.leader = all[0]!.id;
-    this.protocol = chosen ?? "";
-    const described = all.map((member) => ({
-      memberId: member.id,
-      groupInstanceId: member.instanceId,
-      metadata: member.protocols.find((item) => item.name === chosen)?.metadata ?? new Uint8Array(),
-    }));
-    for (const member of all) {
-      const errorCode = chosen === undefined ? ErrorCode.INCONSISTENT_GROUP_PROTOCOL : ErrorCode.NONE;
-      this.renewSession(member);
-      member.joining!.resolve({
-        errorCode,
-        generationId: this.generation,
-        protocolType: "consumer",
-        protocolName: this.protocol,
-        leader: this.leader,
-        memberId: member.id,
-        members: member.id === this.leader ? described : [],
-      });
-      member.joining = null;
-    }
-  }
-
-  #answerOf(member: ClassicMember): object {
-    const assignment = this.assignments.get(member.id) ?? new Uint8Array();
-    return { errorCode: 0, protocolType: "consumer", protocolName: this.protocol, assignment };
-  }
-}
+/** The optional fields of a ConsumerGroupHeartbeat. */
+const unchanged = {
+  instanceId: null,
+  rackId: null,
+  rebalanceTimeoutMs: -1,
+  subscribedTopicNames: null,
+  subscribedTopicRegex: null,
+  serverAssignor: null,
+  topicPartitions: null,
+};
 
 export class FakeGroups {
-  readonly classic = new Map<string, FakeClassicGroup>();
-  readonly consumer = new Map<string, FakeConsumerGroup>();
-  /** By group, then by "topic partition". */
-  readonly offsets = new Map<
-    string,
-    Map<string, { offset: number; metadata: string; leaderEpoch: number }>
-  >();
+  /** The broker of the groups that are not in `placed`. */
   coordinator = 1;
-  /** Offsets in open transactions, by producer id. */
-  readonly #pending = new Map<number, messages.TxnOffsetCommitRequest[]>();
-  /** Called for each committed offset. */
-  onCommit: (item: { groupId: string; topic: string; partition: number; offset: number }) => void = () => {};
-  #cluster: FakeCluster | null = null;
-  #ids = 0;
+  /** Broker ids by group id. */
+  readonly placed = new Map<string, number>();
+  /** Asked before the first offsets of a transaction are stored. Returns an error code. */
+  checkTransaction: (asked: PartitionsOfTransaction) => number = () => ErrorCode.NONE;
+  readonly #cluster: FakeCluster;
+  readonly #turn: (() => void)[] = [];
+  #started: { env: Env; coordinator: GroupCoordinator } | null = null;
+  #metadata = { shape: "", image: emptyImage };
 
-  attach(cluster: FakeCluster): void {
+  constructor(cluster: FakeCluster) {
     this.#cluster = cluster;
   }
 
-  /** The handlers for FakeOptions.more. */
-  answers(hasConsumerProtocol: boolean): FakeAnswers {
-    const asked = <T>(answer: (request: FakeRequest) => T) => {
-      return (request: FakeRequest) =>
-        request.broker === this.coordinator ? answer(request) : this.#refuseAsOther(request);
+  /** With `code`, all groups in the request fail with that error. */
+  async answer(request: FakeRequest, code: number | null = null): Promise<object | null> {
+    const { api, body, version: apiVersion, clientId } = request;
+    if (api === "FindCoordinator") return this.#find(request, code);
+    const context = { apiVersion, clientId, clientHost: "/10.0.0.1" } as RequestContext;
+    try {
+      return await handlers[api]!(this.#portsOf(request.broker, code), body as never, context);
+    } catch (error) {
+      if (!(error instanceof BrokerError)) throw error;
+      return buildErrorResponse(apis[api] as ApiDefinition, body, error) as object | null;
+    }
+  }
+
+  // ---- What a test can read and change ----
+
+  get shard(): GroupShard {
+    return this.#running.coordinator.shardFor("");
+  }
+
+  /** The member ids, in either protocol. */
+  members(groupId: string): string[] {
+    const group = this.shard.store.group(groupId)?.consumer ?? this.shard.classic.find(groupId);
+    return [...(group?.members.keys() ?? [])];
+  }
+
+  /** -1: the group has no offset for the partition. */
+  committed(groupId: string, name: string, partition: number): number {
+    const [topic] = this.shard.offsets.fetch(groupId, [{ name, partitionIndexes: [partition] }]);
+    return topic!.partitions[0]!.committedOffset;
+  }
+
+  /** Adds a group with fixed members, or replaces those of a classic group. */
+  add(groupId: string, group: StandingGroup & { coordinator?: number } = {}): void {
+    if (group.coordinator !== undefined) this.placed.set(groupId, group.coordinator);
+    this.shard.classic.forget(groupId);
+    this.write(recordsOfGroup(groupId, group, this.#image));
+    // Loads the members; until then the group would be listed as empty.
+    this.shard.classic.find(groupId);
+  }
+
+  /** Stores an offset without a topic id, as Apache Kafka does, so the topic need not exist. */
+  commit(groupId: string, topic: string, partition: number, offset: number, metadata = ""): void {
+    const committedAtMs = this.#running.env.clock.wallMs();
+    const value = { offset, leaderEpoch: 0, metadata, committedAtMs, expiresAtMs: -1, topicId: null };
+    this.write([{ kind: "offset", groupId, topic, partition, value }]);
+  }
+
+  write(records: readonly WrittenRecord[]): void {
+    void this.shard.store.propose(() => ({ records, reply: undefined }));
+    this.#endTurn();
+  }
+
+  /** Removes a member without telling it, as if its session had timed out. */
+  expire(groupId: string, memberId: string): void {
+    const { classic, consumer } = this.shard;
+    if (consumer.hasGroup(groupId)) {
+      const sender = { clientId: "", clientHost: "", apiVersion: 1, newMemberId: "" };
+      void consumer.heartbeat({ ...unchanged, groupId, memberId, memberEpoch: -1 }, sender);
+    } else classic.leave(groupId, [{ memberId, groupInstanceId: null }]);
+  }
+
+  endTransaction(end: { producerId: number; producerEpoch: number; isCommit: boolean }): void {
+    void this.shard.offsets.endTransaction({ ...end, coordinatorEpoch: 0, raisesEpoch: false, endNumber: 0 });
+    this.#endTurn();
+  }
+
+  // ---- The coordinator and its ports ----
+
+  /** Started on first use, because its timers keep a world from going idle. */
+  get #running(): { env: Env; coordinator: GroupCoordinator } {
+    if (this.#started !== null) return this.#started;
+    const env = this.#cluster.world.addNode("groups").start();
+    const partition = new MemoryPartition();
+    const coordinator = new GroupCoordinator({
+      ...env,
+      nodeId: 0,
+      clock: {
+        wallMs: () => env.clock.wallMs(),
+        monotonicMs: () => env.clock.monotonicMs(),
+        after: (delayMs, run) => env.clock.after(delayMs, run),
+        endOfTurn: (run) => {
+          if (this.#turn.push(run) === 1) env.clock.endOfTurn(() => this.#endTurn());
+        },
+      },
+      settings,
+      halt: (reason) => {
+        throw new Error(`the group coordinator halted: ${reason}`);
+      },
+      image: () => this.#image,
+      ledLog: () => partition.lead(),
+      readableOffsets: () => null,
+    });
+    this.#started = { env, coordinator };
+    coordinator.imageChanged();
+    this.#endTurn();
+    return this.#started;
+  }
+
+  /** Also called early, so that a test's own changes take effect without running the world. */
+  #endTurn(): void {
+    while (this.#turn.length > 0) this.#turn.shift()!();
+  }
+
+  /** The same object until the topics change, since the coordinator caches by identity. */
+  get #image(): MetadataImage {
+    const own = { name: offsetsTopic, topicId: offsetsTopic, logs: [null] };
+    const all = [own, ...this.#cluster.topics.values()];
+    const shape = all.map(({ topicId, logs }) => `${topicId} ${logs.length}`).join();
+    if (shape === this.#metadata.shape) return this.#metadata.image;
+    const topics = all.map(({ name, topicId, logs }) => {
+      const partitions = logs.map((_, partition) => ({ partition, leader: 0 }));
+      return [topicId, { name, topicId, partitions } as unknown as TopicImage] as const;
+    });
+    const topicIdsByName = new Map(all.map(({ name, topicId }) => [name, topicId]));
+    const end = this.#metadata.image.end + 1;
+    this.#metadata = { shape, image: { ...emptyImage, end, topics: new Map(topics), topicIdsByName } };
+    return this.#metadata.image;
+  }
+
+  #brokerOf(groupId: string): number {
+    return this.placed.get(groupId) ?? this.coordinator;
+  }
+
+  #portsOf(broker: number, code: number | null): BrokerPorts {
+    const { env, coordinator } = this.#running;
+    const shard = (): GroupShard => {
+      if (code !== null) throw new BrokerError(errorName(code));
+      return this.shard;
     };
-    const plain: FakeAnswers = {
-      FindCoordinator: ({ body, version }) => this.#find(body, version),
-      JoinGroup: asked(({ body, version }) =>
-        this.group(body.groupId).join(body, version, () => `member-${++this.#ids}`),
-      ),
-      SyncGroup: asked(({ body }) => this.group(body.groupId).sync(body)),
-      Heartbeat: asked(({ body }) => ({ errorCode: this.group(body.groupId).heartbeat(body) })),
-      LeaveGroup: asked(({ body, version }) => this.#leave(body, version)),
-      OffsetCommit: asked(({ body }) => this.#commit(body)),
-      OffsetFetch: asked(({ body, version }) => this.#fetch(body, version)),
-    };
-    if (!hasConsumerProtocol) return plain;
+    const isHere = ({ groupId }: { groupId: string }): boolean => this.#brokerOf(groupId) === broker;
+    const replica = {};
     return {
-      ...plain,
-      ConsumerGroupHeartbeat: asked(({ body }) => this.consumerGroup(body.groupId).heartbeat(body)),
+      random: env.random,
+      metadata: { image: this.#image },
+      groupSettings: () => settings,
+      groups: {
+        shardFor: (groupId: string) => {
+          if (code === null && !isHere({ groupId })) throw new BrokerError("NOT_COORDINATOR");
+          return shard();
+        },
+        loadedShards: () => [{ listGroups: () => shard().listGroups().filter(isHere) }],
+        heartbeatIntervalMs: () => coordinator.heartbeatIntervalMs(),
+      },
+      replicas: { partition: () => replica },
+      leadership: { confirm: async () => new Set([replica]) },
+      transactionPartitions: {
+        ask: async (asked: PartitionsOfTransaction) => [{ errorCode: this.checkTransaction(asked) }],
+      },
+    } as unknown as BrokerPorts;
+  }
+
+  #find({ version, body }: FakeRequest, code: number | null): object {
+    const find = (key: string) => {
+      if (code !== null) return { key, nodeId: -1, host: "", port: -1, errorCode: code, errorMessage: null };
+      const nodeId = this.#brokerOf(key);
+      return { key, nodeId, host: `b${nodeId}`, port: 9092, errorCode: 0, errorMessage: null };
     };
-  }
-
-  group(id: string): FakeClassicGroup {
-    let group = this.classic.get(id);
-    if (group === undefined) {
-      group = new FakeClassicGroup(this.#cluster!.client.clock);
-      this.classic.set(id, group);
-    }
-    return group;
-  }
-
-  consumerGroup(id: string): FakeConsumerGroup {
-    let group = this.consumer.get(id);
-    if (group === undefined) {
-      group = new FakeConsumerGroup(this.#cluster!);
-      this.consumer.set(id, group);
-    }
-    return group;
-  }
-
-  committed(group: string, topic: string, partition: number): number {
-    return this.offsets.get(group)?.get(`${topic} ${partition}`)?.offset ?? -1;
-  }
-
-  #refuseAsOther({ api, body, version }: FakeRequest): object {
-    const errorCode = ErrorCode.NOT_COORDINATOR;
-    if (api === "OffsetCommit") return this.#commitAnswer(body, errorCode);
-    if (api === "OffsetFetch" && version >= 8) {
-      return { groups: [{ groupId: body.groups[0].groupId, topics: [], errorCode }] };
-    }
-    return { errorCode };
-  }
-
-  #find(body: messages.FindCoordinatorRequest, version: number): object {
-    const found = { nodeId: this.coordinator, host: `b${this.coordinator}`, port: 9092, errorCode: 0 };
-    if (version < 4) return found;
-    return { coordinators: body.coordinatorKeys.map((key) => ({ key, ...found })) };
-  }
-
-  #leave(body: messages.LeaveGroupRequest, version: number): object {
-    const members = version < 3 ? [{ memberId: body.memberId, groupInstanceId: null }] : body.members;
-    for (const { memberId, groupInstanceId } of members)
-      this.group(body.groupId).leave(memberId, groupInstanceId);
-    return { errorCode: 0, members: members.map((item) => ({ ...item, errorCode: 0 })) };
-  }
-
-  #commit(body: messages.OffsetCommitRequest): object {
-    const { memberId, generationIdOrMemberEpoch: epoch, groupInstanceId } = body;
-    const errorCode = this.#refusal(body.groupId, { memberId, epoch, groupInstanceId });
-    if (errorCode === ErrorCode.NONE) this.#store(body);
-    return this.#commitAnswer(body, errorCode);
-  }
-
-  #refusal(
-    groupId: string,
-    { memberId, epoch, groupInstanceId }: { memberId: string; epoch: number; groupInstanceId: string | null },
-  ): number {
-    const consumer = this.consumer.get(groupId);
-    const classic = this.group(groupId);
-    if (consumer !== undefined) return consumer.refusal(memberId, epoch);
-    if (memberId === "" && classic.members.size === 0) return ErrorCode.NONE;
-    const errorCode = classic.refusal(memberId, epoch, groupInstanceId) ?? ErrorCode.NONE;
-    if (errorCode !== ErrorCode.NONE || classic.phase !== "completing") return errorCode;
-    return ErrorCode.REBALANCE_IN_PROGRESS;
-  }
-
-  #store({ groupId, topics }: messages.OffsetCommitRequest | messages.TxnOffsetCommitRequest): void {
-    const stored = this.offsets.get(groupId) ?? new Map();
-    this.offsets.set(groupId, stored);
-    for (const { name, partitions } of topics) {
-      for (const item of partitions) {
-        const {
-          committedOffset: offset,
-          committedMetadata: metadata,
-          committedLeaderEpoch: leaderEpoch,
-        } = item;
-        this.onCommit({ groupId, topic: name, partition: item.partitionIndex, offset });
-        stored.set(`${name} ${item.partitionIndex}`, { offset, metadata: metadata ?? "", leaderEpoch });
-      }
-    }
-  }
-
-  /** Returns an error code. The offsets count when the transaction is committed. */
-  commitInTransaction(body: messages.TxnOffsetCommitRequest): number {
-    const { groupId, producerId, memberId, generationId: epoch, groupInstanceId } = body;
-    const errorCode = this.#refusal(groupId, { memberId, epoch, groupInstanceId });
-    if (errorCode === ErrorCode.NONE)
-      this.#pending.set(producerId, [...(this.#pending.get(producerId) ?? []), body]);
-    return errorCode;
-  }
-
-  endTransaction(producerId: number, isCommit: boolean): void {
-    const pending = this.#pending.get(producerId) ?? [];
-    this.#pending.delete(producerId);
-    if (isCommit) for (const body of pending) this.#store(body);
-  }
-
-  #isPending(groupId: string, topic: string, partition: number): boolean {
-    return [...this.#pending.values()].flat().some((body) => {
-      const partitions = body.topics.find(({ name }) => name === topic)?.partitions ?? [];
-      return body.groupId === groupId && partitions.some((item) => item.partitionIndex === partition);
-    });
-  }
-
-  #commitAnswer(body: messages.OffsetCommitRequest, errorCode: number): object {
-    const topics = body.topics.map(({ name, partitions }) => ({
-      name,
-      partitions: partitions.map(({ partitionIndex }) => ({ partitionIndex, errorCode })),
-    }));
-    return { topics };
-  }
-
-  #committedPartitions(group: string): { name: string; partitionIndexes: number[] }[] {
-    return [...(this.offsets.get(group)?.keys() ?? [])].map((key) => {
-      const [name, partition] = key.split(" ");
-      return { name: name!, partitionIndexes: [Number(partition)] };
-    });
-  }
-
-  #fetch(body: messages.OffsetFetchRequest, version: number): object {
-    const asked = version >= 8 ? body.groups[0]! : body;
-    const topics = (asked.topics ?? this.#committedPartitions(asked.groupId)).map(
-      ({ name, partitionIndexes }) => ({
-        name,
-        partitions: partitionIndexes.map((partitionIndex) => {
-          const known = this.offsets.get(asked.groupId)?.get(`${name} ${partitionIndex}`);
-          const { offset = -1, metadata = "", leaderEpoch = -1 } = known ?? {};
-          const isUnstable = body.requireStable && this.#isPending(asked.groupId, name, partitionIndex);
-          const errorCode = isUnstable ? ErrorCode.UNSTABLE_OFFSET_COMMIT : ErrorCode.NONE;
-          const row = { committedOffset: offset, committedLeaderEpoch: leaderEpoch, metadata, errorCode };
-          return version >= 5 ? { partitionIndex, ...row } : { ...row, partitionIndex };
-        }),
-      }),
-    );
-    return version >= 8
-      ? { groups: [{ groupId: asked.groupId, topics, errorCode: 0 }] }
-      : { topics, errorCode: 0 };
+    return version >= 4 ? { coordinators: body.coordinatorKeys.map(find) } : find(body.key);
   }
 }

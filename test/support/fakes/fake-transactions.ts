@@ -14,17 +14,11 @@ import { batch } from "../../../proto/batch/header.ts";
 import { BrokerError, ErrorCode } from "../../../proto/errors.ts";
 import type * as messages from "../../../proto/kafka/generated/messages.ts";
 import type { FakeAnswers, FakeCluster, FakeRequest } from "./fake-cluster.ts";
-import type { FakeGroups } from "./fake-groups.ts";
 
 type Decide<Done> = (
   current: Transaction | null,
   options: { nowMs: number; newProducerId: number | null },
 ) => { next: Transaction | null; reply: Reply<Done> };
-
-interface TopicWith<Partition> {
-  readonly name: string;
-  readonly partitions: readonly Partition[];
-}
 
 const offsetsPartition = { topic: "__consumer_offsets", partition: 0 };
 
@@ -38,28 +32,23 @@ export class FakeTransactions {
   fencesLate = false;
   /** InitProducerId for an id that has expired returns a new producer id, as with Apache Kafka. */
   revivesExpired = false;
-  readonly #groups: FakeGroups;
   #cluster: FakeCluster | null = null;
-
-  constructor(groups: FakeGroups) {
-    this.#groups = groups;
-  }
 
   attach(cluster: FakeCluster): void {
     this.#cluster = cluster;
     cluster.checkProduce = (request, topic, partition, records) =>
       this.#checkProduce(request, { topic, partition }, records);
+    cluster.groups.checkTransaction = ({ verifyOnly, ...sender }) =>
+      verifyOnly ? this.#verify(sender, offsetsPartition) : this.#add(sender, [offsetsPartition], 2);
   }
 
-  /** The handlers for FakeOptions.more, together with those of the groups. */
-  answers(groupAnswers: FakeAnswers): FakeAnswers {
+  /** The handlers for FakeOptions.more. */
+  answers(): FakeAnswers {
     return {
-      ...groupAnswers,
-      FindCoordinator: (request) => this.#find(request, groupAnswers),
+      FindCoordinator: (request) => this.#find(request),
       InitProducerId: (request) => this.#init(request),
       AddPartitionsToTxn: (request) => this.#addPartitions(request),
       AddOffsetsToTxn: (request) => this.#addOffsets(request),
-      TxnOffsetCommit: (request) => this.#commitOffsets(request),
       EndTxn: (request) => this.#end(request),
     };
   }
@@ -76,9 +65,9 @@ export class FakeTransactions {
     return this.#cluster!.client.clock.wallMs();
   }
 
-  #find(request: FakeRequest, groupAnswers: FakeAnswers): object | null | Promise<object> {
+  #find(request: FakeRequest): object | Promise<object | null> {
     const body = request.body as messages.FindCoordinatorRequest;
-    if (body.keyType !== 1) return groupAnswers.FindCoordinator!(request);
+    if (body.keyType !== 1) return this.#cluster!.groups.answer(request);
     const found = { nodeId: this.coordinator, host: `b${this.coordinator}`, port: 9092, errorCode: 0 };
     if (request.version < 4) return found;
     return { coordinators: body.coordinatorKeys.map((key) => ({ key, ...found })) };
@@ -123,7 +112,8 @@ export class FakeTransactions {
     const { transactionalId, producerId, producerEpoch, state, partitions } = transaction;
     const isCommit = state === "PrepareCommit";
     for (const [topic, indexes] of partitions) {
-      if (topic === offsetsPartition.topic) this.#groups.endTransaction(producerId, isCommit);
+      if (topic === offsetsPartition.topic)
+        this.#cluster!.groups.endTransaction({ producerId, producerEpoch, isCommit });
       else for (const index of indexes) this.#end1(topic, index, producerId, producerEpoch, isCommit);
     }
     this.ids.set(transactionalId, complete(transaction, this.#nowMs));
@@ -191,23 +181,6 @@ export class FakeTransactions {
   #addOffsets({ broker, body }: FakeRequest): object {
     if (broker !== this.coordinator) return { errorCode: ErrorCode.NOT_COORDINATOR };
     return { errorCode: this.#add(body, [offsetsPartition], 0) };
-  }
-
-  #commitOffsets({ broker, version, body: given }: FakeRequest): object {
-    const body = given as messages.TxnOffsetCommitRequest;
-    let errorCode: number = ErrorCode.NOT_COORDINATOR;
-    if (broker === this.#groups.coordinator) {
-      errorCode =
-        version >= 5 ? this.#add(body, [offsetsPartition], 2) : this.#verify(body, offsetsPartition);
-      if (errorCode === ErrorCode.NONE) errorCode = this.#groups.commitInTransaction(body);
-    }
-    const topics = (body.topics as readonly TopicWith<{ readonly partitionIndex: number }>[]).map(
-      ({ name, partitions }) => ({
-        name,
-        partitions: partitions.map(({ partitionIndex }) => ({ partitionIndex, errorCode })),
-      }),
-    );
-    return { topics };
   }
 
   #verify(

@@ -6,9 +6,12 @@ import type { ClientEvent } from "../../../client/events.ts";
 import type { RawTopic } from "../../../client/topics/topic.ts";
 import { buildBatch } from "../../../proto/batch/build.ts";
 import { FakeCluster, type FakeOptions } from "./fake-cluster.ts";
-import { FakeGroups } from "./fake-groups.ts";
 
 export type Protocol = "classic" | "consumer";
+
+/** Clients use the classic protocol if the brokers do not offer the other one. */
+export const versionsFor = (protocol: Protocol) =>
+  protocol === "classic" ? { ConsumerGroupHeartbeat: -1 } : {};
 
 /** A consumer that reads until it is closed, with the records that it got. */
 export interface Reading {
@@ -30,15 +33,20 @@ export interface ReadingOptions extends Partial<ConsumerOptions<RawTopic>> {
 
 export class GroupStage {
   readonly cluster: FakeCluster;
-  readonly groups = new FakeGroups();
   readonly protocol: Protocol;
   readonly all: Reading[] = [];
 
   constructor(protocol: Protocol, options: FakeOptions & { partitions?: number } = {}) {
     this.protocol = protocol;
-    this.cluster = new FakeCluster({ ...options, more: this.groups.answers(protocol === "consumer") });
-    this.groups.attach(this.cluster);
+    this.cluster = new FakeCluster({
+      ...options,
+      versions: { ...versionsFor(protocol), ...options.versions },
+    });
     this.cluster.addTopic("t", options.partitions ?? 4);
+  }
+
+  get groups() {
+    return this.cluster.groups;
   }
 
   get world() {

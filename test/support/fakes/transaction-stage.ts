@@ -7,8 +7,8 @@ import type { RawTopic } from "../../../client/topics/topic.ts";
 import { buildBatch } from "../../../proto/batch/build.ts";
 import type { ApiName } from "../../../proto/kafka/apis.ts";
 import { FakeCluster, type FakeOptions } from "./fake-cluster.ts";
-import { FakeGroups } from "./fake-groups.ts";
 import { FakeTransactions } from "./fake-transactions.ts";
+import { type Protocol, versionsFor } from "./group-stage.ts";
 
 /** With `transaction.version` 2, or before (KIP-890). */
 export type TransactionProtocol = "newer" | "older";
@@ -18,13 +18,12 @@ const olderVersions: Partial<Record<ApiName, number>> = { Produce: 11, EndTxn: 4
 
 interface StageOptions extends Omit<FakeOptions, "more" | "features" | "versions"> {
   readonly partitions?: number;
-  readonly groupProtocol?: "classic" | "consumer";
+  readonly groupProtocol?: Protocol;
 }
 
 export class TransactionStage {
   readonly cluster: FakeCluster;
-  readonly groups = new FakeGroups();
-  readonly transactions = new FakeTransactions(this.groups);
+  readonly transactions = new FakeTransactions();
 
   /** Has the topics "in" and "out". */
   constructor(protocol: TransactionProtocol, options: StageOptions = {}) {
@@ -34,12 +33,15 @@ export class TransactionStage {
       brokers: 3,
       ...own,
       features: isNewer ? { "transaction.version": 2 } : {},
-      versions: isNewer ? {} : olderVersions,
-      more: this.transactions.answers(this.groups.answers(groupProtocol === "consumer")),
+      versions: { ...versionsFor(groupProtocol), ...(isNewer ? {} : olderVersions) },
+      more: this.transactions.answers(),
     });
-    this.groups.attach(this.cluster);
     this.transactions.attach(this.cluster);
     for (const name of ["in", "out"]) this.cluster.addTopic(name, partitions);
+  }
+
+  get groups() {
+    return this.cluster.groups;
   }
 
   get world() {
