@@ -1,8 +1,8 @@
 // test: what counts as proof that a broker still leads, and how many calls it takes.
 import { describe, expect, it } from "vitest";
+import { virtualEnv } from "../base/virtual/world.ts";
 import { emptyImage, type MetadataImage } from "../cluster/metadata/image.ts";
 import type { LeaderEpochsRequest, LeaderEpochsResponse } from "../proto/peer/peer-api.ts";
-import { VirtualTime } from "../test/support/replication/virtual-time.ts";
 import type { LedPartition } from "./broker/ports.ts";
 import { LeadershipCheck } from "./leadership-check.ts";
 
@@ -18,7 +18,7 @@ interface PeerCall extends PromiseWithResolvers<LeaderEpochsResponse> {
 }
 
 function setup() {
-  const time = new VirtualTime();
+  const { world, env } = virtualEnv({ seed: 1 });
   const calls: PeerCall[] = [];
   const allocations: PromiseWithResolvers<number>[] = [];
   const listeners = new Set<() => void>();
@@ -33,7 +33,7 @@ function setup() {
     },
   };
   const check = new LeadershipCheck({
-    clock: time.clock(() => true),
+    clock: env.clock,
     metadata,
     controller: {
       allocateProducerIds: async () => {
@@ -60,66 +60,66 @@ function setup() {
     metadata.image = { ...metadata.image, ...change };
     for (const listener of [...listeners]) listener();
   };
-  return { time, calls, allocations, metadata, check, confirm, publish };
+  return { world, calls, allocations, metadata, check, confirm, publish };
 }
 
 describe("the check of a leadership", () => {
   it("asks nobody if no other replica can be elected, and never confirms a follower", async () => {
-    const { time, calls, allocations, confirm } = setup();
+    const { world, calls, allocations, confirm } = setup();
     const result = confirm(led(0, []), led(1, null));
-    await time.run(1);
+    await world.runFor(1);
     expect([result.confirmed, calls, allocations]).toEqual([[0], [], []]);
   });
 
   it("needs every possible successor, and asks each once for all partitions", async () => {
-    const { time, calls, allocations, confirm } = setup();
+    const { world, calls, allocations, confirm } = setup();
     const result = confirm(led(0, [2, 3]), led(1, [2, 3]));
-    await time.run(1);
+    await world.runFor(1);
     expect(calls.map(({ nodeId }) => nodeId)).toEqual([2, 3]);
     calls[0]!.resolve({ leaderEpochs: [leaderEpoch, leaderEpoch] });
-    await time.run(1);
+    await world.runFor(1);
     expect(result.confirmed).toBeNull();
     calls[1]!.resolve({ leaderEpochs: [leaderEpoch - 1, leaderEpoch + 1] });
-    await time.run(1);
+    await world.runFor(1);
     expect([result.confirmed, allocations]).toEqual([[0], []]);
   });
 
   it("does not count an answer to a call that began before the request", async () => {
-    const { time, calls, confirm } = setup();
+    const { world, calls, confirm } = setup();
     const partition = led(0, [2]);
     const early = confirm(partition);
-    await time.run(1);
+    await world.runFor(1);
     const late = [confirm(partition), confirm(partition)];
     calls[0]!.resolve({ leaderEpochs: [leaderEpoch] });
-    await time.run(1);
+    await world.runFor(1);
     expect([early, ...late].map(({ confirmed }) => confirmed)).toEqual([[0], null, null]);
     calls[1]!.resolve({ leaderEpochs: [leaderEpoch + 1] });
-    await time.run(1);
+    await world.runFor(1);
     expect(late.map(({ confirmed }) => confirmed)).toEqual([[], []]);
     expect(calls).toHaveLength(2);
   });
 
   it("catches up with the controller if a replica lacks the call, as older releases do", async () => {
-    const { time, calls, allocations, confirm, publish } = setup();
+    const { world, calls, allocations, confirm, publish } = setup();
     const result = confirm(led(0, [2]));
-    await time.run(1);
+    await world.runFor(1);
     calls[0]!.reject(new Error("The server does not implement the method LeaderEpochs"));
-    await time.run(1);
+    await world.runFor(1);
     allocations[0]!.resolve(3_000);
     publish({ nextProducerId: 3_000 });
-    await time.run(1);
+    await world.runFor(1);
     expect(result.confirmed).toBeNull();
     publish({ nextProducerId: 4_000 });
-    await time.run(1);
+    await world.runFor(1);
     expect(result.confirmed).toEqual([0]);
   });
 
   it("gives up after a second, and keeps what was confirmed", async () => {
-    const { time, calls, confirm } = setup();
+    const { world, calls, confirm } = setup();
     const result = confirm(led(0, [2]), led(1, [3]), led(2, [2]));
-    await time.run(1);
+    await world.runFor(1);
     calls[0]!.resolve({ leaderEpochs: [leaderEpoch, -1] });
-    await time.run(1_001);
+    await world.runFor(1_001);
     expect(result.confirmed).toEqual([0]);
   });
 

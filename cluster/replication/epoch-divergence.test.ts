@@ -1,6 +1,6 @@
 // test: logs with different leader epochs, and the rounds of truncation until they agree.
 import { describe, expect, it } from "vitest";
-import { SeededRandom } from "../../test/support/replication/virtual-time.ts";
+import { SeededRandom } from "../../base/virtual/seeded-random.ts";
 import { checkPosition, epochOfLastRecord, repairOutOfRange, truncationOffset } from "./epoch-divergence.ts";
 
 /** A log as a list of leader epochs, one for each offset. */
@@ -114,7 +114,7 @@ describe("a diverging follower", () => {
       const shared = grow(random, [], 0);
       const leader = new EpochLog(grow(random, shared, 100));
       const whole = leader.epochs;
-      leader.startOffset = random.between(0, 2) === 0 ? random.between(0, whole.length) : 0;
+      leader.startOffset = random.below(3) === 0 ? random.below(whole.length + 1) : 0;
       leader.epochs = whole.slice(leader.startOffset);
       // Two leaders never have the same epoch: one has even ones, the other odd ones.
       const follower = new EpochLog(grow(random, shared, 101));
@@ -128,11 +128,11 @@ describe("a diverging follower", () => {
 function grow(random: SeededRandom, from: number[], firstEpoch: number): number[] {
   const epochs = [...from];
   let epoch = firstEpoch;
-  const runs = random.between(0, 4);
+  const runs = random.below(5);
   for (let run = 0; run < runs; run++) {
-    const length = random.between(1, 4);
+    const length = 1 + random.below(4);
     for (let count = 0; count < length; count++) epochs.push(epoch);
-    epoch += 2 * random.between(1, 2);
+    epoch += random.pick([2, 4]);
   }
   return epochs;
 }

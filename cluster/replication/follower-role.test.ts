@@ -1,16 +1,16 @@
 // test: what a follower does with the parts of a pull stream.
 import { describe, expect, it, vi } from "vitest";
+import { virtualEnv } from "../../base/virtual/world.ts";
 import { ErrorCode } from "../../proto/errors.ts";
 import type { PullPart } from "../../proto/peer/peer-api.ts";
 import { MemoryDisk, MemoryLog } from "../../test/support/replication/memory-log.ts";
 import { namedBatch } from "../../test/support/replication/named-batch.ts";
-import { VirtualTime } from "../../test/support/replication/virtual-time.ts";
 import { FollowerRole } from "./follower-role.ts";
 import type { RoleHost } from "./replica-context.ts";
 import type { ReplicationEvent } from "./replication-ports.ts";
 
 function setup(epochs: number[]) {
-  const clock = new VirtualTime().clock(() => true);
+  const { clock } = virtualEnv({ seed: 1 }).env;
   const log = new MemoryLog(new MemoryDisk(), clock, () => 1);
   for (const leaderEpoch of epochs) log.appendAsLeader(namedBatch(1, 10), { leaderEpoch });
   const events: ReplicationEvent[] = [];

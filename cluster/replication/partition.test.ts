@@ -16,7 +16,7 @@ async function startCluster(options: { min?: number; flushPolicy?: "durable" | "
     minInsyncReplicas: options.min ?? 2,
     nodes: options.nodes ?? 3,
   });
-  await cluster.time.run(2000);
+  await cluster.world.runFor(2000);
   return cluster;
 }
 
@@ -78,7 +78,7 @@ describe("writing", () => {
     expect(answer).toMatchObject({ baseOffset: 0, end: 2, duplicate: false, logAppendTimeMs: -1 });
     const committed = settledError(partition.awaitCommitted({ ...answer, timeoutMs: 1000 }));
     expect(partition.highWatermark).toBe(0);
-    await cluster.time.run(30);
+    await cluster.world.runFor(30);
     expect(await committed).toBe("NONE");
     expect(cluster.nodes.map((node) => node.partition(0)!.highWatermark)).toEqual([2, 2, 2]);
   });
@@ -91,9 +91,9 @@ describe("writing", () => {
     expect(again).toMatchObject({ baseOffset: first.baseOffset, end: first.end, duplicate: true });
     let isDone = false;
     const done = partition.awaitCommitted({ ...again, timeoutMs: 1000 }).then(() => (isDone = true));
-    await cluster.time.run(0.5);
+    await cluster.world.runFor(0.5);
     expect(isDone).toBe(false);
-    await cluster.time.run(50);
+    await cluster.world.runFor(50);
     await done;
     expect(partition.logEndOffset).toBe(2);
     expect(errorOf(() => partition.append({ batch: clientBatch(7, 9), acks: 1 }))).toBe(
@@ -104,7 +104,7 @@ describe("writing", () => {
   it("refuses damaged batches, other leader epochs, and appends to followers", async () => {
     const cluster = await startCluster();
     cluster.controller.moveLeader(topicId, 0, 2);
-    await cluster.time.run(100);
+    await cluster.world.runFor(100);
     const { partition, node } = leaderOf(cluster);
     const damaged = clientBatch(-1, -1);
     damaged[damaged.length - 1]! ^= 1;
@@ -129,7 +129,7 @@ describe("writing", () => {
     const victim = cluster.nodes.find((one) => one !== node)!;
     victim.crash({ keepsCache: true });
     cluster.controller.fence(victim.nodeId);
-    await cluster.time.run(100);
+    await cluster.world.runFor(100);
     expect(await waiting).toBe("NOT_ENOUGH_REPLICAS_AFTER_APPEND");
     const refused = () => partition.append({ batch: namedBatch(2, 1), acks: -1, origin: "internal" });
     expect(errorOf(refused)).toBe("NOT_ENOUGH_REPLICAS");
@@ -146,11 +146,11 @@ describe("writing", () => {
     const answer = partition.append({ batch: namedBatch(1, 1), acks: -1, origin: "internal" });
     const short = settledError(partition.awaitCommitted({ ...answer, timeoutMs: 100 }));
     const long = settledError(partition.awaitCommitted({ ...answer, timeoutMs: 60_000 }));
-    await cluster.time.run(200);
+    await cluster.world.runFor(200);
     expect(await short).toBe("REQUEST_TIMED_OUT");
     const other = cluster.nodes.find((one) => one !== node)!;
     cluster.controller.moveLeader(topicId, 0, other.nodeId);
-    await cluster.time.run(100);
+    await cluster.world.runFor(100);
     expect(await long).toBe("NOT_LEADER_OR_FOLLOWER");
     expect(await settledError(partition.awaitCommitted({ ...answer, timeoutMs: 1 }))).toBe(
       "NOT_LEADER_OR_FOLLOWER",
@@ -164,7 +164,7 @@ describe("writing", () => {
 });
 
 async function runUntilSettled<T>(cluster: VirtualCluster, promise: Promise<T>): Promise<T> {
-  await cluster.time.run(100);
+  await cluster.world.runFor(100);
   return promise;
 }
 
@@ -180,7 +180,7 @@ describe("reading", () => {
     expect(partition.read({ offset: 0, ...whole }).records.length).toBe(0);
     expect(partition.read({ offset: 3, ...whole }).records.length).toBe(0);
     expect(errorOf(() => partition.read({ offset: 4, ...whole }))).toBe("OFFSET_OUT_OF_RANGE");
-    await cluster.time.run(50);
+    await cluster.world.runFor(50);
     expect(woken).toBeGreaterThan(0);
     const answer = partition.read({ offset: 1, ...whole });
     expect(answer).toMatchObject({
@@ -200,7 +200,7 @@ describe("reading", () => {
     await runUntilSettled(cluster, cluster.produce(0, { acks: -1, records: 3 }));
     const other = cluster.nodes.find((one) => one !== node)!;
     cluster.controller.moveLeader(topicId, 0, other.nodeId);
-    await cluster.time.run(100);
+    await cluster.world.runFor(100);
     const newLeader = other.partition(0)!;
     const epoch = partition.leaderEpoch;
     await runUntilSettled(cluster, cluster.produce(0, { acks: -1, records: 3 }));
@@ -217,10 +217,10 @@ describe("reading", () => {
     await runUntilSettled(cluster, cluster.produce(0, { acks: -1, records: 3 }));
     const epoch = partition.leaderEpoch;
     partition.deleteRecordsBefore({ offset: 3 });
-    await cluster.time.run(50);
+    await cluster.world.runFor(50);
     const other = cluster.nodes.find((one) => one !== node)!;
     cluster.controller.moveLeader(topicId, 0, other.nodeId);
-    await cluster.time.run(100);
+    await cluster.world.runFor(100);
     await runUntilSettled(cluster, cluster.produce(0, { acks: -1, records: 3 }));
     const newLeader = other.partition(0)!;
     expect(newLeader.endOfEpoch({ leaderEpoch: epoch })).toEqual({ epoch, end: 3 });
@@ -247,17 +247,17 @@ describe("reading", () => {
     // The followers have a record that they do not know to be committed, and their messages are slow.
     const others = cluster.nodes.filter((one) => one !== node);
     partition.append({ batch: namedBatch(99, 1), acks: 1, origin: "internal" });
-    await cluster.time.run(7);
+    await cluster.world.runFor(7);
     cluster.delayMs = [400, 400];
     node.crash({ keepsCache: true });
     cluster.controller.fence(node.nodeId);
-    await cluster.time.run(60);
+    await cluster.world.runFor(60);
     const next = others.find((one) => one.partition(0)!.isLeader)!.partition(0)!;
     expect(next.logEndOffset).toBe(3);
     expect(errorOf(() => next.latestOffset({ isolation }))).toBe("OFFSET_NOT_AVAILABLE");
     expect(errorOf(() => next.offsetForTimestamp({ timestamp: 99, isolation }))).toBe("OFFSET_NOT_AVAILABLE");
     expect(next.earliestOffset({}).offset).toBe(0);
-    await cluster.time.run(2000);
+    await cluster.world.runFor(2000);
     expect(next.latestOffset({ isolation }).offset).toBe(3);
     expect(next.offsetForTimestamp({ timestamp: 99, isolation })).toMatchObject({ offset: 2, timestamp: 99 });
     expect(next.maxTimestamp({ isolation: "readUncommitted" })).toMatchObject({ offset: 2, timestamp: 99 });
@@ -270,7 +270,7 @@ describe("reading", () => {
       await runUntilSettled(cluster, cluster.produce(0, { acks: -1, records: 1 }));
     expect(errorOf(() => partition.deleteRecordsBefore({ offset: 5 }))).toBe("OFFSET_OUT_OF_RANGE");
     expect(partition.deleteRecordsBefore({ offset: 3 })).toBe(3);
-    await cluster.time.run(50);
+    await cluster.world.runFor(50);
     expect(cluster.nodes.map((node) => node.partition(0)!.logStartOffset)).toEqual([3, 3, 3]);
   });
 });

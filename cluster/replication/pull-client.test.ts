@@ -1,19 +1,15 @@
 // test: how long a follower waits for a silent leader.
 import { expect, it } from "vitest";
+import { virtualEnv } from "../../base/virtual/world.ts";
 import type { PeerCaller } from "../../proto/peer/peer-api.ts";
-import { topicId, VirtualCluster } from "../../test/support/replication/virtual-cluster.ts";
+import { topicId } from "../../test/support/replication/virtual-cluster.ts";
 import type { FollowerRole } from "./follower-role.ts";
 import { PullClient, type PullClientHost } from "./pull-client.ts";
 
 /** How many streams are opened within this time to a leader that sends nothing. */
 async function streamsOpened(seconds: number, batchBytesMax: number): Promise<number> {
-  const { time, random } = new VirtualCluster({
-    seed: 1,
-    nodes: 1,
-    partitions: 0,
-    flushPolicy: "durable",
-    minInsyncReplicas: 1,
-  });
+  const { world, env } = virtualEnv({ seed: 1 });
+  const { clock, random } = env;
   let opened = 0;
   const openPull = () => {
     opened++;
@@ -21,7 +17,7 @@ async function streamsOpened(seconds: number, batchBytesMax: number): Promise<nu
   };
   const log = { info: () => {}, debug: () => {} };
   const host = {
-    clock: time.clock(() => true),
+    clock,
     random,
     log,
     peerAddressOf: () => null,
@@ -31,8 +27,8 @@ async function streamsOpened(seconds: number, batchBytesMax: number): Promise<nu
   const id = { topicId, partition: 0 };
   client.add({ id, batchBytesMax, startRound: () => {}, position: () => ({}) } as unknown as FollowerRole);
   for (let second = 0; second < seconds; second++) {
-    await time.run(1_000);
-    client.tick(time.nowMs);
+    await world.runFor(1_000);
+    client.tick(clock.monotonicMs());
   }
   return opened;
 }
@@ -47,14 +43,14 @@ it("replaces a silent stream, but not while a large batch may be on its way", as
 });
 
 it("warns once a minute about a leader that it cannot reach, with the address and the setting", async () => {
-  const options = { seed: 1, nodes: 1, partitions: 0, flushPolicy: "durable", minInsyncReplicas: 1 } as const;
-  const { time, random } = new VirtualCluster(options);
+  const { world, env } = virtualEnv({ seed: 1 });
+  const { clock, random } = env;
   const warnings: string[] = [];
   const openPull = () => ({
     start: ({ onClose }: { onClose(error: Error): void }) => onClose(new Error("ECONNREFUSED")),
   });
   const host = {
-    clock: time.clock(() => true),
+    clock,
     random,
     log: {
       debug: () => {},
@@ -67,8 +63,8 @@ it("warns once a minute about a leader that it cannot reach, with the address an
   client.add({ id: { topicId, partition: 0 } } as FollowerRole);
   const countAfter = async (seconds: number): Promise<number> => {
     for (let second = 0; second < seconds; second++) {
-      await time.run(1_000);
-      client.tick(time.nowMs);
+      await world.runFor(1_000);
+      client.tick(clock.monotonicMs());
     }
     return warnings.length;
   };

@@ -24,11 +24,11 @@ async function withManualFollower(partitions: number) {
     minInsyncReplicas: 1,
     nodes: 2,
   });
-  await cluster.time.run(1000);
+  await cluster.world.runFor(1000);
   const follower = cluster.nodes[1]!;
   follower.crash({ keepsCache: true });
   cluster.controller.fence(2);
-  await cluster.time.run(500);
+  await cluster.world.runFor(500);
   const parts: PullPart[][] = [];
   let isClosed = false;
   let events: PeerStreamEvents<PullPositions> | null = null;
@@ -74,7 +74,7 @@ async function withFollower(flushPolicy: "os" | "durable") {
     minInsyncReplicas: 2,
     nodes: 2,
   });
-  await cluster.time.run(1000);
+  await cluster.world.runFor(1000);
   const leaderNode = cluster.nodes.find((node) => node.partition(0)?.isLeader === true)!;
   const followerNode = cluster.nodes.find((node) => node !== leaderNode)!;
   const leader = leaderNode.partition(0)!;
@@ -87,18 +87,18 @@ describe("a follower", () => {
     const { cluster, leader, follower, followerNode } = await withFollower("os");
     followerNode.intake.isClosed = true;
     leader.append({ batch: namedBatch(1, 1), acks: -1, origin: "internal" });
-    await cluster.time.run(50);
+    await cluster.world.runFor(50);
     expect([follower.logEndOffset, leader.highWatermark]).toEqual([1, 0]);
     followerNode.intake.open();
-    await cluster.time.run(20);
+    await cluster.world.runFor(20);
     expect(leader.highWatermark).toBe(1);
     followerNode.intake.isClosed = true;
     for (let id = 2; id <= 100; id++) {
       leader.append({ batch: namedBatch(id, 1), acks: 1, origin: "internal" });
-      await cluster.time.run(20);
+      await cluster.world.runFor(20);
       expect(leader.inSyncFollowers()).toHaveLength(1);
     }
-    await cluster.time.run(300);
+    await cluster.world.runFor(300);
     expect(leader.highWatermark).toBe(100);
   });
 
@@ -106,7 +106,7 @@ describe("a follower", () => {
     const { cluster, leader, followerNode } = await withFollower("durable");
     followerNode.intake.isClosed = true;
     leader.append({ batch: namedBatch(1, 1), acks: -1, origin: "internal" });
-    await cluster.time.run(80);
+    await cluster.world.runFor(80);
     expect(leader.highWatermark).toBe(1);
   });
 
@@ -116,7 +116,7 @@ describe("a follower", () => {
     const records = namedBatch(1, 1, limits.pullCreditBytes / 8);
     for (let count = 0; count < 12; count++)
       leader.append({ batch: records.slice(), acks: -1, origin: "internal" });
-    await cluster.time.run(400);
+    await cluster.world.runFor(400);
     expect(follower.logEndOffset).toBeGreaterThan(0);
     expect(follower.logEndOffset).toBeLessThan(12);
     expect(leader.highWatermark).toBe(follower.logEndOffset);
@@ -124,10 +124,10 @@ describe("a follower", () => {
     const held = follower.logEndOffset;
     followerNode.intake.open();
     followerNode.intake.isClosed = true;
-    await cluster.time.run(400);
+    await cluster.world.runFor(400);
     expect(follower.logEndOffset).toBeGreaterThan(held);
     followerNode.intake.open();
-    await cluster.time.run(400);
+    await cluster.world.runFor(400);
     expect([follower.logEndOffset, leader.highWatermark]).toEqual([12, 12]);
   });
 });
@@ -138,7 +138,7 @@ describe("a leader", () => {
     send([position({})]);
     for (let id = 1; id <= 20; id++) {
       leader(0).append({ batch: namedBatch(id, 2), acks: 1, origin: "internal" });
-      await cluster.time.run(1);
+      await cluster.world.runFor(1);
     }
     const got = parts.flat().filter((part) => part.records.length > 0);
     let next = 0;
@@ -159,12 +159,12 @@ describe("a leader", () => {
     const { promise, resolve } = Promise.withResolvers<void>();
     (leader(0).log as MemoryLog).coming = promise;
     send([position({ partition: 0 }), position({ partition: 1 })]);
-    await cluster.time.run(100);
+    await cluster.world.runFor(100);
     const sent = (): number[] =>
       parts.flat().flatMap(({ partition, records }) => (records.length > 0 ? [partition] : []));
     expect(sent()).toEqual([1]);
     resolve();
-    await cluster.time.run(100);
+    await cluster.world.runFor(100);
     expect(sent()).toEqual([1, 0]);
   });
 
@@ -177,17 +177,17 @@ describe("a leader", () => {
     const turns = async (from: number, count: number): Promise<void> => {
       for (let id = from; id < from + count; id++) {
         append(id);
-        await cluster.time.run(0.1);
+        await cluster.world.runFor(0.1);
       }
     };
     await turns(1, 5);
     expect(messages()).toBe(2);
     send([], bytesOf(parts));
-    await cluster.time.run(0.1);
+    await cluster.world.runFor(0.1);
     expect(messages()).toBe(3);
     expect(bytesOf(parts)).toBe(5 * namedBatch(1, 1).length);
     await turns(6, 3);
-    await cluster.time.run(2);
+    await cluster.world.runFor(2);
     expect(bytesOf(parts)).toBe(8 * namedBatch(1, 1).length);
   });
 
@@ -197,14 +197,14 @@ describe("a leader", () => {
     for (let id = 1; id <= 60; id++)
       leader(0).append({ batch: namedBatch(id, 1, large), acks: 1, origin: "internal" });
     // Without writes the throttle does not slow the follower down.
-    await cluster.time.run(500);
+    await cluster.world.runFor(500);
     send([position({})]);
-    await cluster.time.run(100);
+    await cluster.world.runFor(100);
     const first = bytesOf(parts);
     expect(first).toBeGreaterThanOrEqual(limits.pullCreditBytes);
     expect(first).toBeLessThan(limits.pullCreditBytes + large * 2);
     send([], first);
-    await cluster.time.run(100);
+    await cluster.world.runFor(100);
     expect(bytesOf(parts)).toBeGreaterThanOrEqual(2 * limits.pullCreditBytes);
     for (const message of parts)
       expect(bytesOf([message])).toBeLessThan(limits.pullMessageBytesTarget + large);
@@ -217,9 +217,9 @@ describe("a leader", () => {
     for (let id = 1; id <= 400; id++)
       for (const index of [1, 2])
         leader(index).append({ batch: namedBatch(id, 1, 10_000), acks: 1, origin: "internal" });
-    await cluster.time.run(500);
+    await cluster.world.runFor(500);
     send([0, 1, 2].map((partition) => position({ partition })));
-    await cluster.time.run(1);
+    await cluster.world.runFor(1);
     for (let from = 0; from + 6 <= Math.min(parts.length, 12); from += 6) {
       const served = new Set(
         parts
@@ -246,7 +246,7 @@ describe("a leader", () => {
     const ask = async (change: Partial<PullPosition>): Promise<PullPart[]> => {
       parts.length = 0;
       send([position(change)]);
-      await cluster.time.run(1);
+      await cluster.world.runFor(1);
       return parts.flat();
     };
     expect(await ask({ round: 1, leaderEpoch: leaderEpoch - 1 })).toMatchObject([
@@ -268,11 +268,11 @@ describe("a leader", () => {
     leader(0).append({ batch: namedBatch(1, 5), acks: 1, origin: "internal" });
     // Fencing starts an epoch without a leader, unfencing the next one.
     send([position({ leaderEpoch: leader(0).leaderEpoch + 2 })]);
-    await cluster.time.run(5);
+    await cluster.world.runFor(5);
     expect(parts).toEqual([]);
     cluster.controller.fence(1);
     cluster.controller.unfence(1, cluster.nodes[0]!.incarnationId);
-    await cluster.time.run(100);
+    await cluster.world.runFor(100);
     expect(bytesOf(parts)).toBeGreaterThan(0);
   });
 
@@ -301,17 +301,17 @@ describe("a replica set", () => {
       flushPolicy: "durable",
       minInsyncReplicas: 2,
     });
-    await cluster.time.run(2000);
+    await cluster.world.runFor(2000);
     return cluster;
   }
 
   it("replaces a stream that died in silence", async () => {
     const cluster = await threeBrokers();
     cluster.blackHoles.add("2>1").add("3>1");
-    await cluster.time.run(100);
+    await cluster.world.runFor(100);
     cluster.blackHoles.clear();
     const done = cluster.produce(0, { acks: -1, timeoutMs: 20_000 });
-    await cluster.time.run(15_000);
+    await cluster.world.runFor(15_000);
     expect(await done).toBe(true);
     cluster.checkConverged();
   });
@@ -335,7 +335,7 @@ describe("a replica set", () => {
     expect(first!.deleted.map((id) => id.partition)).toEqual([0, 1]);
     cluster.controller.image = without;
     cluster.restart(third!);
-    await cluster.time.run(100);
+    await cluster.world.runFor(100);
     expect(third!.deleted.map((id) => id.partition)).toEqual([0, 1]);
   });
 
@@ -358,14 +358,14 @@ describe("a replica set", () => {
   it("starts with the high watermarks of its checkpoint", async () => {
     const cluster = await threeBrokers();
     const done = cluster.produce(0, { acks: -1, records: 4 });
-    await cluster.time.run(6000);
+    await cluster.world.runFor(6000);
     expect(await done).toBe(true);
     for (const node of cluster.nodes) expect(node.checkpoint.get(`${topicId}-0`)).toBe(4);
     const node = cluster.nodes[1]!;
     node.crash({ keepsCache: false });
     cluster.restart(node);
     cluster.blackHoles.add("2>1").add("2>3");
-    await cluster.time.run(60);
+    await cluster.world.runFor(60);
     expect(node.partition(0)!.highWatermark).toBe(4);
   });
 
@@ -375,12 +375,12 @@ describe("a replica set", () => {
     const node = cluster.nodes[0]!;
     node.crash({ keepsCache: true });
     cluster.controller.fence(1);
-    await cluster.time.run(100);
+    await cluster.world.runFor(100);
     void cluster.produce(0, { acks: -1 });
     void cluster.produce(1, { acks: -1 });
-    await cluster.time.run(1000);
+    await cluster.world.runFor(1000);
     cluster.restart(node);
-    await cluster.time.run(2000);
+    await cluster.world.runFor(2000);
     const kinds = new Set(cluster.events.map((event) => event.kind));
     expect([...kinds].sort()).toEqual(
       ["became-leader", "caught-up", "first-acknowledged-write", "in-sync-expanded", "in-sync-shrunk"].sort(),

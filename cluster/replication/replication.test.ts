@@ -6,7 +6,7 @@ import { VirtualCluster, type VirtualNode } from "../../test/support/replication
 const seeds = 100;
 
 async function storm(cluster: VirtualCluster, steps: number): Promise<void> {
-  const { random, time, nodes, controller } = cluster;
+  const { random, world, nodes, controller } = cluster;
   const faults = {
     crash: random.chance(0.7),
     powerCut: random.chance(0.7) && cluster.options.flushPolicy === "durable",
@@ -24,19 +24,19 @@ async function storm(cluster: VirtualCluster, steps: number): Promise<void> {
   const down = (node: VirtualNode, fencedWithinMs: number): void => {
     const powerCut = faults.powerCut && (faults.blackouts || random.chance(0.5));
     node.crash({ keepsCache: !powerCut });
-    time.after(random.between(1, fencedWithinMs), () => {
+    cluster.after(random.between(1, fencedWithinMs), () => {
       if (!node.isUp) controller.fence(node.nodeId);
     });
-    time.after(random.between(5, 900), () => {
+    cluster.after(random.between(5, 900), () => {
       if (!node.isUp) cluster.restart(node);
     });
   };
   for (let step = 0; step < steps; step++) {
-    const index = random.between(0, cluster.options.partitions - 1);
-    const appends = random.between(0, 4);
+    const index = random.below(cluster.options.partitions);
+    const appends = random.below(5);
     for (let count = 0; count < appends; count++)
       void cluster.produce(index, { acks: random.chance(0.7) ? -1 : 1 });
-    await time.run(random.between(0, 30));
+    await world.runFor(random.between(0, 30));
     const node = random.pick(nodes);
     const other = random.pick(nodes);
     if (node.isUp && faults.crash && random.chance(0.03)) down(node, 300);
@@ -48,12 +48,12 @@ async function storm(cluster: VirtualCluster, steps: number): Promise<void> {
     if (faults.blackHoles && node !== other && random.chance(0.02)) {
       const key = `${node.nodeId}>${other.nodeId}`;
       cluster.blackHoles.add(key);
-      time.after(random.between(100, 1500), () => cluster.blackHoles.delete(key));
+      cluster.after(random.between(100, 1500), () => cluster.blackHoles.delete(key));
     }
     if (faults.falseFences && node.isUp && random.chance(0.02)) {
       controller.fence(node.nodeId);
       const incarnation = node.incarnationId;
-      time.after(random.between(50, 500), () => controller.unfence(node.nodeId, incarnation));
+      cluster.after(random.between(50, 500), () => controller.unfence(node.nodeId, incarnation));
     }
   }
 }
@@ -62,18 +62,18 @@ async function storm(cluster: VirtualCluster, steps: number): Promise<void> {
  * Cuts a node off from the controller, and often from another broker. It leads on until it gets a new image.
  */
 function isolate(cluster: VirtualCluster, node: VirtualNode): void {
-  const { random, time, controller, blackHoles } = cluster;
+  const { random, controller, blackHoles } = cluster;
   const id = node.nodeId;
   cluster.isolated.add(id);
   const other = random.pick(cluster.nodes).nodeId;
   const directions = random.chance(0.7) ? [`${id}>${other}`, `${other}>${id}`] : [];
   for (const direction of directions) blackHoles.add(direction);
-  time.after(random.between(200, 1500), () => controller.fence(id));
-  time.after(random.between(300, 2500), () => {
+  cluster.after(random.between(200, 1500), () => controller.fence(id));
+  cluster.after(random.between(300, 2500), () => {
     cluster.isolated.delete(id);
     for (const direction of directions) blackHoles.delete(direction);
     const incarnation = node.incarnationId;
-    time.after(random.between(10, 200), () => controller.unfence(id, incarnation));
+    cluster.after(random.between(10, 200), () => controller.unfence(id, incarnation));
   });
 }
 
@@ -82,19 +82,19 @@ async function heal(cluster: VirtualCluster): Promise<void> {
   cluster.isolated.clear();
   cluster.delayMs = [1, 6];
   cluster.imageDelayMs = [1, 25];
-  await cluster.time.run(3000);
+  await cluster.world.runFor(3000);
   const { controller } = cluster;
   for (const node of cluster.nodes) {
     if (!node.isUp) cluster.restart(node);
     else controller.unfence(node.nodeId, node.incarnationId);
   }
-  await cluster.time.run(10_000);
+  await cluster.world.runFor(10_000);
   for (let index = 0; index < cluster.options.partitions; index++) {
     const done = cluster.produce(index, { acks: -1, timeoutMs: 5000 });
-    await cluster.time.run(3000);
+    await cluster.world.runFor(3000);
     expect(await done, `partition ${index} takes writes again`).toBe(true);
   }
-  await cluster.time.run(2000);
+  await cluster.world.runFor(2000);
 }
 
 describe("replication under random failures", () => {
@@ -107,7 +107,7 @@ describe("replication under random failures", () => {
         minInsyncReplicas: seed % 3 === 0 ? 1 : 2,
         syncMs: seed % 2 === 0 ? [1, 8] : [5, 80],
       });
-      await cluster.time.run(1000);
+      await cluster.world.runFor(1000);
       await storm(cluster, 250);
       await heal(cluster);
       cluster.checkConverged();

@@ -62,7 +62,7 @@ describe("a broker that has just started", () => {
     const asked = answer(made.brokers.get(leaderId)!, made.context()).finally(() => {
       isAnswered = true;
     });
-    await made.cluster.time.run(1_500);
+    await made.cluster.world.runFor(1_500);
     expect(isAnswered).toBe(false);
     caughtUp(made);
     expect(await made.run(asked)).toEqual(expected);
@@ -70,10 +70,10 @@ describe("a broker that has just started", () => {
 
   it.each(Object.entries(fromMetadata))("fails %s when it gets no metadata", async (_, answer) => {
     const made = await starting();
-    const before = made.cluster.time.nowMs;
+    const before = made.cluster.nowMs;
     const refused = made.run(answer(made.brokers.get(1)!, made.context()));
     await expect(refused).rejects.toMatchObject({ errorName: "NETWORK_EXCEPTION" });
-    expect(made.cluster.time.nowMs - before).toBeLessThan(5_000);
+    expect(made.cluster.nowMs - before).toBeLessThan(5_000);
     expect(made.watchers.size).toBe(0);
   });
 

@@ -154,8 +154,8 @@ describe("changes of topics", () => {
     const made = await stage();
     made.answer = async () => createdAnswer(0);
     const creating = made.leader.createTopics(createRequest, made.context({ apiVersion: 7 }));
-    await made.cluster.time.run(300);
-    const before = made.cluster.time.nowMs;
+    await made.cluster.world.runFor(300);
+    const before = made.cluster.nowMs;
     const partition = made.image.topics.get(topicId)!.partitions[0]!;
     const topic: TopicImage = { topicId: "BBBBBBBBBBBBBBBBBBBBBA", name: "new", partitions: [partition] };
     made.changes = {
@@ -164,7 +164,7 @@ describe("changes of topics", () => {
     };
     for (const watcher of [...made.watchers]) watcher();
     const response = await made.run(creating);
-    expect(made.cluster.time.nowMs - before).toBeLessThan(50);
+    expect(made.cluster.nowMs - before).toBeLessThan(50);
     expect(response.topics[0]).toMatchObject({ name: "new", errorCode: 0 });
     expect(made.forwarded[0]).toMatchObject({ apiKey: 19, apiVersion: 7, clientId: "c" });
     const sent = decodeMessage(apis.CreateTopics.request, 7, made.forwarded[0]!.body);

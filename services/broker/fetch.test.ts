@@ -76,7 +76,7 @@ it("a fetch waits for records that are read from the disk, also after its own ti
     return read(range);
   };
   const fetching = made.leader.fetch(fetchRequest({ maxWaitMs: 0 }), made.context());
-  await made.cluster.time.run(1_000);
+  await made.cluster.world.runFor(1_000);
   expect(reads).toEqual([]);
   resolve();
   expect(values(await made.run(fetching))).toEqual(["cold"]);

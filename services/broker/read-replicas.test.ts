@@ -15,7 +15,7 @@ async function racks(selector = rackAwareSelector): Promise<Stage> {
     brokers: new Map([...brokers].map(([id, broker]) => [id, { ...broker, rack: `rack-${id}` }])),
   };
   await made.run(made.leader.produce(produceRequest(-1, "a"), made.context()));
-  await made.cluster.time.run(1_000);
+  await made.cluster.world.runFor(1_000);
   return made;
 }
 
@@ -109,7 +109,7 @@ describe("a follower", () => {
     // The third replica is in sync but gets no records: nothing is committed without it.
     cluster.blackHoles.add(`${third}>${made.leaderId}`);
     void made.leader.produce(produceRequest(1, "not yet"), made.context());
-    await cluster.time.run(200);
+    await cluster.world.runFor(200);
     const replica = cluster.nodes[otherId(made) - 1]!.replicas!.partition(topicId, 0)!;
     expect(replica.logEndOffset).toBe(2);
     const response = await made.other.fetch(fetchRequest({ offset: 1 }), made.context());

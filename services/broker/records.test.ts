@@ -44,7 +44,7 @@ describe("produce", () => {
     let answer: ReturnType<typeof produced> | null = null;
     const asked = made.leader.produce(produceRequest(1), made.context());
     const answered = Promise.resolve(asked).then((response) => (answer = produced(response)));
-    await made.cluster.time.run(100);
+    await made.cluster.world.runFor(100);
     expect(answer).toBeNull();
     written.resolve();
     expect(await answered).toEqual({ error: "NONE", baseOffset: 0 });
@@ -134,7 +134,7 @@ describe("produce", () => {
     const waiting = await made.run(made.leader.produce(produceRequest(-1), made.context()));
     expect(["REQUEST_TIMED_OUT", "NOT_ENOUGH_REPLICAS_AFTER_APPEND"]).toContain(produced(waiting).error);
     for (const { nodeId, isUp } of made.cluster.nodes) if (!isUp) made.cluster.controller.fence(nodeId);
-    await made.cluster.time.run(3000);
+    await made.cluster.world.runFor(3000);
     const refused = await made.run(made.leader.produce(produceRequest(-1), made.context()));
     expect(produced(refused).error).toBe("NOT_ENOUGH_REPLICAS");
   });
@@ -156,19 +156,19 @@ describe("fetch", () => {
   it("waits for the first record, and returns once it is committed", async () => {
     const made = await stage();
     const fetching = made.leader.fetch(fetchRequest({ maxWaitMs: 10_000 }), made.context());
-    await made.cluster.time.run(500);
-    const before = made.cluster.time.nowMs;
+    await made.cluster.world.runFor(500);
+    const before = made.cluster.nowMs;
     void made.leader.produce(produceRequest(-1, "news"), made.context());
     expect(values(await made.run(fetching))).toEqual(["news"]);
-    expect(made.cluster.time.nowMs - before).toBeLessThan(200);
+    expect(made.cluster.nowMs - before).toBeLessThan(200);
   });
 
   it("returns fewer records than wanted, or none, after its timeout", async () => {
     const made = await stage();
-    const before = made.cluster.time.nowMs;
+    const before = made.cluster.nowMs;
     const empty = await made.run(made.leader.fetch(fetchRequest({ maxWaitMs: 300 }), made.context()));
     expect(values(empty)).toEqual([]);
-    expect(made.cluster.time.nowMs - before).toBeGreaterThanOrEqual(300);
+    expect(made.cluster.nowMs - before).toBeGreaterThanOrEqual(300);
     await made.run(made.leader.produce(produceRequest(-1, "little"), made.context()));
     const request = fetchRequest({ maxWaitMs: 300, minBytes: 100_000 });
     expect(values(await made.run(made.leader.fetch(request, made.context())))).toEqual(["little"]);
@@ -180,10 +180,10 @@ describe("fetch", () => {
     const emptied = namedBatch(1, 1);
     writeInt32(emptied, recordCountAt, 0);
     replica.append({ batch: emptied, acks: -1, origin: "internal" });
-    await made.cluster.time.run(500);
-    const before = made.cluster.time.nowMs;
+    await made.cluster.world.runFor(500);
+    const before = made.cluster.nowMs;
     const empty = await made.run(made.leader.fetch(fetchRequest({ maxWaitMs: 300 }), made.context()));
-    expect(made.cluster.time.nowMs - before).toBeGreaterThanOrEqual(300);
+    expect(made.cluster.nowMs - before).toBeGreaterThanOrEqual(300);
     expect(empty.responses[0]!.partitions[0]!.records).toHaveLength(emptied.length);
   });
 
@@ -203,9 +203,9 @@ describe("fetch", () => {
     }
     // One partition is at its limit, and the request is not: there may be more in others.
     const request = { ...fetchRequest({ ...wanted, maxBytes: oneBatch, maxWaitMs: 300 }), maxBytes: 1 << 20 };
-    const before = made.cluster.time.nowMs;
+    const before = made.cluster.nowMs;
     expect(values(await made.run(made.leader.fetch(request, made.context())))).toEqual(["a"]);
-    expect(made.cluster.time.nowMs - before).toBeGreaterThanOrEqual(300);
+    expect(made.cluster.nowMs - before).toBeGreaterThanOrEqual(300);
   });
 
   it("does not wait for a client that has gone", async () => {
@@ -222,7 +222,7 @@ describe("fetch", () => {
       },
     };
     const fetching = made.leader.fetch(fetchRequest({ maxWaitMs: 60_000 }), made.context({ signal }));
-    await made.cluster.time.run(10);
+    await made.cluster.world.runFor(10);
     gone();
     await made.run(fetching, 100);
   });

@@ -5,6 +5,7 @@ import { describe, expect, it, vi } from "vitest";
 import { InvariantError } from "../../base/assert.ts";
 import { limits } from "../../base/limits.ts";
 import type { Log } from "../../base/ports/log.ts";
+import { virtualEnv } from "../../base/virtual/world.ts";
 import { peerCodecs } from "../../proto/peer/codec.ts";
 import type {
   CallRequests,
@@ -14,7 +15,7 @@ import type {
   LeaderEpochsResponse,
   PeerCaller,
 } from "../../proto/peer/peer-api.ts";
-import { StreamPair, VirtualTime } from "../../test/support/replication/virtual-time.ts";
+import { StreamPair } from "../../test/support/replication/stream-pair.ts";
 import { reopenMs, type StreamedApi, serveCalls, withCallStreams } from "./call-stream.ts";
 
 const log: Log = { debug() {}, info() {}, warn() {}, error() {}, child: () => log };
@@ -29,9 +30,12 @@ function requestOf(key: number, bytes = 1): LeaderEpochsRequest {
   return { partitions: [{ topicId: "x".repeat(bytes), partition: key }] };
 }
 
+/** Timers are late by up to this time. */
+const timerLateMs = 1;
+
 function setup() {
-  const time = new VirtualTime();
-  const clock = time.clock(() => true);
+  const { world, env } = virtualEnv({ seed: 1 });
+  const { clock } = env;
   const peer = { isOlder: false, isSilent: false };
   const streams: StreamPair<CallRequests, CallResponses>[] = [];
   const served: ServedCall[] = [];
@@ -50,7 +54,7 @@ function setup() {
     },
     openCalls: () => {
       const pair = new StreamPair<CallRequests, CallResponses>(
-        time,
+        world.scheduler,
         () => 1,
         () => peer.isSilent,
       );
@@ -74,9 +78,9 @@ function setup() {
     );
   const step = async (...keys: number[]): Promise<void> => {
     for (const key of keys) call(key);
-    await time.run(5);
+    await world.runFor(5);
   };
-  return { time, peer, streams, served, unary, halt, caller, outcomes, call, step };
+  return { world, peer, streams, served, unary, halt, caller, outcomes, call, step };
 }
 
 async function withOpenStream(): Promise<ReturnType<typeof setup>> {
@@ -112,27 +116,27 @@ describe("calls on a stream", () => {
   });
 
   it("follow a rollback and an upgrade of the peer", async () => {
-    const { step, time, peer, streams, unary, served, outcomes } = await withOpenStream();
+    const { step, world, peer, streams, unary, served, outcomes } = await withOpenStream();
     await step(1);
     peer.isOlder = true;
     streams[0]!.cut();
     await step();
     expect(outcomes.get(1)).toBe("leaderEpochs to node 2: the stream was closed");
-    await time.run(reopenMs);
+    await world.runFor(reopenMs);
     for (const key of [2, 3, 4]) await step(key);
     expect(streams).toHaveLength(2);
     peer.isOlder = false;
-    await time.run(reopenMs);
+    await world.runFor(reopenMs);
     for (const key of [5, 6]) await step(key);
     expect(unary).toEqual([2, 3, 4, 5]);
     expect(served.map(({ key }) => key)).toEqual([1, 6]);
   });
 
   it("avoid a stream on which one timed out, while the others there may still finish", async () => {
-    const { step, time, call, streams, unary, served, outcomes } = await withOpenStream();
+    const { step, world, call, streams, unary, served, outcomes } = await withOpenStream();
     call(1);
     call(2, { limitMs: 10 * timeoutMs });
-    await time.run(timeoutMs);
+    await world.runFor(timeoutMs + timerLateMs);
     await step(3);
     expect([unary, streams[0]!.isOpen]).toEqual([[3], true]);
     for (const one of served) respond(one);
@@ -142,10 +146,10 @@ describe("calls on a stream", () => {
   });
 
   it("replace a stream on which the peer never greets", async () => {
-    const { step, time, peer, streams } = setup();
+    const { step, world, peer, streams } = setup();
     peer.isSilent = true;
     await step(1);
-    await time.run(reopenMs);
+    await world.runFor(reopenMs);
     await step(2);
     expect(streams.map(({ isOpen }) => isOpen)).toEqual([false, true]);
   });
@@ -171,9 +175,9 @@ describe("calls on a stream", () => {
   });
 
   it("open no stream once the caller is closed", async () => {
-    const { step, time, caller, streams } = await withOpenStream();
+    const { step, world, caller, streams } = await withOpenStream();
     caller.close();
-    await time.run(reopenMs);
+    await world.runFor(reopenMs);
     await step(1);
     expect(streams).toHaveLength(1);
   });
@@ -200,7 +204,7 @@ describe("calls on a stream", () => {
     const waitMs = fc.constantFrom(0, 1, 3, timeoutMs - 1, reopenMs);
     await fc.assert(
       fc.asyncProperty(fc.array(fc.tuple(action, fc.nat(), waitMs), { size: "medium" }), async (steps) => {
-        const { time, call, peer, streams, served, unary, outcomes } = await withOpenStream();
+        const { world, call, peer, streams, served, unary, outcomes } = await withOpenStream();
         let calls = 0;
         for (const [what, pick, ms] of steps) {
           if (what === "call") call(++calls);
@@ -208,9 +212,9 @@ describe("calls on a stream", () => {
           else if (what === "cut") streams[pick % streams.length]!.cut();
           else if (what === "silence") peer.isSilent = pick % 4 === 0;
           else if (what === "release") peer.isOlder = pick % 4 === 0;
-          await time.run(ms);
+          await world.runFor(ms);
         }
-        await time.run(timeoutMs);
+        await world.runFor(timeoutMs + timerLateMs);
         const sent = [...unary, ...served.map(({ key }) => key)];
         expect([new Set(sent).size, outcomes.size]).toEqual([sent.length, calls]);
         expect([...outcomes].filter(([key, got]) => typeof got === "number" && got !== key)).toEqual([]);

@@ -1,6 +1,5 @@
 // test: the request handlers of three brokers with real replicas, in virtual time. The test acts as the
 // controller.
-import { expect } from "vitest";
 import { realCodecs } from "../../base/real/codecs.ts";
 import type { BrokerImage, MetadataImage } from "../../cluster/metadata/image.ts";
 import { buildBatch } from "../../proto/batch/build.ts";
@@ -99,7 +98,7 @@ export class Stage {
     const ports: BrokerPorts = {
       nodeId,
       clusterId: "cluster",
-      clock: this.cluster.time.clock(() => true),
+      clock: this.cluster.env.clock,
       random: this.cluster.random,
       metadata: {
         get image() {
@@ -171,21 +170,14 @@ export class Stage {
   }
 
   /** Runs the virtual time until the promise settles. */
-  async run<T>(promise: T | Promise<T>, withinMs = 20_000): Promise<T> {
-    let settled = false;
-    const done = Promise.resolve(promise).finally(() => {
-      settled = true;
-    });
-    done.catch(() => {});
-    for (let passed = 0; !settled && passed < withinMs; passed += 5) await this.cluster.time.run(5);
-    expect(settled).toBe(true);
-    return done;
+  run<T>(promise: T | Promise<T>, withinMs = 20_000): Promise<T> {
+    return this.cluster.world.run(Promise.resolve(promise), { withinMs });
   }
 }
 
 export async function stage(options: ConstructorParameters<typeof Stage>[0] = {}): Promise<Stage> {
   const made = new Stage(options);
-  await made.cluster.time.run(2000);
+  await made.cluster.world.runFor(2000);
   return made;
 }
 

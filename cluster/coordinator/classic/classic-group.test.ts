@@ -9,7 +9,7 @@ const steps = 400;
 function newcomer(model: ClassicModel, number: number): void {
   const { random, clients } = model;
   const isStatic = random.chance(0.4);
-  const name = isStatic ? `instance-${random.between(1, 3)}` : `client-${number}`;
+  const name = isStatic ? `instance-${1 + random.below(3)}` : `client-${number}`;
   clients.push(new ClassicClient(model, { name, isStatic, apiVersion: random.pick([3, 5, 9, 9]) }));
 }
 
@@ -18,7 +18,7 @@ function step(model: ClassicModel, number: number): void {
   const living = model.clients.filter(({ state }) => state !== "ended");
   const draw = random.float();
   if (draw < 0.06 && living.length < 6) newcomer(model, number);
-  else if (draw < 0.16) model.pass(random.between(1, 4_000));
+  else if (draw < 0.16) model.pass(1 + random.below(4_000));
   else if (draw < 0.4) model.settleRecord();
   else if (draw < 0.41) model.failOver();
   else if (living.length > 0) {

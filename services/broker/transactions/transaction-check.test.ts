@@ -53,7 +53,7 @@ function write(made: Stage, baseSequence: number, options: BatchOptions & { apiV
 }
 
 async function stored(made: Stage): Promise<string[]> {
-  await made.cluster.time.run(200);
+  await made.cluster.world.runFor(200);
   return values(await made.leader.fetch(fetchRequest(), made.context()));
 }
 
@@ -61,7 +61,7 @@ describe("the first writes of a transaction", () => {
   it("wait for one answer of the coordinator, and are then appended in their order", async () => {
     const { made, questions } = await stageWithCoordinator();
     const writes = [0, 1, 2].map((sequence) => write(made, sequence));
-    await made.cluster.time.run(50);
+    await made.cluster.world.runFor(50);
     expect(await stored(made)).toEqual([]);
     const partitions = [{ topic: "flights", partition: 0 }];
     expect(questions.map(({ request }) => request)).toEqual([
@@ -144,7 +144,7 @@ describe("the first writes of a transaction", () => {
     const { response } = write(made, 0);
     const next = leaderId === 1 ? 2 : 1;
     made.cluster.controller.moveLeader(topicId, 0, next);
-    await made.cluster.time.run(200);
+    await made.cluster.world.runFor(200);
     questions[0]!.answer("NONE");
     const [refused] = (await response).responses[0]!.partitionResponses;
     expect(refused).toMatchObject({
@@ -154,9 +154,9 @@ describe("the first writes of a transaction", () => {
     // In a later leadership the coordinator is asked again, since a marker may have been written between.
     const second = write(made, 0);
     made.cluster.controller.moveLeader(topicId, 0, leaderId);
-    await made.cluster.time.run(200);
+    await made.cluster.world.runFor(200);
     made.cluster.controller.moveLeader(topicId, 0, next);
-    await made.cluster.time.run(200);
+    await made.cluster.world.runFor(200);
     expect(made.leader).not.toBe(leader);
     questions[1]!.answer("NONE");
     expect(await second.error).toBe("NOT_ENOUGH_REPLICAS");

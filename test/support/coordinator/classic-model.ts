@@ -1,6 +1,8 @@
 // test: one classic group and its clients, with a slow log that refuses some records, lost replies, processes
 // that die, and several processes with one instance id. What must always hold is checked after every step.
 // The same seed gives the same run.
+
+import { SeededRandom } from "../../../base/virtual/seeded-random.ts";
 import {
   ClassicGroup,
   type DecisionTime,
@@ -23,7 +25,6 @@ import {
 } from "../../../cluster/coordinator/classic/sync.ts";
 import type { ClassicGroupImage } from "../../../cluster/coordinator/state/group-image.ts";
 import { BrokerError, ErrorCode, errorName } from "../../../proto/errors.ts";
-import { SeededRandom } from "../replication/virtual-time.ts";
 import { bytesOf, stageSettings, textOf } from "./group-stage.ts";
 
 interface WaitingRequest {
@@ -156,7 +157,7 @@ export class ClassicModel {
   /** The next coordinator has all committed records, and some of the others. */
   failOver(): void {
     this.counts.failovers++;
-    const surviving = this.random.between(0, this.#records.length);
+    const surviving = this.random.below(this.#records.length + 1);
     for (const { value, isRefused } of this.#records.slice(0, surviving))
       if (!isRefused) this.#committed = value;
     this.#records = [];

@@ -1,7 +1,10 @@
 // test: the replication of a small cluster in virtual time, with a fake controller and disks in memory. After
 // each event it checks that no committed record is lost or changed.
+import type { Env } from "../../../base/ports/env.ts";
 import type { Log } from "../../../base/ports/log.ts";
-import { realCodecs } from "../../../base/real/codecs.ts";
+import type { VirtualNode as Machine } from "../../../base/virtual/node.ts";
+import type { SeededRandom } from "../../../base/virtual/seeded-random.ts";
+import { createVirtualWorld, type VirtualWorld } from "../../../base/virtual/world.ts";
 import {
   deltaBetween,
   emptyImage,
@@ -27,7 +30,7 @@ import { type Acknowledged, CommittedRecords } from "./committed-records.ts";
 import { FakeController } from "./fake-controller.ts";
 import { MemoryDisk, MemoryLog } from "./memory-log.ts";
 import { namedBatch, noMetrics } from "./named-batch.ts";
-import { SeededRandom, StreamPair, VirtualTime } from "./virtual-time.ts";
+import { StreamPair } from "./stream-pair.ts";
 
 export interface ClusterOptions {
   seed: number;
@@ -42,6 +45,7 @@ export interface ClusterOptions {
 export class VirtualNode {
   readonly nodeId: number;
   readonly cluster: VirtualCluster;
+  readonly machine: Machine;
   readonly disks = new Map<string, MemoryDisk>();
   readonly checkpoint = new Map<string, number>();
   readonly logs = new Map<string, MemoryLog>();
@@ -49,7 +53,6 @@ export class VirtualNode {
   readonly deleted: TopicIdPartition[] = [];
   readonly failedDirectories: string[] = [];
   #incarnation = 0;
-  #life = 0;
   replicas: ReplicaSet | null = null;
   streams = new Set<StreamPair<PullPositions, PullData>>();
   imagesSeen = 0;
@@ -60,6 +63,7 @@ export class VirtualNode {
   constructor(cluster: VirtualCluster, nodeId: number) {
     this.cluster = cluster;
     this.nodeId = nodeId;
+    this.machine = cluster.world.addNode(`n${nodeId}`);
   }
 
   get incarnationId(): string {
@@ -75,18 +79,11 @@ export class VirtualNode {
   }
 
   start(): void {
-    const { time, random, options } = this.cluster;
-    const life = ++this.#life;
-    this.#incarnation++;
-    const isAlive = (): boolean => this.#life === life;
-    const clock = time.clock(isAlive);
-    const env = {
-      clock,
-      random: new SeededRandom(random.uint32()),
-      codecs: realCodecs,
-      metrics: noMetrics,
-      log: this.cluster.log(this.nodeId),
-    };
+    const { random, options } = this.cluster;
+    const incarnation = ++this.#incarnation;
+    const isAlive = (): boolean => this.isUp && this.#incarnation === incarnation;
+    const env = { ...this.machine.start(), metrics: noMetrics, log: this.cluster.log(this.nodeId) };
+    const { clock } = env;
     const [syncMin, syncMax] = options.syncMs ?? [1, 8];
     this.logs.clear();
     this.intake = new SwitchedIntake();
@@ -132,7 +129,7 @@ export class VirtualNode {
   }
 
   crash(options: { keepsCache: boolean }): void {
-    this.#life++;
+    this.machine.crash({ kind: options.keepsCache ? "process" : "power" });
     this.replicas = null;
     for (const stream of this.streams) stream.cut();
     for (const log of this.logs.values())
@@ -143,14 +140,14 @@ export class VirtualNode {
     const { cluster } = this;
     const openPull = () => {
       const pair = new StreamPair<PullPositions, PullData>(
-        cluster.time,
+        cluster.world.scheduler,
         () => cluster.random.between(...cluster.delayMs),
         () => cluster.blackHoles.has(`${this.nodeId}>${to}`),
       );
       this.streams.add(pair);
       const peer = cluster.nodes[to - 1]!;
       peer.streams.add(pair);
-      cluster.time.after(1, () => {
+      cluster.after(1, () => {
         if (peer.replicas === null || cluster.cuts.has(`${this.nodeId}-${to}`)) pair.cut();
         else if (pair.isOpen) peer.replicas.pull(pair.right);
       });
@@ -164,7 +161,9 @@ export const topicId = "AAAAAAAAAAAAAAAAAAAAAQ";
 
 export class VirtualCluster {
   readonly options: ClusterOptions;
-  readonly time = new VirtualTime();
+  readonly world: VirtualWorld;
+  /** For code under test that runs outside of the nodes. It never crashes. */
+  readonly env: Env;
   readonly random: SeededRandom;
   readonly controller: FakeController;
   readonly nodes: VirtualNode[] = [];
@@ -185,7 +184,9 @@ export class VirtualCluster {
 
   constructor(options: ClusterOptions) {
     this.options = options;
-    this.random = new SeededRandom(options.seed);
+    this.world = createVirtualWorld({ seed: options.seed, epochMs: 1_700_000_000_000, driftPpm: 0 });
+    this.env = this.world.addNode("test").start();
+    this.random = this.world.random.fork("test");
     this.config = {
       minInsyncReplicas: options.minInsyncReplicas,
       flushPolicy: options.flushPolicy,
@@ -200,7 +201,7 @@ export class VirtualCluster {
     const count = options.nodes ?? 3;
     for (let id = 1; id <= count; id++) this.nodes.push(new VirtualNode(this, id));
     this.committed = new CommittedRecords(this.nodes, options.partitions);
-    this.time.afterEvent = () => this.check();
+    this.world.scheduler.afterEvent.push(() => this.check());
     for (const node of this.nodes) node.start();
     const ids = this.nodes.map((node) => node.nodeId);
     this.controller.createTopic(
@@ -210,6 +211,14 @@ export class VirtualCluster {
         ids.map((_id, at) => ids[(at + index) % count]!),
       ),
     );
+  }
+
+  get nowMs(): number {
+    return this.world.scheduler.nowMs;
+  }
+
+  after(delayMs: number, run: () => void): void {
+    this.world.scheduler.after(delayMs, { label: "cluster", life: null, run });
   }
 
   log(nodeId: number): Log {
@@ -232,7 +241,7 @@ export class VirtualCluster {
   #deliver(node: VirtualNode, image: MetadataImage, delta: MetadataDelta): void {
     const { replicas, incarnationId } = node;
     if (replicas === null) return;
-    const atMs = Math.max(this.time.nowMs + this.random.between(...this.imageDelayMs), node.lastImageMs);
+    const atMs = Math.max(this.nowMs + this.random.between(...this.imageDelayMs), node.lastImageMs);
     node.lastImageMs = atMs;
     const isFirst = node.imagesSeen === 0;
     node.imagesSeen++;
@@ -254,10 +263,10 @@ export class VirtualCluster {
     inbox.push(run);
     const deliver = (): void => {
       if (node.replicas !== replicas) return;
-      if (this.isolated.has(node.nodeId)) this.time.after(this.random.between(1, 20), deliver);
+      if (this.isolated.has(node.nodeId)) this.after(this.random.between(1, 20), deliver);
       else inbox.shift()!();
     };
-    this.time.after(atMs - this.time.nowMs, deliver);
+    this.after(atMs - this.nowMs, deliver);
   }
 
   restart(node: VirtualNode): void {
@@ -270,11 +279,11 @@ export class VirtualCluster {
     return new Promise((resolve, reject) => {
       const fate = this.random.float();
       const back = (run: () => void): void => {
-        this.time.after(this.random.between(1, 10), () => {
+        this.after(this.random.between(1, 10), () => {
           if (isAlive()) run();
         });
       };
-      this.time.after(this.random.between(1, 10), () => {
+      this.after(this.random.between(1, 10), () => {
         if (fate < 0.1 || this.isolated.has(request.nodeId))
           return back(() => reject(new Error("lost on the way")));
         const answer = this.controller.alterPartition(request);
@@ -298,7 +307,7 @@ export class VirtualCluster {
     const leaders = this.nodes.filter((node) => node.partition(index)?.isLeader === true);
     if (leaders.length === 0) return Promise.resolve(false);
     const partition = this.random.pick(leaders).partition(index)!;
-    const { acks, records = this.random.between(1, 3), timeoutMs = 2000 } = options;
+    const { acks, records = 1 + this.random.below(3), timeoutMs = 2000 } = options;
     try {
       const answer = partition.append({ batch: namedBatch(id, records), acks, origin: "internal" });
       if (acks === 1) return Promise.resolve(true);
