@@ -1,17 +1,21 @@
 // test: what a follower does with the parts of a pull stream.
 import { describe, expect, it, vi } from "vitest";
-import { virtualEnv } from "../../base/virtual/world.ts";
+import { createVirtualWorld } from "../../base/virtual/world.ts";
+import { batch } from "../../proto/batch/header.ts";
 import { ErrorCode } from "../../proto/errors.ts";
 import type { PullPart } from "../../proto/peer/peer-api.ts";
-import { MemoryDisk, MemoryLog } from "../../test/support/replication/memory-log.ts";
+import { logConfig, openDirectory } from "../../test/support/log/log-model.ts";
 import { namedBatch } from "../../test/support/replication/named-batch.ts";
+import { topicId } from "../../test/support/replication/virtual-cluster.ts";
 import { FollowerRole } from "./follower-role.ts";
 import type { RoleHost } from "./replica-context.ts";
 import type { ReplicationEvent } from "./replication-ports.ts";
 
-function setup(epochs: number[]) {
-  const { clock } = virtualEnv({ seed: 1 }).env;
-  const log = new MemoryLog(new MemoryDisk(), clock, () => 1);
+async function setup(epochs: number[]) {
+  const world = createVirtualWorld({ seed: 1 });
+  const { directory } = await openDirectory(world, world.addNode("n1"));
+  const config = { ...logConfig, isGapless: true };
+  const log = directory.openLog({ topicName: "flights", partition: 0 }, topicId, config);
   for (const leaderEpoch of epochs) log.appendAsLeader(namedBatch(1, 10), { leaderEpoch });
   const events: ReplicationEvent[] = [];
   const errors: string[] = [];
@@ -50,16 +54,16 @@ function setup(epochs: number[]) {
   });
   const records = (at: number): Uint8Array => {
     const bytes = namedBatch(2, 5);
-    new DataView(bytes.buffer).setBigInt64(0, BigInt(at));
-    bytes[15] = 9;
+    batch.setBaseOffset(bytes, 0, at);
+    batch.setLeaderEpoch(bytes, 0, 9);
     return bytes;
   };
-  return { log, start, part, records, events, errors };
+  return { world, log, start, part, records, events, errors };
 }
 
 describe("a follower", () => {
-  it("discards its log when the leader has purged what it lacks, once the checkpoints allow it", () => {
-    const { log, start, part, errors } = setup([1, 2]);
+  it("discards its log when the leader has purged what it lacks, once the checkpoints allow it", async () => {
+    const { log, start, part, errors } = await setup([1, 2]);
     const role = start(2);
     const refusal = part({ errorCode: ErrorCode.OFFSET_OUT_OF_RANGE, divergingEnd: 90, purgedEnd: 50 });
     log.prepareToDiscard = () => false;
@@ -70,8 +74,8 @@ describe("a follower", () => {
     expect([log.end, errors]).toEqual([0, []]);
   });
 
-  it("forgets transactions whose records are all deleted, if their markers may be purged", () => {
-    const { log, start, part, records } = setup([]);
+  it("forgets transactions whose records are all deleted, if their markers may be purged", async () => {
+    const { log, start, part, records } = await setup([]);
     const open = { producerId: 7, producerEpoch: 0, lastSequence: 0, lastTimestamp: 0, coordinatorEpoch: 0 };
     log.producers = () => [{ ...open, transactionStart: 0 }];
     const reset = vi.spyOn(log, "truncateFullyAndStartAt");
@@ -79,20 +83,18 @@ describe("a follower", () => {
     expect([reset.mock.calls, log.end]).toEqual([[[0]], 0]);
   });
 
-  it("stores the leader's purged end before it appends records from below it", () => {
-    const { log, start, part, records } = setup([]);
+  it("stores the leader's purged end before it appends records from below it", async () => {
+    const { world, log, start, part, records } = await setup([]);
     const role = start(0);
-    const { raiseEnd } = log.purges;
-    log.purges.raiseEnd = () => false;
     expect(role.receive(part({ records: records(0), purgedEnd: 50 }))).toBe("retryLater");
     expect(log.end).toBe(0);
-    log.purges.raiseEnd = raiseEnd;
+    await world.runFor(2_000);
     expect(role.receive(part({ records: records(0), purgedEnd: 50 }))).toBe("report");
     expect([log.end, log.purges.end]).toEqual([5, 50]);
   });
 
-  it("whose log starts inside a batch appends the whole batch, and keeps its log start", () => {
-    const { log, start, part, records, errors } = setup([]);
+  it("whose log starts inside a batch appends the whole batch, and keeps its log start", async () => {
+    const { log, start, part, records, errors } = await setup([]);
     log.truncateFullyAndStartAt(102);
     const role = start(102);
     expect(role.receive(part({ records: records(100), logStartOffset: 102, highWatermark: 200 }))).toBe(
@@ -102,8 +104,8 @@ describe("a follower", () => {
     expect(errors).toEqual([]);
   });
 
-  it("appends at its log end, and has a high watermark up to its last record", () => {
-    const { log, start, part, records } = setup([1]);
+  it("appends at its log end, and has a high watermark up to its last record", async () => {
+    const { log, start, part, records } = await setup([1]);
     const role = start(3);
     expect(role.receive(part({ records: records(10), highWatermark: 100 }))).toBe("report");
     expect(log.end).toBe(15);
@@ -113,16 +115,16 @@ describe("a follower", () => {
     expect(role.position()).toMatchObject({ readOffset: 15, lastEpoch: 9, durableOffset: 0, round: 4 });
   });
 
-  it("ignores parts of another round, and starts a new round after a wrong offset", () => {
-    const { log, start, part, records } = setup([1]);
+  it("ignores parts of another round, and starts a new round after a wrong offset", async () => {
+    const { log, start, part, records } = await setup([1]);
     const role = start(0);
     expect(role.receive(part({ round: 3, records: records(10) }))).toBe("none");
     expect(role.receive(part({ readOffset: 12, records: records(12) }))).toBe("newRound");
     expect(log.end).toBe(10);
   });
 
-  it("truncates by leader epoch, and logs an error below the high watermark", () => {
-    const { log, start, part, events, errors } = setup([1, 2, 3]);
+  it("truncates by leader epoch, and logs an error below the high watermark", async () => {
+    const { log, start, part, events, errors } = await setup([1, 2, 3]);
     const role = start(20);
     expect(role.receive(part({ divergingEpoch: 2, divergingEnd: 40 }))).toBe("newRound");
     expect([log.end, role.highWatermark, errors.length]).toEqual([20, 20, 0]);
@@ -134,8 +136,8 @@ describe("a follower", () => {
     ]);
   });
 
-  it("starts again at the leader's log start if that is above its log end", () => {
-    const { log, start, part } = setup([1]);
+  it("starts again at the leader's log start if that is above its log end", async () => {
+    const { log, start, part } = await setup([1]);
     const role = start(10);
     const errorCode = ErrorCode.OFFSET_OUT_OF_RANGE;
     expect(role.receive(part({ errorCode, logStartOffset: 50, divergingEnd: 80 }))).toBe("newRound");
@@ -143,8 +145,8 @@ describe("a follower", () => {
     expect(role.position().lastEpoch).toBe(-1);
   });
 
-  it("deletes records that the leader has deleted and cannot compare", () => {
-    const { log, start, part } = setup([1, 1, 2]);
+  it("deletes records that the leader has deleted and cannot compare", async () => {
+    const { log, start, part } = await setup([1, 1, 2]);
     const role = start(2);
     const { end } = log;
     expect(role.receive(part({ logStartOffset: end, highWatermark: end }))).toBe("newRound");
@@ -153,16 +155,16 @@ describe("a follower", () => {
     expect(role.receive(part({ logStartOffset: end, highWatermark: end }))).toBe("none");
   });
 
-  it("forgets an epoch in which it led without writing", () => {
-    const { log, start, part, records } = setup([1]);
+  it("forgets an epoch in which it led without writing", async () => {
+    const { log, start, part, records } = await setup([1]);
     log.assignEpoch(5, 10);
     const role = start(0);
     expect(log.lastEpoch).toBe(1);
     expect(role.receive(part({ records: records(10) }))).toBe("report");
   });
 
-  it("retries later if the leader cannot serve it", () => {
-    const { start, part } = setup([1]);
+  it("retries later if the leader cannot serve it", async () => {
+    const { start, part } = await setup([1]);
     expect(start(0).receive(part({ errorCode: ErrorCode.FENCED_LEADER_EPOCH }))).toBe("retryLater");
   });
 });

@@ -11,9 +11,13 @@ import type {
   PullPosition,
   PullPositions,
 } from "../../proto/peer/peer-api.ts";
-import type { MemoryLog } from "../../test/support/replication/memory-log.ts";
 import { namedBatch } from "../../test/support/replication/named-batch.ts";
-import { topicId, VirtualCluster } from "../../test/support/replication/virtual-cluster.ts";
+import {
+  copyOf,
+  topicId,
+  VirtualCluster,
+  type VirtualNode,
+} from "../../test/support/replication/virtual-cluster.ts";
 
 /** Broker 1 leads all partitions. The test sends the messages of its follower, broker 2. */
 async function withManualFollower(partitions: number) {
@@ -37,7 +41,7 @@ async function withManualFollower(partitions: number) {
       events = given;
     },
     send: (data: PullData) => {
-      if (data.parts.length > 0) parts.push(data.parts);
+      if (data.parts.length > 0) parts.push(copyOf(data).parts);
     },
     close: () => {
       isClosed = true;
@@ -157,7 +161,7 @@ describe("a leader", () => {
     for (const index of [0, 1])
       leader(index).append({ batch: namedBatch(index + 1, 1), acks: 1, origin: "internal" });
     const { promise, resolve } = Promise.withResolvers<void>();
-    (leader(0).log as MemoryLog).coming = promise;
+    leader(0).log.preload = () => promise;
     send([position({ partition: 0 }), position({ partition: 1 })]);
     await cluster.world.runFor(100);
     const sent = (): number[] =>
@@ -319,6 +323,9 @@ describe("a replica set", () => {
   it("deletes the logs of a deleted topic, and after a restart those of one deleted meanwhile", async () => {
     const cluster = await threeBrokers();
     const [first, , third] = cluster.nodes;
+    const folders = ({ machine }: VirtualNode): string[] =>
+      machine.env.disk.list("/data").filter((name) => /^flights-\d+$/.test(name));
+    for (const node of [first!, third!]) expect(folders(node).sort()).toEqual(["flights-0", "flights-1"]);
     third!.crash({ keepsCache: true });
     const { image } = cluster.controller;
     const topics = new Map();
@@ -332,24 +339,25 @@ describe("a replica set", () => {
     const without = { ...image, topics, topicIdsByName: new Map() };
     first!.replicas!.applyImage(without, delta);
     expect(first!.partition(0)).toBe(undefined);
-    expect(first!.deleted.map((id) => id.partition)).toEqual([0, 1]);
+    expect(first!.logs.list()).toEqual([]);
     cluster.controller.image = without;
     cluster.restart(third!);
-    await cluster.world.runFor(100);
-    expect(third!.deleted.map((id) => id.partition)).toEqual([0, 1]);
+    await cluster.world.runFor(2_000);
+    expect([folders(first!), folders(third!)]).toEqual([[], []]);
   });
 
   it("goes offline with its log directory, and reports that once", async () => {
     const cluster = await threeBrokers();
     const node = cluster.nodes[0]!;
     const led = [0, 1].find((index) => node.partition(index)!.isLeader)!;
-    for (const log of node.logs.values()) log.failed = true;
+    node.directory.fail("the directory failed");
+    expect(cluster.errors.splice(0)).toHaveLength(1);
     const append = () =>
       node.partition(led)!.append({ batch: namedBatch(1, 1), acks: 1, origin: "internal" });
     expect(append).toThrow("the directory failed");
     expect([0, 1].map((index) => node.partition(index)!.role)).toEqual(["offline", "offline"]);
     expect(append).toThrow("the directory failed");
-    expect(node.failedDirectories).toEqual(["directory"]);
+    expect(node.failedDirectories).toEqual([node.directory.identity.directoryId]);
     const reported = cluster.events.filter(({ kind }) => kind === "replica-offline");
     expect(reported.map(({ partition }) => partition).sort()).toEqual([0, 1]);
     expect(cluster.errors.splice(0)).toHaveLength(2);
@@ -360,7 +368,7 @@ describe("a replica set", () => {
     const done = cluster.produce(0, { acks: -1, records: 4 });
     await cluster.world.runFor(6000);
     expect(await done).toBe(true);
-    for (const node of cluster.nodes) expect(node.checkpoint.get(`${topicId}-0`)).toBe(4);
+    for (const node of cluster.nodes) expect(node.logs.load(topicId, 0)).toBe(4);
     const node = cluster.nodes[1]!;
     node.crash({ keepsCache: false });
     cluster.restart(node);

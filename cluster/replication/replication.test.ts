@@ -91,8 +91,9 @@ async function heal(cluster: VirtualCluster): Promise<void> {
   await cluster.world.runFor(10_000);
   for (let index = 0; index < cluster.options.partitions; index++) {
     const done = cluster.produce(index, { acks: -1, timeoutMs: 5000 });
-    await cluster.world.runFor(3000);
-    expect(await done, `partition ${index} takes writes again`).toBe(true);
+    expect(await cluster.world.run(done, { withinMs: 3000 }), `partition ${index} takes writes again`).toBe(
+      true,
+    );
   }
   await cluster.world.runFor(2000);
 }

@@ -67,11 +67,11 @@ it("a fetch waits for records that are read from the disk, also after its own ti
   const made = await stage();
   await made.run(made.leader.produce(produceRequest(-1, "cold"), made.context()));
   const { promise, resolve } = Promise.withResolvers<void>();
-  const [log] = made.cluster.nodes[made.leaderId - 1]!.logs.values();
-  log!.coming = promise;
+  const log = made.cluster.nodes[made.leaderId - 1]!.log(0);
+  log.preload = () => promise;
   const reads: number[] = [];
-  const read = log!.read.bind(log);
-  log!.read = (range) => {
+  const read = log.read.bind(log);
+  log.read = (range) => {
     reads.push(range.from);
     return read(range);
   };
@@ -87,11 +87,11 @@ it("a gap does not end a fetch without records while others are read from the di
   for (const value of ["cold", "gone"])
     await made.run(made.leader.produce(produceRequest(-1, value), made.context()));
   const { promise, resolve } = Promise.withResolvers<void>();
-  const [log] = made.cluster.nodes[made.leaderId - 1]!.logs.values();
-  const read = log!.read.bind(log);
+  const log = made.cluster.nodes[made.leaderId - 1]!.log(0);
+  const read = log.read.bind(log);
   // The two offsets stand for two partitions: the first is on the disk, and the second is in a gap.
-  log!.preload = (range?: { from: number }) => (range?.from === 0 ? promise : null);
-  log!.read = (range) => (range.from === 0 ? read(range) : new Uint8Array(0));
+  log.preload = (range?: { from: number }) => (range?.from === 0 ? promise : null);
+  log.read = (range) => (range.from === 0 ? read(range) : new Uint8Array(0));
   const request = fetchRequest({ maxWaitMs: 100 });
   const topic = request.topics[0]!;
   const partitions = [0, 1].map((fetchOffset) => ({ ...topic.partitions[0]!, fetchOffset }));

@@ -2,7 +2,7 @@
 import { describe, expect, it } from "vitest";
 import { realCodecs } from "../../base/real/codecs.ts";
 import { buildBatch } from "../../proto/batch/build.ts";
-import { writeInt32 } from "../../proto/batch/header.ts";
+import { batch, crcCoversFrom, writeInt32 } from "../../proto/batch/header.ts";
 import type { BrokerApi } from "../../proto/broker-api.ts";
 import { type ErrorName, errorName } from "../../proto/errors.ts";
 import type { RequestOf } from "../../proto/kafka/apis.ts";
@@ -39,8 +39,8 @@ describe("produce", () => {
   it("with acks=1 waits for a slow disk until the batch is in the page cache", async () => {
     const made = await stage();
     const written = Promise.withResolvers<void>();
-    for (const log of made.cluster.nodes[made.leaderId - 1]!.logs.values())
-      Object.assign(log, { whenWritten: () => written.promise });
+    const log = made.cluster.nodes[made.leaderId - 1]!.log(0);
+    log.whenWritten = () => written.promise;
     let answer: ReturnType<typeof produced> | null = null;
     const asked = made.leader.produce(produceRequest(1), made.context());
     const answered = Promise.resolve(asked).then((response) => (answer = produced(response)));
@@ -48,8 +48,7 @@ describe("produce", () => {
     expect(answer).toBeNull();
     written.resolve();
     expect(await answered).toEqual({ error: "NONE", baseOffset: 0 });
-    for (const log of made.cluster.nodes[made.leaderId - 1]!.logs.values())
-      Object.assign(log, { whenWritten: () => Promise.reject(new Error("EIO")) });
+    log.whenWritten = () => Promise.reject(new Error("EIO"));
     const refused = made.leader.produce(produceRequest(1), made.context());
     expect(produced(await refused).error).toBe("KAFKA_STORAGE_ERROR");
   });
@@ -179,6 +178,7 @@ describe("fetch", () => {
     const replica = made.cluster.nodes[made.leaderId - 1]!.replicas!.partition(topicId, 0)!;
     const emptied = namedBatch(1, 1);
     writeInt32(emptied, recordCountAt, 0);
+    batch.setCrc(emptied, 0, realCodecs.crc32c(emptied.subarray(crcCoversFrom)));
     replica.append({ batch: emptied, acks: -1, origin: "internal" });
     await made.cluster.world.runFor(500);
     const before = made.cluster.nowMs;

@@ -1,9 +1,9 @@
 // test: remembers the records below the high watermarks of all replicas, and checks that none is lost or
 // changed, that high watermarks do not go back, and that new leaders have all committed records.
+import type { ReplicaLog } from "../../../cluster/log/replica-log.ts";
 import type { TopicImage } from "../../../cluster/metadata/image.ts";
 import type { Partition } from "../../../cluster/replication/partition.ts";
 import { batch } from "../../../proto/batch/header.ts";
-import type { MemoryLog } from "./memory-log.ts";
 import { batchId } from "./named-batch.ts";
 
 interface CheckedNode {
@@ -42,8 +42,7 @@ export class CommittedRecords {
   }
 
   #checkReplica(node: CheckedNode, index: number, partition: Partition): void {
-    const log = partition.log as MemoryLog;
-    const { highWatermark } = partition;
+    const { log, highWatermark } = partition;
     if (highWatermark > log.end) throw new Error(`node ${node.nodeId}: ${highWatermark} > ${log.end}`);
     const checked = this.#checked.get(partition) ?? 0;
     if (highWatermark === checked) return;
@@ -56,7 +55,7 @@ export class CommittedRecords {
   }
 
   /** Leaders come from the in-sync set, so they have all committed records. */
-  checkLeader(node: CheckedNode, index: number, log: MemoryLog): void {
+  checkLeader(node: CheckedNode, index: number, log: ReplicaLog): void {
     const held = this.#compare(node, index, { log, from: 0, upTo: log.end, learns: false });
     for (const offset of this.#committed[index]!.keys())
       if (offset >= log.startOffset && !held.has(offset))
@@ -69,7 +68,7 @@ export class CommittedRecords {
   #compare(
     node: CheckedNode,
     index: number,
-    range: { log: MemoryLog; from: number; upTo: number; learns: boolean },
+    range: { log: ReplicaLog; from: number; upTo: number; learns: boolean },
   ): Set<number> {
     const { log, upTo, learns } = range;
     const committed = this.#committed[index]!;

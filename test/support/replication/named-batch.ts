@@ -1,23 +1,17 @@
 // test: small record batches with an id, and metrics that do nothing.
 import type { Metrics } from "../../../base/ports/metrics.ts";
-import { batchHeaderBytes } from "../../../proto/batch/header.ts";
+import { realCodecs } from "../../../base/real/codecs.ts";
+import { buildBatch } from "../../../proto/batch/build.ts";
+import { batch } from "../../../proto/batch/header.ts";
 
-/** A batch with this id and a header for `records` records, but without their contents. */
-export function namedBatch(id: number, records: number, extraBytes = 0): Uint8Array {
-  const bytes = new Uint8Array(batchHeaderBytes + 8 + extraBytes);
-  const view = new DataView(bytes.buffer);
-  view.setInt32(8, bytes.length - 12);
-  bytes[16] = 2;
-  view.setInt32(23, records - 1);
-  view.setBigInt64(35, BigInt(id));
-  view.setBigInt64(43, -1n);
-  view.setInt32(57, records);
-  view.setBigInt64(batchHeaderBytes, BigInt(id));
-  return bytes;
+/** The id is the timestamp of the records. */
+export function namedBatch(id: number, count: number, valueBytes = 0): Uint8Array {
+  const record = { key: null, value: new Uint8Array(valueBytes), timestamp: id };
+  return buildBatch({ records: new Array(count).fill(record), codecs: realCodecs });
 }
 
 export function batchId(bytes: Uint8Array, at = 0): number {
-  return Number(new DataView(bytes.buffer, bytes.byteOffset).getBigInt64(at + batchHeaderBytes));
+  return batch.maxTimestamp(bytes, at);
 }
 
 const counter = { add: () => {}, set: () => {}, observe: () => {} };

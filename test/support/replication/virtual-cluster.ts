@@ -1,10 +1,13 @@
-// test: the replication of a small cluster in virtual time, with a fake controller and disks in memory. After
+// test: the replication of a small cluster in a virtual world, with real logs and a fake controller. After
 // each event it checks that no committed record is lost or changed.
 import type { Env } from "../../../base/ports/env.ts";
 import type { Log } from "../../../base/ports/log.ts";
 import type { VirtualNode as Machine } from "../../../base/virtual/node.ts";
 import type { SeededRandom } from "../../../base/virtual/seeded-random.ts";
 import { createVirtualWorld, type VirtualWorld } from "../../../base/virtual/world.ts";
+import { LogDirectory } from "../../../cluster/log/log-directory.ts";
+import type { PartitionLog } from "../../../cluster/log/partition-log.ts";
+import type { LogConfig } from "../../../cluster/log/replica-log.ts";
 import {
   deltaBetween,
   emptyImage,
@@ -13,11 +16,7 @@ import {
 } from "../../../cluster/metadata/image.ts";
 import type { Partition } from "../../../cluster/replication/partition.ts";
 import { ReplicaSet } from "../../../cluster/replication/replica-set.ts";
-import type {
-  PartitionConfig,
-  ReplicationEvent,
-  TopicIdPartition,
-} from "../../../cluster/replication/replication-ports.ts";
+import type { PartitionConfig, ReplicationEvent } from "../../../cluster/replication/replication-ports.ts";
 import type {
   AlterPartitionRequest,
   AlterPartitionResponse,
@@ -25,10 +24,10 @@ import type {
   PullData,
   PullPositions,
 } from "../../../proto/peer/peer-api.ts";
+import { BrokerLogs } from "../../../services/replica-logs.ts";
 import { SwitchedIntake } from "../../broker/switched-intake.ts";
 import { type Acknowledged, CommittedRecords } from "./committed-records.ts";
 import { FakeController } from "./fake-controller.ts";
-import { MemoryDisk, MemoryLog } from "./memory-log.ts";
 import { namedBatch, noMetrics } from "./named-batch.ts";
 import { StreamPair } from "./stream-pair.ts";
 
@@ -42,17 +41,24 @@ export interface ClusterOptions {
   syncMs?: [number, number];
 }
 
+const logConfig: LogConfig = {
+  segmentBytes: 1 << 30,
+  segmentMs: 1e12,
+  indexIntervalBytes: 4_096,
+  maxMessageBytes: 1 << 20,
+  producerExpirationMs: 1e9,
+  isGapless: true,
+};
+
 export class VirtualNode {
   readonly nodeId: number;
   readonly cluster: VirtualCluster;
   readonly machine: Machine;
-  readonly disks = new Map<string, MemoryDisk>();
-  readonly checkpoint = new Map<string, number>();
-  readonly logs = new Map<string, MemoryLog>();
-  readonly ids = new Map<string, TopicIdPartition>();
-  readonly deleted: TopicIdPartition[] = [];
   readonly failedDirectories: string[] = [];
   #incarnation = 0;
+  /** Set by `recover`. */
+  directory!: LogDirectory;
+  logs!: BrokerLogs;
   replicas: ReplicaSet | null = null;
   streams = new Set<StreamPair<PullPositions, PullData>>();
   imagesSeen = 0;
@@ -64,6 +70,7 @@ export class VirtualNode {
     this.cluster = cluster;
     this.nodeId = nodeId;
     this.machine = cluster.world.addNode(`n${nodeId}`);
+    this.machine.disk.faults.syncMs = cluster.options.syncMs ?? [1, 8];
   }
 
   get incarnationId(): string {
@@ -71,54 +78,42 @@ export class VirtualNode {
   }
 
   get isUp(): boolean {
-    return this.replicas !== null;
+    return this.machine.isUp;
   }
 
   partition(index: number): Partition | undefined {
     return this.replicas?.partition(topicId, index);
   }
 
-  start(): void {
-    const { random, options } = this.cluster;
-    const incarnation = ++this.#incarnation;
-    const isAlive = (): boolean => this.isUp && this.#incarnation === incarnation;
-    const env = { ...this.machine.start(), metrics: noMetrics, log: this.cluster.log(this.nodeId) };
-    const { clock } = env;
-    const [syncMin, syncMax] = options.syncMs ?? [1, 8];
-    this.logs.clear();
+  log(index: number): PartitionLog {
+    return this.directory.opened({ topicName, partition: index })!;
+  }
+
+  /** Starts a process. Resolves once it has recovered its logs, and never if it crashes before that. */
+  async recover(): Promise<Env> {
+    const { nodeId, cluster } = this;
+    this.#incarnation++;
+    const env = { ...this.machine.start(), metrics: noMetrics, log: cluster.log(nodeId) };
+    const { clock, host } = env;
+    const onFailed = (): void => {};
+    this.directory = await LogDirectory.open({ env, path: "/data", clusterId: "cluster", nodeId, onFailed });
+    this.logs = new BrokerLogs({ clock, host, directories: [this.directory], configOf: () => logConfig });
+    const damaged = await this.logs.recoverAll(clock);
+    if (damaged.length > 0) cluster.errors.push(`${nodeId} found a damaged log`);
+    return env;
+  }
+
+  register(env: Env): void {
+    const { nodeId, incarnationId, logs } = this;
+    const isAlive = (): boolean => this.isUp && this.incarnationId === incarnationId;
     this.intake = new SwitchedIntake();
     this.replicas = new ReplicaSet(env, {
       intake: this.intake,
-      nodeId: this.nodeId,
-      incarnationId: this.incarnationId,
-      lagTimeMaxMs: options.lagTimeMaxMs ?? 500,
-      logs: {
-        list: () => [...this.ids.values()],
-        openOrCreate: (id) => {
-          const key = `${id.topicId}-${id.partition}`;
-          let disk = this.disks.get(key);
-          if (disk === undefined) this.disks.set(key, (disk = new MemoryDisk()));
-          const log = new MemoryLog(disk, clock, () => random.between(syncMin, syncMax));
-          this.logs.set(key, log);
-          this.ids.set(key, id);
-          return { log, directoryId: "directory" };
-        },
-        leave: () => {},
-        delete: (id) => {
-          const key = `${id.topicId}-${id.partition}`;
-          this.logs.delete(key);
-          this.disks.delete(key);
-          this.ids.delete(key);
-          this.deleted.push(id);
-        },
-      },
-      highWatermarks: {
-        load: (id, partition) => this.checkpoint.get(`${id}-${partition}`) ?? 0,
-        store: async (changed) => {
-          for (const one of changed)
-            this.checkpoint.set(`${one.topicId}-${one.partition}`, one.highWatermark);
-        },
-      },
+      nodeId,
+      incarnationId,
+      lagTimeMaxMs: this.cluster.options.lagTimeMaxMs ?? 500,
+      logs,
+      highWatermarks: logs,
       configOf: () => this.cluster.config,
       connect: (to) => this.#caller(to),
       alterPartition: (request) => this.cluster.alterPartition(request, isAlive),
@@ -132,8 +127,6 @@ export class VirtualNode {
     this.machine.crash({ kind: options.keepsCache ? "process" : "power" });
     this.replicas = null;
     for (const stream of this.streams) stream.cut();
-    for (const log of this.logs.values())
-      log.crash({ ...options, keepsPart: () => this.cluster.random.float() });
   }
 
   #caller(to: number): PeerCaller {
@@ -149,7 +142,8 @@ export class VirtualNode {
       peer.streams.add(pair);
       cluster.after(1, () => {
         if (peer.replicas === null || cluster.cuts.has(`${this.nodeId}-${to}`)) pair.cut();
-        else if (pair.isOpen) peer.replicas.pull(pair.right);
+        else if (pair.isOpen)
+          peer.replicas.pull({ ...pair.right, send: (data) => pair.right.send(copyOf(data)) });
       });
       return pair.left;
     };
@@ -157,7 +151,13 @@ export class VirtualNode {
   }
 }
 
+/** The leader reuses the memory of the records once it has sent them. */
+export function copyOf(data: PullData): PullData {
+  return { ...data, parts: data.parts.map((part) => ({ ...part, records: new Uint8Array(part.records) })) };
+}
+
 export const topicId = "AAAAAAAAAAAAAAAAAAAAAQ";
+const topicName = "flights";
 
 export class VirtualCluster {
   readonly options: ClusterOptions;
@@ -202,13 +202,18 @@ export class VirtualCluster {
     for (let id = 1; id <= count; id++) this.nodes.push(new VirtualNode(this, id));
     this.committed = new CommittedRecords(this.nodes, options.partitions);
     this.world.scheduler.afterEvent.push(() => this.check());
-    for (const node of this.nodes) node.start();
+    void this.#start();
+  }
+
+  async #start(): Promise<void> {
+    const envs = await Promise.all(this.nodes.map((node) => node.recover()));
+    for (const [at, node] of this.nodes.entries()) node.register(envs[at]!);
     const ids = this.nodes.map((node) => node.nodeId);
     this.controller.createTopic(
       topicId,
-      "flights",
-      Array.from({ length: options.partitions }, (_, index) =>
-        ids.map((_id, at) => ids[(at + index) % count]!),
+      topicName,
+      Array.from({ length: this.options.partitions }, (_, index) =>
+        ids.map((_id, at) => ids[(at + index) % ids.length]!),
       ),
     );
   }
@@ -272,7 +277,7 @@ export class VirtualCluster {
   restart(node: VirtualNode): void {
     node.imagesSeen = 0;
     node.inbox = [];
-    node.start();
+    void node.recover().then((env) => node.register(env));
   }
 
   alterPartition(request: AlterPartitionRequest, isAlive: () => boolean): Promise<AlterPartitionResponse> {
@@ -298,7 +303,7 @@ export class VirtualCluster {
     if (event.kind !== "became-leader") return;
     const image = this.controller.image.topics.get(topicId)!.partitions[event.partition]!;
     if (image.leaderEpoch !== event.leaderEpoch) return;
-    const log = node.partition(event.partition)?.log as MemoryLog | undefined;
+    const log = node.partition(event.partition)?.log;
     if (log !== undefined) this.committed.checkLeader(node, event.partition, log);
   }
 
