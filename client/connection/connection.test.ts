@@ -39,7 +39,7 @@ describe("a connection", () => {
     await expect(
       connection.request(apis.Metadata, { topics: null }, { versions: { min: 8 } }),
     ).rejects.toThrow("Metadata: the broker supports versions 0 to 7, but the client needs 8 to");
-    await expect(connection.request(apis.JoinGroup, {})).rejects.toMatchObject({
+    await expect(connection.request(apis.DescribeAcls, {})).rejects.toMatchObject({
       code: "UNSUPPORTED_BY_BROKER",
       mayHaveBeenWritten: false,
     });

@@ -1,6 +1,7 @@
 // test: the groups of the fake cluster, with the product's own coordinator and request handlers. One
 // coordinator with a log in memory holds all groups; a test decides which broker answers for which of them.
 import type { Env } from "../../../base/ports/env.ts";
+import type { VirtualWorld } from "../../../base/virtual/world.ts";
 import { GroupCoordinator } from "../../../cluster/coordinator/group-coordinator.ts";
 import type { GroupShard } from "../../../cluster/coordinator/group-shard.ts";
 import type { WrittenRecord } from "../../../cluster/coordinator/state/group-image.ts";
@@ -9,15 +10,27 @@ import { offsetsTopic } from "../../../cluster/metadata/internal-topics.ts";
 import type { RequestContext } from "../../../proto/broker-api.ts";
 import { BrokerError, ErrorCode, errorName } from "../../../proto/errors.ts";
 import { buildErrorResponse } from "../../../proto/kafka/api.ts";
-import { type ApiDefinition, type ApiName, apis } from "../../../proto/kafka/apis.ts";
+import { type ApiDefinition, type ApiName, apis, type RequestOf } from "../../../proto/kafka/apis.ts";
 import * as admin from "../../../services/broker/groups/group-admin.ts";
 import * as members from "../../../services/broker/groups/members.ts";
 import * as offsets from "../../../services/broker/groups/offsets.ts";
 import type { BrokerPorts } from "../../../services/broker/ports.ts";
 import { stageSettings } from "../coordinator/group-stage.ts";
 import { MemoryPartition } from "../coordinator/memory-partition.ts";
-import type { FakeCluster, FakeRequest } from "./fake-cluster.ts";
 import { recordsOfGroup, type StandingGroup } from "./standing-groups.ts";
+
+interface Cluster {
+  readonly world: VirtualWorld;
+  readonly topics: ReadonlyMap<string, { name: string; topicId: string; logs: readonly unknown[] }>;
+}
+
+interface GroupRequest {
+  readonly broker: number;
+  readonly api: ApiName;
+  readonly version: number;
+  readonly clientId: string;
+  readonly body: unknown;
+}
 
 type Handler = (ports: BrokerPorts, request: never, context: RequestContext) => Promise<object>;
 type PartitionsOfTransaction = Parameters<BrokerPorts["transactionPartitions"]["ask"]>[0];
@@ -66,17 +79,17 @@ export class FakeGroups {
   readonly placed = new Map<string, number>();
   /** Asked before the first offsets of a transaction are stored. Returns an error code. */
   checkTransaction: (asked: PartitionsOfTransaction) => number = () => ErrorCode.NONE;
-  readonly #cluster: FakeCluster;
+  readonly #cluster: Cluster;
   readonly #turn: (() => void)[] = [];
   #started: { env: Env; coordinator: GroupCoordinator } | null = null;
   #metadata = { shape: "", image: emptyImage };
 
-  constructor(cluster: FakeCluster) {
+  constructor(cluster: Cluster) {
     this.#cluster = cluster;
   }
 
   /** With `code`, all groups in the request fail with that error. */
-  async answer(request: FakeRequest, code: number | null = null): Promise<object | null> {
+  async answer(request: GroupRequest, code: number | null = null): Promise<object | null> {
     const { api, body, version: apiVersion, clientId } = request;
     if (api === "FindCoordinator") return this.#find(request, code);
     const context = { apiVersion, clientId, clientHost: "/10.0.0.1" } as RequestContext;
@@ -226,12 +239,13 @@ export class FakeGroups {
     } as unknown as BrokerPorts;
   }
 
-  #find({ version, body }: FakeRequest, code: number | null): object {
+  #find({ version, body }: GroupRequest, code: number | null): object {
     const find = (key: string) => {
       if (code !== null) return { key, nodeId: -1, host: "", port: -1, errorCode: code, errorMessage: null };
       const nodeId = this.#brokerOf(key);
       return { key, nodeId, host: `b${nodeId}`, port: 9092, errorCode: 0, errorMessage: null };
     };
-    return version >= 4 ? { coordinators: body.coordinatorKeys.map(find) } : find(body.key);
+    const { key, coordinatorKeys } = body as RequestOf<"FindCoordinator">;
+    return version >= 4 ? { coordinators: coordinatorKeys.map(find) } : find(key);
   }
 }
