@@ -13,6 +13,7 @@ import { ottla } from "../process/command.ts";
 import { temporaryFolder } from "../process/running-cluster.ts";
 import { runToEnd } from "./chart.ts";
 import { expectWorkingConsole } from "./console-checks.ts";
+import { compileCache } from "./tools.ts";
 
 const deploy = fileURLToPath(new URL("../../deploy/", import.meta.url));
 const launcher = join(deploy, "../bin/ottla.mjs");
@@ -49,7 +50,7 @@ function startNode(id: number, scratch: string, ports: Map<string, number>) {
     writeFileSync(join(own, name), localized(readFileSync(join(scratch, source, name), "utf8")));
     return join(own, name);
   };
-  const env: Record<string, string> = { TMPDIR: own };
+  const env: Record<string, string> = { TMPDIR: own, ...compileCache };
   for (const [name, value] of Object.entries({ ...plain.environment, ...secure.environment }))
     env[name] = localized(String(value));
   expect(secure.environment.OTTLA_COMMAND_CONFIG).toBe(`${target}/client.properties`);

@@ -8,6 +8,7 @@ import { fileURLToPath } from "node:url";
 import { describe, expect, it } from "vitest";
 import { freeFirstPort } from "../../cli/launch/ports.ts";
 import { temporaryFolder } from "../process/running-cluster.ts";
+import { compileCache } from "./tools.ts";
 
 const deploy = fileURLToPath(new URL("../../deploy/", import.meta.url));
 const launcher = fileURLToPath(new URL("../../bin/ottla.mjs", import.meta.url));
@@ -71,7 +72,7 @@ class Container implements AsyncDisposable {
     this.#folder = folder;
     const temporary = join(folder, "tmp");
     mkdirSync(temporary);
-    this.#env = { PATH: process.env.PATH, HOME: folder, TMPDIR: temporary, ...environment };
+    this.#env = { PATH: process.env.PATH, HOME: folder, TMPDIR: temporary, ...compileCache, ...environment };
     const args = [launcher, "container", "--data", join(folder, "data"), "--config", join(folder, "none")];
     this.#child = spawn(process.execPath, args, { env: this.#env });
     for (const stream of [this.#child.stdout!, this.#child.stderr!])
@@ -100,7 +101,7 @@ class Container implements AsyncDisposable {
   }
 }
 
-describe("a container", { timeout: 60_000 }, () => {
+describe("a container", { timeout: 180_000 }, () => {
   it("serves its health check on its HTTP address, and Kafka's tools", async () => {
     using folder = temporaryFolder("ottla-container-");
     const first = await freeFirstPort("127.0.0.1", 1);

@@ -35,3 +35,6 @@ export function run(
   if (error) throw error;
   return { status, stdout, stderr };
 }
+
+/** For programs with their own TMPDIR, which would otherwise compile the sources from scratch. */
+export const compileCache = { NODE_COMPILE_CACHE: process.env.NODE_COMPILE_CACHE ?? "" };
