@@ -1,14 +1,16 @@
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { fileURLToPath } from "node:url";
 import { defineConfig } from "vitest/config";
 import { parts } from "./test/parts/parts.ts";
-import { Recorder, recordVariable, SkipReporter } from "./test/parts/record.ts";
+import { Progress, Recorder, SkipReporter } from "./test/parts/reporters.ts";
+import { recordVariable } from "./test/parts/results.ts";
 import { seedVariable, testSeed } from "./test/parts/seed.ts";
 
-const root = fileURLToPath(new URL(".", import.meta.url));
+/** Set by test/parts/run-files.ts. Programs that the tests start must not append to that file. */
 const record = process.env[recordVariable];
-const other = parts.flatMap(({ files }) => files ?? []);
+delete process.env[recordVariable];
+
+const inParts = parts.flatMap(({ files }) => files ?? []);
 
 // Node loads the sources itself, as it does outside of tests. That is faster than Vite's module runner, and
 // the workers and the processes they start share the compiled code.
@@ -16,20 +18,21 @@ const native = { viteModuleRunner: false, nodeLoader: false };
 process.env.NODE_COMPILE_CACHE ??= join(tmpdir(), "node-compile-cache");
 
 /**
- * Tests of code that takes its clock, disk and network from an env and has no global state. They share their
- * workers, since starting one and loading the sources takes longer than most of these files.
+ * The files of `npm test` share their workers, because starting one and loading the sources takes longer than
+ * most tests. These need a process to themselves.
  */
-const sharing = [
-  "{proto,cluster,client,streams,registry}/**/*.test.ts",
-  "test/{broker,scenarios,streams}/**/*.test.ts",
-];
+const isolated = ["base/virtual/world.test.ts", "base/real/env.test.ts"];
 
 /** Tests that call `vi.resetModules` or `vi.mock`, which need Vite's module runner. Each is in a part. */
 const reloading = ["testing/fake-timers.test.ts"];
 
+const folders =
+  "base,proto,cluster,services,client,streams,connect,registry,testing,testcontainers,console,cli,bench,test";
+
 export default defineConfig({
   test: {
-    reporters: [new SkipReporter(), "default", ...(record === undefined ? [] : [new Recorder(record, root)])],
+    reporters:
+      record === undefined ? [new SkipReporter(), "default"] : [new Progress(), new Recorder(record)],
     setupFiles: ["test/parts/set-up.ts"],
     env: { [seedVariable]: String(testSeed) },
     maxWorkers: 2,
@@ -38,27 +41,19 @@ export default defineConfig({
         extends: true,
         test: {
           name: "everyday",
-          include: ["{base,services,connect,testing,testcontainers,console,cli,bench,test}/**/*.test.ts"],
-          exclude: ["**/node_modules/**", ...other, ...sharing],
-          experimental: native,
-        },
-      },
-      {
-        extends: true,
-        test: {
-          name: "everyday-shared",
-          include: sharing,
-          exclude: ["**/node_modules/**", ...other],
+          include: [`{${folders}}/**/*.test.ts`],
+          exclude: ["**/node_modules/**", ...inParts, ...isolated],
           isolate: false,
           experimental: native,
         },
       },
+      { extends: true, test: { name: "everyday-isolated", include: isolated, experimental: native } },
       { extends: true, test: { name: "reloading", include: reloading } },
       {
         extends: true,
         test: {
           name: "parts",
-          include: other,
+          include: inParts,
           exclude: ["**/node_modules/**", ...reloading],
           experimental: native,
         },

@@ -116,8 +116,3 @@ const library = {
 await putTogether("lib", library, { banner: versionCheck });
 const { "connect-thread": _thread, ...entries } = library;
 await putTogether("cjs", entries, { banner: versionCheck, format: "cjs" });
-if (process.argv.includes("--check")) {
-  run("publint", ["--strict"]);
-  // attw does not know "module-sync", and so believes that `require` gets CommonJS with the types of ESM.
-  run("attw", ["--pack", ".", "--profile", "esm-only", "--ignore-rules", "false-esm"]);
-}

@@ -2,11 +2,23 @@
 import { spawnSync } from "node:child_process";
 import { root } from "../support/tidy/source-tree.ts";
 
-export function git(...args: readonly string[]): string {
-  return spawnSync("git", args, { cwd: root, encoding: "utf8" }).stdout?.trim() ?? "";
+/** Null if git fails, as it does outside a clone. */
+function git(...args: readonly string[]): string | null {
+  const { status, stdout } = spawnSync("git", args, { cwd: root, encoding: "utf8", maxBuffer: 2 ** 28 });
+  return status === 0 ? stdout.trim() : null;
 }
 
-/** Rises by one with each commit. It is 0 outside of a clone. */
-export function turnOfCommit(): number {
+export function commitCount(): number {
   return Number(git("rev-list", "--count", "HEAD"));
+}
+
+/** Null if the files are not those of a commit. */
+export function cleanCommit(): string | null {
+  return git("status", "--porcelain") === "" ? git("rev-parse", "HEAD") : null;
+}
+
+/** Null if this clone does not have the commit. A moved file counts with both of its paths. */
+export function changedSince(commit: string): string[] | null {
+  const paths = git("diff", "--name-only", "--no-renames", "-z", "--end-of-options", commit, "--");
+  return paths?.split("\0").filter((path) => path !== "") ?? null;
 }

@@ -1,12 +1,16 @@
-// test: the parts of the test suite besides the everyday tests: what each runs, needs and covers, and how
-// long it takes. Test files that are in no part belong to `npm test`, except those in test/process.
+// test: the parts of the test suite: what each runs, needs and covers. Test files that no part names belong
+// to `npm test`. schedule.ts says when CI runs each part.
 import { globSync } from "node:fs";
 import { fileURLToPath } from "node:url";
 
 const root = fileURLToPath(new URL("../..", import.meta.url));
 
-/** Software that a part needs. deploy/ci/prepare.sh installs it. */
+/** The command that runs the test files that follow it. */
+export const runFiles = [process.execPath, "test/parts/run-files.ts"] as const;
+
+/** The packed package, or software that deploy/ci/prepare.sh installs. */
 export type Need =
+  | "package"
   | "kcat"
   | "clients"
   | "disk-faults"
@@ -25,34 +29,24 @@ export interface Part {
   /** A command instead of test files. It counts as one test. */
   readonly command?: readonly string[];
   readonly needs: readonly Need[];
-  /** Paths that this part tests. After a change of them it runs early. */
+  /** The paths that it tests. After a change to them or to its own files, it runs before its turn. */
   readonly covers: readonly string[];
-  /** The duration on two cores, with installation. A guide for CI, not a limit. */
-  readonly seconds: number;
-  /** Runs first if time is limited, and the run fails if it does not finish. */
-  readonly isAlwaysRun?: boolean;
 }
 
-/** `npm test`: all test files that are in no part. */
-export const everyday: Part = {
-  name: "everyday",
-  about: "npm test: lint, types, unit tests, ten simulated clusters, a kill, three foreign clients",
-  command: ["npm", "test"],
-  needs: ["kcat", "clients", "databases"],
-  covers: [],
-  seconds: 520,
-  isAlwaysRun: true,
-};
-
-const named: readonly Part[] = [
+export const parts: readonly Part[] = [
+  {
+    name: "everyday",
+    about: "npm test: lint, types, unit tests, simulated clusters, a kill, three foreign clients",
+    command: ["npm", "test"],
+    needs: ["kcat", "clients", "databases"],
+    covers: [],
+  },
   {
     name: "build",
-    about: "the package is complete, and its types resolve",
-    command: ["npm", "run", "build", "--", "--check"],
-    needs: [],
+    about: "the package is complete, its types resolve, and the tests' assertions about types hold",
+    files: ["test/package/build.test.ts", "test/type-assertions.test.ts"],
+    needs: ["package"],
     covers: [],
-    seconds: 75,
-    isAlwaysRun: true,
   },
   {
     name: "demo",
@@ -60,17 +54,13 @@ const named: readonly Part[] = [
     command: ["npm", "run", "demo"],
     needs: [],
     covers: [],
-    seconds: 35,
-    isAlwaysRun: true,
   },
   {
     name: "seeds",
-    about: "simulated clusters on five more fixed seeds, and on a quarter of the regression seeds",
+    about: "simulated clusters on one fixed seed for each subject that npm test leaves out",
     files: ["test/sim/fixed-seeds.test.ts"],
     needs: [],
     covers: [],
-    seconds: 120,
-    isAlwaysRun: true,
   },
   {
     name: "slow",
@@ -80,13 +70,13 @@ const named: readonly Part[] = [
       "cluster/log/cleaning/{clean-log,transactions}.test.ts",
       "test/connect/unread-options/unread-options.test.ts",
       "test/broker/cut-off-broker.test.ts",
+      "test/parts/repetition.test.ts",
       "test/sim/runner.test.ts",
       "test/streams/cluster-cases.test.ts",
       "testing/{chaos,fake-timers,leftovers,rack}.test.ts",
     ],
     needs: ["databases"],
     covers: ["cluster/", "client/", "streams/", "connect/", "testing/", "cli/watch/"],
-    seconds: 90,
   },
   {
     name: "kills",
@@ -94,7 +84,6 @@ const named: readonly Part[] = [
     files: ["test/process/{kill-brokers,paused-broker,replaced-broker,power-cut,failover}.test.ts"],
     needs: [],
     covers: ["cluster/", "services/", "cli/launch/", "test/process/"],
-    seconds: 200,
   },
   {
     name: "disks",
@@ -105,7 +94,6 @@ const named: readonly Part[] = [
     ],
     needs: ["disk-faults"],
     covers: ["cluster/log/", "base/real/", "test/process/"],
-    seconds: 150,
   },
   {
     name: "load",
@@ -113,7 +101,6 @@ const named: readonly Part[] = [
     files: ["test/process/heavy-load.test.ts"],
     needs: [],
     covers: ["cluster/", "services/", "base/real/"],
-    seconds: 100,
   },
   {
     name: "groups",
@@ -124,7 +111,6 @@ const named: readonly Part[] = [
     ],
     needs: ["kcat", "clients"],
     covers: ["cluster/coordinator/", "client/group/", "client/run/"],
-    seconds: 90,
   },
   {
     name: "streams",
@@ -132,7 +118,6 @@ const named: readonly Part[] = [
     files: ["test/process/streams-*.test.ts", "test/streams/cluster/**/*.test.ts"],
     needs: [],
     covers: ["streams/", "client/"],
-    seconds: 130,
   },
   {
     name: "connect",
@@ -140,7 +125,6 @@ const named: readonly Part[] = [
     files: ["test/process/connect-*.test.ts"],
     needs: ["databases", "servers"],
     covers: ["connect/", "client/"],
-    seconds: 150,
   },
   {
     name: "connect-workers",
@@ -148,7 +132,6 @@ const named: readonly Part[] = [
     files: ["{cli,connect}/**/*.cluster.test.ts"],
     needs: [],
     covers: ["connect/", "cli/connect/"],
-    seconds: 120,
   },
   {
     name: "connectors",
@@ -156,23 +139,20 @@ const named: readonly Part[] = [
     files: ["connect/**/*.server.test.ts", "test/connect/upgrade.test.ts"],
     needs: ["databases", "servers"],
     covers: ["connect/connectors/"],
-    seconds: 300,
   },
   {
     name: "connect-manual",
     about: "the examples in Connect's manual, from the packed package, and those in examples/connect",
     files: ["test/connect/manual/manual.test.ts", "test/connect/examples.test.ts"],
-    needs: ["databases", "servers"],
+    needs: ["package", "databases", "servers"],
     covers: ["docs/guide/connect/", "examples/connect/", "cli/connect/"],
-    seconds: 150,
   },
   {
     name: "samples",
     about: "the samples of the README and the guides, from the packed package",
     files: ["test/manual/samples.test.ts"],
-    needs: [],
+    needs: ["package"],
     covers: ["README.md", "docs/guide/", "client/", "streams/", "testing/", "test/manual/"],
-    seconds: 150,
   },
   {
     name: "type-matrix",
@@ -180,7 +160,6 @@ const named: readonly Part[] = [
     files: ["test/connect/type-matrix/*.test.ts"],
     needs: ["databases", "servers"],
     covers: ["connect/connectors/", "connect/data/"],
-    seconds: 170,
   },
   {
     name: "contract",
@@ -188,7 +167,6 @@ const named: readonly Part[] = [
     files: ["connect/**/*.contract.test.ts"],
     needs: ["databases", "servers"],
     covers: ["connect/"],
-    seconds: 420,
   },
   {
     name: "transactions",
@@ -199,7 +177,6 @@ const named: readonly Part[] = [
       ...["cluster/coordinator/", "services/broker/", "client/producer/", "client/run/"],
       "test/process/transactions/",
     ],
-    seconds: 150,
   },
   {
     name: "security",
@@ -214,7 +191,6 @@ const named: readonly Part[] = [
       "base/real/tls/",
       "test/security/",
     ],
-    seconds: 300,
   },
   {
     name: "security-clients",
@@ -222,7 +198,6 @@ const named: readonly Part[] = [
     files: ["test/security/**/*.interop.test.ts"],
     needs: ["kcat", "clients"],
     covers: ["services/security/", "proto/security/", "client/connection/", "test/conformance/"],
-    seconds: 200,
   },
   {
     name: "commands",
@@ -233,7 +208,6 @@ const named: readonly Part[] = [
     ],
     needs: [],
     covers: ["cli/", "bench/", "bin/"],
-    seconds: 280,
   },
   {
     name: "console",
@@ -241,7 +215,6 @@ const named: readonly Part[] = [
     files: ["test/console/**/*.api.test.ts"],
     needs: [],
     covers: ["console/server/", "cli/console/", "client/operations/", "test/console/"],
-    seconds: 140,
   },
   {
     name: "console-browser",
@@ -249,7 +222,6 @@ const named: readonly Part[] = [
     files: ["test/console/**/*.browser.test.ts"],
     needs: ["chromium", "clients"],
     covers: ["console/", "cli/console/", "test/console/"],
-    seconds: 360,
   },
   {
     name: "schemas",
@@ -257,7 +229,6 @@ const named: readonly Part[] = [
     files: ["test/schemas/**/*.cluster.test.ts"],
     needs: [],
     covers: ["registry/", "client/schemas/", "test/schemas/"],
-    seconds: 90,
   },
   {
     name: "schemas-processes",
@@ -265,7 +236,6 @@ const named: readonly Part[] = [
     files: ["test/schemas/**/*.process.test.ts"],
     needs: ["clients", "databases"],
     covers: ["registry/", "test/schemas/"],
-    seconds: 300,
   },
   {
     name: "scaling",
@@ -279,7 +249,13 @@ const named: readonly Part[] = [
       "proto/peer/",
       "services/extra-brokers.ts",
     ],
-    seconds: 200,
+  },
+  {
+    name: "processes",
+    about: "an absent replica, few file descriptors, a restarted pipeline, the console of ottla dev",
+    files: ["test/process/{absent-replica,dev-console,open-files,pipeline-restart}.test.ts"],
+    needs: [],
+    covers: ["cluster/", "base/real/", "client/run/", "cli/launch/"],
   },
   {
     name: "soak",
@@ -287,7 +263,6 @@ const named: readonly Part[] = [
     files: ["test/process/{soak/soak,hostile/hostile,many-connections}.test.ts"],
     needs: [],
     covers: ["services/kafka/", "proto/kafka/"],
-    seconds: 60,
   },
   {
     name: "conformance",
@@ -295,7 +270,6 @@ const named: readonly Part[] = [
     files: ["test/conformance/!(everyday).test.ts"],
     needs: ["kcat", "clients"],
     covers: ["services/broker/", "services/kafka/", "proto/kafka/", "client/", "test/conformance/"],
-    seconds: 150,
   },
   {
     name: "clients",
@@ -303,31 +277,27 @@ const named: readonly Part[] = [
     files: ["test/conformance/clients/*.test.ts"],
     needs: ["clients"],
     covers: ["services/broker/", "services/kafka/", "proto/kafka/", "test/conformance/clients/"],
-    seconds: 80,
   },
   {
     name: "consensus",
     about: "a thousand simulated Raft groups",
-    command: ["env", "RAFT_SEEDS=1000", "npx", "vitest", "run", "test/scenarios/raft-random.test.ts"],
+    command: ["env", "RAFT_SEEDS=1000", ...runFiles, "test/scenarios/raft-random.test.ts"],
     needs: [],
     covers: ["cluster/raft/"],
-    seconds: 130,
   },
   {
     name: "package",
     about: "the installed package",
-    files: ["test/package/*.test.ts"],
-    needs: [],
+    files: ["test/package/{pack,git-install}.test.ts"],
+    needs: ["package"],
     covers: ["package.json", "scripts/build.ts", "bin/", "examples/"],
-    seconds: 200,
   },
   {
     name: "releases",
     about: "examples, exported names, commands and flags of earlier releases, with the packed package",
     files: ["test/releases/releases.test.ts"],
-    needs: [],
+    needs: ["package"],
     covers: ["client/", "streams/", "connect/index.ts", "testing/", "cli/commands/", "test/releases/"],
-    seconds: 60,
   },
   {
     name: "deploy",
@@ -335,7 +305,6 @@ const named: readonly Part[] = [
     files: ["test/deploy/*.test.ts"],
     needs: ["helm", "systemd"],
     covers: ["deploy/"],
-    seconds: 300,
   },
   {
     name: "containers",
@@ -343,7 +312,6 @@ const named: readonly Part[] = [
     files: ["test/containers/*.test.ts"],
     needs: ["containers"],
     covers: ["deploy/", "testcontainers/", "services/config/"],
-    seconds: 480,
   },
   {
     name: "regression-seeds",
@@ -351,15 +319,13 @@ const named: readonly Part[] = [
     files: ["test/sim/regression-seeds.test.ts"],
     needs: [],
     covers: ["cluster/", "client/", "services/"],
-    seconds: 310,
   },
   {
-    name: "more-seeds",
-    about: "simulated clusters on further fixed seeds",
-    files: ["test/sim/more-seeds.test.ts"],
+    name: "planted-bugs",
+    about: "three planted bugs, which the simulation must find; each commit has other ones",
+    command: ["npm", "run", "--silent", "mutants", "--", "--sample", "3"],
     needs: [],
-    covers: ["cluster/", "client/", "services/"],
-    seconds: 450,
+    covers: [],
   },
   {
     name: "simulation",
@@ -367,37 +333,16 @@ const named: readonly Part[] = [
     files: ["test/sim/sim.test.ts"],
     needs: [],
     covers: ["cluster/", "client/", "services/"],
-    seconds: 600,
   },
   {
     name: "mutants",
-    about: "planted bugs, which the simulation must find",
+    about: "all planted bugs, which the simulation must find",
     command: ["npm", "run", "--silent", "mutants"],
     needs: [],
     covers: ["test/sim/"],
-    seconds: 1_200,
   },
 ];
-
-/** The test files in test/process that none of `others` names; no part if there are none. */
-export function remainingProcessTests(others: readonly Part[]): Part[] {
-  const taken = new Set(filesOf(others));
-  const files = globSync("test/process/**/*.test.ts", { cwd: root }).filter((file) => !taken.has(file));
-  if (files.length === 0) return [];
-  return [
-    {
-      name: "processes",
-      about: "the remaining tests with real processes",
-      files: files.sort(),
-      needs: [],
-      covers: ["cluster/", "services/", "client/", "cli/", "test/process/"],
-      seconds: 25 * files.length,
-    },
-  ];
-}
 
 export function filesOf(some: readonly Part[]): string[] {
   return some.flatMap(({ files }) => files ?? []).flatMap((glob) => globSync(glob, { cwd: root }));
 }
-
-export const parts: readonly Part[] = [...named, ...remainingProcessTests(named)];

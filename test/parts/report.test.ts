@@ -1,7 +1,7 @@
 // test: the report at the end of a run, and whether the run passed.
 import { describe, expect, it } from "vitest";
-import type { TestResult } from "./record.ts";
-import { type Done, reportOf } from "./report.ts";
+import { type PartResult, reportOf } from "./report.ts";
+import type { TestResult } from "./results.ts";
 
 const test = (state: TestResult["state"], why = ""): TestResult => ({
   file: "a.test.ts",
@@ -9,48 +9,43 @@ const test = (state: TestResult["state"], why = ""): TestResult => ({
   state,
   why,
 });
-const done = (ended: Done["ended"], ...results: TestResult[]): Done => ({
+const part = (ended: PartResult["ended"], ...results: TestResult[]): PartResult => ({
   name: "kills",
-  isRequired: false,
   ended,
   seconds: 9,
   results,
 });
-const lastLine = (...all: Done[]): string => reportOf(all, []).text.split("\n").at(-1)!;
+const lastLine = (...all: PartResult[]): string => reportOf(all).text.split("\n").at(-1)!;
 
 describe("the report", () => {
   it("counts tests, and a command without tests as one", () => {
-    expect(lastLine(done("passed", test("passed"), test("skipped")), done("passed"))).toBe(
+    expect(lastLine(part("passed", test("passed"), test("skipped")), part("passed"))).toBe(
       "2 passed, 0 failed, 1 skipped",
     );
   });
 
   it("fails for a failed test, a failed command, and a run that failed without a failed test", () => {
-    expect(lastLine(done("failed", test("passed"), test("failed", "because")))).toBe(
+    expect(lastLine(part("failed", test("passed"), test("failed", "because")))).toBe(
       "1 passed, 1 failed, 0 skipped",
     );
-    expect(lastLine(done("failed"))).toBe("0 passed, 1 failed, 0 skipped");
-    expect(lastLine(done("failed", test("passed")))).toBe("1 passed, 1 failed, 0 skipped");
-    expect(reportOf([done("failed")], []).isPassed).toBe(false);
+    expect(lastLine(part("failed"))).toBe("0 passed, 1 failed, 0 skipped");
+    expect(lastLine(part("failed", test("passed")))).toBe("1 passed, 1 failed, 0 skipped");
+    expect(reportOf([part("failed")]).isPassed).toBe(false);
   });
 
-  it("does not fail when time runs out, but when a test failed before that", () => {
-    expect(reportOf([done("out of time", test("passed"))], []).isPassed).toBe(true);
-    expect(reportOf([done("out of time", test("failed"))], []).isPassed).toBe(false);
+  it("fails for a part that was stopped", () => {
+    expect(reportOf([part("stopped", test("passed"))]).isPassed).toBe(false);
   });
 
-  it("fails when time runs out in a part that must always run", () => {
-    expect(lastLine({ ...done("out of time", test("passed")), isRequired: true })).toBe(
-      "1 passed, 1 failed, 0 skipped",
+  it("passes with a flaky test, and prints its first error", () => {
+    const { text, isPassed } = reportOf([part("passed", test("flaky", "no leader"))]);
+    expect(text).toContain("\nflaky: a.test.ts: it\n    no leader\n");
+    expect(isPassed).toBe(true);
+  });
+
+  it("says why tests were skipped", () => {
+    expect(reportOf([part("passed", test("skipped", "there is no kcat"))]).text).toContain(
+      "1 skipped: there is no kcat",
     );
-  });
-
-  it("lists parts that did not fit, and why tests were skipped", () => {
-    const { text } = reportOf(
-      [done("passed", test("skipped", "there is no kcat"))],
-      [{ name: "containers", seconds: 600, secondsLeft: 41 }],
-    );
-    expect(text).toContain("containers: takes about 600 s, 41 s were left");
-    expect(text).toContain("1 skipped: there is no kcat");
   });
 });

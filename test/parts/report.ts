@@ -1,59 +1,56 @@
-// test: formats the results of a run of several parts. The text ends with the counts.
+// test: formats the results of tests and of parts.
+import { isFailed, type TestResult } from "./results.ts";
 
-import { skipLines } from "./record.ts";
-import type { PartRun } from "./run-part.ts";
-
-export interface Done extends PartRun {
+export interface PartResult {
   readonly name: string;
-  /** Whether the run fails if this part does not finish in time. */
-  readonly isRequired: boolean;
-}
-
-/** A part that did not fit into the time. */
-export interface LeftOut {
-  readonly name: string;
+  readonly ended: "passed" | "failed" | "stopped";
   readonly seconds: number;
-  /** Null if it was not planned for this commit. */
-  readonly secondsLeft: number | null;
+  readonly results: readonly TestResult[];
 }
 
-const charactersOfWhy = 2_000;
+export function skipLines(reasons: readonly string[]): string[] {
+  return [...Map.groupBy(reasons, (why) => why)].map(([why, same]) => `${same.length} skipped: ${why}`);
+}
 
-export function reportOf(
-  done: readonly Done[],
-  leftOut: readonly LeftOut[],
-): { text: string; isPassed: boolean } {
-  const lines = ["", "== what ran"];
-  for (const { name, ended, seconds, results } of done)
-    lines.push(`${name}: ${ended}, ${seconds} s${results.length > 0 ? `, ${results.length} tests` : ""}`);
-  if (leftOut.length > 0) lines.push("", "== what did not fit");
-  for (const { name, seconds, secondsLeft } of leftOut) {
-    const why =
-      secondsLeft === null
-        ? "not planned for this commit"
-        : `${Math.max(0, Math.round(secondsLeft))} s were left`;
-    lines.push(`${name}: takes about ${Math.round(seconds)} s, ${why}`);
-  }
+/** Why tests were skipped, which were flaky, and which failed. */
+export function detailsOf(results: readonly TestResult[]): string[] {
+  const having = (wanted: TestResult["state"]) => results.filter(({ state }) => state === wanted);
+  const describe = (label: string, { file, name, why }: TestResult): string =>
+    `${label} ${file === "" ? "" : `${file}: `}${name}\n${why.trimEnd().replace(/^/gm, "    ")}\n`;
+  return [
+    ...skipLines(having("skipped").map(({ file, why }) => why || `${file} gives no reason`)),
+    ...having("flaky").map((result) => describe("flaky:", result)),
+    ...having("failed").map((result) => describe("FAILED", result)),
+  ];
+}
 
-  const results = done.flatMap((one) => one.results);
-  const skipped = results.filter(({ state }) => state === "skipped");
-  const reasons = skipped.map(({ file, why }) => why || `${file} gives no reason`);
-  for (const line of skipLines(reasons)) lines.push("", line);
+/** A flaky test counts as passed. */
+export function countsOf(results: readonly TestResult[]): string {
+  const failed = results.filter(isFailed).length;
+  const skipped = results.filter(({ state }) => state === "skipped").length;
+  return `${results.length - failed - skipped} passed, ${failed} failed, ${skipped} skipped`;
+}
 
-  const failed = results.filter(({ state }) => state === "failed");
-  for (const { file, name, why } of failed)
-    lines.push("", `FAILED ${file}: ${name}`, why.slice(0, charactersOfWhy).replace(/^/gm, "    "));
-  // Commands without tests, like lint, count as one test.
-  const bare = done.filter((one) => !one.results.some(({ state }) => state === "failed"));
-  const failedCommands = bare.filter(({ ended }) => ended === "failed");
-  for (const { name } of failedCommands) lines.push("", `FAILED ${name}: its output above says why`);
-  const unfinished = bare.filter(({ ended, isRequired }) => isRequired && ended === "out of time");
-  for (const { name } of unfinished)
-    lines.push("", `FAILED ${name}: it must run in full, but the time was up`);
-  const passedCommands = bare.filter((one) => one.ended === "passed" && one.results.length === 0);
+/** A command counts as one test if it has none of its own, or if it failed although none of them did. */
+function testsOf({ name, ended, results }: PartResult): readonly TestResult[] {
+  if (ended === "passed")
+    return results.length > 0 ? results : [{ file: "", name, state: "passed", why: "" }];
+  if (ended === "failed" && results.some(isFailed)) return results;
+  const why =
+    ended === "failed" ? "Its output above says why." : "The run was interrupted, or reached its time limit.";
+  return [...results, { file: "", name, state: "failed", why }];
+}
 
-  const passed = results.filter(({ state }) => state === "passed").length + passedCommands.length;
-  const failures = failed.length + failedCommands.length + unfinished.length;
-  lines.push("", `${passed} passed, ${failures} failed, ${skipped.length} skipped`);
-  return { text: lines.join("\n"), isPassed: failures === 0 };
+/** The text ends with the counts. */
+export function reportOf(parts: readonly PartResult[]): { text: string; isPassed: boolean } {
+  const width = Math.max(0, ...parts.map(({ name }) => name.length));
+  const rows = parts.map((part) => {
+    const flaky = part.results.filter(({ state }) => state === "flaky").length;
+    const counts = `${countsOf(testsOf(part))}${flaky > 0 ? `; ${flaky} flaky` : ""}`;
+    const seconds = String(part.seconds).padStart(4);
+    return `${part.name.padEnd(width)}  ${part.ended.padEnd(7)} ${seconds} s  (${counts})`;
+  });
+  const tests = parts.flatMap(testsOf);
+  const lines = ["", "== Results", ...rows, "", ...detailsOf(tests), countsOf(tests)];
+  return { text: lines.join("\n"), isPassed: !tests.some(isFailed) };
 }

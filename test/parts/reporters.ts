@@ -1,60 +1,119 @@
-// test: reporters for vitest. One writes each result to a file at once, so that the results of a run that
-// is stopped early are kept; the other prints why tests were skipped.
-import { appendFileSync, existsSync, readFileSync } from "node:fs";
+// test: reporters for vitest. run-files.ts uses the first two; vitest's own report gets the last.
 import { relative } from "node:path";
-import type { Reporter, SerializedError, TestCase, TestModule } from "vitest/node";
+import type { Reporter, SerializedError, TestCase, TestModule, Vitest } from "vitest/node";
+import { skipLines } from "./report.ts";
+import { appendEntry, type TestResult } from "./results.ts";
 
-export interface TestResult {
-  /** Path of the test file, from the root of the tree. */
-  readonly file: string;
-  readonly name: string;
-  readonly state: "passed" | "failed" | "skipped";
-  readonly why: string;
-}
+const charactersOfError = 3_000;
+const charactersOfOutput = 2_000;
 
-/** The environment variable with the path of the file. */
-export const recordVariable = "OTTLA_TEST_RECORD";
-
-const charactersOfWhy = 4_000;
-
+/** Appends each result to the file at `path`. A failure includes the end of its test file's output. */
 export class Recorder implements Reporter {
   readonly #path: string;
-  readonly #root: string;
+  readonly #output = new Map<string, string>();
+  #vitest!: Vitest;
 
-  constructor(path: string, root: string) {
+  constructor(path: string) {
     this.#path = path;
-    this.#root = root;
+  }
+
+  onInit(vitest: Vitest): void {
+    this.#vitest = vitest;
+  }
+
+  onUserConsoleLog({ taskId = "", content }: { taskId?: string; content: string }): void {
+    const entity = this.#vitest.state.getReportedEntityById(taskId);
+    if (entity === undefined) return;
+    const { moduleId } = entity.type === "module" ? entity : entity.module;
+    this.#output.set(moduleId, `${this.#output.get(moduleId) ?? ""}${content}`.slice(-charactersOfOutput));
   }
 
   onTestCaseResult(test: TestCase): void {
-    const result = test.result();
-    const why = result.state === "skipped" ? whySkipped(test) : textOf(result.errors ?? []);
-    this.#write(test.module, test.fullName, result.state === "pending" ? "skipped" : result.state, why);
+    const { state, errors = [] } = test.result();
+    const { moduleId } = test.module;
+    if (state === "failed") this.#fail(moduleId, test.fullName, errors);
+    else if (state === "passed") this.#write(moduleId, { name: test.fullName, state, why: "" });
+    else this.#write(moduleId, { name: test.fullName, state: "skipped", why: whySkipped(test) });
   }
 
   /** If a file cannot be loaded, or its set-up fails, there may be no test result with the error. */
   onTestModuleEnd(module: TestModule): void {
-    const errors = [
-      ...module.errors(),
-      ...[...module.children.allSuites()].flatMap((suite) => suite.errors()),
-    ];
-    if (errors.length > 0) this.#write(module, "(outside of its tests)", "failed", textOf(errors));
+    const errors = [module, ...module.children.allSuites()].flatMap((suite) => suite.errors());
+    if (errors.length > 0) this.#fail(module.moduleId, "(outside its tests)", errors);
   }
 
   onTestRunEnd(_: readonly TestModule[], unhandled: readonly SerializedError[]): void {
-    if (unhandled.length === 0) return;
-    const result = {
-      file: "",
-      name: "(an error that no test caught)",
-      state: "failed",
-      why: textOf(unhandled),
-    };
-    appendFileSync(this.#path, `${JSON.stringify(result)}\n`);
+    for (const error of unhandled)
+      this.#fail(String(error.VITEST_TEST_PATH ?? ""), "(an error that no test caught)", [error]);
   }
 
-  #write(module: TestModule, name: string, state: TestResult["state"], why: string): void {
-    const result: TestResult = { file: relative(this.#root, module.moduleId), name, state, why };
-    appendFileSync(this.#path, `${JSON.stringify(result)}\n`);
+  #fail(moduleId: string, name: string, errors: readonly SerializedError[]): void {
+    const output = this.#output.get(moduleId);
+    const why = [...errors.map(textOf), ...(output === undefined ? [] : ["Output:", output])].join("\n");
+    this.#write(moduleId, { name, state: "failed", why });
+  }
+
+  #write(moduleId: string, result: Omit<TestResult, "file">): void {
+    const file = moduleId && relative(this.#vitest.config.root, moduleId).replaceAll("\\", "/");
+    appendEntry(this.#path, { file, ...result });
+  }
+}
+
+function textOf({ message, stack = "", diff, cause }: SerializedError): string {
+  const frames = stack.split("\n").filter((line) => /^\s+at /.test(line) && !/node_modules|node:/.test(line));
+  const limited = [message, diff].flatMap((text) => (text ? [String(text).slice(0, charactersOfError)] : []));
+  const causes = cause?.message === undefined ? [] : [`Caused by: ${textOf(cause)}`];
+  return [...limited, ...frames.slice(0, 6), ...causes].join("\n");
+}
+
+/** Keeps one line up to date in a terminal, and elsewhere prints a line every 20 seconds. */
+export class Progress implements Reporter {
+  readonly #isTerminal = process.stdout.isTTY === true;
+  readonly #beganMs = performance.now();
+  readonly #running = new Set<string>();
+  #timer: NodeJS.Timeout | undefined;
+  #files = 0;
+  #filesDone = 0;
+  #tests = 0;
+
+  onTestRunStart(specifications: readonly unknown[]): void {
+    this.#files = specifications.length;
+    this.#timer = setInterval(() => this.#print(), this.#isTerminal ? 1_000 : 20_000).unref();
+  }
+
+  onTestModuleQueued(module: TestModule): void {
+    this.#running.add(module.relativeModuleId);
+  }
+
+  onTestCaseResult(test: TestCase): void {
+    this.#tests++;
+    if (test.result().state !== "failed") return;
+    this.#clear();
+    console.log(`  failed: ${test.module.relativeModuleId}: ${test.fullName}`);
+  }
+
+  onTestModuleEnd(module: TestModule): void {
+    this.#running.delete(module.relativeModuleId);
+    this.#filesDone++;
+  }
+
+  onTestRunEnd(): void {
+    clearInterval(this.#timer);
+    this.#clear();
+  }
+
+  #print(): void {
+    const seconds = Math.round((performance.now() - this.#beganMs) / 1_000);
+    const [longestRunning = "starting"] = this.#running;
+    const counts = `${this.#filesDone} of ${this.#files} files, ${this.#tests} tests`;
+    const line = `  ${seconds} s: ${counts}; now ${longestRunning}`;
+    this.#clear();
+    if (this.#isTerminal) process.stdout.write(line.slice(0, (process.stdout.columns || 80) - 1));
+    else console.log(line);
+  }
+
+  #clear(): void {
+    if (this.#isTerminal) process.stdout.write("\r\x1b[K");
   }
 }
 
@@ -68,24 +127,7 @@ export class SkipReporter implements Reporter {
   }
 }
 
-export function skipLines(reasons: readonly string[]): string[] {
-  return [...Map.groupBy(reasons, (why) => why)].map(([why, same]) => `${same.length} skipped: ${why}`);
-}
-
 function whySkipped(test: TestCase): string {
   const result = test.result();
   return (result.state === "skipped" ? result.note : undefined) ?? test.meta().missing ?? "";
-}
-
-function textOf(errors: readonly { message: string; stack?: string }[]): string {
-  return errors
-    .map(({ message, stack }) => stack ?? message)
-    .join("\n")
-    .slice(0, charactersOfWhy);
-}
-
-export function readResults(path: string): TestResult[] {
-  if (!existsSync(path)) return [];
-  const lines = readFileSync(path, "utf8").split("\n");
-  return lines.filter((line) => line !== "").map((line) => JSON.parse(line) as TestResult);
 }

@@ -1,6 +1,7 @@
 // test: `npm run mutants`: runs the simulation against planted bugs. Exit code 0: all were found; 1: one was
 // not, or a seed fails without the bug; 2: wrong usage; 75: out of time.
 import { parseArgs } from "node:util";
+import { commitCount } from "../parts/git.ts";
 import { type Hunt, type Mutant, MutantTree, readMutants } from "./mutants.ts";
 
 const usage = `npm run mutants -- [NAME...] [options]
@@ -8,17 +9,21 @@ const usage = `npm run mutants -- [NAME...] [options]
   --minutes N  stop after this time
   --first N    start with bug number N, and wrap around after the last
   --count N    run only this many bugs
+  --sample N   run N bugs that are quick to find; each commit has other ones
   --jobs N     number of parallel processes (default 2)
 The seeds are the same in every run. Set OTTLA_SEED=fresh for new ones.`;
 const outOfTime = 75;
+/** A sample leaves out the bugs that take more seeds than this. */
+const quickSeeds = 10;
 
 function options() {
   const { values, positionals } = parseArgs({
     allowPositionals: true,
     options: {
       minutes: { type: "string" },
-      first: { type: "string", default: "0" },
+      first: { type: "string" },
       count: { type: "string" },
+      sample: { type: "string" },
       jobs: { type: "string", default: "2" },
       help: { type: "boolean", default: false },
     },
@@ -31,11 +36,16 @@ function options() {
   const all = readMutants();
   const unknown = positionals.filter((part) => !all.some(({ name }) => name.includes(part)));
   if (unknown.length > 0) throw new Error(`no planted bug is named ${unknown.join(", ")}`);
-  const chosen = all.filter(
-    ({ name }) => positionals.length === 0 || positionals.some((part) => name.includes(part)),
-  );
-  const first = Math.floor(number("first", values.first, 0)) % chosen.length;
-  const count = values.count === undefined ? chosen.length : Math.floor(number("count", values.count, 1));
+  const sample = values.sample === undefined ? null : Math.floor(number("sample", values.sample, 1));
+  if (sample !== null && (values.first ?? values.count) !== undefined)
+    throw new Error("--sample cannot be combined with --first or --count");
+  const chosen = all
+    .filter(({ name }) => positionals.length === 0 || positionals.some((part) => name.includes(part)))
+    .filter(({ seeds }) => sample === null || seeds <= quickSeeds);
+  if (chosen.length === 0) throw new Error("none of these bugs is quick enough for --sample");
+  const skipped = sample === null ? number("first", values.first ?? "0", 0) : commitCount() * sample;
+  const first = Math.floor(skipped) % chosen.length;
+  const count = sample ?? Math.floor(number("count", values.count ?? `${chosen.length}`, 1));
   return {
     isHelp: values.help,
     minutes: values.minutes === undefined ? null : number("minutes", values.minutes, 0.01),

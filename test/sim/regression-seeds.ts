@@ -59,10 +59,3 @@ const bugs: Readonly<Record<string, string>> = {
 };
 
 export const regressionSeeds: string[] = Object.keys(bugs);
-
-/** All of them take too long for CI, so consecutive commits take turns. */
-export const shareCount = 4;
-
-export function regressionShare(turn: number): string[] {
-  return regressionSeeds.filter((_, index) => index % shareCount === turn % shareCount);
-}

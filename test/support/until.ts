@@ -1,4 +1,4 @@
-// test: waits for a condition in real time. It does not import vitest, so fixtures and scripts can use it too.
+// test: waits for a condition in real time. It does not import vitest, so scripts can use it too.
 import { setTimeout as sleep } from "node:timers/promises";
 
 export interface UntilOptions {

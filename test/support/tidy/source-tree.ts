@@ -40,10 +40,10 @@ export function readTree(): SourceFile[] {
     .map((path) => path.split("\\").join("/"))
     .filter((path) => !path.includes("/generated/"))
     .sort()
-    .map(readFile);
+    .map(readSourceFile);
 }
 
-function readFile(path: string): SourceFile {
+export function readSourceFile(path: string): SourceFile {
   const text = readFileSync(join(root, path), "utf8");
   const lines = text.split("\n");
   if (lines.at(-1) === "") lines.pop();

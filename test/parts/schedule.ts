@@ -1,0 +1,82 @@
+// test: when CI runs each part. The fixed list always runs, and three sets take turns. On a slow machine with
+// two cores the list takes about 40 minutes, and each set about 20. Only `simulation` and `mutants` are too
+// long for CI.
+import type { History } from "./history.ts";
+import { filesOf, type Part, parts } from "./parts.ts";
+import type { PartResult } from "./report.ts";
+
+export const fixedList: readonly string[] = [
+  "everyday",
+  "build",
+  "demo",
+  "seeds",
+  "slow",
+  "kills",
+  "disks",
+  "groups",
+  "transactions",
+  "streams",
+  "connect-workers",
+  "schemas",
+  "console",
+  "conformance",
+  "clients",
+  "releases",
+  "samples",
+  "soak",
+  "processes",
+  "planted-bugs",
+];
+
+export const sets: readonly { readonly name: string; readonly parts: readonly string[] }[] = [
+  {
+    name: "cluster",
+    parts: ["load", "scaling", "consensus", "regression-seeds", "security", "security-clients"],
+  },
+  {
+    name: "connect",
+    parts: ["connect", "connectors", "connect-manual", "type-matrix", "contract", "schemas-processes"],
+  },
+  { name: "delivery", parts: ["commands", "package", "deploy", "containers", "console-browser"] },
+];
+
+export interface Plan {
+  readonly fixed: readonly Part[];
+  /** The set whose turn it is. */
+  readonly set: string;
+  readonly due: readonly Part[];
+  /** Parts of the other sets that a change has touched since they last passed. */
+  readonly early: readonly Part[];
+}
+
+/** `changedSince` returns the paths that differ from a commit, or null if the commit is unknown. */
+export function planOf(history: History, changedSince: (commit: string) => readonly string[] | null): Plan {
+  const first = history.turn % sets.length;
+  const due = sets[first]!;
+  const waiting = [...sets.slice(first + 1), ...sets.slice(0, first)];
+  const isTouched = (part: Part): boolean => {
+    const commit = history.passedOn[part.name];
+    const changed = commit === undefined ? null : changedSince(commit);
+    const covered = [...part.covers, ...filesOf([part])];
+    return changed === null || changed.some((path) => covered.some((prefix) => path.startsWith(prefix)));
+  };
+  return {
+    fixed: fixedList.map(partNamed),
+    set: due.name,
+    due: due.parts.map(partNamed),
+    early: waiting.flatMap((set) => set.parts.map(partNamed)).filter(isTouched),
+  };
+}
+
+export function partNamed(name: string): Part {
+  const part = parts.find((one) => one.name === name);
+  if (part === undefined) throw new Error(`there is no part ${name}; --list names them`);
+  return part;
+}
+
+/** After a run that passed. A part that skipped tests has not shown that `commit` is good. */
+export function historyAfter(history: History, done: readonly PartResult[], commit: string): History {
+  const complete = done.filter(({ results }) => !results.some(({ state }) => state === "skipped"));
+  const passedOn = { ...history.passedOn, ...Object.fromEntries(complete.map(({ name }) => [name, commit])) };
+  return { turn: history.turn + 1, passedOn };
+}
