@@ -1,7 +1,7 @@
 // test: lists what programs and scripts can refer to in a package: exported names with their members, and
 // commands with their flags. Each list has one line per export or command, followed by its words.
 import { execFileSync } from "node:child_process";
-import { writeFileSync } from "node:fs";
+import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import type { Command } from "commander";
 import { API, type Checker, SymbolFlags, type Symbol as TypeSymbol } from "typescript/unstable/sync";
@@ -9,7 +9,13 @@ import { API, type Checker, SymbolFlags, type Symbol as TypeSymbol } from "types
 /** By export or command: its members, or its flags. */
 export type Names = Map<string, string[]>;
 
-const entries = ["ottla", "ottla/streams", "ottla/connect", "ottla/testing", "ottla/testcontainers"];
+/** The specifiers by which a program in `project` can import the package's modules. */
+function entriesOf(project: string): string[] {
+  const { exports } = JSON.parse(readFileSync(join(project, "node_modules/ottla/package.json"), "utf8"));
+  return Object.keys(exports)
+    .filter((path) => !path.endsWith(".json"))
+    .map((path) => `ottla${path.slice(1)}`);
+}
 
 /** Properties and methods of a class, interface or object type, or the strings of a union such as a code. */
 function membersOf(symbol: TypeSymbol, checker: Checker): string[] {
@@ -36,7 +42,7 @@ function nameOf({ name }: TypeSymbol): string {
 }
 
 /** What each entry exports at run time. The types alone do not show that a class can be imported. */
-function exportedValues(project: string): Record<string, string[]> {
+function exportedValues(project: string, entries: readonly string[]): Record<string, string[]> {
   const fields = entries.map((entry) => `"${entry}": Object.keys(await import("${entry}"))`);
   const script = `console.log(JSON.stringify({ ${fields.join(", ")} }))`;
   const args = ["--input-type=module", "--eval", script];
@@ -45,13 +51,14 @@ function exportedValues(project: string): Record<string, string[]> {
 
 /** `project` is a folder in which the package is installed. */
 export function exportedNames(project: string): Names {
+  const entries = entriesOf(project);
   const file = join(project, "entries.mts");
   const config = join(project, "tsconfig.json");
   const text = entries.map((entry) => `import "${entry}";\n`).join("");
   const compilerOptions = { module: "nodenext", target: "esnext", strict: true, types: ["node"] };
   writeFileSync(file, text);
   writeFileSync(config, JSON.stringify({ compilerOptions, files: [file] }));
-  const values = exportedValues(project);
+  const values = exportedValues(project, entries);
   const api = new API({ cwd: project });
   try {
     const { checker } = api.updateSnapshot({ openProjects: [config] }).getProject(config)!;

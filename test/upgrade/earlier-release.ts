@@ -4,15 +4,25 @@ import { spawnSync } from "node:child_process";
 import { mkdtempSync, rmSync, symlinkSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { fileURLToPath } from "node:url";
+import { fileURLToPath, pathToFileURL } from "node:url";
 import type { OtherRelease } from "./next-release.ts";
 
 const root = fileURLToPath(new URL("../..", import.meta.url));
 
-/** Throws if the exit code is not 0. */
-export function run(command: string, args: readonly string[]): void {
-  const { status, stderr } = spawnSync(command, args, { cwd: root, encoding: "utf8" });
-  if (status !== 0) throw new Error(`${command} ${args.join(" ")} ended with ${status}: ${stderr}`);
+export interface EarlierRelease extends OtherRelease {
+  /** The full hash. */
+  readonly commit: string;
+  /** The folder with its sources. */
+  readonly tree: string;
+  /** Imports modules by their paths in the tree, and merges their exports. The type is not checked. */
+  load<Exports>(...paths: string[]): Promise<Exports>;
+}
+
+/** Returns the standard output. Throws if the exit code is not 0. */
+export function run(command: string, args: readonly string[], cwd = root): string {
+  const { status, stdout, stderr } = spawnSync(command, args, { cwd, encoding: "utf8" });
+  if (status === 0) return stdout;
+  throw new Error(`${command} ${args.join(" ")} ended with ${status}: ${stdout}${stderr}`);
 }
 
 /** False in a shallow clone, and in sources without their history. */
@@ -20,7 +30,7 @@ export function isInHistory(commit: string): boolean {
   return spawnSync("git", ["cat-file", "-e", `${commit}^{commit}`], { cwd: root }).status === 0;
 }
 
-export function earlierRelease(commit: string): OtherRelease {
+export function earlierRelease(commit: string): EarlierRelease {
   const tree = mkdtempSync(join(tmpdir(), "ottla-earlier-"));
   const dispose = (): void => rmSync(tree, { recursive: true, force: true });
   try {
@@ -28,7 +38,16 @@ export function earlierRelease(commit: string): OtherRelease {
     run("git", ["archive", "--output", archive, commit]);
     run("tar", ["-xf", archive, "-C", tree]);
     symlinkSync(join(root, "node_modules"), join(tree, "node_modules"));
-    return { launcher: join(tree, "bin/ottla.mjs"), [Symbol.dispose]: dispose };
+    return {
+      commit: run("git", ["rev-parse", `${commit}^{commit}`]).trim(),
+      tree,
+      launcher: join(tree, "bin/ottla.mjs"),
+      async load(...paths) {
+        const modules = paths.map((path) => import(pathToFileURL(join(tree, path)).href));
+        return Object.assign({}, ...(await Promise.all(modules)));
+      },
+      [Symbol.dispose]: dispose,
+    };
   } catch (error) {
     dispose();
     throw error;

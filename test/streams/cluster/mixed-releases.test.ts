@@ -1,7 +1,6 @@
 // test: instances of the release f302874 and of this one share a group, whichever leads it, and continue from
 // each other's commits. The console shows what each of them publishes.
-import { dirname, join } from "node:path";
-import { pathToFileURL } from "node:url";
+import { join } from "node:path";
 import { expect, it } from "vitest";
 import * as client from "../../../client/index.ts";
 import * as streams from "../../../streams/index.ts";
@@ -22,8 +21,7 @@ it.for(["earlier", "current"])(
   async (leader) => {
     using release = earlierRelease(commit);
     using folder = temporaryFolder("ottla-mixed-");
-    const load = (path: string) => import(pathToFileURL(join(dirname(release.launcher), "..", path)).href);
-    const earlier = { ...(await load("client/index.ts")), ...(await load("streams/index.ts")) };
+    const earlier = await release.load<typeof client & typeof streams>("client/index.ts", "streams/index.ts");
     const libraries = [earlier, { ...client, ...streams }];
     if (leader === "current") libraries.reverse();
     await using cluster = await Cluster.start({ brokers: 1 });
@@ -33,7 +31,7 @@ it.for(["earlier", "current"])(
     const view = async () =>
       (await (await shown.api.streams.application.$get({ query: { name: "words" } })).json()).data;
     const start = (at: number) =>
-      wordCount(libraries[at]).start({
+      wordCount(libraries[at]!).start({
         bootstrap,
         stateFolder: join(folder.path, `${at}`),
         guarantee: "exactlyOnce",
