@@ -1,13 +1,21 @@
 // test: connectors that ran under the release f302874 continue under this one, from the topics, offsets,
 // slots and files that it left. That release's broker and worker copy the first rows; then both are replaced.
-import { appendFileSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
-import { join } from "node:path";
 import { GetObjectCommand, ListObjectsV2Command, PutObjectCommand } from "@aws-sdk/client-s3";
 import { describe, expect, it, onTestFailed } from "vitest";
-import { Consumer, Producer } from "../../client/index.ts";
 import { skipWhen } from "../parts/missing.ts";
 import { Workers } from "../process/connect/workers.ts";
 import { runCluster, temporaryFolder } from "../process/running-cluster.ts";
+import {
+  allUpTo,
+  arrived,
+  createPipelineFiles,
+  feed,
+  filePipelines,
+  idsIn,
+  lines,
+  type Pipeline,
+  topicsOf,
+} from "../upgrade/connect-pipelines.ts";
 import { earlierRelease, isInHistory } from "../upgrade/earlier-release.ts";
 import type { TestDatabase } from "./servers/database-server.ts";
 import { missingHdfs, startHdfs } from "./servers/hdfs.ts";
@@ -25,23 +33,6 @@ const missing =
   missingS3 ??
   missingOpensearch ??
   missingHdfs;
-
-/** A connector whose rows have an `id`. A source has `write`, and a sink has `read`. */
-interface Pipeline {
-  readonly name: string;
-  readonly config: Readonly<Record<string, unknown>>;
-  /** Of a source. Defaults to its name. */
-  readonly topic?: string;
-  readonly write?: (ids: readonly number[]) => unknown;
-  readonly read?: () => number[] | Promise<number[]>;
-  /** The earlier release could not write to this destination. */
-  readonly wasBroken?: boolean;
-}
-
-const lines = (ids: readonly number[]): string => ids.map((id) => `{"id":${id}}\n`).join("");
-/** Finds the ids in JSON, in JSON within a string, and in change events. */
-const idsIn = (text: string): number[] => [...text.matchAll(/id\\?"?[:=](\d+)/g)].map(([, id]) => Number(id));
-const sorted = (ids: readonly number[]): number[] => ids.toSorted((a, b) => a - b);
 
 async function databasePipelines(kind: string, database: TestDatabase): Promise<Pipeline[]> {
   const time = kind === "postgres" ? "timestamptz" : "timestamp(6)";
@@ -95,35 +86,6 @@ async function databasePipelines(kind: string, database: TestDatabase): Promise<
   ];
 }
 
-function filePipelines(folder: string): Pipeline[] {
-  const at = (name: string): string => join(folder, name);
-  for (const name of ["in.log", "out.log"]) writeFileSync(at(name), "");
-  mkdirSync(at("inbox"));
-  const log = { "connector.class": "file-source", file: at("in.log"), "exactly.once.support": "required" };
-  return [
-    {
-      name: "log",
-      config: { ...log, topic: "log" },
-      write: (ids) => appendFileSync(at("in.log"), lines(ids)),
-    },
-    {
-      name: "inbox",
-      config: {
-        "connector.class": "folder-source",
-        "input.path": at("inbox"),
-        topic: "inbox",
-        "cleanup.policy": "NONE",
-      },
-      write: (ids) => writeFileSync(at(`inbox/${ids[0]}.jsonl`), lines(ids)),
-    },
-    {
-      name: "lines",
-      config: { "connector.class": "file-sink", file: at("out.log") },
-      read: () => idsIn(readFileSync(at("out.log"), "utf8")),
-    },
-  ];
-}
-
 async function s3Pipelines(s3: S3Server): Promise<Pipeline[]> {
   const from = await s3.createBucket();
   const to = await s3.createBucket();
@@ -166,6 +128,7 @@ async function startPipelines(stack: AsyncDisposableStack, folder: string): Prom
   const api = stack.use(await startHttp(() => ({ body: listed })));
   const webhook = stack.use(await startHttp(() => ({})));
   const polling = { "http.response.record.offset.pointer": "key=/id", "poll.interval.ms": 200 };
+  createPipelineFiles(folder);
   return [
     ...(await databasePipelines("postgres", stack.use(postgres))),
     ...(await databasePipelines("mariadb", stack.use(mariadb))),
@@ -204,42 +167,13 @@ async function startPipelines(stack: AsyncDisposableStack, folder: string): Prom
   ];
 }
 
-async function arrived(bootstrap: string, pipelines: readonly Pipeline[]): Promise<Record<string, number[]>> {
-  const found: Record<string, number[]> = {};
-  for (const { name, topic = name, read } of pipelines) {
-    if (read !== undefined) {
-      found[name] = sorted(await read());
-      continue;
-    }
-    await using consumer = new Consumer({ bootstrap, isolation: "readCommitted" });
-    await consumer.assign([{ topic, from: "earliest" }]);
-    const records = await Array.fromAsync(consumer.readToEnd());
-    found[name] = sorted(records.flatMap(({ value }) => idsIn(String(Buffer.from(value!))).slice(0, 1)));
-  }
-  return found;
-}
-
-async function feed(
-  bootstrap: string,
-  pipelines: readonly Pipeline[],
-  ids: readonly number[],
-): Promise<void> {
-  await using producer = new Producer({ bootstrap });
-  await producer.sendBatch(
-    ids.map((id) => ({ topic: "rows", key: String(id), value: JSON.stringify({ id }) })),
-  );
-  for (const { write } of pipelines) await write?.(ids);
-}
-
 async function expectUpTo(last: number, bootstrap: string, pipelines: readonly Pipeline[]): Promise<void> {
-  const ids = Array.from({ length: last }, (_, index) => index + 1);
-  const expected = Object.fromEntries(pipelines.map(({ name }) => [name, ids]));
   await expect
     .poll(() => arrived(bootstrap, pipelines), { timeout: 120_000, interval: 500 })
-    .toEqual(expected);
+    .toEqual(allUpTo(last, pipelines));
 }
 
-describe("connectors of the last release", skipWhen(missing), () => {
+describe(`connectors of the release ${commit}`, skipWhen(missing), () => {
   it("continue from their stored offsets, and lose and repeat nothing", { timeout: 600_000 }, async () => {
     await using stack = new AsyncDisposableStack();
     const { path } = stack.use(temporaryFolder("ottla-connect-upgrade-"));
@@ -249,10 +183,7 @@ describe("connectors of the last release", skipWhen(missing), () => {
     {
       await using old = await runCluster({ brokers: 1, path, launcherOf: () => launcher });
       const { bootstrap } = old.cluster;
-      const topics = pipelines.flatMap(({ name, topic = name, write }) =>
-        write === undefined ? [] : [topic],
-      );
-      await old.admin.createTopics(["rows", ...topics].map((name) => ({ name, partitions: 1 })));
+      await old.admin.createTopics(topicsOf(pipelines).map((name) => ({ name, partitions: 1 })));
       await old.admin.waitForTopic("rows");
       await using workers = new Workers(bootstrap, group, launcher);
       const port = await workers.start();

@@ -1,5 +1,7 @@
 // test: reads everything that users can see of a cluster's data: topics with settings and records, groups
-// with committed offsets, broker settings, and ACLs, users and quotas.
+// with committed offsets, broker settings, and ACLs, users and quotas. It also has the brokers' settings.
+import { freePort } from "../../base/real/free-ports.ts";
+import type { BrokerEntry } from "../../cli/launch/cluster-folder.ts";
 import { type Acl, Admin, Consumer, type Quota, type UserDescription } from "../../client/index.ts";
 
 export interface StoredRecord {
@@ -28,22 +30,34 @@ export interface Contents {
   readonly security?: { acls: Acl[]; users: UserDescription[]; quotas: Quota[] };
 }
 
-/** The first data set with ACLs, users and quotas. */
-export const firstWithSecurity = 3;
+/** The number of the first data set "formats" that has each feature. */
+export const firstWith = { transactions: 2, security: 3, journal: 3, schemas: 3 };
 
-export async function contentsOf(bootstrap: string, dataSet: number): Promise<Contents> {
+export const storedPassword = "stored password";
+
+export async function topicContents(admin: Admin, bootstrap: string, name: string): Promise<StoredTopic> {
+  const settings = await settingsOf(admin, { type: "topic", name }, "topic");
+  const { partitions } = (await admin.describeTopics([name]))[0]!;
+  const kept = (all: StoredRecord[]) =>
+    settings["cleanup.policy"]?.includes("compact") ? lastOfEachKey(all) : all;
+  const records = kept(await recordsOf(bootstrap, name));
+  const committed = kept(await recordsOf(bootstrap, name, "readCommitted")).map(placeOf);
+  const some = committed.length === records.length ? {} : { committed };
+  return { name, partitions: partitions.length, settings, records, ...some };
+}
+
+/** `known` has the topics that cannot be read now, because their only broker is down. */
+export async function contentsOf(
+  bootstrap: string,
+  dataSet: number,
+  known: readonly StoredTopic[] = [],
+): Promise<Contents> {
   await using admin = new Admin({ bootstrap });
-  const names = (await admin.listTopics()).map(({ name }) => name).sort();
+  // The registry appends to its topic on its own, so stored-schemas.ts reads it through the registry.
+  const names = (await admin.listTopics()).map(({ name }) => name).filter((name) => name !== "_schemas");
   const topics: StoredTopic[] = [];
-  for (const name of names) {
-    const settings = await settingsOf(admin, { type: "topic", name }, "topic");
-    const { partitions } = (await admin.describeTopics([name]))[0]!;
-    const all = await recordsOf(bootstrap, name);
-    const records = settings["cleanup.policy"]?.includes("compact") ? lastOfEachKey(all) : all;
-    const committed = (await recordsOf(bootstrap, name, "readCommitted")).map(placeOf);
-    const some = committed.length === all.length ? {} : { committed };
-    topics.push({ name, partitions: partitions.length, settings, records, ...some });
-  }
+  for (const name of names.sort())
+    topics.push(known.find((one) => one.name === name) ?? (await topicContents(admin, bootstrap, name)));
   const groups = [];
   for (const { groupId: id, type } of await admin.listGroups()) {
     const offsets = (await admin.listGroupOffsets(id)).map(
@@ -55,7 +69,7 @@ export async function contentsOf(bootstrap: string, dataSet: number): Promise<Co
     topics,
     groups,
     brokerSettings: await settingsOf(admin, { type: "allBrokers" }, "dynamicDefault"),
-    ...(dataSet >= firstWithSecurity && { security: await securityOf(admin) }),
+    ...(dataSet >= firstWith.security && { security: await securityOf(admin) }),
   };
 }
 
@@ -102,17 +116,40 @@ function lastOfEachKey(records: readonly StoredRecord[]): StoredRecord[] {
   return [...new Map(records.map((record) => [`${record.partition} ${record.key}`, record])).values()];
 }
 
+/** The archives are kept for years, so neither records nor offsets may expire. */
 export function storedSettings(dataSet: number): Readonly<Record<string, string>> {
   return {
     "offsets.topic.num.partitions": "2",
+    "log.retention.ms": "-1",
     "offsets.retention.minutes": "2147483647",
     "group.initial.rebalance.delay.ms": "100",
-    ...(dataSet >= firstWithSecurity && {
+    ...(dataSet >= firstWith.security && {
       "authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer",
       "super.users": "User:ANONYMOUS",
       // The data set has deleted this user, so it must not come back.
       "ottla.bootstrap.user": "first",
       "ottla.bootstrap.password": "first password",
     }),
+  };
+}
+
+/** How to run the brokers of a data set "formats", and where the first one serves logins and the registry. */
+export async function storedCluster(dataSet: number) {
+  const sasl = await freePort();
+  const registry = await freePort();
+  const settingsOf = ({ id, kafka }: BrokerEntry): Record<string, string> => ({
+    ...(dataSet >= firstWith.security && {
+      listeners: `PLAINTEXT://${kafka},SASL_PLAINTEXT://127.0.0.1:${id === 1 ? sasl : 0}`,
+      "sasl.enabled.mechanisms": "SCRAM-SHA-256,SCRAM-SHA-512",
+    }),
+    ...(dataSet >= firstWith.schemas && {
+      "ottla.schemas.listener": `127.0.0.1:${id === 1 ? registry : 0}`,
+      "ottla.schemas.security.listener.name": "PLAINTEXT",
+    }),
+  });
+  return {
+    options: { brokers: 3, settings: storedSettings(dataSet), settingsOf },
+    saslBootstrap: `127.0.0.1:${sasl}`,
+    registry: `http://127.0.0.1:${registry}`,
   };
 }

@@ -1,24 +1,25 @@
 // test: creates formats-N.tar.gz: the data that three brokers of a given commit wrote, and its contents as
-// JSON.
+// JSON. The launcher that formats the folders and the client that writes are that commit's, too.
 //
 //     node test/upgrade/make-stored-data.ts COMMIT N
-import { globSync, mkdtempSync, rmSync, statSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { globSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { setTimeout as sleep } from "node:timers/promises";
-import { fileURLToPath } from "node:url";
-import { Consumer, Producer } from "../../client/index.ts";
+import type * as Client from "../../client/index.ts";
 import { batchHeaderBytes } from "../../proto/batch/header.ts";
-import { type RunningCluster, runCluster } from "../process/running-cluster.ts";
-import { contentsOf, firstWithSecurity, storedSettings } from "./contents.ts";
-import { earlierRelease, run } from "./earlier-release.ts";
+import type * as Clusters from "../process/running-cluster.ts";
+import { type RunningCluster, temporaryFolder } from "../process/running-cluster.ts";
+import { until } from "../support/until.ts";
+import { pack, scriptArguments } from "./archives.ts";
+import { contentsOf, firstWith, storedCluster, storedPassword } from "./contents.ts";
+import { type EarlierRelease, earlierRelease } from "./earlier-release.ts";
+import { cutPower, journalingBroker, writeJournaled } from "./stored-journal.ts";
+import { schemasOf, writeSchemas } from "./stored-schemas.ts";
 
-const root = fileURLToPath(new URL("../..", import.meta.url));
 const codecs = ["gzip", "snappy", "lz4", "zstd"] as const;
 /** The archives are kept for years, so retention must not delete their records. */
 const forEver = { "retention.ms": -1 };
 
-async function write({ cluster, admin }: RunningCluster): Promise<void> {
+async function write({ cluster, admin }: RunningCluster, { Producer }: typeof Client): Promise<void> {
   const { bootstrap } = cluster;
   const configs = { ...forEver, "segment.bytes": 4_000 };
   const compacted = { "cleanup.policy": "compact", "min.cleanable.dirty.ratio": 0.01 };
@@ -49,10 +50,11 @@ async function write({ cluster, admin }: RunningCluster): Promise<void> {
   }
 }
 
-const firstWithTransactions = 2;
-
 /** Transactions that are committed, aborted and open. The last one stays open while the brokers stop. */
-async function writeTransactions({ cluster, admin }: RunningCluster): Promise<void> {
+async function writeTransactions(
+  { cluster, admin }: RunningCluster,
+  { Producer }: typeof Client,
+): Promise<void> {
   const { bootstrap } = cluster;
   await admin.createTopics([
     { name: "transactional", partitions: 2, configs: { ...forEver, "segment.bytes": 4_000 } },
@@ -85,10 +87,10 @@ async function writeTransactions({ cluster, admin }: RunningCluster): Promise<vo
 /** Writes every kind of record. It runs twice, so that both a snapshot and the log after it have them. */
 async function writeSecurity({ admin }: RunningCluster, leaving: string): Promise<void> {
   const name = `${leaving}-successor`;
-  await admin.alterUsers([{ name, password: "stored password", iterations: 5_000 }]);
+  await admin.alterUsers([{ name, password: storedPassword, iterations: 5_000 }]);
   await admin.alterUsers([
     { name: leaving, delete: true },
-    { name: `${name}-512`, password: "stored password", mechanisms: ["SCRAM-SHA-512"] },
+    { name: `${name}-512`, password: storedPassword, mechanisms: ["SCRAM-SHA-512"] },
   ]);
   const principal = `User:${name}`;
   const acl = { principal, host: "*", resourceName: "plain", patternType: "LITERAL" } as const;
@@ -113,7 +115,11 @@ async function writeSecurity({ admin }: RunningCluster, leaving: string): Promis
   await admin.alterQuotas([{ entity, delete: ["producer_byte_rate"] }]);
 }
 
-async function commit(bootstrap: string, groupProtocol: "classic" | "consumer"): Promise<void> {
+async function commitOffsets(
+  bootstrap: string,
+  groupProtocol: "classic" | "consumer",
+  { Consumer }: typeof Client,
+): Promise<void> {
   await using consumer = new Consumer({
     bootstrap,
     groupProtocol,
@@ -131,15 +137,6 @@ function sizesOf(data: string, pattern: string): number[] {
   return globSync(pattern, { cwd: data }).map((name) => statSync(join(data, name)).size);
 }
 
-/** Compaction leaves a batch without records. */
-async function compacted(data: string): Promise<void> {
-  const untilMs = Date.now() + 60_000;
-  while (!sizesOf(data, "broker-1/data/compacted-0/*.log").includes(batchHeaderBytes)) {
-    if (Date.now() >= untilMs) throw new Error("broker 1 did not compact the topic within 60 s");
-    await sleep(100);
-  }
-}
-
 /** Throws if the data lacks a kind of file that the test needs. */
 function check(data: string): void {
   const has = (pattern: string, isSize: (bytes: number) => boolean): void => {
@@ -150,48 +147,44 @@ function check(data: string): void {
   has("broker-*/data/plain-0/00000000000000000030.log", (bytes) => bytes > 0);
 }
 
-async function main(reference: string | undefined, number: string | undefined): Promise<void> {
-  if (reference === undefined || !/^\d+$/.test(number ?? ""))
-    throw new Error("usage: node test/upgrade/make-stored-data.ts COMMIT N");
-  const folder = mkdtempSync(join(tmpdir(), "ottla-stored-"));
-  try {
-    using release = earlierRelease(reference);
-    const path = join(folder, "cluster");
-    {
-      const settings = {
-        ...storedSettings(Number(number)),
-        "metadata.log.max.record.bytes.between.snapshots": "2000",
-      };
-      const launcherOf = () => release.launcher;
-      await using running = await runCluster({ brokers: 3, path, settings, launcherOf });
-      const { cluster, admin } = running;
-      const hasSecurity = Number(number) >= firstWithSecurity;
-      if (hasSecurity) await writeSecurity(running, "first");
-      await write(running);
-      for (const protocol of ["classic", "consumer"] as const) await commit(cluster.bootstrap, protocol);
-      if (Number(number) >= firstWithTransactions) await writeTransactions(running);
-      await compacted(path);
-      await cluster.kill(3);
-      await admin.createTopics([{ name: "after-the-kill", partitions: 1, configs: forEver }]);
-      await admin.waitForTopic("after-the-kill");
-      if (hasSecurity) await writeSecurity(running, "first-successor");
-      await using producer = new Producer({ bootstrap: cluster.bootstrap });
-      for (const topic of ["plain", "after-the-kill"])
-        await producer.send({ topic, partition: 0, key: "last", value: "after the kill" });
-      const contents = await contentsOf(cluster.bootstrap, Number(number));
-      writeFileSync(join(path, "contents.json"), JSON.stringify(contents, null, 1));
-    }
-    check(path);
-    const archive = join(root, `test/upgrade/formats-${number}.tar.gz`);
-    // Ballast files are megabytes of random bytes, and a node creates them again.
-    const excluded = ["broker.log", "server.properties", ".ballast*"].map((name) => `--exclude=${name}`);
-    run("tar", ["-czf", archive, ...excluded, "-C", path, "."]);
-    process.stdout.write(`${archive}\n`);
-  } finally {
-    rmSync(folder, { recursive: true, force: true });
-  }
+async function writeAll(release: EarlierRelease, number: number, path: string): Promise<void> {
+  const has = (feature: keyof typeof firstWith): boolean => number >= firstWith[feature];
+  const client = await release.load<typeof Client>("client/index.ts");
+  const { runCluster } = await release.load<typeof Clusters>("test/process/running-cluster.ts");
+  const { options, registry } = await storedCluster(number);
+  const settings = { ...options.settings, "metadata.log.max.record.bytes.between.snapshots": "2000" };
+  await using running = await runCluster({ ...options, settings, path });
+  const { cluster, admin } = running;
+  const { bootstrap } = cluster;
+  if (has("security")) await writeSecurity(running, "first");
+  await write(running, client);
+  for (const protocol of ["classic", "consumer"] as const) await commitOffsets(bootstrap, protocol, client);
+  if (has("transactions")) await writeTransactions(running, client);
+  if (has("schemas")) await writeSchemas(running, registry, release.launcher);
+  const schemas = has("schemas") ? await schemasOf(bootstrap, registry) : undefined;
+  await until("compaction on broker 1 leaves a batch without records", () =>
+    sizesOf(path, "broker-1/data/compacted-0/*.log").includes(batchHeaderBytes),
+  );
+  const journaled = has("journal") ? [await writeJournaled(running, client)] : [];
+  await cluster.kill(journalingBroker);
+  if (has("journal")) await cutPower(path, release);
+  await admin.createTopics([{ name: "after-the-kill", partitions: 1, configs: forEver }]);
+  await admin.waitForTopic("after-the-kill");
+  if (has("security")) await writeSecurity(running, "first-successor");
+  await using producer = new client.Producer({ bootstrap });
+  for (const topic of ["plain", "after-the-kill"])
+    await producer.send({ topic, partition: 0, key: "last", value: "after the kill" });
+  const contents = { ...(await contentsOf(bootstrap, number, journaled)), schemas };
+  writeFileSync(join(path, "contents.json"), JSON.stringify(contents, null, 1));
 }
 
-await main(process.argv[2], process.argv[3]);
+{
+  const { commit, number } = scriptArguments();
+  using release = earlierRelease(commit);
+  using folder = temporaryFolder("ottla-stored-");
+  await writeAll(release, number, folder.path);
+  check(folder.path);
+  pack(`formats-${number}`, folder.path, release);
+}
 // The producer with the open transaction is not closed, because that would end the transaction.
 process.exit();

@@ -2,13 +2,15 @@
 // has processed the first half of the input of streams-program.ts.
 //
 //     node test/upgrade/make-streams-data.ts COMMIT N
-import { dirname, join } from "node:path";
-import { setTimeout as sleep } from "node:timers/promises";
-import { fileURLToPath, pathToFileURL } from "node:url";
-import { type Admin, Producer } from "../../client/index.ts";
-import { runCluster, temporaryFolder } from "../process/running-cluster.ts";
+import { join } from "node:path";
+import type * as Client from "../../client/index.ts";
+import type * as Library from "../../streams/index.ts";
+import type * as Clusters from "../process/running-cluster.ts";
+import { temporaryFolder } from "../process/running-cluster.ts";
+import { until } from "../support/until.ts";
+import { pack, scriptArguments } from "./archives.ts";
 import { storedSettings } from "./contents.ts";
-import { earlierRelease, run } from "./earlier-release.ts";
+import { earlierRelease } from "./earlier-release.ts";
 import {
   applicationId,
   backlogged,
@@ -21,7 +23,7 @@ import {
 } from "./streams-program.ts";
 
 /** True once the inputs are consumed, and records wait in exactly the three backlogged topics. */
-async function isSettled(admin: Admin): Promise<boolean> {
+async function isSettled(admin: Client.Admin): Promise<boolean> {
   const offsets = await admin.listGroupOffsets(applicationId);
   const waiting: string[] = [];
   for (const { name } of await admin.listTopics()) {
@@ -32,45 +34,27 @@ async function isSettled(admin: Admin): Promise<boolean> {
   return waiting.length === 3 && waiting.every((name) => backlogged.test(name));
 }
 
-async function main(commit: string | undefined, number: string | undefined): Promise<void> {
-  if (commit === undefined || !/^\d+$/.test(number ?? ""))
-    throw new Error("usage: node test/upgrade/make-streams-data.ts COMMIT N");
-  using folder = temporaryFolder("ottla-streams-data-");
-  using release = earlierRelease(commit);
-  const load = (path: string) => import(pathToFileURL(join(dirname(release.launcher), "..", path)).href);
-  const api = { ...(await load("client/index.ts")), ...(await load("streams/index.ts")) };
-  const { path } = folder;
-  {
-    const settings = storedSettings(1);
-    await using running = await runCluster({
-      brokers: 1,
-      path,
-      settings,
-      launcherOf: () => release.launcher,
-    });
-    const { admin, cluster } = running;
-    const { bootstrap } = cluster;
-    const names = [...inputTopics, ...tableOutputs, ...streamOutputs];
-    await admin.createTopics(names.map((name) => ({ name, partitions: 1, configs: { "retention.ms": -1 } })));
-    for (const name of names) await admin.waitForTopic(name);
-    await using producer = new Producer({ bootstrap });
-    await sendInputs(producer, firstHalf);
-    await using _application = await storedProgram(api, true).start({
-      bootstrap,
-      stateFolder: join(path, "state"),
-      guarantee: "exactlyOnce",
-      onError: api.retry({ attempts: 1_000 }),
-    });
-    const untilMs = Date.now() + 60_000;
-    while (!(await isSettled(admin))) {
-      if (Date.now() >= untilMs) throw new Error("the application did not process its input within 60 s");
-      await sleep(200);
-    }
-  }
-  const archive = fileURLToPath(new URL(`streams-${number}.tar.gz`, import.meta.url));
-  const excluded = ["broker.log", "server.properties", "LOG"].map((name) => `--exclude=${name}`);
-  run("tar", ["-czf", archive, ...excluded, "-C", path, "."]);
-  process.stdout.write(`${archive}\n`);
+const { commit, number } = scriptArguments();
+using folder = temporaryFolder("ottla-streams-data-");
+using release = earlierRelease(commit);
+const api = await release.load<typeof Client & typeof Library>("client/index.ts", "streams/index.ts");
+const { runCluster } = await release.load<typeof Clusters>("test/process/running-cluster.ts");
+const { path } = folder;
+{
+  await using running = await runCluster({ brokers: 1, path, settings: storedSettings(1) });
+  const { admin, cluster } = running;
+  const { bootstrap } = cluster;
+  const names = [...inputTopics, ...tableOutputs, ...streamOutputs];
+  await admin.createTopics(names.map((name) => ({ name, partitions: 1, configs: { "retention.ms": -1 } })));
+  for (const name of names) await admin.waitForTopic(name);
+  await using producer = new api.Producer({ bootstrap });
+  await sendInputs(producer, firstHalf);
+  await using _application = await storedProgram(api, true).start({
+    bootstrap,
+    stateFolder: join(path, "state"),
+    guarantee: "exactlyOnce",
+    onError: api.retry({ attempts: 1_000 }),
+  });
+  await until("the application processes its input", () => isSettled(admin), { intervalMs: 200 });
 }
-
-await main(process.argv[2], process.argv[3]);
+pack(`streams-${number}`, path, release);

@@ -1,14 +1,12 @@
 // test: this release continues an application from the topics and the state folder that an earlier one has
 // left. test/upgrade/make-streams-data.ts creates the archives.
-import { globSync } from "node:fs";
 import { join } from "node:path";
-import { fileURLToPath } from "node:url";
 import { describe, expect, it } from "vitest";
 import * as client from "../../../client/index.ts";
 import * as library from "../../../streams/index.ts";
-import { runCluster, temporaryFolder } from "../../process/running-cluster.ts";
+import { runCluster } from "../../process/running-cluster.ts";
+import { dataSets, unpack } from "../../upgrade/archives.ts";
 import { storedSettings } from "../../upgrade/contents.ts";
-import { run } from "../../upgrade/earlier-release.ts";
 import {
   applicationId,
   firstHalf,
@@ -21,7 +19,6 @@ import {
 
 const { Consumer, json, Producer, string, topic } = client;
 const api = { ...client, ...library };
-const archives = fileURLToPath(new URL("../../upgrade", import.meta.url));
 const outputs = [...tableOutputs, ...streamOutputs];
 
 interface Output {
@@ -61,13 +58,12 @@ async function committedResults(bootstrap: string): Promise<Record<string, strin
   );
 }
 
-describe.each(globSync("streams-*.tar.gz", { cwd: archives }))("the application in %s", (archive) => {
+describe.each(dataSets("streams"))("the application in %s", (dataSet) => {
   it.for(["with", "without"])("continues %s its state folder", { timeout: 120_000 }, async (mode) => {
     const expected = uninterruptedResults();
     for (const name of outputs) expect(expected[name], name).not.toEqual([]);
-    using folder = temporaryFolder("ottla-streams-data-");
+    using folder = unpack(dataSet);
     const { path } = folder;
-    run("tar", ["-xzf", join(archives, archive), "-C", path]);
     const settings = storedSettings(1);
     await using running = await runCluster({ brokers: 1, path, settings });
     const { bootstrap } = running.cluster;

@@ -1,0 +1,41 @@
+// test: workers of this release continue from the configurations and offsets that an earlier one has stored.
+// make-connect-data.ts creates the archives; test/connect/upgrade.test.ts covers connectors with servers.
+import { readFileSync } from "node:fs";
+import { describe, expect, it, onTestFailed } from "vitest";
+import { runCluster } from "../process/running-cluster.ts";
+import { dataSets, unpack } from "./archives.ts";
+import { allUpTo, arrived, feed } from "./connect-pipelines.ts";
+import { storedSettings } from "./contents.ts";
+import {
+  connectorsOf,
+  heldConnectors,
+  inFolder,
+  startWorkers,
+  storedPipelines,
+} from "./stored-connectors.ts";
+
+const patient = { timeout: 60_000, interval: 200 };
+
+describe.each(dataSets("connect"))("the connectors in %s", (dataSet) => {
+  it("keep their configurations and states, and lose and repeat nothing", { timeout: 180_000 }, async () => {
+    using folder = unpack(dataSet);
+    using _inside = inFolder(folder.path);
+    await using running = await runCluster({ brokers: 1, path: folder.path, settings: storedSettings(1) });
+    const { bootstrap } = running.cluster;
+    const pipelines = [...storedPipelines("group"), ...storedPipelines("standalone")];
+    const held = pipelines.filter((one) => heldConnectors.some(({ name }) => name === one.name));
+    const found = () => expect.poll(() => arrived(bootstrap, pipelines), patient);
+    // These rows wait while no worker runs, so a connector that starts at the end misses them.
+    await feed(bootstrap, pipelines, [7, 8, 9]);
+
+    await using workers = await startWorkers(bootstrap);
+    const { group, standalone } = workers;
+    onTestFailed(() => void process.stderr.write(`${group.lastLines}\n${standalone.lastLines}`));
+    await found().toEqual({ ...allUpTo(9, pipelines), ...allUpTo(6, held) });
+    const stored = JSON.parse(readFileSync("connectors.json", "utf8"));
+    await expect.poll(() => connectorsOf(group), patient).toEqual(stored);
+    for (const { name } of held) await group.ask("PUT", `/connectors/${name}/resume`);
+    await feed(bootstrap, pipelines, [10, 11, 12]);
+    await found().toEqual(allUpTo(12, pipelines));
+  });
+});

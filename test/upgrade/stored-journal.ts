@@ -1,0 +1,76 @@
+// test: records whose only copy is in a sync journal. Their topic has one replica, on a broker that is
+// killed, and its segments then lose what they had not synced, as in a power cut.
+import { globSync, readFileSync, truncateSync } from "node:fs";
+import { join } from "node:path";
+import type * as Codecs from "../../base/real/codecs.ts";
+import type * as Client from "../../client/index.ts";
+import type * as FileNames from "../../cluster/log/file-names.ts";
+import type * as Format from "../../cluster/log/journal-format.ts";
+import type { RunningCluster } from "../process/running-cluster.ts";
+import { type StoredTopic, topicContents } from "./contents.ts";
+import type { EarlierRelease } from "./earlier-release.ts";
+
+export const journaledTopic = "journaled";
+export const journalingBroker = 3;
+const partitions = [0, 1, 2];
+const rounds = 8;
+
+const roundValue = (partition: number, round: number): string => `round ${round} of partition ${partition}`;
+const dataOf = (cluster: string): string => join(cluster, `broker-${journalingBroker}/data`);
+
+/** Kill the broker right after this, because it retires its journal within seconds. */
+export async function writeJournaled(
+  { cluster, admin }: RunningCluster,
+  client: typeof Client,
+): Promise<StoredTopic> {
+  const replicaAssignments = partitions.map(() => [journalingBroker]);
+  await admin.createTopics([{ name: journaledTopic, replicaAssignments, configs: { "retention.ms": -1 } }]);
+  await admin.waitForTopic(journaledTopic);
+  await using producer = new client.Producer({ bootstrap: cluster.bootstrap });
+  // The journal takes only syncs that several partitions wait for together.
+  for (let round = 1; round <= rounds; round++)
+    await producer.sendBatch(
+      partitions.map((partition) => ({
+        topic: journaledTopic,
+        partition,
+        value: roundValue(partition, round),
+      })),
+    );
+  return await topicContents(admin, cluster.bootstrap, journaledTopic);
+}
+
+/** Cuts each segment back to its last sync. Throws unless the journal alone holds the last records then. */
+export async function cutPower(cluster: string, release: EarlierRelease): Promise<void> {
+  const { journalFileNames, readBlocks, realCodecs, paddedOffset } = await release.load<
+    typeof Format & typeof FileNames & typeof Codecs
+  >("cluster/log/journal-format.ts", "cluster/log/file-names.ts", "base/real/codecs.ts");
+  const data = dataOf(cluster);
+  const entries = globSync([...journalFileNames], { cwd: data })
+    .flatMap((name) => [...readBlocks(readFileSync(join(data, name)), realCodecs)])
+    .flatMap((block) => block.entries!);
+  const recoveryPoints = readFileSync(join(data, "recovery-point-offset-checkpoint"), "utf8");
+  for (const partition of partitions) {
+    const log = `${journaledTopic}-${partition}`;
+    const synced = Number(
+      new RegExp(`^${journaledTopic} ${partition} (\\d+)`, "m").exec(recoveryPoints)?.[1] ?? 0,
+    );
+    const own = entries.filter(({ label, from }) => label.startsWith(`${log} `) && from.end >= synced);
+    // A gap between entries means that the log synced its own files there.
+    const ends = new Set(own.map(({ from, batches }) => from.position + batches.length));
+    const from = own.findLast((entry) => !ends.has(entry.from.position))?.from;
+    if (from === undefined) throw new Error(`the journal has no unsynced entries of ${log}; try again`);
+    // All partitions but the first end in a torn batch.
+    truncateSync(join(data, log, `${paddedOffset(from.baseOffset)}.log`), from.position + 30 * partition);
+  }
+  if (!needsJournal(cluster)) throw new Error("the last records are not in the journal alone; try again");
+}
+
+/** True if the last record of each partition is in the journal, and in no segment of any broker. */
+export function needsJournal(cluster: string): boolean {
+  const read = (pattern: string): Buffer =>
+    Buffer.concat(globSync(pattern, { cwd: cluster }).map((name) => readFileSync(join(cluster, name))));
+  const journals = read("broker-*/data/sync-journal.*");
+  const segments = read("broker-*/data/*/*.log");
+  const lastValues = partitions.map((partition) => roundValue(partition, rounds));
+  return lastValues.every((value) => journals.includes(value) && !segments.includes(value));
+}
