@@ -239,8 +239,8 @@ export const parts: readonly Part[] = [
   },
   {
     name: "scaling",
-    about: "clusters that grow, shrink, change voters and are upgraded; data of earlier releases",
-    files: ["test/process/{scaling,extra-brokers,voters,rolling-upgrade}.test.ts", "test/upgrade/*.test.ts"],
+    about: "clusters that grow, shrink, change voters and are upgraded",
+    files: ["test/process/{scaling,extra-brokers,voters,rolling-upgrade}.test.ts"],
     needs: [],
     covers: [
       "cluster/controller/",
@@ -293,11 +293,27 @@ export const parts: readonly Part[] = [
     covers: ["package.json", "scripts/build.ts", "bin/", "examples/"],
   },
   {
+    name: "stored-data",
+    about: "logs, ACLs, schemas and Connect's offsets that earlier releases wrote",
+    files: ["test/upgrade/*.test.ts"],
+    needs: [],
+    covers: [],
+  },
+  {
     name: "releases",
-    about: "examples, exported names, commands and flags of earlier releases, with the packed package",
+    about: "examples, exports, commands, settings and routes of earlier releases, with the packed package",
     files: ["test/releases/releases.test.ts"],
     needs: ["package"],
-    covers: ["client/", "streams/", "connect/index.ts", "testing/", "cli/commands/", "test/releases/"],
+    covers: [
+      "client/",
+      "streams/",
+      "connect/",
+      "registry/",
+      "testing/",
+      "cli/",
+      "services/config/",
+      "test/releases/",
+    ],
   },
   {
     name: "deploy",

@@ -21,6 +21,7 @@ export const fixedList: readonly string[] = [
   "console",
   "conformance",
   "clients",
+  "stored-data",
   "releases",
   "samples",
   "soak",
