@@ -6,7 +6,9 @@ import { SeededRandom } from "../../base/virtual/seeded-random.ts";
 import type { VirtualWorld } from "../../base/virtual/world.ts";
 import { sleep } from "../../base/with-timeout.ts";
 import { AdminClient } from "../../client/admin/admin.ts";
+import { partitionOfKey } from "../../client/producer/accumulator.ts";
 import { ProducerClient } from "../../client/producer/producer.ts";
+import { findTopic, type MetadataImage } from "../../cluster/metadata/image.ts";
 import { type ConnectorType, ConnectorTypes } from "../../connect/config/connector-types.ts";
 import { readWorkerSettings } from "../../connect/config/worker-settings.ts";
 import { type Connector, sink, source } from "../../connect/connector.ts";
@@ -14,6 +16,7 @@ import { retriable } from "../../connect/errors.ts";
 import { Herder } from "../../connect/runtime/herder.ts";
 import { HereHost } from "../../connect/runtime/here-host.ts";
 import type { WorkerFacts } from "../../connect/runtime/start-task.ts";
+import { offsetRecord } from "../../connect/state/offset-table.ts";
 import { transforms } from "../../connect/transforms/known-transforms.ts";
 import { CommittedReader } from "./committed-reader.ts";
 import type { CheckCounts } from "./invariants.ts";
@@ -24,7 +27,10 @@ import { isCausedByFaults } from "./workload.ts";
 
 const topic = "carried";
 const configTopic = "connect-configs";
+const offsetsTopic = "connect-offsets";
 const lookEveryMs = 100;
+/** How long the sink may take to store the last numbers before the source gets new last ones. */
+const lastNumbersEveryMs = 5_000;
 
 export interface ConnectLoadOptions {
   readonly seed: string;
@@ -33,6 +39,7 @@ export interface ConnectLoadOptions {
   /** The environment of a machine that never crashes. */
   readonly env: ClientEnv;
   readonly bootstrap: string;
+  readonly latest: () => MetadataImage;
   readonly checks: CheckCounts;
   readonly onUnexpectedError: (what: string, error: unknown) => void;
 }
@@ -42,6 +49,7 @@ export class ConnectLoad {
   readonly machines: string[] = [];
   readonly #options: ConnectLoadOptions;
   readonly #random: SeededRandom;
+  readonly #strandings: SeededRandom;
   readonly #programs: Program[];
   /** How many numbers each part of the source has. */
   readonly #ends: number[];
@@ -49,12 +57,18 @@ export class ConnectLoad {
   readonly #stored: Set<number>[];
   #running: Promise<unknown> = Promise.resolve();
   #changing: Promise<void> = Promise.resolve();
-  #isOver = false;
+  /** Limited, so that some tasks live long. */
+  #strandingsLeft = 2;
+  #isStranding = false;
+  #hasRead = false;
+  /** Workers are disturbed only between `begin` and `end`. */
+  #isCalm = true;
   #isDone = false;
 
   constructor(options: ConnectLoadOptions) {
     this.#options = options;
     this.#random = new SeededRandom(options.seed).fork("workers");
+    this.#strandings = this.#random.fork("strandings");
     this.#ends = Array.from({ length: options.plan.parts }, () => 0);
     this.#stored = this.#ends.map(() => new Set());
     this.#programs = Array.from({ length: options.plan.workers }, (_, index) => this.#program(index));
@@ -76,16 +90,52 @@ export class ConnectLoad {
     });
   }
 
-  #connectors(random: SeededRandom): Readonly<Record<string, Connector>> {
+  /**
+   * Now and then, a worker that reads a part is cut off from the leader that gets the part's records, but not
+   * from the one that gets its offsets. After more than an offset flush interval, it crashes with records
+   * that were never written. Independent cuts and crashes hardly ever overlap like this.
+   */
+  #maybeStrand(worker: string, part: number): void {
+    if (this.#isCalm || this.#strandingsLeft === 0 || this.#isStranding) return;
+    const { world, env } = this.#options;
+    const random = this.#strandings;
+    if (!random.chance(0.2)) return;
+    const leader = this.#leaderOf(topic, String(part));
+    const offsetsLeader = this.#leaderOf(offsetsTopic, offsetRecord("numbers", { part }, null).key);
+    if (leader < 0 || offsetsLeader < 0 || leader === offsetsLeader) return;
+    this.#strandingsLeft--;
+    this.#isStranding = true;
+    const forMs = random.between(600, 1_200);
+    world.fabric.partition(worker, `n${leader}`);
+    this.#programs[this.machines.indexOf(worker)]!.crashAfter(forMs);
+    env.clock.after(forMs + lookEveryMs, () => {
+      // Otherwise the requests that the cut held back would still arrive.
+      world.fabric.reset(worker, `n${leader}`);
+      world.fabric.heal(worker, `n${leader}`);
+      this.#isStranding = false;
+    });
+  }
+
+  #leaderOf(name: string, key: string): number {
+    const { partitions } = findTopic(this.#options.latest(), name)!;
+    return partitions[partitionOfKey(Buffer.from(key), partitions.length)]!.leader;
+  }
+
+  #connectors(worker: string, random: SeededRandom): Readonly<Record<string, Connector>> {
     const ends = this.#ends;
     const stored = this.#stored;
     const { failures } = this.#options.plan;
+    const onRead = (part: number): void => {
+      this.#hasRead = true;
+      this.#maybeStrand(worker, part);
+    };
     return {
       numbers: source({
         start: { next: 0 },
         partitions: () => ends.map((_end, part) => ({ part })),
         async *read({ offset, partition }) {
           const part = Number(partition.part);
+          onRead(part);
           for (let next = offset.next; next < ends[part]!; next++) {
             if (random.chance(failures / 10)) throw retriable("the source is away");
             yield { topic, key: String(part), value: `${part}:${next}`, offset: { next: next + 1 } };
@@ -115,7 +165,7 @@ export class ConnectLoad {
       "offset.storage.partitions": "2",
       "status.storage.partitions": "1",
     });
-    const connectors = Object.entries(this.#connectors(this.#random.fork(`${name} outside`)));
+    const connectors = Object.entries(this.#connectors(name, this.#random.fork(`${name} outside`)));
     const types = connectors.map(
       ([own, connector]): ConnectorType => ({
         name: own,
@@ -168,11 +218,14 @@ export class ConnectLoad {
     await admin.createTopics([
       { name: topic, partitions: plan.partitions, replicationFactor: 3, configs: safe },
       { name: configTopic, partitions: 1, replicationFactor: 3, configs: compacted },
-      { name: "connect-offsets", partitions: 2, replicationFactor: 3, configs: compacted },
+      { name: offsetsTopic, partitions: 2, replicationFactor: 3, configs: compacted },
       { name: "connect-status", partitions: 1, replicationFactor: 3, configs: compacted },
     ]);
     await admin.close();
     await this.#configure(plan.tasks);
+    if (!plan.startsEarly) return;
+    this.#startWorkers();
+    while (!this.#hasRead) await sleep(env.clock, lookEveryMs);
   }
 
   async #configure(tasks: number): Promise<void> {
@@ -200,8 +253,15 @@ export class ConnectLoad {
   }
 
   begin(): void {
+    this.#isCalm = false;
     this.#changing = this.#change();
-    const until = { isCalm: () => this.#isOver, isOver: () => this.#isDone };
+    if (!this.#options.plan.startsEarly) this.#startWorkers();
+  }
+
+  #startWorkers(): void {
+    const random = this.#random.fork("calm");
+    const isCalm = (): boolean => this.#isCalm || random.chance(this.#options.plan.calmness);
+    const until = { isCalm, isOver: () => this.#isDone };
     this.#running = Promise.all(this.#programs.map((program) => program.keepRunning(until)));
   }
 
@@ -209,22 +269,31 @@ export class ConnectLoad {
   async #change(): Promise<void> {
     const { env, plan } = this.#options;
     const random = this.#random.fork("outside");
-    while (!this.#isOver) {
+    while (!this.#isCalm) {
       for (const part of this.#ends.keys()) this.#ends[part]! += random.below(5);
       if (random.chance(plan.changes)) await this.#configure(1 + random.below(3));
       await sleep(env.clock, random.between(5, 60));
     }
   }
 
-  get #isCarried(): boolean {
-    return this.#ends.every((end, part) => this.#stored[part]!.size === end);
+  get #hasLastNumbers(): boolean {
+    return this.#ends.every((end, part) => this.#stored[part]!.has(end - 1));
   }
 
-  /** Resolves when everything is stored and all workers have ended. */
+  /**
+   * Resolves when the sink has the last number of each part, and all workers have ended. Waiting for every
+   * number would report a lost one as a lack of progress, and `verify` could not say who lost it.
+   */
   async end(): Promise<void> {
-    this.#isOver = true;
+    this.#isCalm = true;
     await this.#changing;
-    while (!this.#isCarried) await sleep(this.#options.env.clock, lookEveryMs);
+    const { clock } = this.#options.env;
+    do {
+      // The last numbers may be the lost ones.
+      for (const part of this.#ends.keys()) this.#ends[part]!++;
+      const untilMs = clock.monotonicMs() + lastNumbersEveryMs;
+      while (!this.#hasLastNumbers && clock.monotonicMs() < untilMs) await sleep(clock, lookEveryMs);
+    } while (!this.#hasLastNumbers);
     this.#isDone = true;
     await this.#running;
   }
@@ -251,6 +320,12 @@ export class ConnectLoad {
         first.length === end && first.every((number, index) => number === index),
         () => `part ${part} has ${end} numbers, and the topic ${first.length}: ${firstGap(first)}`,
       );
+      const missing = first.filter((number) => !this.#stored[part]!.has(number));
+      checks.hold(
+        "connect: a sink gets every record",
+        missing.length === 0,
+        () => `part ${part}: the sink lacks ${missing.length} of the topic's numbers, first ${missing[0]}`,
+      );
       if (!plan.isExactlyOnce) continue;
       checks.hold(
         "connect: a source that writes exactly once repeats nothing",
@@ -258,8 +333,6 @@ export class ConnectLoad {
         () => `part ${part}: ${numbers.length - first.length} numbers are there twice`,
       );
     }
-    // It is reached only when the sink has everything.
-    checks.add("connect: a sink gets every record");
   }
 }
 

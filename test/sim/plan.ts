@@ -469,6 +469,10 @@ export interface ConnectPlan {
   readonly partitions: number;
   readonly tasks: number;
   readonly isExactlyOnce: boolean;
+  /** The source is running before the faults begin. Otherwise they often keep it from starting at all. */
+  readonly startsEarly: boolean;
+  /** The share of random crashes, stalls and stops that workers are spared. With 0, they mostly rebalance. */
+  readonly calmness: number;
   /** How often the external system fails. */
   readonly failures: number;
   /** How often a user changes the configuration. */
@@ -486,6 +490,8 @@ function connectPlanOf(seed: string): ConnectPlan | null {
     partitions: 1 + random.below(3),
     tasks: 1 + random.below(3),
     isExactlyOnce: random.chance(0.6),
+    startsEarly: random.fork("start").chance(0.75),
+    calmness: random.fork("calmness").pick([0, 0.5, 0.8]),
     failures: random.pick([0, 0.05, 0.2]),
     changes: random.pick([0, 0, 0.01]),
     settings: {

@@ -26,6 +26,7 @@ export interface ProgramOptions {
 
 export class Program {
   readonly #options: ProgramOptions;
+  #life: Life | null = null;
   crashes = 0;
 
   constructor(options: ProgramOptions) {
@@ -43,7 +44,7 @@ export class Program {
       if (!machine.isUp) machine.start();
       const life = this.#begin();
       await this.#live(life, until);
-      if (!life.hasEnded && !until.isOver() && random.chance(0.6)) {
+      if (!life.hasEnded && !until.isOver() && (life.mustCrash || random.chance(0.6))) {
         this.crashes++;
         machine.crash({ kind: "process" });
       } else await this.#end(life);
@@ -51,13 +52,22 @@ export class Program {
     }
   }
 
+  /** Crashes the current incarnation after this time, and leaves it alone until then. */
+  crashAfter(delayMs: number): void {
+    const life = this.#life;
+    if (life === null) return;
+    life.isDoomed = true;
+    this.#options.clock.after(delayMs, () => void (life.mustCrash = true));
+  }
+
   /** Resolves when it is time to end this incarnation, or when it has ended on its own. */
   async #live(life: Life, { isCalm, isOver }: Parameters<Program["keepRunning"]>[0]): Promise<void> {
     const { machine, random } = this.#options;
+    const isDue = (): boolean => life.hasEnded || life.mustCrash || isOver();
     for (;;) {
-      await this.#until(() => life.hasEnded || isOver(), random.between(200, random.pick([1_000, 5_000])));
-      if (life.hasEnded || isOver()) return;
-      if (isCalm()) continue;
+      await this.#until(isDue, random.between(200, random.pick([1_000, 5_000])));
+      if (isDue()) return;
+      if (life.isDoomed || isCalm()) continue;
       if (random.chance(0.6)) return;
       machine.pause(random.between(50, random.pick([500, 3_000, 6_000])));
     }
@@ -65,7 +75,8 @@ export class Program {
 
   #begin(): Life {
     const { machine, run, onError } = this.#options;
-    const life: Life = { hasEnded: false, stop: new AbortController() };
+    const life: Life = { hasEnded: false, isDoomed: false, mustCrash: false, stop: new AbortController() };
+    this.#life = life;
     run(machine.env, life.stop.signal).then(
       () => void (life.hasEnded = true),
       (error: unknown) => {
@@ -91,5 +102,8 @@ export class Program {
 
 interface Life {
   hasEnded: boolean;
+  /** `crashAfter` was called, and `mustCrash` will follow. */
+  isDoomed: boolean;
+  mustCrash: boolean;
   readonly stop: AbortController;
 }

@@ -7,7 +7,7 @@ import { watchRejections } from "../../base/virtual/ambient.ts";
 import type { VirtualScheduler } from "../../base/virtual/scheduler.ts";
 import type { TraceLine } from "../../base/virtual/trace.ts";
 import { ForeignDirectoryError } from "../../cluster/log/directory-identity.ts";
-import { isReassigning, type PartitionImage } from "../../cluster/metadata/image.ts";
+import { isReassigning, type MetadataImage, type PartitionImage } from "../../cluster/metadata/image.ts";
 import { ChangelogLoad } from "./changelog-load.ts";
 import { Checkers } from "./checkers.ts";
 import { CompactionLoad, compactedTopic } from "./compaction-load.ts";
@@ -17,6 +17,7 @@ import { Faults } from "./faults.ts";
 import { GroupLoad, groupTopic } from "./group-load.ts";
 import { guardedTopic } from "./guests.ts";
 import { CheckCounts, Violation } from "./invariants.ts";
+import { leaderMoves, startMoves } from "./leader-moves.ts";
 import { Ledger, type ReadRecord } from "./ledger.ts";
 import { type Outcome, outcomeOf } from "./outcome.ts";
 import { expiryMs, type Plan, planOf } from "./plan.ts";
@@ -35,6 +36,7 @@ import { looseTopic, safeTopic, Workload } from "./workload.ts";
 const readyWithinMs = 30_000;
 const recoveredWithinMs = 90_000;
 const verifiedWithinMs = 60_000;
+const movedWithinMs = 5_000;
 
 export interface RunOptions {
   seed: string;
@@ -112,13 +114,14 @@ class Run {
       this.#fail(new Violation("wrong", "client: calls fail only because of faults", `${what}: ${error}`));
     const envs = new Map(clients.map((name) => [name, world.addNode(name).start()]));
     const calmForMs = (): number => this.faults.calmForMs;
+    const latest = (): MetadataImage => this.checkers.view.latest;
     this.checkers = new Checkers({ plan, cluster: this.cluster, checks: this.checks, calmForMs });
     this.faults = new Faults({
       plan,
       cluster: this.cluster,
       clients,
       random: world.random.fork("faults"),
-      latest: () => this.checkers.view.latest,
+      latest,
       logOf: (node, folder) => this.checkers.view.logOf(node, folder),
       onLostRecords: (node) => this.checkers.view.noteLostRecords(node),
     });
@@ -166,7 +169,8 @@ class Run {
     this.streams =
       plan.streams && new StreamsLoad({ ...shared, plan: plan.streams, env: envOf("starts streams") });
     this.connect =
-      plan.connect && new ConnectLoad({ ...shared, plan: plan.connect, env: envOf("starts workers") });
+      plan.connect &&
+      new ConnectLoad({ ...shared, plan: plan.connect, latest, env: envOf("starts workers") });
     for (const load of [this.transactions, this.streams, this.connect])
       clients.push(...(load?.machines ?? []));
     this.security = plan.hasLogins ? this.#securityLoad(clients) : null;
@@ -256,15 +260,31 @@ class Run {
   async #outlastExpiry(load: ChangelogLoad): Promise<void> {
     const { world, nodes } = this.cluster;
     this.phase = "expiry";
-    const bringBack = this.faults.takeAway(world.random.fork("last absence").pick(nodes));
+    const absent = world.random.fork("last absence").pick(nodes);
+    const bringBack = this.faults.takeAway(absent);
     for (const { machine } of nodes) machine.jumpWallClock(2 * expiryMs);
     load.begin();
     await world.runFor(4_000);
     await this.#settles("the last writes have ended", load.end(), recoveredWithinMs);
+    await this.#moveLeaders(absent);
     bringBack();
     await this.#until("the absent broker is in sync", () => this.#isHealthy(), recoveredWithinMs);
     await world.runFor(500);
     this.checkers.final();
+  }
+
+  async #moveLeaders(absent: SimNode): Promise<void> {
+    const { world, nodes, bootstrap } = this.cluster;
+    const { view } = this.checkers;
+    const moves = leaderMoves(view.latest, absent.id, world.random.fork("leader moves"));
+    // If another voter has lost its disk, there is no controller until the absent broker returns.
+    if (moves.length === 0 || !nodes.some(({ running }) => running?.raft.isLeader())) return;
+    const started = startMoves(world.addNode("moves leaders").start(), bootstrap, moves);
+    await this.#settles("the moves have started", started, recoveredWithinMs);
+    const isMoved = (): boolean =>
+      [...view.latest.topics.values()].every(({ partitions }) => !partitions.some(isReassigning));
+    // Moves that take longer must complete after the broker's return.
+    await world.runUntil(isMoved, { withinMs: movedWithinMs });
   }
 
   async #verify(): Promise<void> {
