@@ -2,6 +2,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { defineConfig } from "vitest/config";
 import { parts } from "./test/parts/parts.ts";
+import { processTestsOfNpmTest } from "./test/parts/real-processes.ts";
 import { Progress, Recorder, SkipReporter } from "./test/parts/reporters.ts";
 import { recordVariable } from "./test/parts/results.ts";
 import { seedVariable, testSeed } from "./test/parts/seed.ts";
@@ -19,15 +20,13 @@ process.env.NODE_COMPILE_CACHE ??= join(tmpdir(), "node-compile-cache");
 
 /**
  * The files of `npm test` share their workers, because starting one and loading the sources takes longer than
- * most tests. These need a process to themselves.
+ * most tests. These need a process to themselves: they change globals, or may be repeated after a failure and
+ * so must not get the late errors of other files.
  */
-const isolated = ["base/virtual/world.test.ts", "base/real/env.test.ts"];
+const isolated = ["base/virtual/world.test.ts", "base/real/env.test.ts", ...processTestsOfNpmTest];
 
 /** Tests that call `vi.resetModules` or `vi.mock`, which need Vite's module runner. Each is in a part. */
 const reloading = ["testing/fake-timers.test.ts"];
-
-const folders =
-  "base,proto,cluster,services,client,streams,connect,registry,testing,testcontainers,console,cli,bench,test";
 
 export default defineConfig({
   test: {
@@ -41,8 +40,9 @@ export default defineConfig({
         extends: true,
         test: {
           name: "everyday",
-          include: [`{${folders}}/**/*.test.ts`],
-          exclude: ["**/node_modules/**", ...inParts, ...isolated],
+          include: ["**/*.test.ts"],
+          // The part `package` runs the examples' tests, in projects of their own.
+          exclude: ["**/node_modules/**", "examples/**", ".*/**", ...inParts, ...isolated],
           isolate: false,
           experimental: native,
         },

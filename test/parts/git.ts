@@ -8,8 +8,9 @@ function git(...args: readonly string[]): string | null {
   return status === 0 ? stdout.trim() : null;
 }
 
-export function commitCount(): number {
-  return Number(git("rev-list", "--count", "HEAD"));
+/** A number that differs from commit to commit, also in a shallow clone. It is 0 outside a clone. */
+export function commitNumber(): number {
+  return Number.parseInt((git("rev-parse", "HEAD") ?? "0").slice(0, 6), 16);
 }
 
 /** Null if the files are not those of a commit. */

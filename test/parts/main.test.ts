@@ -30,10 +30,10 @@ it("prints the plan first, and fails without taking a turn when its time is up",
   expect(readHistory(path)).toEqual(history);
 });
 
-it("stops a part together with the processes that it has started", async () => {
+it.each(["", "setsid"])("stops a part together with a child that runs as `%s sleep`", async (prefix) => {
   const path = join(folder(), "pid");
   const stop = new AbortController();
-  const script = `sleep 600 & echo $! > "$0.new"; mv "$0.new" "$0"; wait`;
+  const script = `${prefix} sh -c 'echo $$ > "$0.new"; mv "$0.new" "$0"; exec sleep 600' "$0" & wait`;
   const ended = runInGroup(["sh", "-c", script, path], { signal: stop.signal });
   await until("it has started", () => existsSync(path));
   stop.abort();

@@ -1,6 +1,6 @@
 // test: `npm run test:full`: runs all parts, the named ones, or those that CI's schedule gives.
 import { parseArgs } from "node:util";
-import { changedSince, cleanCommit, commitCount } from "./git.ts";
+import { changedSince, cleanCommit, commitNumber } from "./git.ts";
 import { type History, historyPath, readHistory, writeHistory } from "./history.ts";
 import { type Part, parts } from "./parts.ts";
 import { reportOf } from "./report.ts";
@@ -78,7 +78,7 @@ async function main(): Promise<number> {
     return 0;
   }
   const stored = readHistory(historyPath());
-  const history: History = stored ?? { turn: commitCount(), passedOn: {} };
+  const history: History = stored ?? { turn: commitNumber(), passedOn: {} };
   const plan = given.ci || given.plan ? planOf(history, changedSince) : null;
   if (plan !== null) console.log(textOf(plan, stored !== null));
   if (given.plan) return 0;
@@ -96,8 +96,11 @@ async function main(): Promise<number> {
     else for (const part of given.chosen.length > 0 ? given.chosen : parts) await run.part(part);
   }
   const { text, isPassed } = reportOf(run.done);
-  if (given.ci && isPassed && commit !== null)
-    writeHistory(historyPath(), historyAfter(history, run.done, commit));
+  try {
+    if (given.ci && isPassed) writeHistory(historyPath(), historyAfter(history, run.done, commit));
+  } catch (error) {
+    console.log(`The turn cannot be stored; set OTTLA_CI_CACHE to a writable folder. ${error}`);
+  }
   console.log(text);
   return isPassed ? 0 : 1;
 }

@@ -11,7 +11,7 @@ type Variables = Record<string, string>;
 const prepare = join(root, "deploy/ci/prepare.sh");
 
 export class Needs implements Disposable {
-  readonly #provided = new Map<Need, Variables>();
+  readonly #provided = new Map<Need, Promise<Variables>>();
   readonly #folder: string;
   readonly #isInstalling: boolean;
   readonly #signal: AbortSignal;
@@ -24,12 +24,16 @@ export class Needs implements Disposable {
 
   /**
    * Returns the environment variables for a part with these needs. Other parts must not get them: for the
-   * compose files, OTTLA_PACKAGE has another meaning.
+   * compose files, OTTLA_PACKAGE has another meaning. Throws if something cannot be provided.
    */
   async provide(needs: readonly Need[]): Promise<Variables> {
-    for (const need of needs.filter((one) => !this.#provided.has(one)))
-      this.#provided.set(need, need === "package" ? await this.#pack() : await this.#install(need));
-    return Object.assign({}, ...needs.map((need) => this.#provided.get(need)));
+    const variables: Variables = {};
+    for (const need of needs) {
+      const provided = this.#provided.get(need) ?? (need === "package" ? this.#pack() : this.#install(need));
+      this.#provided.set(need, provided);
+      Object.assign(variables, await provided);
+    }
+    return variables;
   }
 
   [Symbol.dispose](): void {
@@ -37,32 +41,33 @@ export class Needs implements Disposable {
     spawnSync("bash", [prepare, "done", String(process.pid)], { stdio: "inherit", timeout: 60_000 });
   }
 
-  /** If the build fails, each test that needs the package builds it again, and fails with that error. */
   async #pack(): Promise<Variables> {
     if (process.env.OTTLA_PACKAGE) return {};
     console.log("  building the package");
-    if (!(await this.#run([process.execPath, "scripts/build.ts"])).isDone) return {};
+    await this.#run([process.execPath, "scripts/build.ts"]);
     const pack = ["npm", "pack", "--silent", "--ignore-scripts", "--offline"];
-    const { isDone, stdout } = await this.#run([...pack, "--pack-destination", this.#folder]);
-    return isDone ? { OTTLA_PACKAGE: join(this.#folder, stdout.at(-1)!) } : {};
+    const lines = await this.#run([...pack, "--pack-destination", this.#folder]);
+    return { OTTLA_PACKAGE: join(this.#folder, lines.at(-1)!) };
   }
 
   async #install(need: Need): Promise<Variables> {
     if (!this.#isInstalling) return {};
-    const { isDone, stdout, stderr } = await this.#run(["bash", prepare, need, String(process.pid)]);
-    if (!isDone) console.log(`  ${need} could not be installed: ${stderr.at(-1)}`);
-    const settings = stdout
-      .map((line) => /^([A-Z][A-Z0-9_]*)=(.*)$/.exec(line))
-      .filter((match) => match !== null);
-    return Object.fromEntries(settings.map(([, name, value]) => [name, value]));
+    const lines = await this.#run(["bash", prepare, need, String(process.pid)]);
+    const settings = lines.map((line) => /^([A-Z][A-Z0-9_]*)=(.*)$/.exec(line));
+    return Object.fromEntries(
+      settings.filter((match) => match !== null).map(([, name, value]) => [name, value]),
+    );
   }
 
-  async #run(command: readonly string[]): Promise<{ isDone: boolean; stdout: string[]; stderr: string[] }> {
+  /** Returns the lines of its stdout. */
+  async #run(command: readonly string[]): Promise<string[]> {
     const paths = [join(this.#folder, "stdout"), join(this.#folder, "stderr")] as const;
     const output = [openSync(paths[0], "w"), openSync(paths[1], "w")] as const;
     const isDone = await runInGroup(command, { signal: this.#signal, output, leavesDaemon: true });
     for (const descriptor of output) closeSync(descriptor);
     const linesOf = (path: string): string[] => readFileSync(path, "utf8").trimEnd().split("\n");
-    return { isDone, stdout: linesOf(paths[0]), stderr: linesOf(paths[1]) };
+    if (isDone) return linesOf(paths[0]);
+    const ends = paths.flatMap((path) => linesOf(path).slice(-10));
+    throw new Error([`${command.join(" ")} failed:`, ...ends].join("\n"));
   }
 }

@@ -29,7 +29,7 @@ export interface Part {
   /** A command instead of test files. It counts as one test. */
   readonly command?: readonly string[];
   readonly needs: readonly Need[];
-  /** The paths that it tests. After a change to them or to its own files, it runs before its turn. */
+  /** The paths that it tests. After a change to them or to its files and fixtures, it runs early. */
   readonly covers: readonly string[];
 }
 
@@ -124,7 +124,7 @@ export const parts: readonly Part[] = [
     about: "connectors of databases and S3 whose workers and brokers are killed; workers that come and go",
     files: ["test/process/connect-*.test.ts"],
     needs: ["databases", "servers"],
-    covers: ["connect/", "client/"],
+    covers: ["test/connect/servers/", "connect/", "client/"],
   },
   {
     name: "connect-workers",
@@ -138,7 +138,7 @@ export const parts: readonly Part[] = [
     about: "each connector against its real server, also after an upgrade from the last release",
     files: ["connect/**/*.server.test.ts", "test/connect/upgrade.test.ts"],
     needs: ["databases", "servers"],
-    covers: ["connect/connectors/"],
+    covers: ["connect/", "test/connect/"],
   },
   {
     name: "connect-manual",
@@ -159,14 +159,14 @@ export const parts: readonly Part[] = [
     about: "every column type, from each source through each converter into each sink",
     files: ["test/connect/type-matrix/*.test.ts"],
     needs: ["databases", "servers"],
-    covers: ["connect/connectors/", "connect/data/"],
+    covers: ["connect/", "test/connect/"],
   },
   {
     name: "contract",
     about: "the contract suite for every connector: stops, kills, outages and refusals on real servers",
     files: ["connect/**/*.contract.test.ts"],
     needs: ["databases", "servers"],
-    covers: ["connect/"],
+    covers: ["test/connect/servers/", "connect/"],
   },
   {
     name: "transactions",
@@ -283,7 +283,7 @@ export const parts: readonly Part[] = [
     about: "a thousand simulated Raft groups",
     command: ["env", "RAFT_SEEDS=1000", ...runFiles, "test/scenarios/raft-random.test.ts"],
     needs: [],
-    covers: ["cluster/raft/"],
+    covers: ["test/scenarios/", "cluster/raft/"],
   },
   {
     name: "package",
@@ -319,8 +319,8 @@ export const parts: readonly Part[] = [
     name: "deploy",
     about: "Helm chart, systemd units, programs of the image",
     files: ["test/deploy/*.test.ts"],
-    needs: ["helm", "systemd"],
-    covers: ["deploy/"],
+    needs: ["helm", "systemd", "disk-faults"],
+    covers: ["test/deploy/", "deploy/"],
   },
   {
     name: "containers",
@@ -334,7 +334,7 @@ export const parts: readonly Part[] = [
     about: "simulated clusters on all seeds that once found a bug",
     files: ["test/sim/regression-seeds.test.ts"],
     needs: [],
-    covers: ["cluster/", "client/", "services/"],
+    covers: ["test/sim/", "base/", "proto/", "streams/", "connect/", "cluster/", "client/", "services/"],
   },
   {
     name: "planted-bugs",

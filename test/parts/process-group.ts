@@ -1,5 +1,5 @@
 // test: runs a command in its own process group, and ends the whole group with it.
-import { spawn } from "node:child_process";
+import { spawn, spawnSync } from "node:child_process";
 import { root } from "../support/tidy/source-tree.ts";
 
 /** The time between SIGTERM and SIGKILL. */
@@ -18,7 +18,7 @@ export interface GroupOptions {
 
 /** True if the command exits with 0 before it is aborted. */
 export async function runInGroup(command: readonly string[], options: GroupOptions): Promise<boolean> {
-  const { env, signal, output = ["inherit", "inherit"], leavesDaemon = false } = options;
+  const { env, signal, output = [1, 2], leavesDaemon = false } = options;
   if (signal.aborted) return false;
   const [program = "", ...args] = command;
   const child = spawn(program, args, {
@@ -27,17 +27,21 @@ export async function runInGroup(command: readonly string[], options: GroupOptio
     detached: true,
     env: { ...process.env, ...env },
   });
-  const toGroup = (name: NodeJS.Signals): void => {
-    try {
-      if (child.pid !== undefined) process.kill(-child.pid, name);
-    } catch {
-      // The group has ended.
+  let groups = child.pid === undefined ? [] : [child.pid];
+  const toGroups = (name: NodeJS.Signals): void => {
+    for (const group of groups) {
+      try {
+        process.kill(-group, name);
+      } catch {
+        // The group has ended.
+      }
     }
   };
   let timer: NodeJS.Timeout | undefined;
   const end = (): void => {
-    toGroup("SIGTERM");
-    timer = setTimeout(() => toGroup("SIGKILL"), graceMs);
+    groups = groups.flatMap(groupsBelow);
+    toGroups("SIGTERM");
+    timer = setTimeout(() => toGroups("SIGKILL"), graceMs);
   };
   signal.addEventListener("abort", end);
   const code = await new Promise<number | null>((resolve) => {
@@ -48,6 +52,15 @@ export async function runInGroup(command: readonly string[], options: GroupOptio
   });
   clearTimeout(timer);
   signal.removeEventListener("abort", end);
-  if (signal.aborted || !leavesDaemon) toGroup("SIGKILL");
+  if (signal.aborted || !leavesDaemon) toGroups("SIGKILL");
   return code === 0 && !signal.aborted;
+}
+
+/** The group that `leader` leads, and those that its descendants lead. */
+function groupsBelow(leader: number): number[] {
+  const listed = spawnSync("ps", ["-A", "-o", "pid=", "-o", "ppid=", "-o", "pgid="], { encoding: "utf8" });
+  const rows = (listed.stdout ?? "").split("\n").map((line) => line.trim().split(/\s+/).map(Number));
+  const family = new Set([leader]);
+  for (const member of family) for (const [pid, parent] of rows) if (parent === member) family.add(pid!);
+  return [...family].filter((pid) => pid === leader || rows.some(([, , group]) => group === pid));
 }

@@ -43,13 +43,14 @@ async function runOf(files: Record<string, string>) {
 }
 
 it("repeats a failed file once, and keeps its first error", { timeout: 180_000 }, async () => {
-  const { of } = await runOf({
+  const { all, of } = await runOf({
     fine: `it("a", () => {});`,
     once: `it("a", () => {}); it("b", () => { if (run === 1) fail(); });`,
     twice: `it("a", fail);`,
     unit: `it("a", () => { if (run === 1) fail(); });`,
     elsewhere: `it("a", () => { if (run === 1) fail(); }); it("b", () => { if (run === 2) fail(); });`,
     skipping: `it("a", () => {}); it.skipIf(run === 2)("b", fail);`,
+    dying: `it("a", () => { if (run === 1) process.kill(process.pid, "SIGKILL"); });`,
     hook: `beforeAll(() => { if (run === 1) fail(); }); it("a", () => {});`,
   });
   expect(of("fine")).toEqual({ runs: 1, states: ["passed"], errors: [] });
@@ -58,6 +59,8 @@ it("repeats a failed file once, and keeps its first error", { timeout: 180_000 }
   expect(of("unit")).toEqual({ runs: 1, states: ["failed"], errors: ["error 1"] });
   expect(of("elsewhere")).toEqual({ runs: 2, states: ["failed", "failed"], errors: ["error 1", "error 2"] });
   expect(of("skipping")).toMatchObject({ runs: 2, states: ["failed", "passed"] });
+  expect(of("dying")).toMatchObject({ runs: 2, states: ["flaky", "passed"] });
+  expect(all.filter(({ file }) => file === "")).toEqual([]);
   expect(of("hook")).toEqual({ runs: 2, states: ["flaky", "passed"], errors: ["error 1"] });
 });
 
@@ -67,6 +70,12 @@ it("fails for an error that no test caught", { timeout: 180_000 }, async () => {
     unit: `it("a", async () => { void Promise.resolve().then(fail); ${wait}; });`,
   });
   expect(of("unit")).toEqual({ runs: 1, states: ["failed", "passed"], errors: ["error 1"] });
+});
+
+it("shows both errors if a test and its clean-up fail", { timeout: 180_000 }, async () => {
+  const cleanUp = `{ [Symbol.dispose]() { throw new Error("error 9"); } }`;
+  const { of } = await runOf({ unit: `it("a", () => { using _ = ${cleanUp}; fail(); });` });
+  expect(of("unit").errors).toEqual(["error 1", "error 9"]);
 });
 
 it.each([

@@ -34,13 +34,20 @@ async function runVitest({ cwd, args, record }: VitestRun, file: string): Promis
     stdio: ["ignore", "inherit", "pipe"],
     env: { ...process.env, [recordVariable]: record },
   });
+  const stop = (): boolean => vitest.kill();
+  process.once("exit", stop);
   let stderr = "";
   vitest.stderr.on("data", (chunk) => (stderr = `${stderr}${chunk}`.slice(-charactersOfStderr)));
   const closed = once(vitest, "close");
   const [code, signal] = await once(vitest, "exit");
+  process.off("exit", stop);
   // A process that a test has left behind may keep the pipe open.
   await Promise.race([closed, once(AbortSignal.timeout(1_000), "abort")]);
   vitest.stderr.destroy();
-  if (code === 0 || (code === 1 && readResults(record).some(isFailed))) return;
-  appendEntry(record, { file, name: `(vitest ended with ${signal ?? code})`, state: "failed", why: stderr });
+  const results = readResults(record);
+  if (results.some(isFailed) && stderr !== "")
+    console.log(`  the end of the tests' stderr:\n${stderr.trimEnd()}`);
+  if (code === 0 ? results.length > 0 : code === 1 && results.some(isFailed)) return;
+  const name = code === 0 ? "(vitest reported no tests)" : `(vitest ended with ${signal ?? code})`;
+  appendEntry(record, { file, name, state: "failed", why: stderr });
 }

@@ -1,5 +1,6 @@
 // test: reporters for vitest. run-files.ts uses the first two; vitest's own report gets the last.
 import { relative } from "node:path";
+import { inspect, stripVTControlCharacters } from "node:util";
 import type { Reporter, SerializedError, TestCase, TestModule, Vitest } from "vitest/node";
 import { skipLines } from "./report.ts";
 import { appendEntry, type TestResult } from "./results.ts";
@@ -11,6 +12,7 @@ const charactersOfOutput = 2_000;
 export class Recorder implements Reporter {
   readonly #path: string;
   readonly #output = new Map<string, string>();
+  readonly #unfinished = new Set<string>();
   #vitest!: Vitest;
 
   constructor(path: string) {
@@ -28,6 +30,10 @@ export class Recorder implements Reporter {
     this.#output.set(moduleId, `${this.#output.get(moduleId) ?? ""}${content}`.slice(-charactersOfOutput));
   }
 
+  onTestModuleQueued({ moduleId }: TestModule): void {
+    this.#unfinished.add(moduleId);
+  }
+
   onTestCaseResult(test: TestCase): void {
     const { state, errors = [] } = test.result();
     const { moduleId } = test.module;
@@ -38,19 +44,25 @@ export class Recorder implements Reporter {
 
   /** If a file cannot be loaded, or its set-up fails, there may be no test result with the error. */
   onTestModuleEnd(module: TestModule): void {
+    this.#unfinished.delete(module.moduleId);
     const errors = [module, ...module.children.allSuites()].flatMap((suite) => suite.errors());
     if (errors.length > 0) this.#fail(module.moduleId, "(outside its tests)", errors);
   }
 
   onTestRunEnd(_: readonly TestModule[], unhandled: readonly SerializedError[]): void {
-    for (const error of unhandled)
+    // The error about a worker that died does not name the file that it was running.
+    const isOfWorker = ({ message }: SerializedError): boolean =>
+      this.#unfinished.size > 0 && /^\[vitest-pool\]/.test(message);
+    for (const moduleId of this.#unfinished)
+      this.#fail(moduleId, "(did not finish)", unhandled.filter(isOfWorker));
+    for (const error of unhandled.filter((one) => !isOfWorker(one)))
       this.#fail(String(error.VITEST_TEST_PATH ?? ""), "(an error that no test caught)", [error]);
   }
 
   #fail(moduleId: string, name: string, errors: readonly SerializedError[]): void {
     const output = this.#output.get(moduleId);
     const why = [...errors.map(textOf), ...(output === undefined ? [] : ["Output:", output])].join("\n");
-    this.#write(moduleId, { name, state: "failed", why });
+    this.#write(moduleId, { name, state: "failed", why: stripVTControlCharacters(why) });
   }
 
   #write(moduleId: string, result: Omit<TestResult, "file">): void {
@@ -59,11 +71,17 @@ export class Recorder implements Reporter {
   }
 }
 
-function textOf({ message, stack = "", diff, cause }: SerializedError): string {
-  const frames = stack.split("\n").filter((line) => /^\s+at /.test(line) && !/node_modules|node:/.test(line));
-  const limited = [message, diff].flatMap((text) => (text ? [String(text).slice(0, charactersOfError)] : []));
-  const causes = cause?.message === undefined ? [] : [`Caused by: ${textOf(cause)}`];
-  return [...limited, ...frames.slice(0, 6), ...causes].join("\n");
+/** Includes the errors inside it: a cause, those of an AggregateError, and both of a failed `using`. */
+function textOf(thrown: unknown): string {
+  const { message, stack, diff, cause, error, suppressed, errors } = (thrown ?? {}) as SerializedError;
+  if (typeof message !== "string") return inspect(thrown).slice(0, charactersOfError);
+  const texts = [message, diff].flatMap((text) => (text ? [String(text).slice(0, charactersOfError)] : []));
+  const frames = String(stack)
+    .split("\n")
+    .filter((line) => /^\s+at (?!.*(node_modules|node:))/.test(line));
+  const inner = [suppressed, error, cause, ...(Array.isArray(errors) ? errors.slice(0, 3) : [])];
+  const causes = inner.filter((one) => one !== undefined).map((one) => `Caused by: ${textOf(one)}`);
+  return [...texts, ...frames.slice(0, 6), ...causes].join("\n");
 }
 
 /** Keeps one line up to date in a terminal, and elsewhere prints a line every 20 seconds. */

@@ -1,7 +1,7 @@
 // test: runs test files with a short report, for `npm test` and for each part. The arguments go to vitest. A
 // file that uses real processes and fails is run once more, alone.
 import { mkdtempSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { constants, tmpdir } from "node:os";
 import { join } from "node:path";
 import { root } from "../support/tidy/source-tree.ts";
 import { usesRealProcesses } from "./real-processes.ts";
@@ -11,6 +11,8 @@ import { isFailed, readResults, recordVariable } from "./results.ts";
 
 const folder = mkdtempSync(join(tmpdir(), "ottla-results-"));
 process.once("exit", () => rmSync(folder, { recursive: true, force: true }));
+for (const signal of ["SIGINT", "SIGTERM", "SIGHUP"] as const)
+  process.once(signal, () => process.exit(128 + constants.signals[signal]));
 const record = process.env[recordVariable] ?? join(folder, "results.jsonl");
 await runAndRepeat({ cwd: root, args: process.argv.slice(2), record }, usesRealProcesses);
 const results = readResults(record);

@@ -6,7 +6,7 @@ import { Needs } from "./needs.ts";
 import { filesOf, type Part, runFiles } from "./parts.ts";
 import { runInGroup } from "./process-group.ts";
 import type { PartResult } from "./report.ts";
-import { readResults, recordVariable } from "./results.ts";
+import { appendEntry, readResults, recordVariable } from "./results.ts";
 
 export class Run implements Disposable {
   readonly done: PartResult[] = [];
@@ -30,8 +30,13 @@ export class Run implements Disposable {
     console.log(`\n== ${name}: ${part.about}`);
     const beganMs = performance.now();
     const record = join(this.#folder, `${this.done.length}.jsonl`);
-    const env = { ...(await this.#needs.provide(part.needs)), [recordVariable]: record };
-    const isPassed = await runInGroup(part.command ?? [...runFiles, ...filesOf([part])], { env, signal });
+    let isPassed = false;
+    try {
+      const env = { ...(await this.#needs.provide(part.needs)), [recordVariable]: record };
+      isPassed = await runInGroup(part.command ?? [...runFiles, ...filesOf([part])], { env, signal });
+    } catch (error) {
+      appendEntry(record, { file: "", name: `(what ${name} needs)`, state: "failed", why: String(error) });
+    }
     const ended = isPassed ? "passed" : signal.aborted ? "stopped" : "failed";
     const seconds = Math.round((performance.now() - beganMs) / 1_000);
     console.log(`== ${name}: ${ended}, ${seconds} s`);

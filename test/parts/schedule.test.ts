@@ -40,6 +40,7 @@ describe("the schedule", () => {
     const earlyAfter = (path: string) => namesOf(planOf(allPassed(turnAfter("deploy")), () => [path]).early);
     expect(earlyAfter("deploy/Dockerfile")).toContain("deploy");
     expect(earlyAfter("test/deploy/helm.test.ts")).toEqual(["deploy"]);
+    expect(earlyAfter("test/deploy/chart.ts")).toContain("deploy");
     expect(earlyAfter("LICENSE")).toEqual([]);
   });
 

@@ -1,6 +1,7 @@
 // test: when CI runs each part. The fixed list always runs, and three sets take turns. On a slow machine with
 // two cores the list takes about 40 minutes, and each set about 20. Only `simulation` and `mutants` are too
 // long for CI.
+import { withFixtures } from "./fixtures.ts";
 import type { History } from "./history.ts";
 import { filesOf, type Part, parts } from "./parts.ts";
 import type { PartResult } from "./report.ts";
@@ -58,7 +59,8 @@ export function planOf(history: History, changedSince: (commit: string) => reado
   const isTouched = (part: Part): boolean => {
     const commit = history.passedOn[part.name];
     const changed = commit === undefined ? null : changedSince(commit);
-    const covered = [...part.covers, ...filesOf([part])];
+    const own = filesOf([part]).flatMap((file) => withFixtures(file).map(({ path }) => path));
+    const covered = [...part.covers, ...own, "package-lock.json"];
     return changed === null || changed.some((path) => covered.some((prefix) => path.startsWith(prefix)));
   };
   return {
@@ -75,9 +77,12 @@ export function partNamed(name: string): Part {
   return part;
 }
 
-/** After a run that passed. A part that skipped tests has not shown that `commit` is good. */
-export function historyAfter(history: History, done: readonly PartResult[], commit: string): History {
+/**
+ * After a run that passed. `commit` is null if files were not committed. A part that skipped tests has not
+ * shown that the commit is good.
+ */
+export function historyAfter(history: History, done: readonly PartResult[], commit: string | null): History {
   const complete = done.filter(({ results }) => !results.some(({ state }) => state === "skipped"));
-  const passedOn = { ...history.passedOn, ...Object.fromEntries(complete.map(({ name }) => [name, commit])) };
-  return { turn: history.turn + 1, passedOn };
+  const passed = commit === null ? {} : Object.fromEntries(complete.map(({ name }) => [name, commit]));
+  return { turn: history.turn + 1, passedOn: { ...history.passedOn, ...passed } };
 }

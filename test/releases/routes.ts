@@ -24,7 +24,7 @@ export function routesIn(tree: string): string[] {
   return [...new Set(routes.map((route) => route.replace(/\$\{one\}/, "/connectors/:name")))].sort();
 }
 
-/** Every parameter is 1, which names nothing that exists. An error about that still shows the route. */
+/** Every parameter is 1, which names nothing that exists. A client error still shows the route. */
 export async function missingRoutes(routes: readonly string[], urls: Record<Server, string>) {
   const missing: string[] = [];
   for (const route of routes) {
@@ -34,7 +34,11 @@ export async function missingRoutes(routes: readonly string[], urls: Record<Serv
       ...(method !== "GET" && { headers: { "content-type": "application/json" }, body: "{}" }),
     });
     const { status } = response;
-    if (status === 405 || (status === 404 && servers[server].unknown.test(await response.text())))
+    if (
+      status === 405 ||
+      status === 500 ||
+      (status === 404 && servers[server].unknown.test(await response.text()))
+    )
       missing.push(route);
     // The timeline's stream never ends.
     if (!response.bodyUsed) await response.body?.cancel();

@@ -1,7 +1,7 @@
 // test: `npm run mutants`: runs the simulation against planted bugs. Exit code 0: all were found; 1: one was
 // not, or a seed fails without the bug; 2: wrong usage; 75: out of time.
 import { parseArgs } from "node:util";
-import { commitCount } from "../parts/git.ts";
+import { commitNumber } from "../parts/git.ts";
 import { type Hunt, type Mutant, MutantTree, readMutants } from "./mutants.ts";
 
 const usage = `npm run mutants -- [NAME...] [options]
@@ -43,7 +43,7 @@ function options() {
     .filter(({ name }) => positionals.length === 0 || positionals.some((part) => name.includes(part)))
     .filter(({ seeds }) => sample === null || seeds <= quickSeeds);
   if (chosen.length === 0) throw new Error("none of these bugs is quick enough for --sample");
-  const skipped = sample === null ? number("first", values.first ?? "0", 0) : commitCount() * sample;
+  const skipped = sample === null ? number("first", values.first ?? "0", 0) : commitNumber() * sample;
   const first = Math.floor(skipped) % chosen.length;
   const count = sample ?? Math.floor(number("count", values.count ?? `${chosen.length}`, 1));
   return {

@@ -81,6 +81,7 @@ export class MutantTree implements Disposable {
     let by: Outcome | null = null;
     let seeds = 0;
     try {
+      this.#load(mutant);
       const count = Math.max(leastSeeds, patience * mutant.seeds);
       await runSeeds({
         seeds: fixedSeeds(count, mutant.aim),
@@ -104,6 +105,16 @@ export class MutantTree implements Disposable {
 
   [Symbol.dispose](): void {
     rmSync(this.#path, { recursive: true, force: true });
+  }
+
+  /** A tree that cannot be loaded would crash on the first seed, and the bug would count as found. */
+  #load({ name }: Mutant): void {
+    const loaded = spawnSync(process.execPath, ["test/sim/child.ts", "run"], {
+      cwd: this.#path,
+      encoding: "utf8",
+    });
+    if (loaded.status !== 0)
+      throw new Error(`the simulation cannot be loaded with ${name}.diff: ${loaded.stderr}`);
   }
 
   #apply(mutant: Mutant, ...more: string[]): void {
