@@ -57,7 +57,7 @@ export const parts: readonly Part[] = [
   },
   {
     name: "seeds",
-    about: "simulated clusters on one fixed seed for each subject that npm test leaves out",
+    about: "simulated clusters on more fixed seeds: general ones, and one for each main subject",
     files: ["test/sim/fixed-seeds.test.ts"],
     needs: [],
     covers: [],

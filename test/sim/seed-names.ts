@@ -24,14 +24,12 @@ export function mixedSeeds(general: number, perAim: number): string[] {
 
 /** The seeds of `npm test`. */
 export const everydaySeeds: string[] = [
-  ...fixedSeeds(6),
+  ...fixedSeeds(2),
   ...fixedSeeds(1, "groups"),
   ...fixedSeeds(1, "compaction"),
-  ...fixedSeeds(1, "moves"),
-  ...fixedSeeds(1, "absences"),
 ];
 
-/** With the seeds of `npm test`, these give every run of CI one seed of each subject. */
+/** With the seeds of `npm test`, these give CI six general seeds and one of each main subject. */
 export const ciSeeds: string[] = mixedSeeds(6, 1).filter((seed) => !everydaySeeds.includes(seed));
 
 /** The seeds PREFIX-0, PREFIX-1, ... */
