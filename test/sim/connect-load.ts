@@ -19,7 +19,7 @@ import type { WorkerFacts } from "../../connect/runtime/start-task.ts";
 import { offsetRecord } from "../../connect/state/offset-table.ts";
 import { transforms } from "../../connect/transforms/known-transforms.ts";
 import { CommittedReader } from "./committed-reader.ts";
-import type { CheckCounts } from "./invariants.ts";
+import { type CheckCounts, Violation } from "./invariants.ts";
 import type { ReadRecord } from "./ledger.ts";
 import type { ConnectPlan } from "./plan.ts";
 import { Program } from "./program.ts";
@@ -29,6 +29,8 @@ const topic = "carried";
 const configTopic = "connect-configs";
 const offsetsTopic = "connect-offsets";
 const lookEveryMs = 100;
+/** Limited, so that some tasks live long. */
+const strandingsMax = 2;
 /** How long the sink may take to store the last numbers before the source gets new last ones. */
 const lastNumbersEveryMs = 5_000;
 
@@ -47,9 +49,10 @@ export interface ConnectLoadOptions {
 export class ConnectLoad {
   /** Names of the machines on which the workers run. */
   readonly machines: string[] = [];
+  strandings = 0;
   readonly #options: ConnectLoadOptions;
   readonly #random: SeededRandom;
-  readonly #strandings: SeededRandom;
+  readonly #strandingRandom: SeededRandom;
   readonly #programs: Program[];
   /** How many numbers each part of the source has. */
   readonly #ends: number[];
@@ -57,18 +60,17 @@ export class ConnectLoad {
   readonly #stored: Set<number>[];
   #running: Promise<unknown> = Promise.resolve();
   #changing: Promise<void> = Promise.resolve();
-  /** Limited, so that some tasks live long. */
-  #strandingsLeft = 2;
   #isStranding = false;
   #hasRead = false;
   /** Workers are disturbed only between `begin` and `end`. */
   #isCalm = true;
   #isDone = false;
+  #wasLate = false;
 
   constructor(options: ConnectLoadOptions) {
     this.#options = options;
     this.#random = new SeededRandom(options.seed).fork("workers");
-    this.#strandings = this.#random.fork("strandings");
+    this.#strandingRandom = this.#random.fork("strandings");
     this.#ends = Array.from({ length: options.plan.parts }, () => 0);
     this.#stored = this.#ends.map(() => new Set());
     this.#programs = Array.from({ length: options.plan.workers }, (_, index) => this.#program(index));
@@ -96,14 +98,14 @@ export class ConnectLoad {
    * that were never written. Independent cuts and crashes hardly ever overlap like this.
    */
   #maybeStrand(worker: string, part: number): void {
-    if (this.#isCalm || this.#strandingsLeft === 0 || this.#isStranding) return;
+    if (this.#isCalm || this.strandings === strandingsMax || this.#isStranding) return;
     const { world, env } = this.#options;
-    const random = this.#strandings;
+    const random = this.#strandingRandom;
     if (!random.chance(0.2)) return;
     const leader = this.#leaderOf(topic, String(part));
     const offsetsLeader = this.#leaderOf(offsetsTopic, offsetRecord("numbers", { part }, null).key);
     if (leader < 0 || offsetsLeader < 0 || leader === offsetsLeader) return;
-    this.#strandingsLeft--;
+    this.strandings++;
     this.#isStranding = true;
     const forMs = random.between(600, 1_200);
     world.fabric.partition(worker, `n${leader}`);
@@ -280,20 +282,28 @@ export class ConnectLoad {
     return this.#ends.every((end, part) => this.#stored[part]!.has(end - 1));
   }
 
+  get #isCarried(): boolean {
+    return this.#ends.every((end, part) => this.#stored[part]!.size === end);
+  }
+
   /**
-   * Resolves when the sink has the last number of each part, and all workers have ended. Waiting for every
-   * number would report a lost one as a lack of progress, and `verify` could not say who lost it.
+   * Resolves when everything is stored and all workers have ended. If that takes longer than `withinMs`, the
+   * run has failed. New numbers then follow until some arrive, so that `verify` can tell a loss from a stall.
    */
-  async end(): Promise<void> {
+  async end(withinMs: number): Promise<void> {
     this.#isCalm = true;
-    await this.#changing;
     const { clock } = this.#options.env;
-    do {
-      // The last numbers may be the lost ones.
+    const waitFor = async (isReached: () => boolean, forMs: number): Promise<boolean> => {
+      const untilMs = clock.monotonicMs() + forMs;
+      while (!isReached() && clock.monotonicMs() < untilMs) await sleep(clock, lookEveryMs);
+      return isReached();
+    };
+    await this.#changing;
+    this.#wasLate = !(await waitFor(() => this.#isCarried, withinMs));
+    for (let hasArrived = !this.#wasLate; !hasArrived; ) {
       for (const part of this.#ends.keys()) this.#ends[part]!++;
-      const untilMs = clock.monotonicMs() + lastNumbersEveryMs;
-      while (!this.#hasLastNumbers && clock.monotonicMs() < untilMs) await sleep(clock, lookEveryMs);
-    } while (!this.#hasLastNumbers);
+      hasArrived = await waitFor(() => this.#hasLastNumbers, lastNumbersEveryMs);
+    }
     this.#isDone = true;
     await this.#running;
   }
@@ -333,6 +343,9 @@ export class ConnectLoad {
         () => `part ${part}: ${numbers.length - first.length} numbers are there twice`,
       );
     }
+    if (!this.#wasLate) return;
+    const message = "Connect stalled until its source had new numbers";
+    throw new Violation("stuck", "progress: the cluster recovers after the faults", message);
   }
 }
 

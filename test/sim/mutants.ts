@@ -99,6 +99,9 @@ export class MutantTree implements Disposable {
       this.#apply(mutant, "--reverse");
     }
     if (by === null) return { result: options.signal.aborted ? "out of time" : "survived", seeds };
+    const { message } = (by as Outcome).failure!;
+    if (/ReferenceError|is not a function|exit code null/.test(message))
+      throw new Error(`${mutant.name}.diff broke the simulation instead of planting a bug: ${message}`);
     const [sound] = await runSeeds({ seeds: [(by as Outcome).seed], jobs: 1 });
     return { result: sound?.failure ? "unsound" : "caught", by, seeds };
   }

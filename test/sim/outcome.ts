@@ -1,6 +1,7 @@
 // test: the outcome of one run as plain data that crosses processes: the failure, a hash of the trace, and
 // counts of what happened and of what was checked.
 import type { Checkers } from "./checkers.ts";
+import type { ConnectLoad } from "./connect-load.ts";
 import type { Faults } from "./faults.ts";
 import type { GroupLoad } from "./group-load.ts";
 import { type CheckCounts, type FailureKind, type Invariant, Violation } from "./invariants.ts";
@@ -48,6 +49,8 @@ export function outcomeOf(run: {
   reassignments: Reassignments | null;
   groupLoad: GroupLoad | null;
   transactions: TransactionLoad | null;
+  connect: ConnectLoad | null;
+  movesInAbsence: number;
   checks: CheckCounts;
   phase: string;
   error: unknown;
@@ -115,6 +118,8 @@ function countsOf(run: Parameters<typeof outcomeOf>[0]): Record<string, number> 
     "transaction programs crashed": run.transactions?.crashes ?? 0,
     "transaction markers": run.checkers.transactions.markers,
     "transaction shards loaded": run.checkers.transactions.loaded,
+    "workers crashed with unwritten records": run.connect?.strandings ?? 0,
+    "leaders moved during an absence": run.movesInAbsence,
     "snapshots installed": raft.snapshotsInstalled,
     "leaders moved": metadata.leaderMoves,
     "brokers fenced": metadata.fences,

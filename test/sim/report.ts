@@ -40,6 +40,8 @@ const neverZero = [
   "transactions committed",
   "transactions aborted",
   "transaction programs crashed",
+  "workers crashed with unwritten records",
+  "leaders moved during an absence",
 ];
 
 interface Totals {

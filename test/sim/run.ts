@@ -91,6 +91,7 @@ class Run {
   readonly transactions: TransactionLoad | null;
   readonly streams: StreamsLoad | null;
   readonly connect: ConnectLoad | null;
+  movesInAbsence = 0;
   readonly security: SecurityLoad | null;
   phase = "start";
   #violation: unknown = null;
@@ -237,10 +238,11 @@ class Run {
       groupLoad?.end(),
       transactions?.end(),
       streams?.end(),
-      connect?.end(),
       this.security?.end(),
     ]);
+    const carried = connect?.end(recoveredWithinMs);
     await this.#settles("all clients have ended", ends, recoveredWithinMs);
+    if (carried) await this.#settles("Connect has ended", carried, recoveredWithinMs + verifiedWithinMs);
     this.phase = "verify";
     await this.#verify();
     // A pause that began before the faults ended may have lasted until now.
@@ -281,6 +283,7 @@ class Run {
     if (moves.length === 0 || !nodes.some(({ running }) => running?.raft.isLeader())) return;
     const started = startMoves(world.addNode("moves leaders").start(), bootstrap, moves);
     await this.#settles("the moves have started", started, recoveredWithinMs);
+    this.movesInAbsence += moves.length;
     const isMoved = (): boolean =>
       [...view.latest.topics.values()].every(({ partitions }) => !partitions.some(isReassigning));
     // Moves that take longer must complete after the broker's return.
