@@ -32,6 +32,7 @@ export default defineConfig({
   test: {
     reporters:
       record === undefined ? [new SkipReporter(), "default"] : [new Progress(), new Recorder(record)],
+    ...(record !== undefined && { allowOnly: false }),
     setupFiles: ["test/parts/set-up.ts"],
     env: { [seedVariable]: String(testSeed) },
     maxWorkers: 2,

@@ -1,11 +1,12 @@
 #!/usr/bin/env bash
 # Installs missing test prerequisites. Run it as root on Debian.
 #
-#   deploy/ci/prepare.sh kcat|clients|databases|servers|disk-faults|systemd|chromium|helm|containers [PID]
+#   deploy/ci/prepare.sh kcat|clients|java|go|databases|servers|disk-faults|systemd|chromium|helm|containers [PID]
 #   deploy/ci/prepare.sh done [PID]      stops the Docker daemon that `containers` may have started for PID
 #
 # Prints the environment variables that the tests read, one per line. If a prerequisite cannot be installed, it exits
-# with 1 and gives the reason in the last line on stderr; the tests that need it are then skipped.
+# with 1 and gives the reason in the last line on stderr.
+# Python, a JDK with Maven, Go and micromamba must already be there.
 set -uo pipefail
 cd "$(dirname "$0")/../.."
 user=${2:-$PPID}
@@ -37,13 +38,14 @@ containers() {
     echo "DOCKER_HOST=$host"
     export DOCKER_HOST=$host
   fi
-  timeout 300 bash deploy/ci/compose.sh || echo "docker-compose could not be installed; its tests are skipped" >&2
+  timeout 300 bash deploy/ci/compose.sh || die "docker-compose could not be installed"
   timeout 900 bash deploy/ci/image.sh "$image" || exit 1
 }
 
 case ${1:-} in
   kcat) packages kcat:kcat ;;
   clients) bash test/conformance/python/install.sh >/dev/null ;;
+  java | go) bash "test/conformance/$1/install.sh" >/dev/null ;;
   databases) packages mariadbd:mariadb-server pg_createcluster:postgresql ;;
   servers)
     packages unzip:unzip openssl:openssl
@@ -56,5 +58,5 @@ case ${1:-} in
   helm) bash deploy/ci/helm.sh ;;
   containers) containers ;;
   done) bash deploy/ci/daemon.sh stop "$cache/docker" "$user" ;;
-  *) die "usage: deploy/ci/prepare.sh kcat|clients|databases|servers|disk-faults|systemd|chromium|helm|containers|done [PID]" ;;
+  *) die "usage: deploy/ci/prepare.sh kcat|clients|java|go|databases|servers|disk-faults|systemd|chromium|helm|containers|done [PID]" ;;
 esac

@@ -32,6 +32,11 @@ function options() {
       help: { type: "boolean", default: false },
     },
   });
+  const swallowed = ["list", "plan", "install", "ci"].find(
+    (name) => process.env[`npm_config_${name}`] === "true",
+  );
+  if (swallowed !== undefined)
+    throw new Error(`npm took --${swallowed}; write npm run test:full -- --${swallowed}`);
   if ((values.ci || values.plan) && positionals.length > 0)
     throw new Error("--ci and --plan choose the parts themselves; name none");
   if (values.spent !== undefined && !(values.ci && /^\d+$/.test(values.spent)))

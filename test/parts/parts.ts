@@ -13,6 +13,8 @@ export type Need =
   | "package"
   | "kcat"
   | "clients"
+  | "java"
+  | "go"
   | "disk-faults"
   | "systemd"
   | "helm"
@@ -38,7 +40,7 @@ export const parts: readonly Part[] = [
     name: "everyday",
     about: "npm test: lint, types, unit tests, simulated clusters, a kill, three foreign clients",
     command: ["npm", "test"],
-    needs: ["kcat", "clients", "databases"],
+    needs: ["kcat", "clients"],
     covers: [],
   },
   {
@@ -75,7 +77,7 @@ export const parts: readonly Part[] = [
       "test/streams/cluster-cases.test.ts",
       "testing/{chaos,fake-timers,leftovers,rack}.test.ts",
     ],
-    needs: ["databases"],
+    needs: [],
     covers: ["cluster/", "client/", "streams/", "connect/", "testing/", "cli/watch/"],
   },
   {
@@ -172,7 +174,7 @@ export const parts: readonly Part[] = [
     name: "transactions",
     about: "records copied exactly once by four clients, and transfers, while processes are killed",
     files: ["test/process/{transactions,transactions/accounts}.test.ts"],
-    needs: ["clients"],
+    needs: ["clients", "java"],
     covers: [
       ...["cluster/coordinator/", "services/broker/", "client/producer/", "client/run/"],
       "test/process/transactions/",
@@ -196,7 +198,7 @@ export const parts: readonly Part[] = [
     name: "security-clients",
     about: "other clients against a secured Ottla, and Ottla's client against a secured Apache Kafka",
     files: ["test/security/**/*.interop.test.ts"],
-    needs: ["kcat", "clients"],
+    needs: ["kcat", "clients", "java", "go"],
     covers: ["services/security/", "proto/security/", "client/connection/", "test/conformance/"],
   },
   {
@@ -220,7 +222,7 @@ export const parts: readonly Part[] = [
     name: "console-browser",
     about: "the console in Chromium: a failover, a search, a reset, a benchmark; axe and the keyboard",
     files: ["test/console/**/*.browser.test.ts"],
-    needs: ["chromium", "clients"],
+    needs: ["chromium", "java"],
     covers: ["console/", "cli/console/", "test/console/"],
   },
   {
@@ -275,7 +277,7 @@ export const parts: readonly Part[] = [
     name: "clients",
     about: "clients for Java, Go, Python and Node: topics, codecs, groups; Kafka's own tools",
     files: ["test/conformance/clients/*.test.ts"],
-    needs: ["clients"],
+    needs: ["kcat", "clients", "java", "go"],
     covers: ["services/broker/", "services/kafka/", "proto/kafka/", "test/conformance/clients/"],
   },
   {

@@ -1,5 +1,6 @@
 // test: runs a command in its own process group, and ends the whole group with it.
 import { spawn, spawnSync } from "node:child_process";
+import { setTimeout as sleep } from "node:timers/promises";
 import { root } from "../support/tidy/source-tree.ts";
 
 /** The time between SIGTERM and SIGKILL. */
@@ -28,19 +29,15 @@ export async function runInGroup(command: readonly string[], options: GroupOptio
     env: { ...process.env, ...env },
   });
   let groups = child.pid === undefined ? [] : [child.pid];
-  const toGroups = (name: NodeJS.Signals): void => {
-    for (const group of groups) {
-      try {
-        process.kill(-group, name);
-      } catch {
-        // The group has ended.
-      }
-    }
-  };
+  /** True if any of the groups still has a process. Signal 0 only checks that. */
+  const toGroups = (name: NodeJS.Signals | 0): boolean =>
+    groups.filter((group) => signalGroup(group, name)).length > 0;
   let timer: NodeJS.Timeout | undefined;
+  let killAtMs = 0;
   const end = (): void => {
     groups = groups.flatMap(groupsBelow);
     toGroups("SIGTERM");
+    killAtMs = performance.now() + graceMs;
     timer = setTimeout(() => toGroups("SIGKILL"), graceMs);
   };
   signal.addEventListener("abort", end);
@@ -52,8 +49,18 @@ export async function runInGroup(command: readonly string[], options: GroupOptio
   });
   clearTimeout(timer);
   signal.removeEventListener("abort", end);
+  while (performance.now() < killAtMs && toGroups(0)) await sleep(100);
   if (signal.aborted || !leavesDaemon) toGroups("SIGKILL");
   return code === 0 && !signal.aborted;
+}
+
+/** False if the group has ended. */
+function signalGroup(group: number, name: NodeJS.Signals | 0): boolean {
+  try {
+    return process.kill(-group, name);
+  } catch {
+    return false;
+  }
 }
 
 /** The group that `leader` leads, and those that its descendants lead. */

@@ -9,7 +9,8 @@ import { readResults, recordVariable } from "./results.ts";
 
 const config = `
 import { Recorder } from ${JSON.stringify(join(root, "test/parts/reporters.ts"))};
-export default { test: { maxWorkers: 2, reporters: [new Recorder(process.env.${recordVariable})] } };`;
+export default { test: { maxWorkers: 2, allowOnly: false,
+  reporters: [new Recorder(process.env.${recordVariable})] } };`;
 
 /** `run` is 1 in the first run of a file, and 2 in the second. */
 const preamble = `
@@ -51,6 +52,7 @@ it("repeats a failed file once, and keeps its first error", { timeout: 180_000 }
     elsewhere: `it("a", () => { if (run === 1) fail(); }); it("b", () => { if (run === 2) fail(); });`,
     skipping: `it("a", () => {}); it.skipIf(run === 2)("b", fail);`,
     dying: `it("a", () => { if (run === 1) process.kill(process.pid, "SIGKILL"); });`,
+    focused: `it.${"only"}("a", () => {}); it("b", fail);`,
     hook: `beforeAll(() => { if (run === 1) fail(); }); it("a", () => {});`,
   });
   expect(of("fine")).toEqual({ runs: 1, states: ["passed"], errors: [] });
@@ -61,6 +63,7 @@ it("repeats a failed file once, and keeps its first error", { timeout: 180_000 }
   expect(of("skipping")).toMatchObject({ runs: 2, states: ["failed", "passed"] });
   expect(of("dying")).toMatchObject({ runs: 2, states: ["flaky", "passed"] });
   expect(all.filter(({ file }) => file === "")).toEqual([]);
+  expect(of("focused").states).toContain("failed");
   expect(of("hook")).toEqual({ runs: 2, states: ["flaky", "passed"], errors: ["error 1"] });
 });
 

@@ -13,6 +13,7 @@ export class Recorder implements Reporter {
   readonly #path: string;
   readonly #output = new Map<string, string>();
   readonly #unfinished = new Set<string>();
+  readonly #reported = new Set<string>();
   #vitest!: Vitest;
 
   constructor(path: string) {
@@ -35,6 +36,7 @@ export class Recorder implements Reporter {
   }
 
   onTestCaseResult(test: TestCase): void {
+    this.#reported.add(test.id);
     const { state, errors = [] } = test.result();
     const { moduleId } = test.module;
     if (state === "failed") this.#fail(moduleId, test.fullName, errors);
@@ -45,6 +47,9 @@ export class Recorder implements Reporter {
   /** If a file cannot be loaded, or its set-up fails, there may be no test result with the error. */
   onTestModuleEnd(module: TestModule): void {
     this.#unfinished.delete(module.moduleId);
+    // A test can fail without running, as `it.only` does.
+    for (const test of module.children.allTests("failed"))
+      if (!this.#reported.has(test.id)) this.onTestCaseResult(test);
     const errors = [module, ...module.children.allSuites()].flatMap((suite) => suite.errors());
     if (errors.length > 0) this.#fail(module.moduleId, "(outside its tests)", errors);
   }
@@ -79,9 +84,11 @@ function textOf(thrown: unknown): string {
   const frames = String(stack)
     .split("\n")
     .filter((line) => /^\s+at (?!.*(node_modules|node:))/.test(line));
+  // Node puts the place of a syntax error above the message.
+  const place = /^file:.*:\d+$/m.exec(String(stack).split("\n", 1)[0]!) ?? [];
   const inner = [suppressed, error, cause, ...(Array.isArray(errors) ? errors.slice(0, 3) : [])];
   const causes = inner.filter((one) => one !== undefined).map((one) => `Caused by: ${textOf(one)}`);
-  return [...texts, ...frames.slice(0, 6), ...causes].join("\n");
+  return [...texts, ...place, ...frames.slice(0, 6), ...causes].join("\n");
 }
 
 /** Keeps one line up to date in a terminal, and elsewhere prints a line every 20 seconds. */

@@ -11,9 +11,13 @@ import { isFailed, readResults, recordVariable } from "./results.ts";
 
 const folder = mkdtempSync(join(tmpdir(), "ottla-results-"));
 process.once("exit", () => rmSync(folder, { recursive: true, force: true }));
-for (const signal of ["SIGINT", "SIGTERM", "SIGHUP"] as const)
-  process.once(signal, () => process.exit(128 + constants.signals[signal]));
 const record = process.env[recordVariable] ?? join(folder, "results.jsonl");
+for (const signal of ["SIGINT", "SIGTERM", "SIGHUP"] as const) {
+  process.once(signal, () => {
+    console.log(["", ...detailsOf(readResults(record)), "The tests were interrupted."].join("\n"));
+    process.exit(128 + constants.signals[signal]);
+  });
+}
 await runAndRepeat({ cwd: root, args: process.argv.slice(2), record }, usesRealProcesses);
 const results = readResults(record);
 const counts = `Tests: ${countsOf(results)} in ${Math.round(process.uptime())} s`;
