@@ -1,6 +1,7 @@
 // test: checks the structure of the tree: folders, imports, kinds of files, sizes and names.
 // support/tidy/rules.ts has the rules.
 import { describe, expect, it } from "vitest";
+import { withFixtures } from "./parts/fixtures.ts";
 import * as rules from "./support/tidy/rules.ts";
 import { readTree, type SourceFile } from "./support/tidy/source-tree.ts";
 
@@ -157,6 +158,17 @@ describe("the tree", () => {
       return found;
     });
     expect(wrong).toEqual([]);
+  });
+
+  it("does not use the global expect.poll in concurrent tests", () => {
+    const wrong = tree
+      .filter(({ path, text }) => path.endsWith(".test.ts") && /\.concurrent\b|concurrent: (true)/.test(text))
+      .flatMap(({ path }) => withFixtures(path))
+      .filter(({ text }) => /(?<![#`])\bexpect\s*\.poll\(/.test(text));
+    expect(
+      wrong.map(({ path }) => path),
+      "it fails if another test has just ended; use until or untilEqual",
+    ).toEqual([]);
   });
 
   it("has no exemption for a missing file", () => {

@@ -1,4 +1,5 @@
 // test: no record is lost or repeated when a quota throttles a client, or its rights go and come back.
+
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -7,6 +8,7 @@ import { pipeline, skip, string, topic } from "../../client/index.ts";
 import { allow, parseResource } from "../../client/operations/access/acl-text.ts";
 import { Streams } from "../../streams/index.ts";
 import { Cluster } from "../../testing/index.ts";
+import { untilEqual } from "../support/until.ts";
 
 const stateFolder = mkdtempSync(join(tmpdir(), "ottla-client-data-"));
 const patience = { timeout: 40_000 };
@@ -36,7 +38,7 @@ it("a throttled producer with acks 0 hands over all its records before it closes
   await Promise.all(Array.from({ length: 170 }, () => producer.send({ topic: "firehose", value })));
   await producer.close();
   const end = async () => (await admin.listOffsets({ topic: "firehose", at: "latest" }))[0]!.offset;
-  await expect.poll(end, { timeout: 15_000 }).toBe(170);
+  await untilEqual(end, 170);
 }, 60_000);
 
 it("a pipeline keeps its TLS and login if its clients' options leave them undefined", async () => {

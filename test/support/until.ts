@@ -1,5 +1,6 @@
 // test: waits for a condition in real time. It does not import vitest, so scripts can use it too.
 import { setTimeout as sleep } from "node:timers/promises";
+import { inspect, isDeepStrictEqual } from "node:util";
 
 export interface UntilOptions {
   /** Default: 60 s. */
@@ -36,4 +37,18 @@ export async function until<T>(
     }
     await sleep(intervalMs);
   }
+}
+
+/** For concurrent tests, where `expect.poll` fails if another test has just ended. */
+export async function untilEqual<T>(read: () => T | Promise<T>, expected: T): Promise<void> {
+  let last: T | undefined;
+  await until(
+    `the value is ${inspect(expected)}`,
+    async () => isDeepStrictEqual((last = await read()), expected),
+    {
+      timeoutMs: 50_000,
+      retriesErrors: true,
+      state: () => `it is ${inspect(last)}`,
+    },
+  );
 }

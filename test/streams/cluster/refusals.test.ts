@@ -1,6 +1,8 @@
 // test: what an application does when the broker refuses its output topics or its timeouts.
+
 import { describe, expect, it } from "vitest";
 import { Streams } from "../../../streams/index.ts";
+import { untilEqual } from "../../support/until.ts";
 import { guarantees, Stage } from "./runtime-stage.ts";
 
 describe.concurrent("an output topic that is deleted after it was written", { timeout: 60_000 }, () => {
@@ -17,7 +19,7 @@ describe.concurrent("an output topic that is deleted after it was written", { ti
     await stage.send(input, "a", "b");
     await stage.untilCommitted(app, input, 3);
     await stage.untilValues("in-dlq", ["a"]);
-    await expect.poll(() => stage.values("b")).toContain("b");
+    await untilEqual(async () => (await stage.values("b")).includes("b"), true);
   });
 
   it("ends the application if the topology names it", async () => {
@@ -91,7 +93,7 @@ describe.concurrent("a timestamp that a topic refuses", { timeout: 60_000 }, () 
       .count("counts");
     const { running } = await stage.start(app, { aheadMaxMs: 24 * hourMs });
     await stage.send(input, "a");
-    await expect.poll(() => running.find(counts, "all"), { timeout: 20_000 }).toBe(1);
+    await untilEqual(() => running.find(counts, "all"), 1);
     await running.close();
     await running.ended;
   });

@@ -1,5 +1,5 @@
 // test: a cluster and a set of in-memory state folders on which the restore tests start and stop instances.
-import { expect } from "vitest";
+
 import type { ClientEnv } from "../../../base/ports/env.ts";
 import { realClientEnv } from "../../../base/real/client-env.ts";
 import { type Admin, json, type Producer, string, topic } from "../../../client/index.ts";
@@ -9,6 +9,7 @@ import { RunningStreams } from "../../../streams/runtime/running-streams.ts";
 import { memoryDisks } from "../../../streams/state/memory-disk.ts";
 import type { StateDisks } from "../../../streams/state/state-disk.ts";
 import { Cluster } from "../../../testing/index.ts";
+import { untilEqual } from "../../support/until.ts";
 
 export const applicationId = "app";
 export const input = topic("input", { key: string(), value: json<number>() });
@@ -78,7 +79,7 @@ export class Stage implements AsyncDisposable {
       }
       return true;
     };
-    await Promise.race([running.ended, expect.poll(isCaughtUp).toEqual(true)]);
+    await Promise.race([running.ended, untilEqual(isCaughtUp, true)]);
   }
 
   async endOf(name: string): Promise<number> {

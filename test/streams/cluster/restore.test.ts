@@ -1,4 +1,5 @@
 // test: restored state equals the committed state, whatever the state folder holds.
+
 import { describe, expect, it, vi } from "vitest";
 import type { ClientEnv } from "../../../base/ports/env.ts";
 import { realClientEnv } from "../../../base/real/client-env.ts";
@@ -6,6 +7,7 @@ import { json, string, topic } from "../../../client/index.ts";
 import { Streams, session, sliding, tumbling } from "../../../streams/index.ts";
 import type { StateDisks } from "../../../streams/state/state-disk.ts";
 import { decodeJson, encodeJson, progressKey } from "../../../streams/state/state-keys.ts";
+import { untilEqual } from "../../support/until.ts";
 import { applicationId, input, output, Stage } from "./restore-stage.ts";
 
 const changelog = "app-sums-changelog";
@@ -78,7 +80,7 @@ describe.concurrent("a state folder", () => {
       await stage.producer.send({ topic: changelog, key: "filler", value: "1" });
       return (await stage.read(changelog)).some((record) => record.startsWith("a="));
     };
-    await expect.poll(hasTombstone).toEqual(false);
+    await untilEqual(hasTombstone, false);
     await stage.send(["a", 1]);
     await stage.run(summer(), "stale");
     expect(await stage.readTable()).toEqual(["a=1"]);
@@ -156,7 +158,7 @@ describe.concurrent("a restore", () => {
       await stage.producer.send({ topic: changelog, key: "b", value: "10" });
       await stage.send(["a", 1], ["b", 1]);
       const running = stage.start(summer(), "two", { guarantee });
-      await expect.poll(() => stage.restoredTopics()).toEqual([changelog]);
+      await untilEqual(() => stage.restoredTopics(), [changelog]);
       expect(running.tasks()).toMatchObject([{ isRestoring: true }]);
       await transaction.abort();
       await stage.caughtUp(running);
@@ -183,8 +185,8 @@ describe.concurrent("a restore", () => {
     const instances = ["one", "two"].map((folder) => stage.start(summer(), folder, { copies: 1 }));
     for (let round = 1; round <= 3; round++) {
       await stage.send(["a", 1]);
-      await expect.poll(() => stage.readTable()).toEqual([`a=${round}`]);
-      await expect.poll(() => instances.filter((each) => each.tasks().length > 0).length).toEqual(1);
+      await untilEqual(() => stage.readTable(), [`a=${round}`]);
+      await untilEqual(() => instances.filter((each) => each.tasks().length > 0).length, 1);
       const active = instances.findIndex((each) => each.tasks().length > 0);
       await instances[active]!.close();
       instances[active] = stage.start(summer(), active === 0 ? "one" : "two", { copies: 1 });

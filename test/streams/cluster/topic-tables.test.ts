@@ -1,11 +1,13 @@
 // test: a table that is read from a topic is restored as it was, whatever has become of that topic, and is
 // seeded from it when its changelog was not written.
+
 import { describe, expect, it } from "vitest";
 import { json, skip, string, topic } from "../../../client/index.ts";
 import { Streams } from "../../../streams/index.ts";
 import { withTimestamp } from "../../../streams/state/entry.ts";
 import { encodeJson, entriesPrefix, progressKey, withPrefix } from "../../../streams/state/state-keys.ts";
 import { DeposedLeaders } from "../../support/fakes/deposed-leaders.ts";
+import { untilEqual } from "../../support/until.ts";
 import { applicationId, input, output, Stage } from "./restore-stage.ts";
 
 const changelog = "app-table-changelog";
@@ -156,7 +158,7 @@ describe.concurrent("a table whose topic was consumed without a changelog", () =
     const first = stage.start(stored().app, "one", { guarantee, env: leaders.env });
     await first.started();
     leaders.hold("Produce");
-    await expect.poll(() => leaders.isHolding("Produce")).toEqual(true);
+    await untilEqual(() => leaders.isHolding("Produce"), true);
     await first.close();
     // Part of the seed has arrived, and a key that the table no longer has.
     for (const key of ["a", "z"]) await stage.producer.send({ topic: changelog, key, value: "1" });
@@ -223,7 +225,7 @@ describe.concurrent("a global table", () => {
     const values = await startGlobal(stage);
     expect(values()).toEqual([1, null, null]);
     await stage.send(["a", '"text"'], ["c", 300]);
-    await expect.poll(values).toEqual([1, null, 3]);
+    await untilEqual(values, [1, null, 3]);
     const failure = { reason: "cannot be decoded", topic: input.name, partition: 0 };
     expect(stage.events.filter(({ kind }) => kind === "recordFailed")).toMatchObject([
       { ...failure, offset: 2 },
@@ -236,10 +238,10 @@ describe.concurrent("a global table", () => {
     await stage.send(["a", 100], ["b", 200]);
     const values = await startGlobal(stage);
     await stage.send(["a", 300]);
-    await expect.poll(values).toEqual([3, 2, null]);
+    await untilEqual(values, [3, 2, null]);
     await stage.admin.deleteTopics([input.name]);
     await stage.cluster.createTopic(input, { partitions: 1 });
     await stage.cluster.producer().send({ topic: input, key: "b", value: 400 });
-    await expect.poll(values).toEqual([null, 4, null]);
+    await untilEqual(values, [null, 4, null]);
   });
 });

@@ -13,6 +13,7 @@ import {
   unprivileged,
 } from "../../../../test/connect/servers/server.ts";
 import { skipWhen } from "../../../../test/parts/missing.ts";
+import { untilEqual } from "../../../../test/support/until.ts";
 
 const byId = { mode: "incrementing", "incrementing.column.name": "id", "table.whitelist": "t" };
 const byTime = { mode: "timestamp", "timestamp.column.name": "at", "table.whitelist": "t" };
@@ -144,7 +145,7 @@ describe.concurrent("PostgreSQL", { ...skipWhen(databaseKinds.PostgreSQL.missing
       "table.whitelist": "t",
       ...db.configFor("reader", standby.port),
     });
-    await expect.poll(() => probe.ids(), { timeout: 50_000 }).toEqual([2]);
+    await untilEqual(() => probe.ids(), [2]);
     expect(await idsAfter(poller, () => slow.sql("COMMIT"))).toEqual([1, 2]);
     expect([...poller.warnings].join()).toContain("is a standby");
   });
