@@ -5,7 +5,7 @@ import { type History, historyPath, readHistory, writeHistory } from "./history.
 import { type Part, parts } from "./parts.ts";
 import { reportOf } from "./report.ts";
 import { Run } from "./run.ts";
-import { fixedList, historyAfter, type Plan, partNamed, planOf, sets } from "./schedule.ts";
+import { fixedList, historyAfter, lastEarlyMinute, type Plan, partNamed, planOf, sets } from "./schedule.ts";
 
 const usage = `npm run test:full -- [PART...] [options]
   PART       run only these (default: all parts)
@@ -15,8 +15,6 @@ const usage = `npm run test:full -- [PART...] [options]
   --plan     only print CI's plan
   --spent N  with --ci: the seconds of its time that have already passed`;
 
-/** No part starts before its turn after this many minutes. The longest takes about eight. */
-const earlyMinutes = 52;
 /** The run must be over at 75 minutes, and stopping its processes and the Docker daemon can take 75 s. */
 const limitMinutes = 73.5;
 
@@ -64,7 +62,7 @@ function textOf({ fixed, set, due, early }: Plan, hasHistory: boolean): string {
     "== Plan",
     `Always: ${namesOf(fixed)}`,
     `Set ${set}, whose turn it is: ${namesOf(due)}`,
-    `Before their turn, until minute ${earlyMinutes}, because ${why}: ${namesOf(early)}`,
+    `Before their turn, while there is time, because ${why}: ${namesOf(early)}`,
     `Not this time: ${namesOf(parts.filter((part) => !planned.includes(part)))}`,
   ].join("\n");
 }
@@ -72,7 +70,8 @@ function textOf({ fixed, set, due, early }: Plan, hasHistory: boolean): string {
 async function follow(plan: Plan, run: Run, minutes: () => number): Promise<void> {
   for (const part of [...plan.fixed, ...plan.due]) await run.part(part);
   const waiting = [...plan.early];
-  while (waiting.length > 0 && minutes() < earlyMinutes) await run.part(waiting.shift()!);
+  const last = lastEarlyMinute(minutes());
+  while (waiting.length > 0 && minutes() < last) await run.part(waiting.shift()!);
   if (waiting.length > 0) console.log(`\nThese wait for their turn: ${namesOf(waiting)}`);
 }
 

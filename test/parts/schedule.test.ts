@@ -3,7 +3,7 @@ import { describe, expect, it } from "vitest";
 import type { History } from "./history.ts";
 import { type Part, parts } from "./parts.ts";
 import type { PartResult } from "./report.ts";
-import { fixedList, historyAfter, partNamed, planOf, sets } from "./schedule.ts";
+import { fixedList, historyAfter, lastEarlyMinute, partNamed, planOf, sets } from "./schedule.ts";
 
 const namesOf = (some: readonly Part[]): string[] => some.map(({ name }) => name);
 const outside = ["simulation", "mutants"];
@@ -54,6 +54,10 @@ describe("the schedule", () => {
     const turn = turnAfter("deploy");
     expect(planOf({ turn, passedOn: {} }, () => []).early).toContain(partNamed("deploy"));
     expect(planOf(allPassed(turn), () => null).early).toContain(partNamed("deploy"));
+  });
+
+  it("leaves time for early parts on a slow machine too, but not close to the time limit", () => {
+    expect([37, 57, 70].map(lastEarlyMinute)).toEqual([52, 62, 62]);
   });
 
   it("does not take a part that skipped tests for passed", () => {

@@ -1,6 +1,6 @@
-// test: when CI runs each part. The fixed list always runs, and three sets take turns. On a slow machine with
-// two cores the list takes about 40 minutes, and each set about 20. Only `simulation` and `mutants` are too
-// long for CI.
+// test: when CI runs each part. The fixed list always runs, and three sets take turns. On two fast cores the
+// list takes 24 minutes and each set about 13, which leaves room for a machine that is 60% slower. Only
+// `simulation` and `mutants` are too long for CI.
 import { withFixtures } from "./fixtures.ts";
 import type { History } from "./history.ts";
 import { filesOf, type Part, parts } from "./parts.ts";
@@ -37,9 +37,12 @@ export const sets: readonly { readonly name: string; readonly parts: readonly st
   },
   {
     name: "connect",
-    parts: ["connect", "connectors", "connect-manual", "type-matrix", "contract", "schemas-processes"],
+    parts: ["connect", "connectors", "connect-manual", "type-matrix", "contract"],
   },
-  { name: "delivery", parts: ["commands", "package", "deploy", "containers", "console-browser"] },
+  {
+    name: "delivery",
+    parts: ["commands", "package", "deploy", "containers", "console-browser", "schemas-processes"],
+  },
 ];
 
 export interface Plan {
@@ -85,4 +88,12 @@ export function historyAfter(history: History, done: readonly PartResult[], comm
   const complete = done.filter(({ results }) => !results.some(({ state }) => state === "skipped"));
   const passed = commit === null ? {} : Object.fromEntries(complete.map(({ name }) => [name, commit]));
   return { turn: history.turn + 1, passedOn: { ...history.passedOn, ...passed } };
+}
+
+/**
+ * The minute after which no early part starts, given the minute at which the due ones ended. The longest part
+ * takes about eight on a slow machine. There, early parts still get a few minutes beyond the hour.
+ */
+export function lastEarlyMinute(dueEnded: number): number {
+  return Math.min(62, Math.max(52, dueEnded + 5));
 }
