@@ -142,7 +142,9 @@ describe("ottla watch", () => {
   });
 
   it("shows a failover as it happens, and what the canary measures", { timeout: 240_000 }, async () => {
-    await using running = await runCluster({ brokers: 3 });
+    // Long enough for several reports while a broker hangs.
+    const settings = { "broker.session.timeout.ms": "10000", "replica.lag.time.max.ms": "30000" };
+    await using running = await runCluster({ brokers: 3, settings });
     const { cluster, admin } = running;
     await createTopic(admin, "orders", 1, 3);
     const where = ["--data", cluster.folder.path];
@@ -152,6 +154,10 @@ describe("ottla watch", () => {
     const before = await until(state, ({ canary }) => (canary?.acknowledged ?? 0) > 5);
     expect(before.canary!.trouble).toBeNull();
     const leader = before.partitions[0]!.leader;
+    // The failover after a kill alone can fit between two of the canary's records, so the broker hangs first.
+    await inSync(admin, before.canary!.topic, 3);
+    cluster.pause(leader);
+    const stalled = await until(state, ({ canary }) => (canary!.waitingMs ?? 0) > 500);
     await cluster.kill(leader);
     const after = await until(
       state,
@@ -163,8 +169,8 @@ describe("ottla watch", () => {
     expect(after.events.map(({ kind }) => kind)).toEqual(
       expect.arrayContaining(["session-expired", "fenced", "leader-moved", "in-sync-changed"]),
     );
-    const longest = await until(state, ({ canary }) => canary!.waitingMs === null || canary!.waitingMs < 100);
-    expect(longest.canary!.longest!.ms).toBeGreaterThan(50);
+    const resumed = await until(state, ({ canary }) => canary!.acknowledged > stalled.canary!.acknowledged);
+    expect(resumed.canary!.longest!.ms).toBeGreaterThanOrEqual(stalled.canary!.waitingMs!);
     const leaderMoved = new RegExp(`leader of orders-0: broker ${leader} -> [123] \\(epoch \\d+\\)$`);
     await until(plain.next, (line) => leaderMoved.test(line));
     await restart(running, leader, "orders");
