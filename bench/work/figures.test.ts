@@ -10,6 +10,15 @@ it("leaves out background work, a misread sample and the cost of reading the cou
   expect(workPerRequest(samples, empty)).toEqual({ heapBytes: 10_000, calls: 3 });
 });
 
+it("leaves out misread samples when there are only a few", () => {
+  const works = (...all: number[]) => all.map((heapBytes) => ({ heapBytes, calls: 0 }));
+  const empty = works(2_000, 2_000);
+  const samples = works(12_000, -230_000, 12_000, 800, -4_000, 90_000, 12_000, 12_000);
+  expect(workPerRequest(samples, empty).heapBytes).toBe(10_000);
+  expect(workPerRequest(works(12_000), empty).heapBytes).toBe(10_000);
+  expect(() => workPerRequest(works(-230_000), empty)).toThrow("raise --requests");
+});
+
 it("reports the range of the repeats as a share of their median", () => {
   expect(repeated([103, 99, 100])).toMatchObject({ median: 100, spread: 0.04 });
   expect(repeated([0, 0])).toMatchObject({ median: 0, spread: 0 });

@@ -12,10 +12,16 @@ function median(values: readonly number[]): number {
  * `samples` holds the work of single requests, and `empty` that of reading the counters without a request.
  * Timers and heartbeats only ever add to a sample, and a busy machine lets them into most samples, so the
  * figure is the 5th percentile rather than the median.
+ *
+ * V8 frees some memory outside the collections that it reports, so an occasional sample is too low, or even
+ * negative. Negative ones are dropped, and the lowest of the others counts only if it is alone.
  */
 export function workPerRequest(samples: readonly Work[], empty: readonly Work[]): Work {
-  const low = (all: readonly Work[], figure: Figure): number =>
-    all.map((work) => work[figure]).sort((a, b) => a - b)[Math.floor(all.length / 20)]!;
+  const low = (all: readonly Work[], figure: Figure): number => {
+    const values = all.map((work) => work[figure]).filter((value) => value >= 0);
+    if (values.length === 0) throw new Error(`no sample of ${figure} is usable; raise --requests`);
+    return values.sort((a, b) => a - b)[Math.ceil((values.length - 1) / 20)]!;
+  };
   const of = (figure: Figure): number => low(samples, figure) - low(empty, figure);
   return { heapBytes: of("heapBytes"), calls: of("calls") };
 }
