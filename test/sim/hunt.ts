@@ -55,6 +55,7 @@ function options() {
 }
 
 function lineOf({ name, bug }: Mutant, hunt: Hunt): string {
+  if (hunt.result === "broken") return `${name}: BREAKS the simulation, and plants no bug: ${hunt.reason}`;
   const after = `after ${hunt.seeds} ${hunt.seeds === 1 ? "seed" : "seeds"}`;
   if (!("by" in hunt)) {
     if (hunt.result === "survived") return `${name}: SURVIVED ${hunt.seeds} seeds: ${bug}`;
@@ -82,8 +83,8 @@ async function main(): Promise<number> {
     }
     const hunt = await tree.hunt(mutant, { jobs, signal });
     console.log(lineOf(mutant, hunt));
-    if (hunt.result === "survived" || hunt.result === "unsound") code = 1;
     if (hunt.result === "out of time") code ||= outOfTime;
+    else if (hunt.result !== "caught") code = 1;
   }
   return code;
 }

@@ -41,8 +41,9 @@ export interface Mutant {
   readonly seeds: number;
 }
 
-/** "unsound": the seed also fails without the planted bug. */
+/** "unsound": the seed also fails without the planted bug. "broken": the patch breaks the simulation. */
 export type Hunt =
+  | { readonly result: "broken"; readonly reason: string }
   | { readonly result: "caught" | "unsound"; readonly by: Outcome; readonly seeds: number }
   | { readonly result: "survived" | "out of time"; readonly seeds: number };
 
@@ -81,7 +82,8 @@ export class MutantTree implements Disposable {
     let by: Outcome | null = null;
     let seeds = 0;
     try {
-      this.#load(mutant);
+      const reason = this.#loadError();
+      if (reason !== null) return { result: "broken", reason };
       const count = Math.max(leastSeeds, patience * mutant.seeds);
       await runSeeds({
         seeds: fixedSeeds(count, mutant.aim),
@@ -101,7 +103,7 @@ export class MutantTree implements Disposable {
     if (by === null) return { result: options.signal.aborted ? "out of time" : "survived", seeds };
     const { message } = (by as Outcome).failure!;
     if (/ReferenceError|is not a function|exit code null/.test(message))
-      throw new Error(`${mutant.name}.diff broke the simulation instead of planting a bug: ${message}`);
+      return { result: "broken", reason: message };
     const [sound] = await runSeeds({ seeds: [(by as Outcome).seed], jobs: 1 });
     return { result: sound?.failure ? "unsound" : "caught", by, seeds };
   }
@@ -111,13 +113,12 @@ export class MutantTree implements Disposable {
   }
 
   /** A tree that cannot be loaded would crash on the first seed, and the bug would count as found. */
-  #load({ name }: Mutant): void {
+  #loadError(): string | null {
     const loaded = spawnSync(process.execPath, ["test/sim/child.ts", "run"], {
       cwd: this.#path,
       encoding: "utf8",
     });
-    if (loaded.status !== 0)
-      throw new Error(`the simulation cannot be loaded with ${name}.diff: ${loaded.stderr}`);
+    return loaded.status === 0 ? null : loaded.stderr;
   }
 
   #apply(mutant: Mutant, ...more: string[]): void {
