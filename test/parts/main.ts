@@ -18,6 +18,9 @@ const usage = `npm run test:full -- [PART...] [options]
 /** The run must be over at 75 minutes, and stopping its processes and the Docker daemon can take 75 s. */
 const limitMinutes = 73.5;
 
+/** Without `--`, npm keeps these flags for itself, and reads two of them as abbreviations of its own. */
+const npmNames = { list: "list", install: "install", plan: "parseable", ci: "cidr" };
+
 function options() {
   const { values, positionals } = parseArgs({
     allowPositionals: true,
@@ -30,9 +33,9 @@ function options() {
       help: { type: "boolean", default: false },
     },
   });
-  const swallowed = ["list", "plan", "install", "ci"].find(
-    (name) => process.env[`npm_config_${name}`] === "true",
-  );
+  const swallowed = Object.entries(npmNames).find(
+    ([, name]) => process.env[`npm_config_${name}`] === "true",
+  )?.[0];
   if (swallowed !== undefined)
     throw new Error(`npm took --${swallowed}; write npm run test:full -- --${swallowed}`);
   if ((values.ci || values.plan) && positionals.length > 0)

@@ -328,7 +328,7 @@ export const parts: readonly Part[] = [
     name: "containers",
     about: "the image, compose files and OttlaContainer with a Docker daemon",
     files: ["test/containers/*.test.ts"],
-    needs: ["containers"],
+    needs: ["containers", "kcat"],
     covers: ["deploy/", "testcontainers/", "services/config/"],
   },
   {
