@@ -37,9 +37,11 @@ it("shows the failover of a killed controller, and of a paused broker", options,
   await page.getByText(`ottla chaos kill ${id} --data`).waitFor();
   const killed = incident(`Broker ${id} was killed`);
   await killed.getByText(/partitions moved/).waitFor();
-  await killed.getByText(/became controller.*The producer waited/).waitFor();
-  const measured = Array(4).fill(expect.stringMatching(/^[\d.]+ m?s$/));
-  await expect.poll(() => killed.locator("dd").allTextContents(), patiently).toEqual(measured);
+  await killed.getByText(/became controller/).waitFor();
+  // This failover can fit between two of the canary's records, and then its last phase is unknown.
+  const measured = Array(3).fill(expect.stringMatching(/^[\d.]+ m?s$/));
+  const phases = () => killed.locator("dd").allTextContents();
+  await expect.poll(phases, patiently).toEqual([...measured, expect.any(String)]);
   await tab.screenshot("failover-failing");
 
   await button(`Start broker ${id}`).click();
@@ -53,11 +55,12 @@ it("shows the failover of a killed controller, and of a paused broker", options,
   await button("Back to live").click();
 
   await button(`Pause broker ${id}`).click();
-  await incident(`Broker ${id} was paused`)
-    .getByText(/led no partition|moved/)
-    .waitFor();
+  const paused = incident(`Broker ${id} was paused`);
+  await paused.getByText(/led no partition|moved/).waitFor();
+  await paused.getByText(/The producer waited/).waitFor();
+  await expect.poll(() => paused.locator("dd").last().textContent(), patiently).toEqual(measured[0]);
   await button(`Resume broker ${id}`).click();
-  await incident(`Broker ${id} was paused`).getByText("Recovered").waitFor();
+  await paused.getByText("Recovered").waitFor();
 
   // As `ottla chaos pause` does it, without the console.
   const other = (id % 3) + 1;

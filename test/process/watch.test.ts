@@ -159,15 +159,14 @@ describe("ottla watch", () => {
     cluster.pause(leader);
     const stalled = await until(state, ({ canary }) => (canary!.waitingMs ?? 0) > 500);
     await cluster.kill(leader);
-    const after = await until(
+    const kinds = ["session-expired", "fenced", "leader-moved", "in-sync-changed"];
+    await until(
       state,
-      ({ brokers, partitions }) =>
+      ({ brokers, partitions, events }) =>
         brokers.some(({ id, state: now }) => id === leader && now === "silent") &&
         partitions[0]!.leader !== leader &&
-        partitions[0]!.isr.length === 2,
-    );
-    expect(after.events.map(({ kind }) => kind)).toEqual(
-      expect.arrayContaining(["session-expired", "fenced", "leader-moved", "in-sync-changed"]),
+        partitions[0]!.isr.length === 2 &&
+        kinds.every((kind) => events.some((event) => event.kind === kind)),
     );
     const resumed = await until(state, ({ canary }) => canary!.acknowledged > stalled.canary!.acknowledged);
     expect(resumed.canary!.longest!.ms).toBeGreaterThanOrEqual(stalled.canary!.waitingMs!);
