@@ -15,7 +15,7 @@ it("leaves out misread samples when there are only a few", () => {
   const empty = works(2_000, 2_000);
   const samples = works(12_000, -230_000, 12_000, 800, -4_000, 90_000, 12_000, 12_000);
   expect(workPerRequest(samples, empty).heapBytes).toBe(10_000);
-  expect(workPerRequest(works(12_000), empty).heapBytes).toBe(10_000);
+  expect(workPerRequest(works(90_000, 12_000), empty).heapBytes).toBe(10_000);
   expect(() => workPerRequest(works(-230_000), empty)).toThrow("raise --requests");
 });
 

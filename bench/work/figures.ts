@@ -14,13 +14,13 @@ function median(values: readonly number[]): number {
  * figure is the 5th percentile rather than the median.
  *
  * V8 frees some memory outside the collections that it reports, so an occasional sample is too low, or even
- * negative. Negative ones are dropped, and the lowest of the others counts only if it is alone.
+ * negative. Negative ones are dropped, and the lowest of the others is skipped if there are three or more.
  */
 export function workPerRequest(samples: readonly Work[], empty: readonly Work[]): Work {
   const low = (all: readonly Work[], figure: Figure): number => {
     const values = all.map((work) => work[figure]).filter((value) => value >= 0);
     if (values.length === 0) throw new Error(`no sample of ${figure} is usable; raise --requests`);
-    return values.sort((a, b) => a - b)[Math.ceil((values.length - 1) / 20)]!;
+    return values.sort((a, b) => a - b)[Math.max(0, Math.ceil((values.length - 2) / 20))]!;
   };
   const of = (figure: Figure): number => low(samples, figure) - low(empty, figure);
   return { heapBytes: of("heapBytes"), calls: of("calls") };
