@@ -1,48 +1,6 @@
-// test: adds up the outcomes of many runs, checks that they covered every fault and invariant, and formats
-// them for people.
-import { invariants } from "./invariants.ts";
+// test: adds up the outcomes of many runs, and formats them for people.
+import { notCovered } from "./coverage.ts";
 import type { Outcome } from "./outcome.ts";
-import { allFaultKinds } from "./subjects.ts";
-
-/** Fewer seeds need not cover everything. */
-const seedsForFullCoverage = 100;
-
-/**
- * Minimum counts for 200 seeds. They scale with the number of seeds; below 200 half is enough, since chance
- * counts for more.
- */
-const floorsPer200: Readonly<Record<string, number>> = {
-  "power cuts that dropped bytes": 100,
-  elections: 500,
-  "logs truncated": 200,
-  "snapshots installed": 50,
-  "lost disks": 50,
-  "records acknowledged": 100_000,
-};
-
-const neverZero = [
-  "process crashes",
-  "torn writes",
-  "failed syncs",
-  "connections reset",
-  "deliveries stalled",
-  "leaders moved",
-  "brokers fenced",
-  "disk calls that blocked a process",
-  "in-sync sets shrunk",
-  "in-sync sets grown",
-  "voters added",
-  "voters removed",
-  "replicas recreated in another directory",
-  "records removed by compaction",
-  "tombstones removed by compaction",
-  "compacted logs copied again",
-  "transactions committed",
-  "transactions aborted",
-  "transaction programs crashed",
-  "workers crashed with unwritten records",
-  "leaders moved during an absence",
-];
 
 interface Totals {
   seeds: number;
@@ -66,24 +24,6 @@ function addUp(sums: Map<string, number>, more: Readonly<Record<string, number>>
   for (const [name, count] of Object.entries(more)) sums.set(name, (sums.get(name) ?? 0) + count);
 }
 
-/** What these runs should have covered and did not; empty for a few seeds. */
-function notCovered({ seeds, counts, checks }: Totals): string[] {
-  if (seeds < seedsForFullCoverage) return [];
-  const missing: string[] = [];
-  for (const kind of allFaultKinds) {
-    if (!counts.has(`fault ${kind}`)) missing.push(`the fault ${kind} never happened`);
-  }
-  for (const name of neverZero) if (!counts.get(name)) missing.push(`${name}: none`);
-  for (const [name, floor] of Object.entries(floorsPer200)) {
-    const share = (floor * seeds) / 200;
-    const least = Math.floor(seeds >= 200 ? share : share / 2);
-    const count = counts.get(name) ?? 0;
-    if (count < least) missing.push(`${name}: ${count}, expected at least ${least}`);
-  }
-  for (const name of invariants) if (!checks.get(name)) missing.push(`never checked: ${name}`);
-  return missing;
-}
-
 export interface Report {
   text: string;
   totals: Totals;
@@ -94,7 +34,7 @@ export interface Report {
 export function reportOf(outcomes: readonly Outcome[]): Report {
   const totals = totalsOf(outcomes);
   const failures = outcomes.filter(({ failure }) => failure !== null);
-  const missing = notCovered(totals);
+  const missing = notCovered({ ...totals, seeds: outcomes.map(({ seed }) => seed) });
   const seconds = Math.round(totals.virtualMs / 1_000).toLocaleString("en");
   const lines = [
     `${totals.seeds} seeds, ${seconds} s of virtual time: ${failures.length} failed`,

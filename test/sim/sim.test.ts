@@ -1,11 +1,11 @@
 // test: simulated clusters on a fixed list of seeds, and that a seed always gives the same trace.
 import { describe, expect, it } from "vitest";
+import { leastSeeds } from "./coverage.ts";
 import { reportOf } from "./report.ts";
 import { runSeeds } from "./runner.ts";
 import { fixedSeeds, mixedSeeds } from "./seed-names.ts";
 
-const seeds = 100;
-const aimedSeeds = 15;
+const { general: seeds, ofSubject: aimedSeeds } = leastSeeds;
 
 describe("the simulation of whole clusters", () => {
   it(`violates no invariant on ${seeds} fixed seeds`, { timeout: 3_600_000 }, async () => {
