@@ -5,6 +5,7 @@ import { cpSync, realpathSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { freePort } from "../../../base/real/free-ports.ts";
 import { parseJson } from "../../../connect/data/json-text.ts";
+import { until } from "../../support/until.ts";
 import { giveAway, install, ServerProcess, serverFolder, unprivileged } from "./server.ts";
 
 const opensearch = install("opensearch");
@@ -49,17 +50,19 @@ export async function startOpensearch(): Promise<SearchServer> {
     if (!response.ok) throw new Error(`${method} ${path}: ${response.status} ${text}`);
     return parseJson(text) as T;
   };
+  const search = async (index: string): Promise<Map<string, unknown>> => {
+    type Found = { hits: { hits: { _id: string; _source: unknown }[] } };
+    await request("POST", `/${index}/_refresh?ignore_unavailable=true`);
+    const { hits } = await request<Found>("GET", `/${index}/_search?size=10000&ignore_unavailable=true`);
+    return new Map(hits.hits.map(({ _id, _source }) => [_id, _source]));
+  };
   await server.until(() => request("GET", "/_cluster/health?wait_for_status=yellow"));
   return {
     port,
     url,
     request,
-    async documents(index) {
-      type Found = { hits: { hits: { _id: string; _source: unknown }[] } };
-      await request("POST", `/${index}/_refresh?ignore_unavailable=true`);
-      const { hits } = await request<Found>("GET", `/${index}/_search?size=10000&ignore_unavailable=true`);
-      return new Map(hits.hits.map(({ _id, _source }) => [_id, _source]));
-    },
+    // A new index answers 503 until its shard has started.
+    documents: (index) => until(`${index} can be searched`, () => search(index), { retriesErrors: true }),
     [Symbol.asyncDispose]: () => server.remove(folder),
   };
 }
