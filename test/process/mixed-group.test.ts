@@ -22,8 +22,7 @@ const settings = {
 const session = { assignor: "roundrobin", sessionTimeoutMs: 4_000 };
 const waitMs = 60_000;
 
-// kcat is left out: when much happens at once, it prints its assignments in the middle of other lines, and
-// they cannot be parsed reliably. test/conformance/groups-kcat.test.ts tests it alone.
+// The Python client stands for librdkafka, which kcat uses too.
 const wanted: readonly Client[] = [ottla, kafkajs, platformatic, python];
 const clients = wanted.filter(({ missing }) => missing === null);
 

@@ -15,6 +15,7 @@ export const kcat: Client = {
       command: "kcat",
       args: kcatArguments(subscription, options),
       readLine: kcatLines(),
+      repairStderr: untangleLines(),
       stopsAtSignal: true,
     })),
 };
@@ -49,6 +50,26 @@ function kcatArguments(subscription: Subscription, options: MemberOptions): stri
     ...set,
     topic,
   ];
+}
+
+const logPrefix = /%\d\|\d+\.\d{3}\|/;
+
+/**
+ * kcat prints an assignment in several writes, so librdkafka's threads can log in the middle of it. Their
+ * lines are written whole. This takes them out, and joins the pieces around them.
+ */
+export function untangleLines(): (line: string) => string {
+  let unfinished = "";
+  return (line) => {
+    const logStart = line.search(logPrefix);
+    if (logStart >= 0) {
+      unfinished += line.slice(0, logStart);
+      return line.slice(logStart);
+    }
+    const whole = unfinished + line;
+    unfinished = "";
+    return whole;
+  };
 }
 
 const recordLine = /^=(\d+) (\d+) (.*)$/;

@@ -20,6 +20,8 @@ export interface MemberCommand {
   readonly args: readonly string[];
   readonly environment?: Readonly<Record<string, string>>;
   readonly readLine: LineReader;
+  /** For a client whose threads write into each other's lines: returns the line to read instead. */
+  readonly repairStderr?: (line: string) => string;
   /** True: it leaves at SIGTERM. False: when its input is closed. */
   readonly stopsAtSignal: boolean;
 }
@@ -46,7 +48,7 @@ export class MemberProcess implements GroupMember {
   }
 
   start(subscription: Subscription): void {
-    const { command, args, environment, readLine, stopsAtSignal } = this.#command(subscription);
+    const { command, args, environment, readLine, repairStderr, stopsAtSignal } = this.#command(subscription);
     this.#stopsAtSignal = stopsAtSignal;
     const child = spawn(command, args, { env: { ...process.env, ...environment } });
     this.#child = child;
@@ -59,8 +61,10 @@ export class MemberProcess implements GroupMember {
       });
     });
     child.stdin.on("error", () => {});
-    for (const stream of [child.stdout, child.stderr])
-      createInterface({ input: stream }).on("line", (line) => this.#onLine(line, readLine));
+    createInterface({ input: child.stdout }).on("line", (line) => this.#onLine(line, readLine));
+    createInterface({ input: child.stderr }).on("line", (line) =>
+      this.#onLine(repairStderr?.(line) ?? line, readLine),
+    );
   }
 
   #onLine(line: string, readLine: LineReader): void {
