@@ -12,7 +12,7 @@ it.each([
     "protocol): t [0], t [1], t [2]\n",
 ])("reads an assignment that is interrupted at any two places: %s", (line) => {
   for (let first = 0; first < line.length; first++) {
-    for (let second = first; second < line.length; second += 7) {
+    for (let second = first; second < line.length; second++) {
       const output = [line.slice(0, first), line.slice(first, second), line.slice(second)].join(log);
       expect(output.split("\n").slice(0, -1).map(untangleLines()).map(kcatLines())).toEqual([
         { kind: "noise" },
