@@ -57,6 +57,8 @@ export interface HttpListenerOptions extends HttpSecurity {
   readonly headerBytesMax?: number;
   /** Health checks. GET and HEAD for these paths need no login, and work without TLS on the same port. */
   readonly openPaths?: readonly string[];
+  /** Despite `tls`, all requests without TLS reach `handle`, which decides what they may do. */
+  readonly allowsPlain?: boolean;
   /** If it throws or rejects, the connection is closed. `caller` is null if no login was needed. */
   readonly handle: (
     request: IncomingMessage,
@@ -164,7 +166,8 @@ function admit(
   const { method, url = "", headers, socket } = request;
   const reads = method === "GET" || method === "HEAD";
   if (reads && openPaths.includes(url.split("?", 1)[0]!)) return null;
-  if (tls && !("encrypted" in socket)) return new HttpRefusal(400, "This port requires TLS; use https://.");
+  if (tls && !("encrypted" in socket) && !options.allowsPlain)
+    return new HttpRefusal(400, "This port requires TLS; use https://.");
   if (!logins) return null;
   if (headers.authorization === undefined) return new HttpRefusal(401, "A login is required.");
   const caller = logins.identify(headers.authorization);

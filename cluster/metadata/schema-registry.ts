@@ -7,10 +7,19 @@ import type { BrokerImage, MetadataImage } from "./image.ts";
 export const schemasTopic = "_schemas";
 
 const namePrefix = "schemas:";
+const plainPrefix = "schemas-plain:";
 
 /** An empty `host` stands for the host of the Kafka listener through which a client asks. */
 export function registryListener(hasTls: boolean, host: string, port: number): RegisteredListener {
   return { name: `${namePrefix}${hasTls ? "https" : "http"}`, host, port };
+}
+
+/** Registered after `registryListener`: it tells the clients of one Kafka listener to use plain HTTP. */
+export function plainRegistryListener(
+  kafkaListener: string,
+  registry: RegisteredListener,
+): RegisteredListener {
+  return { ...registry, name: `${plainPrefix}${kafkaListener}` };
 }
 
 function listenerOf({ listeners }: BrokerImage): RegisteredListener | undefined {
@@ -37,7 +46,8 @@ export function registryUrl({ brokers }: MetadataImage, nodeId: number, listener
     const listener = listenerOf(broker);
     const host = listener?.host || broker.listeners.find(({ name }) => name === listenerName)?.host;
     if (listener === undefined || host === undefined) continue;
-    const scheme = listener.name.slice(namePrefix.length);
+    const isPlain = broker.listeners.some(({ name }) => name === `${plainPrefix}${listenerName}`);
+    const scheme = isPlain ? "http" : listener.name.slice(namePrefix.length);
     return `${scheme}://${host.includes(":") ? `[${host}]` : host}:${listener.port}`;
   }
   return null;

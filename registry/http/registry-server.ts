@@ -20,6 +20,7 @@ import type { RegistryRequest, RegistryResponse } from "../core/exchange.ts";
 export interface RegistryOrigin {
   /** The IP address. */
   readonly host: string;
+  readonly isEncrypted: boolean;
   readonly authorization: string | undefined;
   /** The subject of a verified client certificate. */
   readonly certificateSubject: string | null;
@@ -32,7 +33,15 @@ export type RegistryHandler = (request: RegistryRequest) => Promise<RegistryResp
 export interface RegistryServerOptions
   extends Pick<
     HttpListenerOptions,
-    "host" | "port" | "ownHosts" | "allowedHosts" | "tls" | "logins" | "onFailure" | "onDropped"
+    | "host"
+    | "port"
+    | "ownHosts"
+    | "allowedHosts"
+    | "tls"
+    | "allowsPlain"
+    | "logins"
+    | "onFailure"
+    | "onDropped"
   > {
   /** The setting or flag behind `allowedHosts`, for error messages. */
   readonly allowedHostsName: string;
@@ -108,6 +117,7 @@ export function listenRegistry(options: RegistryServerOptions): Promise<HttpList
 function originOf({ socket, headers }: IncomingMessage, caller: HttpCaller | null): RegistryOrigin {
   return {
     host: (socket.remoteAddress ?? "").replace(/^::ffff:(?=\d+\.)/, ""),
+    isEncrypted: "encrypted" in socket,
     authorization: headers.authorization,
     certificateSubject: peerSubjectOf(socket),
     caller,

@@ -1,5 +1,5 @@
 // core: the settings of the schema registry.
-import { list, setting, string } from "./setting-types.ts";
+import { boolean, list, setting, string } from "./setting-types.ts";
 
 export const schemaSettings = [
   setting(
@@ -21,6 +21,13 @@ export const schemaSettings = [
     string,
     null,
     "The Kafka listener whose TLS settings and logins the registry uses. By default, the most secure one.",
+  ),
+  setting(
+    "ottla.schemas.allow.plaintext",
+    boolean,
+    "false",
+    "Whether a secured registry also serves plain HTTP without a login, as User:ANONYMOUS, while clients " +
+      "move to a secured listener. The broker must have a PLAINTEXT listener.",
   ),
   setting(
     "ottla.schemas.allowed.hosts",

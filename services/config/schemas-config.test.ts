@@ -24,6 +24,16 @@ it("does not take its security from an open listener unless it is told to", () =
   expect(() => nameWith("ottla.schemas.security.listener.name=other")).toThrow("one of the listeners");
 });
 
+it("allows plain HTTP only on request, and only beside an open listener", () => {
+  const mixed = "listeners=PLAINTEXT://:9092,SSL://:9094";
+  const allow = "ottla.schemas.allow.plaintext=true";
+  expect(configWith(mixed).schemasListener!.plainFor).toEqual([]);
+  expect(configWith(mixed, allow).schemasListener!.plainFor).toEqual(["PLAINTEXT"]);
+  expect(() => configWith("listeners=SSL://:9094", "inter.broker.listener.name=SSL", allow)).toThrow(
+    "would leave the schema registry open",
+  );
+});
+
 it("is served by the first broker of a node, on a port that no extra broker needs", () => {
   const facts = { cores: 2, memoryBytes: 2 ** 32, idsWithReplicas: [] };
   const extras = (port: number) =>

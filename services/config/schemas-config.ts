@@ -15,6 +15,8 @@ export interface SchemasListener extends HostPort {
   readonly advertised: HostPort;
   /** The Kafka listener whose TLS and logins apply. */
   readonly securedLike: ListenerConfig;
+  /** The names of the open Kafka listeners whose clients may keep using plain HTTP. Usually none. */
+  readonly plainFor: readonly string[];
 }
 
 /** Null if this node does not serve the registry. Throws ConfigError. */
@@ -34,7 +36,18 @@ export function schemasListenerOf(
   // A certificate has the names that are advertised to Kafka clients, and seldom the bound address.
   const isShared = !given && listeners.every((listener) => listener.host === host);
   const advertised = { host: isShared || host === "0.0.0.0" || host === "::" ? "" : host, port };
-  return { ...bound, advertised, securedLike };
+  return { ...bound, advertised, securedLike, plainFor: plainListenersOf(values, listeners) };
+}
+
+/** The registry must not stay open by oversight once the last open listener is gone. */
+function plainListenersOf(values: ConfigValues, listeners: readonly ListenerConfig[]): string[] {
+  if (!values.need("ottla.schemas.allow.plaintext")) return [];
+  const names = listeners.filter(({ protocol }) => protocol === "PLAINTEXT").map(({ name }) => name);
+  if (names.length > 0) return names;
+  throw new ConfigError(
+    "ottla.schemas.allow.plaintext would leave the schema registry open, although this broker has no " +
+      "PLAINTEXT listener any more; remove the setting",
+  );
 }
 
 function securityListenerOf(values: ConfigValues, listeners: readonly ListenerConfig[]): ListenerConfig {

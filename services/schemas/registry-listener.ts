@@ -7,6 +7,7 @@ import { registryListener } from "../../cluster/metadata/schema-registry.ts";
 import type { RegisteredListener } from "../../proto/peer/peer-api.ts";
 import {
   listenRegistry,
+  type RegistryOrigin,
   type RegistryServerOptions,
   refusalResponse,
 } from "../../registry/http/registry-server.ts";
@@ -32,15 +33,20 @@ export async function openRegistry(
   node: RunningNode,
   pass: () => Promise<void> | void = () => {},
 ): Promise<OpenRegistry> {
-  const { host, port, advertised, securedLike } = config.schemasListener!;
+  const { host, port, advertised, securedLike, plainFor } = config.schemasListener!;
   const { schemas } = node.brokerServer!;
   const logins = (await node.listenerSecurity()).forHttp(securedLike.name, registryListenerName);
+  const allowsPlain = plainFor.length > 0;
+  const withoutLogin = { ...logins, tls: null, needsLogin: false };
+  // Where there is TLS, credentials that were sent without it are never checked.
+  const isPlain = ({ isEncrypted, authorization }: RegistryOrigin): boolean =>
+    allowsPlain && !isEncrypted && (logins.tls !== null || authorization === undefined);
   const help = "Requests to the schema registry, by HTTP status";
   const requests = env.metrics.counter("ottla_schemas_requests_total", help, ["status"]);
   const drops = new RefusalLog(env.clock, env.log, "refused schema registry connections: too many are open");
   const admit: RegistryServerOptions["admit"] = async (origin) => {
     await pass();
-    const login = await logInHttp(logins, origin);
+    const login = await logInHttp(isPlain(origin) ? withoutLogin : logins, origin);
     if (login.kind === "undecided") return refusalResponse(50301, `Try again: ${login.reason}.`);
     if (login.kind === "refused") {
       const refusal = refusalResponse(40101, `Not logged in: ${login.message}.`);
@@ -60,6 +66,7 @@ export async function openRegistry(
     host,
     port,
     tls: logins.tls?.tls ?? null,
+    allowsPlain,
     ownHosts: ownHosts.filter((name) => name !== ""),
     allowedHosts: config.values.get("ottla.schemas.allowed.hosts") ?? [],
     allowedHostsName: "ottla.schemas.allowed.hosts",

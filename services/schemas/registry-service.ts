@@ -15,14 +15,13 @@ import { expectedError } from "../broker/lookups.ts";
 import { registryListenerName } from "../config/schema-settings.ts";
 import { Decisions } from "../security/gate/decisions.ts";
 import { denialRecorder } from "../security/gate/gate.ts";
-import { type Denial, RequestRights } from "../security/gate/request-rights.ts";
 import { checkBatch, type Verdict } from "./record-check.ts";
 import type { RegistryCaller, SchemaDeps } from "./schema-deps.ts";
 import { SchemaLeader } from "./schema-leader.ts";
 import { retryMs, SchemaView } from "./schema-view.ts";
 import { askLeader, createSchemasTopic, leaderOf, usableTopic } from "./schemas-topic.ts";
 import { SlicedDecisions } from "./sliced-decisions.ts";
-import { SubjectRights } from "./subject-rights.ts";
+import { registryApi as api, type RegistryAcls, SubjectRights } from "./subject-rights.ts";
 import type { PartRule } from "./validation-rules.ts";
 
 /** Long enough for most changes of leader, and shorter than the timeouts of clients. */
@@ -30,8 +29,6 @@ const requestTimeoutMs = 5_000;
 /** For the leader's response to arrive. */
 const forwardMarginMs = 500;
 const forbidden = 40301;
-/** In the audit log and the metric of denials. */
-const api = "SchemaRegistry";
 
 export class RegistryService {
   readonly view: SchemaView;
@@ -40,7 +37,7 @@ export class RegistryService {
   readonly #core: RegistryCore;
   readonly #sliced: SlicedDecisions;
   /** Null without an authorizer. */
-  readonly #acls: { readonly decisions: Decisions; readonly record: (denial: Denial) => void } | null;
+  readonly #acls: RegistryAcls | null;
 
   constructor(deps: SchemaDeps) {
     const { env, config, metadata, directories } = deps;
@@ -101,6 +98,8 @@ export class RegistryService {
     const denial = rights?.denial() ?? null;
     if (denial !== null) return denied(denial);
     if (kind === "memory" && rights?.isHidden(view.state) !== true) {
+      // Only audit mode has something to record here.
+      rights?.schemaDenial(view.state);
       const { response } = await decide();
       if (response.status === 200) return response;
     }
@@ -129,14 +128,7 @@ export class RegistryService {
     const isCurrent = (): boolean => metadata.isCurrent;
     if (!isCurrent() && !(await waitForChange(env.clock, requestTimeoutMs, [metadata], isCurrent)))
       throw new BrokerError("BROKER_NOT_AVAILABLE", "it has not read the latest ACLs");
-    const { decisions, record } = this.#acls;
-    const sender = {
-      principal: caller.principal,
-      clientHost: `/${caller.host}`,
-      listenerName: registryListenerName,
-      clientId: "",
-    };
-    return new SubjectRights(new RequestRights(decisions, record, api, sender), readCall(request));
+    return new SubjectRights(this.#acls, caller, readCall(request));
   }
 
   async #forward(request: RegistryRequest, deadlineMs: number): Promise<RegistryResponse> {

@@ -13,7 +13,10 @@ import {
   versionsOf,
 } from "../../registry/core/state.ts";
 import { contextOf, qualified, splitSubject } from "../../registry/core/subject-names.ts";
-import type { RequestRights } from "../security/gate/request-rights.ts";
+import { registryListenerName } from "../config/schema-settings.ts";
+import type { Decisions } from "../security/gate/decisions.ts";
+import { type Denial, RequestRights } from "../security/gate/request-rights.ts";
+import type { RegistryCaller } from "./schema-deps.ts";
 
 /**
  * An operation is needed on the subject in the path. "cluster": ALTER_CONFIGS on the cluster. "id", "guid":
@@ -64,13 +67,31 @@ const needs: Readonly<Record<Route, Need>> = {
 
 const topicOf = (subject: string): string => subject.replace(/(?<=.)-(key|value)$/s, "");
 
+/** In the audit log and the metric of denials. */
+export const registryApi = "SchemaRegistry";
+/** Characters of all alternatives in one audit event. */
+const alternativesLengthMax = 2_000;
+
+export interface RegistryAcls {
+  readonly decisions: Decisions;
+  /** `orTopics`: the same right on one of these topics would have done too. */
+  record(denial: Denial & { readonly orTopics?: readonly string[] }): void;
+}
+
+function rightsOf({ decisions, record }: RegistryAcls, { principal, host }: RegistryCaller): RequestRights {
+  const sender = { principal, clientHost: `/${host}`, listenerName: registryListenerName, clientId: "" };
+  return new RequestRights(decisions, record, registryApi, sender);
+}
+
 export class SubjectRights {
+  readonly #acls: RegistryAcls;
   readonly #rights: RequestRights;
   readonly #call: Call;
   readonly #need: Need;
 
-  constructor(rights: RequestRights, call: Call) {
-    this.#rights = rights;
+  constructor(acls: RegistryAcls, caller: RegistryCaller, call: Call) {
+    this.#acls = acls;
+    this.#rights = rightsOf(acls, caller);
     this.#call = call;
     const need = needs[call.route];
     // Such a path names a whole context, or the registry.
@@ -91,23 +112,40 @@ export class SubjectRights {
 
   /** True if the response would show a schema that is only in subjects that the sender may not see. */
   isHidden(state: RegistryState): boolean {
-    return this.#isInHiddenSubjects(state) || this.#inlined(state).some((each) => !this.#maySee(each));
+    if (!this.#acls.decisions.isEnforcing) return false;
+    return this.#hidingTopics(state).length > 0 || this.#inlined(state).some((each) => !this.#maySee(each));
   }
 
-  #isInHiddenSubjects(state: RegistryState): boolean {
-    const subjects = this.#subjectsOfSchema(state);
-    return subjects.length > 0 && !subjects.some((subject) => this.#maySee(subject));
-  }
-
-  /** Like `isHidden`, but records the denial, and returns its message. */
+  /** Like `isHidden`, but returns a message, and records the denial. It does that in audit mode too. */
   schemaDenial(state: RegistryState): string | null {
-    if (!this.#isInHiddenSubjects(state)) {
-      const hidden = this.#inlined(state).find((subject) => !this.#maySee(subject));
-      return hidden === undefined ? null : this.#subjectDenial("DESCRIBE", hidden);
+    const [topic, ...others] = this.#hidingTopics(state);
+    if (topic !== undefined) {
+      let length = 0;
+      const orTopics = others.filter((name) => (length += name.length) <= alternativesLengthMax);
+      const record = (denial: Denial): void =>
+        this.#acls.record(orTopics.length === 0 ? denial : { ...denial, orTopics });
+      const rights = rightsOf({ ...this.#acls, record }, this.#rights);
+      if (rights.denial("DESCRIBE", "TOPIC", topic) !== null)
+        return `${rights.principal} is not allowed to DESCRIBE the topic of any subject that has this schema`;
     }
-    this.#subjectDenial("DESCRIBE", this.#subjectsOfSchema(state)[0]!);
-    const { principal } = this.#rights;
-    return `${principal} is not allowed to DESCRIBE the topic of any subject that has this schema`;
+    let denial: string | null = null;
+    for (const subject of this.#inlined(state)) denial ??= this.#subjectDenial("DESCRIBE", subject);
+    return denial;
+  }
+
+  /**
+   * The topics of the schema that the path names by id or guid, unless the ACLs let the sender see one. That
+   * of the subject in the query comes first, since it is the one that the sender is reading.
+   */
+  #hidingTopics(state: RegistryState): string[] {
+    const topics = new Set(
+      this.#entries(state).flatMap(({ uses }) => uses.map((use) => topicOf(use.subject))),
+    );
+    const { decisions } = this.#acls;
+    if (topics.values().some((topic) => decisions.isAllowed(this.#rights, "DESCRIBE", "TOPIC", topic)))
+      return [];
+    const named = topicOf(qualified(this.#call.query.get("subject") ?? ""));
+    return topics.delete(named) ? [named, ...topics] : [...topics];
   }
 
   /** Leaves out the subjects that a listing must not show. Only for reads. */
@@ -135,10 +173,6 @@ export class SubjectRights {
         ? [{ context: contextOf(query.get("subject") ?? ""), id: Number(key) }]
         : (this.#need === "guid" && state.guids.get(key.toLowerCase())) || [];
     return ids.flatMap(({ context, id }) => state.ids.get(idKey(context, id)) ?? []);
-  }
-
-  #subjectsOfSchema(state: RegistryState): string[] {
-    return this.#entries(state).flatMap(({ uses }) => uses.map(({ subject }) => subject));
   }
 
   /** The subjects whose schemas `format=resolved` copies into the response, indirect ones included. */

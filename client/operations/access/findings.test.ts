@@ -1,6 +1,7 @@
 // test: what `ottla security check` reports about settings, certificates and ACLs.
 import { expect, it } from "vitest";
 import { parseAclFile } from "./acl-file.ts";
+import { allow, parseResource } from "./acl-text.ts";
 import { type SecurityReport, securityFindings } from "./findings.ts";
 
 const secured = {
@@ -37,6 +38,10 @@ it.each([
   [{ "listener.security.protocol.map": "CLIENTS:SASL_SSL" }, /^problem: .* peer port/],
   [{ "controller.listener.names": "", listeners: "CLIENTS://:9092" }, /^problem: .* peer port/],
   [{ "ottla.peer.tls.mode": "prefer" }, /^problem: .* still accepts plain text/],
+  [
+    { "ottla.schemas.listener": ":8081", "ottla.schemas.allow.plaintext": "true" },
+    /^problem: .* registry still serves plain HTTP/,
+  ],
   [{ "authorizer.class.name": "" }, /^problem: .* no authorizer/],
   [{ "ottla.authorizer.mode": "audit" }, /^problem: .* audit mode/],
   [{ "super.users": "User:a; User:ANONYMOUS" }, /^problem: .* User:ANONYMOUS is in super.users/],
@@ -45,6 +50,13 @@ it.each([
   [{ "allow.everyone.if.no.acl.found": "true" }, /^note: .* every resource without an ACL/],
 ])("reports %j", (changes, finding) => {
   expect(found(changes)).toEqual([expect.stringMatching(finding)]);
+});
+
+it("accepts an ACL for a subject that is no topic's name only if there is a registry", () => {
+  const acls = allow("User:a", ["DESCRIBE"], parseResource("topic:shop.Order$Line"));
+  expect(found({}, { acls })).toEqual([expect.stringMatching(/^problem: .* can never match/)]);
+  const withRegistry = found({ "ottla.schemas.listener": ":8081" }, { acls });
+  expect(withRegistry).toEqual([expect.stringMatching(/^note: .* can match a subject/)]);
 });
 
 it("reports certificates that expire soon or lack the advertised name", () => {

@@ -66,6 +66,12 @@ function listenerFindings(settings: BrokerSettings): SecurityFinding[] {
   });
 }
 
+function registryFindings(settings: BrokerSettings): SecurityFinding[] {
+  const allowsPlain = settings.get("ottla.schemas.allow.plaintext")?.toLowerCase() === "true";
+  if (!allowsPlain || !settings.has("ottla.schemas.listener")) return [];
+  return [problem("the schema registry still serves plain HTTP; remove ottla.schemas.allow.plaintext")];
+}
+
 function peerFindings(settings: BrokerSettings): SecurityFinding[] {
   const { protocol, host } = peerListenerOf(settings);
   const exposed = isLoopback(host) ? note : problem;
@@ -108,7 +114,7 @@ function authorizerFindings(settings: BrokerSettings): SecurityFinding[] {
 /** A finding that several brokers share is reported once. */
 function brokerFindings({ brokers }: SecurityReport): SecurityFinding[] {
   const all = brokers.flatMap(({ id, settings }) =>
-    [listenerFindings, peerFindings, authorizerFindings]
+    [listenerFindings, registryFindings, peerFindings, authorizerFindings]
       .flatMap((find) => find(settings))
       .map((finding) => ({ id, ...finding })),
   );
@@ -134,10 +140,14 @@ function certificateFindings(report: SecurityReport, expiryDays: number): Securi
   });
 }
 
-function aclFindings(acls: readonly Acl[]): SecurityFinding[] {
+function aclFindings(acls: readonly Acl[], hasRegistry: boolean): SecurityFinding[] {
   const findings = acls.flatMap((acl) => {
     const reason = whyNeverMatches(acl);
-    return reason === null ? [] : [problem(`"${aclLine(acl)}" can never match: ${reason}`)];
+    if (reason === null) return [];
+    // Only an ALLOW is harmless if its name is a typing error.
+    if (hasRegistry && acl.permission === "ALLOW" && whyNeverMatches(acl, { maybeSubject: true }) === null)
+      return [note(`"${aclLine(acl)}" can match a subject of the schema registry, but no topic`)];
+    return [problem(`"${aclLine(acl)}" can never match: ${reason}`)];
   });
   const open = acls.filter(
     ({ principal, permission }) =>
@@ -162,7 +172,10 @@ export function securityFindings(report: SecurityReport, expiryDays: number): Se
   return [
     ...brokerFindings(report),
     ...certificateFindings(report, expiryDays),
-    ...aclFindings(report.acls ?? []),
+    ...aclFindings(
+      report.acls ?? [],
+      report.brokers.some(({ settings }) => settings.has("ottla.schemas.listener")),
+    ),
     // A check that passes because it saw nothing would be a false assurance.
     ...report.failedChecks.map(problem),
     ...report.unreadCertificates.map(note),

@@ -4,7 +4,7 @@ import { expect, it } from "vitest";
 import type { Access } from "../../../proto/security/acl.ts";
 import { Authorizer } from "../../../proto/security/authorizer.ts";
 import { aclLines, parseOperation, parseResource } from "./acl-text.ts";
-import { accessInLine, proposeAcls } from "./learn.ts";
+import { accessInLine, proposeAcls, usableAcls } from "./learn.ts";
 
 function access(text: string, principal = "User:bob"): Access {
   const [operation, resource] = text.split(" ");
@@ -34,6 +34,22 @@ it("finds events in a node's log, and skips every other line", () => {
 it("leaves out what other ACLs imply", () => {
   const texts = ["describe topic:a", "write topic:a", "describe topic:b", "idempotent-write cluster"];
   expect(proposed(texts)).toEqual(["write topic:a", "describe topic:b"]);
+});
+
+it("asks for a shared schema's topic only if the principal gets none of its topics anyway", () => {
+  const shared = { ...access("describe topic:a"), orTopics: ["b", "c"] };
+  const alone = proposeAcls([shared]);
+  expect(aclLines(alone.acls)).toEqual(["User:bob allow describe topic:a"]);
+  expect(alone.warnings).toEqual([expect.stringContaining("any one of them")]);
+  const reader = proposeAcls([shared, access("read topic:c")]);
+  expect([aclLines(reader.acls), reader.warnings]).toEqual([["User:bob allow read topic:c"], []]);
+});
+
+it("keeps a name that no topic can have only if the registry asked about it", () => {
+  const logged = ["SchemaRegistry", "Metadata"].map(
+    (api) => accessInLine(JSON.stringify({ kind: "wouldDeny", ...access(`describe topic:$${api}`), api }))!,
+  );
+  expect(usableAcls(proposeAcls(logged).acls, logged)).toMatchObject([{ resourceName: "$SchemaRegistry" }]);
 });
 
 it("turns generated names into prefixes, but not the names of ordinary topics", () => {

@@ -11,10 +11,18 @@ import {
   sortedAcls,
   wordOf,
 } from "./acl-text.ts";
+import { whyNeverMatches } from "./never-matches.ts";
 import { othersWithin, type Surroundings, someOf } from "./roles.ts";
 
-export interface LoggedAccess extends Access {
+interface NeededAccess extends Access {
+  /** For a schema that several subjects have: the same right on one of these topics would do too. */
+  readonly orTopics?: readonly string[];
+}
+
+export interface LoggedAccess extends NeededAccess {
   readonly kind: "denied" | "wouldDeny";
+  /** The schema registry asked about a subject, which may have characters that no topic has. */
+  readonly isForSubject?: true;
 }
 
 /**
@@ -35,7 +43,13 @@ export function accessInLine(line: string): LoggedAccess | null {
     [principal, host, operation, resourceType, resourceName].every((field) => typeof field === "string") &&
     Object.hasOwn(aclOperationCodes, operation as string) &&
     Object.hasOwn(resourceTypeCodes, resourceType as string);
-  return isAccess ? ({ kind, principal, host, operation, resourceType, resourceName } as LoggedAccess) : null;
+  if (!isAccess) return null;
+  const { api, orTopics } = fields;
+  return {
+    ...({ kind, principal, host, operation, resourceType, resourceName } as LoggedAccess),
+    ...(api === "SchemaRegistry" && { isForSubject: true }),
+    ...(Array.isArray(orTopics) && { orTopics: orTopics.map(String) }),
+  };
 }
 
 export interface Proposal {
@@ -82,8 +96,30 @@ function withoutRedundant(acls: readonly Acl[]): Acl[] {
   );
 }
 
-function proposeFor(principal: string, accesses: readonly Access[], isExact: boolean): Proposal {
+/** Leaves out an access if the principal gets one of its alternatives anyway. */
+function withoutAlternatives(accesses: readonly NeededAccess[]): NeededAccess[] {
+  const needed = accesses.filter(({ orTopics }) => orTopics === undefined);
+  const onTopics = needed.filter(({ resourceType }) => resourceType === "TOPIC");
+  const byTopic = Map.groupBy(onTopics, ({ resourceName }) => resourceName);
+  for (const access of accesses) {
+    const { resourceName, orTopics, operation } = access;
+    const isCovered = (topic: string): boolean =>
+      byTopic.get(topic)?.some((other) => allowCovers(other.operation, operation)) ?? false;
+    if (orTopics === undefined || [resourceName, ...orTopics].some(isCovered)) continue;
+    needed.push(access);
+    byTopic.set(resourceName, [...(byTopic.get(resourceName) ?? []), access]);
+  }
+  return needed;
+}
+
+function proposeFor(principal: string, logged: readonly NeededAccess[], isExact: boolean): Proposal {
   const warnings = new Set<string>();
+  const accesses = withoutAlternatives(logged);
+  for (const { resourceName, orTopics } of accesses) {
+    if (orTopics === undefined) continue;
+    const topics = someOf([resourceName, ...orTopics]);
+    warnings.add(`${principal} read a schema that ${topics} share; describe on any one of them is enough`);
+  }
   const groups = accesses
     .filter(({ resourceType, operation }) => resourceType === "GROUP" && operation === "READ")
     .map(({ resourceName }) => resourceName)
@@ -121,7 +157,7 @@ function proposeFor(principal: string, accesses: readonly Access[], isExact: boo
 }
 
 /** The fewest ACLs that allow these accesses, from any host. With `isExact`, none of them has a prefix. */
-export function proposeAcls(accesses: readonly Access[], { isExact = false } = {}): Proposal {
+export function proposeAcls(accesses: readonly NeededAccess[], { isExact = false } = {}): Proposal {
   const proposals = [...Map.groupBy(accesses, ({ principal }) => principal)].map(([principal, own]) =>
     proposeFor(principal, own, isExact),
   );
@@ -129,6 +165,14 @@ export function proposeAcls(accesses: readonly Access[], { isExact = false } = {
     acls: sortedAcls(proposals.flatMap(({ acls }) => acls)),
     warnings: proposals.flatMap(({ warnings }) => warnings),
   };
+}
+
+/** Leaves out the ACLs for names that a client asked about, but that nothing can have. */
+export function usableAcls(proposed: readonly Acl[], accesses: readonly LoggedAccess[]): Acl[] {
+  const subjects = new Set(accesses.filter((one) => one.isForSubject).map((one) => one.resourceName));
+  return proposed.filter(
+    (acl) => whyNeverMatches(acl, { maybeSubject: subjects.has(acl.resourceName) }) === null,
+  );
 }
 
 /**

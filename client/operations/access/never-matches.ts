@@ -4,8 +4,8 @@ import { allowCovers, operationsByResourceType } from "../../../proto/security/a
 import { canonicalAddress } from "../../../proto/security/host-address.ts";
 import { coversName, wordOf } from "./acl-text.ts";
 
-/** Null if some request can match the ACL. */
-export function whyNeverMatches(acl: Acl): string | null {
+/** Null if some request can match the ACL. `maybeSubject`: the name may be that of a registry subject. */
+export function whyNeverMatches(acl: Acl, { maybeSubject = false } = {}): string | null {
   const { principal, host, operation, resourceType, resourceName, patternType } = acl;
   if (/^user:/i.test(principal) && !principal.startsWith("User:")) {
     return 'principals are case-sensitive and start with "User:"';
@@ -16,7 +16,8 @@ export function whyNeverMatches(acl: Acl): string | null {
   if (host !== "*" && canonicalAddress(host) === null) return "a host must be one IP address or *";
   const isAll = resourceName === "*" && patternType === "LITERAL";
   // The schema registry checks subjects as topics, and an import path or a context has a slash or a colon.
-  if (resourceType === "TOPIC" && !isAll && !/^[\w./:-]+$/.test(resourceName)) {
+  const validName = maybeSubject ? /^[^*\p{Cc}]+$/u : /^[\w./:-]+$/;
+  if (resourceType === "TOPIC" && !isAll && !validName.test(resourceName)) {
     return resourceName.includes("*")
       ? "this star is part of the name, not a wildcard, and no topic name has one"
       : "a topic name has only letters, digits, '.', '_' and '-'";
