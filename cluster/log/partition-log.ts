@@ -29,7 +29,7 @@ import type {
   SequenceCheck,
   TimestampHit,
 } from "./replica-log.ts";
-import { expiredSegments, mustRoll } from "./retention.ts";
+import { expiredSegments, isTooOld, mustRoll } from "./retention.ts";
 import type { Segment } from "./segment.ts";
 import {
   findAborted,
@@ -419,6 +419,8 @@ export class PartitionLog implements ReplicaLog {
   raiseStart(offset: number): void {
     if (offset <= this.#start) return;
     assert(offset <= this.end, this.#describe(`start raised to ${offset}, it ends at ${this.end}`));
+    // Otherwise the active segment would keep the space of its deleted records.
+    if (offset === this.end && !this.#active.isEmpty) this.#tryRoll();
     this.#start = offset;
     this.tail.reset();
     this.folder.setStart(offset);
@@ -433,17 +435,18 @@ export class PartitionLog implements ReplicaLog {
     this.#directory.rounds.requestInBackground(this);
   }
 
-  startAfterRetention(limits: RetentionLimits, upTo: number): number {
+  startAfterRetention(limits: RetentionLimits, upTo: number, isStuck = false): number {
     const nowMs = this.folder.env.clock.wallMs();
     const { byTime, bySize } = expiredSegments(this.#segments, limits, { upTo, nowMs });
     const isAll = byTime + bySize === this.#segments.length;
     // The active segment can be deleted only once there is another. On a full disk there is none, and it
     // stays.
     const count = isAll && !this.#tryRoll() ? byTime + bySize - 1 : byTime + bySize;
-    if (count === 0) return this.#start;
     this.folder.reportRetention(this.#segments.slice(0, Math.min(byTime, count)), "time");
     this.folder.reportRetention(this.#segments.slice(byTime, count), "size");
-    return Math.max(this.#start, this.#segments[count]!.baseOffset);
+    const first = this.#segments[count]!;
+    const isCut = isStuck && first.end > upTo && isTooOld(first, limits, nowMs);
+    return Math.max(this.#start, isCut ? upTo : first.baseOffset);
   }
 
   /** False if the disk is full, or a truncation has to be synced first. */

@@ -192,9 +192,10 @@ export interface ReplicaLog {
   truncateFullyAndStartAt(offset: number): void;
   /**
    * The log start offset after retention, which deletes only segments below `upTo`. Rolls the active segment
-   * if all its records are to be deleted. `raiseStart` then deletes them.
+   * if all its records are to be deleted. `raiseStart` then deletes them. `isStuck`: `upTo` no longer rises,
+   * so the start moves up to it if its segment is too old.
    */
-  startAfterRetention(limits: RetentionLimits, upTo: number): number;
+  startAfterRetention(limits: RetentionLimits, upTo: number, isStuck?: boolean): number;
   /**
    * Raises the log start offset (retention, DeleteRecords, snapshots). Whole segments below it are deleted.
    */

@@ -28,12 +28,11 @@ export function expiredSegments(
   limits: RetentionLimits,
   { upTo, nowMs }: { upTo: number; nowMs: number },
 ): ExpiredSegments {
-  const { retentionMs, retentionBytes } = limits;
+  const { retentionBytes } = limits;
   let committed = 0;
   while (committed < segments.length && isCommitted(segments[committed]!, upTo)) committed++;
   let byTime = 0;
-  if (retentionMs >= 0)
-    while (byTime < committed && segments[byTime]!.youngestMs < nowMs - retentionMs) byTime++;
+  while (byTime < committed && isTooOld(segments[byTime]!, limits, nowMs)) byTime++;
   let bySize = 0;
   if (retentionBytes >= 0) {
     let left = segments.slice(byTime).reduce((sum, { size }) => sum + size, 0);
@@ -44,6 +43,10 @@ export function expiredSegments(
     }
   }
   return { byTime, bySize };
+}
+
+export function isTooOld(segment: RetainedSegment, { retentionMs }: RetentionLimits, nowMs: number): boolean {
+  return retentionMs >= 0 && segment.youngestMs < nowMs - retentionMs;
 }
 
 /** An empty segment has nothing to delete. */

@@ -173,6 +173,9 @@ export class FollowerRole {
       this.#startAnewAt(log.end);
       return "newRound";
     }
+    const { startOffset } = log;
+    // Before the append, which a full disk refuses: only deleting what the leader has deleted makes room.
+    if (part.logStartOffset > startOffset) this.#updateOffsets(part);
     const hasRecords = part.records.length > 0;
     if (hasRecords) {
       // Whatever the leader has purged is missing here too, which matters to this replica's future followers.
@@ -180,8 +183,8 @@ export class FollowerRole {
       this.#append(part.records);
       if (this.flushPolicy === "durable") log.requestSync();
     }
-    const { startOffset } = log;
     this.#updateOffsets(part);
+    this.#noteCaughtUp();
     // DeleteRecords waits until the followers report their new log start.
     return hasRecords || log.startOffset > startOffset ? "report" : "none";
   }
@@ -211,7 +214,11 @@ export class FollowerRole {
     }
     const logStart = Math.min(part.logStartOffset, this.#highWatermark);
     if (logStart > log.startOffset) log.raiseStart(logStart);
-    if (this.#hasCaughtUp || log.end < part.highWatermark) return;
+  }
+
+  #noteCaughtUp(): void {
+    const { log } = this;
+    if (this.#hasCaughtUp || log.end < this.#leaderHighWatermark) return;
     this.#hasCaughtUp = true;
     const records = log.end - this.#startEnd;
     if (records <= 0) return;

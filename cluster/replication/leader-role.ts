@@ -71,6 +71,7 @@ export class LeaderRole {
   #isActive = true;
   /** True once a record of this leader epoch is committed. */
   #hasCommitted = false;
+  #highWatermarkAtRetention = -1;
 
   constructor(options: {
     host: RoleHost;
@@ -423,8 +424,12 @@ export class LeaderRole {
 
   enforceRetention(limits: RetentionLimits): void {
     if (!this.#isActive) return;
+    const { highWatermark } = this.state;
+    // Followers with full disks cannot copy the rest of a segment until its committed part is deleted.
+    const isStuck = highWatermark === this.#highWatermarkAtRetention;
+    this.#highWatermarkAtRetention = highWatermark;
     try {
-      const start = this.log.startAfterRetention(limits, this.state.highWatermark);
+      const start = this.log.startAfterRetention(limits, highWatermark, isStuck);
       if (start > this.log.startOffset) this.#raiseStart(start);
     } catch (error) {
       if (!(error instanceof BrokerError)) throw error;

@@ -1,0 +1,89 @@
+// test: whole brokers on simulated disks and in virtual time, for tests that script one fault.
+import { uuidFromBytes } from "../../base/uuid.ts";
+import { createVirtualWorld } from "../../base/virtual/world.ts";
+import { AdminClient } from "../../client/admin/admin.ts";
+import { ProducerClient } from "../../client/producer/producer.ts";
+import { resolveConfig } from "../../services/config/node-config.ts";
+import { dataPath, kafkaPort, SimNode } from "../sim/sim-node.ts";
+
+export class VirtualBrokers {
+  readonly world = createVirtualWorld({ seed: 1, logLevel: "info", logLinesMax: 400 });
+  readonly env = this.world.addNode("client").start();
+  readonly nodes: readonly SimNode[];
+  readonly bootstrap: string;
+  readonly admin: AdminClient;
+
+  /** The first three brokers are the voters. */
+  static async start(count: number, settings: Record<string, string | number> = {}): Promise<VirtualBrokers> {
+    const cluster = new VirtualBrokers(count, settings);
+    for (const node of cluster.nodes) node.start();
+    await cluster.until("all are ready", () =>
+      cluster.nodes.every(({ running }) => running?.notReady().length === 0),
+    );
+    return cluster;
+  }
+
+  private constructor(count: number, settings: Record<string, string | number>) {
+    const { world } = this;
+    const newId = (): string => uuidFromBytes(world.random.bytes(16));
+    const clusterId = newId();
+    const ids = Array.from({ length: count }, (_, at) => at + 1);
+    const voters = ids.slice(0, 3);
+    this.nodes = ids.map((id) => {
+      const overrides = Object.entries({
+        "node.id": id,
+        "cluster.id": clusterId,
+        "process.roles": voters.includes(id) ? "broker,controller" : "broker",
+        "controller.quorum.voters": voters.map((one) => `${one}@n${one}:1`).join(","),
+        listeners: `PLAINTEXT://n${id}:${kafkaPort}`,
+        "ottla.peer.listener": `n${id}:1`,
+        "log.dirs": dataPath,
+        ...settings,
+      }).map(([name, value]) => `${name}=${value}`);
+      return new SimNode({
+        world,
+        config: resolveConfig({ environment: {}, overrides }),
+        directoryId: newId(),
+        tap: () => {},
+        onNodeFailure: ({ error }) => {
+          throw error;
+        },
+      });
+    });
+    this.bootstrap = ids.map((id) => `n${id}:${kafkaPort}`).join(",");
+    this.admin = new AdminClient(this.env, { bootstrap: this.bootstrap });
+  }
+
+  node(id: number): SimNode {
+    return this.nodes[id - 1]!;
+  }
+
+  run<T>(promise: Promise<T>): Promise<T> {
+    return this.world.run(promise, { withinMs: 120_000 });
+  }
+
+  /** Throws if the condition does not hold within a minute. */
+  async until(what: string, holds: () => boolean | Promise<boolean>): Promise<void> {
+    for (let step = 0; step < 240; step++) {
+      if (await this.run(Promise.resolve(holds()))) return;
+      await this.world.runFor(250);
+    }
+    throw new Error(`not within a minute: ${what}`);
+  }
+
+  /** Sends one record to partition 0, with a new producer. Resolves with whether it was acknowledged. */
+  async write(topic: string, bytes: number, acks: 1 | "all" = "all"): Promise<boolean> {
+    const timeouts = { deliveryTimeoutMs: 3_000, requestTimeoutMs: 1_000 };
+    const producer = new ProducerClient(this.env, { bootstrap: this.bootstrap, acks, ...timeouts });
+    const sending = producer.send({ topic, partition: 0, value: new Uint8Array(bytes) });
+    const [{ status }] = await this.run(Promise.allSettled([sending]));
+    await this.run(producer.close());
+    return status === "fulfilled";
+  }
+
+  /** Shrinks the disk of a broker until this many bytes are free. */
+  leaveFree(id: number, bytes: number): void {
+    const { disk } = this.node(id).machine;
+    disk.faults.capacityBytes = disk.usedBytes + bytes;
+  }
+}
