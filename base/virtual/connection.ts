@@ -8,6 +8,7 @@ import type { Life } from "./life.ts";
 import {
   type ConnectionHandle,
   End,
+  type FirewallRule,
   type ListenerEntry,
   type NetworkView,
   networkError,
@@ -48,6 +49,11 @@ export class VirtualConnection implements DirectionOwner, ConnectionHandle {
     this.server = new End(options.to, port, null);
     this.up = new Direction(fabric, this, { from: this.client, to: this.server }, isMessages);
     this.down = new Direction(fabric, this, { from: this.server, to: this.client }, isMessages);
+  }
+
+  get firewallRule(): FirewallRule | null {
+    const { from, to, framing } = this.options;
+    return framing === "messages" ? this.fabric.firewallRule(from, to) : null;
   }
 
   open(): void {
@@ -188,11 +194,12 @@ export class VirtualConnection implements DirectionOwner, ConnectionHandle {
       const isBlocked = this.fabric.isBlocked(from, to) || this.fabric.isBlocked(to, from);
       if (target === undefined) {
         this.answer("ENOTFOUND");
-      } else if (isBlocked || !target.hasPower) {
+      } else if (isBlocked || this.firewallRule === "drop" || !target.hasPower) {
         scheduler.after(random.between(...synRetryMs), { label: "net.syn", life: null, run: arrive });
       } else {
         const listener = target.listeners.get(this.options.key);
-        const accepts = listener !== undefined && !listener.life.revoked && !target.refuses;
+        const refuses = target.refuses || this.firewallRule === "refuse";
+        const accepts = listener !== undefined && !listener.life.revoked && !refuses;
         if (accepts) this.accept(listener);
         this.answer(accepts ? null : "ECONNREFUSED");
       }

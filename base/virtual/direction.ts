@@ -5,7 +5,7 @@
 //     push -> waiting --(window)--> moving --(delay)--> deliver -> events.onItem of the receiving end
 import { crc32 } from "node:zlib";
 import { assert } from "../assert.ts";
-import type { End, NetworkView } from "./network-parts.ts";
+import type { End, FirewallRule, NetworkView } from "./network-parts.ts";
 
 /** Node hands a socket's bytes over in pieces of at most this size. */
 const chunkBytesMax = 64 * 1024;
@@ -20,6 +20,7 @@ type Item = { readyMs: number } & (
 );
 
 export interface DirectionOwner {
+  readonly firewallRule: FirewallRule | null;
   /** The end of the stream arrived at `end`. */
   heardFinish(end: End): void;
   heardReset(end: End, error: Error): void;
@@ -159,7 +160,8 @@ export class Direction {
   private deliver(): void {
     const { to, fabric } = this;
     if (this.moving.length === 0) return;
-    if (fabric.isBlocked(this.from.host, to.host) || !fabric.hasPower(to.host)) {
+    const isDropped = this.owner.firewallRule === "drop";
+    if (isDropped || fabric.isBlocked(this.from.host, to.host) || !fabric.hasPower(to.host)) {
       this.isStalled = true;
       this.stalls++;
       fabric.stats.stalledDeliveries++;

@@ -31,6 +31,8 @@ export interface DiskFaults {
   holdUpsLeft: number;
   /** Paths below which every call fails with EIO (a dead log directory). */
   readonly brokenPaths: Set<string>;
+  /** Paths below which no sync returns, until the path is removed from this set. */
+  readonly hungPaths: Set<string>;
 }
 
 /** The real adapter leaves such a file in a folder that is held, so listings show it here too. */
@@ -48,6 +50,7 @@ export interface MountedOn {
   usedBytes: number;
   wallMs(): number;
   isBroken(path: string): boolean;
+  isHung(path: string): boolean;
 }
 
 export class MountedDisk implements Disk {
@@ -364,6 +367,8 @@ function mayHoldUp({ faults, random, scheduler, stats }: MountedOn, life: Life):
   life.pausedUntilMs = Math.max(life.pausedUntilMs, scheduler.nowMs) + random.between(from, to);
 }
 
+const hungSyncCheckMs = 100;
+
 /** Takes virtual time, then succeeds or fails. `begin` runs at once, and marks what this sync covers. */
 function runSync(
   disk: MountedOn,
@@ -377,6 +382,10 @@ function runSync(
     const [from, to] = disk.faults.syncMs;
     const delayMs = disk.random.between(from, to) * disk.faults.slowFactor;
     const run = (): void => {
+      if (disk.isHung(path)) {
+        disk.scheduler.after(hungSyncCheckMs, { label, life, run });
+        return;
+      }
       disk.stats.syncs++;
       if (disk.isBroken(path) || disk.random.chance(disk.faults.syncErrorRate)) {
         disk.stats.failedSyncs++;

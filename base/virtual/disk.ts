@@ -34,6 +34,7 @@ export class VirtualDisk {
     holdUpMs: [50, 2_000],
     holdUpsLeft: Number.POSITIVE_INFINITY,
     brokenPaths: new Set(),
+    hungPaths: new Set(),
   };
   readonly locks = new Map<string, Life>();
   readonly scheduler: VirtualScheduler;
@@ -137,13 +138,11 @@ export class VirtualDisk {
 
   /** True below a path that was broken on purpose. */
   isBroken(path: string): boolean {
-    if (this.faults.brokenPaths.size === 0) return false;
-    const normal = normalPath(path);
-    for (const broken of this.faults.brokenPaths) {
-      const prefix = normalPath(broken);
-      if (normal === prefix || normal.startsWith(prefix === "/" ? "/" : `${prefix}/`)) return true;
-    }
-    return false;
+    return isBelowAny(path, this.faults.brokenPaths);
+  }
+
+  isHung(path: string): boolean {
+    return isBelowAny(path, this.faults.hungPaths);
   }
 
   private file(path: string): FileContent | null {
@@ -154,4 +153,14 @@ export class VirtualDisk {
   private recount(): void {
     this.usedBytes = this.names.files().reduce((sum, { file }) => sum + file.current.length, 0);
   }
+}
+
+function isBelowAny(path: string, folders: ReadonlySet<string>): boolean {
+  if (folders.size === 0) return false;
+  const normal = normalPath(path);
+  for (const folder of folders) {
+    const prefix = normalPath(folder);
+    if (normal === prefix || normal.startsWith(prefix === "/" ? "/" : `${prefix}/`)) return true;
+  }
+  return false;
 }

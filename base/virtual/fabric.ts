@@ -4,7 +4,7 @@
 import { assert } from "../assert.ts";
 import { VirtualConnection } from "./connection.ts";
 import type { Life } from "./life.ts";
-import type { NetworkHost, NetworkSettings, NetworkView, Range } from "./network-parts.ts";
+import type { FirewallRule, NetworkHost, NetworkSettings, NetworkView, Range } from "./network-parts.ts";
 import type { VirtualScheduler } from "./scheduler.ts";
 import type { SeededRandom } from "./seeded-random.ts";
 import type { WorldStats } from "./stats.ts";
@@ -23,6 +23,7 @@ export class Fabric implements NetworkView {
   readonly random: SeededRandom;
   readonly stats: WorldStats;
   private readonly blackHoles = new Set<string>();
+  private readonly firewall = new Map<string, FirewallRule>();
   private readonly slowWays = new Map<string, Range>();
 
   constructor(parts: { scheduler: VirtualScheduler; random: SeededRandom; stats: WorldStats }) {
@@ -86,8 +87,24 @@ export class Fabric implements NetworkView {
     this.release();
   }
 
-  /** Clears all black holes, refusals and slow routes. */
+  /**
+   * A firewall refuses or drops the links that `from` opens to `to`, including those that are open. Links in
+   * the other direction and clients' connections still work. Null removes the rule.
+   */
+  setFirewall(from: string, to: string, rule: FirewallRule | null): void {
+    this.scheduler.trace.add(`net.firewall.${rule}`, way(from, to), 0, 0);
+    if (rule === null) this.firewall.delete(way(from, to));
+    else this.firewall.set(way(from, to), rule);
+    for (const connection of [...this.connections]) {
+      if (connection.client.host !== from || connection.server.host !== to) continue;
+      if (connection.firewallRule === "refuse") connection.reset();
+      connection.release();
+    }
+  }
+
+  /** Clears all black holes, firewall rules, refusals and slow routes. */
   healAll(): void {
+    this.firewall.clear();
     this.blackHoles.clear();
     this.slowWays.clear();
     for (const host of this.hosts.values()) host.refuses = false;
@@ -121,6 +138,10 @@ export class Fabric implements NetworkView {
   isBlocked(from: string, to: string): boolean {
     if (from === to || this.blackHoles.size === 0) return false;
     return [way(from, to), way(from, "*"), way("*", to)].some((key) => this.blackHoles.has(key));
+  }
+
+  firewallRule(from: string, to: string): FirewallRule | null {
+    return this.firewall.size === 0 ? null : (this.firewall.get(way(from, to)) ?? null);
   }
 
   drawDelayMs(from: string, to: string): number {

@@ -87,6 +87,8 @@ export interface NetworkHost {
   readonly listeners: Map<string, ListenerEntry>;
 }
 
+export type FirewallRule = "refuse" | "drop";
+
 /** The network as a connection sees it. */
 export interface NetworkView {
   readonly settings: NetworkSettings;
@@ -95,6 +97,8 @@ export interface NetworkView {
   readonly random: SeededRandom;
   readonly stats: WorldStats;
   isBlocked(from: string, to: string): boolean;
+  /** What a firewall does to links that `from` opens to `to`; null if it lets them through. */
+  firewallRule(from: string, to: string): FirewallRule | null;
   drawDelayMs(from: string, to: string): number;
   hasPower(name: string): boolean;
   host(name: string): NetworkHost;

@@ -9,6 +9,7 @@ import { compactedTopic } from "./compaction-load.ts";
 import type { DiskLog } from "./disk-log.ts";
 import { EndingFailover } from "./ending-failover.ts";
 import { JoinerRestart } from "./joiner-restart.ts";
+import { type OutageKind, Outages } from "./outages.ts";
 import { machineIn, type Plan } from "./plan.ts";
 import type { SimCluster } from "./sim-cluster.ts";
 import { type SimNode, secondPath } from "./sim-node.ts";
@@ -29,6 +30,7 @@ const aimedTopics: Readonly<Record<Aim, string | null>> = {
   connect: transactionsTopic,
   security: null,
   machines: null,
+  outages: null,
 };
 
 function isHoldUp(kind: FaultKind): kind is (typeof holdUpKinds)[number] {
@@ -63,6 +65,7 @@ export class Faults {
   readonly brokenDirectories = new Set<number>();
   readonly joiners: JoinerRestart;
   readonly endings: EndingFailover;
+  readonly outages: Outages;
   #next: Timer | null = null;
   #votersLost = 0;
   /** The node that is in a long absence. Nothing restarts it meanwhile. */
@@ -88,6 +91,7 @@ export class Faults {
       after: (delayMs, run) => this.#after(delayMs, run),
       fail: (node) => this.#failOver(node),
     });
+    this.outages = new Outages(options.plan, options.cluster, options.random.fork("outages"));
     for (const node of options.cluster.nodes) this.#restartWhenDown(node);
   }
 
@@ -216,6 +220,8 @@ export class Faults {
     if (kind === "lostDisk") return this.#loseDisk(node);
     if (kind === "swappedDisks") return this.#swapDisks(node);
     if (kind === "brokenDirectory" || kind === "lostDirectory") return this.#directory(kind, node);
+    if (kind === "closedPort" || kind === "hungDisk" || kind === "movedAddress")
+      return this.#outage(kind, node);
     if (isHoldUp(kind)) return this.#holdUp(kind, node);
     if (kind === "pause") {
       const pauseMs = this.#random.between(50, this.#random.pick([500, 2_000, 5_000]));
@@ -252,6 +258,19 @@ export class Faults {
     const { topics, topicIdsByName } = latest();
     const partitions = topics.get(topicIdsByName.get(topic) ?? "")?.partitions ?? [];
     return up.filter(({ id }) => partitions.some(({ leader }) => leader === id));
+  }
+
+  #outage(kind: OutageKind, node: SimNode): boolean {
+    // Nobody knows the voters in the middle of a change, so nobody could correct the settings.
+    if (kind === "movedAddress" && this.#options.plan.changesVoters) return false;
+    const { end } = this.outages.begin(kind, node);
+    this.#after(this.#random.between(100, this.#random.pick([2_000, 8_000, 12_000])), end);
+    return true;
+  }
+
+  /** Whatever happens from now on is due to a fault. */
+  beginLastingTrouble(): void {
+    this.#noteTrouble(Number.POSITIVE_INFINITY);
   }
 
   // ---- Processes and machines ----
@@ -421,6 +440,7 @@ export class Faults {
     Object.assign(node.machine.disk.faults, { slowFactor: 1, syncErrorRate: 0, capacityBytes: 2 ** 40 });
     if (!this.#isOver) return;
     node.machine.disk.faults.brokenPaths.clear();
+    node.machine.disk.faults.hungPaths.clear();
     node.machine.disk.faults.holdUpRate = 0;
   }
 

@@ -113,6 +113,8 @@ export const invariants = [
 
   // The cluster as a whole.
   "progress: the cluster recovers after the faults",
+  "progress: writes succeed within a bound while a majority and enough in-sync replicas are healthy",
+  "progress: a fault of one node fences no other broker",
   "node: a broker that stalls for less than its session timeout is not fenced",
   "node: no process ends by itself",
   "node: the disk of another node is refused",

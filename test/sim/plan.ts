@@ -27,6 +27,10 @@ export interface Plan {
   /** Broker `id` runs on machine `machineIn(plan, id)`. */
   machines: number;
   voters: number;
+  /** The voters are nodes without a broker, whose ids follow those of the brokers. */
+  hasDedicatedControllers: boolean;
+  /** The run ends with a fault that lasts while the cluster has to accept writes. */
+  hasLastingFault: boolean;
   /** Every node can vote, and voters are added and removed during the run. */
   changesVoters: boolean;
   /** Brokers have an authorizer and a listener with logins, and users and ACLs change during the run. */
@@ -92,7 +96,7 @@ export function planOf(seed: string): Plan {
     seed,
     brokers,
     machines,
-    voters: 3,
+    ...outagePlanOf(seed),
     changesVoters: hasVoterChanges(seed),
     hasLogins: aim === "security",
     partitions: 1 + random.below(4),
@@ -117,6 +121,7 @@ export function planOf(seed: string): Plan {
       ...compaction?.settings,
       ...(aim === "absences" ? expirySettings : {}),
       ...(aim === "security" ? securitySettings(seed) : {}),
+      ...(aim === "outages" ? outageSettings : {}),
     },
     topicSettings: {
       "min.insync.replicas": "2",
@@ -148,8 +153,26 @@ export function planOf(seed: string): Plan {
     faultEveryMs: random.pick([300, 800, 2_000]),
     // With no other faults, no broker is silent for a whole session timeout.
     holdUpMsMax: aim === "liveness" ? 0.4 * sessionMs : 2_000,
-    faultsForMs: 12_000,
+    faultsForMs: aim === "outages" ? 6_000 : 12_000,
     load: loadOf(aim, random),
+  };
+}
+
+const outageSettings: Readonly<Record<string, string>> = {
+  "leader.imbalance.check.interval.seconds": "1",
+  "leader.imbalance.per.broker.percentage": "0",
+  "offsets.topic.num.partitions": "3",
+  "transaction.state.log.num.partitions": "3",
+};
+
+function outagePlanOf(seed: string): Pick<Plan, "voters" | "hasDedicatedControllers" | "hasLastingFault"> {
+  const random = new SeededRandom(seed).fork("outages");
+  const isAimed = aimOf(seed) === "outages";
+  const hasDedicatedControllers = isAimed && random.chance(0.4);
+  return {
+    voters: hasDedicatedControllers ? random.pick([1, 3, 3]) : 3,
+    hasDedicatedControllers,
+    hasLastingFault: isAimed,
   };
 }
 
@@ -174,6 +197,7 @@ function loadOf(aim: Aim | null, random: SeededRandom): Plan["load"] {
     aim === "streams" ||
     aim === "connect" ||
     aim === "security" ||
+    aim === "outages" ||
     aim === "machines";
   return {
     producers: hasOwnLoad ? 1 : 1 + random.below(2),

@@ -17,6 +17,7 @@ import { Faults } from "./faults.ts";
 import { GroupLoad, groupTopic } from "./group-load.ts";
 import { guardedTopic } from "./guests.ts";
 import { CheckCounts, Violation } from "./invariants.ts";
+import { LastingFault } from "./lasting-fault.ts";
 import { leaderMoves, startMoves } from "./leader-moves.ts";
 import { Ledger, type ReadRecord } from "./ledger.ts";
 import { type Outcome, outcomeOf } from "./outcome.ts";
@@ -32,6 +33,7 @@ import { changingTopic, hasTopicChanges, TopicChanges } from "./topic-changes.ts
 import { TransactionLoad } from "./transaction-load.ts";
 import { VoterChanges } from "./voter-changes.ts";
 import { looseTopic, safeTopic, Workload } from "./workload.ts";
+import { probedTopic } from "./write-probes.ts";
 
 const readyWithinMs = 30_000;
 const recoveredWithinMs = 90_000;
@@ -142,7 +144,7 @@ class Run {
       adminEnv: envs.get("admin")!,
       onAcknowledged: (topic, partition, offset) => this.checkers.acknowledged(topic, partition, offset),
     });
-    const hosts = nodes.map(({ name }) => name);
+    const hosts = this.cluster.brokers.map(({ name }) => name);
     const committedEnds = (): number[] => this.#committedEnds(safeTopic);
     this.endProbes = new EndProbes({ ...shared, hosts, committedEnds, env: envOf("probes ends") });
     this.retention = retention && new RetentionLoad({ ...shared, plan, retention, env: envOf("ager") });
@@ -249,6 +251,7 @@ class Run {
     await this.#until("all replicas stay in sync", isHealthy, recoveredWithinMs);
     this.checkers.final();
     if (aimOf(this.plan.seed) === "absences") await this.#outlastExpiry(this.changelog!);
+    if (this.plan.hasLastingFault) await this.#outlastFault();
     // These are checked continuously, so a violation would already have ended the run.
     this.checks.add("node: no promise rejection is unhandled");
     this.checks.add("client: calls fail only because of faults", workload.adminCalls);
@@ -272,6 +275,19 @@ class Run {
     bringBack();
     await this.#until("the absent broker is in sync", () => this.#isHealthy(), recoveredWithinMs);
     await world.runFor(500);
+    this.checkers.final();
+  }
+
+  async #outlastFault(): Promise<void> {
+    this.phase = "lasting fault";
+    const fault = new LastingFault(this, () => this.describe());
+    await this.#settles("the probes have written", fault.prepare(), recoveredWithinMs);
+    await this.#until("their topics are in sync", () => this.#isHealthy(), recoveredWithinMs);
+    await fault.outlast();
+    await this.#until("the node has recovered by itself", () => this.#isHealthy(), recoveredWithinMs);
+    await this.#settles("the probes have ended", fault.end(), recoveredWithinMs);
+    this.ledger.verify(probedTopic, await this.#readAll(probedTopic));
+    await this.#until("all replicas stay in sync", () => this.#isHealthy(), recoveredWithinMs);
     this.checkers.final();
   }
 
@@ -396,7 +412,7 @@ class Run {
     const { size } = world.fabric.connections;
     this.checks.hold(
       "bounds: unused connections are closed",
-      size <= 12 * this.plan.brokers * this.plan.brokers,
+      size <= 12 * this.cluster.nodes.length ** 2,
       () => `${size} connections after all clients were closed`,
     );
   }

@@ -3,7 +3,7 @@ import { type Uuid, uuidFromBytes } from "../../base/uuid.ts";
 import type { TraceLine } from "../../base/virtual/trace.ts";
 import { createVirtualWorld, type VirtualWorld } from "../../base/virtual/world.ts";
 import { rackAwareSelector } from "../../services/config/broker-settings.ts";
-import { resolveConfig } from "../../services/config/node-config.ts";
+import { type NodeConfig, resolveConfig } from "../../services/config/node-config.ts";
 import type { PeerTap } from "../../services/peer/link-peers.ts";
 import { olderListener, olderPort } from "./older-broker.ts";
 import { machineIn, type Plan } from "./plan.ts";
@@ -17,12 +17,22 @@ export interface SimClusterOptions {
   onNodeFailure: SimNodeOptions["onNodeFailure"];
 }
 
+interface Addresses {
+  readonly peerPorts: Map<number, number>;
+  voterIds: readonly number[];
+}
+
 export class SimCluster {
   readonly world: VirtualWorld;
   readonly nodes: SimNode[];
+  /** The nodes without the dedicated controllers. */
+  readonly brokers: SimNode[];
+  /** The operator's settings: each node's peer port, and the ids in controller.quorum.voters. */
+  readonly addresses: Addresses;
   readonly bootstrap: string;
   /** For clients of the older protocol of transactions, if the plan has any. */
   readonly olderBootstrap: string;
+  readonly #configOf: (id: number) => NodeConfig;
 
   constructor({ plan, onTrace, tap, onNodeFailure }: SimClusterOptions) {
     const world = createVirtualWorld({
@@ -35,14 +45,29 @@ export class SimCluster {
     Object.assign(world.fabric.settings, plan.network);
     const random = world.random.fork("identities");
     const clusterId = uuidFromBytes(random.bytes(16));
-    const directoryIds = Array.from({ length: plan.brokers }, () => uuidFromBytes(random.bytes(16)));
+    const firstVoter = plan.hasDedicatedControllers ? plan.brokers + 1 : 1;
+    const voterIds = Array.from({ length: plan.voters }, (_, index) => firstVoter + index);
+    const addresses: Addresses = { peerPorts: new Map(), voterIds };
+    this.addresses = addresses;
+    const length = Math.max(plan.brokers, ...voterIds);
+    const directoryIds = Array.from({ length }, () => uuidFromBytes(random.bytes(16)));
+    this.#configOf = (id) => configOf(plan, { id, clusterId, directoryIds, addresses });
     this.nodes = directoryIds.map((directoryId, index) => {
-      const config = configOf(plan, { id: index + 1, clusterId, directoryIds });
+      const config = this.#configOf(index + 1);
       return new SimNode({ world, config, directoryId, tap, onNodeFailure });
     });
-    this.bootstrap = this.nodes.map(({ name }) => `${name}:${kafkaPort}`).join(",");
-    this.olderBootstrap = this.nodes.map(({ name }) => `${name}:${olderPort}`).join(",");
+    this.brokers = this.nodes.slice(0, plan.brokers);
+    this.bootstrap = this.brokers.map(({ name }) => `${name}:${kafkaPort}`).join(",");
+    this.olderBootstrap = this.brokers.map(({ name }) => `${name}:${olderPort}`).join(",");
     for (const { machine } of this.nodes) Object.assign(machine.disk.faults, plan.disk);
+  }
+
+  /** Writes `addresses` into the settings of every node, for its next start. */
+  applyAddresses(): void {
+    for (const node of this.nodes) {
+      const { voters, peerListener, peerAdvertised } = this.#configOf(node.id);
+      node.config = { ...node.config, voters, peerListener, peerAdvertised };
+    }
   }
 
   node(id: number): SimNode {
@@ -50,28 +75,33 @@ export class SimCluster {
   }
 }
 
-function configOf(plan: Plan, at: { id: number; clusterId: Uuid; directoryIds: readonly Uuid[] }) {
-  const { id, clusterId, directoryIds } = at;
-  const machine = machineIn(plan, id);
-  const voters = directoryIds
-    .slice(0, plan.voters)
-    .map((directoryId, index) => `${index + 1}@n${index + 1}:1:${directoryId}`);
+function configOf(
+  plan: Plan,
+  at: { id: number; clusterId: Uuid; directoryIds: readonly Uuid[]; addresses: Addresses },
+) {
+  const { id, clusterId, directoryIds, addresses } = at;
+  const isBroker = id <= plan.brokers;
+  const isController = !plan.hasDedicatedControllers && (id <= plan.voters || plan.changesVoters);
+  const machine = isBroker ? machineIn(plan, id) : id;
+  const addressOf = (one: number): string => `n${one}:${addresses.peerPorts.get(one) ?? 1}`;
+  const voters = addresses.voterIds.map((one) => `${one}@${addressOf(one)}:${directoryIds[one - 1]}`);
   const settings: Record<string, string> = {
     "node.id": String(id),
     "cluster.id": clusterId,
-    "process.roles": id <= plan.voters || plan.changesVoters ? "broker,controller" : "broker",
+    "process.roles": isController ? "broker,controller" : isBroker ? "broker" : "controller",
     listeners: `PLAINTEXT://n${id}:${kafkaPort}`,
     ...(plan.transactions?.isOlderProtocol === true ? olderListenerOf(id) : {}),
     ...(plan.hasLogins && {
       listeners: `PLAINTEXT://n${id}:${kafkaPort},${secureListener}://n${id}:${securePort}`,
     }),
     "controller.quorum.voters": voters.join(","),
-    "ottla.peer.listener": `n${id}:1`,
+    "ottla.peer.listener": addressOf(id),
     "log.dirs": plan.directories === 2 ? `${dataPath},${secondPath}` : dataPath,
     "broker.rack": `rack-${machine % 2}`,
     "replica.selector.class": rackAwareSelector,
     ...plan.settings,
   };
+  if (!isBroker) delete settings.listeners;
   const config = resolveConfig({
     environment: {},
     overrides: Object.entries(settings).map(([name, value]) => `${name}=${value}`),

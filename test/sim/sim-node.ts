@@ -1,11 +1,13 @@
 // test: one broker of the simulation: the real node with its real Kafka listeners, on a simulated machine,
 // restarted many times. Does what services/start.ts does for a process: if the start fails, the process ends.
 import type { Env } from "../../base/ports/env.ts";
+import type { Links } from "../../base/ports/links.ts";
 import type { CutMode } from "../../base/virtual/file-content.ts";
 import { RevokedError } from "../../base/virtual/life.ts";
 import type { VirtualNode } from "../../base/virtual/node.ts";
 import type { VirtualWorld } from "../../base/virtual/world.ts";
 import { writeIdentity } from "../../cluster/log/directory-identity.ts";
+import type { Peers } from "../../proto/peer/peer-api.ts";
 import type { NodeConfig } from "../../services/config/node-config.ts";
 import { KafkaListeners } from "../../services/kafka/listeners.ts";
 import { type RunningNode, startNode } from "../../services/node.ts";
@@ -27,10 +29,20 @@ export interface SimNodeOptions {
   onNodeFailure: (failure: { node: SimNode; kind: "startFailed" | "stopFailed"; error: unknown }) => void;
 }
 
+/** Links know machines and services only, so the port becomes part of the service's name. */
+function atPort(links: Links, port: number): Links {
+  return {
+    listen: (service, onLink) => links.listen(`${service}@${port}`, onLink),
+    open: (to, service, options) => links.open(to, `${service}@${port}`, options),
+  };
+}
+
 export class SimNode {
   readonly id: number;
   readonly name: string;
   readonly machine: VirtualNode;
+  /** The settings. A process reads them when it starts. */
+  config: NodeConfig;
   /** Null while the process is down, and until its log directories are open. */
   running: RunningNode | null = null;
   /** Rises with each start, so that checkers can tell processes apart. */
@@ -46,6 +58,7 @@ export class SimNode {
   constructor(options: SimNodeOptions) {
     this.#options = options;
     this.id = options.config.nodeId;
+    this.config = options.config;
     this.name = `n${this.id}`;
     this.machine = options.world.addNode(this.name);
     this.machine.onCrash = () => {
@@ -83,7 +96,9 @@ export class SimNode {
   }
 
   async #run(env: Env): Promise<void> {
-    const { config, directoryId, tap } = this.#options;
+    const { directoryId, tap } = this.#options;
+    const { config } = this;
+    const { port } = config.peerListener;
     const { name } = this;
     const { links } = this.machine;
     if (!this.#isFormatted) {
@@ -91,11 +106,15 @@ export class SimNode {
       await writeIdentity(env.disk, dataPath, identity);
       this.#isFormatted = true;
     }
-    const node = await startNode(config, env, peersOver({ links, env, name, tap }));
+    const peers: Peers = {
+      connect: (address) =>
+        peersOver({ links: atPort(links, address.port), env, name, tap }).connect(address),
+    };
+    const node = await startNode(config, env, peers);
     if (this.foreignDiskOf !== null) throw new Error("it accepted the disk of another node");
     this.running = node;
     servePeers(env.random.float() < 0.25 ? withoutCallStreams(node.peer) : node.peer, {
-      links,
+      links: atPort(links, port),
       env,
       name,
       tap,
@@ -112,7 +131,7 @@ export class SimNode {
         );
       }
     }
-    await node.begin({ listeners, peer: { host: name, port: 1 } });
+    await node.begin({ listeners, peer: { host: name, port } });
   }
 
   /** Does what SIGTERM does. Afterwards the process is down. */

@@ -113,6 +113,7 @@ export const aimedFaults: Readonly<Record<Aim, Partial<Record<FaultKind, number>
     slowDisk: 1,
     lostDisk: 1,
   },
+  outages: { closedPort: 4, hungDisk: 4, movedAddress: 1, fullDisk: 2, processCrash: 2, powerCut: 2 },
 };
 
 export const aims = [
@@ -129,6 +130,7 @@ export const aims = [
   "connect",
   "security",
   "machines",
+  "outages",
 ] as const;
 
 export type Aim = (typeof aims)[number];
@@ -189,7 +191,11 @@ const compactionFaultKinds = ["longAbsence"] as const;
 /** For runs with several brokers on a machine: all of them fail, or stop gracefully. */
 const machineFaultKinds = ["machineLoss", "machineStop"] as const;
 
+/** Faults that a node survives, and that can last until an operator steps in (outages.ts). */
+export const outageKinds = ["closedPort", "hungDisk", "movedAddress"] as const;
+
 export const allFaultKinds = [
+  ...outageKinds,
   ...machineFaultKinds,
   ...faultKinds,
   ...holdUpKinds,
