@@ -15,19 +15,22 @@ export async function replaceFile(
   content: Uint8Array,
 ): Promise<void> {
   const temporary = `${folder}/${name}.tmp`;
-  if (disk.writeSmallFile !== undefined) await disk.writeSmallFile(temporary, content);
-  else {
-    const file = disk.open(temporary, { create: true });
-    try {
-      file.truncate(0);
-      file.writeAt([content], 0);
-      await file.sync();
-    } finally {
-      file.close();
-    }
-  }
+  await writeSyncedFile(disk, temporary, content);
   await disk.replace(temporary, `${folder}/${name}`);
   await disk.syncDirectory(folder);
+}
+
+/** Creates or overwrites a small file, and syncs its content but not its name. */
+export async function writeSyncedFile(disk: Disk, path: string, content: Uint8Array): Promise<void> {
+  if (disk.writeSmallFile !== undefined) return await disk.writeSmallFile(path, content);
+  const file = disk.open(path, { create: true });
+  try {
+    file.truncate(0);
+    file.writeAt([content], 0);
+    await file.sync();
+  } finally {
+    file.close();
+  }
 }
 
 /**

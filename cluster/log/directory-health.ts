@@ -39,10 +39,17 @@ interface HealthOptions {
 /** Every refusal is counted, but only one per interval is logged. */
 const logEveryMs = 10_000;
 
+/** A write that was refused for lack of room. */
+export interface Refusal {
+  readonly what: string;
+  readonly atMs: number;
+}
+
 export class DirectoryHealth {
   readonly #options: HealthOptions;
   #failure: string | null = null;
   #loggedMs = Number.NEGATIVE_INFINITY;
+  #lastRefusal: Refusal | null = null;
 
   constructor(options: HealthOptions) {
     this.#options = options;
@@ -51,6 +58,10 @@ export class DirectoryHealth {
   /** Null while the directory works. */
   get failure(): string | null {
     return this.#failure;
+  }
+
+  get lastRefusal(): Refusal | null {
+    return this.#lastRefusal;
   }
 
   /** Throws BrokerError KAFKA_STORAGE_ERROR if the directory has failed. */
@@ -88,6 +99,7 @@ export class DirectoryHealth {
   full(what: string): DiskFullError {
     const { path, log, metrics, nowMs } = this.#options;
     metrics.counter("ottla_log_disk_full_refusals_total", "Writes refused because a disk had no room").add(1);
+    this.#lastRefusal = { what, atMs: nowMs() };
     const text = `the disk of log directory ${path} is full, nothing was written: ${what}`;
     if (nowMs() - this.#loggedMs > logEveryMs) {
       this.#loggedMs = nowMs();

@@ -16,6 +16,7 @@ import {
   DiskRoom,
   freeBytes,
   LogBeingDeletedError,
+  type Refusal,
 } from "./directory-health.ts";
 import { type DirectoryIdentity, type LockedDirectory, lockDirectory } from "./directory-identity.ts";
 import { DirectoryIntegrity } from "./directory-integrity.ts";
@@ -203,6 +204,10 @@ export class LogDirectory implements ParentDirectory {
   /** Null while the directory works. */
   get failure(): string | null {
     return this.#health.failure;
+  }
+
+  get lastRefusal(): Refusal | null {
+    return this.#health.lastRefusal;
   }
 
   /** The controller has removed the replicas that this directory may have lost from the ISR. */
