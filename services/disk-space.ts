@@ -58,7 +58,7 @@ export class DiskSpace {
     this.#options = options;
   }
 
-  /** To be called before the directories are opened. */
+  /** To be called when the directories are locked, before they are opened. */
   makeRoomToStart(): void {
     for (const path of this.#options.paths) {
       this.#deleteIfExhausted(path, runningBallast);

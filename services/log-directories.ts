@@ -1,14 +1,14 @@
 // shell: the log directories of a node: opens them together, and keeps track of those that fail.
 import { DiskError } from "../base/disk-error.ts";
-import type { Disk } from "../base/ports/disk.ts";
+import type { Disk, DiskLock } from "../base/ports/disk.ts";
 import type { Env } from "../base/ports/env.ts";
 import type { Uuid } from "../base/uuid.ts";
-import { ForeignDirectoryError } from "../cluster/log/directory-identity.ts";
 import { LogDirectory } from "../cluster/log/log-directory.ts";
 import type { Partition } from "../cluster/replication/partition.ts";
 import type { RecordIntake } from "../proto/broker-api.ts";
 import type { LogDirState } from "./broker/ports.ts";
 import type { NodeConfig } from "./config/node-config.ts";
+import { layoutOf, lockAndSurvey } from "./directory-layout.ts";
 
 /** Directories that failed while the node runs. */
 class FailedDirectories {
@@ -38,31 +38,44 @@ export class LogDirectories {
   readonly intake: RecordIntake;
 
   /**
-   * Throws ForeignDirectoryError when a directory belongs to another cluster or node, and DiskError ELOCKED
-   * when another process uses it.
+   * Changes nothing until all directories are locked and fit together, and then calls `onLocked`. Throws
+   * ForeignDirectoryError if they do not fit, and DirectoryInUseError.
    */
-  static async open(config: NodeConfig, env: Env): Promise<LogDirectories> {
+  static async open(config: NodeConfig, env: Env, onLocked: () => void = () => {}): Promise<LogDirectories> {
     const failed = new FailedDirectories();
-    const paths = [...new Set([config.metadataLogDir, ...config.logDirs])];
     const all: LogDirectory[] = [];
+    const locks = new Map<string, DiskLock>();
     try {
-      for (const path of paths) {
-        const clusterId = config.clusterId ?? all[0]?.identity.clusterId ?? null;
-        const directory = await openDirectory(path, clusterId, { config, env, failed });
+      const paths = [...new Set([config.metadataLogDir, ...config.logDirs])];
+      const layout = layoutOf(
+        config,
+        paths.map((path) => lockAndSurvey(env.disk, path, locks)),
+      );
+      onLocked();
+      for (const { path, error } of layout.unusable) logUnusable(env, path, error);
+      if (layout.warning !== null) env.log.warn({}, layout.warning);
+      for (const path of layout.paths) {
+        const lock = locks.get(path)!;
+        locks.delete(path);
+        const clusterId = layout.clusterId ?? all[0]?.identity.clusterId ?? null;
+        const isMetadata = all.length === 0;
+        const directory = await openDirectory({ path, lock, clusterId, isMetadata }, { config, env, failed });
         if (directory !== null) all.push(directory);
       }
-      checkCluster(all);
     } catch (error) {
       for (const directory of all) await directory.close();
       throw error;
+    } finally {
+      for (const lock of locks.values()) releaseUnused(lock);
     }
     return new LogDirectories(config, all, failed);
   }
 
+  /** The first of `all` holds the metadata. */
   private constructor(config: NodeConfig, all: readonly LogDirectory[], failed: FailedDirectories) {
     this.all = all;
     this.data = all.filter(({ path }) => config.logDirs.includes(path));
-    this.metadata = all.find(({ path }) => path === config.metadataLogDir)!;
+    this.metadata = all[0]!;
     this.clusterId = this.metadata.identity.clusterId;
     this.failed = failed;
     this.intake = recordIntake(this.data);
@@ -120,21 +133,31 @@ function recordIntake(directories: readonly LogDirectory[]): RecordIntake {
   };
 }
 
+function releaseUnused(lock: DiskLock): void {
+  try {
+    lock.release();
+  } catch (error) {
+    if (!(error instanceof DiskError)) throw error;
+  }
+}
+
+function logUnusable({ log }: Env, directory: string, error: DiskError): void {
+  const text = "a log directory cannot be used; this node starts without it";
+  log.error({ directory, error: error.message }, text);
+}
+
 /**
  * Null when the disk does not work: the node starts without that directory, and its replicas are copied to
  * the others. The metadata directory is required: it holds the vote.
  */
 async function openDirectory(
-  path: string,
-  clusterId: Uuid | null,
+  { isMetadata, ...claim }: { path: string; lock: DiskLock; clusterId: Uuid | null; isMetadata: boolean },
   { config, env, failed }: { config: NodeConfig; env: Env; failed: FailedDirectories },
 ): Promise<LogDirectory | null> {
-  const isMetadata = path === config.metadataLogDir;
   try {
     const directory: LogDirectory = await LogDirectory.open({
       env,
-      path,
-      clusterId,
+      ...claim,
       nodeId: config.nodeId,
       reserveBytes: config.diskReserveBytes,
       onFailed: (reason) => {
@@ -144,9 +167,8 @@ async function openDirectory(
     });
     return directory;
   } catch (error) {
-    if (isMetadata || !(error instanceof DiskError) || error.code === "ELOCKED") throw error;
-    const text = "a log directory cannot be used; this node starts without it";
-    env.log.error({ directory: path, error: error.message }, text);
+    if (isMetadata || !(error instanceof DiskError)) throw error;
+    logUnusable(env, claim.path, error);
     return null;
   }
 }
@@ -161,16 +183,6 @@ function halt(env: Env, reason: string): void {
   } catch {
     // The embedded broker has ended: nothing that it still does has an effect.
   }
-}
-
-function checkCluster(all: readonly LogDirectory[]): void {
-  const [first] = all;
-  const foreign = all.find(({ identity }) => identity.clusterId !== first!.identity.clusterId);
-  if (foreign === undefined) return;
-  throw new ForeignDirectoryError(
-    `${foreign.path} belongs to cluster ${foreign.identity.clusterId}, and ${first!.path} to cluster ` +
-      `${first!.identity.clusterId}; one node cannot use both`,
-  );
 }
 
 /**

@@ -28,6 +28,7 @@ async function stage() {
   const directory = await world.run(opening, { withinMs: 10_000 });
   for (let partition = 0; partition < logs; partition++)
     directory.openLog({ topicName: "flights", partition }, topicId, logConfig);
+  env.disk.makeDirectory("/data/__cluster_metadata-0");
   machine.crash({ kind: "process" });
   return { world, env: machine.start() };
 }

@@ -68,9 +68,10 @@ export async function startNode(
   peers: Peers,
   executor: CleaningExecutor = new StepwiseExecutor(env),
   tls: NodeTls = new NodeTls(config.values, env),
+  onLocked?: () => void,
 ): Promise<RunningNode> {
   const bootstrapUser = await loadBootstrapUser(config, env);
-  const directories = await LogDirectories.open(config, env);
+  const directories = await LogDirectories.open(config, env, onLocked);
   try {
     return new RunningNode({
       config,

@@ -90,8 +90,8 @@ async function run(options: NodeOptions, parent: ParentLink | null): Promise<voi
   const openFiles = new OpenFiles({ env, pool: descriptorPool(), limit: openFilesLimit(), connectionsMax });
   const paths = [...new Set([config.metadataLogDir, ...config.logDirs])];
   const diskSpace = new DiskSpace({ env, paths, reserveBytes });
-  diskSpace.makeRoomToStart();
-  const node = await startNode(config, env, grpcPeers(peerTls), cleanerThread, tls).catch(
+  const makeRoom = (): void => diskSpace.makeRoomToStart();
+  const node = await startNode(config, env, grpcPeers(peerTls), cleanerThread, tls, makeRoom).catch(
     (error: unknown) => {
       throw startError(error);
     },

@@ -4,32 +4,26 @@ import {
   constants,
   existsSync,
   fsync,
-  linkSync,
-  lstatSync,
   mkdirSync,
   open,
   readdirSync,
   readFileSync,
-  readlinkSync,
   rename,
   renameSync,
   rmSync,
   statfsSync,
   statSync,
-  symlinkSync,
   unlinkSync,
   writeFile,
-  writeFileSync,
 } from "node:fs";
 import { stat, truncate, unlink } from "node:fs/promises";
-import { dirname, join, resolve } from "node:path";
+import { dirname } from "node:path";
 import { promisify } from "node:util";
-import { DiskError, isDiskFull } from "../disk-error.ts";
-import type { Disk, DiskLock } from "../ports/disk.ts";
+import type { Disk } from "../ports/disk.ts";
 import { setTimeout } from "../timers.ts";
 import { type DescriptorPool, descriptorPool } from "./descriptor-pool.ts";
 import { attempt, diskError, RealFile } from "./disk-file.ts";
-import { bootId } from "./host.ts";
+import { lockFolder } from "./folder-lock.ts";
 
 export function realDisk(pool: DescriptorPool = descriptorPool()): Disk {
   const names = renaming();
@@ -209,111 +203,4 @@ export async function erase(path: string): Promise<void> {
 async function eraseInSteps(path: string, size: number): Promise<void> {
   for (let left = size - stepBytes; left > 0; left -= stepBytes) await truncate(path, left);
   await unlink(path);
-}
-
-const lockName = ".lock";
-
-/** Folders that this process has locked. */
-const lockedFolders = new Set<string>();
-let counter = 0;
-
-/**
- * A lock file names its process, and is replaced when that process has ended. A process counts as the same
- * only with the same start time, because process ids are reused (1 in every container). Containers do not see
- * each other's processes, so two of them must not share a folder.
- */
-export function lockFolder(path: string): DiskLock {
-  const folder = resolve(path);
-  const file = join(folder, lockName);
-  if (lockedFolders.has(folder)) throw locked(path);
-  return attempt(path, "lock", () => {
-    const mine = `${process.pid} ${processStart(process.pid) ?? "-"} ${bootId()}\n`;
-    for (let round = 0; round < 3; round++) {
-      if (claim(file, mine)) {
-        lockedFolders.add(folder);
-        return { release: () => release(folder, file, mine) };
-      }
-      const holder = read(file);
-      if (holder !== null && isAlive(holder)) throw locked(path);
-      if (holder !== null) setAside(file, holder);
-    }
-    throw locked(path);
-  });
-}
-
-/** Creates the file with its content, or not at all: a link fails when the name exists. */
-function claim(file: string, content: string): boolean {
-  const draft = `${file}.${process.pid}.${counter++}`;
-  try {
-    try {
-      writeFileSync(draft, content);
-      linkSync(draft, file);
-    } catch (error) {
-      if (!isDiskFull(diskError(error, file, "lock"))) throw error;
-      // A short symbolic link is stored in its inode, so it fits on a full disk.
-      symlinkSync(content, file);
-    }
-    return true;
-  } catch (error) {
-    if ((error as NodeJS.ErrnoException).code === "EEXIST") return false;
-    throw error;
-  } finally {
-    rmSync(draft, { force: true });
-  }
-}
-
-function read(file: string): string | null {
-  try {
-    return lstatSync(file).isSymbolicLink() ? readlinkSync(file) : readFileSync(file, "utf8");
-  } catch (error) {
-    if ((error as NodeJS.ErrnoException).code === "ENOENT") return null;
-    throw error;
-  }
-}
-
-/** Removes a stale lock. If another process has replaced it meanwhile by its own lock, that is put back. */
-function setAside(file: string, expected: string): void {
-  const aside = `${file}.stale.${process.pid}.${counter++}`;
-  try {
-    renameSync(file, aside);
-  } catch (error) {
-    if ((error as NodeJS.ErrnoException).code === "ENOENT") return;
-    throw error;
-  }
-  if (read(aside) !== expected) claim(file, read(aside) ?? "");
-  unlinkSync(aside);
-}
-
-function release(folder: string, file: string, mine: string): void {
-  if (!lockedFolders.delete(folder)) return;
-  if (read(file) === mine) unlinkSync(file);
-}
-
-function isAlive(holder: string): boolean {
-  const [pidText, start, boot] = holder.trim().split(" ");
-  const pid = Number(pidText);
-  if (!Number.isInteger(pid) || pid <= 0 || boot !== bootId()) return false;
-  try {
-    process.kill(pid, 0);
-  } catch (error) {
-    if ((error as NodeJS.ErrnoException).code === "ESRCH") return false;
-  }
-  const present = processStart(pid);
-  // Without start times only the process id can be compared. A lock with our own id is stale: `lockedFolders`
-  // has ours.
-  return present === null ? pid !== process.pid : present === start;
-}
-
-/** In ticks since boot (proc(5), field 22). Null without /proc. */
-function processStart(pid: number): string | null {
-  try {
-    const stat = readFileSync(`/proc/${pid}/stat`, "utf8");
-    return stat.slice(stat.lastIndexOf(")") + 2).split(" ")[19] ?? null;
-  } catch {
-    return null;
-  }
-}
-
-function locked(path: string): DiskError {
-  return new DiskError({ code: "ELOCKED", path, doing: "lock" });
 }

@@ -27,6 +27,14 @@ export class ForeignDirectoryError extends Error {
   }
 }
 
+/** The other process may be about to end, so a supervisor should try again. */
+export class DirectoryInUseError extends Error {
+  constructor(path: string) {
+    super(`${path} is in use by another process, perhaps in another container; stop that node first`);
+    this.name = "DirectoryInUseError";
+  }
+}
+
 /** Null when the folder was never formatted. Throws ForeignDirectoryError. */
 export function readIdentity(disk: Disk, path: string): DirectoryIdentity | null {
   const bytes = readWholeFile(disk, `${path}/${fileName}`);
@@ -95,34 +103,31 @@ export interface LockedDirectory {
   readonly identity: DirectoryIdentity;
 }
 
+/** Creates the folder if needed, and locks it. Throws DiskError, with ELOCKED if another process has it. */
+export function lockDirectory(disk: Disk, path: string): DiskLock {
+  disk.makeDirectory(path);
+  return disk.lock(path);
+}
+
 /**
- * Locks a folder for this node. Creates and formats it if needed. When this resolves, everything that an
- * earlier process created or renamed in it is on stable storage. Throws ForeignDirectoryError, or DiskError
- * ELOCKED.
+ * Formats a locked folder if needed. When this resolves, everything that an earlier process created or
+ * renamed in it is on stable storage. Throws ForeignDirectoryError.
  */
-export async function lockDirectory(
-  env: { disk: Disk; random: Random },
+export async function claimDirectory(
+  { disk, random }: { disk: Disk; random: Random },
   path: string,
   owner: { clusterId: string | null; nodeId: number },
-): Promise<LockedDirectory> {
-  const { disk, random } = env;
-  disk.makeDirectory(path);
+): Promise<DirectoryIdentity> {
   await syncParents(disk, path);
-  const lock = disk.lock(path);
-  try {
-    await disk.syncDirectory(path);
-    let identity = readIdentity(disk, path);
-    if (identity === null) {
-      const clusterId = owner.clusterId ?? randomUuid(random);
-      identity = { clusterId, nodeId: owner.nodeId, directoryId: randomUuid(random) };
-      await writeIdentity(disk, path, identity);
-    }
-    checkIdentity(path, identity, owner);
-    return { lock, identity };
-  } catch (error) {
-    lock.release();
-    throw error;
+  await disk.syncDirectory(path);
+  let identity = readIdentity(disk, path);
+  if (identity === null) {
+    const clusterId = owner.clusterId ?? randomUuid(random);
+    identity = { clusterId, nodeId: owner.nodeId, directoryId: randomUuid(random) };
+    await writeIdentity(disk, path, identity);
   }
+  checkIdentity(path, identity, owner);
+  return identity;
 }
 
 /** The folder's name must be on stable storage, and so must those of its parents, which may be new too. */

@@ -18,7 +18,12 @@ import {
   LogBeingDeletedError,
   type Refusal,
 } from "./directory-health.ts";
-import { type DirectoryIdentity, type LockedDirectory, lockDirectory } from "./directory-identity.ts";
+import {
+  claimDirectory,
+  type DirectoryIdentity,
+  type LockedDirectory,
+  lockDirectory,
+} from "./directory-identity.ts";
 import { DirectoryIntegrity } from "./directory-integrity.ts";
 import { DiskBacklog } from "./disk-backlog.ts";
 import { FileDeletion } from "./file-deletion.ts";
@@ -57,6 +62,8 @@ interface DirectoryOptions {
   clusterId: string | null;
   nodeId: number;
   onFailed: (reason: string) => void;
+  /** The folder's lock, if the caller has taken it. The directory releases it. */
+  lock?: DiskLock;
   /** Default: limits.segmentFilesOpenMax. */
   segmentFilesOpenMax?: number;
   /** The disk space that records must leave free, in bytes. Default: 0. */
@@ -174,9 +181,10 @@ export class LogDirectory implements ParentDirectory {
   /** Locks the folder, and formats it if it is empty. Throws ForeignDirectoryError, or DiskError ELOCKED. */
   static async open(options: DirectoryOptions): Promise<LogDirectory> {
     const { env, path } = options;
-    const locked = await lockDirectory(env, path, options);
+    const lock = options.lock ?? lockDirectory(env.disk, path);
     try {
-      const directory = new LogDirectory(options, locked);
+      const identity = await claimDirectory(env, path, options);
+      const directory = new LogDirectory(options, { lock, identity });
       const { found: logs, wasClean, offsets } = directory;
       await replayJournal({
         env,
@@ -192,7 +200,7 @@ export class LogDirectory implements ParentDirectory {
       directory.#scheduleCheckpoint();
       return directory;
     } catch (error) {
-      locked.lock.release();
+      lock.release();
       throw error;
     }
   }

@@ -5,7 +5,7 @@ import type { Disk, DiskFile } from "../../base/ports/disk.ts";
 import type { Uuid } from "../../base/uuid.ts";
 import { BrokerError } from "../../proto/errors.ts";
 import { readWholeFile, writeNewFile } from "./atomic-file.ts";
-import { damagedSuffix, deletedSuffix, setAsideSuffix } from "./file-names.ts";
+import { baseOffsetsOf, damagedSuffix, deletedSuffix, setAsideSuffix } from "./file-names.ts";
 
 const metadataName = "partition.metadata";
 
@@ -49,6 +49,10 @@ export function findFolders(disk: Disk, directory: string): FoundFolders {
     else withoutTopicId.push(name);
   }
   return { logs, damaged, withoutTopicId, deleted };
+}
+
+export function hasSegments(disk: Disk, folder: string): boolean {
+  return baseOffsetsOf(disk.list(folder)).length > 0;
 }
 
 /**

@@ -79,8 +79,9 @@ export function containerEnvironment(facts: ContainerFacts): ContainerSettings {
     if (data.note !== null) notes.push(data.note);
     if (data.warning !== null) warnings.push(data.warning);
   }
-  const folder = textOf("metadata.log.dir") ?? logDirs.split(",")[0]!.trim();
-  const defaults = defaultsFor(textOf, { hostname: facts.hostname, isFormatted: facts.isFormatted(folder) });
+  const folders = [textOf("metadata.log.dir") ?? [], logDirs.split(",")].flat();
+  const isFormatted = folders.some((folder) => facts.isFormatted(folder.trim()));
+  const defaults = defaultsFor(textOf, { hostname: facts.hostname, isFormatted });
   const all = new Map([...defaults, ...given]);
   const environment = Object.fromEntries([...all].map(([name, value]) => [environmentName(name), value]));
   return { environment, notes, warnings };

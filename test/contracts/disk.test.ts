@@ -244,7 +244,7 @@ function nameContract(start: () => Subject): void {
     const again = disk.lock(root);
     expect(codeOf(() => disk.lock(`${root}/.`))).toBe("ELOCKED");
     again.release();
-    expect(disk.list(root)).toEqual([]);
+    expect(disk.list(root).filter((name) => name !== ".kernel-lock")).toEqual([]);
   });
 
   it("returns when a file was written", () => {
