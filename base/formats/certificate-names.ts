@@ -1,5 +1,6 @@
 // core: the subject and issuer of an X.509 certificate as Java writes them (RFC 2253). Kafka's principals and
-// ACLs contain this text, and Node's `subject` differs from it in order, escapes and attribute names.
+// ACLs contain this text, and Node's `subject` differs from it in order, escapes and attribute names. Also the
+// extensions that Node does not show.
 
 interface Element {
   readonly tag: number;
@@ -31,6 +32,7 @@ const stringEncodings: Readonly<Record<number, string>> = {
 };
 
 const versionTag = 0xa0;
+const extensionsTag = 0xa3;
 /** Far more than any real one has. Decoding takes quadratic time, and anyone can send a certificate. */
 const oidBytesMax = 256;
 
@@ -41,6 +43,15 @@ export function certificateNames(der: Uint8Array): { subject: string; issuer: st
     fields[0]?.tag === versionTag ? 1 : 0,
   );
   return { subject: nameText(subject), issuer: nameText(issuer) };
+}
+
+/** The first eight bits of an extension that is a bit string, such as the key usage. Null: it is absent. */
+export function extensionBits(der: Uint8Array, oid: string): number | null {
+  const field = childrenOf(childrenOf(elementsOf(der)[0])[0]).find(({ tag }) => tag === extensionsTag);
+  const extensions = field === undefined ? [] : childrenOf(childrenOf(field)[0]).map(childrenOf);
+  const found = extensions.find(([id]) => id !== undefined && oidText(id.content) === oid);
+  // A bit string's first byte counts its unused bits.
+  return found === undefined ? null : (childrenOf(found.at(-1))[0]?.content[1] ?? 0);
 }
 
 function nameText(name: Element | undefined): string {

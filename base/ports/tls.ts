@@ -16,7 +16,26 @@ export interface TlsMaterial {
   readonly details?: {
     readonly chain: readonly CertificateInfo[];
     readonly trusted: readonly CertificateInfo[];
+    /** Null without an identity. The first call verifies signatures. */
+    appraisal(): Appraisal | null;
   };
+}
+
+/** An end's own certificate, as another end with the same trust store sees it. */
+export interface Appraisal {
+  /** From the own certificate to a trusted one, or else as far as the chain goes. */
+  readonly path: readonly ChainLink[];
+  readonly isTrusted: boolean;
+  /** The `keyId` of each trusted certificate. */
+  readonly trustedKeys: readonly string[];
+  isValidFor(host: string): boolean;
+}
+
+export interface ChainLink extends CertificateInfo {
+  /** A short hash of the public key. */
+  readonly keyId: string;
+  /** The usage without which it is refused on that side of a connection, in words. Null: it lacks none. */
+  readonly lacks: Readonly<Record<"server" | "client", string | null>>;
 }
 
 export interface CertificateInfo {
@@ -47,6 +66,8 @@ export interface TlsSpec {
   /** As in `ClientTls` and `ServerTls`. Given here too, they are checked at once. */
   readonly protocols?: readonly string[] | undefined;
   readonly cipherSuites?: readonly string[] | undefined;
+  /** A reason to keep the material in use although its files have changed. Null: there is none. */
+  readonly objectionTo?: ((next: TlsMaterial, inUse: TlsMaterial) => string | null) | undefined;
   /** Called when the files have changed. With an error, the previous material stays in use. */
   readonly onReload?: ((error: Error | null) => void) | undefined;
 }
@@ -55,6 +76,8 @@ export interface TlsSpec {
 export interface TlsSource {
   /** The same object until the material changes. */
   current(): TlsMaterial;
+  /** Why the files' content is not in use. Null: it is. */
+  refusal?(): string | null;
 }
 
 interface TlsParameters {

@@ -1,6 +1,7 @@
 // core: the TLS settings of listeners and of the connections between nodes. They are checked only where TLS
 // is in use, so that a node without it starts whatever they say.
 
+import { tlsStatusName } from "../../proto/security/tls-status.ts";
 import { principals } from "./authorizer-settings.ts";
 import { choice, list, password, setting, string } from "./setting-types.ts";
 
@@ -133,3 +134,11 @@ export const tlsSettings = [
       "`accept` connects in plain text, and `prefer` with TLS.",
   ),
 ] as const;
+
+/** Not a setting: DescribeConfigs reports it. */
+export const tlsStatusSetting = setting(
+  tlsStatusName,
+  string,
+  null,
+  "What this broker knows about its certificates, for `ottla security check`. Absent without TLS.",
+);

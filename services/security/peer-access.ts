@@ -9,12 +9,22 @@ import type { NodeTls } from "./node-tls.ts";
 
 /** Null: nodes talk in plain text. Throws ConfigError. */
 export function peerTlsOf(
-  { peerTlsListener: listener, values }: Pick<NodeConfig, "peerTlsListener" | "values">,
+  {
+    peerTlsListener: listener,
+    peerAdvertised,
+    values,
+  }: Pick<NodeConfig, "peerTlsListener" | "peerAdvertised" | "values">,
   { clock, log, metrics }: Pick<Env, "clock" | "log" | "metrics">,
   nodeTls: NodeTls,
 ): (PeerTls & { close(): void }) | null {
   if (listener === null) return null;
-  const { tls: server, userOf } = nodeTls.ofListener(listener, { clientAuth: "required" });
+  const listed = new Set([...values.need("super.users"), ...values.need("ottla.peer.principals")]);
+  const checksHost = values.ofListener(listener).need("ssl.endpoint.identification.algorithm") !== "";
+  const { tls: server, userOf } = nodeTls.ofListener(listener, {
+    clientAuth: "required",
+    hosts: checksHost ? [peerAdvertised.host] : [],
+    peer: { listedPrincipals: [...listed] },
+  });
   const ownSubject = (): string | undefined => server.source.current().details?.chain[0]?.subject;
   if (ownSubject() === "") {
     throw new ConfigError(
@@ -22,7 +32,6 @@ export function peerTlsOf(
         "it; issue the certificate with a common name",
     );
   }
-  const listed = new Set([...values.need("super.users"), ...values.need("ottla.peer.principals")]);
   const refusalOf = (subject: string | null): string | null => {
     if (!subject) return "its certificate has no subject";
     const own = ownSubject();
@@ -35,7 +44,6 @@ export function peerTlsOf(
   };
 
   const mode = values.need("ottla.peer.tls.mode");
-  const checksHost = values.ofListener(listener).need("ssl.endpoint.identification.algorithm") !== "";
   const { source, protocols, cipherSuites } = server;
   const help = "TLS handshakes with other nodes that failed, or whose principal was refused";
   const failures = metrics.counter("ottla_peer_tls_failures_total", help, ["direction"]);

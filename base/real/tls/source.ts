@@ -4,9 +4,10 @@
 // Content rather than modification time, because Kubernetes replaces a secret by swapping a symbolic link.
 import type { KeyObject, X509Certificate } from "node:crypto";
 import { limits } from "../../limits.ts";
-import type { TlsInput, TlsMaterial, TlsSource, TlsSpec } from "../../ports/tls.ts";
+import type { Appraisal, TlsInput, TlsMaterial, TlsSource, TlsSpec } from "../../ports/tls.ts";
 import { monotonicMs } from "../../timers.ts";
 import { TlsError } from "../../tls-error.ts";
+import { appraise } from "./appraisal.ts";
 import { certificateInfo, quoted, validityProblem } from "./certificates.ts";
 import { secureContextOf } from "./context.ts";
 import { readStore, type StoreFile, storeError } from "./stores.ts";
@@ -24,6 +25,8 @@ export function loadTlsSource(spec: TlsSpec, checkEveryMs: number = limits.tlsRe
   let checkedAtMs = monotonicMs();
   /** Read from `files`, but not in use yet. */
   let candidate: TlsMaterial | null = null;
+  /** Why `files` could not be read as stores. */
+  let damage: unknown = null;
   let reported: string | null = null;
   const reload = (): boolean => {
     const found = readAll();
@@ -31,10 +34,18 @@ export function loadTlsSource(spec: TlsSpec, checkEveryMs: number = limits.tlsRe
       files = found;
       candidate = null;
       reported = null;
-      candidate = materialOf(spec, found);
+      damage = null;
+      try {
+        candidate = materialOf(spec, found);
+      } catch (error) {
+        damage = error;
+      }
     }
+    if (damage !== null) throw damage;
     if (candidate === null) return false;
     checkSuccessor(material, candidate);
+    const objection = spec.objectionTo?.(candidate, material) ?? null;
+    if (objection !== null) throw new TlsError("settings", objection);
     material = candidate;
     candidate = null;
     return true;
@@ -53,6 +64,7 @@ export function loadTlsSource(spec: TlsSpec, checkEveryMs: number = limits.tlsRe
       }
       return material;
     },
+    refusal: () => reported,
   };
 }
 
@@ -93,10 +105,15 @@ function materialOf(spec: TlsSpec, files: Files): TlsMaterial {
     if (anchors.length === 0) throw storeError(file, "it contains no certificate");
     return anchors;
   });
+  let appraisal: Appraisal | null = null;
   const material: TlsMaterial = {
     identity: own && hidden(own.key.export({ type: "pkcs8", format: "pem" }).toString(), own.chain.join("")),
     trusted: trusted.length === 0 ? null : trusted.map(String),
-    details: { chain: (own?.chain ?? []).map(certificateInfo), trusted: trusted.map(certificateInfo) },
+    details: {
+      chain: (own?.chain ?? []).map(certificateInfo),
+      trusted: trusted.map(certificateInfo),
+      appraisal: () => (appraisal ??= own && appraise(own.chain, trusted)),
+    },
   };
   // OpenSSL has objections of its own, such as a key that is too short.
   secureContextOf({ ...spec, source: { current: () => material } }, "client");

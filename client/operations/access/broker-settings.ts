@@ -1,5 +1,6 @@
 // core: reads listeners and the authorizer's settings from what a broker of Ottla or Apache Kafka describes.
 import { parseSuperUsers } from "../../../proto/security/authorizer.ts";
+import { type TlsStatus, tlsStatusName } from "../../../proto/security/tls-status.ts";
 
 /** Null for a value that the broker hides. A setting without a value is missing. */
 export type BrokerSettings = ReadonlyMap<string, string | null>;
@@ -44,6 +45,11 @@ export function authorizerSettings(settings: BrokerSettings): AuthorizerSettings
     superUsers: superUsers === null ? null : parseSuperUsers(superUsers ?? ""),
     allowIfNoAcl: allowIfNoAcl === null ? null : allowIfNoAcl?.toLowerCase() === "true",
   };
+}
+
+/** Null for a broker without TLS, for older releases and for Apache Kafka. */
+export function tlsStatusOf(settings: BrokerSettings): TlsStatus | null {
+  return JSON.parse(settings.get(tlsStatusName) ?? "null");
 }
 
 export interface Endpoint {

@@ -1,5 +1,6 @@
 // test: what `ottla security check` reports about settings, certificates and ACLs.
 import { expect, it } from "vitest";
+import { type PeerIdentity, type TlsStatus, tlsStatusName } from "../../../proto/security/tls-status.ts";
 import { parseAclFile } from "./acl-file.ts";
 import { allow, parseResource } from "./acl-text.ts";
 import { type SecurityReport, securityFindings } from "./findings.ts";
@@ -57,6 +58,40 @@ it("accepts an ACL for a subject that is no topic's name only if there is a regi
   expect(found({}, { acls })).toEqual([expect.stringMatching(/^problem: .* can never match/)]);
   const withRegistry = found({ "ottla.schemas.listener": ":8081" }, { acls });
   expect(withRegistry).toEqual([expect.stringMatching(/^note: .* can match a subject/)]);
+});
+
+const peer: PeerIdentity = {
+  subject: "CN=node",
+  principal: "User:CN=node",
+  keys: ["own", "ca"],
+  expiresMs: nowMs + 90 * 86_400_000,
+  trustedKeys: ["ca"],
+  listedPrincipals: ["User:CN=listed"],
+};
+
+it.each<[Partial<TlsStatus>, RegExp[]]>([
+  [{}, []],
+  [
+    { flaws: [{ listener: "CONTROLLER", kind: "usage", text: "why" }] },
+    [/broker 2: listener CONTROLLER: why/],
+  ],
+  [{ refusedFiles: ["why"] }, [/broker 2: new TLS stores were not taken.*why/]],
+  [{ peer: { ...peer, expiresMs: nowMs + 1 } }, [/broker 2: .* for other nodes .* expires on 2030-01-01/]],
+  [
+    { peer: { ...peer, keys: ["own", "next"], trustedKeys: ["ca", "next"] } },
+    [/2: broker 1 will .* not trusted/],
+  ],
+  [{ peer: { ...peer, subject: "CN=node,O=X" } }, []],
+  [
+    { peer: { ...peer, subject: "CN=listed", principal: "User:CN=listed" } },
+    [/broker 1: broker 2 will refuse .* "User:CN=node" is not a known node/],
+  ],
+])("reports a broker whose TLS status has %j", (changes, problems) => {
+  const brokers = [{}, changes].map((own, index) => {
+    const status = JSON.stringify({ flaws: [], refusedFiles: [], peer, ...own });
+    return { id: index + 1, settings: new Map(Object.entries({ ...secured, [tlsStatusName]: status })) };
+  });
+  expect(found({}, { brokers })).toEqual(problems.map((text) => expect.stringMatching(text)));
 });
 
 it("reports certificates that expire soon or lack the advertised name", () => {

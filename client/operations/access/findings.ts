@@ -1,6 +1,7 @@
 // core: decides what `ottla security check` reports. A problem exposes data, or breaks clients now or soon. A
 // note is a state that the operator may have chosen.
 import { type Acl, anonymousPrincipal } from "../../../proto/security/acl.ts";
+import type { PeerIdentity } from "../../../proto/security/tls-status.ts";
 import { aclLine, aclLines } from "./acl-text.ts";
 import {
   authorizerSettings,
@@ -8,6 +9,7 @@ import {
   isLoopback,
   listenersOf,
   peerListenerOf,
+  tlsStatusOf,
 } from "./broker-settings.ts";
 import { whyNeverMatches } from "./never-matches.ts";
 import { sharedByWorkers } from "./overlaps.ts";
@@ -24,9 +26,14 @@ export interface SeenCertificate {
   readonly expiresMs: number;
 }
 
+interface Broker {
+  readonly id: number;
+  readonly settings: BrokerSettings;
+}
+
 export interface SecurityReport {
   readonly nowMs: number;
-  readonly brokers: readonly { readonly id: number; readonly settings: BrokerSettings }[];
+  readonly brokers: readonly Broker[];
   /** Null without an authorizer, or if they could not be read. */
   readonly acls: readonly Acl[] | null;
   readonly certificates: readonly SeenCertificate[];
@@ -111,30 +118,90 @@ function authorizerFindings(settings: BrokerSettings): SecurityFinding[] {
   return findings;
 }
 
+const dayMs = 86_400_000;
+
+function expiryOf(expiresMs: number, { nowMs }: SecurityReport, expiryDays: number): string | null {
+  if (expiresMs - nowMs >= expiryDays * dayMs) return null;
+  return `${expiresMs < nowMs ? "expired" : "expires"} on ${new Date(expiresMs).toISOString().slice(0, 10)}`;
+}
+
+/** What the broker says about its own certificates, unless `certificateFindings` has it too. */
+function statusFindings(report: SecurityReport, broker: Broker, expiryDays: number): SecurityFinding[] {
+  const status = tlsStatusOf(broker.settings);
+  if (status === null) return [];
+  const seen = report.certificates.filter(({ brokerId }) => brokerId === broker.id);
+  const flaws = status.flaws.filter(
+    ({ listener, kind }) =>
+      !seen.some(
+        (one) =>
+          one.listener === listener &&
+          ((kind === "name" && !one.isForHost) || (kind === "validity" && one.expiresMs < report.nowMs)),
+      ),
+  );
+  // An expired one is among the flaws.
+  const peerMs = status.peer?.expiresMs ?? 0;
+  const isNews = peerMs > report.nowMs && !seen.some(({ expiresMs }) => expiresMs === peerMs);
+  const expiry = isNews ? expiryOf(peerMs, report, expiryDays) : null;
+  return [
+    ...flaws.map(({ listener, text }) => `listener ${listener}: ${text}`),
+    ...status.refusedFiles.map((text) => `new TLS stores were not taken; fix them before a restart: ${text}`),
+    ...(expiry === null ? [] : [`the certificate for other nodes or one of its issuers ${expiry}`]),
+  ].map(problem);
+}
+
+/** Open connections hide these problems until the next restart. */
+function refusalFindings({ brokers }: SecurityReport, { id, settings }: Broker): SecurityFinding[] {
+  const own = tlsStatusOf(settings)?.peer;
+  if (!own) return [];
+  const refusers = (refuses: (other: PeerIdentity) => boolean, text: string): SecurityFinding[] => {
+    const ids = brokers.flatMap((other) => {
+      const peer = other.id === id ? null : tlsStatusOf(other.settings)?.peer;
+      return peer && refuses(peer) ? [other.id] : [];
+    });
+    return ids.length === 0 ? [] : [problem(`${brokersText(ids)} will refuse new connections, ${text}`)];
+  };
+  const isKnown = ({ subject, principal, listedPrincipals }: PeerIdentity): boolean =>
+    subject === own.subject ||
+    (own.principal !== null && [principal, ...listedPrincipals].includes(own.principal));
+  const name = JSON.stringify(own.principal ?? own.subject);
+  return [
+    ...refusers(
+      ({ trustedKeys }) => !own.keys.some((key) => trustedKeys.includes(key)),
+      "because the certificate's authority is not trusted there; add it to the trust stores of all nodes",
+    ),
+    ...refusers(
+      (other) => !isKnown(other),
+      `because ${name} is not a known node there; add it to ottla.peer.principals`,
+    ),
+  ];
+}
+
+const brokersText = (ids: readonly number[]): string =>
+  `${ids.length === 1 ? "broker" : "brokers"} ${ids.join(", ")}`;
+
 /** A finding that several brokers share is reported once. */
-function brokerFindings({ brokers }: SecurityReport): SecurityFinding[] {
-  const all = brokers.flatMap(({ id, settings }) =>
-    [listenerFindings, registryFindings, peerFindings, authorizerFindings]
-      .flatMap((find) => find(settings))
-      .map((finding) => ({ id, ...finding })),
+function brokerFindings(report: SecurityReport, expiryDays: number): SecurityFinding[] {
+  const all = report.brokers.flatMap((broker) =>
+    [
+      ...[listenerFindings, registryFindings, peerFindings, authorizerFindings].flatMap((find) =>
+        find(broker.settings),
+      ),
+      ...statusFindings(report, broker, expiryDays),
+      ...refusalFindings(report, broker),
+    ].map((finding) => ({ id: broker.id, ...finding })),
   );
   return [...Map.groupBy(all, ({ kind, text }) => kind + text).values()].map((same) => {
     const { kind, text } = same[0]!;
-    const ids = same.map(({ id }) => id).join(", ");
-    return { kind, text: `${same.length === 1 ? "broker" : "brokers"} ${ids}: ${text}` };
+    return { kind, text: `${brokersText(same.map(({ id }) => id))}: ${text}` };
   });
 }
-
-const dayMs = 86_400_000;
 
 function certificateFindings(report: SecurityReport, expiryDays: number): SecurityFinding[] {
   return report.certificates.flatMap(({ brokerId, listener, host, isForHost, names, expiresMs }) => {
     const subject = `broker ${brokerId}: the certificate of listener ${listener}`;
-    const leftMs = expiresMs - report.nowMs;
-    const day = new Date(expiresMs).toISOString().slice(0, 10);
-    const expiry = `${leftMs < 0 ? "expired" : "expires"} on ${day}`;
+    const expiry = expiryOf(expiresMs, report, expiryDays);
     return [
-      ...(leftMs < expiryDays * dayMs ? [problem(`${subject} or one of its issuers ${expiry}`)] : []),
+      ...(expiry === null ? [] : [problem(`${subject} or one of its issuers ${expiry}`)]),
       ...(isForHost ? [] : [problem(`${subject} is for ${names}, but the broker advertises ${host}`)]),
     ];
   });
@@ -170,7 +237,7 @@ function aclFindings(acls: readonly Acl[], hasRegistry: boolean): SecurityFindin
 /** A certificate that expires within `expiryDays` is a problem. */
 export function securityFindings(report: SecurityReport, expiryDays: number): SecurityFinding[] {
   return [
-    ...brokerFindings(report),
+    ...brokerFindings(report, expiryDays),
     ...certificateFindings(report, expiryDays),
     ...aclFindings(
       report.acls ?? [],

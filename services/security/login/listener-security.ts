@@ -27,7 +27,9 @@ export interface SecurityOptions {
   readonly env: Pick<Env, "clock" | "random" | "hashes" | "log" | "metrics">;
   readonly metadata: UserMetadata;
   readonly audit: Audit;
-  readonly tls: { ofListener(name: string, options: { hasSasl: boolean }): ListenerTls };
+  readonly tls: {
+    ofListener(name: string, options: { hasSasl: boolean; hosts: readonly string[] }): ListenerTls;
+  };
 }
 
 /** A user name in a log is the client's text, of any length. */
@@ -137,7 +139,7 @@ export class BrokerSecurity {
     }
     const { clock } = this.#options.env;
     const tls = hasTls(protocol)
-      ? this.#options.tls.ofListener(listener, { hasSasl: hasSasl(protocol) })
+      ? this.#options.tls.ofListener(listener, { hasSasl: hasSasl(protocol), hosts: [config.advertisedHost] })
       : null;
     const saslConfig = this.#options.config.sasl.get(listener);
     const sasl = saslConfig === undefined ? null : await this.#saslListener(saslConfig);
