@@ -1,6 +1,6 @@
 // core: the subject and issuer of an X.509 certificate as Java writes them (RFC 2253). Kafka's principals and
-// ACLs contain this text, and Node's `subject` differs from it in order, escapes and attribute names. Also the
-// extensions that Node does not show.
+// ACLs contain this text, and Node's `subject` differs from it in order, escapes and attribute names. It also
+// reads the extensions that Node does not show.
 
 interface Element {
   readonly tag: number;

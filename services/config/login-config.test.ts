@@ -94,6 +94,17 @@ describe("a login setting that cannot be honoured", () => {
     expect(() => resolve(lines)).not.toThrow("hunter2");
   });
 
+  it("is not a missing audience, if tokens may lack one", () => {
+    const lines = [...oauth, `${url}=https://login.example/keys`];
+    const allowance = "ottla.oauthbearer.allow.missing.audience=true";
+    expect(() => resolve(lines)).toThrow(`set ${allowance}`);
+    const { sasl, warnings } = resolve([...lines, allowance]);
+    expect(sasl.get("CLIENTS")!.mechanisms).toMatchObject([
+      { oauth: { audiences: [], allowsMissingAudience: true } },
+    ]);
+    expect(warnings.join()).not.toContain("audience");
+  });
+
   it("is not Kafka's own classes, Kerberos beside another mechanism, or the brokers' own login", () => {
     const { warnings, sasl } = resolve([
       "sasl.enabled.mechanisms=GSSAPI,SCRAM-SHA-512",

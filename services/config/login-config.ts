@@ -14,6 +14,7 @@ export interface OAuthConfig {
   readonly refreshMs: number;
   readonly issuer: string;
   readonly audiences: readonly string[];
+  readonly allowsMissingAudience: boolean;
   readonly clockSkewSeconds: number;
   readonly subjectClaim: string;
 }
@@ -157,11 +158,16 @@ function oauthOf(own: ListenerValues, listener: string): OAuthConfig {
   const url = "sasl.oauthbearer.jwks.endpoint.url";
   const issuer = "sasl.oauthbearer.expected.issuer";
   const audience = "sasl.oauthbearer.expected.audience";
-  const missing = ([url, issuer, audience] as const).filter((name) => !own.get(name)?.length);
+  const allowance = "ottla.oauthbearer.allow.missing.audience";
+  const allowsMissingAudience = own.need(allowance);
+  const missing = ([url, issuer, audience] as const).filter(
+    (name) => !own.get(name)?.length && !(name === audience && allowsMissingAudience),
+  );
   if (missing.length > 0) {
     throw new ConfigError(
       `OAUTHBEARER on the listener ${listener} needs ${missing.join(" and ")}; tokens are never accepted ` +
-        "without a signature, or from any issuer or for any audience",
+        "without a signature, or from any issuer or for any audience" +
+        (missing.includes(audience) ? `. If the provider's tokens have no aud, set ${allowance}=true` : ""),
     );
   }
   const parsed = URL.parse(own.need(url));
@@ -179,7 +185,8 @@ function oauthOf(own: ListenerValues, listener: string): OAuthConfig {
     jwksSetting: own.nameOf(url),
     refreshMs: own.need("sasl.oauthbearer.jwks.endpoint.refresh.ms"),
     issuer: own.need(issuer),
-    audiences: own.need(audience),
+    audiences: own.get(audience) ?? [],
+    allowsMissingAudience,
     clockSkewSeconds: own.need("sasl.oauthbearer.clock.skew.seconds"),
     subjectClaim: own.need("sasl.oauthbearer.sub.claim.name"),
   };

@@ -1,5 +1,5 @@
 // core: the settings of SASL logins. login-config.ts derives each listener's configuration from them.
-import { int, list, long, password, setting, string } from "./setting-types.ts";
+import { boolean, int, list, long, password, setting, string } from "./setting-types.ts";
 
 const perListener = { per: "listener" } as const;
 const perMechanism = { per: "mechanism" } as const;
@@ -102,6 +102,13 @@ export const loginSettings = [
     list,
     null,
     "A token's `aud` must have one of these.",
+    perMechanism,
+  ),
+  setting(
+    "ottla.oauthbearer.allow.missing.audience",
+    boolean,
+    "false",
+    "Accept tokens that have no `aud`. A token that has one must still name an expected audience.",
     perMechanism,
   ),
   setting(

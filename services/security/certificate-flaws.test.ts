@@ -189,7 +189,7 @@ describe("a node's certificate", skipWhen(missing), () => {
     expect(running.tls.status()!.refusedFiles).toEqual([]);
   });
 
-  it("is kept if the new one has no subject, or another key, or if its authority is no longer trusted", async () => {
+  it("is kept if the new one lacks a subject or the key, or its authority is no longer trusted", async () => {
     const node = startNode(fit);
     const other = await createAuthority();
     for (const [store, trusted, reason] of [

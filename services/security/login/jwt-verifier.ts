@@ -67,16 +67,20 @@ export class JwtVerifier implements TokenVerifier {
 
   async #check(token: string): Promise<TokenVerdict | "unknown key"> {
     if (this.#keys === null) return "unknown key";
-    const { issuer, audiences, clockSkewSeconds, subjectClaim } = this.#config;
+    const { issuer, audiences, allowsMissingAudience, clockSkewSeconds, subjectClaim } = this.#config;
     try {
       const payload = await verifyWithAny(token, this.#keys, {
         algorithms,
         issuer,
-        audience: [...audiences],
         clockTolerance: clockSkewSeconds,
         currentDate: new Date(this.#clock.wallMs()),
-        requiredClaims: ["exp"],
+        requiredClaims: allowsMissingAudience ? ["exp"] : ["exp", "aud"],
       });
+      if (payload.aud !== undefined && ![payload.aud].flat().some((one) => audiences.includes(one)))
+        return {
+          kind: "invalid",
+          problem: "the token's audience is not in sasl.oauthbearer.expected.audience",
+        };
       const subject = payload[subjectClaim];
       if (typeof subject !== "string" || subject.trim() === "")
         return { kind: "invalid", problem: `the token has no "${subjectClaim}" claim to name the user` };
@@ -136,7 +140,6 @@ function problemOf(error: unknown): string {
   if (error instanceof errors.JWTClaimValidationFailed) {
     if (error.reason === "missing") return `the token has no "${error.claim}" claim`;
     if (error.claim === "iss") return "the token's issuer is not sasl.oauthbearer.expected.issuer";
-    if (error.claim === "aud") return "the token's audience is not in sasl.oauthbearer.expected.audience";
     if (error.claim === "nbf") return "the token is not valid yet; check the clocks";
     return `the token's "${error.claim}" claim is invalid`;
   }

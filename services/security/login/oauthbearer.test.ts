@@ -11,6 +11,7 @@ import type { Clock } from "../../../base/ports/clock.ts";
 import type { Log } from "../../../base/ports/log.ts";
 import { ErrorCode } from "../../../proto/errors.ts";
 import { loginStage } from "../../../test/security/login-stage.ts";
+import type { OAuthConfig } from "../../config/login-config.ts";
 import { JwtVerifier } from "./jwt-verifier.ts";
 
 const folder = mkdtempSync(join(tmpdir(), "ottla-jwks-"));
@@ -34,7 +35,7 @@ function fileOf(name: string, text: string): string {
 }
 
 /** Its clock jumps over every wait. */
-async function verifierOf(jwksUrl: string) {
+async function verifierOf(jwksUrl: string, changes: Partial<OAuthConfig> = {}) {
   const time = { ms: 0 };
   const clock: Clock = {
     wallMs: () => nowS * 1000,
@@ -49,7 +50,13 @@ async function verifierOf(jwksUrl: string) {
   const log = { warn: () => {} } as unknown as Log;
   const config = { jwksUrl, jwksSetting: "the.url", refreshMs: 60_000, clockSkewSeconds: 30 };
   const expected = { issuer: claims.iss, audiences: ["other", "kafka"], subjectClaim: "sub" };
-  return { time, verifier: await JwtVerifier.open({ clock, log }, { ...config, ...expected }) };
+  return {
+    time,
+    verifier: await JwtVerifier.open(
+      { clock, log },
+      { ...config, ...expected, allowsMissingAudience: false, ...changes },
+    ),
+  };
 }
 
 describe("a token", () => {
@@ -64,6 +71,16 @@ describe("a token", () => {
     expect(await verifier.verify(await first.sign({ ...claims, exp: nowS - 20 }))).toMatchObject({
       kind: "valid",
     });
+  });
+
+  it("may lack an audience on request, but never have a foreign one", async () => {
+    const tokens = [undefined, ["shop", "kafka"], "shop", [], "", null].map((aud) => ({ ...claims, aud }));
+    const accepted = async (changes: Partial<OAuthConfig>) => {
+      const { verifier } = await verifierOf(url, { allowsMissingAudience: true, ...changes });
+      const verdicts = tokens.map(async (token) => verifier.verify(await first.sign(token as JWTPayload)));
+      return (await Promise.all(verdicts)).flatMap(({ kind }, index) => (kind === "valid" ? [index] : []));
+    };
+    expect([await accepted({}), await accepted({ audiences: [] })]).toEqual([[0, 1], [0]]);
   });
 
   it.each<[string, () => Promise<string> | string]>([
