@@ -1,15 +1,17 @@
-// test: three brokers are upgraded one by one under load: from the first release, and to the next one and
-// back. Raising the metadata version brings new features, keeps out older releases, and can be undone.
+// test: three brokers are upgraded one by one under load: from the first release, from the last one and back,
+// and to the next one and back. Raising the metadata version brings new features, keeps out older releases,
+// and can be undone.
 import { describe, expect, it } from "vitest";
 import { SteadyLoad } from "../../cli/failover/steady-load.ts";
 import { type ConsumerRecord, Producer } from "../../client/index.ts";
 import { knownVersions, requiredVersion } from "../../cluster/metadata/metadata-version.ts";
+import { EverythingAtWork, fewPartitions } from "../operator/everything-at-work.ts";
 import { skipWhen } from "../parts/missing.ts";
 import { earlierRelease, isInHistory } from "../upgrade/earlier-release.ts";
 import { nextRelease } from "../upgrade/next-release.ts";
 import { BackgroundReader } from "./background-reader.ts";
 import { ottla, ottlaJson } from "./command.ts";
-import { createTopic, inSync, type RunningCluster, runCluster } from "./running-cluster.ts";
+import { allInSync, createTopic, type RunningCluster, runCluster } from "./running-cluster.ts";
 import { readWhole } from "./transactions/committed-reader.ts";
 
 const topic = "orders";
@@ -18,6 +20,8 @@ const { max: level } = knownVersions;
 const firstRelease = "9ec5baf";
 /** The highest metadata version of the first release. */
 const firstLevel = 2;
+const lastRelease = "aa938dd0";
+const forWork = { brokers: 3, schemas: true, settings: fewPartitions };
 
 interface Levels {
   broker: number;
@@ -64,15 +68,29 @@ describe("a rolling upgrade", () => {
     await finish(load, reader);
   });
 
-  it("to the next release and back, under load", { timeout: 300_000 }, async () => {
+  it("from the last release and back, with everything at work", {
+    ...skipWhen(missing),
+    timeout: 480_000,
+  }, async () => {
+    using last = earlierRelease(lastRelease);
+    const launchers = new Map(ids.map((id) => [id, last.launcher]));
+    await using running = await runCluster({ ...forWork, launcherOf: (id) => launchers.get(id) });
+    await using work = await EverythingAtWork.start({ bootstrap: running.cluster.bootstrap });
+    for (const id of ids) {
+      await replaceBroker(running, id, () => launchers.delete(id));
+      await work.progress();
+    }
+    for (const id of ids) await replaceBroker(running, id, () => launchers.set(id, last.launcher));
+    await work.finish();
+  });
+
+  it("to the next release and back, with everything at work", { timeout: 480_000 }, async () => {
     using next = nextRelease();
     const launchers = new Map<number, string>();
-    await using running = await runCluster({ brokers: 3, launcherOf: (id) => launchers.get(id) });
+    await using running = await runCluster({ ...forWork, launcherOf: (id) => launchers.get(id) });
     const { cluster, admin } = running;
     const at = ["--bootstrap", cluster.bootstrap];
-    await createTopic(admin, topic, 6, 3);
-    const load = new SteadyLoad({ bootstrap: cluster.bootstrap, topic, perSecond: 300, keys: 50 });
-    const reader = new BackgroundReader({ bootstrap: cluster.bootstrap, topic });
+    await using work = await EverythingAtWork.start({ bootstrap: cluster.bootstrap });
     const replace = (id: number, launcher: string | null): Promise<void> =>
       replaceBroker(running, id, () => {
         if (launcher === null) launchers.delete(id);
@@ -82,7 +100,7 @@ describe("a rolling upgrade", () => {
 
     for (const id of ids) {
       await replace(id, next.launcher);
-      await load.progress(100);
+      await work.progress();
       const refused = await ottla(["cluster", "upgrade", "--to", String(level + 1), ...at]);
       if (id < 3) expect(refused).toMatchObject({ code: 1, err: expect.stringContaining(String(level)) });
       else expect(refused.code).toBe(0);
@@ -93,7 +111,7 @@ describe("a rolling upgrade", () => {
     );
     for (const id of ids) {
       await replace(id, null);
-      await load.progress(100);
+      await work.progress();
     }
     expect((await levels()).map(({ supportedMax }) => supportedMax)).toEqual(ids.map(() => level));
 
@@ -108,14 +126,14 @@ describe("a rolling upgrade", () => {
     const old = cluster.startBroker(2);
     expect((await old.exited).code).not.toBe(0);
     expect(cluster.lastOutput(2)).toMatch(/metadata.version|newer release/);
-    await load.progress(100);
+    await work.progress();
     expect(await ottlaJson(["cluster", "downgrade", ...at])).toMatchObject({ from: level + 1, to: level });
     launchers.set(2, next.launcher);
     cluster.startBroker(2);
     await cluster.ready({ timeoutMs: 60_000, only: 2 });
-    await inSync(admin, topic, 3);
+    await allInSync(admin);
 
-    await finish(load, reader);
+    await work.finish();
   });
 });
 
@@ -139,5 +157,5 @@ async function replaceBroker(
   setRelease();
   cluster.startBroker(id);
   await cluster.ready({ timeoutMs: 60_000, only: id });
-  await inSync(admin, topic, 3);
+  await allInSync(admin);
 }

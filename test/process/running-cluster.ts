@@ -28,6 +28,8 @@ export async function runCluster(options: {
   settingsOf?: DevClusterOptions["settingsOf"];
   environment?: Readonly<Record<string, string>>;
   launcherOf?: DevClusterOptions["launcherOf"];
+  /** Serve the schema registry. */
+  schemas?: boolean;
   /** A folder that is kept; by default a temporary one. */
   path?: string;
 }): Promise<RunningCluster> {
@@ -39,6 +41,7 @@ export async function runCluster(options: {
     settings: options.settings ?? {},
     settingsOf: options.settingsOf ?? (() => ({})),
     environment: options.environment ?? {},
+    schemas: options.schemas ?? false,
     ...(options.launcherOf === undefined ? {} : { launcherOf: options.launcherOf }),
   });
   try {
@@ -82,6 +85,24 @@ export async function inSync(admin: Admin, name: string, replicas: number): Prom
   await until(`${name} is in sync`, isInSync, {
     retriesErrors: true,
     state: () => JSON.stringify(partitions),
+  });
+}
+
+/** Waits until all replicas of all topics, including the internal ones, are in sync. */
+export async function allInSync(admin: Admin): Promise<void> {
+  let behind: string[] = [];
+  const areInSync = async () => {
+    const listed = await admin.listTopics({ internal: true });
+    const topics = await admin.describeTopics(listed.map(({ name }) => name));
+    behind = topics
+      .filter(({ partitions }) => partitions.some(({ isr, replicas }) => isr.length < replicas.length))
+      .map(({ name }) => name);
+    return behind.length === 0;
+  };
+  await until("all replicas are in sync", areInSync, {
+    retriesErrors: true,
+    intervalMs: 100,
+    state: () => `${behind}`,
   });
 }
 

@@ -1,13 +1,13 @@
-// test: a cluster grows from three brokers to five and shrinks again under load, with the commands that
-// users have. No record is refused, no consumer fails, and the partitions are spread evenly.
+// test: a cluster grows from three brokers to five and shrinks again while everything is at work, with the
+// commands that users have. One broker is drained, and one is lost for good. Partitions are spread evenly.
 
 import { join } from "node:path";
 import { describe, expect, it } from "vitest";
 import { SteadyLoad } from "../../cli/failover/steady-load.ts";
 import { freeFirstPort } from "../../cli/launch/ports.ts";
-import { type Admin, Consumer } from "../../client/index.ts";
+import type { Admin } from "../../client/index.ts";
+import { EverythingAtWork, fewPartitions } from "../operator/everything-at-work.ts";
 import { until } from "../support/until.ts";
-import { BackgroundReader } from "./background-reader.ts";
 import { ottla, ottlaJson, type RunningCommand, runCommand } from "./command.ts";
 import { createTopic, inSync, runCluster, temporaryFolder } from "./running-cluster.ts";
 
@@ -30,28 +30,17 @@ function unevenness(counts: readonly number[]): number {
   return Math.max(...counts) / Math.min(...counts) - 1;
 }
 
-async function commitInGroup(bootstrap: string): Promise<void> {
-  const consumer = new Consumer({ bootstrap, groupId: "before", offsetReset: "earliest" });
-  await consumer.subscribe([topic]);
-  for await (const _record of consumer) break;
-  await consumer.commit();
-  await consumer.close();
-}
-
 describe("scaling out and in", () => {
-  it("from three brokers to five and back under load", { timeout: 240_000 }, async () => {
+  it("from three brokers to five and back under load", { timeout: 480_000 }, async () => {
     using folder = temporaryFolder("ottla-scale-");
-    await using running = await runCluster({ brokers: 3 });
+    await using running = await runCluster({ brokers: 3, schemas: true, settings: fewPartitions });
     const { cluster, admin } = running;
     const { bootstrap } = cluster;
     const at = ["--bootstrap", bootstrap];
     await createTopic(admin, topic, 30, 3);
     await createTopic(admin, "quiet", 20, 2);
     const load = new SteadyLoad({ bootstrap, topic, perSecond: 500, keys: 100 });
-    const reader = new BackgroundReader({ bootstrap, topic });
-    await load.progress(500);
-    // This creates __consumer_offsets, whose 50 partitions are moved too.
-    await commitInGroup(bootstrap);
+    await using work = await EverythingAtWork.start({ bootstrap });
 
     const port = await freeFirstPort("127.0.0.1", 2);
     const join4 = ["broker", "join", "4", "--data", join(folder.path, "four"), "--port", String(port)];
@@ -73,31 +62,27 @@ describe("scaling out and in", () => {
     expect(unevenness(grown.brokers.map(({ replicas }) => replicas))).toBeLessThan(0.1);
     expect(unevenness(grown.brokers.map(({ leads }) => leads))).toBeLessThan(0.1);
     expect(await ottlaJson(["cluster", "rebalance", ...at])).toMatchObject({ moves: [] });
-    await load.progress(500);
+    await work.progress();
 
-    for (const [id, broker] of [
-      [5, five],
-      [4, four],
-    ] as const) {
-      await ottlaJson(["broker", "drain", String(id), ...at]);
-      expect((await ottla(["broker", "remove", String(id), ...at])).code).toBe(1);
-      expect(await broker.stop(), broker.output()).toBe(0);
-      const removed = await ottlaJson(["broker", "remove", String(id), ...at]);
-      expect(removed).toEqual({ removed: id, wasVoter: id === 4 });
-    }
+    process.kill(five.pid, "SIGKILL");
+    await work.progress();
+    await ottlaJson(["broker", "drain", "5", ...at]);
+    expect(await ottlaJson(["broker", "remove", "5", ...at])).toEqual({ removed: 5, wasVoter: false });
+    await work.progress();
+
+    await ottlaJson(["broker", "drain", "4", ...at]);
+    expect((await ottla(["broker", "remove", "4", ...at])).code).toBe(1);
+    expect(await four.stop(), four.output()).toBe(0);
+    expect(await ottlaJson(["broker", "remove", "4", ...at])).toEqual({ removed: 4, wasVoter: true });
     const shrunk = await ottlaJson<ClusterStatus>(["cluster", "status", ...at]);
     expect(shrunk).toMatchObject({ underReplicated: 0, offline: 0 });
     expect(shrunk.brokers.map(({ id }) => id)).toEqual([1, 2, 3]);
     expect(unevenness(shrunk.brokers.map(({ replicas }) => replicas))).toBeLessThan(0.1);
     expect((await admin.describeQuorum()).voters.map(({ id }) => id).sort()).toEqual([1, 2, 3]);
     await inSync(admin, topic, 3);
-    await load.progress(500);
-
+    await work.finish();
     await load.stop();
-    await reader.waitFor(load.acknowledged.size);
-    await reader.stop();
     expect(load.failures).toEqual([]);
-    expect(reader.failures).toEqual([]);
     expect(await load.verdict()).toMatchObject({ missing: [], duplicated: [], outOfOrder: [], holds: true });
   });
 });

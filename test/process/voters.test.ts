@@ -3,16 +3,17 @@
 
 import { rmSync } from "node:fs";
 import { describe, expect, it } from "vitest";
-import { SteadyLoad } from "../../cli/failover/steady-load.ts";
 import type { Admin, QuorumDescription } from "../../client/index.ts";
+import { EverythingAtWork, fewPartitions } from "../operator/everything-at-work.ts";
 import { until } from "../support/until.ts";
-import { createTopic, type RunningCluster, runCluster } from "./running-cluster.ts";
+import { allInSync, createTopic, type RunningCluster, runCluster } from "./running-cluster.ts";
 
 /** Four nodes, of which the first three vote. */
 function fourNodes(settings: Readonly<Record<string, string>> = {}): Promise<RunningCluster> {
   return runCluster({
     brokers: 4,
-    settings,
+    schemas: true,
+    settings: { ...fewPartitions, ...settings },
     settingsOf: (_, all) => ({
       "controller.quorum.voters": all
         .slice(0, 3)
@@ -101,13 +102,12 @@ async function removeVoter(admin: Admin, id: number): Promise<void> {
 }
 
 describe("voters that change", () => {
-  it("a fourth is added, and the leader is removed, while records are written", {
+  it("a fourth is added, and the leader is removed, while everything is at work", {
     timeout: 180_000,
   }, async () => {
     await using running = await fourNodes();
     const { admin, cluster } = running;
-    await createTopic(admin, "flights", 3, 3);
-    const load = new SteadyLoad({ bootstrap: cluster.bootstrap, topic: "flights", perSecond: 200, keys: 8 });
+    await using work = await EverythingAtWork.start({ bootstrap: cluster.bootstrap });
     await addVoter(admin, 4);
     const four = await quorumWhere(admin, "four vote", ({ voters }) => voters.length === 4);
     expect(ids(four.voters)).toEqual([1, 2, 3, 4]);
@@ -121,15 +121,13 @@ describe("voters that change", () => {
     // The three remaining voters are a quorum without the removed one.
     await killAndFence(running, four.leaderId);
     await createTopic(admin, "after", 2, 2);
-    await load.progress(200);
-    await load.stop();
-    expect(await load.verdict()).toMatchObject({ missing: [], duplicated: [], outOfOrder: [], holds: true });
-    expect(load.failures).toEqual([]);
+    await work.finish();
   });
 
   it("one returns with an empty disk, and is removed and added again", { timeout: 180_000 }, async () => {
     await using running = await fourNodes();
     const { admin, cluster } = running;
+    await using work = await EverythingAtWork.start({ bootstrap: cluster.bootstrap });
     const lost = await startWithoutDisk(running);
     await cluster.ready({ timeoutMs: 60_000, only: lost.id });
     // Its directory id is new: remove the former voter, and add the new one.
@@ -138,7 +136,9 @@ describe("voters that change", () => {
     const again = await quorumWhere(admin, "three vote again", (quorum) => quorum.voters.length === 3);
     expect(ids(again.voters)).toEqual([1, 2, 3]);
     expect(again.voters.find(({ id }) => id === lost.id)!.directoryId).not.toBe(lost.directoryId);
+    await allInSync(admin);
     await expectItsVoteCounts(running, again, lost.id);
+    await work.finish();
   });
 
   it("one returns with an empty disk, and adds itself again", { timeout: 180_000 }, async () => {

@@ -1,8 +1,8 @@
-// test: `ottla security init` renews the nodes' certificate and replaces the CA while clients keep writing
-// and reading. The nodes get each change one by one, as they would on separate machines.
+// test: `ottla security init` renews the nodes' certificate and replaces the CA, and passwords are changed,
+// while everything is at work. The nodes get each change one by one, as they would on separate machines.
 import { X509Certificate } from "node:crypto";
 import { once } from "node:events";
-import { copyFileSync, cpSync, readFileSync, renameSync } from "node:fs";
+import { copyFileSync, cpSync, readFileSync, renameSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { connect } from "node:tls";
 import { expect, it } from "vitest";
@@ -10,9 +10,9 @@ import { DevCluster } from "../../cli/launch/dev-cluster.ts";
 import { freeFirstPort, portsOf } from "../../cli/launch/ports.ts";
 import { nodeSettings } from "../../cli/setup/file-texts.ts";
 import { Admin } from "../../client/index.ts";
+import { EverythingAtWork, fewPartitions, rolesOfWork } from "../operator/everything-at-work.ts";
 import { ottlaJson } from "../process/command.ts";
-import { createTopic, inSync, temporaryFolder } from "../process/running-cluster.ts";
-import { Traffic } from "./traffic.ts";
+import { allInSync, temporaryFolder } from "../process/running-cluster.ts";
 
 const ids = [1, 2, 3];
 
@@ -27,7 +27,7 @@ async function presented(address: string, ca: string): Promise<string> {
   }
 }
 
-it("replaces certificates and the CA under load without a failed write", { timeout: 480_000 }, async () => {
+it("replaces certificates, the CA and passwords without a failed call", { timeout: 480_000 }, async () => {
   using scratch = temporaryFolder("ottla-replace-");
   const secrets = join(scratch.path, "secrets");
   const read = (name: string): string => readFileSync(join(secrets, name), "utf8");
@@ -43,16 +43,23 @@ it("replaces certificates and the CA under load without a failed write", { timeo
     path: join(scratch.path, "cluster"),
     brokers: 3,
     firstPort,
-    settings: { "inter.broker.listener.name": "SASL_SSL", "offsets.topic.num.partitions": "3" },
+    settings: { "inter.broker.listener.name": "SASL_SSL", ...fewPartitions },
+    schemas: true,
     settingsOf: ({ id, kafka }) => ({ ...nodeSettings(folderOf(id)), listeners: `SASL_SSL://${kafka}` }),
   });
   await using _stop = { [Symbol.asyncDispose]: () => cluster.stop() };
   await cluster.ready({ timeoutMs: 60_000 });
   const connection = JSON.parse(read("client.json"));
   await using admin = new Admin(connection);
-  await createTopic(admin, "orders", 6, 3);
-  await using traffic = new Traffic(connection, "orders");
-  await traffic.progress();
+  const asAdmin = ["--command-config", join(secrets, "client.properties")];
+  const addUser = async (username: string) => {
+    const password = `the password of ${username}`;
+    const file = join(scratch.path, username);
+    writeFileSync(file, password);
+    await ottlaJson(["user", "add", username, "--new-password-file", file, ...rolesOfWork(), ...asAdmin]);
+    return { ...connection, sasl: { ...connection.sasl, username, password } };
+  };
+  await using work = await EverythingAtWork.start(await addUser("shop"));
 
   const deliver = async (...to: number[]): Promise<void> => {
     const { serialNumber } = new X509Certificate(read("node/node.pem"));
@@ -64,7 +71,7 @@ it("replaces certificates and the CA under load without a failed write", { timeo
       const seen = () => presented(cluster.broker(id).kafka, read("ca.pem"));
       await expect.poll(seen, { timeout: 30_000, interval: 200 }).toBe(serialNumber);
     }
-    await traffic.progress();
+    await work.progress();
   };
   // Open connections survive any change, so only new ones prove that both ends have reloaded. Brokers 1 and
   // 2 are never restarted.
@@ -72,9 +79,9 @@ it("replaces certificates and the CA under load without a failed write", { timeo
     await cluster.stopBroker(3);
     cluster.startBroker(3);
     await cluster.ready({ timeoutMs: 60_000 });
-    await inSync(admin, "orders", 3);
+    await allInSync(admin);
     await admin.electLeaders({ election: "preferred" });
-    await traffic.progress();
+    await work.progress();
   };
 
   await init();
@@ -87,8 +94,25 @@ it("replaces certificates and the CA under load without a failed write", { timeo
   await deliver(2);
   await init("--replace-ca", "finish");
   await deliver(...ids);
+
+  // The applications move to a second user, and the admin gets a new password.
+  const second = await addUser("shop-2");
+  await work.pause();
+  await work.resume(second);
+  await ottlaJson(["user", "delete", "shop", ...asAdmin]);
   await reconnect();
-  await traffic.finish();
+  writeFileSync(join(secrets, "admin.password"), "a new password for the admin");
+  await ottlaJson([
+    "user",
+    "password",
+    "admin",
+    "--new-password-file",
+    join(secrets, "admin.password"),
+    ...asAdmin,
+  ]);
+  await init();
+  expect(await ottlaJson(["security", "check", ...asAdmin])).toMatchObject({ problems: [] });
+  await work.finish();
 
   for (const id of ids) expect(readFileSync(cluster.folder.logPath(id), "utf8")).not.toContain("has no TLS");
   expect(read("ca.pem")).not.toContain(oldCa);
