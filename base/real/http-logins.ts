@@ -2,7 +2,11 @@
 // `name=secret` lines, which are read again while the server runs.
 import { readFileSync, statSync } from "node:fs";
 import { parseProperties } from "../formats/properties.ts";
+import { GuessGate } from "../guess-gate.ts";
 import { isUsableToken, tokenForm } from "../http-token.ts";
+import { realClock } from "./clock.ts";
+import { realHashes } from "./hashes.ts";
+import { realRandom } from "./random.ts";
 
 const reloadMs = 1_000;
 
@@ -41,6 +45,9 @@ const bearerChallenge = 'Bearer realm="ottla"';
 
 export const basicAuthorization = (user: string, password: string): string =>
   `Basic ${Buffer.from(`${user}:${password}`).toString("base64")}`;
+
+export const realGuessGate = (): GuessGate =>
+  new GuessGate({ clock: realClock(), hashes: realHashes, random: realRandom() });
 
 /** Compares hashes, so that the time depends on neither the content nor the length of a secret. */
 function nameWithSecret(given: string, secrets: Secrets): string | null {

@@ -1,7 +1,10 @@
 // adapter: the checks that every request to the API passes before any route sees it: the token, the read-only
 // switch, and the form that a page on another site cannot send. `start.ts` checks Host and Origin.
 import { createHash, timingSafeEqual } from "node:crypto";
+import type { HttpBindings } from "@hono/node-server";
 import type { MiddlewareHandler } from "hono";
+import { tooManyGuesses } from "../../base/guess-gate.ts";
+import { realGuessGate } from "../../base/real/http-logins.ts";
 import type { ConsoleOptions } from "./options.ts";
 import { ProblemError } from "./problem.ts";
 
@@ -18,8 +21,14 @@ const digest = (text: string): Buffer => createHash("sha256").update(text).diges
 
 export function guard({ token, isReadOnly }: ConsoleOptions): MiddlewareHandler {
   const expected = digest(token);
-  return async ({ req }, next) => {
-    if (!timingSafeEqual(digest(req.header(tokenHeader) ?? ""), expected))
+  const guesses = realGuessGate();
+  return async ({ req, env }, next) => {
+    const secret = req.header(tokenHeader) ?? "";
+    const address = (env as HttpBindings).incoming.socket.remoteAddress ?? "";
+    const verify = (): boolean => timingSafeEqual(digest(secret), expected);
+    const verdict = await guesses.check({ address, secret }, verify, (isRight) => isRight);
+    if (verdict === "busy") throw new ProblemError("busy", tooManyGuesses);
+    if (!verdict)
       throw new ProblemError(
         "token",
         "The token is missing or wrong. Open the link that the console printed.",

@@ -76,6 +76,17 @@ describe("who may use it", { timeout: 60_000 }, () => {
     await expectRefused(routes, { [tokenHeader]: token, ...elsewhere }, [401, "token"]);
   });
 
+  it("does not check a flood of guesses, and goes on serving a visitor who has the token", async () => {
+    await using own = await testConsole({ connection: cluster.connection });
+    const route = routes.find(({ method, path }) => method === "GET" && path === "/api/session")!;
+    const statusWith = async (token: string) => (await send(at(own), route, { [tokenHeader]: token })).status;
+    expect(await statusWith(testToken)).toBe(200);
+    const guesses = Array.from({ length: 100 }, (_, index) => statusWith(`guess ${index}`));
+    const busy = guesses.map(async (status) => expect(await status).toBe(429));
+    await Promise.any(busy);
+    expect(await statusWith(testToken)).toBe(200);
+  });
+
   it("refuses every change with --read-only, however its path is spelled", async () => {
     await using reader = await testConsole({ connection: cluster.connection, isReadOnly: true });
     const changes = posts.filter(({ path }) => !path.startsWith("/api/read/"));

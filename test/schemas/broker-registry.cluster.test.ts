@@ -203,6 +203,19 @@ describe("the registry under failures", slow, () => {
 });
 
 describe("the registry of a secure cluster", slow, () => {
+  it("does not check a flood of guesses, and goes on serving a user who has logged in", async () => {
+    await using cluster = await Cluster.start({ brokers: 1, secure: true, settings: steady });
+    const { ssl, sasl } = cluster.connection;
+    const statusWith = async (password: string) => {
+      const options = { ca: ssl!.ca, headers: basic(sasl!.username, password) };
+      return (await call(cluster.schemaRegistry, "GET /subjects", undefined, options)).status;
+    };
+    expect(await statusWith(sasl!.password)).toBe(200);
+    const guesses = Array.from({ length: 60 }, (_, index) => statusWith(`guess ${index}`));
+    await Promise.any(guesses.map(async (status) => expect(await status).toBe(503)));
+    expect(await statusWith(sasl!.password)).toBe(200);
+  });
+
   it("needs a login, and gives a subject the ACLs of its topic", async () => {
     await using cluster = await Cluster.start({ brokers: 1, secure: true, settings: steady });
     const url = cluster.schemaRegistry;

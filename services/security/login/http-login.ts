@@ -1,5 +1,6 @@
 // shell: logs in the sender of an HTTP request as a Kafka listener would. Basic credentials are checked like
 // those of PLAIN, a bearer token like that of OAUTHBEARER, and without SASL the certificate is the login.
+import type { GuessGate } from "../../../base/guess-gate.ts";
 import type { Clock } from "../../../base/ports/clock.ts";
 import { sleep } from "../../../base/with-timeout.ts";
 import { anonymousPrincipal } from "../../../proto/security/acl.ts";
@@ -14,6 +15,7 @@ export interface HttpLoginDeps {
   readonly token: Mechanism | null;
   /** True if the listener has SASL. */
   readonly needsLogin: boolean;
+  readonly guesses: GuessGate;
   admit(host: string): PendingLogin | null;
   accepted(host: string, login: { principal: string; mechanism: string }): void;
   /** Returns how long the response has to wait. */
@@ -43,7 +45,7 @@ export async function logInHttp(deps: HttpLoginDeps, sender: HttpSender): Promis
     const user = deps.tls!.userOf(subject);
     return user === null ? refusal(deps, "no rule maps this certificate") : accept(`User:${user}`, "SSL");
   }
-  const attempt = attemptOf(deps, sender.authorization ?? "");
+  const attempt = attemptOf(deps, host, sender.authorization ?? "");
   if (attempt === null) {
     const kinds = [deps.password && "a user name and password", deps.token && "a bearer token"];
     return refusal(deps, `a login is required: send ${kinds.filter(Boolean).join(" or ")}`);
@@ -67,7 +69,8 @@ export async function logInHttp(deps: HttpLoginDeps, sender: HttpSender): Promis
 }
 
 function attemptOf(
-  { password, token }: HttpLoginDeps,
+  { password, token, guesses }: HttpLoginDeps,
+  address: string,
   authorization: string,
 ): { readonly mechanism: string; check(): Promise<Step> } | null {
   const [, scheme = "", value = ""] = /^(\w+) +([!-~]+)$/.exec(authorization) ?? [];
@@ -77,7 +80,14 @@ function attemptOf(
   const text = Buffer.from(value, "base64").toString();
   // PLAIN refuses a message that does not have exactly three parts.
   const message = text.includes("\0") ? "" : `\0${text.replace(":", "\0")}`;
-  return { mechanism: "PLAIN", check: () => password()(message) };
+  const isRight = ({ kind }: Step): boolean | null => (kind === "undecided" ? null : kind === "accepted");
+  const check = async (): Promise<Step> => {
+    const step = await guesses.check({ address, secret: message }, () => password()(message), isRight);
+    return step === "busy"
+      ? { kind: "undecided", reason: "too many logins from this address are waiting" }
+      : step;
+  };
+  return { mechanism: "PLAIN", check };
 }
 
 function refusal({ password, token }: HttpLoginDeps, message: string): HttpLogin {

@@ -2,6 +2,7 @@
 // simulation alike. A connection's principal is its SASL user, else on SSL its certificate's subject, else
 // anonymous. One that has none yet is bounded in number, size and time (login-bounds.ts).
 
+import { GuessGate } from "../../../base/guess-gate.ts";
 import type { Env } from "../../../base/ports/env.ts";
 import type { Counter, Gauge } from "../../../base/ports/metrics.ts";
 import type { Address, Socket } from "../../../base/ports/network.ts";
@@ -117,6 +118,7 @@ export class BrokerSecurity {
         mechanisms?.get("PLAIN")?.start ?? (hasScram ? plainMechanism(env, new Map(), this.#users) : null),
       token: mechanisms?.get("OAUTHBEARER")?.start ?? null,
       needsLogin: sasl !== null,
+      guesses: new GuessGate(env),
       admit: (host) => this.#bounds.admit(host),
       accepted: (host, login) => this.#accepted({ listener: as, host }, login),
       failed: (host, failure) => {
