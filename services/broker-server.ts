@@ -34,6 +34,7 @@ import { LeadershipCheck } from "./leadership-check.ts";
 import { type LogDirectories, logDirStates } from "./log-directories.ts";
 import { MarkerWriter } from "./marker-writer.ts";
 import type { PeerConnections } from "./peer-connections.ts";
+import type { ProblemSource } from "./problems/node-problem.ts";
 import { BrokerLogs, RetentionRounds } from "./replica-logs.ts";
 import { BrokerSchemas } from "./schemas/broker-schemas.ts";
 import { ProduceValidation } from "./schemas/produce-validation.ts";
@@ -65,6 +66,7 @@ interface BrokerServerOptions {
   readonly executor: CleaningExecutor;
   readonly timeline: NodeTimeline;
   readonly audit: Audit;
+  readonly problems: ProblemSource;
   /** The result of `notReady` may have changed. */
   readonly onReadinessChange: () => void;
 }
@@ -177,6 +179,7 @@ export class BrokerServer implements MetadataFollower {
       transactions: this.transactions,
       transactionPartitions: this.transactionPartitions,
       markerWriter,
+      problems: options.problems,
       logDirs: () => logDirStates(directories.data, env.disk, () => replicas.partitions()),
     });
     this.handlers = createGate(handlers, options);

@@ -33,6 +33,7 @@ import { controllerApi, peerApi } from "./controller-requests.ts";
 import { LogDirectories } from "./log-directories.ts";
 import { withCallStreams } from "./peer/call-stream.ts";
 import { PeerConnections, peerAddress } from "./peer-connections.ts";
+import { NodeProblems } from "./problems/node-problems.ts";
 import { metadataLogConfig, metadataTopic } from "./replica-logs.ts";
 import type { Audit } from "./security/audit-event.ts";
 import { openAudit } from "./security/audit-log.ts";
@@ -102,6 +103,7 @@ export class RunningNode {
   /** The handlers for clients; null on a node that is not a broker. */
   readonly broker: GatedBroker | null;
   readonly peer: PeerApi;
+  readonly problems: NodeProblems;
   readonly #parts: NodeParts;
   readonly #metadata: ClusterMetadata;
   readonly #connections: PeerConnections;
@@ -174,11 +176,19 @@ export class RunningNode {
           executor,
           timeline,
           audit: this.audit,
+          problems: () => this.problems.list(),
           onReadinessChange: () => this.#onReadinessChange(),
         })
       : null;
     if (this.brokerServer !== null) metadata.setFollower(this.brokerServer);
     this.broker = this.brokerServer?.handlers ?? null;
+    const partitions = () => this.brokerServer?.replicas.partitions() ?? [];
+    this.problems = new NodeProblems({
+      env,
+      paths: config.logDirs,
+      directories: directories.all,
+      partitions,
+    });
     this.peer = peerApi({ env, controller: localController, raft, broker: this.brokerServer });
     raft.onLeaderChange((leader, term) => this.#leaderChanged(leader, term));
   }
@@ -195,9 +205,9 @@ export class RunningNode {
     return this.#security;
   }
 
-  /** False if the log directory has failed, or could not be opened. */
-  isDirectoryWorking(path: string): boolean {
-    return this.#parts.directories.all.some((one) => one.path === path && one.failure === null);
+  /** Undefined if the log directory has failed, or could not be opened. */
+  workingDirectory(path: string): LogDirectory | undefined {
+    return this.#parts.directories.all.find((one) => one.path === path && one.failure === null);
   }
 
   /** Why this node cannot serve yet; empty when it can. */
@@ -272,6 +282,7 @@ export class RunningNode {
 
   async stop(): Promise<void> {
     this.#isStopped = true;
+    this.problems.stop();
     this.tls.close();
     // A directory cannot be closed cleanly before all its logs are open.
     await this.#recovery?.catch(() => {});

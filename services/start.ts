@@ -96,7 +96,7 @@ async function run(options: NodeOptions, parent: ParentLink | null): Promise<voi
       throw startError(error);
     },
   );
-  diskSpace.start((path) => node.isDirectoryWorking(path));
+  diskSpace.start((path) => node.workingDirectory(path) !== undefined);
   const opened: { close(options: { drainMs: number }): Promise<void> }[] = [];
   parent?.report(() => node.notReady());
   let listeners: NodeListeners;

@@ -124,7 +124,11 @@ export function createBroker(ports: BrokerPorts): BrokerApi {
     }),
     describeTopicPartitions: bindWhenCurrent(handleDescribeTopicPartitions),
     describeCluster: bindWhenCurrent(handleDescribeCluster),
-    describeLogDirs: bindWhenCurrent(handleDescribeLogDirs),
+    describeLogDirs: async (request, context) => {
+      // A broker's problem may be the reason why its metadata is old.
+      if (!metadata.isCurrent && !request.asksForProblems) await waitUntilCurrent(ports, context);
+      return handleDescribeLogDirs(ports, request);
+    },
     describeConfigs: bindWhenCurrent(handleDescribeConfigs),
     listPartitionReassignments: bindWhenCurrent(handleListPartitionReassignments),
 

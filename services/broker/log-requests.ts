@@ -233,11 +233,13 @@ type LogDirResult = ResponseOf<"DescribeLogDirs">["results"][number];
 
 export function handleDescribeLogDirs(
   ports: BrokerPorts,
-  { topics }: RequestOf<"DescribeLogDirs">,
+  { topics, asksForProblems }: RequestOf<"DescribeLogDirs">,
 ): ResponseOf<"DescribeLogDirs"> {
   const requested = topics && new Map(topics.map((one) => [one.topic, new Set(one.partitions)]));
   const results = ports.logDirs().map((directory) => describeLogDir(directory, requested));
-  return { throttleTimeMs: 0, errorCode: ErrorCode.NONE, results };
+  const found = asksForProblems ? (ports.problems?.() ?? []) : [];
+  const problems = found.map((problem) => ({ detail: "", directory: "", isNote: false, ...problem }));
+  return { throttleTimeMs: 0, errorCode: ErrorCode.NONE, results, problems };
 }
 
 /** `requested` has partitions by topic; null: all. */

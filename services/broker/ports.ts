@@ -16,6 +16,7 @@ import type { AllocateProducerIdsResponse } from "../../proto/peer/peer-api.ts";
 import type { TopicConfigs } from "../config/dynamic-settings.ts";
 import type { NodeConfig } from "../config/node-config.ts";
 import type { MarkerWriter } from "../marker-writer.ts";
+import type { ProblemSource } from "../problems/node-problem.ts";
 import type { TransactionPartitions } from "../transaction-partitions.ts";
 import type { ProducerIds } from "./producer-ids.ts";
 
@@ -170,4 +171,5 @@ export interface BrokerPorts {
   readonly quotas?: BrokerQuotas;
   readonly validation?: ValidationPort;
   readonly logDirs: () => readonly LogDirState[];
+  readonly problems?: ProblemSource;
 }

@@ -111,6 +111,8 @@ export const describeLogDirsApi = defineApi("DescribeLogDirs", {
       field("topic", "string", "0+"),
       field("partitions", "[]int32", "0+"),
     ]),
+    // An Ottla extension: what the broker knows to be wrong with itself.
+    field("asksForProblems", "bool", "2+; tag 10000; ignorable; = false"),
   ],
   response: [
     field("throttleTimeMs", "int32", "0+"),
@@ -129,6 +131,13 @@ export const describeLogDirsApi = defineApi("DescribeLogDirs", {
       ]),
       field("totalBytes", "int64", "4+; = -1; ignorable"),
       field("usableBytes", "int64", "4+; = -1; ignorable"),
+    ]),
+    list("problems", "DescribeLogDirsProblem", "2+; tag 10000; ignorable", [
+      field("kind", "string", "2+"),
+      field("text", "string", "2+"),
+      field("detail", "string", "2+"),
+      field("directory", "string", "2+"),
+      field("isNote", "bool", "2+"),
     ]),
   ],
   errorResponse: (_, { code }) => ({ errorCode: code }),

@@ -1288,6 +1288,8 @@ export interface AlterReplicaLogDirsResponseAlterReplicaLogDirPartitionResult {
 
 export interface DescribeLogDirsRequest {
   topics: DescribeLogDirsRequestDescribableLogDirTopic[] | null;
+  /** Versions 2+. Default false. */
+  asksForProblems: boolean;
 }
 
 export interface DescribeLogDirsRequestDescribableLogDirTopic {
@@ -1300,6 +1302,8 @@ export interface DescribeLogDirsResponse {
   /** Versions 3+. */
   errorCode: number;
   results: DescribeLogDirsResponseDescribeLogDirsResult[];
+  /** Versions 2+. */
+  problems: DescribeLogDirsResponseDescribeLogDirsProblem[];
 }
 
 export interface DescribeLogDirsResponseDescribeLogDirsResult {
@@ -1322,6 +1326,19 @@ export interface DescribeLogDirsResponseDescribeLogDirsPartition {
   partitionSize: number;
   offsetLag: number;
   isFutureKey: boolean;
+}
+
+export interface DescribeLogDirsResponseDescribeLogDirsProblem {
+  /** Versions 2+. */
+  kind: string;
+  /** Versions 2+. */
+  text: string;
+  /** Versions 2+. */
+  detail: string;
+  /** Versions 2+. */
+  directory: string;
+  /** Versions 2+. */
+  isNote: boolean;
 }
 
 export interface SaslAuthenticateRequest {
