@@ -48,7 +48,7 @@ import { TransactionPartitions } from "./transaction-partitions.ts";
 export interface AdvertisedAddresses {
   readonly listeners: readonly RegisteredListener[];
   /** Only if this broker serves the schema registry. */
-  readonly schemas?: RegisteredListener | undefined;
+  readonly schemas?: readonly RegisteredListener[] | undefined;
   readonly peer: { readonly host: string; readonly port: number };
 }
 
@@ -277,7 +277,7 @@ export class BrokerServer implements MetadataFollower {
       directoryIds: directories.workingIds,
       uncleanDirectoryIds,
       ...directories.damage(config.flushPolicy),
-      listeners: schemas === undefined ? [...listeners] : [...listeners, schemas],
+      listeners: [...listeners, ...(schemas ?? [])],
       peerHost: peer.host,
       peerPort: peer.port,
       // An older controller would ignore the parent, and put two replicas on one machine.

@@ -10,8 +10,8 @@ import {
   type LoggedAccess,
   overreach,
   proposeAcls,
+  usableAcls,
 } from "../../client/operations/access/learn.ts";
-import { whyNeverMatches } from "../../client/operations/access/never-matches.ts";
 import { type ExecuteOptions, isExecuted, notExecuted, withAdmin } from "../commands/options.ts";
 import { print, printJson, progress } from "../output/print.ts";
 import { visible } from "../output/visible.ts";
@@ -68,8 +68,7 @@ export async function learn(name: string | undefined, options: LearnOptions): Pr
   );
   if (accesses.length === 0) throw nothingFound(all, principal);
   const proposal = proposeAcls(accesses, { isExact: options.exact ?? false });
-  // A client can ask about a topic whose name is invalid.
-  const acls = proposal.acls.filter((acl) => whyNeverMatches(acl) === null);
+  const acls = usableAcls(proposal.acls, accesses);
   const { warnings } = proposal;
   if (!options.json) {
     if (acls.length > 0) print(aclLines(acls).join("\n"));

@@ -3,7 +3,7 @@
 import { isLoopback } from "../../base/host-check.ts";
 import type { Env } from "../../base/ports/env.ts";
 import { RefusalLog } from "../../base/refusal-log.ts";
-import { registryListener } from "../../cluster/metadata/schema-registry.ts";
+import { plainRegistryListener, registryListener } from "../../cluster/metadata/schema-registry.ts";
 import type { RegisteredListener } from "../../proto/peer/peer-api.ts";
 import {
   listenRegistry,
@@ -22,7 +22,7 @@ export interface OpenRegistry {
   /** For clients of the first Kafka listener. */
   readonly url: string;
   /** For the broker's registration. */
-  readonly registered: RegisteredListener;
+  readonly registered: readonly RegisteredListener[];
   close(): Promise<void>;
 }
 
@@ -88,10 +88,11 @@ export async function openRegistry(
       { listener: securedLike.name },
       "logins to the schema registry cross the network unencrypted",
     );
-  const registered = registryListener(logins.tls !== null, advertised.host, advertised.port || listener.port);
+  const own = registryListener(logins.tls !== null, advertised.host, advertised.port || listener.port);
+  const registered = [own, ...plainFor.map((name) => plainRegistryListener(name, own))];
   const urlHost = advertised.host || config.listeners[0]!.advertisedHost;
   const scheme = logins.tls === null ? "http" : "https";
-  const url = `${scheme}://${urlHost.includes(":") ? `[${urlHost}]` : urlHost}:${registered.port}`;
+  const url = `${scheme}://${urlHost.includes(":") ? `[${urlHost}]` : urlHost}:${own.port}`;
   const close = (): Promise<void> => {
     drops.close();
     return listener.close();
